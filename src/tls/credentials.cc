@@ -15,7 +15,7 @@ constexpr env::Duration kBetweenLooks = env::seconds(1);
 Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
                                                        const Settings& settings) {
   std::unique_ptr<Credentials> credentials(new Credentials(env, settings));
-  if (settings.self_signed) {
+  if (settings.self_signed && settings.CanListen()) {
     if (Status s = credentials->MakeOwnFiles(); !s.ok()) return s;
   }
   auto files = credentials->Read();
