@@ -33,6 +33,9 @@ CUT_EARLY = ("--snapshot-count=200", "--snapshot-catchup-entries=50")
 # be tried again.
 PASSING = ("leader changed", "no leader", "timed out", "deadline exceeded", "connection refused", "Unavailable", "EOF",
            "too many requests", "unhealthy cluster", "not enough started", "cannot change now")
+# Below the range from which the system chooses ports for connections (32768 and above). Otherwise a connection could
+# take a port before its member listens there.
+UNUSED_PORTS = iter(random.sample(range(10_000, 32_000), 22_000))
 
 
 def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):
@@ -48,21 +51,14 @@ def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):
 
 
 def free_ports(count):
-    """Different ports that are not in use. They are below the range from which the system chooses ports for connections
-    (32768 and above). Otherwise a connection could take a port before its member listens there, or while the member is
-    down."""
-    with contextlib.ExitStack() as sockets:
-        ports = []
-        while len(ports) < count:
-            probe = sockets.enter_context(socket.socket())
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            port = random.randrange(10_000, 32_000)
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
+    """Ports that are not in use. No port is given out twice, because it looks free while its member is down."""
+    ports = []
+    while len(ports) < count:
+        port = next(UNUSED_PORTS)
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", port))
             ports.append(port)
-        return ports
+    return ports
 
 
 def encode_json(**fields):
