@@ -165,7 +165,7 @@ void Directory::Changed(mvcc::WriteTxn& txn) {
 }
 
 Status Directory::Enable(mvcc::WriteTxn& txn, std::string_view secret) {
-  if (enabled_) return OkStatus();
+  if (enabled_ && !token_secret_.empty()) return OkStatus();
   const User* const root = FindUser(kRoot);
   if (root == nullptr) {
     return {StatusCode::kFailedPrecondition, Reason::kNoRootUser, "root user does not exist"};

@@ -90,7 +90,7 @@ class Directory {
   // risen.
   uint64_t generation() const { return generation_; }
   // Signs the tokens of all members: kSecretBytes random bytes, new each time that authentication
-  // is switched on. Empty if it was never on. Must never get into a log message or an answer.
+  // is switched on. Empty at first, also after a restore. Must never get into a log or an answer.
   const std::string& token_secret() const { return token_secret_; }
   // `observer` runs after each change, within the entry that makes it.
   void SetObserver(std::function<void()> observer) { observer_ = std::move(observer); }
@@ -128,7 +128,7 @@ class Directory {
   // ---- Changes
 
   // Call these in an entry's transaction. Hashes are taken as they are.
-  // Errors: kNoRootUser, kNoRootRole. Does nothing, and keeps the old secret, if it is on already.
+  // Errors: kNoRootUser, kNoRootRole. Does nothing if it is on already and has a secret.
   Status Enable(mvcc::WriteTxn& txn, std::string_view secret);
   void Disable(mvcc::WriteTxn& txn);
 

@@ -17,14 +17,33 @@ namespace cairn::offline {
 namespace {
 
 constexpr size_t kSpareBlocks = 64;  // of memory, from one window to the next
+// For the changes after the database. Clients may wait while the last window is written.
+constexpr size_t kLateWindowBytes = 16 << 20;
 constexpr int64_t kMostRevision = std::numeric_limits<int64_t>::max() / 2;
 
 Status Damaged() { return {StatusCode::kDataLoss, "a record in its bucket `key` cannot be read"}; }
 
-class Writer {
+// Larger windows make fewer files, which are merged less often.
+size_t LoadWindowBytes(uint64_t memory) {
+  return std::clamp<uint64_t>(memory / 16, kLateWindowBytes, uint64_t{256} << 20);
+}
+
+}  // namespace
+
+class History::Writer {
  public:
-  Writer(mvcc::SortedFiles& files, const HistoryOptions& options, int64_t compacted)
-      : files_(files), options_(options), compacted_(compacted), pool_(kSpareBlocks) {
+  struct Options {
+    size_t window_bytes;
+    uint64_t seed;
+  };
+
+  // The files hold the revisions up to `last`.
+  Writer(mvcc::SortedFiles& files, Options options, int64_t compacted, int64_t last)
+      : files_(files),
+        options_(options),
+        compacted_(compacted),
+        pool_(kSpareBlocks),
+        last_{last, 0} {
     OpenWindow();
   }
 
@@ -75,7 +94,7 @@ class Writer {
   }
 
   mvcc::SortedFiles& files_;
-  const HistoryOptions options_;
+  const Options options_;
   const int64_t compacted_;
   mvcc::BlockPool pool_;
   std::unique_ptr<mvcc::KeyTable> keys_;  // those of the window, which points to them
@@ -83,13 +102,13 @@ class Writer {
   mvcc::Revision last_;
 };
 
-}  // namespace
+History::History(mvcc::SortedFiles& files, uint64_t memory, uint64_t seed)
+    : files_(files), memory_(memory), seed_(seed) {}
 
-Result<mvcc::DurablePoint> WriteHistory(const bolt::Reader& database, const BackupRecords& records,
-                                        const HistoryOptions& options, mvcc::SortedFiles& files) {
-  mvcc::DurablePoint point;
-  point.compacted_revision = records.compacted_revision;
-  Writer writer(files, options, point.compacted_revision);
+History::~History() = default;
+
+Status History::Load(const bolt::Reader& database, int64_t compacted_revision) {
+  Writer writer(files_, {LoadWindowBytes(memory_), seed_}, compacted_revision, /*last=*/0);
   const auto add = [&](std::string_view key, std::string_view value) {
     // `etcdutl snapshot restore --bump-revision` leaves a revision without a change.
     const auto revision = etcd::backup::DecodeRevision(key);
@@ -103,31 +122,57 @@ Result<mvcc::DurablePoint> WriteHistory(const bolt::Reader& database, const Back
   if (Status s = writer.Flush(); !s.ok()) return s;
 
   // The newest changes may be deletions that are compacted.
-  point.revision = std::max({point.revision, writer.last(), point.compacted_revision});
+  point_.revision = std::max({point_.revision, writer.last(), compacted_revision});
+  writer_ = std::make_unique<Writer>(files_, Writer::Options{kLateWindowBytes, seed_},
+                                     compacted_revision, point_.revision);
+  return CountKeys();
+}
+
+Status History::CountKeys() {
+  const auto keys = files_.NewCursor(mvcc::Family::kLatest);
+  for (keys->Seek(""); keys->Valid(); keys->Next()) {
+    const std::optional<mvcc::LatestMeta> newest = mvcc::DecodeLatest(keys->value());
+    if (!newest) return {StatusCode::kDataLoss, "store: an entry of `latest` cannot be decoded"};
+    ++point_.keys;
+    if (newest->meta.lease != 0) leased_keys_[std::string(keys->key())] = newest->meta.lease;
+  }
+  return keys->status();
+}
+
+Status History::Add(const mvcc::Change& change) {
+  if (Status s = writer_->Add(change); !s.ok()) return s;
+  point_.revision = change.revision.main;
+  if (change.deleted) --point_.keys;
+  if (change.kv.version == 1) ++point_.keys;
+  if (change.kv.lease != 0) {
+    leased_keys_[std::string(change.kv.key)] = change.kv.lease;
+  } else {
+    leased_keys_.erase(change.kv.key);
+  }
+  return OkStatus();
+}
+
+Result<mvcc::DurablePoint> History::Finish(const BackupRecords& records, uint64_t bump_revision) {
+  mvcc::DurablePoint point = point_;
+  point.compacted_revision = records.compacted_revision;
+  point.revision = std::max(point.revision, point.compacted_revision);
   if (point.revision > kMostRevision) {
     return Status(StatusCode::kDataLoss, "its compacted revision is impossible");
   }
-  if (options.bump_revision > 0) {
-    if (options.bump_revision > static_cast<uint64_t>(kMostRevision - point.revision)) {
+  if (bump_revision > 0) {
+    if (bump_revision > static_cast<uint64_t>(kMostRevision - point.revision)) {
       return Status(StatusCode::kInvalidArgument, "--bump-revision is too large");
     }
-    point.revision += static_cast<int64_t>(options.bump_revision);
+    point.revision += static_cast<int64_t>(bump_revision);
     point.compacted_revision = point.revision;
   }
   // A key may name a lease that does not exist any more. As in etcd, it keeps that name, and no
   // lease holds it. The store allows this only after a rebuild of `latest`.
-  bool leases_hold_all = true;
-  if (Status s = VisitNewest(files,
-                             [&](std::string_view, const mvcc::LatestMeta& newest) {
-                               ++point.keys;
-                               const int64_t lease = newest.meta.lease;
-                               if (lease != 0 && !records.HasLease(lease)) leases_hold_all = false;
-                             });
-      !s.ok()) {
-    return s;
-  }
+  const bool leases_hold_all =
+      std::all_of(leased_keys_.begin(), leased_keys_.end(),
+                  [&](const auto& key) { return records.HasLease(key.second); });
   const auto latest = leases_hold_all ? mvcc::LatestState::kRight : mvcc::LatestState::kRebuilt;
-  if (Status s = writer.Write(point, latest); !s.ok()) return s;
+  if (Status s = writer_->Write(point, latest); !s.ok()) return s;
   return point;
 }
 

@@ -51,22 +51,6 @@ Status ReadMeta(const bolt::Reader& database, BackupRecords* to) {
       });
 }
 
-Status ReadAuth(const bolt::Reader& database, auth::State* to) {
-  return VisitBucket(database, backup::kAuthBucket,
-                     [to](std::string_view key, std::string_view value) {
-                       if (key == backup::kAuthEnabled) {
-                         const auto enabled = backup::DecodeFlag(value);
-                         if (!enabled) return Damaged(backup::kAuthBucket);
-                         to->enabled = *enabled;
-                       } else if (key == backup::kAuthRevision) {
-                         const auto revision = backup::DecodeNumber(value);
-                         if (!revision) return Damaged(backup::kAuthBucket);
-                         to->revision = std::max<uint64_t>(*revision, 1);
-                       }
-                       return OkStatus();
-                     });
-}
-
 // The lessor would refuse other ones.
 std::optional<backup::Lease> DecodeLease(std::string_view key, std::string_view value) {
   std::optional<backup::Lease> lease = backup::DecodeLease(key, value);
@@ -75,22 +59,20 @@ std::optional<backup::Lease> DecodeLease(std::string_view key, std::string_view 
   return sound ? lease : std::nullopt;
 }
 
-Status WriteLeases(const BackupRecords& records, mvcc::SortedFiles& files, lease::Lessor& lessor,
-                   mvcc::LeaseObserver& holder, mvcc::WriteTxn& txn) {
+void WriteLeases(const BackupRecords& records, const LeasedKeys& keys, lease::Lessor& lessor,
+                 mvcc::LeaseObserver& holder, mvcc::WriteTxn& txn) {
   for (const backup::Lease& lease : records.leases) {
     const Status granted = lessor.Grant(txn, lease.id, lease.ttl);
     CHECK(granted.ok(), granted.ToString());
     lessor.Checkpoint(txn, lease.id, lease.remaining);
   }
-  return VisitNewest(files, [&](std::string_view key, const mvcc::LatestMeta& newest) {
-    const int64_t lease = newest.meta.lease;
-    if (lease != 0 && records.HasLease(lease)) holder.OnLeaseChange(txn, key, 0, lease);
-  });
+  for (const auto& [key, lease] : keys) {
+    if (records.HasLease(lease)) holder.OnLeaseChange(txn, key, 0, lease);
+  }
 }
 
-void WriteAuth(const BackupRecords& records, std::string_view token_secret, mvcc::WriteTxn& txn) {
-  auth::State state = records.auth;
-  if (state.enabled) state.token_secret = token_secret;
+void WriteAuth(const BackupRecords& records, mvcc::WriteTxn& txn) {
+  const auth::State& state = records.auth;
   txn.SetSystem(auth::kStateKey, auth::Encode(state));
   for (const backup::User& user : records.users) {
     auth::User to{.password_hash = user.password_hash,
@@ -118,16 +100,11 @@ bool BackupRecords::HasLease(int64_t id) const {
 
 Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database) {
   BackupRecords records;
-  const auto decode_alarm = [](std::string_view key, std::string_view) {
-    return backup::DecodeAlarm(key);
-  };
   if (Status s = ReadMeta(database, &records); !s.ok()) return s;
   if (Status s = ReadAll(database, backup::kLeaseBucket, DecodeLease, &records.leases); !s.ok()) {
     return s;
   }
-  if (Status s = ReadAll(database, backup::kAlarmBucket, decode_alarm, &records.alarms); !s.ok()) {
-    return s;
-  }
+  if (Status s = ReadAlarms(database, &records.alarms); !s.ok()) return s;
   if (Status s = ReadAuth(database, &records.auth); !s.ok()) return s;
   if (Status s = ReadAll(database, backup::kUsersBucket, backup::DecodeUser, &records.users);
       !s.ok()) {
@@ -140,18 +117,30 @@ Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database) {
   return records;
 }
 
-Status VisitNewest(mvcc::SortedFiles& files, NewestVisitor visit) {
-  const auto keys = files.NewCursor(mvcc::Family::kLatest);
-  for (keys->Seek(""); keys->Valid(); keys->Next()) {
-    const std::optional<mvcc::LatestMeta> newest = mvcc::DecodeLatest(keys->value());
-    if (!newest) return {StatusCode::kDataLoss, "store: an entry of `latest` cannot be decoded"};
-    visit(keys->key(), *newest);
-  }
-  return keys->status();
+Status ReadAlarms(const bolt::Reader& database, std::vector<alarm::Alarm>* to) {
+  const auto decode_alarm = [](std::string_view key, std::string_view) {
+    return backup::DecodeAlarm(key);
+  };
+  return ReadAll(database, backup::kAlarmBucket, decode_alarm, to);
 }
 
-Status WriteRecords(const BackupRecords& records, std::string_view token_secret,
-                    mvcc::SortedFiles& files, mvcc::Store& store) {
+Status ReadAuth(const bolt::Reader& database, auth::State* to) {
+  return VisitBucket(database, backup::kAuthBucket,
+                     [to](std::string_view key, std::string_view value) {
+                       if (key == backup::kAuthEnabled) {
+                         const auto enabled = backup::DecodeFlag(value);
+                         if (!enabled) return Damaged(backup::kAuthBucket);
+                         to->enabled = *enabled;
+                       } else if (key == backup::kAuthRevision) {
+                         const auto revision = backup::DecodeNumber(value);
+                         if (!revision) return Damaged(backup::kAuthBucket);
+                         to->revision = std::max<uint64_t>(*revision, 1);
+                       }
+                       return OkStatus();
+                     });
+}
+
+void WriteRecords(const BackupRecords& records, const LeasedKeys& keys, mvcc::Store& store) {
   alarm::Alarms alarms(store);
   version::Versions versions(store, {version::kFirst, version::kGuardedCommands});
   lease::Lessor lessor(store);
@@ -160,13 +149,10 @@ Status WriteRecords(const BackupRecords& records, std::string_view token_secret,
   if (records.has_auth()) {
     // Earlier versions do not know users.
     versions.Agree(txn, version::kGuardedCommands);
-    WriteAuth(records, token_secret, txn);
+    WriteAuth(records, txn);
   }
-  if (Status s = WriteLeases(records, files, lessor, *store.observers().lease, txn); !s.ok()) {
-    return s;
-  }
+  WriteLeases(records, keys, lessor, *store.observers().lease, txn);
   txn.Commit();
-  return OkStatus();
 }
 
 }  // namespace cairn::offline

@@ -2,10 +2,11 @@
 // it. What the file says of the members of the old cluster is ignored.
 #pragma once
 
-#include <absl/functional/function_ref.h>
+#include <absl/container/btree_map.h>
 
 #include <cstdint>
-#include <string_view>
+#include <functional>
+#include <string>
 #include <vector>
 
 #include "src/alarm/alarms.h"
@@ -13,8 +14,6 @@
 #include "src/base/status.h"
 #include "src/bolt/reader.h"
 #include "src/etcd/backup/records.h"
-#include "src/mvcc/codec.h"
-#include "src/mvcc/sorted_files.h"
 #include "src/mvcc/store.h"
 
 namespace cairn::offline {
@@ -34,14 +33,17 @@ struct BackupRecords {
 // DataLoss: the database is damaged, or a part of it is missing. Other errors are those of its
 // file.
 Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database);
+// Two small parts of them.
+Status ReadAlarms(const bolt::Reader& database, std::vector<alarm::Alarm>* to);
+Status ReadAuth(const bolt::Reader& database, auth::State* to);
 
-// Visits the newest version of each key that exists.
-using NewestVisitor = absl::FunctionRef<void(std::string_view key, const mvcc::LatestMeta& newest)>;
-Status VisitNewest(mvcc::SortedFiles& files, NewestVisitor visit);
+// The lease of each key that exists and names one.
+using LeasedKeys = absl::btree_map<std::string, int64_t, std::less<>>;
 
-// Writes the records in one entry, the first one of `store`. `files` are the store's, and hold the
-// keys already. `token_secret` must be the same on all members.
-Status WriteRecords(const BackupRecords& records, std::string_view token_secret,
-                    mvcc::SortedFiles& files, mvcc::Store& store);
+// Writes the records in one entry, the first one of `store`, which holds the keys already.
+//
+// There is no secret for tokens among them. All members need the same one, and anybody could
+// compute one that came from the backup. The cluster draws it at the first login.
+void WriteRecords(const BackupRecords& records, const LeasedKeys& keys, mvcc::Store& store);
 
 }  // namespace cairn::offline

@@ -1,15 +1,10 @@
 // Makes a member of a new cluster from a backup: `cairn restore`. See docs/backup.md.
 //
-// All members of the new cluster must do this with the same file. Then each of them begins with the
-// same state, after the same first entry of the log. Raft takes this for a log that was cut there.
-//
-// Until the member's identity is written, which is the last step, no start accepts the folder. So an
-// interrupted restore can only be repeated.
+// All members of the new cluster must do this with the same file.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -17,7 +12,7 @@
 #include "src/base/status.h"
 #include "src/config/data_dir.h"
 #include "src/env/env.h"
-#include "src/mvcc/codec.h"
+#include "src/offline/new_member.h"
 #include "src/offline/offline.h"
 
 namespace cairn::offline {
@@ -25,20 +20,15 @@ namespace cairn::offline {
 struct RestoreOptions {
   std::string backup;  // path
   bool check_hash = true;
-  uint64_t bump_revision = 0;  // HistoryOptions
+  uint64_t bump_revision = 0;  // History::Finish
   // Who the member will be, as at a first start. `complete` and `log` are set here.
   config::Identity identity;
   // Must not hold a member. The files are created here, so `files` must allow that.
   OfflineFolder folder;
 };
 
-struct Restored {
+struct Restored : MemberSummary {
   std::string backup;
-  std::string data_dir;
-  config::Identity identity;
-  mvcc::DurablePoint point;
-  size_t leases = 0, users = 0, roles = 0, alarms = 0;
-  bool authentication = false;
 };
 // What was restored, and what to do next. For people.
 std::string Describe(const Restored& restored);

@@ -248,7 +248,7 @@ TEST_F(LoneRestoreTest, UsersRolesAndAlarmsAreBack) {
   auth::Directory directory(StoreOf(0));
   EXPECT_TRUE(directory.enabled());
   EXPECT_EQ(directory.revision(), 9u);
-  EXPECT_EQ(directory.token_secret().size(), auth::kSecretBytes);
+  EXPECT_EQ(directory.token_secret(), "") << "whoever has the backup could compute any other";
   EXPECT_EQ(directory.FindUser("root")->password_hash, "$2a$10$hash");
   EXPECT_EQ(directory.FindUser("ann")->roles, (std::vector<std::string>{"app", "reader"}));
   EXPECT_TRUE(directory.MayWrite({"ann"}, {"/a/1", ""}).ok());

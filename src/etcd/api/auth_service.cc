@@ -1,6 +1,6 @@
 #include "src/etcd/api/auth_service.h"
 
-#include <array>
+#include <memory>
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
@@ -8,6 +8,7 @@
 #include "src/etcd/api/errors.h"
 #include "src/etcd/api/message.h"
 #include "src/etcd/api/propose.h"
+#include "src/etcd/state/auth_applier.h"
 #include "src/etcd/state/membership_applier.h"
 
 namespace cairn::etcd {
@@ -57,23 +58,42 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
 
 void AuthService::Authenticate(const http::CallInfo& info, std::string_view message,
                                http::UnaryCall call) {
-  methods_.AfterCatchUp(info, message, std::move(call),
-                        [this](std::string_view bytes, http::UnaryCall& held) {
-                          etcdserverpb::AuthenticateRequest request;
-                          if (!Parse(bytes, &request)) return held.Fail(MalformedRequest());
-                          // Clients with a user and a password continue without them, but only if the error has
-                          // etcd's exact text.
-                          if (!directory_.enabled())
-                            return held.Fail(EtcdError(Reason::kAuthNotEnabled));
-                          login_.LogIn(request.name(), request.password(),
-                                       [this, call = held](Result<std::string> token) mutable {
-                                         if (!token.ok())
-                                           return call.Fail(ToEtcdError(token.status()));
-                                         etcdserverpb::AuthenticateResponse response;
-                                         response.set_token(*std::move(token));
-                                         Reply(&response, call);
-                                       });
-                        });
+  auto work = [this, deadline = methods_.Deadline(info)](std::string_view bytes,
+                                                         http::UnaryCall& held) {
+    if (!directory_.enabled() || !directory_.token_secret().empty()) return LogIn(bytes, held);
+    // A restored cluster has no secret for tokens yet. The first one in the log counts.
+    const Conditions as_root{
+        .caller = std::make_shared<const auth::Caller>(auth::Caller{std::string(auth::kRoot)})};
+    std::string command;
+    ProposeCommand(
+        replica_, CommandKind::kAuthEnable, as_root, deadline, DrawSecret() + kOnlyIfEnabled,
+        &command,
+        [this, request = std::string(bytes), held](const Result<std::string>& set) mutable {
+          if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
+          LogIn(request, held);
+        });
+  };
+  methods_.AfterCatchUp(info, message, std::move(call), std::move(work));
+}
+
+void AuthService::LogIn(std::string_view message, http::UnaryCall call) {
+  etcdserverpb::AuthenticateRequest request;
+  if (!Parse(message, &request)) return call.Fail(MalformedRequest());
+  // Clients with a user and a password continue without them, but only if the error has etcd's
+  // exact text.
+  if (!directory_.enabled()) return call.Fail(EtcdError(Reason::kAuthNotEnabled));
+  login_.LogIn(request.name(), request.password(), [this, call](Result<std::string> token) mutable {
+    if (!token.ok()) return call.Fail(ToEtcdError(token.status()));
+    etcdserverpb::AuthenticateResponse response;
+    response.set_token(*std::move(token));
+    Reply(&response, call);
+  });
+}
+
+std::string AuthService::DrawSecret() {
+  std::string secret(auth::kSecretBytes, '\0');
+  executor_.FillSecret(secret);
+  return secret;
 }
 
 void AuthService::AuthStatus(const http::CallInfo& info, std::string_view message,
@@ -90,9 +110,7 @@ void AuthService::AuthStatus(const http::CallInfo& info, std::string_view messag
 }
 
 void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
-  std::array<char, auth::kSecretBytes> secret;
-  executor_.FillSecret(secret);
-  ChangeAsAsked<CommandKind::kAuthEnable>(info, {secret.data(), secret.size()}, std::move(call));
+  ChangeAsAsked<CommandKind::kAuthEnable>(info, DrawSecret(), std::move(call));
 }
 
 void AuthService::AuthDisable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {

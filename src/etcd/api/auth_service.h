@@ -45,6 +45,9 @@ class AuthService {
   void RoleGet(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void RoleList(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
 
+  void LogIn(std::string_view message, http::UnaryCall call);
+  std::string DrawSecret();
+
   struct Change {
     CommandKind kind;
     Conditions conditions;

@@ -67,6 +67,10 @@ Status ParseAndDo(Directory& directory, ApplyContext& context, std::string_view 
 }
 
 Status Enable(Directory& directory, ApplyContext& context, std::string_view secret) {
+  if (secret.size() == auth::kSecretBytes + 1 && secret.back() == kOnlyIfEnabled) {
+    if (!directory.enabled()) return OkStatus();
+    secret.remove_suffix(1);
+  }
   if (secret.size() != auth::kSecretBytes) return Malformed();
   return directory.Enable(context.txn(), secret);
 }

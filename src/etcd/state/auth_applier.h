@@ -17,6 +17,10 @@
 
 namespace cairn::etcd {
 
+// May follow the secret of kAuthEnable. Then the command only supplies a missing secret, and cannot
+// undo a kAuthDisable that has overtaken it.
+inline constexpr char kOnlyIfEnabled = 1;
+
 class AuthApplier final : public CommandApplier {
  public:
   AuthApplier(auth::Directory& directory, std::unique_ptr<CommandApplier> next)

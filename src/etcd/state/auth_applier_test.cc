@@ -111,6 +111,16 @@ TEST_F(AuthApplierTest, AMalformedBodyChangesNothing) {
   });
 }
 
+TEST_F(AuthApplierTest, ALateSecretNeitherSwitchesOnNorReplacesTheFirst) {
+  const std::string late = std::string(auth::kSecretBytes, 'l') + kOnlyIfEnabled;
+  ForEachChange([&](CommandKind kind, const std::string& body) {
+    ASSERT_TRUE(Do(kind, body).ok());
+    const std::string before = Records();
+    EXPECT_TRUE(Do(CommandKind::kAuthEnable, late).ok());
+    EXPECT_EQ(Records(), before) << static_cast<int>(kind);
+  });
+}
+
 TEST_F(AuthApplierTest, APlainPasswordIsMalformed) {
   etcdserverpb::AuthUserAddRequest add;
   add.set_name("u");
