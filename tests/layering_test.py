@@ -38,13 +38,14 @@ LAYERS = [
     ["src/offline"],
     ["src/server"],
     ["src/client"],
+    ["src/migration"],
     ["src/cli"],
 ]
 RANK = {folder: rank for rank, folders in enumerate(LAYERS) for folder in folders}
 
 # Only the code that starts a process (src/cli, sim, tests) chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix", "src/env/sim")
-IMPLEMENTATION_USERS = ("src/cli", "src/client", "sim", "bench", "fuzz", "tests")
+IMPLEMENTATION_USERS = ("src/cli", "src/client", "src/migration", "sim", "bench", "fuzz", "tests")
 
 PURE = ["src/raft"]
 # Standard headers that the core must not include, because it could then not be replayed.

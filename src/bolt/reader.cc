@@ -71,8 +71,8 @@ Result<std::optional<Meta>> FindMeta(env::File& file) {
 // One visit of a tree.
 class Reader::Walk {
  public:
-  Walk(const Reader& reader, ElementVisitor visit)
-      : reader_(reader), visit_(visit), unused_pages_(reader.meta_.end) {}
+  Walk(const Reader& reader, ElementVisitor visit, std::string_view from = {})
+      : reader_(reader), visit_(visit), from_(from), unused_pages_(reader.meta_.end) {}
 
   Status Tree(PageId root) { return Page(root, 0); }
   // `bytes`: the page of an inline bucket, which has no id.
@@ -104,12 +104,21 @@ class Reader::Walk {
     const size_t elements_end = sizeof header + header.count * sizeof(LeafElement);
     if (elements_end > bytes.size()) return Damaged(id, "has too many elements");
     for (size_t at = sizeof header; at < elements_end; at += sizeof(LeafElement)) {
+      const size_t next = at + sizeof(BranchElement);
+      if (branch && next < elements_end && BeginsBeforeFrom(bytes, next)) continue;
       if (Status s = branch ? Below(id, bytes, at, level) : Leaf(id, bytes, at, elements_end);
           !s.ok()) {
         return s;
       }
     }
     return OkStatus();
+  }
+
+  // A branch element has the first key of the page below it.
+  bool BeginsBeforeFrom(std::string_view bytes, size_t at) const {
+    const auto element = Load<BranchElement>(bytes, at);
+    const uint64_t begin = uint64_t{at} + element.position;
+    return begin <= bytes.size() && bytes.substr(begin, element.key_size) < from_;
   }
 
   Status Below(PageId id, std::string_view bytes, size_t at, int level) {
@@ -128,12 +137,14 @@ class Reader::Walk {
     const std::string_view key = bytes.substr(begin, element.key_size);
     if (key <= last_key_) return Damaged(id, "has keys that are not in order");
     last_key_ = key;
+    if (key < from_) return OkStatus();
     return visit_({key, bytes.substr(begin + element.key_size, element.value_size),
                    (element.flags & kBucketElement) != 0});
   }
 
   const Reader& reader_;
   const ElementVisitor visit_;
+  const std::string_view from_;
   std::string last_key_;   // no key is empty
   uint64_t unused_pages_;  // of the whole file; a tree uses each page once
 };
@@ -168,7 +179,7 @@ Result<std::string> Reader::ReadPage(PageId id) const {
   return bytes;
 }
 
-Result<bool> Reader::Visit(std::string_view bucket, Visitor visit) const {
+Result<bool> Reader::Visit(std::string_view bucket, Visitor visit, std::string_view from) const {
   std::optional<std::string> found;
   const auto compare = [&](const Element& element) {
     if (element.is_bucket && element.key == bucket) found = element.value;
@@ -182,7 +193,7 @@ Result<bool> Reader::Visit(std::string_view bucket, Visitor visit) const {
     if (!element.is_bucket) return visit(element.key, element.value);
     return Damaged(place.root, "has a bucket within a bucket");
   };
-  Walk walk(*this, visit_record);
+  Walk walk(*this, visit_record, from);
   const Status visited = place.root != 0
                              ? walk.Tree(place.root)
                              : walk.InlineTree(std::string_view(*found).substr(sizeof place));

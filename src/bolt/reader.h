@@ -16,8 +16,8 @@ namespace cairn::bolt {
 
 class Reader {
  public:
-  // The database is the first `bytes` bytes of `file`, which outlives the reader. It must not
-  // change.
+  // The database is the first `bytes` bytes of `file`, which outlives the reader. If it changes,
+  // visits may return anything.
   //   InvalidArgument  the file is no database
   //   DataLoss         it is damaged, or its end is missing
   static Result<Reader> Open(env::File& file, uint64_t bytes);
@@ -27,7 +27,11 @@ class Reader {
   // Visits the records of a bucket in the order of their keys. False: there is no such bucket.
   // DataLoss: a page is damaged; the records before it have been visited. Other errors are those of
   // `visit` and of the file.
-  Result<bool> Visit(std::string_view bucket, Visitor visit) const;
+  // Records before the key `from` are skipped, and most of their pages are not read.
+  Result<bool> Visit(std::string_view bucket, Visitor visit, std::string_view from = {}) const;
+
+  // Rises with each change of the database.
+  uint64_t transaction() const { return meta_.transaction; }
 
  private:
   struct Element {

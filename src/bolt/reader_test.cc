@@ -219,5 +219,22 @@ TEST(BoltReaderTest, FlippedBitsAreSurvived) {
   EXPECT_GT(noticed, 100u);
 }
 
+TEST(BoltReaderFromTest, AVisitBeginsAtAnyKey) {
+  const Buckets buckets = Example(300);
+  const Pairs& all = buckets.at("key");
+  Bytes file(WriteBuckets(buckets));
+  const Reader reader = *Reader::Open(file, *file.Size());
+  for (int i = 0; i <= 600; ++i) {
+    const std::string from = "k" + Number(i / 2) + (i % 2 == 0 ? "" : " and a half");
+    Pairs found;
+    const auto collect = [&](std::string_view key, std::string_view value) {
+      found.emplace(key, value);
+      return OkStatus();
+    };
+    ASSERT_TRUE(reader.Visit("key", collect, from).ok());
+    ASSERT_EQ(found, Pairs(all.lower_bound(from), all.end())) << from;
+  }
+}
+
 }  // namespace
 }  // namespace cairn::bolt

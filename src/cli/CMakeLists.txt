@@ -1,4 +1,5 @@
-cairn_library(cli SOURCES command_line.cc restore_flags.cc DEPS cairn_config)
+cairn_library(cli SOURCES command_line.cc member_flags.cc migrate_flags.cc restore_flags.cc
+  DEPS cairn_config cairn_migration)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 cairn_test(cli_test SOURCES command_line_test.cc DEPS cairn_cli cairn_env_posix)
 

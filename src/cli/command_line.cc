@@ -34,9 +34,11 @@ constexpr std::string_view kUsage =
     "                   cluster of one member; shows what may be lost, and needs --yes\n"
     "  restore FILE [flags]\n"
     "                   make a member of a new cluster from a backup, of cairn or of etcd\n"
+    "  migrate --from ENDPOINTS [flags]\n"
+    "                   make a member of a new cluster from a running etcd\n"
     "  config [flags]   check the settings that `server` would read (flags, environment, file)\n"
     "                   and print them as one configuration file\n"
-    "  help COMMAND     the flags of `server`, `config`, `verify`, `recover` or `restore`\n"
+    "  help COMMAND     the flags of a command\n"
     "  version          the version (also --version)\n"
     "\n"
     "If the program is installed as etcd, it takes the server's flags directly.\n";
@@ -114,7 +116,8 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "config") return Print(kConfigUsage);
   if (topic == "verify") return Print(kVerifyUsage);
   if (topic == "recover") return Print(kRecoverUsage);
-  if (topic == "restore") return Print(kRestoreUsage);
+  if (topic == "restore") return Print(RestoreUsage());
+  if (topic == "migrate") return Print(MigrateUsage());
   if (topic.empty() || topic == "help" || topic == "version") return Print(kUsage);
   return Status(StatusCode::kInvalidArgument,
                 "there is no help on " + Quoted(topic) + "; see `cairn help`");
@@ -338,6 +341,15 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     auto flags = ReadRestoreFlags(rest.subspan(1), look_up, &request.config);
     if (!flags.ok()) return flags.status();
     request.restore = *std::move(flags);
+    return request;
+  }
+  if (command == "migrate") {
+    if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
+    Request request;
+    request.action = Action::kMigrate;
+    auto flags = ReadMigrateFlags(rest.subspan(1), environment, look_up, &request.config);
+    if (!flags.ok()) return flags.status();
+    request.migrate = *std::move(flags);
     return request;
   }
   if (command == "version" || command == "--version" || command == "-version")

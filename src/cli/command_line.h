@@ -6,13 +6,14 @@
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/cli/migrate_flags.h"
 #include "src/cli/restore_flags.h"
 #include "src/config/config.h"
 #include "src/env/file.h"
 
 namespace cairn::cli {
 
-enum class Action : uint8_t { kPrint, kServe, kVerify, kRecover, kRestore };
+enum class Action : uint8_t { kPrint, kServe, kVerify, kRecover, kRestore, kMigrate };
 
 // Flags for a member's folder while no member runs in it.
 struct FolderFlags {
@@ -26,9 +27,10 @@ struct FolderFlags {
 struct Request {
   Action action = Action::kPrint;
   std::string text;           // kPrint: what to print on stdout, with its end of line
-  config::Config config;      // kServe, kRestore
+  config::Config config;      // kServe, kRestore, kMigrate
   FolderFlags folder;         // kVerify, kRecover
   RestoreFlags restore = {};  // kRestore
+  MigrateFlags migrate = {};  // kMigrate
   bool as_etcd = false;       // the program is called etcd
 };
 

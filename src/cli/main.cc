@@ -1,7 +1,7 @@
 // cairn: the one binary. Its exit status:
 //
 //     0   SIGTERM or SIGINT stopped it
-//     1   a member cannot start, `verify` finds damage, or `recover` or `restore` does nothing
+//     1   a member cannot start, `verify` finds damage, or another command does nothing
 //     2   wrong command line, or `verify` and `recover` find no stopped member
 //     3   the member was removed from its cluster, or has run before and lost its data; 0 if the
 //         program is called etcd
@@ -27,6 +27,8 @@
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/member/log_folder.h"
+#include "src/migration/migration.h"
+#include "src/migration/source.h"
 #include "src/offline/lone_member.h"
 #include "src/offline/offline.h"
 #include "src/offline/restore.h"
@@ -325,15 +327,20 @@ config::Identity NewIdentity(const config::Config& config, Random& random) {
           .first_members = config.initial_cluster};
 }
 
+offline::OfflineFolder NewFolder(const config::Config& config) {
+  offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, env::posix::MemoryLimit());
+  folder.files = member::RocksDbFilesKind();
+  return folder;
+}
+
 int Restore(const config::Config& config, const RestoreFlags& flags) {
   env::posix::RealEnv real;
-  offline::RestoreOptions options{
-      .backup = flags.backup,
-      .check_hash = flags.check_hash,
-      .bump_revision = flags.bump_revision,
-      .identity = NewIdentity(config, real.env().executor.random()),
-      .folder = offline::RealFolder(config.data_dir, config.wal_dir, env::posix::MemoryLimit())};
-  options.folder.files = member::RocksDbFilesKind();
+  offline::RestoreOptions options{.backup = flags.backup,
+                                  .check_hash = flags.check_hash,
+                                  .bump_revision = flags.bump_revision,
+                                  .identity = NewIdentity(config, real.env().executor.random()),
+                                  .folder = NewFolder(config)};
   Result<offline::Restored> outcome = Status(StatusCode::kInternal, "it did not end");
   const auto restoring =
       offline::Restore(real.env(), std::move(options), [&](Result<offline::Restored> restored) {
@@ -343,6 +350,33 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
   real.loop().Run();
   if (!outcome.ok()) return Complain(outcome.status().message(), kCannotStart);
   std::fputs(offline::Describe(*outcome).c_str(), stdout);
+  return 0;
+}
+
+void Say(const std::string& line) {
+  std::puts(line.c_str());
+  std::fflush(stdout);
+}
+
+int Migrate(const config::Config& config, const MigrateFlags& flags) {
+  env::posix::RealEnv real;
+  const auto dialer = client::Dialer::Create(real.env(), flags.etcd);
+  if (!dialer.ok()) return Complain(dialer.status().message(), kBadCommandLine);
+  if (flags.freeze) {
+    const auto source = migration::Source::Find(real.loop(), **dialer);
+    const Status frozen = source.ok() ? source->Freeze() : source.status();
+    if (!frozen.ok()) return Complain(frozen.message(), kCannotStart);
+    Say("etcd is frozen: it refuses writes, and each `cairn migrate` finishes now");
+    return 0;
+  }
+  env::posix::RaiseOpenFileLimit();
+  const migration::Options options{.identity = NewIdentity(config, real.loop().random()),
+                                   .folder = NewFolder(config),
+                                   .etcd_data_dir = flags.etcd_data_dir,
+                                   .say = Say};
+  const auto member = migration::Migrate(real.loop(), **dialer, options);
+  if (!member.ok()) return Complain(member.status().message(), kCannotStart);
+  Say("migrated: " + offline::Describe(*member) + "Stop etcd, and start this member.");
   return 0;
 }
 
@@ -358,7 +392,8 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
   const bool serve = request->action == Action::kServe;
   const bool restore = request->action == Action::kRestore;
-  const Status places = serve || restore
+  const bool migrate = request->action == Action::kMigrate;
+  const Status places = serve || restore || migrate
                             ? CheckPlaces(request->config.data_dir, request->config.wal_dir)
                             : CheckPlaces(request->folder.data_dir, request->folder.wal_dir);
   if (!places.ok()) return Complain(places.message(), kBadCommandLine);
@@ -368,6 +403,7 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
     return status == kRemoved && request->as_etcd ? 0 : status;
   }
   if (restore) return Restore(request->config, request->restore);
+  if (migrate) return Migrate(request->config, request->migrate);
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
   std::fputs(request->text.c_str(), stdout);

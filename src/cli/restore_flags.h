@@ -4,14 +4,13 @@
 #include <cstdint>
 #include <span>
 #include <string>
-#include <string_view>
 
 #include "src/base/status.h"
 #include "src/config/config.h"
 
 namespace cairn::cli {
 
-extern const std::string_view kRestoreUsage;
+std::string RestoreUsage();
 
 struct RestoreFlags {
   std::string backup;  // path

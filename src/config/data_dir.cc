@@ -328,8 +328,8 @@ Status DataDir::ForgetRestore() {
 Status DataDir::RefuseRemains() {
   if (files_.Exists(member_dir_ + "/" + std::string(kRestoreMark))) {
     return Refused("a restore into " + Quoted(data_dir_) +
-                   " did not finish; run `cairn restore` again, or give this member an empty "
-                   "directory");
+                   " did not finish; run `cairn restore` again (or `cairn migrate`, if that began "
+                   "it), or give this member an empty directory");
   }
   const auto has_log = HasLog();
   if (!has_log.ok()) return has_log.status();

@@ -10,9 +10,13 @@ OPS_IN_TXN = 128  # the default limit of a member
 EVERYTHING = {"key": "AA==", "range_end": "AA=="}
 
 
-def text(encoded):
+def encoded(plain):
+    return base64.b64encode(plain.encode()).decode()
+
+
+def text(base64_text):
     """Converts bytes from the gateway to text with one character per byte."""
-    value = base64.b64decode(encoded)
+    value = base64.b64decode(base64_text)
     if len(value) > LONGEST:
         return f"{len(value)} bytes, SHA-256 {hashlib.sha256(value).hexdigest()}"
     return value.decode("latin-1")
@@ -43,7 +47,7 @@ def events_from(member, first, last):
             result = json.loads(line)["result"]
             assert not result.get("canceled"), result
             events += result.get("events", [])
-            if events and int(events[-1]["kv"]["mod_revision"]) == last:
+            if events and int(events[-1]["kv"]["mod_revision"]) >= last:
                 return events
     raise AssertionError(f"the watch ended before revision {last}")
 

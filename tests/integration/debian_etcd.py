@@ -1,4 +1,4 @@
-"""Debian's etcd, alone in its cluster, whatever program the other members of a test run."""
+"""Debian's etcd, by default alone in its cluster, whatever program the other members of a test run."""
 
 import json
 import os
@@ -14,10 +14,13 @@ class Etcd(Member):
         super().__init__(name, *free_ports(2), folder)
         self.initial_cluster = f"{name}={self.peer_url()}"
 
-    def start(self, descriptors=None):
+    def launch(self):
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(["etcd", *self.flags()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             start_new_session=True, env=ENVIRONMENT)
+
+    def start(self, descriptors=None):
+        self.launch()
         wait_for(lambda: self.healthy() or not self.running(), f"{self.name} serves", explain=self.log_text)
         if not self.running():
             raise AssertionError(f"etcd ended with status {self.process.returncode}\n{self.log_text()}")

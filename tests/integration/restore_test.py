@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Backups that etcd has written become a cluster with everything that the etcd had, and can go back into an etcd."""
 
-import base64
 import gzip
 import json
 import pathlib
@@ -12,14 +11,11 @@ import unittest
 import contents
 import needs
 from cluster import Cluster, Member, run_cairn
+from contents import encoded
 from debian_etcd import Etcd
 
 needs.program("etcd-server", "etcd")
 ROOT = "--user=root:root-password"
-
-
-def encoded(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 def fill(etcd):
@@ -62,6 +58,7 @@ def comparable(member):
     between programs; and the remaining seconds of each lease."""
     found, left = contents.read(member)
     del found["cluster"], found["members"]
+    del found["hashes"][str(found["compacted revision"])]  # etcd 3.5 remembers this one from the compaction
     return found, found.pop("hashes"), left
 
 
