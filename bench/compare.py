@@ -36,7 +36,7 @@ QUICK = {"rounds": 1, "seconds": 2.0, "warmup": 0.5, "keys": 50_000, "idle_watch
 def parser() -> argparse.ArgumentParser:
     result = argparse.ArgumentParser(prog="./x bench", description=__doc__)
     result.add_argument("--shapes", default="", help='comma-separated, or "all"; of: ' + ", ".join(shapes.ALL) +
-                        " (default: all but limited, join, failover and planned-stop)")
+                        " (default: all but limited, join, backup, migration, failover and planned-stop)")
     result.add_argument("--systems", default="etcd,cairn", help="one or both of etcd, cairn")
     result.add_argument("--against", type=pathlib.Path, metavar="BINARY",
                         help="compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and "
@@ -56,7 +56,7 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--watchers", type=int, default=1000, help="of one key (default 1,000)")
     result.add_argument("--idle-watches", type=int, default=100_000, help="default 100,000; a tenth of it as streams")
     result.add_argument("--restart-mb", type=float, default=1000,
-                        help="data of the restart and join shapes (default 1,000)")
+                        help="data of the restart, join, backup and migration shapes (default 1,000)")
     result.add_argument("--large-mb", type=float, default=4096, help="data of the limited shape (default 4,096 MiB)")
     result.add_argument("--limit-mb", type=float, default=1024,
                         help="memory of each of its members (default 1,024 MiB)")

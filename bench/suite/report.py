@@ -26,6 +26,11 @@ FIGURES = [
     ("compaction_over_idle", "compaction / alone", False), ("hash_over_idle", "hash / alone", False),
     ("list_over_idle", "list / alone", False), ("join_s", "join s", False),
     ("rate_over_alone", "rate / alone", True), ("p99_over_alone", "p99 / alone", False),
+    ("backup_mb", "backup MB", False), ("backup_s", "backup s", False),
+    ("planning_rate_over_alone", "plan: rate / alone", True),
+    ("planning_p99_us_over_alone", "plan: p99 / alone", False),
+    ("sending_rate_over_alone", "send: rate / alone", True), ("sending_p99_us_over_alone", "send: p99 / alone", False),
+    ("copy_s", "copy s", False), ("finish_s", "finish s", False),
     ("logins_rate", "logins /s", True),
 ]
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Callable, Sequence
 
 from .context import Context, Outcomes, each_on_its_own
-from . import failover, joining, limited, noise, steady, storing, watching
+from . import backing_up, failover, joining, limited, migrating, noise, steady, storing, watching
 
 
 @dataclass(frozen=True)
@@ -30,6 +30,8 @@ GROUPS = [
     Group(("noise",), each_on_its_own(noise.measure_one), noise.seconds, False, True),
     Group(("limited",), limited.measure, limited.seconds, False, False),
     Group(("join",), each_on_its_own(joining.measure_one), joining.seconds, False, False),
+    Group(("backup",), each_on_its_own(backing_up.measure_one), backing_up.seconds, False, False),
+    Group(("migration",), migrating.measure, migrating.seconds, False, False),
     Group(tuple(failover.SHAPES), failover.measure, failover.seconds, False, False),
 ]
 ALL = [shape for group in GROUPS for shape in group.shapes]
