@@ -1,0 +1,36 @@
+// Settings: the user's options, and what follows from them for the parts of a node.
+#pragma once
+
+#include <string>
+
+#include "cairn/node.h"
+#include "src/node/roster.h"
+#include "src/transport/transport.h"
+
+namespace cairn::node {
+
+struct Settings : NodeOptions {
+  // The same on all nodes, because it limits the size of an entry. Only tests change it.
+  uint64_t segment_bytes = 4 * Node::kMaxCommandBytes;
+
+  NodeId self() const { return NodeId(id); }
+  env::Duration heartbeat() const { return env::Duration(election_timeout) / 10; }
+
+  Addresses listed() const {
+    Addresses addresses;
+    for (const auto& [member, address] : members) addresses[NodeId(member)] = address;
+    return addresses;
+  }
+
+  transport::Options TransportOptions(ClusterId cluster) const {
+    transport::Options options;
+    options.cluster = cluster;
+    options.self = self();
+    options.self_name = NameOf(self());
+    options.self_urls = {members.at(id)};
+    options.listen = {{listen.empty() ? members.at(id) : listen}};
+    return options;
+  }
+};
+
+}  // namespace cairn::node
