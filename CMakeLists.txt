@@ -14,8 +14,11 @@ set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers to build with")
 option(CAIRN_EXPENSIVE_CHECKS "Invariants that cost more than the work they guard" OFF)
 # Never in a build that anybody uses: src/base/mutation.h.
 option(CAIRN_MUTATIONS "Known bugs that the simulator can switch on, to show that it finds them" OFF)
-# For other projects (docs/library.md): cairn::raft, for which no package need be installed.
-option(CAIRN_RAFT_ONLY "Nothing but the Raft core" OFF)
+# For other projects (docs/library-build.md).
+include(CMakeDependentOption)
+option(CAIRN_RAFT_ONLY "Nothing but the Raft core, for which no package need be installed" OFF)
+cmake_dependent_option(CAIRN_SERVER "The program cairn beside the library" ${PROJECT_IS_TOP_LEVEL} "NOT CAIRN_RAFT_ONLY" OFF)
+cmake_dependent_option(CAIRN_INSTALL "Build and install the library" ${PROJECT_IS_TOP_LEVEL} "NOT CAIRN_EXPENSIVE_CHECKS" OFF)
 
 find_program(CCACHE ccache)
 if(CCACHE)
@@ -28,11 +31,27 @@ include(cairn)
 if(CAIRN_RAFT_ONLY)
   add_subdirectory(src/base)
   add_subdirectory(src/raft)
+  include(cmake/library.cmake)
   return()
 endif()
 
 find_package(Threads REQUIRED)
-find_package(absl REQUIRED)
+find_package(absl QUIET)
+include(CheckIncludeFileCXX)
+check_include_file_cxx(xxhash.h CAIRN_HAS_XXHASH)
+if(NOT absl_FOUND OR NOT CAIRN_HAS_XXHASH)
+  unset(CAIRN_HAS_XXHASH CACHE)
+  message(FATAL_ERROR "Cairn needs Abseil and xxHash. On Debian or Ubuntu: apt-get install libabsl-dev libxxhash-dev")
+endif()
+
+if(NOT CAIRN_SERVER)
+  foreach(folder base env env/posix raft wal snapshot transport replica node library)
+    add_subdirectory(src/${folder} EXCLUDE_FROM_ALL)
+  endforeach()
+  include(cmake/library.cmake)
+  return()
+endif()
+
 find_package(GTest REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(PkgConfig REQUIRED)
@@ -40,7 +59,8 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(OpenSSL REQUIRED)
 
 set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt src/raft src/wal src/snapshot src/transport
-  src/replica src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/http src/frontend
+  src/replica src/node src/library
+  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/http src/frontend
   src/etcd/state src/etcd/leader src/etcd/backup src/etcd/api src/etcd/json
   src/member src/config src/offline src/server src/client src/migration src/cli)
 # Another project's tests are its own.
@@ -53,3 +73,4 @@ foreach(folder ${folders})
     add_subdirectory(${folder})
   endif()
 endforeach()
+include(cmake/library.cmake)

@@ -1,4 +1,4 @@
-foreach(folder http lease load)
+foreach(folder http lease load node)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

@@ -34,7 +34,7 @@ endif()
 
 # cairn_test(wal_test SOURCES wal_test.cc DEPS cairn_wal [LABELS slow]): one gtest binary, one ctest entry. Nothing within another project.
 function(cairn_test name)
-  if(NOT PROJECT_IS_TOP_LEVEL)
+  if(NOT PROJECT_IS_TOP_LEVEL OR NOT CAIRN_SERVER)
     return()
   endif()
   cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPS;LABELS;ARGS" ${ARGN})

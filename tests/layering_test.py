@@ -24,6 +24,8 @@ LAYERS = [
     ["src/snapshot"],
     ["src/transport"],
     ["src/replica"],
+    ["src/node"],
+    ["src/library"],
     ["src/mvcc"],
     ["src/lease", "src/auth", "src/alarm", "src/membership", "src/version"],
     ["src/http"],
@@ -43,9 +45,9 @@ LAYERS = [
 ]
 RANK = {folder: rank for rank, folders in enumerate(LAYERS) for folder in folders}
 
-# Only the code that starts a process (src/cli, sim, tests) chooses an implementation of src/env.
+# Only the code that starts a process or a node (src/cli, src/library, sim, tests) chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix", "src/env/sim")
-IMPLEMENTATION_USERS = ("src/cli", "src/client", "src/migration", "sim", "bench", "fuzz", "tests")
+IMPLEMENTATION_USERS = ("src/cli", "src/client", "src/library", "src/migration", "sim", "bench", "fuzz", "tests")
 
 PURE = ["src/raft"]
 # Standard headers that the core must not include, because it could then not be replayed.
@@ -75,6 +77,8 @@ SYSTEM_ALLOWED = {
                         "the process itself: limit of open files, environment, names of signals"),
     "src/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
     "src/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
+    "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
+    "src/library/mailbox.h": ({"condition_variable", "mutex"}, "the way from the user's threads to a node"),
     "src/mvcc/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/mvcc/rocksdb_merges.cc": ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
     "src/mvcc/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
@@ -156,7 +160,9 @@ def check_file(path, text):
 
         if path.startswith("include/cairn/"):
             ours = quote == '"' and header.startswith("cairn/") or header.startswith("cairn/")
-            if not ours and header not in CXX_HEADERS:
+            # The core's own headers are installed with cairn/core.h.
+            ours = ours or path == "include/cairn/core.h" and header.startswith("src/raft/")
+            if not ours and header not in CXX_HEADERS | {"stddef.h", "stdint.h"}:
                 problem(f"includes {header}: public headers name only the standard library and cairn/")
             continue
         if layer_of(path) is None:

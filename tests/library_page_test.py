@@ -1,23 +1,28 @@
 #!/usr/bin/env python3
-"""The code in docs/library.md is identical to the example's."""
+"""The code on the library's pages is identical to the examples'."""
 
 import pathlib
 import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+EXAMPLES = {
+    "docs/library.md": ["counter/counter.cc"],
+    "docs/library-core.md": ["raft/replicated_map.cc"],
+    "docs/library-c.md": ["c/three_nodes.c", "c/three_cores.c", "python/three_nodes.py"],
+}
 
 
-def main():
-    page = (ROOT / "docs/library.md").read_text(encoding="utf-8")
-    example = (ROOT / "examples/raft/replicated_map.cc").read_text(encoding="utf-8")
-    pieces = re.findall(r"^```cpp\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
-    strange = [piece for piece in pieces if piece not in example]
+def is_true(page, examples):
+    text = (ROOT / page).read_text(encoding="utf-8")
+    code = "".join((ROOT / "examples" / name).read_text(encoding="utf-8") for name in examples)
+    pieces = re.findall(r"^```(?:cpp|c|python)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+    strange = [piece for piece in pieces if piece not in code]
     for piece in strange:
-        print(f"docs/library.md has code that the example has not:\n{piece}")
-    print(f"library page: {len(pieces)} pieces of code, {len(strange)} problems")
-    return 1 if strange or not pieces else 0
+        print(f"{page} has code that its examples have not:\n{piece}")
+    print(f"{page}: {len(pieces)} pieces of code, {len(strange)} problems")
+    return pieces and not strange
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(0 if all([is_true(page, examples) for page, examples in EXAMPLES.items()]) else 1)

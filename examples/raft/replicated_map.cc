@@ -1,4 +1,4 @@
-// A replicated map on Cairn's Raft core. Copy what you need; docs/library.md explains it.
+// A replicated map on Cairn's Raft core. Copy what you need; docs/library-core.md explains it.
 //
 //   State     the result of the log's entries: a map, and the members of the group
 //   Log       a node's file: a state, and everything written since
@@ -9,7 +9,7 @@
 // In a real program each node is a process. Messages go over sockets (src/raft/codec.h encodes
 // them) and ticks come from a timer. State and Node stay as they are. Log needs one improvement
 // first. It takes damage in the middle of the file for an interrupted write, and then drops
-// acknowledged entries (docs/library.md, "What a disk may lose").
+// acknowledged entries (docs/library-core.md, "What a disk may lose").
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -30,9 +30,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/base/wire.h"
-#include "src/raft/conf_change/conf_change.h"
-#include "src/raft/raw_node.h"
+#include "cairn/core.h"
 
 namespace {
 
@@ -363,7 +361,7 @@ class Node {
       if (ready.soft_state.has_value() && ready.soft_state->role == raft::Role::kLeader) {
         std::printf("node %d leads\n", static_cast<int>(id_.value));
       }
-      // Not used here: ready.conf (which nodes to connect to) and ready.readmitted (library.md).
+      // Not used here: ready.conf (which nodes to connect to) and ready.readmitted.
     }
   }
 

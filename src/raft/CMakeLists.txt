@@ -4,8 +4,7 @@ cairn_library(raft SOURCES
   transfer.cc writes.cc conf_change/conf_change.cc quorum/quorum.cc tracker/inflights.cc tracker/progress.cc
   tracker/tracker.cc
   DEPS cairn_base)
-add_library(cairn::raft ALIAS cairn_raft)
-if(CAIRN_RAFT_ONLY)
+if(NOT CAIRN_SERVER)
   return()
 endif()
 

@@ -8,7 +8,7 @@ It writes these files to tests/compatibility/NAME:
 - data.tar.xz: a data directory with every kind of record
 - data.json: what BINARY itself says about this data
 - surface.json: what BINARY offers to its users
-- the example program of docs/library.md
+- the example program of docs/library-core.md
 - latest-behind.tar.xz, only with AGE_LATEST: the same data with a fault that RocksDB could leave behind
 
 AGE_LATEST is age_latest.cc, built from the same sources as BINARY. This takes three minutes, most of them to wait until

@@ -22,7 +22,7 @@ namespace {
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kFolderMode = 0700;
 // The number of pieces in one pwritev. The system allows up to 1024.
-constexpr size_t kMaxPieces = 256;
+constexpr size_t kMaxFilePieces = 256;
 
 // Repeats a system call while signals interrupt it.
 template <class Call>
@@ -71,7 +71,7 @@ class PosixFile final : public File {
   }
 
   Status WriteAt(uint64_t offset, std::span<const std::string_view> pieces) override {
-    std::array<iovec, kMaxPieces> vectors;
+    std::array<iovec, kMaxFilePieces> vectors;
     size_t next = 0;  // the first piece not yet in `vectors`
     size_t begin = 0;
     size_t end = 0;  // [begin, end) of `vectors` is still to be written

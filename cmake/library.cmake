@@ -1,0 +1,122 @@
+# Raft for other programs (docs/library-build.md): the targets cairn::raft and cairn::raft_c, and what is installed.
+include(CMakePackageConfigHelpers)
+include(GNUInstallDirs)
+
+if(CAIRN_RAFT_ONLY)
+  set(modules base raft)
+else()
+  set(modules base raft env env_posix wal snapshot transport replica node library)
+endif()
+
+# Within a build, cairn::raft stands for the libraries of these folders.
+list(GET modules -1 top)
+add_library(cairn_interface INTERFACE)
+target_link_libraries(cairn_interface INTERFACE cairn_${top})
+target_include_directories(cairn_interface INTERFACE ${PROJECT_SOURCE_DIR}/include)
+add_library(cairn::raft ALIAS cairn_interface)
+
+# ---- The installed libraries ----
+
+# They need position-independent code, so the sources are compiled once more. Each folder is one file, which takes far
+# less time. So names in unnamed namespaces must be unique within a folder. Unlike CMake's own unity files,
+# these name no absolute path, so ccache serves all checkouts.
+add_library(cairn_objects OBJECT EXCLUDE_FROM_ALL)
+foreach(module ${modules})
+  get_target_property(folder cairn_${module} SOURCE_DIR)
+  get_target_property(lines cairn_${module} SOURCES)
+  list(REMOVE_ITEM lines quoted.cc text.cc)  # they need Boost, and only the server uses them
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
+  list(TRANSFORM lines REPLACE ".+" "#include \"${folder}/\\0\"")
+  list(JOIN lines "\n" text)
+  set(whole ${PROJECT_BINARY_DIR}/library/${module}.cc)
+  file(CONFIGURE OUTPUT ${whole} CONTENT "${text}\n")
+  set_source_files_properties(${whole} TARGET_DIRECTORY cairn_objects cairn_${module} PROPERTIES
+    SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  target_sources(cairn_objects PRIVATE ${whole})
+  # Other projects do not edit these sources, so the same files serve them best.
+  if(NOT CAIRN_SERVER)
+    set_target_properties(cairn_${module} PROPERTIES SOURCES ${whole} EXCLUDE_FROM_ALL ON)
+  endif()
+endforeach()
+set_target_properties(cairn_objects PROPERTIES POSITION_INDEPENDENT_CODE ON)
+target_compile_options(cairn_objects PRIVATE -fno-semantic-interposition)
+target_link_libraries(cairn_objects PRIVATE cairn_flags)
+# Of Abseil and xxHash the library uses only headers.
+target_include_directories(cairn_objects SYSTEM PRIVATE
+  $<$<TARGET_EXISTS:absl::btree>:$<TARGET_PROPERTY:absl::btree,INTERFACE_INCLUDE_DIRECTORIES>>)
+
+# libcairn.a has everything. It is static because the C++ interface has no stable ABI.
+add_library(cairn_static STATIC $<TARGET_OBJECTS:cairn_objects>)
+set_target_properties(cairn_static PROPERTIES OUTPUT_NAME cairn EXPORT_NAME raft)
+target_compile_features(cairn_static INTERFACE cxx_std_20)
+target_link_libraries(cairn_static INTERFACE -pthread $<$<LINK_LANGUAGE:C>:stdc++> $<$<LINK_LANGUAGE:C>:m>)
+set(libraries cairn_static)
+
+# libcairn-c.so exports the C interface alone, and has its version.
+if(NOT CAIRN_RAFT_ONLY)
+  file(READ ${PROJECT_SOURCE_DIR}/include/cairn/raft.h text)
+  string(REGEX MATCH "_MAJOR ([0-9]+)\n#define CAIRN_RAFT_VERSION_MINOR ([0-9]+)" text "${text}")
+  set(c_version ${CMAKE_MATCH_1}.${CMAKE_MATCH_2})
+  add_library(cairn_shared SHARED $<TARGET_OBJECTS:cairn_objects>)
+  set_target_properties(cairn_shared PROPERTIES
+    OUTPUT_NAME cairn-c EXPORT_NAME raft_c SOVERSION ${CMAKE_MATCH_1} VERSION ${c_version})
+  target_include_directories(cairn_shared INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
+  target_link_libraries(cairn_shared PRIVATE Threads::Threads)
+  target_link_options(cairn_shared PRIVATE LINKER:--version-script=${CMAKE_CURRENT_LIST_DIR}/cairn-c.map)
+  add_library(cairn::raft_c ALIAS cairn_shared)
+  list(APPEND libraries cairn_shared)
+endif()
+
+add_custom_target(cairn_libraries)
+add_dependencies(cairn_libraries ${libraries})
+if(NOT CAIRN_INSTALL)
+  set_target_properties(${libraries} PROPERTIES EXCLUDE_FROM_ALL ON)
+  return()
+endif()
+
+# ---- cmake --install, all in the component "library" ----
+
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME library)
+install(TARGETS ${libraries} EXPORT cairn INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+
+# Installs a header and those that it includes. src/ becomes cairn/core/, so everything is below cairn/.
+function(cairn_install_header header)
+  string(REGEX REPLACE "^src/" "cairn/core/" name ${header})
+  string(REGEX REPLACE "^include/" "" name ${name})
+  get_property(done GLOBAL PROPERTY cairn_installed_headers)
+  if(name IN_LIST done)
+    return()
+  endif()
+  set_property(GLOBAL APPEND PROPERTY cairn_installed_headers ${name})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${header})
+  file(READ ${PROJECT_SOURCE_DIR}/${header} text)
+  string(REGEX MATCHALL "#include \"src/[^\"]+" included "${text}")
+  string(REPLACE "#include \"src/" "#include \"cairn/core/" text "${text}")
+  file(WRITE ${PROJECT_BINARY_DIR}/library/${name} "${text}")
+  get_filename_component(folder ${name} DIRECTORY)
+  install(FILES ${PROJECT_BINARY_DIR}/library/${name} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/${folder})
+  list(TRANSFORM included REPLACE "#include \"" "")
+  foreach(next ${included})
+    cairn_install_header(${next})
+  endforeach()
+endfunction()
+
+# Its paths are relative to the file, so `cmake --install --prefix` works.
+function(cairn_install_pkg_config name version description libs)
+  file(RELATIVE_PATH to_headers ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+  configure_file(${PROJECT_SOURCE_DIR}/cmake/cairn.pc.in library/${name}.pc @ONLY)
+  install(FILES ${PROJECT_BINARY_DIR}/library/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+endfunction()
+
+cairn_install_header(include/cairn/core.h)
+cairn_install_pkg_config(cairn ${PROJECT_VERSION} "Raft for C++20 and C, static" "-lcairn -pthread -lstdc++ -lm")
+if(NOT CAIRN_RAFT_ONLY)
+  cairn_install_header(include/cairn/node.h)
+  cairn_install_header(include/cairn/raft.h)
+  cairn_install_pkg_config(cairn-c ${c_version} "Raft for C, shared" -lcairn-c)
+endif()
+
+set(package ${CMAKE_INSTALL_LIBDIR}/cmake/cairn)
+install(EXPORT cairn NAMESPACE cairn:: FILE cairnConfig.cmake DESTINATION ${package})
+write_basic_package_version_file(library/cairnConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
+install(FILES ${PROJECT_BINARY_DIR}/library/cairnConfigVersion.cmake DESTINATION ${package})

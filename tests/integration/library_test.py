@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+"""The library as other projects get it: installed, and fetched from a git URL. All examples are built and run."""
+
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from cluster import BINARY, Lines, free_ports, wait_for
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+EXAMPLES = ROOT / "examples"
+STRICT = ["-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wsign-conversion", "-Wshadow", "-Werror"]
+JOBS = len(os.sched_getaffinity(0))
+
+
+def run(*command, **variables):
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, timeout=1500,
+                          env=os.environ | {name: str(value) for name, value in variables.items()})
+    if done.returncode != 0:
+        raise AssertionError(f"{command} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def addresses():
+    return [f"127.0.0.1:{port}" for port in free_ports(3)]
+
+
+class Counters(contextlib.ExitStack):
+    """Three processes of examples/counter."""
+
+    def __init__(self, program, folder):
+        super().__init__()
+        self.program, self.folder, self.addresses, self.nodes = program, folder, addresses(), {}
+        self.unknown = 0
+
+    def start(self, *ids):
+        for i in ids:
+            # Warnings go to a file, so that none lands in the middle of an answer.
+            command = ["sh", "-c", 'exec "$@" 2>>"$0"', self.folder / "log", self.program, str(i), self.folder / str(i)]
+            self.nodes[i] = self.enter_context(Lines(command + self.addresses, None))
+
+    def kill(self, *ids):
+        for i in ids:
+            self.nodes[i].process.kill()
+            self.nodes[i].wait_for_end()
+
+    def ask(self, i, word):
+        """Tries until it succeeds. Returns the value and the leader."""
+        def attempt():
+            node = self.nodes[i]
+            count = len(node.lines)
+            node.say(word)
+            answer = node.wait_for_count(count + 1)[-1]
+            self.unknown += answer.startswith("perhaps")
+            return re.fullmatch(r"value (\d+), leader (\d)", answer)
+
+        return tuple(map(int, wait_for(attempt, f"{word} at {i}", explain=(self.folder / "log").read_text).groups()))
+
+    def pleads(self, i):
+        """docs/formats/node.md"""
+        return (self.folder / str(i) / "node").read_bytes()[20] != 0
+
+
+class LibraryTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        home = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        run("cmake", "--build", BINARY.parent, "-j", JOBS, "--target", "cairn_libraries")
+        run("cmake", "--install", BINARY.parent, "--component", "library", "--prefix", home / "staged")
+        cls.prefix = (home / "staged").rename(home / "moved")
+        cls.lib = next(cls.prefix.rglob("libcairn.a")).parent
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def build(self, example, *options):
+        build = self.folder / "build"
+        run("cmake", "-G", "Ninja", "-S", EXAMPLES / example, "-B", build, *options)
+        run("cmake", "--build", build, "-j", JOBS, CCACHE_BASEDIR=self.folder, CCACHE_NOHASHDIR="true")
+        return build
+
+    def compile(self, compiler, standard, source, package):
+        flags = run("pkg-config", "--cflags", "--libs", package, PKG_CONFIG_LIBDIR=self.lib / "pkgconfig").split()
+        run(compiler, f"-std={standard}", *STRICT, EXAMPLES / source, *flags, "-o", self.folder / "program")
+        return self.folder / "program"
+
+    def check_counter(self, program):
+        with Counters(program, self.folder) as group:
+            def expect(acknowledged, *ids):
+                for i in ids:
+                    self.assertIn(group.ask(i, "get")[0], range(acknowledged, acknowledged + group.unknown + 1))
+
+            group.start(1, 2, 3)
+            for i in (1, 2, 3):
+                group.ask(i, "add")
+            wait_for(lambda: not any(map(group.pleads, (1, 2, 3))), "three voters")
+            leader = wait_for(lambda: group.ask(1, "get")[1], "a leader")
+            others = {1, 2, 3} - {leader}
+            group.kill(leader)
+            for i in others:
+                group.ask(i, "add")
+            expect(5, *others)
+            group.start(leader)
+            expect(5, leader)
+            group.kill(1, 2, 3)
+            group.start(1, 2, 3)
+            expect(5, 1, 2, 3)
+
+    def test_counter_from_the_installed_package(self):
+        self.assertLessEqual(len((EXAMPLES / "counter/counter.cc").read_text().splitlines()), 60)
+        build = self.build("counter", f"-DCMAKE_PREFIX_PATH={self.prefix}", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON")
+        self.check_counter(build / "counter")
+
+    def test_counter_from_a_git_url(self):
+        # A repository of its own, so that changes count which are not committed yet.
+        origin = self.folder / "origin"
+        for name in ("cmake", "include", "src"):
+            shutil.copytree(ROOT / name, origin / name)
+        shutil.copy(ROOT / "CMakeLists.txt", origin)
+        for words in ("init -b main", "add .", "-c user.name=test -c user.email=test@example.com commit -m all"):
+            run("git", "-C", origin, *words.split(), GIT_CONFIG_GLOBAL=os.devnull)
+        absent = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON"
+                  for name in ("GTest", "Protobuf", "RocksDB", "PkgConfig", "OpenSSL", "Boost")]
+        build = self.build("counter", f"-DCAIRN_GIT=file://{origin}", "-DCMAKE_BUILD_TYPE=None", *absent)
+        headers = run("ninja", "-C", build, "-t", "deps")
+        self.assertIn("xxhash.h", headers)
+        self.assertEqual(re.findall(r"/(rocksdb|protobuf|nghttp2|gtest|openssl|boost|fmt)/", headers), [])
+        self.check_counter(build / "counter")
+
+    def test_core_by_pkg_config(self):
+        self.assertIn("every node reads", run(self.compile("c++", "c++20", "raft/replicated_map.cc", "cairn")))
+
+    def test_c_by_cmake(self):
+        build = self.build("c", f"-DCMAKE_PREFIX_PATH={self.prefix}", "-DCMAKE_C_FLAGS=" + " ".join(STRICT))
+        reads = [f"node {i} reads 42" for i in (1, 2, 3)]
+        self.assertEqual(run(build / "three_nodes", self.folder / "data", *addresses()).splitlines(),
+                         ["the highest bid is 30; the leader stops", *reads])
+        self.assertEqual(run(build / "three_cores").splitlines(),
+                         ["node 3 installs a snapshot", *reads, "node 2 leads 2 members"])
+
+    def test_c_by_pkg_config(self):
+        for package in ("cairn", "cairn-c"):
+            program = self.compile("cc", "c99", "c/three_cores.c", package)
+            self.assertIn("node 3 reads 42", run(program, LD_LIBRARY_PATH=self.lib))
+
+    def test_python(self):
+        said = run(sys.executable, "-B", EXAMPLES / "python/three_nodes.py", *addresses(), LD_LIBRARY_PATH=self.lib)
+        self.assertEqual(said.splitlines()[1:], [f'node {i} reads {{"before": 1, "meanwhile": 2}}' for i in (1, 2, 3)])
+
+    def test_the_shared_library_exports_the_c_interface_alone(self):
+        declared = re.findall(r"^\w[\w *]* (cairn_\w+)\(", (self.prefix / "include/cairn/raft.h").read_text(), re.M)
+        exported = re.findall(r" [^A ] (\w+)", run("nm", "-D", "--defined-only", self.lib / "libcairn-c.so.1"))
+        self.assertIn("cairn_raft_version", exported)
+        self.assertCountEqual(exported, declared)
+
+    def test_headers_include_no_other_library(self):
+        text = "".join(header.read_text() for header in self.prefix.rglob("*.h"))
+        included = set(re.findall(r'#include [<"](?!cairn/)(.*[./].*)[>"]', text))
+        self.assertEqual(included, {"stddef.h", "stdint.h"})
+
+
+if __name__ == "__main__":
+    unittest.main()
