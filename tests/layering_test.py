@@ -29,7 +29,7 @@ LAYERS = [
     ["src/mvcc"],
     ["src/lease", "src/auth", "src/alarm", "src/membership", "src/version"],
     ["src/http"],
-    ["src/frontend"],
+    ["src/frontend", "src/monitor"],
     ["src/etcd/state"],
     ["src/etcd/leader", "src/etcd/backup"],
     ["src/etcd/api"],

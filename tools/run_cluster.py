@@ -408,7 +408,7 @@ def welcome(members: list[Member], endpoints: str, data: pathlib.Path) -> str:
     return f"""
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
-Metrics: http://{victim.client}/metrics
+Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metrics
 
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}

@@ -1,6 +1,8 @@
 cairn_library(cli SOURCES command_line.cc member_flags.cc migrate_flags.cc restore_flags.cc
   DEPS cairn_config cairn_migration)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
+cairn_library(status_command SOURCES status_command.cc DEPS cairn_client cairn_monitor)
+target_link_libraries(cairn_cli PUBLIC cairn_status_command)
 cairn_test(cli_test SOURCES command_line_test.cc DEPS cairn_cli cairn_env_posix)
 
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "src/base/text.h"
+#include "src/cli/status_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/flags.h"
 #include "src/etcd/api/version.h"
@@ -29,6 +30,7 @@ constexpr std::string_view kUsage =
     "usage: cairn COMMAND\n"
     "\n"
     "  server [flags]   run a member of a cluster (flags, environment and file as for etcd)\n"
+    "  status [flags]   show the members of a running cluster, what is wrong and what to do\n"
     "  verify [flags]   read a stopped member's data and report damage (--data-dir, --wal-dir)\n"
     "  recover [flags]  after the permanent loss of a majority: turn the survivor into a new\n"
     "                   cluster of one member; shows what may be lost, and needs --yes\n"
@@ -113,6 +115,7 @@ Request PrintServerHelp() { return Print(std::string(kServerUsage) + config::Fla
 
 Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "server") return PrintServerHelp();
+  if (topic == "status") return Print(StatusUsage());
   if (topic == "config") return Print(kConfigUsage);
   if (topic == "verify") return Print(kVerifyUsage);
   if (topic == "recover") return Print(kRecoverUsage);
@@ -326,6 +329,10 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
   const std::string_view command = rest.front();
   if (command == "server" || command == "config") {
     return ReadServer(rest.subspan(1), environment, files, look_up, kVersion, command == "config");
+  }
+  if (command == "status") {
+    if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
+    return Request{Action::kStatus, "", {}, {}};
   }
   if (command == "verify" || command == "recover") {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);

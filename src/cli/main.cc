@@ -5,6 +5,8 @@
 //     2   wrong command line, or `verify` and `recover` find no stopped member
 //     3   the member was removed from its cluster, or has run before and lost its data; 0 if the
 //         program is called etcd
+//
+// `cairn status` has exit statuses of its own: see status_command.cc.
 #include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
@@ -18,6 +20,7 @@
 
 #include "src/base/log.h"
 #include "src/cli/command_line.h"
+#include "src/cli/status_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/descriptors.h"
 #include "src/env/posix/address.h"
@@ -390,6 +393,10 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   env::posix::PosixFileSystem files;
   auto request = ReadCommandLine(arguments, environment, files, env::posix::AddressesOf);
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
+  if (request->action == Action::kStatus) {
+    const Result<int> status = RunStatus(std::span(arguments).subspan(2), environment);
+    return status.ok() ? *status : Complain(status.status().message(), kBadCommandLine);
+  }
   const bool serve = request->action == Action::kServe;
   const bool restore = request->action == Action::kRestore;
   const bool migrate = request->action == Action::kMigrate;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "src/base/check.h"
@@ -49,6 +50,7 @@ namespace cairn::etcd {
 struct ApiOptions {
   Limits limits;
   bool json_gateway = true;
+  std::string_view front_page = {};  // HTML for GET /; must outlive the API
 };
 
 class EtcdApi {
@@ -105,7 +107,7 @@ class EtcdApi {
                  ? OkStatus()
                  : EtcdError(Reason::kTooManyRequests);
     });
-    ServeEndpoints(parts_.server);
+    endpoints_.Serve(parts_.server, options.front_page);
     if (options.json_gateway) gateway_.emplace(parts_.server, slices_);
   }
   EtcdApi(const EtcdApi&) = delete;
@@ -114,6 +116,11 @@ class EtcdApi {
     parts_.directory.SetObserver(nullptr);
     slices_->Close();
   }
+
+  const Callers& callers() const { return callers_; }
+  const frontend::CatchUp& catch_up() const { return catch_up_; }
+  const Quota& quota() const { return quota_; }
+  const ApiStats& stats() const { return stats_; }
 
   // Serves /health, /metrics and similar endpoints on another server too.
   void ServeEndpoints(http::Server& server) { endpoints_.Serve(server); }

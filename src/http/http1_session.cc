@@ -20,6 +20,7 @@
 #include "src/http/connection.h"
 #include "src/http/cors.h"
 #include "src/http/http2_stream.h"
+#include "src/http/page_policy.h"
 
 namespace cairn::http {
 namespace {
@@ -337,6 +338,7 @@ void Http1Session::Dispatch() {
   request.body_stays = true;
   request.metadata = parser_->metadata;
   request.peer = connection_.peer();
+  request.common_name = connection_.common_name();
   const HttpCall call(slot_.Ref(0, request_number_));
   HttpRoute* route = server_.router.FindHttp(request.path);
   if (route == nullptr) {
@@ -406,6 +408,10 @@ std::string Http1Session::Head(int status, std::string_view type) const {
   if (!type.empty()) {
     head += "\r\nContent-Type: ";
     head += type;
+  }
+  if (IsPage(type)) {
+    head += "\r\nContent-Security-Policy: ";
+    head += kPagePolicy;
   }
   if (!server_.options.cors_origins.empty() && parser_.has_value()) {
     const std::string_view origin = AllowedOrigin(server_.options, parser_->origin);

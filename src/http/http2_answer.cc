@@ -7,6 +7,7 @@
 #include "src/http/cors.h"
 #include "src/http/grpc.h"
 #include "src/http/http2_session.h"
+#include "src/http/page_policy.h"
 
 namespace cairn::http {
 namespace {
@@ -350,10 +351,11 @@ void Http2Session::SubmitHttpHeaders(Http2Stream& stream, int status, std::strin
   sent_since_ping_ = true;
   const std::string status_text = std::to_string(status);
   const std::string length_text = std::to_string(length);
-  std::array<nghttp2_nv, 6> fields;
+  std::array<nghttp2_nv, 7> fields;
   size_t n = 0;
   fields[n++] = Field(":status", status_text);
   if (!type.empty()) fields[n++] = Field("content-type", type);
+  if (IsPage(type)) fields[n++] = StaticField("content-security-policy", kPagePolicy);
   if (length >= 0) fields[n++] = Field("content-length", length_text);
   if (const std::string_view origin = AllowedOrigin(server_.options, stream.origin);
       !origin.empty()) {

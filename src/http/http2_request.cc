@@ -633,6 +633,7 @@ void Http2Session::DispatchHttp(Http2Stream& stream, std::string_view body, bool
   request.body_stays = !whole;
   request.metadata = MetadataOf(stream);
   request.peer = connection_.peer();
+  request.common_name = connection_.common_name();
   const CallRef ref = RefOf(stream);
   if (request.method == "OPTIONS" && !server_.options.cors_origins.empty()) {
     HttpReply(ref, 200, {}, {});

@@ -198,6 +198,7 @@ struct HttpRequest {
   bool body_whole = true;   // otherwise AnswerMaker::OnBody delivers the rest
   bool body_stays = false;  // valid until the call ends, not only until the handler returns
   std::string_view peer;
+  std::string_view common_name = {};      // as in CallInfo
   std::span<const std::string> metadata;  // as in CallInfo
 };
 

@@ -7,6 +7,7 @@
 #include "src/etcd/state/version_applier.h"
 #include "src/member/lost_log.h"
 #include "src/membership/introduction.h"
+#include "src/transport/notice.h"
 
 namespace cairn::member {
 namespace {
@@ -182,6 +183,10 @@ void Host::StartScrubber() {
 }
 
 void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (transport::IsNotice(kind)) {
+    if (notice_observer_) notice_observer_(from, kind, payload.view());
+    return;
+  }
   if (kind == kRehearsalFrame && rehearsal_) return;
   group_->replica().OnFrame(from, kind, std::move(payload));
 }

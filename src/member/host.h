@@ -6,10 +6,12 @@
 // So simulations run the code that ships.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "src/env/env.h"
@@ -34,6 +36,13 @@ class Host final : private transport::Receiver {
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
   const ScrubStats& scrub_stats() const { return scrubber_->stats(); }
+
+  // See src/transport/notice.h. They also flow when the replica has stopped.
+  using NoticeObserver = std::function<void(NodeId from, uint8_t kind, std::string_view payload)>;
+  void SetNoticeObserver(NoticeObserver observer) { notice_observer_ = std::move(observer); }
+  bool SendNotice(NodeId to, uint8_t kind, std::string payload) {
+    return sender().Send(to, transport::Channel::kControl, {kind, std::move(payload), {}});
+  }
 
  private:
   Host(env::Env env, MemberOptions options);
@@ -65,6 +74,7 @@ class Host final : private transport::Receiver {
   const env::Time began_;
   env::TurnTask look_at_members_;
   bool removed_ = false;
+  NoticeObserver notice_observer_;
   // Declared in order of creation; each uses only those above it.
   std::unique_ptr<MemberLog> log_;
   std::unique_ptr<transport::Transport> transport_;

@@ -6,10 +6,15 @@ cairn_library(first_start
 # The etcd API of a member.
 cairn_library(etcd_front_end SOURCES etcd_front_end.cc DEPS cairn_member cairn_etcd_api cairn_etcd_json)
 
+# What `cairn status` and the status page ask.
+cairn_library(status_front_end
+  SOURCES status_access.cc status_front_end.cc status_source.cc
+  DEPS cairn_etcd_front_end cairn_monitor)
+
 # The process: a member with its front ends.
 cairn_library(server
   SOURCES log_output.cc log_sink.cc server.cc
-  DEPS cairn_first_start cairn_etcd_front_end cairn_offline cairn_config cairn_http cairn_member_rocksdb)
+  DEPS cairn_first_start cairn_status_front_end cairn_offline cairn_config cairn_http cairn_member_rocksdb)
 
 cairn_test(server_test
   SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc log_sink_test.cc

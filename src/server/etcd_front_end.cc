@@ -49,7 +49,10 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
 
 void EtcdFrontEnd::Observe() {
   member::GroupMember& group = host_.group();
-  group.SetReplicaObserver([this] { api_.OnReplicaChanged(); });
+  group.SetReplicaObserver([this] {
+    api_.OnReplicaChanged();
+    if (replica_observer_) replica_observer_();
+  });
   mvcc::StoreObservers& store = group.store().observers();
   store.flush.Add(this, [this](const Status& flushed) {
     if (flushed.ok()) api_.OnFlush();

@@ -2,7 +2,9 @@
 // observers. The process serves it, and so do the members of a simulated cluster.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <utility>
 
 #include "src/auth/login/login.h"
 #include "src/env/env.h"
@@ -31,6 +33,11 @@ class EtcdFrontEnd {
   EtcdFrontEnd& operator=(const EtcdFrontEnd&) = delete;
 
   etcd::EtcdApi& services() { return api_; }
+  auth::Login& login() { return *login_; }
+  // Like GroupMember::SetReplicaObserver, which this class uses itself.
+  void SetReplicaObserver(std::function<void()> observer) {
+    replica_observer_ = std::move(observer);
+  }
 
  private:
   EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
@@ -41,6 +48,7 @@ class EtcdFrontEnd {
   member::Host& host_;
   const std::unique_ptr<auth::Login> login_;
   etcd::EtcdApi api_;
+  std::function<void()> replica_observer_;
 };
 
 }  // namespace cairn::server

@@ -13,7 +13,9 @@
 #include "src/etcd/state/member_commands.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
+#include "src/monitor/page_files.h"
 #include "src/server/etcd_front_end.h"
+#include "src/server/status_front_end.h"
 
 namespace cairn::server {
 namespace {
@@ -159,6 +161,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
   std::unique_ptr<EtcdFrontEnd> api_;
+  std::unique_ptr<StatusFrontEnd> status_;
   etcd::Limits limits_;
   env::TimerId publish_timer_;
   bool stopping_ = false;
@@ -224,9 +227,13 @@ Status ServerImpl::RegisterServices() {
                                 {.self = dir_->identity().self,
                                  .speaks = config_.speaks,
                                  .login = config_.login,
-                                 .api = {.limits = limits_, .json_gateway = config_.json_gateway}});
+                                 .api = {.limits = limits_,
+                                         .json_gateway = config_.json_gateway,
+                                         .front_page = monitor::PageFile("index.html")}});
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
+  status_ = StatusFrontEnd::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name,
+                                 config_.initial_cluster);
   return OkStatus();
 }
 

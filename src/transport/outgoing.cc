@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
+#include "src/transport/notice.h"
 
 namespace cairn::transport {
 namespace {
@@ -117,6 +118,7 @@ void Outgoing::OnData(std::string_view bytes) {
     return Break(Status(StatusCode::kDataLoss, "the peer sent bytes where it only receives"));
   }
   state_ = State::kOpen;
+  version_ = answer.version;
   interrupted_ = false;
   open_since_ = env_.executor.Now();
   env_.executor.Cancel(timer_);
@@ -163,6 +165,7 @@ void Outgoing::OnClosed(const Status& why) {
 }
 
 bool Outgoing::Push(FrameClass frame_class, Frame frame) {
+  if (IsNotice(frame.kind) && (!open() || version_ < kNoticesVersion)) return false;
   const size_t payload = PayloadBytes(frame);
   const size_t size = payload + kFrameHeaderBytes;
   // A frame larger than the queue is accepted if the queue is empty. Otherwise it could never be

@@ -82,6 +82,7 @@ class Outgoing final : private env::StreamHandler {
   Owner* const owner_;
 
   State state_ = State::kWaiting;
+  uint16_t version_ = 0;                 // of the open connection
   std::unique_ptr<env::Stream> stream_;  // null while waiting
   HandshakeReader answer_{HandshakeReader::Kind::kAnswer};
   SendQueue queue_;

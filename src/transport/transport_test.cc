@@ -11,6 +11,7 @@
 #include "src/base/log.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/test_loop.h"
+#include "src/transport/notice.h"
 #include "src/transport/wire.h"
 
 namespace cairn::transport {
@@ -368,7 +369,7 @@ TEST_F(TransportTest, VersionsWithoutOverlapAreRefusedAndOverlapsNegotiated) {
   ASSERT_TRUE(future.ReadAnswer(&answer));
   EXPECT_EQ(answer.verdict, Verdict::kNoCommonVersion);
   EXPECT_EQ(answer.version, 0);
-  EXPECT_THAT(answer.reason, HasSubstr("2 to 6"));
+  EXPECT_THAT(answer.reason, HasSubstr("3 to 7"));
 
   Raw wide;
   DialRaw(wide);
@@ -566,6 +567,14 @@ class BadAcceptorTest : public TransportTest {
   std::unique_ptr<env::Listener> listener_;
   std::vector<std::unique_ptr<Raw>> accepted_;
 };
+
+TEST_F(BadAcceptorTest, AnOlderProgramGetsNoNotices) {
+  DialInto(EncodeAnswer(GoodAnswer()));
+  ASSERT_TRUE(TurnUntil(loop(), [&] { return a_.transport->stats().at(0).connected; }));
+  EXPECT_FALSE(a_.transport->Send(NodeId(2), Channel::kControl, Message(kVitalsNotice, "x")));
+  EXPECT_TRUE(a_.transport->Send(NodeId(2), Channel::kControl, Message(1, "x")));
+  EXPECT_EQ(a_.transport->stats().at(0).frames_dropped, 0u);
+}
 
 TEST_F(BadAcceptorTest, Garbage) {
   DialInto("HTTP/1.1 400 Bad Request\r\n");

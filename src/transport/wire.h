@@ -16,7 +16,7 @@
 namespace cairn::transport {
 
 inline constexpr uint16_t kMinVersion = 1;
-inline constexpr uint16_t kMaxVersion = 1;
+inline constexpr uint16_t kMaxVersion = 2;
 inline constexpr size_t kMaxHandshakeBody = 1024;
 inline constexpr size_t kMaxNameBytes = 255;
 inline constexpr size_t kMaxReasonBytes = 512;

@@ -31,16 +31,6 @@ std::vector<std::pair<std::string_view, std::string_view>> Parameters(std::strin
   return result;
 }
 
-bool IsGet(const http::HttpRequest& request, http::HttpCall& call) {
-  if (request.method == "GET" || request.method == "HEAD") return true;
-  if (request.method == "OPTIONS") {
-    call.Reply(200, {}, {});
-    return false;
-  }
-  call.Reply(405, kText, "Method Not Allowed\n");
-  return false;
-}
-
 void ReplyHealth(const std::string& failure, http::HttpCall& call) {
   const bool healthy = failure.empty();
   call.Reply(healthy ? 200 : 503, kJson,
@@ -60,6 +50,16 @@ void ReplyVersion(version::Version agreed, http::HttpCall& call) {
 }
 
 }  // namespace
+
+bool IsGet(const http::HttpRequest& request, http::HttpCall& call) {
+  if (request.method == "GET" || request.method == "HEAD") return true;
+  if (request.method == "OPTIONS") {
+    call.Reply(200, {}, {});
+    return false;
+  }
+  call.Reply(405, kText, "Method Not Allowed\n");
+  return false;
+}
 
 // The checks of one request. They run one after another.
 struct Endpoints::Run {
@@ -87,7 +87,7 @@ Endpoints::Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::S
       stats_(stats),
       metrics_(std::move(metrics)) {}
 
-void Endpoints::Serve(http::Server& server) {
+void Endpoints::Serve(http::Server& server, std::string_view front_page) {
   server.HandleHttp("/health", [this](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) Health(request, std::move(call));
   });
@@ -98,8 +98,11 @@ void Endpoints::Serve(http::Server& server) {
     if (IsGet(request, call)) ReplyMetrics(metrics_(), call);
   });
   // HAProxy's plain health check is OPTIONS /. etcd answers it too.
-  server.HandleHttp("/", [](const http::HttpRequest& request, http::HttpCall call) {
+  server.HandleHttp("/", [front_page](const http::HttpRequest& request, http::HttpCall call) {
     if (request.method == "OPTIONS") return call.Reply(200, {}, {});
+    if (request.method == "GET" && request.path == "/" && !front_page.empty()) {
+      return call.Reply(200, "text/html; charset=utf-8", std::string(front_page));
+    }
     call.Reply(404, kText, "not found\n");
   });
   const std::vector<Check> live = {{"serializable_read", &Endpoints::SerializableRead}};

@@ -43,8 +43,8 @@ class Endpoints {
   Endpoints& operator=(const Endpoints&) = delete;
 
   // Registers the endpoints with a server: the clients' server, or one for metrics only. This
-  // object must outlive the server's use of it.
-  void Serve(http::Server& server);
+  // object must outlive the server's use of it. So must `front_page`, the HTML for GET /, if any.
+  void Serve(http::Server& server, std::string_view front_page = {});
 
  private:
   struct Run;
@@ -81,6 +81,9 @@ class Endpoints {
   ApiStats& stats_;
   const std::function<std::string()> metrics_;
 };
+
+// Whether the request is GET or HEAD. Otherwise this answers it.
+bool IsGet(const http::HttpRequest& request, http::HttpCall& call);
 
 // Serves the same endpoints for a process that is not a member yet. They report that it is alive
 // but not ready, because of `why`. Any other request finds its connection closed, as if nothing

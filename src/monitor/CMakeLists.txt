@@ -1,0 +1,15 @@
+# A change of the page compiles only this small file again.
+file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg)
+set(embedded ${PROJECT_BINARY_DIR}/generated/page_files.cc)
+add_custom_command(
+  OUTPUT ${embedded}
+  COMMAND ${CMAKE_COMMAND} "-DFILES=${page}" -DOUTPUT=${embedded} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+  DEPENDS ${page} embed.cmake
+  VERBATIM)
+
+# The report of the cluster, for `cairn status` and the status page.
+cairn_library(monitor
+  SOURCES contacts.cc diagnosis.cc history.cc journal.cc json.cc monitor.cc screen.cc survey.cc words.cc ${embedded}
+  DEPS cairn_base cairn_proto absl::strings)
+
+cairn_test(monitor_test SOURCES monitor_test.cc DEPS cairn_monitor)

@@ -1,0 +1,72 @@
+#include "src/monitor/contacts.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::monitor {
+
+void Contacts::Update(const Observation& seen) {
+  std::erase_if(contacts_, [&](const auto& known) {
+    return std::ranges::count(seen.links, known.first, &Link::peer) == 0;
+  });
+  for (const Link& link : seen.links) {
+    const auto [place, added] = contacts_.try_emplace(link.peer);
+    Contact& contact = place->second;
+    const bool reconnected =
+        link.connected_since && link.connected_since != contact.link.connected_since;
+    if (reconnected) {  // perhaps to another program
+      contact.older = false;
+      contact.silent_ticks = 0;
+    }
+    contact.link = link;
+    const bool reached =
+        link.connected_since && (contact.older || contact.silent_ticks < Contact::kPatienceTicks);
+    if (added || reconnected || reached != contact.reached) {
+      contact.reached = reached;
+      contact.changed = seen.now;
+      contact.unchanged_ticks = 0;
+    }
+  }
+}
+
+void Contacts::Tick() {
+  for (auto& [id, contact] : contacts_) {
+    ++contact.silent_ticks;
+    ++contact.unchanged_ticks;
+  }
+}
+
+void Contacts::OnVitals(NodeId from, cairnpb::Vitals vitals, env::Time now) {
+  const auto found = contacts_.find(from);
+  if (found == contacts_.end()) return;
+  Contact& contact = found->second;
+  contact.vitals = std::move(vitals);
+  contact.heard = now;
+  contact.older = false;
+  contact.silent_ticks = 0;
+}
+
+void Contacts::OnSent(NodeId peer, bool taken) {
+  Contact& contact = contacts_.at(peer);
+  // A full queue refuses them too, but not on a connection that has just opened.
+  if (taken || !contact.reached || contact.fresh()) return;
+  contact.older = true;
+  contact.vitals.reset();
+}
+
+const Contact* Contacts::Find(NodeId id) const {
+  const auto found = contacts_.find(id);
+  return found == contacts_.end() ? nullptr : &found->second;
+}
+
+void Contacts::Describe(cairnpb::Vitals* own) const {
+  for (const auto& [id, contact] : contacts_) {
+    if (contact.reached) {
+      own->add_reaches(id.value);
+    } else if (contact.settled()) {
+      own->add_misses(id.value);
+    }
+  }
+}
+
+}  // namespace cairn::monitor

@@ -1,0 +1,55 @@
+// History: the samples of the last hour, for the charts.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+
+#include "proto/cairn/monitor.pb.h"
+#include "src/base/types.h"
+
+namespace cairn::monitor {
+
+class History {
+ public:
+  static constexpr int kTicksPerSample = 5;
+  static constexpr size_t kMostSamples = 720;
+
+  // Counts a member's work for the next sample.
+  void AddWork(NodeId member, const cairnpb::Work& work);
+  // Takes the report of each tick.
+  void Tick(const cairnpb::Report& report);
+
+  // Gives the report the load and the times of syncs, from the latest sample.
+  void Describe(cairnpb::Report* report) const;
+  // A JSON array of the samples that are later than `after_ms`, the oldest first.
+  std::string Json(int64_t after_ms) const;
+
+ private:
+  // Kept as text, so that a request for the whole hour costs the loop only a copy.
+  struct Kept {
+    int64_t time_ms;
+    std::string json;
+  };
+  struct Gathered {
+    cairnpb::Work work;
+    uint64_t highest_lag = 0;
+  };
+
+  cairnpb::Load SumLoad() const;
+  void TakeSample(const cairnpb::Report& report);
+
+  std::deque<Kept> samples_;
+  cairnpb::Sample latest_;
+  // Since the latest sample.
+  int ticks_ = 0;
+  cairnpb::Report::Health worst_ = cairnpb::Report::UNKNOWN;
+  std::map<std::string, Gathered> gathered_;  // by id
+};
+
+// What was done between two readings of the same counters.
+cairnpb::Work WorkBetween(const cairnpb::Work& earlier, const cairnpb::Work& later);
+
+}  // namespace cairn::monitor

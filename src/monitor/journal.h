@@ -1,0 +1,51 @@
+// Journal: the latest changes of leader, alarms and members. It finds them by comparing reports.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "proto/cairn/monitor.pb.h"
+
+namespace cairn::monitor {
+
+class Journal {
+ public:
+  // For each kind, so that a flapping member does not push out the alarms.
+  static constexpr size_t kMostEvents = 16;
+
+  // Notes what has changed since the previous report, and gives this one all events.
+  void Follow(cairnpb::Report* report);
+
+ private:
+  struct Entry {
+    int64_t time_ms;
+    cairnpb::Event::Kind kind;
+    // The text begins with the name of this member, if any. A new member's name comes later than
+    // its first events.
+    std::string id, name;
+    std::string rest;
+  };
+  struct Known {
+    std::string name;
+    bool was_reached = false;
+    bool lost = false;
+  };
+
+  void FollowLeader(const cairnpb::Report& report);
+  void FollowAlarms(const cairnpb::Report& report);
+  void FollowMembers(const cairnpb::Report& report);
+  void Add(cairnpb::Event::Kind kind, const std::string& id, std::string rest);
+
+  std::deque<Entry> entries_;  // the latest first
+  int64_t now_ms_ = 0;
+  uint64_t leader_term_ = 0;  // 0: no leader
+  std::set<std::pair<std::string, std::string>> alarms_;
+  std::map<std::string, Known> members_;  // by id
+};
+
+}  // namespace cairn::monitor

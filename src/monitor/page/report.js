@@ -1,0 +1,98 @@
+// Shows a report. The member has made the diagnosis; nothing is judged here.
+
+import { byId, html, show, svg } from "./dom.js";
+import { clock, counted, millis, number, size, span, word } from "./format.js";
+
+// For healths, severities, states and kinds of events.
+const TONES = {
+  good: ["healthy", "ok", "member_up", "alarm_ended"],
+  bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm"],
+  plain: ["note", "started", "leader", "membership"],
+};
+export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
+
+// The class that gives a member, or another line of a chart, its colour.
+export const colour = (index) => `colour${index % 7}`;
+
+const SIGNS = { good: "M7 12.5l3.5 3.5L17 9", warn: "M12 6.5v7M12 17.5v0", bad: "M8 8l8 8M16 8l-8 8" };
+
+const badge = (name) => html("span", { class: `badge ${tone(name)}` }, word(name));
+const small = (...text) => html("small", {}, ...text);
+
+function verdict({ health, summary }) {
+  return html("div", { class: tone(health) },
+    svg("svg", { viewBox: "0 0 24 24", "aria-hidden": true }, svg("path", { d: SIGNS[tone(health)] })),
+    html("div", {}, html("h1", {}, word(health)), html("p", {}, summary)));
+}
+
+function problem({ severity, what, advice, command, page }) {
+  return html("li", {}, badge(severity),
+    html("div", {},
+      html("strong", {}, what),
+      html("p", {}, advice, " ", command && html("kbd", {}, command)),
+      page && small("See ", html("code", {}, page))));
+}
+
+function facts(report) {
+  const fact = (name, value, detail, bad = false) =>
+    html("div", { class: bad ? "bad" : "" }, html("dt", {}, name), html("dd", {}, html("b", {}, value), small(detail)));
+  const calls = (name, rate, failed, ms) =>
+    fact(name, number(rate), failed ? `${number(failed)} failures a second` : rate ? `${millis(ms)} on average` : "");
+  const alarms = (field) => [...new Set(report.alarms.map((alarm) => alarm[field]))].join(", ");
+  const load = report.load ?? {};
+  return [
+    fact("Leader", report.leader ?? "None", `term ${number(report.term)}`, report.leader === null),
+    fact("Voters working", `${report.working_voters} of ${report.voters}`,
+      `${Math.floor(report.voters / 2) + 1} needed`, !report.has_majority),
+    calls("Writes a second", load.writes_per_second, load.failed_writes_per_second, load.write_ms),
+    calls("Reads a second", load.reads_per_second, load.failed_reads_per_second, load.read_ms),
+    fact("Keys", number(report.keys), `revision ${number(report.revision)}, ${counted(report.leases, "lease")}`),
+    fact("Alarms", alarms("type") || "None", alarms("member"), report.alarms.length > 0),
+  ];
+}
+
+const COLUMNS = {
+  Member: (m, i) => [html("strong", { class: `key ${colour(i)}` }, m.name), small(html("code", {}, m.id))],
+  State: (m) => [badge(m.state), m.unreached_seconds !== null && small(`for ${span(m.unreached_seconds)}`)],
+  Role: (m) => html(m.role === "leader" ? "strong" : "span", {}, word(m.role)),
+  Lag: (m) => number(m.lag),
+  Data: (m) => [
+    size(m.data_bytes),
+    m.quota_bytes && small(`${Math.floor((100 * m.data_bytes) / m.quota_bytes)}% of ${size(m.quota_bytes)}`),
+  ],
+  "Disk sync": (m) => millis(m.sync_ms),
+  "Round trip": (m) => millis(m.round_trip_ms),
+  Version: (m) => [
+    m.version ?? (m.older ? "older" : "–"),
+    m.uptime_seconds !== null && small(`up ${span(m.uptime_seconds)}`),
+  ],
+  Address: (m) => m.client_urls.map((url) => html("code", {}, url)),
+};
+
+function members(report) {
+  const columns = Object.entries(COLUMNS);
+  const row = (member, i) =>
+    html("tr", {}, columns.map(([name, cell]) => html("td", { "data-name": name }, cell(member, i))));
+  return [
+    html("thead", {}, html("tr", {}, columns.map(([name]) => html("th", { scope: "col", "data-name": name }, name)))),
+    html("tbody", {}, report.members.map(row)),
+  ];
+}
+
+function event({ time_ms, kind, text }, now) {
+  return html("li", {},
+    html("time", { title: new Date(time_ms).toString() }, clock(time_ms)),
+    html("span", { class: `key ${tone(kind)}` }, text),
+    small(`${span((now - time_ms) / 1000)} ago`));
+}
+
+export function showReport(report) {
+  document.title = `${word(report.health)} · ${report.seen_from} · Cairn`;
+  show(byId("where"), "Cluster ", html("code", {}, report.cluster_id), `, format version ${report.format_version}`,
+    ", seen from ", html("strong", {}, report.seen_from));
+  show(byId("verdict"), verdict(report));
+  show(byId("problems"), report.problems.map(problem));
+  show(byId("facts"), facts(report));
+  show(byId("members"), members(report));
+  show(byId("events"), report.events.map((each) => event(each, report.time_ms)));
+}

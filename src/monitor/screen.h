@@ -1,0 +1,16 @@
+// A report as text for a terminal.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "proto/cairn/monitor.pb.h"
+
+namespace cairn::monitor {
+
+inline constexpr size_t kScreenColumns = 80;
+
+// Lines of at most kScreenColumns. No value in the report can control the terminal.
+std::string Screen(const cairnpb::Report& report, bool colour);
+
+}  // namespace cairn::monitor

@@ -1,0 +1,101 @@
+#include "src/server/status_source.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+#include "src/etcd/api/quota.h"
+#include "src/etcd/api/version.h"
+#include "src/monitor/words.h"
+
+namespace cairn::server {
+namespace {
+
+constexpr std::array<std::string_view, 3> kWrites = {
+    "/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn"};
+constexpr std::array<std::string_view, 2> kReads = {"/etcdserverpb.KV/Range",
+                                                    "/etcdserverpb.KV/RangeStream"};
+
+void Count(const http::MethodStats& method, cairnpb::Calls* to) {
+  const uint64_t calls = method.handling.count();
+  to->set_count(to->count() + calls);
+  to->set_failed(to->failed() + calls - method.handled[static_cast<size_t>(StatusCode::kOk)]);
+  to->set_seconds(to->seconds() + method.handling.sum_seconds());
+}
+
+cairnpb::Work WorkOf(const StatusSource& source) {
+  cairnpb::Work work;
+  work.set_seconds(std::chrono::duration<double>(source.executor.Now() - source.began).count());
+  for (const http::MethodStats& method : source.http.method_stats()) {
+    if (std::ranges::count(kWrites, method.path) > 0) Count(method, work.mutable_writes());
+    if (std::ranges::count(kReads, method.path) > 0) Count(method, work.mutable_reads());
+  }
+  work.mutable_syncs()->set_count(source.syncs.count());
+  work.mutable_syncs()->set_seconds(source.syncs.sum_seconds());
+  return work;
+}
+
+std::string DamageOf(const member::GroupMember& group) {
+  if (!group.damage().ok()) return monitor::Printable(group.damage().message());
+  const size_t lost = group.lost_entries().size();
+  return lost == 0 ? "" : "its log has lost " + monitor::Counted(lost, "entry", "entries");
+}
+
+cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& node,
+                         const mvcc::StoreStats& store) {
+  member::GroupMember& group = source.host.group();
+  cairnpb::Vitals vitals;
+  vitals.set_name(monitor::Printable(source.name));
+  vitals.set_version(std::string(etcd::kProgramVersion));
+  vitals.set_uptime_seconds((source.executor.Now() - source.began) / env::seconds(1));
+  vitals.set_term(node.term.value);
+  vitals.set_leader(group.replica().leader().value);
+  vitals.set_last_index(node.last_index.value);
+  vitals.set_commit_index(node.commit_index.value);
+  vitals.set_applied_index(node.applied_index.value);
+  for (const raft::PeerStatus& peer : node.peers) {
+    cairnpb::Vitals::Follower* follower = vitals.add_followers();
+    follower->set_id(peer.id.value);
+    follower->set_match_index(peer.match.value);
+  }
+  vitals.set_data_bytes(etcd::DataBytes(store));
+  vitals.set_quota_bytes(std::max<int64_t>(source.quota_bytes, 0));
+  vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
+  vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
+  vitals.set_damage(DamageOf(group));
+  vitals.set_pleading(group.pleading());
+  *vitals.mutable_work() = WorkOf(source);
+  return vitals;
+}
+
+}  // namespace
+
+monitor::Observation StatusSource::operator()() const {
+  member::GroupMember& group = host.group();
+  const raft::NodeStatus node = group.replica().status();
+  const mvcc::StoreStats store = group.store().stats();
+  monitor::Observation seen;
+  seen.now = executor.Now();
+  seen.unix_ms = executor.UnixNanos() / 1'000'000;
+  seen.cluster = group.cluster().id();
+  seen.self = node.id;
+  seen.vitals = VitalsOf(*this, node, store);
+  seen.members = group.cluster().Members();
+  seen.listed = listed;
+  seen.voters = node.conf.voters;
+  seen.voters_outgoing = node.conf.voters_outgoing;
+  for (const transport::PeerStats& peer : host.transport().stats()) {
+    seen.links.push_back({peer.peer, std::nullopt, peer.round_trip, peer.last_error});
+    if (peer.connected) seen.links.back().connected_since = peer.connected_since;
+  }
+  for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {
+    seen.alarms.push_back({alarm::Name(alarm.type), alarm.member});
+  }
+  seen.format_version = group.versions().agreed().value;
+  seen.revision = store.revision;
+  seen.keys = store.keys;
+  seen.leases = group.lessor().count();
+  return seen;
+}
+
+}  // namespace cairn::server

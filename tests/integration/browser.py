@@ -1,0 +1,94 @@
+"""A headless Chromium, driven over the WebDriver protocol. It can reach nothing but 127.0.0.1."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import urllib.error
+import urllib.request
+
+from cluster import PATIENCE_S, free_ports, wait_for
+
+FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+         "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
+         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+         *(["--no-sandbox"] if os.geteuid() == 0 else [])]
+
+
+class Browser:
+    """Use it as a context. Elements are named by CSS selectors."""
+
+    def __enter__(self):
+        self.folder = tempfile.mkdtemp(prefix="cairn-browser-")
+        [port] = free_ports(1)
+        self.url = f"http://127.0.0.1:{port}"
+        self.driver = subprocess.Popen(["chromedriver", f"--port={port}"], stdout=subprocess.DEVNULL,
+                                       stderr=subprocess.DEVNULL, start_new_session=True,
+                                       env={"PATH": os.environ["PATH"], "HOME": self.folder, "TMPDIR": self.folder})
+        options = {"binary": shutil.which("chromium"), "args": FLAGS, "prefs": {"credentials_enable_service": False}}
+        wanted = {"acceptInsecureCerts": True, "goog:chromeOptions": options, "goog:loggingPrefs": {"browser": "ALL"}}
+        try:
+            wait_for(self.driver_is_ready, "chromedriver answers")
+            self.url += "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        os.killpg(self.driver.pid, signal.SIGKILL)
+        self.driver.wait()
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def driver_is_ready(self):
+        with contextlib.suppress(OSError):
+            return self.call("/status")["ready"]
+
+    def call(self, path, body=None):
+        data = None if body is None else json.dumps(body).encode()
+        try:
+            with urllib.request.urlopen(self.url + path, data, timeout=PATIENCE_S) as answer:
+                return json.load(answer)["value"]
+        except urllib.error.HTTPError as error:
+            raise AssertionError(f"{path}: {json.load(error)['value']['message']}") from None
+
+    def open(self, url):
+        self.call("/url", {"url": url})
+
+    def run(self, script, *arguments):
+        return self.call("/execute/sync", {"script": script, "args": arguments})
+
+    def text(self, selector):
+        """The text of all such elements that are shown."""
+        return self.run("return [...document.querySelectorAll(arguments[0])].filter((e) => e.checkVisibility())"
+                        ".map((e) => e.innerText).join('\\n')", selector)
+
+    def wait_for_text(self, selector, text):
+        def shown():
+            with contextlib.suppress(AssertionError):  # the page may be loading again
+                return text in self.text(selector)
+        wait_for(shown, f"{selector} shows {text!r}", explain=lambda: f"{self.text('body')}\n{self.errors()}")
+
+    def element(self, selector):
+        [reference] = self.call("/element", {"using": "css selector", "value": selector}).values()
+        return f"/element/{reference}"
+
+    def type(self, selector, text):
+        self.call(self.element(selector) + "/value", {"text": text})
+
+    def click(self, selector):
+        self.call(self.element(selector) + "/click", {})
+
+    def emulate(self, width, scheme, height=900):
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        media = {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
+        self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": metrics})
+        self.call("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": media})
+
+    def errors(self):
+        """Exceptions and violations of the page's policy since the last call."""
+        return [entry["message"] for entry in self.call("/se/log", {"type": "browser"})
+                if entry["level"] == "SEVERE" and entry.get("source") != "network"]
