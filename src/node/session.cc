@@ -36,8 +36,13 @@ Status Session::Listen() {
 }
 
 Status Session::OpenLog(bool first) {
+  // Keeps the segments that one snapshot frees. Reusing a file delays syncs less than making one.
+  constexpr uint64_t kMaxSpares = 8;
+  const uint64_t spares =
+      std::min(kMaxSpares, 2 + settings_.snapshot_after_bytes / settings_.segment_bytes);
   auto wal = wal::Wal::Open(env_, {.directory = directory_.log(),
                                    .segment_bytes = settings_.segment_bytes,
+                                   .spare_segments = static_cast<uint32_t>(spares),
                                    .go_on_without_data = true});
   if (!wal.ok()) return wal.status();
   wal_ = *std::move(wal);
