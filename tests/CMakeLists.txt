@@ -15,13 +15,12 @@ add_dependencies(cairn_units raft_example)
 add_test(NAME raft_example COMMAND raft_example)
 set_tests_properties(raft_example PROPERTIES TIMEOUT 60 LABELS unit)
 cairn_test(raft_example_log_test SOURCES raft_example_log_test.cc DEPS cairn::raft)
-# The same as a separate project that finds no installed package. All sources are compiled as one
-# file, which takes a quarter of the time. So names in unnamed namespaces must be unique within the
-# core.
+# The same as a separate project that finds no installed package. integration/library_test.py
+# tries the other ways to get the library.
 add_test(NAME integration_raft_library
   COMMAND ${CMAKE_CTEST_COMMAND} --build-and-test ${PROJECT_SOURCE_DIR}/examples/raft ${CMAKE_CURRENT_BINARY_DIR}/raft_library
     --build-generator ${CMAKE_GENERATOR} --build-makeprogram ${CMAKE_MAKE_PROGRAM} --build-noclean
-    --build-options -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0
+    --build-options -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}
       -DCMAKE_FIND_USE_CMAKE_SYSTEM_PATH=OFF -DCMAKE_FIND_USE_SYSTEM_ENVIRONMENT_PATH=OFF
     --test-command replicated_map)
 set_tests_properties(integration_raft_library PROPERTIES TIMEOUT 600 LABELS integration)
