@@ -2,6 +2,8 @@
 """The library as other projects get it: installed, and fetched from a git URL. All examples are built and run."""
 
 import contextlib
+import ctypes
+import io
 import os
 import pathlib
 import re
@@ -152,6 +154,26 @@ class LibraryTest(unittest.TestCase):
     def test_python(self):
         said = run(sys.executable, "-B", EXAMPLES / "python/three_nodes.py", *addresses(), LD_LIBRARY_PATH=self.lib)
         self.assertEqual(said.splitlines()[1:], [f'node {i} reads {{"before": 1, "meanwhile": 2}}' for i in (1, 2, 3)])
+
+    def test_python_restores_a_snapshot_and_stops_at_an_exception(self):
+        ctypes.CDLL(str(self.lib / "libcairn-c.so.1"))  # from now on its name finds it
+        sys.path.append(str(EXAMPLES / "python"))
+        from three_nodes import Dictionary, Error, Node, Outcome
+
+        def start(state):
+            return Node(1, str(self.folder), {1: addresses()[0]}, state, snapshot_after_bytes=1000,
+                        request_timeout_ms=180_000)
+
+        with start(Dictionary()) as node:
+            node.propose(b'{"a": 1}'.ljust(1000))
+            wait_for(lambda: list(self.folder.glob("snapshots/*.taken")), "a snapshot")
+        state = Dictionary()
+        with start(state) as node, contextlib.redirect_stderr(io.StringIO()):
+            self.assertEqual(node.read(state.snapshot), b'{"a": 1}')
+            for outcome in (Outcome.UNKNOWN, Outcome.STOPPED):
+                with self.assertRaises(Error) as raised:
+                    node.propose(b"no JSON")
+                self.assertEqual(raised.exception.outcome, outcome)
 
     def test_the_shared_library_exports_the_c_interface_alone(self):
         declared = re.findall(r"^\w[\w *]* (cairn_\w+)\(", (self.prefix / "include/cairn/raft.h").read_text(), re.M)
