@@ -30,6 +30,11 @@ Status Again(std::string why) { return {StatusCode::kAborted, std::move(why)}; }
 struct Look {
   std::vector<alarm::Alarm> alarms;
   auth::State auth;
+
+  Status Read(const bolt::Reader& database) {
+    if (Status s = offline::ReadAlarms(database, &alarms); !s.ok()) return s;
+    return offline::ReadAuth(database, &auth);
+  }
 };
 
 // The work from one snapshot on. Aborted: another attempt may succeed.
@@ -146,29 +151,20 @@ class Attempt {
 
   Result<bool> ReadLocal(absl::FunctionRef<Status(const bolt::Reader&)> read) {
     const std::string path = options_.etcd_data_dir + "/member/snap/db";
-    const auto whole =
-        ReadLiveDatabase(dialer_.env().files, path, [&](const bolt::Reader& database) {
-          const Result<bool> known = KnowsMember(database, source_.member());
-          if (!known.ok()) return known.status();
-          if (!*known) return Status(StatusCode::kInvalidArgument, "it belongs to another cluster");
-          return read(database);
-        });
+    const Result<bool> whole = ReadLiveDatabase(dialer_.env().files, path, read);
     if (whole.ok()) return whole;
     return Status(whole.status().code(),
                   "--etcd-data-dir: cannot use " + Quoted(path) + ": " + whole.status().message());
   }
 
-  Result<bool> LookAtLocal(Look* to) {
-    *to = {};
-    return ReadLocal([to](const bolt::Reader& database) {
-      if (Status s = offline::ReadAlarms(database, &to->alarms); !s.ok()) return s;
-      return offline::ReadAuth(database, &to->auth);
-    });
-  }
-
   // Comes before the snapshot. The call to etcd ensures that the snapshot has all that it shows.
   Status FirstLook() {
-    const Result<bool> whole = LookAtLocal(&first_look_);
+    const Result<bool> whole = ReadLocal([this](const bolt::Reader& database) {
+      const Result<bool> known = KnowsMember(database, source_.member());
+      if (!known.ok()) return known.status();
+      if (!*known) return Status(StatusCode::kInvalidArgument, "it belongs to another cluster");
+      return first_look_.Read(database);
+    });
     if (!whole.ok()) return whole.status();
     if (!*whole) return Again("etcd's database was busy");
     const auto alarms = source_.Alarms();
@@ -190,7 +186,8 @@ class Attempt {
 
   Result<bool> MaybeEndFromLocal(Replay& replay) {
     Look look;
-    if (Result<bool> whole = LookAtLocal(&look); !whole.ok() || !*whole) return whole;
+    const auto glance = [&](const bolt::Reader& database) { return look.Read(database); };
+    if (Result<bool> whole = ReadLocal(glance); !whole.ok() || !*whole) return whole;
     if (Status s = CheckSameUsers(look.auth); !s.ok()) return s;
     if (!IsFrozen(look.alarms)) return false;
     Tail tail;
