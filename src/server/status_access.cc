@@ -30,7 +30,9 @@ void StatusAccess::Admit(const Credentials& credentials, Done done) {
   const auth::Caller caller{credentials.user, user == nullptr ? 0 : user->since};
   login_.LogIn(credentials.user, credentials.password,
                [this, caller, done = std::move(done)](const Result<std::string>& token) mutable {
-                 if (token.ok()) return done(Judge(caller));
+                 // The password is right, but a restored cluster cannot sign tokens yet.
+                 const bool no_secret = token.status().reason() == Reason::kAuthNotEnabled;
+                 if (token.ok() || no_secret) return done(Judge(caller));
                  const bool wrong = token.status().reason() == Reason::kAuthFailed;
                  done(wrong ? Refused("the user or the password is wrong") : token.status());
                });

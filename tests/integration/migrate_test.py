@@ -194,6 +194,7 @@ class Migrate(unittest.TestCase):
         self.freeze(ROOT)
         self.assertIn("authentication is on", self.finished(running))
         etcd.kill()
+        self.check_status_before_any_login()
         self.cluster.etcdctl_flags = [ROOT]
         with self.cluster as cluster:
             cluster.etcdctl("auth", "disable")
@@ -204,6 +205,15 @@ class Migrate(unittest.TestCase):
             back.restore(cluster.folder / "back.db")
             back.start()
             self.assertEqual((comparable(back)[:2], users_of(back.etcdctl)), (before, users))
+
+    def check_status_before_any_login(self):
+        """The cluster has no secret for tokens yet."""
+        member = self.cluster.members[0]
+        member.start()
+        status = ("status", f"--endpoints={member.client}")
+        wait_for(lambda: run_cairn(*status, ROOT).returncode in (0, 1), "a report")
+        self.assertEqual(run_cairn(*status, "--user=root:wrong").returncode, 4)
+        member.kill()
 
     def test_from_another_machine_with_tls(self):
         etcd = self.prepare(1)
