@@ -1,15 +1,12 @@
-find_package(prometheus-cpp REQUIRED COMPONENTS core)
-
 # The services that clients call.
 cairn_library(etcd_api
   SOURCES agreement.cc auth_service.cc callers.cc claim_queues.cc cluster_service.cc defragmentation.cc delete_limit.cc
     election_service.cc endpoints.cc errors.cc fence.cc fragment_reader.cc hash_queue.cc health_service.cc
     held_request.cc inner_call.cc kv_service.cc leader_loss.cc lease_service.cc lock_claims.cc lock_service.cc
-    maintenance_service.cc methods.cc metrics.cc process_stats.cc propose.cc quota.cc range_job.cc
+    maintenance_service.cc methods.cc metrics.cc metrics_text.cc process_stats.cc propose.cc quota.cc range_job.cc
     sliced_answer.cc snapshot_service.cc
     stream_caller.cc this_member.cc validate.cc watch_service.cc
-  DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_state cairn_etcd_leader cairn_frontend cairn_transport cairn_wal cairn_http cairn_proto
-    prometheus-cpp::core)
+  DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_state cairn_etcd_leader cairn_frontend cairn_transport cairn_wal cairn_http cairn_proto)
 target_compile_definitions(cairn_etcd_api PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 
 cairn_test(etcd_api_test

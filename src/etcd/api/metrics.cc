@@ -1,25 +1,17 @@
 #include "src/etcd/api/metrics.h"
 
-#include <prometheus/metric_family.h>
-#include <prometheus/text_serializer.h>
-
 #include <algorithm>
-#include <limits>
-#include <sstream>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/etcd/api/metrics_text.h"
 #include "src/etcd/api/process_stats.h"
 #include "src/etcd/api/version.h"
 
 namespace cairn::etcd {
 namespace {
-
-using prometheus::ClientMetric;
-using prometheus::MetricFamily;
-using prometheus::MetricType;
 
 // The names that Go's gRPC uses, indexed by code.
 constexpr std::array<std::string_view, 17> kCodeNames = {
@@ -28,66 +20,8 @@ constexpr std::array<std::string_view, 17> kCodeNames = {
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
 
-using Labels = std::vector<ClientMetric::Label>;
-
-// Collects the metric families of one page.
-class Page {
- public:
-  void Counter(std::string name, std::string help, double value, Labels labels = {}) {
-    Add(std::move(name), std::move(help), MetricType::Counter, value, std::move(labels));
-  }
-  void Gauge(std::string name, std::string help, double value, Labels labels = {}) {
-    Add(std::move(name), std::move(help), MetricType::Gauge, value, std::move(labels));
-  }
-  void Histogram(std::string name, std::string help, const DurationHistogram& histogram,
-                 Labels labels = {}) {
-    ClientMetric metric;
-    metric.label = std::move(labels);
-    metric.histogram.sample_count = histogram.count();
-    metric.histogram.sample_sum = histogram.sum_seconds();
-    for (size_t i = 0; i < histogram.buckets(); ++i) {
-      metric.histogram.bucket.push_back(
-          {histogram.CumulativeCount(i), histogram.UpperBoundSeconds(i)});
-    }
-    metric.histogram.bucket.push_back({histogram.count(), std::numeric_limits<double>::infinity()});
-    Add(std::move(name), std::move(help), MetricType::Histogram, std::move(metric));
-  }
-  // `counts[i]`: observations in (2^(i-1), 2^i]. The last one counts everything above.
-  template <size_t kCounts>
-  void PowersOfTwo(std::string name, std::string help, const std::array<uint64_t, kCounts>& counts,
-                   double sum) {
-    ClientMetric metric;
-    uint64_t so_far = 0;
-    for (size_t i = 0; i < kCounts; ++i) {
-      so_far += counts[i];
-      const double bound = i + 1 < kCounts ? static_cast<double>(uint64_t{1} << i)
-                                           : std::numeric_limits<double>::infinity();
-      metric.histogram.bucket.push_back({so_far, bound});
-    }
-    metric.histogram.sample_count = so_far;
-    metric.histogram.sample_sum = sum;
-    Add(std::move(name), std::move(help), MetricType::Histogram, std::move(metric));
-  }
-  std::string Text() const {
-    return prometheus::TextSerializer().prometheus::Serializer::Serialize(families_);
-  }
-
- private:
-  void Add(std::string name, std::string help, MetricType type, double value, Labels labels) {
-    ClientMetric metric;
-    metric.label = std::move(labels);
-    (type == MetricType::Counter ? metric.counter.value : metric.gauge.value) = value;
-    Add(std::move(name), std::move(help), type, std::move(metric));
-  }
-  // Values with the same name must be added one after another.
-  void Add(std::string name, std::string help, MetricType type, ClientMetric metric) {
-    if (families_.empty() || families_.back().name != name) {
-      families_.push_back({std::move(name), std::move(help), type, {}});
-    }
-    families_.back().metric.push_back(std::move(metric));
-  }
-  std::vector<MetricFamily> families_;
-};
+using Page = MetricsText;
+using Labels = MetricsText::Labels;
 
 double Number(uint64_t v) { return static_cast<double>(v); }
 double Number(int64_t v) { return static_cast<double>(v); }
@@ -299,7 +233,7 @@ void AddGrpc(const std::vector<http::MethodStats>& methods, Page* page) {
       Labels labels = MethodLabels(m);
       labels.insert(labels.begin(), {"grpc_code", std::string(kCodeNames[code])});
       page->Counter("grpc_server_handled_total", "Calls finished, by code", Number(m.handled[code]),
-                    std::move(labels));
+                    labels);
     }
   }
   for (const http::MethodStats& m : methods) {
