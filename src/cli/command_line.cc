@@ -48,9 +48,13 @@ constexpr std::string_view kUsage =
 constexpr std::string_view kServerUsage =
     "usage: cairn server [flags]\n"
     "\n"
-    "Runs one member until SIGTERM or SIGINT. Each flag can also be set as an environment\n"
-    "variable (ETCD_DATA_DIR for --data-dir) or in the file given with --config-file. Flags take\n"
-    "precedence over variables.\n";
+    "Runs one member until SIGTERM or SIGINT. Each flag can also be set as an\n"
+    "environment variable (ETCD_DATA_DIR for --data-dir) or in the file given with\n"
+    "--config-file. Flags take precedence over variables. They are shown with their\n"
+    "defaults.\n"
+    "\n"
+    "Exit status: 0 after a signal. 1 if the member cannot start. 2 if a setting is\n"
+    "wrong. 3 if it is no longer a member of its cluster.\n";
 
 constexpr std::string_view kConfigUsage =
     "usage: cairn config [flags]\n"

@@ -99,17 +99,19 @@ class Life {
 
   int Run() {
     const server::UnixClock clock = [this] { return loop().UnixNanos(); };
-    auto sink = server::MakeLogSink(config_.log, clock);
+    NameSelf();
+    auto sink = server::MakeLogSink(config_.log, clock, names_);
     if (!sink.ok()) return Complain(sink.status().message(), kBadCommandLine);
     log::SetSink(*std::move(sink), config_.log.level);
     // Protobuf logs every invalid UTF-8 text from clients, in its own format. Clients could flood
     // the log.
     google::protobuf::SetLogHandler(nullptr);
-    log::Info("cairn starts", {{"version", CAIRN_VERSION},
-                               {"formats", version::ToString(config_.speaks)},
-                               {"name", config_.name},
-                               {"data-dir", config_.data_dir},
-                               {"initial-cluster", config::ToString(config_.initial_cluster)}});
+    log::Write(config_.log.milestones(), "cairn starts",
+               {{"version", CAIRN_VERSION},
+                {"formats", version::ToString(config_.speaks)},
+                {"name", config_.name},
+                {"data-dir", config_.data_dir},
+                {"initial-cluster", config::ToString(config_.initial_cluster)}});
     for (const std::string& warning : config_.warnings) log::Warn(warning);
     config_.open_files = env::posix::RaiseOpenFileLimit();
     config_.memory_limit = env::posix::MemoryLimit();
@@ -123,7 +125,7 @@ class Life {
     // the log or a client is gone, the write fails with an error instead of a signal.
     std::signal(SIGPIPE, SIG_IGN);
     env::posix::SignalWatcher signals(loop(), {SIGTERM, SIGINT}, [this](int signal) {
-      log::Info("received signal; shutting down", {{"signal", signal}});
+      log::Write(config_.log.milestones(), "received signal; shutting down", {{"signal", signal}});
       End(0);
     });
     Begin();
@@ -137,8 +139,9 @@ class Life {
     // The sink uses the loop's clock, which ends with this object.
     log::SetSink(nullptr, log::Level::kWarn);
     if (failure_.ok()) return status_;
-    return Complain(failure_.message(),
-                    failure_.code() == StatusCode::kAborted ? kRemoved : kCannotStart);
+    const int status = failure_.code() == StatusCode::kAborted ? kRemoved : kCannotStart;
+    // The log has the reason already, but the last line on stderr must be one for people.
+    return server::LogsTextToStderr(config_.log) ? status : Complain(failure_.message(), status);
   }
 
  private:
@@ -146,6 +149,13 @@ class Life {
   env::Env With(env::Network& network) { return {loop(), real_.env().files, network}; }
   env::Env clients() { return With(*client_network_); }
   env::Env peers() { return With(*peer_network_); }
+
+  // For the lines before the data directory is open. A member that joins has no id yet.
+  void NameSelf() {
+    const auto found = config::ReadIdentity(real_.env().files, config_.data_dir);
+    if (found.ok()) return names_.SetSelf(found->identity.self, found->identity.name);
+    names_.SetSelf(config_.initial_cluster_state_existing ? kNobody : config_.self, config_.name);
+  }
 
   // Reads the certificates.
   Status OpenNetworks() {
@@ -226,7 +236,7 @@ class Life {
 
   void StartServer() {
     auto started = server::Server::Start(
-        peers(), *client_network_, config_,
+        peers(), *client_network_, config_, names_,
         [this] {
           first_start_.reset();
           probes_.reset();
@@ -252,6 +262,7 @@ class Life {
   }
 
   config::Config config_;
+  server::LogNames names_;
   env::posix::RealEnv real_;
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;

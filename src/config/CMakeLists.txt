@@ -2,8 +2,8 @@ find_package(yaml-cpp REQUIRED)
 
 # What a process is told to do, and where it keeps it.
 cairn_library(config
-  SOURCES config.cc config_file.cc data_dir.cc descriptors.cc flag_table.cc flags.cc login_flags.cc memory.cc
-    tls_flags.cc values.cc
+  SOURCES config.cc config_file.cc data_dir.cc descriptors.cc flag_table.cc flags.cc log_flags.cc login_flags.cc
+    memory.cc tls_flags.cc values.cc
   DEPS cairn_auth_credentials cairn_member cairn_membership cairn_tls cairn_wal cairn_env cairn_base yaml-cpp)
 
 cairn_test(config_test

@@ -383,10 +383,15 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
   }
   if (ParseBool(values.Get("debug")) == true) config->log.level = log::Level::kDebug;
   const std::string format = reader->Word("log-format");
-  if (format != "json" && format != "console") {
-    reader->RefuseValue("log-format", ": give json or console");
+  if (format == "text") {
+    config->log.format = LogFormat::kText;
+  } else if (format == "console") {
+    config->log.format = LogFormat::kConsole;
+  } else if (format != "json") {
+    reader->RefuseValue("log-format", ": give text, json or console");
+  } else if (values.Given("log-format")) {
+    config->log.format = LogFormat::kJson;
   }
-  config->log.format = format == "console" ? LogFormat::kConsole : LogFormat::kJson;
   std::set<std::string, std::less<>> outputs;
   for (std::string_view output : SplitList(values.Get("log-outputs"))) {
     // The journal reads stderr.
@@ -397,6 +402,11 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
     reader->Refuse("log-outputs", " is empty; give stderr, stdout or paths of files");
   }
   config->log.outputs.assign(outputs.begin(), outputs.end());
+  if (!reader->Bool("enable-log-rotation")) return;
+  config->log.rotation = ReadLogRotation(values.Get("log-rotation-config-json"), &config->warnings);
+  if (outputs.size() == outputs.count("stderr") + outputs.count("stdout")) {
+    config->warnings.emplace_back("--enable-log-rotation has no effect: --log-outputs has no file");
+  }
 }
 
 void ReadGateway(const FlagValues& values, Reader* reader, Config* config) {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "src/auth/login/login_options.h"
-#include "src/base/log.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/config/flags.h"
+#include "src/config/log_flags.h"
 #include "src/env/time.h"
 #include "src/etcd/leader/auto_compaction.h"
 #include "src/membership/member.h"
@@ -20,14 +20,6 @@
 #include "src/version/version.h"
 
 namespace cairn::config {
-
-enum class LogFormat : uint8_t { kJson, kConsole };
-
-struct LogConfig {
-  log::Level level = log::Level::kInfo;
-  LogFormat format = LogFormat::kJson;
-  std::vector<std::string> outputs;  // "stderr", "stdout" or paths; at least one
-};
 
 // The identity of this member in a cluster that it was added to, as the cluster's members report
 // it.

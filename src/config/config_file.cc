@@ -201,7 +201,7 @@ class FileReader {
     constexpr int64_t kMillisecond = 1'000'000;
     const std::optional<int64_t> number = ParsePadded(*value);
     if (!number) return;
-    if (*number > 0 && *number < kMillisecond && flag.effect == FlagEffect::kEffective) {
+    if (*number > 0 && *number < kMillisecond && flag.topic != FlagTopic::kNoEffect) {
       values_->doubts.push_back(shown + "=" + *value +
                                 " counts nanoseconds, as in etcd; give a unit: " + *value +
                                 "s or " + *value + "ms");

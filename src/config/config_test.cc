@@ -326,6 +326,25 @@ TEST(Config, Logging) {
   EXPECT_THAT(ErrorOf({"--log-outputs=,"}), HasSubstr("--log-outputs is empty"));
 }
 
+TEST(Config, LogRotation) {
+  const auto with = [](const std::string& json) {
+    return Good(
+        {"--log-outputs=/x", "--enable-log-rotation", "--log-rotation-config-json=" + json});
+  };
+  EXPECT_FALSE(Good({}).log.rotation);
+  const Config config = with(R"({"maxsize":5,"MaxAge": 7, "maxbackups": 3, "compress": false})");
+  EXPECT_TRUE(config.warnings.empty());
+  EXPECT_EQ(config.log.rotation->max_bytes, 5u << 20);
+  EXPECT_EQ(config.log.rotation->max_age_days, 7u);
+  EXPECT_EQ(config.log.rotation->max_backups, 3u);
+  for (const char* json : {"{", "7", R"({"maxsize":-1})", R"({"maxsize":[1]})", R"({"size":1})",
+                           R"({"compress":true})"}) {
+    EXPECT_THAT(with(json).warnings, ElementsAre(HasSubstr("is ignored"))) << json;
+    EXPECT_EQ(with(json).log.rotation->max_bytes, 100u << 20) << json;
+  }
+  EXPECT_THAT(Good({"--enable-log-rotation"}).warnings, ElementsAre(HasSubstr("has no file")));
+}
+
 TEST(Config, NamesThatDoNotFitIntoInitialClusterAreRefused) {
   EXPECT_THAT(ErrorOf({"--name=a=b"}), HasSubstr("comma or an equals"));
   EXPECT_THAT(ErrorOf({"--name="}), HasSubstr("empty"));

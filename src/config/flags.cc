@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "src/base/text.h"
 #include "src/config/values.h"
@@ -12,6 +13,19 @@ namespace {
 constexpr std::string_view kPrefix = "ETCD_";
 
 Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
+
+// Indented lines that fit a terminal of 80 columns.
+std::string Wrapped(std::string_view text) {
+  constexpr size_t kColumns = 80;
+  const std::string indent(7, ' ');
+  std::string lines, line = indent;
+  for (const std::string_view word : Split(text, ' ')) {
+    if (line.size() + 1 + word.size() > kColumns) lines += std::exchange(line, indent) + '\n';
+    line += ' ';
+    line += word;
+  }
+  return lines + line + '\n';
+}
 
 std::string_view KindName(FlagKind kind) {
   switch (kind) {
@@ -202,7 +216,7 @@ Status FlagValues::Set(const FlagSpec& flag, const std::string& shown, std::stri
 void FlagValues::WarnOfNoEffect() {
   for (const auto& [name, setting] : given) {
     const FlagSpec* flag = FindFlag(name);
-    if (flag->effect != FlagEffect::kNoEffect) continue;
+    if (flag->topic != FlagTopic::kNoEffect) continue;
     warnings.push_back("--" + name + " has no effect: " + std::string(flag->help));
   }
 }
@@ -218,25 +232,31 @@ Result<FlagValues> ReadFlags(std::span<const std::string> arguments, Environment
 
 std::string FlagHelp() {
   std::string text;
-  const auto section = [&text](std::string_view title, FlagEffect effect) {
+  const auto section = [&text](std::string_view title, FlagTopic topic) {
     text += '\n';
     text += title;
     text += '\n';
     for (const FlagSpec& flag : AllFlags()) {
-      if (flag.effect != effect) continue;
+      if (flag.topic != topic) continue;
       text += "  --";
       text += flag.name;
       if (!flag.fallback.empty()) {
         text += "=";
         text += flag.fallback;
       }
-      text += "\n        ";
-      text += flag.help;
-      text += '\n';
+      text += '\n' + Wrapped(flag.help);
     }
   };
-  section("Flags, with their defaults:", FlagEffect::kEffective);
-  section("Accepted for compatibility, with a warning and without effect:", FlagEffect::kNoEffect);
+  section("This member:", FlagTopic::kMember);
+  section("The cluster:", FlagTopic::kCluster);
+  section("Elections and reads:", FlagTopic::kElections);
+  section("Data:", FlagTopic::kData);
+  section("Clients:", FlagTopic::kClients);
+  section("TLS:", FlagTopic::kClientTls);
+  section("TLS between members:", FlagTopic::kPeerTls);
+  section("Users:", FlagTopic::kUsers);
+  section("Log and metrics:", FlagTopic::kLog);
+  section("Accepted for compatibility, with a warning and without effect:", FlagTopic::kNoEffect);
   return text;
 }
 

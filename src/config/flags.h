@@ -27,8 +27,17 @@ enum class FlagKind : uint8_t {
   kDuration,
 };
 
-enum class FlagEffect : uint8_t {
-  kEffective,
+// The sections of the help, in its order.
+enum class FlagTopic : uint8_t {
+  kMember,
+  kCluster,
+  kElections,
+  kData,
+  kClients,
+  kClientTls,
+  kPeerTls,
+  kUsers,
+  kLog,
   kNoEffect,  // accepted, with a warning that it has no effect here
 };
 
@@ -36,7 +45,7 @@ struct FlagSpec {
   std::string_view name;
   FlagKind kind = FlagKind::kText;
   std::string_view fallback;  // the default
-  FlagEffect effect = FlagEffect::kNoEffect;
+  FlagTopic topic = FlagTopic::kNoEffect;
   // What it does, or why it has no effect.
   std::string_view help;
 };

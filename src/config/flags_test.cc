@@ -76,6 +76,16 @@ TEST(Flags, TheHelpShowsTheDefaultsThatAreOurs) {
   }
 }
 
+TEST(Flags, TheHelpHasEveryFlagAndFitsATerminal) {
+  const std::string help = FlagHelp();
+  size_t flags = 0;
+  for (const std::string_view line : Split(help, '\n')) {
+    EXPECT_LE(line.size(), 80u) << line;
+    if (line.starts_with("  --")) ++flags;
+  }
+  EXPECT_EQ(flags, AllFlags().size());
+}
+
 TEST(Flags, HelpAndVersion) {
   EXPECT_TRUE(Read({"--help"}).help);
   EXPECT_TRUE(Read({"-h"}).help);
@@ -123,7 +133,7 @@ TEST(Flags, EveryFlagIsTakenInEveryForm) {
     if (!value.empty()) {
       EXPECT_TRUE(Read({}, {EnvironmentName(name) + "=" + value}).Given(name)) << name;
     }
-    if (flag.effect == FlagEffect::kNoEffect) {
+    if (flag.topic == FlagTopic::kNoEffect) {
       EXPECT_EQ(Read({"--" + name + "=" + value}).warnings.size(), 1u) << name;
     }
   }

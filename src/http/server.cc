@@ -121,7 +121,10 @@ class ServerImpl final : public Server {
       doomed_.clear();
     }
     // Log the warning again only after there was some room.
-    if (connections_.size() < context_.options.max_connections * 9 / 10) crowded_ = false;
+    if (crowded_ && connections_.size() < context_.options.max_connections * 9 / 10) {
+      crowded_ = false;
+      log::Warn("there is room for connections again", {{"connections", connections_.size()}});
+    }
     if (!context_.dirty.empty()) flush_.Request();
     if (context_.draining && connections_.empty() && shutdown_done_) {
       if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);

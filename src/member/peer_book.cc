@@ -103,7 +103,7 @@ void PeerBook::Refresh() {
     }
   }
   for (const NodeId id : gone) {
-    log::Info("a member is no longer a peer", {{"peer", id}});
+    log::Warn("a member is no longer a peer", {{"peer", id}});
     transport_.RemovePeer(id);
     announced_.erase(id);
     peers_.erase(id);

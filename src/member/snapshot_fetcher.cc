@@ -160,7 +160,7 @@ void SnapshotFetcher::PutInUse() {
         {{"error", s}});
     return;
   }
-  log::Info("a snapshot is put in use; the member is opened anew",
+  log::Warn("a snapshot is put in use; the member is opened anew",
             {{"index", last.index}, {"term", last.term}});
   SetTimer(env::Duration(0), [this] { member_.restart(); });
 }

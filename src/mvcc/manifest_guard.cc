@@ -24,7 +24,9 @@ class Doubt {
     }
     return s;
   }
-  void End() { exists_ = false; }
+  void End() {
+    if (exists_.exchange(false)) log::Warn("the store's manifest is written again");
+  }
   bool exists() const { return exists_; }
 
  private:

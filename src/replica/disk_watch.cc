@@ -48,7 +48,7 @@ std::optional<bool> DiskWatch::Look(bool entries_wait) {
                {"disk-of", log_stalled ? "log" : "state"},
                {"write_ms", (log_stalled ? log_age : state_age) / env::milliseconds(1)}});
   } else {
-    log::Info("the disk takes writes again", {{"member", options_.self}});
+    log::Warn("the disk takes writes again", {{"member", options_.self}});
   }
   return stalled;
 }

@@ -63,7 +63,7 @@ void LostEntries::Look() {
 
 void LostEntries::Report(bool first) const {
   if (lost_.empty()) {
-    log::Info("the log has all its data again", {{"member", options_.self}});
+    log::Warn("the log has all its data again", {{"member", options_.self}});
     return;
   }
   if (!first) return;

@@ -22,6 +22,9 @@ void PeerWarnings::Report() {
 
 void PeerWarnings::ReportStragglers(const raft::NodeStatus& status) {
   for (const raft::PeerStatus& peer : status.peers) {
+    if (!peer.needs_snapshot && peer.caught_up && std::erase(stragglers_, peer.id) > 0) {
+      log::Warn("a member that needed a snapshot follows the log again", {{"member", peer.id}});
+    }
     if (!peer.needs_snapshot || std::ranges::count(stragglers_, peer.id) > 0) continue;
     stragglers_.push_back(peer.id);
     log::Warn("a member needs entries that are cut from the log: it gets a snapshot",
@@ -34,6 +37,8 @@ void PeerWarnings::ReportLogGrowth() {
   if (retained > kLogGrowthToTell && !log_growth_told_) {
     log::Warn("the log is held for a member that is behind or away",
               {{"retained_bytes", retained}});
+  } else if (retained <= kLogGrowthToTell && log_growth_told_) {
+    log::Warn("the log has shrunk again", {{"retained_bytes", retained}});
   }
   log_growth_told_ = retained > kLogGrowthToTell;
 }

@@ -71,7 +71,7 @@ void ReplicaImpl::HandleReady(raft::Ready ready) {
   if (ready.persist) Write(std::move(*ready.persist));
   // The log that a readmission rests on is durable.
   if (ready.readmitted && options_.readmitted) {
-    log::Info("this member is readmitted: it votes and acknowledges again",
+    log::Warn("this member is readmitted: it votes and acknowledges again",
               {{"member", options_.self}});
     options_.readmitted();
   }
@@ -140,8 +140,10 @@ void ReplicaImpl::OnDurable(raft::WriteId id, Term term, std::vector<raft::Messa
 void ReplicaImpl::OnSoftState(const raft::SoftState& state) {
   const bool new_leader = state.leader != soft_state_.leader && state.leader != kNobody;
   if (new_leader) stats_.leader_changes += 1;
-  log::Info(state.leader == kNobody ? "raft: no leader" : "raft: leader elected",
-            {{"member", options_.self}, {"leader", state.leader}, {"term", node_.term()}});
+  if (state.leader != soft_state_.leader) {
+    log::Info(state.leader == kNobody ? "raft: no leader" : "raft: leader elected",
+              {{"member", options_.self}, {"leader", state.leader}, {"term", node_.term()}});
+  }
   soft_state_ = state;
   warnings_.ForgetStragglers();
   if (observer_) observer_();

@@ -11,11 +11,18 @@ cairn_library(status_front_end
   SOURCES status_access.cc status_front_end.cc status_source.cc
   DEPS cairn_etcd_front_end cairn_monitor)
 
+# The log of the process.
+cairn_library(server_log
+  SOURCES log_file.cc log_line.cc log_names.cc log_output.cc log_sink.cc trouble_log.cc
+  DEPS cairn_member)
+cairn_test(server_log_test SOURCES log_sink_test.cc trouble_log_sim_test.cc DEPS cairn_server_log cairn_env_sim)
+
 # The process: a member with its front ends.
 cairn_library(server
-  SOURCES log_output.cc log_sink.cc server.cc
-  DEPS cairn_first_start cairn_status_front_end cairn_offline cairn_config cairn_http cairn_member_rocksdb)
+  SOURCES server.cc
+  DEPS cairn_first_start cairn_status_front_end cairn_offline cairn_config cairn_http cairn_member_rocksdb
+    cairn_server_log)
 
 cairn_test(server_test
-  SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc log_sink_test.cc
+  SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc
   DEPS cairn_server cairn_proto cairn_env_sim)

@@ -12,6 +12,8 @@
 namespace cairn::server {
 namespace {
 
+constexpr env::Duration kBetweenWarnings = env::seconds(60);
+
 std::vector<env::Address> Addresses(const membership::Member& member) {
   std::vector<env::Address> addresses;
   for (const std::string& url : member.peer_urls) {
@@ -172,7 +174,8 @@ void FirstStart::MaybeFinish() {
   const auto answered = static_cast<size_t>(std::ranges::count(others_, true, &Other::answered));
   // Together with this member, they are a majority.
   if (begun_ || answered >= config_.initial_cluster.size() / 2) return Finish(begun_);
-  if (!waiting_limit_.Allow(env_.executor.Now())) return;
+  if (env_.executor.Now() < next_warning_) return;
+  next_warning_ = env_.executor.Now() + kBetweenWarnings;
   std::vector<std::string> silent;
   for (const Other& o : others_) {
     if (!o.answered) silent.push_back(o.name);

@@ -30,7 +30,6 @@
 #include "src/base/status.h"
 #include "src/config/config.h"
 #include "src/env/env.h"
-#include "src/env/log_limit.h"
 #include "src/membership/introduction.h"
 #include "src/transport/introduction_client.h"
 #include "src/transport/transport.h"
@@ -83,7 +82,7 @@ class FirstStart : private transport::Receiver {
   Done done_;
   bool begun_ = false;
   bool finished_ = false;
-  env::LogLimit waiting_limit_;
+  env::Time next_warning_;
   std::vector<Other> others_;
   std::unique_ptr<transport::Transport> transport_;
   std::shared_ptr<FirstStart*> alive_;

@@ -140,10 +140,9 @@ TEST(FirstStartSim, AMajorityBeginsAndOneAloneWaits) {
       },
       log::Level::kWarn);
   trio.Start(0);
-  trio.RunFor(seconds(60));
+  trio.RunFor(seconds(160));
   EXPECT_EQ(trio.member(0), nullptr);
-  EXPECT_GE(said, 3);
-  EXPECT_LE(said, 10);
+  EXPECT_EQ(said, 3) << "once a minute";
   trio.Start(2);
   ASSERT_TRUE(trio.Until(seconds(10), [&] { return trio.Leader().has_value(); }));
   EXPECT_FALSE(trio.pleaded(0) || trio.pleaded(2));

@@ -18,9 +18,8 @@ constexpr size_t kAtomicBytes = PIPE_BUF;
 
 }  // namespace
 
-LogOutput::LogOutput(int fd, bool owned, size_t buffer_bytes, DroppedLine dropped_line)
+LogOutput::LogOutput(int fd, size_t buffer_bytes, DroppedLine dropped_line)
     : fd_(fd),
-      owned_(owned),
       buffer_bytes_(buffer_bytes),
       dropped_line_(std::move(dropped_line)),
       wake_(::eventfd(0, EFD_CLOEXEC)) {}
@@ -31,7 +30,6 @@ LogOutput::~LogOutput() {
   if (drain_.joinable()) drain_.join();
   WritePending();
   ::close(wake_);
-  if (owned_) ::close(fd_);
 }
 
 // Other processes may share the descriptor (a terminal, a common log), so it must not be made

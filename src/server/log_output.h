@@ -17,8 +17,8 @@ class LogOutput {
   // Formats the line that says how many lines were dropped.
   using DroppedLine = std::function<std::string(uint64_t lines)>;
 
-  // `owned`: closes `fd` at the end.
-  LogOutput(int fd, bool owned, size_t buffer_bytes, DroppedLine dropped_line);
+  // `fd` stays open for as long as this object lives.
+  LogOutput(int fd, size_t buffer_bytes, DroppedLine dropped_line);
   LogOutput(const LogOutput&) = delete;
   LogOutput& operator=(const LogOutput&) = delete;
   // Writes the buffered lines if the output accepts them immediately.
@@ -35,7 +35,6 @@ class LogOutput {
   void Drain();  // the thread: runs while lines are waiting
 
   const int fd_;
-  const bool owned_;
   const size_t buffer_bytes_;
   const DroppedLine dropped_line_;
 

@@ -1,137 +1,114 @@
 #include "src/server/log_sink.h"
 
-#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <ctime>
+#include <algorithm>
+#include <array>
+#include <cstdlib>
 #include <memory>
+#include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "src/base/text.h"
+#include "src/server/log_file.h"
+#include "src/server/log_line.h"
 #include "src/server/log_output.h"
 
 namespace cairn::server {
 namespace {
 
-std::string Timestamp(int64_t unix_nanos) {
-  constexpr int64_t kNanosPerSecond = 1'000'000'000;
-  const std::time_t seconds = unix_nanos / kNanosPerSecond;
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  char text[64];
-  std::snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d.%06dZ", utc.tm_year + 1900,
-                utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                static_cast<int>(unix_nanos % kNanosPerSecond / 1000));
-  return text;
+using config::LogFormat;
+
+// By log::Level. The journal takes these off the line, and `journalctl -p` selects by them.
+constexpr std::array<const char*, 4> kPriorities = {"<7>", "<6>", "<4>", "<3>"};
+
+// See $JOURNAL_STREAM in systemd.exec(5).
+bool IsJournal(int fd) {
+  const char* const journal = std::getenv("JOURNAL_STREAM");
+  struct stat file = {};
+  return journal != nullptr && ::fstat(fd, &file) == 0 &&
+         std::to_string(file.st_dev) + ':' + std::to_string(file.st_ino) == journal;
 }
 
-std::string_view LowerName(log::Level level) {
-  switch (level) {
-    case log::Level::kDebug:
-      return "debug";
-    case log::Level::kInfo:
-      return "info";
-    case log::Level::kWarn:
-      return "warn";
-    case log::Level::kError:
-      return "error";
-  }
-  return "";
+LogFormat FormatOf(int fd, std::optional<LogFormat> given) {
+  return given.value_or(::isatty(fd) == 1 ? LogFormat::kText : LogFormat::kJson);
 }
 
-std::string_view UpperName(log::Level level) {
-  switch (level) {
-    case log::Level::kDebug:
-      return "DEBUG";
-    case log::Level::kInfo:
-      return "INFO";
-    case log::Level::kWarn:
-      return "WARN";
-    case log::Level::kError:
-      return "ERROR";
-  }
-  return "";
-}
+// One of --log-outputs.
+class Destination {
+ public:
+  // `file` owns `fd`. It is null for stdout and stderr.
+  Destination(int fd, std::unique_ptr<LogFile> file, std::optional<LogFormat> format,
+              UnixClock clock, const LogNames& names)
+      : file_(std::move(file)),
+        format_(FormatOf(fd, format)),
+        journal_(IsJournal(fd)),
+        clock_(std::move(clock)),
+        names_(names),
+        output_(fd, kLogBufferBytes, [this](uint64_t lines) {
+          return Warning("log lines were dropped: the output accepted none", {"lines", lines});
+        }) {}
 
-// "key":value pairs with commas between.
-void AppendFields(std::span<const log::Field> fields, std::string* line) {
-  bool first = true;
-  for (const log::Field& field : fields) {
-    if (!std::exchange(first, false)) *line += ',';
-    *line += Quoted(field.key);
-    *line += ':';
-    *line += field.raw ? field.value : Quoted(field.value);
+  void Write(const LogEvent& event) {
+    const std::string line = Line(event);
+    const std::lock_guard lock(mutex_);
+    const Status status = file_ ? file_->Prepare(line.size(), event.unix_nanos) : OkStatus();
+    if (std::exchange(rotates_, status.ok()) && !status.ok()) {
+      output_.Write(Warning("this file cannot be rotated, and grows", {"error", status}));
+    }
+    output_.Write(line);
   }
-}
 
-// The descriptor, and whether we must close it.
-Result<std::pair<int, bool>> OpenOutput(const std::string& name) {
-  if (name == "stderr") return std::pair(STDERR_FILENO, false);
-  if (name == "stdout") return std::pair(STDOUT_FILENO, false);
-  const int fd = ::open(name.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666);
-  if (fd < 0) {
-    return Status(StatusCode::kInvalidArgument,
-                  "--log-outputs: cannot write to " + Quoted(name) + ": " + std::strerror(errno));
+ private:
+  std::string Line(const LogEvent& event) const {
+    const char* const priority = journal_ ? kPriorities[static_cast<size_t>(event.level)] : "";
+    return priority + FormatLogLine(format_, event, names_);
   }
-  return std::pair(fd, true);
-}
+  std::string Warning(std::string_view message, const log::Field& field) const {
+    return Line({clock_(), log::Level::kWarn, message, {&field, 1}});
+  }
+
+  const std::unique_ptr<LogFile> file_;
+  const LogFormat format_;
+  const bool journal_;
+  const UnixClock clock_;
+  const LogNames& names_;
+  std::mutex mutex_;  // for file_ and rotates_
+  bool rotates_ = true;
+  LogOutput output_;  // last, because it formats a line when it ends
+};
 
 }  // namespace
 
-std::string FormatLogLine(config::LogFormat format, int64_t unix_nanos, log::Level level,
-                          std::string_view message, std::span<const log::Field> fields) {
-  std::string line;
-  line.reserve(128 + message.size());
-  if (format == config::LogFormat::kJson) {
-    line += "{\"level\":\"";
-    line += LowerName(level);
-    line += "\",\"ts\":\"";
-    line += Timestamp(unix_nanos);
-    line += "\",\"msg\":";
-    line += Quoted(message);
-    if (!fields.empty()) line += ',';
-    AppendFields(fields, &line);
-    line += "}\n";
-    return line;
-  }
-  line += Timestamp(unix_nanos);
-  line += '\t';
-  line += UpperName(level);
-  line += '\t';
-  line += message;
-  if (!fields.empty()) {
-    line += "\t{";
-    AppendFields(fields, &line);
-    line += '}';
-  }
-  line += '\n';
-  return line;
-}
-
-Result<log::Sink> MakeLogSink(const config::LogConfig& config, UnixClock clock) {
-  const config::LogFormat format = config.format;
-  // Copies of the sink share the outputs.
-  std::vector<std::shared_ptr<LogOutput>> outputs;
+Result<log::Sink> MakeLogSink(const config::LogConfig& config, UnixClock clock,
+                              const LogNames& names) {
+  // Copies of the sink share them.
+  std::vector<std::shared_ptr<Destination>> destinations;
   for (const std::string& name : config.outputs) {
-    auto output = OpenOutput(name);
-    if (!output.ok()) return output.status();
-    outputs.push_back(std::make_shared<LogOutput>(
-        output->first, output->second, kLogBufferBytes, [clock, format](uint64_t lines) {
-          const log::Field field("lines", lines);
-          return FormatLogLine(format, clock(), log::Level::kWarn,
-                               "log lines were dropped: the output accepted none", {&field, 1});
-        }));
+    int fd = name == "stdout" ? STDOUT_FILENO : STDERR_FILENO;
+    std::unique_ptr<LogFile> file;
+    if (name != "stdout" && name != "stderr") {
+      auto opened = LogFile::Open(name, config.rotation);
+      if (!opened.ok()) return opened.status();
+      file = *std::move(opened);
+      fd = file->fd();
+    }
+    destinations.push_back(
+        std::make_shared<Destination>(fd, std::move(file), config.format, clock, names));
   }
   return log::Sink(
-      [outputs = std::move(outputs), clock = std::move(clock), format](
+      [destinations = std::move(destinations), clock = std::move(clock)](
           log::Level level, std::string_view message, std::span<const log::Field> fields) {
-        const std::string line = FormatLogLine(format, clock(), level, message, fields);
-        for (const std::shared_ptr<LogOutput>& output : outputs) output->Write(line);
+        const LogEvent event{clock(), level, message, fields};
+        for (const auto& destination : destinations) destination->Write(event);
       });
+}
+
+bool LogsTextToStderr(const config::LogConfig& config) {
+  return std::ranges::count(config.outputs, "stderr") > 0 &&
+         FormatOf(STDERR_FILENO, config.format) == LogFormat::kText;
 }
 
 }  // namespace cairn::server

@@ -1,7 +1,4 @@
-// The log of the process: one line for each event, in the formats that etcd's tools expect.
-//
-//   json     {"level":"info","ts":"2026-11-22T10:00:00.000000Z","msg":"became leader","term":7}
-//   console  2026-11-22T10:00:00.000000Z	INFO	became leader	{"term":7}
+// The log of the process: one line for each event (log_line.h), to each of its outputs.
 //
 // The logging thread writes the line itself, before Write returns, as long as the output accepts
 // it. So the last lines of a crashing process are not lost in a queue.
@@ -15,13 +12,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <span>
-#include <string>
-#include <string_view>
 
 #include "src/base/log.h"
 #include "src/base/status.h"
-#include "src/config/config.h"
+#include "src/config/log_flags.h"
+#include "src/server/log_names.h"
 
 namespace cairn::server {
 
@@ -31,13 +26,12 @@ using UnixClock = std::function<int64_t()>;
 // The buffer for an output that accepts nothing.
 inline constexpr size_t kLogBufferBytes = 256 << 10;
 
-// One line, with its line feed.
-std::string FormatLogLine(config::LogFormat format, int64_t unix_nanos, log::Level level,
-                          std::string_view message, std::span<const log::Field> fields);
-
 // Opens the outputs, which stay open while the sink exists. At the end, buffered lines are written
 // as far as the output accepts them immediately. InvalidArgument names a file that cannot be
-// opened.
-Result<log::Sink> MakeLogSink(const config::LogConfig& config, UnixClock clock);
+// opened. `names` outlives the sink.
+Result<log::Sink> MakeLogSink(const config::LogConfig& config, UnixClock clock,
+                              const LogNames& names);
+
+bool LogsTextToStderr(const config::LogConfig& config);
 
 }  // namespace cairn::server

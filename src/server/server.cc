@@ -16,6 +16,7 @@
 #include "src/monitor/page_files.h"
 #include "src/server/etcd_front_end.h"
 #include "src/server/status_front_end.h"
+#include "src/server/trouble_log.h"
 
 namespace cairn::server {
 namespace {
@@ -123,11 +124,12 @@ http::Options ToHttpOptions(const config::Config& config, size_t max_connections
 
 class ServerImpl final : public Server {
  public:
-  ServerImpl(env::Env env, env::Network& clients, config::Config config, env::Task free_ports,
-             env::Task restart, env::Task removed, env::Task ready)
+  ServerImpl(env::Env env, env::Network& clients, config::Config config, LogNames& names,
+             env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
         config_(std::move(config)),
+        names_(names),
         free_ports_(std::move(free_ports)),
         restart_(std::move(restart)),
         removed_(std::move(removed)),
@@ -144,6 +146,7 @@ class ServerImpl final : public Server {
   Status OpenMember();
   Status RegisterServices();
   Status Listen();
+  void LogTroubles();
   void ShutDown(env::Task done);
   void Publish();
   void OnPublished(const Result<std::string>& outcome);
@@ -152,6 +155,7 @@ class ServerImpl final : public Server {
   env::Env env_;
   env::Env client_env_;
   config::Config config_;
+  LogNames& names_;
   env::Task free_ports_;
   env::Task restart_;
   env::Task removed_;
@@ -163,7 +167,9 @@ class ServerImpl final : public Server {
   std::unique_ptr<EtcdFrontEnd> api_;
   std::unique_ptr<StatusFrontEnd> status_;
   etcd::Limits limits_;
+  std::unique_ptr<TroubleLog> troubles_;
   env::TimerId publish_timer_;
+  bool publish_failed_ = false;
   bool stopping_ = false;
   env::Task stopped_;  // Stop's argument, until leadership is transferred
   env::TimerId transfer_timer_;
@@ -180,6 +186,7 @@ Status ServerImpl::Start() {
   // From the next turn on the member may vote and acknowledge. If it loses its log later, the
   // folder must already show that it took part.
   if (Status s = dir_->MarkComplete(); !s.ok()) return s;
+  LogTroubles();
   log::Info("member started", {{"name", dir_->identity().name},
                                {"member-id", dir_->identity().self},
                                {"cluster-id", dir_->identity().cluster},
@@ -194,6 +201,8 @@ Status ServerImpl::OpenMember() {
   auto dir = config::DataDir::Open(env_.files, env_.executor.random(), config_);
   if (!dir.ok()) return dir.status();
   dir_ = std::move(dir).value();
+  for (const membership::Member& m : dir_->identity().first_members) names_.Set(m.id, m.name);
+  names_.SetSelf(dir_->identity().self, dir_->identity().name);
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
@@ -255,6 +264,18 @@ Status ServerImpl::Listen() {
   return OkStatus();
 }
 
+void ServerImpl::LogTroubles() {
+  TroubleLog::Options options{.election_timeout = config_.election_timeout};
+  if (config_.initial_cluster_given) options.listed = config_.initial_cluster;
+  if (limits_.quota_backend_bytes > 0) {
+    options.quota_used = [this] {
+      return static_cast<double>(etcd::DataBytes(host_->group().store().stats())) /
+             static_cast<double>(limits_.quota_backend_bytes);
+    };
+  }
+  troubles_ = std::make_unique<TroubleLog>(env_.executor, *host_, names_, std::move(options));
+}
+
 // Tells the cluster this member's name and client URLs. Success is also the first proof of a leader
 // and a majority, so tools that wait for the member watch for the log lines below.
 void ServerImpl::Publish() {
@@ -269,8 +290,10 @@ void ServerImpl::Publish() {
 void ServerImpl::OnPublished(const Result<std::string>& outcome) {
   if (stopping_ || !host_->group().replica().health().ok()) return;
   if (!outcome.ok()) {
-    log::Warn("failed to publish this member to the cluster, trying again",
-              {{"error", outcome.status()}});
+    if (!std::exchange(publish_failed_, true)) {
+      log::Warn("failed to publish this member to the cluster, trying again",
+                {{"error", outcome.status()}});
+    }
     publish_timer_ =
         env_.executor.Schedule(env_.executor.Now() + kPublishRetry, [this] { Publish(); });
     return;
@@ -281,7 +304,7 @@ void ServerImpl::OnPublished(const Result<std::string>& outcome) {
   const version::Version agreed = host_->group().versions().agreed();
   log::Info("enabled capabilities for version",
             {{"cluster-version", etcd::ClusterApiVersion(agreed)}});
-  log::Info("ready to serve client requests");
+  log::Write(config_.log.milestones(), "ready to serve client requests", {});
   ready_();
 }
 
@@ -297,6 +320,7 @@ void ServerImpl::OnRemoved() {
 // leader that takes milliseconds, instead of an election timeout.
 void ServerImpl::Stop(env::Task done) {
   stopping_ = true;
+  troubles_.reset();
   env_.executor.Cancel(publish_timer_);
   stopped_ = std::move(done);
   const bool leads = host_->group().replica().leader() == dir_->identity().self &&
@@ -324,11 +348,11 @@ void ServerImpl::ShutDown(env::Task done) {
 }  // namespace
 
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
-                                              config::Config config, env::Task free_ports,
-                                              env::Task restart, env::Task removed,
-                                              env::Task ready) {
+                                              config::Config config, LogNames& names,
+                                              env::Task free_ports, env::Task restart,
+                                              env::Task removed, env::Task ready) {
   auto server =
-      std::make_unique<ServerImpl>(env, clients, std::move(config), std::move(free_ports),
+      std::make_unique<ServerImpl>(env, clients, std::move(config), names, std::move(free_ports),
                                    std::move(restart), std::move(removed), std::move(ready));
   if (Status s = server->Start(); !s.ok()) return s;
   return std::unique_ptr<Server>(std::move(server));

@@ -8,6 +8,7 @@
 #include "src/config/config.h"
 #include "src/env/env.h"
 #include "src/http/server.h"
+#include "src/server/log_names.h"
 
 namespace cairn::server {
 
@@ -18,6 +19,7 @@ class Server {
   // leader. Aborted: the member was found to be removed at an earlier start.
   //
   // `env` has the network of the peers, `clients` is that of the clients.
+  // `names` outlives the server, which keeps it up to date.
   // `free_ports` runs once everything else is ready: what still listens at the member's addresses
   // must end then.
   // `restart` runs at most once: the process should stop in order and start again, because a
@@ -26,9 +28,9 @@ class Server {
   // from the cluster, or has run before with data that is lost.
   // `ready` runs once there is a leader and the cluster knows this member.
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
-                                               config::Config config, env::Task free_ports,
-                                               env::Task restart, env::Task removed,
-                                               env::Task ready);
+                                               config::Config config, LogNames& names,
+                                               env::Task free_ports, env::Task restart,
+                                               env::Task removed, env::Task ready);
   virtual ~Server() = default;
 
   // Stops in order: accepts no new connections, lets calls finish for a moment, then runs `done`.

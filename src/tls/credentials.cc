@@ -83,13 +83,16 @@ void Credentials::Refresh() {
   next_look_ = now + kBetweenLooks;
   auto files = Read();
   if (files.ok() && *files == files_) {
+    if (!last_error_.empty()) log::Warn("the certificate files are those in use again");
     last_error_.clear();
     return;
   }
   const Status status = files.ok() ? Use(*std::move(files)) : files.status();
   if (status.ok()) {
+    log::Write(last_error_.empty() ? log::Level::kInfo : log::Level::kWarn,
+               "using changed certificate files",
+               {{"port", settings_.peers ? "peers" : "clients"}});
     last_error_.clear();
-    log::Info("using changed certificate files", {{"port", settings_.peers ? "peers" : "clients"}});
     return;
   }
   // While somebody replaces the files one by one, they do not match for a moment.

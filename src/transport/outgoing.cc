@@ -14,9 +14,8 @@ namespace {
 // do not mistake each other for restarted.
 constexpr env::Duration kLongWithoutAnswer = env::seconds(1);
 
-std::string_view ChannelName(Channel channel) {
-  return channel == Channel::kControl ? "control" : "bulk";
-}
+// How many different reasons the log gives for one outage.
+constexpr size_t kMostReasons = 16;
 
 }  // namespace
 
@@ -122,12 +121,7 @@ void Outgoing::OnData(std::string_view bytes) {
   interrupted_ = false;
   open_since_ = env_.executor.Now();
   env_.executor.Cancel(timer_);
-  if (const auto left_out = open_limit_.Allow(open_since_.value())) {
-    log::Info("connected to a peer", {{"peer", peer_},
-                                      {"channel", ChannelName(channel_)},
-                                      {"address", dialled_.text},
-                                      {"left-out", *left_out}});
-  }
+  LogOpen();
   owner_->OnOutgoingOpen(channel_);
 }
 
@@ -238,18 +232,35 @@ env::Time Outgoing::NextDial() {
   return now + env::Duration(wait);
 }
 
+void Outgoing::LogOpen() {
+  if (channel_ != Channel::kControl) return;
+  // The end of an outage has the level of its beginning.
+  const bool warned = !told_reasons_.empty();
+  if (std::exchange(has_been_open_, true) && !warned) return;
+  told_reasons_.clear();
+  log::Write(warned ? log::Level::kWarn : log::Level::kInfo, "connected to a peer",
+             {{"peer", peer_}, {"address", dialled_.text}});
+}
+
 void Outgoing::LogBroken(const Status& why, bool was_open) {
-  // A failure to connect affects both channels, so only the control channel logs it.
-  if (!was_open && channel_ != Channel::kControl) return;
-  env::LogLimit& limit = was_open ? lost_limit_ : dial_limit_;
-  const auto left_out = limit.Allow(env_.executor.Now());
-  if (!left_out) return;
-  log::Warn(was_open ? "lost the connection to a peer" : "cannot connect to a peer",
-            {{"peer", peer_},
-             {"channel", ChannelName(channel_)},
-             {"address", dialled_.text},
-             {"error", why.message()},
-             {"left-out", *left_out}});
+  if (channel_ != Channel::kControl || told_reasons_.size() >= kMostReasons) return;
+  std::string reason = dialled_.text + ": " + why.message();
+  if (std::ranges::count(told_reasons_, reason) > 0) return;
+  const env::Time now = env_.executor.Now();
+  if (was_open) {
+    const auto left_out = lost_limit_.Allow(now);
+    if (!left_out) return;
+    log::Warn("lost the connection to a peer", {{"peer", peer_},
+                                                {"address", dialled_.text},
+                                                {"error", why.message()},
+                                                {"left-out", *left_out}});
+  } else {
+    if (now < quiet_until_) return;
+    log::Warn("cannot connect to a peer",
+              {{"peer", peer_}, {"address", dialled_.text}, {"error", why.message()}});
+  }
+  quiet_until_ = now + env::LogLimit::kInterval;
+  told_reasons_.push_back(std::move(reason));
 }
 
 }  // namespace cairn::transport

@@ -70,6 +70,8 @@ class Outgoing final : private env::StreamHandler {
   // When to dial after the current connection ended. Also moves to the next address and increases
   // the backoff.
   env::Time NextDial();
+  // Both channels open and break together, so only the control channel logs.
+  void LogOpen();
   void LogBroken(const Status& why, bool was_open);
 
   const env::Env env_;
@@ -97,9 +99,10 @@ class Outgoing final : private env::StreamHandler {
   // open connections. On a slow network, two members could otherwise interrupt each other forever.
   bool interrupted_ = false;
   std::optional<env::Time> open_since_;
-  env::LogLimit open_limit_;
+  bool has_been_open_ = false;
+  std::vector<std::string> told_reasons_;  // of this outage; each is logged once
   env::LogLimit lost_limit_;
-  env::LogLimit dial_limit_;
+  env::Time quiet_until_;  // failed dials are no news before this, as when the peer restarts
 };
 
 }  // namespace cairn::transport

@@ -63,7 +63,9 @@ class SocketListener final : public Listener, private FdHandler {
         }
         continue;  // this connection failed before it was accepted, or a signal arrived
       }
-      out_of_resources_ = false;
+      if (std::exchange(out_of_resources_, false)) {
+        log::Warn("connections are accepted again", {{"address", bound_to_.text}});
+      }
       std::string name = family_ == AF_UNIX ? bound_to_.text : from.ToText();
       (*accept)(std::make_unique<SocketStream>(loop_, fd, std::move(name)));
       if (!loop.IsRegistered(self)) return;
