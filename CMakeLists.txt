@@ -66,7 +66,7 @@ set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt sr
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()
-  list(APPEND folders sim tests bench fuzz)
+  list(APPEND folders sim tests bench fuzz packaging)
 endif()
 foreach(folder ${folders})
   if(EXISTS ${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -12,7 +12,7 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
-  prometheus-cpp-dev protobuf-compiler"
+  protobuf-compiler"
 # What a user talks to a running cluster with, and the integration tests too.
 CLIENT_PACKAGES="etcd-client"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
@@ -33,6 +33,7 @@ usage: ./x COMMAND
   run [options]      start three members here, show their state once a second; Ctrl-C stops them
   run --restart m1   start a killed member again, from another terminal
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
+  package            make Debian packages, the portable binary and a container recipe, in build/packages
   test               build and run every test: units, 200 simulated seeds, three real members
   test PRESET        unit tests and simulation of debug, asan, tsan or clang alone
   test REGEX         only the tests whose name matches; builds and installs no more than these need
@@ -264,7 +265,7 @@ cmd_test() {
     # shellcheck disable=SC2046,SC2086
     packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
     node_client
-    build release cairn cairn-next
+    build release cairn cairn-next cairn-portable cairn_libraries
     build "$checked"
     run_ctest "$checked"
     return
@@ -285,11 +286,18 @@ cmd_test() {
     packages $CLIENT_PACKAGES $(test_packages $scripts)
     case "$scripts" in *node_etcd3_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
-    build release cairn $(grep -hom 1 cairn-next $scripts | sort -u)
+    build release cairn $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build debug $programs
   run_ctest debug --no-tests=error -R "$what"
+}
+
+cmd_package() {
+  [ $# -eq 0 ] || die "package takes no options; docs/install.md says what it makes"
+  build release cairn-portable cairn_libraries
+  rm -rf build/packages
+  exec python3 -B packaging/package.py build/release build/packages
 }
 
 cmd_sim() {
@@ -353,10 +361,10 @@ cmd_lint() {
   say "lint: format"
   sources | xargs -r clang-format-14 --dry-run -Werror
   say "lint: scripts"
-  shellcheck -s sh x .ci/run
+  shellcheck -s sh x .ci/run packaging/check-mounts packaging/debian/*.post* packaging/debian/*.pre*
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
-  mypy --no-error-summary bench tools
+  mypy --no-error-summary bench packaging tools
   say "lint: layers"
   python3 tests/layering_test.py
   say "lint: file lengths"
@@ -383,7 +391,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | sim | model | soak | mutations | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
+  run | package | sim | model | soak | mutations | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}

@@ -1,0 +1,123 @@
+# Alert rules for Prometheus. Each cluster is one job, with "cairn" in its name.
+groups:
+  - name: cairn
+    rules:
+      - alert: CairnNoMajority
+        expr: max by (job) (etcd_server_is_leader{job=~".*cairn.*"} or 0 * up{job=~".*cairn.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} is seen to lead. Writes and linearizable reads fail."
+          description: The log of each member says who is missing. If they are gone for good, read docs/recovery.md.
+
+      - alert: CairnMemberDown
+        expr: up{job=~".*cairn.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          description: Start it, or replace it as in docs/changing-members.md.
+
+      - alert: CairnMemberWithoutLeader
+        expr: |
+          etcd_server_has_leader{job=~".*cairn.*"} == 0
+          and on (job) etcd_server_is_leader{job=~".*cairn.*"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader, although there is one."
+          description: Its network or its disk has failed. Its log says which; see docs/monitoring.md.
+
+      - alert: CairnMemberLags
+        expr: |
+          max by (job) (etcd_server_proposals_committed_total{job=~".*cairn.*"} offset 2m)
+          - on (job) group_right () etcd_server_proposals_applied_total{job=~".*cairn.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is more than two minutes behind."
+          description: Look at its disk and network. It may be fetching a snapshot; see docs/snapshots.md.
+
+      - alert: CairnLeaderChangesOften
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*cairn.*"}[15m])) > 6
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes often."
+          description: Look for slow disks or a slow network; see docs/leadership.md.
+
+      - alert: CairnWritesFail
+        expr: rate(etcd_server_proposals_failed_total{job=~".*cairn.*"}[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fails more than one write a second."
+          description: Look for overload or elections; see docs/requests.md.
+
+      - alert: CairnNoSpace
+        expr: max by (job) (etcd_debugging_server_alarms{job=~".*cairn.*", alarm_type="NOSPACE"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes that add data."
+          description: Make room and disarm the alarm, as in docs/capacity.md.
+
+      - alert: CairnQuotaNearlyFull
+        expr: |
+          etcd_mvcc_db_total_size_in_bytes{job=~".*cairn.*"}
+          / (etcd_server_quota_backend_bytes{job=~".*cairn.*"} > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its space quota."
+          description: Compact, or raise the quota, as in docs/capacity.md.
+
+      - alert: CairnStatesDiffer
+        expr: max by (job) (etcd_debugging_server_alarms{job=~".*cairn.*", alarm_type="CORRUPT"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The members of {{ $labels.job }} hold different data, and refuse writes."
+          description: Find the member whose data is right, as in docs/repair.md.
+
+      - alert: CairnDamageFound
+        expr: |
+          increase(cairn_scrub_damages_total{job=~".*cairn.*"}[1h]) > 0
+          or max_over_time(cairn_store_damaged{job=~".*cairn.*"}[1h]) > 0
+          or max_over_time(cairn_log_entries_lost{job=~".*cairn.*"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has returned damaged data."
+          description: The member repairs itself, but check its hardware; see docs/repair.md.
+
+      - alert: CairnRepairStuck
+        expr: |
+          cairn_store_damaged{job=~".*cairn.*"} + cairn_log_entries_lost{job=~".*cairn.*"}
+          + cairn_pleading{job=~".*cairn.*"} > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is still damaged, or still may not vote."
+          description: A repair needs the other members; see docs/repair.md.
+
+      - alert: CairnSlowDisk
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The slowest syncs of {{ $labels.instance }} take {{ $value | humanizeDuration }}."
+          description: Give the Raft log a faster disk, or one of its own; see docs/operations.md.
+
+      - alert: CairnFewDescriptors
+        expr: process_open_fds{job=~".*cairn.*"} / process_max_fds{job=~".*cairn.*"} > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of file descriptors."
+          description: Find the client with many connections, or raise the limit; see docs/capacity.md.
+
+      - alert: CairnVersionsDiffer
+        expr: count by (job) (count by (job, version, formats) (cairn_build_info{job=~".*cairn.*"})) > 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} have run different versions for a day."
+          description: Finish the upgrade, as in docs/versions.md.

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""The log of real members, and the metrics that the alert rules and the Grafana board ask for."""
+
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import subprocess
+import tempfile
+import unittest
+
+from cluster import COMMAND, PATIENCE_S, ROOT, Cluster, Member, free_ports, wait_for
+
+ALERTS = (ROOT / "packaging/monitoring/alerts.yml").read_text()
+BOARD = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
+
+
+def events(member, words=""):
+    whole_lines = member.log_text().split("\n")[:-1]
+    return [event for event in map(json.loads, whole_lines) if words in event["msg"]]
+
+
+class Log(unittest.TestCase):
+    def test_warnings_tell_of_a_lost_majority_and_of_its_return(self):
+        with Cluster(extra=["--log-level=warn"]) as cluster:
+            m1, m2, m3 = cluster.members
+            status = cluster.status()
+            ids = {m.name: f"{status[m.endpoint()]['header']['member_id']:x}" for m in cluster.members}
+            wait_for(lambda: events(m3, "ready to serve"), "m3 is ready", explain=cluster.logs)
+            before = len(events(m3, "no majority"))
+            m1.kill()
+            m2.kill()
+            warning = wait_for(lambda: events(m3, "no majority")[before:], "the warning", explain=cluster.logs)[-1]
+            self.assertRegex(warning["missing"], rf"m1\({ids['m1']}\) since \S+Z, m2\({ids['m2']}\) since \S+Z")
+            m1.start()
+            wait_for(lambda: events(m3, "has a leader again"), "the end", explain=cluster.logs)
+            for event in events(m3):
+                self.assertEqual((event["local-member-name"], event["local-member-id"]), ("m3", ids["m3"]), event)
+            self.assertEqual({(event["peer-name"], event["peer"]) for event in events(m3, "to a peer")},
+                             {("m1", ids["m1"]), ("m2", ids["m2"])})
+
+    def first_line(self, ends, *flags, environment=None):
+        """Of a member that writes into a pipe or terminal. It ends at once, because its folder is a file."""
+        with tempfile.NamedTemporaryFile() as file, open(ends[0]) as reader, open(ends[1], "w") as writer:
+            member = Member("m1", *free_ports(2), pathlib.Path(file.name))
+            subprocess.run([*COMMAND, *member.flags(), *flags], stderr=writer, env=environment or {},
+                           timeout=PATIENCE_S, check=False)
+            return reader.readline()
+
+    def test_a_terminal_gets_text_unless_a_format_is_given(self):
+        self.assertRegex(self.first_line(pty.openpty()), r"^\S+Z INFO  m1\(\w+\) cairn starts  version=")
+        self.assertRegex(self.first_line(pty.openpty(), "--log-format=json"), r'^\{"level":"info"')
+
+    def test_only_the_journal_gets_priorities(self):
+        journal, other = os.pipe(), os.pipe()
+        stream = os.fstat(journal[1])
+        environment = {"JOURNAL_STREAM": f"{stream.st_dev}:{stream.st_ino}"}
+        self.assertRegex(self.first_line(journal, environment=environment), r'^<6>\{"level":"info"')
+        self.assertRegex(self.first_line(other, environment=environment), r'^\{"level":"info"')
+
+
+class Metrics(unittest.TestCase):
+    def test_every_metric_and_label_of_the_alerts_and_the_board_exists(self):
+        with Cluster() as cluster:
+            member = cluster.members[0]
+
+            def raised(alarm):
+                with contextlib.suppress(OSError):
+                    return member.post("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": alarm})
+            # Alarms have a metric only while they are on.
+            wait_for(lambda: raised("NOSPACE") and raised("CORRUPT"), "the alarms", explain=cluster.logs)
+            page = member.get("/metrics")[1]
+        queries = [target["expr"] for panel in BOARD["panels"] for target in panel.get("targets", [])]
+        queries += [variable["query"] for variable in BOARD["templating"]["list"]]
+        for text in (ALERTS, "\n".join(queries)):
+            named = set(re.findall(r"(\w+)\{(job.*?)\}", text) + re.findall(r"\b((?:cairn|etcd)_\w+)()", text))
+            self.assertGreater(len(named), 10)
+            for name, labels in named:
+                # Prometheus adds the metric `up` and the label `job`.
+                self.assertTrue(name == "up" or re.search(rf"\n{name}[ {{]", page), name)
+                for label, values in re.findall(r', (\w+)=~?"(.*?)"', labels):
+                    for value in values.split("|"):
+                        self.assertTrue(re.search(rf'\n{name}\{{.*{label}="{value}"', page), (name, label, value))
+
+    def test_every_page_that_an_alert_or_a_warning_names_exists(self):
+        for page in re.findall(r"docs/[\w-]+\.md", ALERTS + (ROOT / "src/server/trouble_log.cc").read_text()):
+            self.assertTrue((ROOT / page).exists(), page)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

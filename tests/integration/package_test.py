@@ -1,0 +1,192 @@
+#!/usr/bin/env python3
+"""What ./x package makes from the targets cairn-portable and cairn_libraries, used as docs/install.md says."""
+
+import functools
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import clean_root
+import needs
+from cluster import BINARY, ROOT, Cluster, run_cairn
+
+needs.program("groff-base", "groff")
+needs.program("zsh", "zsh")
+needs.program("fish", "fish")
+
+SCRATCH = tempfile.TemporaryDirectory(prefix="cairn-package-test-")
+OUT = pathlib.Path(SCRATCH.name) / "out"
+UNPACKED = pathlib.Path(SCRATCH.name) / "unpacked"
+SHARE = UNPACKED / "usr/share"
+
+
+def output(*command, **options):
+    return subprocess.check_output(command, text=True, **options)
+
+
+def package():
+    return next(OUT.glob("cairn_*.deb"))
+
+
+def setUpModule():
+    unittest.addModuleCleanup(SCRATCH.cleanup)
+    os.umask(0o022)
+    output(sys.executable, "-B", ROOT / "packaging/package.py", BINARY.parent, OUT,
+           env={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
+    output("dpkg-deb", "--extract", package(), UNPACKED)
+
+
+def of_unit(key, config=""):
+    """The words of a line of the service, for a member with this configuration file."""
+    unit = (UNPACKED / "usr/lib/systemd/system/cairn.service").read_text()
+    return re.search(f"^{key}=(.*)", unit, re.MULTILINE)[1].replace("/etc/cairn.yml", config).split()
+
+
+def start(member, command):
+    with open(member.log, "ab") as log:
+        member.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                          env=clean_root.ENVIRONMENT)
+
+
+def read(cluster, key):
+    return cluster.etcdctl_until_it_passes("get", "--print-value-only", key).stdout.strip()
+
+
+@functools.cache
+def flags_by_command():
+    commands = set(re.findall(r"^  ([a-z]+)", run_cairn("help").stdout, re.MULTILINE)) - {"help", "version"}
+    assert {"server", "restore"} <= commands
+    return {name: set(re.findall(r"^  (--[a-z0-9-]+)", run_cairn("help", name).stdout.split("without effect:")[0],
+                                 re.MULTILINE)) for name in commands}
+
+
+class Contents(unittest.TestCase):
+    def test_the_portable_binary_runs_a_cluster(self):
+        cluster = Cluster()
+        for member in cluster.members:
+            member.start = functools.partial(start, member, [OUT / "cairn", "server", *member.flags()])
+        with cluster:
+            cluster.check_works_without(cluster.leader(), "the leader")
+            self.assertEqual(read(cluster, "after"), "the leader")
+
+    def test_a_program_links_with_the_library_package(self):
+        output("dpkg-deb", "--extract", next(OUT.glob("libcairn-dev_*.deb")), UNPACKED)
+        for name in ("cairn", "cairn-c"):
+            flags = output("pkg-config", "--cflags", "--libs", UNPACKED / f"usr/lib/pkgconfig/{name}.pc").split()
+            output("cc", SHARE / "doc/libcairn-dev/examples/c/three_cores.c", *flags, "-o", UNPACKED / "program")
+            output(UNPACKED / "program", env={"LD_LIBRARY_PATH": UNPACKED / "usr/lib"})
+
+    def test_the_example_settings_are_accepted(self):
+        example = pathlib.Path(SCRATCH.name) / "example.yml"
+        example.write_text((SHARE / "cairn/cairn.yml").read_text().replace("/var/lib/cairn", SCRATCH.name))
+        self.assertNotIn("#", output(OUT / "cairn", "config", f"--config-file={example}"), "warnings are comments")
+
+    def test_linked_libraries_have_their_notices(self):
+        for file in (OUT / "copyright", SHARE / "doc/cairn/copyright"):
+            named = set(re.findall(r"^(\S+) \(= ", file.read_text(encoding="utf-8"), re.MULTILINE))
+            self.assertLessEqual({"abseil", "jemalloc", "libxcrypt", "openssl", "protobuf", "rocksdb", "xxhash"}, named)
+
+    def test_man_pages_have_every_flag(self):
+        for name, flags in flags_by_command().items():
+            page = subprocess.run(["groff", "-man", "-Tascii", "-P-cbu", "-ww"], capture_output=True, text=True,
+                                  input=output("zcat", SHARE / f"man/man1/cairn-{name}.1.gz"), check=True)
+            self.assertEqual(page.stderr, "", name)
+            self.assertLessEqual(flags, set(re.findall(r"--[a-z0-9-]+", page.stdout)), name)
+
+    def check_completes(self, complete):
+        self.assertLessEqual(set(flags_by_command()), complete(""))
+        for name, flags in flags_by_command().items():
+            self.assertLessEqual(flags, complete(name, "--"), name)
+        self.assertEqual(complete("verify", "--"), {"--data-dir", "--wal-dir"})
+
+    def test_bash_completes(self):
+        script = """. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
+                    _cairn cairn "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[@]}" """
+
+        def complete(*words):
+            return set(output("bash", "-c", script, SHARE / "bash-completion/completions/cairn", "cairn",
+                              *words).split())
+        self.check_completes(complete)
+        self.assertEqual(complete("server", "--log-level", "=", "w"), {"warn"})
+
+    def test_fish_completes(self):
+        def complete(*words):
+            offered = output("fish", "--no-config", "-c", "source $argv[1]; complete -C $argv[2]",
+                             SHARE / "fish/vendor_completions.d/cairn.fish", " ".join(["cairn", *words]),
+                             env={"PATH": f"{OUT}:{os.environ['PATH']}", "HOME": SCRATCH.name})
+            return {line.split()[0] for line in offered.splitlines()}
+        self.check_completes(complete)
+        self.assertEqual(complete("server", "--log-level=w"), {"--log-level=warn"})
+
+    def test_zsh_completes(self):
+        # Zsh's own functions need a terminal. These print what they are given.
+        script = '_describe() { print -rl -- ${(P)2} }; _arguments() { print -rl -- $@ }; words=("$@") CURRENT=$#; . $0'
+
+        def complete(*words):
+            offered = output("zsh", "-fc", script, SHARE / "zsh/vendor-completions/_cairn", "cairn", *words)
+            return set(re.findall(r"^[a-z0-9-]+", offered, re.MULTILINE))
+        self.check_completes(complete)
+
+
+@unittest.skipUnless(os.geteuid() == 0, "only root can install a package into a folder and run it there")
+class Installed(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(SCRATCH.name) / "root"
+        self.addCleanup(shutil.rmtree, self.root)
+        clean_root.make(self.root)
+        shutil.copy(package(), self.root / "tmp/cairn.deb")
+        self.install()
+        self.user = of_unit("User")[0]
+
+    def inside(self, *command, user="root"):
+        result = clean_root.run(self.root, *command, user=user)
+        self.assertEqual(result.returncode, 0, f"{command}: {result.stdout}{result.stderr}")
+        return result.stdout
+
+    def install(self):
+        return self.inside("dpkg", "--force-unsafe-io", "--install", "/tmp/cairn.deb")
+
+    def start_service(self, member):
+        config = f"/etc/{member.name}.yml"
+        self.inside(*of_unit("ExecStartPre", config), user=self.user)
+        start(member, clean_root.command(self.root, *of_unit("ExecStart", config), user=self.user))
+
+    def test_the_data_outlives_a_crash_an_upgrade_a_removal_and_a_purge(self):
+        cluster = Cluster()
+        for member in cluster.members:
+            member.data_dir = f"/var/lib/cairn/{member.name}"
+            (self.root / f"etc/{member.name}.yml").write_text(self.inside("cairn", "config", *member.flags()))
+            member.start = functools.partial(self.start_service, member)
+        with cluster:
+            cluster.put_again("greeting", "hello")
+            self.assertIn(") over (", self.install(), "dpkg runs the steps of an upgrade")
+            cluster.check_works_without(cluster.leader(), "the upgrade")
+            for member in cluster.members:
+                self.assertEqual(member.terminate(), 0)
+            self.inside("dpkg", "--remove", "cairn")
+            self.assertFalse((self.root / "usr/bin/cairn").exists())
+            self.inside("dpkg", "--purge", "cairn")
+            self.assertEqual(self.inside("stat", "--format=%U %a", "/var/lib/cairn"), "cairn 700\n")
+            self.install()
+            for member in cluster.members:
+                member.start()
+            cluster.wait_healthy()
+            self.assertEqual([read(cluster, "greeting"), read(cluster, "after")], ["hello", "the upgrade"])
+
+    def test_the_service_does_not_start_without_its_disk(self):
+        (self.root / "etc/fstab").write_text("/dev/sdz /srv/my\\040disk ext4 nofail 0 0\n")
+        for settings, status in (("data-dir: /srv/my disk/m1", 1), ("wal-dir: /srv/my disk", 1),
+                                 ("data-dir: /srv/m1", 0)):
+            (self.root / "etc/m1.yml").write_text(settings)
+            result = clean_root.run(self.root, *of_unit("ExecStartPre", "/etc/m1.yml"), user=self.user)
+            self.assertEqual((result.returncode, result.stderr.count("/srv/my disk is not mounted")), (status, status),
+                             f"{settings}: {result.stderr}")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
