@@ -342,7 +342,12 @@ void ServerImpl::Stop(env::Task done) {
 void ServerImpl::ShutDown(env::Task done) {
   api_->services().EndStreams();
   if (metrics_http_) metrics_http_->Shutdown(env::Duration(0), [] {});
-  http_->Shutdown(kShutdownGrace, std::move(done));
+  http_->Shutdown(kShutdownGrace, [this, done = std::move(done)]() mutable {
+    // A cut of the log becomes durable with the next write. Without this one, damage that a cut has
+    // just removed would be back after the stop.
+    host_->wal().Append({host_->group().id(), std::nullopt, {}},
+                        [done = std::move(done)](const Status&) mutable { done(); });
+  });
 }
 
 }  // namespace

@@ -212,12 +212,13 @@ class Damage(unittest.TestCase):
             self.assertIn("the data of 1 entries is lost", told.stdout)
             self.assertIn("needs nothing from anybody", told.stdout)
             member.start()
-            self.check_all_hold(cluster, "first")
             wait_for(lambda: member.metric_is("cairn_log_entries_lost", lambda lost: lost == 0), "the log is cut",
                      explain=cluster.logs)
-            member.terminate()
+            member.terminate()  # before the log would write the cut by itself
             told = self.verify(member)
             self.assertEqual(told.returncode, 0, told.stdout + told.stderr)
+            member.start()
+            self.check_all_hold(cluster, "first")
 
     def test_an_identity_file_is_mended_by_its_copy(self):
         with Cluster(size=1) as cluster:
