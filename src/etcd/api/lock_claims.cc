@@ -61,8 +61,7 @@ class LockClaims::Claim {
       return Fail(EtcdError(Reason::kTooManyRequests));
     }
     // As in etcd, the client must be allowed to read all keys that it may have to wait for.
-    const std::string begin = request_.name + "/";
-    const std::string end = request_.name + "0";  // the character after '/'
+    const std::string begin = QueueBegin(), end = QueueEnd();
     const Callers& callers = owner_.inner_calls_.callers;
     const Result<CallerPtr> caller = callers.Of(origin_.InfoFor({}));
     if (caller.ok() && callers.MayRead(*caller, {begin, end}).ok()) return Grant();
@@ -91,6 +90,10 @@ class LockClaims::Claim {
   }
 
  private:
+  // The range of all contenders' keys. '0' is the character after '/'.
+  std::string QueueBegin() const { return request_.name + "/"; }
+  std::string QueueEnd() const { return request_.name + "0"; }
+
   template <class Request>
   void Ask(std::string_view path, const Request& request, InnerCall::Done done) {
     inner_.Start(origin_, path, request.SerializeAsString(), std::move(done));
@@ -134,7 +137,7 @@ class LockClaims::Claim {
     if (ended_) return Withdraw(OkStatus());
     if (!owner_.end_.ok()) return Fail(owner_.end_);
     place_ = owner_.queues_.Join(
-        request_.name + "/", key_, revision_,
+        QueueBegin(), key_, revision_,
         [this](const Result<ClaimQueues::Turn>& turn, int64_t at) { OnTurn(turn, at); });
   }
   void OnTurn(const Result<ClaimQueues::Turn>& turn, int64_t at) {
@@ -187,7 +190,20 @@ class LockClaims::Claim {
     compare->set_target(etcdserverpb::Compare::MOD);
     compare->set_key(key_);
     compare->set_mod_revision(put_revision_);
-    txn.add_success()->mutable_request_delete_range()->set_key(key_);
+    etcdserverpb::RequestOp* deletion = txn.add_success();
+    if (revision_ != put_revision_) {
+      // An earlier call made the key, and may have told the client that it owns the lock. That
+      // cannot have happened while an older key exists.
+      etcdserverpb::TxnRequest* const unless_first = deletion->mutable_request_txn();
+      auto* const none_older = unless_first->add_compare();
+      none_older->set_target(etcdserverpb::Compare::CREATE);
+      none_older->set_result(etcdserverpb::Compare::GREATER);
+      none_older->set_key(QueueBegin());
+      none_older->set_range_end(QueueEnd());
+      none_older->set_create_revision(revision_ - 1);
+      deletion = unless_first->add_failure();
+    }
+    deletion->mutable_request_delete_range()->set_key(key_);
     Ask("/etcdserverpb.KV/Txn", txn, [this, why](const Result<std::string>&) {
       if (why.ok()) return Over();
       Fail(why);

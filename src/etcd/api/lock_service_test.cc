@@ -189,6 +189,25 @@ TEST_F(LockServiceTest, AKeyThatALaterCallHasTakenOverStays) {
   EXPECT_TRUE(End(second).ok());
 }
 
+TEST_F(LockServiceTest, ACancelledSecondCallGivesUpAPlaceButNeverTheLock) {
+  for (int i = 1; i <= 2; ++i) Grant(i);
+  ASSERT_TRUE(Lock("job", 1).ok());
+  const uint64_t waiter = BeginLock("job", 2);
+  const auto ask_and_cancel = [&](int64_t lease) {
+    const int64_t before = h_.store().revision();
+    ApiHarness::Stream again;
+    h_.Open(kLock, Request("job", lease), &again, /*half_close=*/true);
+    h_.OnClients([&] { again.client->Cancel(again.call); });
+    h_.world().RunFor(env::milliseconds(50));
+    EXPECT_GT(h_.store().revision(), before) << "the call has put its key";
+  };
+  ask_and_cancel(1);
+  EXPECT_THAT(Keys("job/"), ::testing::ElementsAre("job/1", "job/2"));
+  EXPECT_EQ(h_.Answer(waiter), nullptr);
+  ask_and_cancel(2);
+  EXPECT_THAT(Keys("job/"), ::testing::ElementsAre("job/1"));
+}
+
 TEST_F(LockServiceTest, AMemberThatStopsSendsWaitersAwayButKeepsTheirPlaces) {
   for (int i = 1; i <= 2; ++i) Grant(i);
   ASSERT_TRUE(Lock("job", 1).ok());
