@@ -37,13 +37,19 @@ bool IsFieldName(std::string_view name) {
   return allowed;
 }
 
+uint8_t IsControl(char c) {
+  const auto byte = static_cast<uint8_t>(c);
+  return static_cast<uint8_t>((byte < 0x20 && byte != '\t') || byte == 0x7f);
+}
+
+// Every call of a user brings a token. The compiler makes vector instructions of the inner loop.
 bool IsFieldValue(std::string_view value) {
-  bool allowed = true;
-  for (const char c : value) {
-    const auto byte = static_cast<uint8_t>(c);
-    allowed &= (byte >= 0x20 && byte != 0x7f) || byte == '\t';
+  constexpr size_t kBlock = 16;
+  std::array<uint8_t, kBlock> controls{};
+  for (; value.size() >= kBlock; value.remove_prefix(kBlock)) {
+    for (size_t i = 0; i < kBlock; ++i) controls[i] |= IsControl(value[i]);
   }
-  return allowed;
+  return controls == std::array<uint8_t, kBlock>{} && std::ranges::none_of(value, IsControl);
 }
 
 bool ParseContentLength(std::string_view text, int64_t* length) {

@@ -80,7 +80,8 @@ struct Http2Stream final : TimingWheel::Timer {
   Method* method = nullptr;
   HttpRoute* http_route = nullptr;
   std::string path, verb, origin;
-  // The values of Options::metadata. Empty if the client sends none of them, as most do.
+  // The values of Options::metadata. The strings keep their memory for the next call. There are none
+  // until a call has brought metadata.
   std::vector<std::string> metadata;
   bool grpc_content_type = false;
   bool bad_encoding = false;

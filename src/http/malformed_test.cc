@@ -152,6 +152,9 @@ TEST_F(MalformedTest, RequestsThatAreNoHttp) {
   cases.push_back(with({"te", "gzip"}));
   cases.push_back(with({"X-Upper", "x"}));
   cases.push_back(with({"token", "a\nb"}));
+  for (const size_t at : {0, 15, 16, 31, 32, 39}) {  // long values are checked in blocks
+    cases.push_back(with({"token", std::string(40, 'a').replace(at, 1, at % 2 ? "\x7f" : "\x1f")}));
+  }
   cases.push_back(with({"content-length", "six"}));
   cases.push_back(with({"content-length", "100"}));  // more than the body has
   cases.push_back(with({"content-length", "3"}));    // less than the body has
