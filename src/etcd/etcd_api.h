@@ -101,9 +101,11 @@ class EtcdApi {
     CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),
           "the server does not give the metadata that the services read");
     parts_.directory.SetObserver([this] { watch_.OnPermissionsChanged(); });
-    // Large writes must leave room for small ones, as much as the largest write needs.
+    // Large writes must leave room for small ones, as much as the largest write needs. They also
+    // wait for flushes, because an overloaded store would stop all writes and linearizable reads.
     parts_.server.SetGatekeeper([this](size_t bytes) {
-      return parts_.replica.HasRoomFor(bytes + limits_.max_request_bytes)
+      return parts_.replica.HasRoomFor(bytes + limits_.max_request_bytes) &&
+                     !parts_.store.flushes_behind()
                  ? OkStatus()
                  : EtcdError(Reason::kTooManyRequests);
     });

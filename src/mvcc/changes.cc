@@ -17,13 +17,14 @@ constexpr size_t kFilesCost = 1024;
 class ChangeReader {
  public:
   ChangeReader(const ReadView& view, Revision from, int64_t to, size_t about_bytes,
-               ChangeVisitor visit)
+               ChangeVisitor visit, KeyFilter wanted)
       : view_(view),
         from_(from),
         to_(to),
         about_bytes_(about_bytes),
         next_({from.main, 0}),
-        visit_(visit) {}
+        visit_(visit),
+        wanted_(wanted) {}
 
   Result<Revision> Run() {
     if (next_.main <= std::min(to_, view_.files_revision)) {
@@ -81,6 +82,10 @@ class ChangeReader {
   }
 
   Status FromFile(Revision revision, std::string_view key) {
+    if (!wanted_(key)) {
+      seen_ += key.size() + kMemoryCost;
+      return OkStatus();
+    }
     EncodeVersionKey(key, revision, &key_);
     const Result<bool> found = view_.files->Get(Family::kVersions, key_, &encoded_);
     if (!found.ok()) return found.status();
@@ -123,14 +128,15 @@ class ChangeReader {
   size_t seen_ = 0;
   bool full_ = false;  // next_ is left to the next call
   const ChangeVisitor visit_;
+  const KeyFilter wanted_;
   std::string key_, encoded_;
 };
 
 }  // namespace
 
 Result<Revision> ReadChanges(const ReadView& view, Revision from, int64_t to, size_t about_bytes,
-                             ChangeVisitor visit) {
-  return ChangeReader(view, from, to, about_bytes, visit).Run();
+                             ChangeVisitor visit, KeyFilter wanted) {
+  return ChangeReader(view, from, to, about_bytes, visit, wanted).Run();
 }
 
 }  // namespace cairn::mvcc

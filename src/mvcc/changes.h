@@ -14,6 +14,6 @@ namespace cairn::mvcc {
 // As Store::Changes, from `from` to the revision `to` inclusive. The caller has checked that none
 // of it is compacted. DataLoss when a version is missing.
 Result<Revision> ReadChanges(const ReadView& view, Revision from, int64_t to, size_t about_bytes,
-                             ChangeVisitor visit);
+                             ChangeVisitor visit, KeyFilter wanted);
 
 }  // namespace cairn::mvcc

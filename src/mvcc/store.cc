@@ -102,7 +102,7 @@ class StoreImpl final : public Store, private Flusher::Owner {
   int64_t removed_revision() const override { return removal_.removed_revision(); }
 
   Result<Revision> Changes(Revision from, int64_t last, size_t about_bytes, ChangeVisitor visit,
-                           const ChangesHold* hold) override;
+                           const ChangesHold* hold, KeyFilter wanted) override;
   Result<bool> Before(std::string_view key, int64_t revision, Visitor visit,
                       const ChangesHold* hold) override;
   std::unique_ptr<ChangesHold> HoldChanges(int64_t revision) override {
@@ -128,6 +128,7 @@ class StoreImpl final : public Store, private Flusher::Owner {
   bool was_rebuilt() const override { return memory_.view().latest != LatestState::kRight; }
   bool overloaded() const override { return sealer_.overloaded(); }
   bool nearly_overloaded() const override { return sealer_.nearly_overloaded(); }
+  bool flushes_behind() const override { return flusher_.sealed().size() > 1; }
   bool expects() const override { return prefetch_.expects(); }
   void Expect(std::string_view key) override { prefetch_.Expect(key); }
   StoreStats stats() const override;
@@ -222,9 +223,11 @@ Result<uint64_t> StoreImpl::Hash() {
 }
 
 Result<Revision> StoreImpl::Changes(Revision from, int64_t last, size_t about_bytes,
-                                    ChangeVisitor visit, const ChangesHold* hold) {
+                                    ChangeVisitor visit, const ChangesHold* hold,
+                                    KeyFilter wanted) {
   if (from.main < Readable(hold)) return RevisionIsCompacted();
-  return ReadChanges(memory_.view(), from, std::min(last, applied_.revision()), about_bytes, visit);
+  return ReadChanges(memory_.view(), from, std::min(last, applied_.revision()), about_bytes, visit,
+                     wanted);
 }
 
 Result<bool> StoreImpl::Before(std::string_view key, int64_t revision, Visitor visit,

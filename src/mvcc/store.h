@@ -81,6 +81,8 @@ struct Change {
   Revision revision;
 };
 using ChangeVisitor = absl::FunctionRef<void(const Change&)>;
+using KeyFilter = absl::FunctionRef<bool(std::string_view key)>;
+inline bool AnyKey(std::string_view) { return true; }
 using RecordVisitor = absl::FunctionRef<void(std::string_view key, std::string_view value)>;
 
 class WriteTxn;
@@ -298,6 +300,8 @@ class Store {
   virtual bool overloaded() const = 0;
   // With half a window more, the store would be overloaded. So work that can wait should wait now.
   virtual bool nearly_overloaded() const = 0;
+  // A window waits for the flush of another one. More data would not be written any sooner.
+  virtual bool flushes_behind() const = 0;
 
   // An entry that changes this key, or depends on it, will soon be applied. So the store reads in
   // the background what the files know of the key (lookahead.h).
@@ -338,20 +342,22 @@ class Store {
   // ---- Changes in their order
 
   // Visits the changes from `from` up to revision `last`, until it has seen about `about_bytes`. It
-  // visits at least one if there is any. Returns the change with which the next call continues.
+  // passes at least one if there is any. Returns the change with which the next call continues.
   // After the last change, that is the start of the revision after `last`, or after the store's.
   // The start of a revision has sub 0.
   //
   // Watchers use this whether they are up to date or catch up. Changes in memory cost one search
   // and the visits. In the files, each change costs a point read. So a change counts as its key and
   // value plus 64 bytes if it was in memory, or plus 1024 bytes if it was in the files.
-  // `about_bytes` therefore also limits the time.
+  // `about_bytes` therefore also limits the time. To save the point read, changes in the files are
+  // skipped unless their key is `wanted`. Changes in memory are all visited.
   //
   // Returns Reason::kCompacted if `from` is below the compacted revision. The changes of the
   // compacted revision itself still exist. With a hold, all changes after the hold's revision can
   // be read, even if they are compacted.
   virtual Result<Revision> Changes(Revision from, int64_t last, size_t about_bytes,
-                                   ChangeVisitor visit, const ChangesHold* hold = nullptr) = 0;
+                                   ChangeVisitor visit, const ChangesHold* hold = nullptr,
+                                   KeyFilter wanted = AnyKey) = 0;
   // Visits the version of `key` that a change at `revision` replaced. Returns false if there was
   // none, or if it has been compacted. (This member may still have a compacted version, but others
   // may not.) For recent changes, which are in memory, this costs little more than a hash lookup.

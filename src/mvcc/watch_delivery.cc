@@ -18,6 +18,11 @@ WatchHub::Gathered WatchHub::Collect(WatchPass& pass, WatchIndex::List list, int
     pass.Begin(from);
     index_.Hold();
   }
+  const auto is_watched = [&](std::string_view key) {
+    bool watched = false;
+    index_.Visit(key, [&](uint32_t target) { watched |= index_.First(target, list) != kNone; });
+    return watched;
+  };
   do {
     const Revision at = pass.next();
     const Result<Revision> read = store_.Changes(
@@ -30,7 +35,7 @@ WatchHub::Gathered WatchHub::Collect(WatchPass& pass, WatchIndex::List list, int
             pass.AddMatch(target, event);
           });
         },
-        pass.hold);
+        pass.hold, is_watched);
     if (!read.ok()) {
       CHECK(read.status().code() != StatusCode::kOutOfRange,
             "changes that watches need were compacted without notice");

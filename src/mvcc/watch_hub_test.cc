@@ -483,6 +483,17 @@ TEST_F(WatchHubTest, ACompactionWhileAllAreBehind) {
   EXPECT_THAT(Given(), ::testing::UnorderedElementsAre("0: compacted | 6", "1: put b=8 @8 | 8"));
 }
 
+TEST_F(WatchHubTest, CatchingUpReadsOnlyTheValuesOfWatchedKeys) {
+  for (int i = 0; i < 2000; ++i) Put(i == 1500 ? "a" : "other", "v");
+  harness_.h().FlushAll();
+  const int& reads = harness_.h().counts().gets[static_cast<size_t>(Family::kVersions)];
+  const int before = reads;
+  Watch({.keys = {"a", ""}, .start_revision = 2});
+  EXPECT_THAT(Given(), ElementsAre(::testing::StartsWith("0: put a=v @1502 |")));
+  EXPECT_EQ(reads - before, 1);
+  EXPECT_EQ(hub().stats().behind, 0u);
+}
+
 // Files that cannot be read after `broken` is set.
 class BrokenFiles final : public ForwardingFiles {
  public:
