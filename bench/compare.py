@@ -42,8 +42,8 @@ def parser() -> argparse.ArgumentParser:
                         help="compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and "
                         "txn-64x8, 7 to 14 minutes; status 1 if an operation costs over 3%% more CPU than before")
     result.add_argument("--secure", action="store_true",
-                        help="compare with TLS and users: 3 short rounds of put-64x8 and range-64x8, also beside 1,000 "
-                        "logins a second; status 1 if a goal is missed")
+                        help="compare with TLS and users: 24 short rounds of put-64x8 and range-64x8, also beside "
+                        "1,000 logins a second; status 1 if a goal is missed")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
@@ -100,7 +100,7 @@ def options_of(arguments: Sequence[str]) -> argparse.Namespace:
     if options.secure:
         if options.against or options.shapes:
             result.error("--secure has its own shapes, and cannot be combined with --against")
-        options.plan, options.chosen_systems = secure.plan(), secure.systems(options.cairn)
+        options.chosen_systems = secure.systems(options.cairn)
     if options.against:
         if not options.against.is_file():
             result.error(f"--against: there is no file {options.against}")
@@ -172,6 +172,8 @@ def main(arguments: Sequence[str]) -> int:
         if options.against:
             binaries = {against.OLD: options.against, against.NEW: options.cairn}
             options.chosen_systems = stack.enter_context(against.systems(options.cairn, options.against, options.disk))
+        if options.secure:
+            options.plan = stack.enter_context(secure.Clusters()).plan()
         base, ours = binaries
         facts = report.machine(ROOT, binaries)
         free_gb = shutil.disk_usage(options.disk).free / 1e9

@@ -8,6 +8,7 @@ a memory control group.
 
 import argparse
 import contextlib
+import http.client
 import pathlib
 import re
 import socket
@@ -31,6 +32,9 @@ KEYS = 200_000
 ALONE_S = 10
 COMPACT_EVERY_S = 5
 EVERYTHING = b"\0"
+MAX_REQUEST_BYTES = 16 << 20  # allows JSON bodies of 34 MB
+# An ordinary application: small puts and linearizable reads, of keys that nobody else has.
+STEADY = ["mixed", "--reads=0.5", "--connections=8", "--streams=64", "--rate=1000", "--keys=1000", "--key-size=8"]
 
 
 def varint(number: int) -> bytes:
@@ -110,12 +114,17 @@ class Loads:
         txn = field(2, field(2, PUT)) + field(2, LAST_BY_REVISION) * 20
         empty = field(2, b"")  # an empty operation in a nested transaction
         nested = field(2, field(4, empty * 120)) * 120
+        too_deep = b""
+        for _ in range(300):
+            too_deep = field(2, field(4, too_deep))
         self.arguments = [
             ["put", "--connections=4", "--streams=8", f"--keys={KEYS}", "--value-size=1000"],
             ["put", "--connections=32", "--streams=8", "--keys=64", "--value-size=1000000"],
-            self.call("Txn", txn, 2), self.call("Txn", nested, 2),
+            self.call("Txn", txn, 2), self.call("Txn", nested, 2), [*self.call("Txn", too_deep, 1), "--rate=100"],
             *(self.call("Range", everything(order=2, target=target), 1) for target in (0, 3, 4)),
-            self.call("DeleteRange", field(1, b"k") + field(2, b"l") + field(3, 1), 1)]
+            # A quarter of the keys. The rest stays for the lists.
+            self.call("DeleteRange", field(1, b"k%015d" % (KEYS * 3 // 4)) + field(2, b"k%015d" % KEYS) + field(3, 1),
+                      1)]
 
     def call(self, method: str, body: bytes, streams: int) -> list[str]:
         self.count += 1
@@ -128,6 +137,20 @@ class Loads:
         # Many are refused, which is what should become of them.
         more = [f"--duration={seconds}", "--max-errors=1"]
         return [Running(self.options.load, [*each, *more], self.address, seconds) for each in self.arguments]
+
+
+def send_large_json(address: str, stop: threading.Event) -> None:
+    """The largest body that is allowed, made of the smallest values, again and again."""
+    body = b'{"a":[' + b"1," * 17_000_000 + b"1]}"
+    while not stop.wait(0.2):
+        with (contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection,
+              contextlib.suppress(OSError, http.client.HTTPException)):  # it may be refused in the middle
+            connection.request("POST", "/v3/kv/put", body)
+            connection.getresponse().read()
+
+
+def begin_steady(options: argparse.Namespace, address: str, seconds: int) -> Running:
+    return Running(options.load, [*STEADY, f"--duration={seconds}", "--max-errors=1"], address, seconds)
 
 
 class ModestClient(threading.Thread):
@@ -175,10 +198,12 @@ def hold_out(options: argparse.Namespace, member: Member, folder: pathlib.Path) 
                            "--value-size=100"], member.client, 60).finish()
     modest = ModestClient(member.client)
     modest.start()
-    time.sleep(ALONE_S)
+    steady_alone = begin_steady(options, member.client, ALONE_S).finish()
     alone = modest.answered() / ALONE_S
     holding = list(idlers(member.client))
     loads = Loads(options, member.client, folder).begin(options.seconds)
+    threading.Thread(target=send_large_json, args=(member.client, modest.stop), daemon=True).start()
+    steady = begin_steady(options, member.client, options.seconds)
     before, began = modest.answered(), time.monotonic()
     while time.monotonic() < began + options.seconds and member.process.poll() is None:
         time.sleep(COMPACT_EVERY_S)
@@ -192,14 +217,18 @@ def hold_out(options: argparse.Namespace, member: Member, folder: pathlib.Path) 
     modest.stop.set()
     modest.join()
     if member.process.poll() is not None:
+        steady.stop()
         return f"the member ended with {member.process.returncode}: {member.log_tail()}"
     print(f"alive after {options.seconds} s, {peak / 2**20:.0f} MiB of memory at most; a modest client had "
           f"{beside:.1f} answers a second (alone {alone:.1f}), waited for {modest.longest_s:.1f} s at most, and "
           f"{len(modest.failures)} of its {modest.done} requests failed")
     for failure in modest.failures[:10]:
         print(f"  {failure}")
-    if beside < alone / 2:
-        return "the modest client lost more than half of its rate"
+    steady_beside = steady.finish()
+    print(f"a steady application had {steady_beside['rate']:.0f} answers a second (alone {steady_alone['rate']:.0f}); "
+          f"p50 {steady_beside['p50_us'] / 1e3:.0f} ms, p99 {steady_beside['p99_us'] / 1e3:.0f} ms")
+    if beside < alone / 2 or steady_beside["rate"] < steady_alone["rate"] / 2:
+        return "a well-behaved client lost more than half of its rate"
     deadline = time.monotonic() + 10
     while (last := modest.ask("put", "after", "v")).returncode != 0 and time.monotonic() < deadline:
         pass  # it is still busy with what the clients have left behind
@@ -212,7 +241,7 @@ def endure(options: argparse.Namespace, groups: MemoryGroups, folder: pathlib.Pa
     member = Member("m0", [str(options.cairn.resolve()), "server", "--name=m0", f"--data-dir={folder}/m0",
                            f"--listen-client-urls=http://{client}", f"--advertise-client-urls=http://{client}",
                            f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}",
-                           f"--initial-cluster=m0=http://{peer}",
+                           f"--initial-cluster=m0=http://{peer}", f"--max-request-bytes={MAX_REQUEST_BYTES}",
                            "--quota-backend-bytes=-1"],  # memory is what runs out here
                     client, peer, folder)
     groups.hold([member])

@@ -2,8 +2,12 @@
 
 Four systems take turns: etcd and Cairn with TLS and users, Cairn with TLS only, and Cairn without either. The clients
 with a user are an ordinary one that may read and write every key, not root, whom nobody checks.
+
+The speed of a shared machine drifts by more than the 5% in question. So all clusters stay up and take many short turns.
 """
 
+import argparse
+import contextlib
 import pathlib
 import statistics
 from dataclasses import dataclass
@@ -17,7 +21,7 @@ from .loading import Figures
 from .processes import Cluster, System
 from .shapes import Group, Plan
 
-DEFAULTS = {"rounds": 3, "seconds": 3.0, "warmup": 1.0, "keys": 100_000}
+DEFAULTS = {"rounds": 24, "seconds": 1.0, "warmup": 0.2, "keys": 100_000}
 ETCD, BOTH, TLS, PLAIN = "etcd", "cairn", "cairn-tls", "cairn-plain"
 FIGURE = "rate"
 USER = "ann:ann"
@@ -27,7 +31,7 @@ BESIDE = {"put-64x8-logins": USER, "put-64x8-guesses": "ann:wrong"}
 SHAPES = (RANGE, PUT, *BESIDE)
 LOGINS = ["login", "--connections=8", "--streams=16", "--rate=1000", "--max-errors=1"]
 # How much longer than the puts the logins go on: the load generator starts twice meanwhile.
-LONGER_S = 3
+LONGER_S = 1
 
 
 @dataclass(frozen=True)
@@ -66,18 +70,36 @@ def add_user(cluster: Cluster) -> None:
     cluster.client_flags.append(f"--user={USER}")
 
 
-def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
-    with steady.filled(context) as cluster:
-        if context.system.users:
-            add_user(cluster)
+class Clusters(contextlib.ExitStack):
+    """One for each system and shape, so that no shape pays for what another has left behind."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.running: dict[tuple[str, str], Cluster] = {}
+
+    def of(self, context: Context, shape: str) -> Cluster:
+        key = context.system.name, shape
+        if key not in self.running:
+            cluster = self.enter_context(steady.filled(context))
+            if context.system.users:
+                add_user(cluster)
+            self.running[key] = cluster
+        return self.running[key]
+
+    def measure(self, context: Context, shapes: Sequence[str]) -> Outcomes:
         for shape in shapes:
-            try:
-                if shape not in BESIDE:
-                    yield shape, steady.measure_one(context, cluster, steady.arguments_of(shape, context.options))
-                elif context.system.name == BOTH:
-                    yield shape, measure_beside_logins(context, cluster, BESIDE[shape])
-            except ShapeFailed as failure:
-                yield shape, failure
+            if shape not in BESIDE:
+                arguments = steady.arguments_of(shape, context.options)
+                yield shape, steady.measure_one(context, self.of(context, shape), arguments)
+            elif context.system.name == BOTH:
+                yield shape, measure_beside_logins(context, self.of(context, shape), BESIDE[shape])
+
+    def plan(self) -> Plan:
+        return [(Group((shape,), self.measure, seconds, True, False), [shape]) for shape in SHAPES]
+
+
+def seconds(options: argparse.Namespace, _: Sequence[str]) -> float:
+    return float(options.warmup + options.seconds)
 
 
 def measure_beside_logins(context: Context, cluster: Cluster, user: str) -> Figures:
@@ -89,10 +111,6 @@ def measure_beside_logins(context: Context, cluster: Cluster, user: str) -> Figu
         if user == USER:  # there are no figures if none succeeds
             figures["logins_rate"] = logins.finish()["rate"]
     return figures
-
-
-def plan() -> Plan:
-    return [(Group(SHAPES, measure, steady.seconds, True, False), list(SHAPES))]
 
 
 @dataclass(frozen=True)
