@@ -76,6 +76,8 @@ Status Source::CheckFit() const {
   client::Client client(*dialer_, endpoint_);
   const auto metrics =
       Await<Result<client::HttpAnswer>>(*loop_, [&](auto done) { client.Get("/metrics", done); });
+  // Other errors are no sign of Cairn: an etcd may serve no HTTP on this port.
+  if (metrics.status().code() == StatusCode::kDeadlineExceeded) return metrics.status();
   if (metrics.ok() && metrics->body.find("\ncairn_build_info") != std::string::npos) {
     return {StatusCode::kFailedPrecondition, "this is Cairn already, not etcd"};
   }

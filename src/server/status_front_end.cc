@@ -113,6 +113,10 @@ class FrontEnd final : public StatusFrontEnd {
       return {StatusCode::kUnavailable,
               "this member's data is damaged, and it fetches a new copy; ask another member"};
     }
+    if (group.replica().status().applied_index == LogIndex()) {
+      return {StatusCode::kUnavailable,
+              "this member has no data yet, and needs a leader; wait, or ask another member"};
+    }
     if (group.directory().enabled() || etcd_.services().catch_up().done()) return OkStatus();
     const Status stopped = group.replica().stopped();
     return {StatusCode::kUnavailable,

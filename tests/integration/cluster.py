@@ -34,8 +34,8 @@ CUT_EARLY = ("--snapshot-count=200", "--snapshot-catchup-entries=50")
 PASSING = ("leader changed", "no leader", "timed out", "deadline exceeded", "connection refused", "Unavailable", "EOF",
            "too many requests", "unhealthy cluster", "not enough started", "cannot change now")
 # Below the range from which the system chooses ports for connections (32768 and above). Otherwise a connection could
-# take a port before its member listens there.
-UNUSED_PORTS = iter(random.sample(range(10_000, 32_000), 22_000))
+# take a port before its member listens there. Browsers refuse some ports up to 10080.
+UNUSED_PORTS = iter(random.sample(range(11_000, 32_000), 21_000))
 
 
 def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):

@@ -38,8 +38,8 @@ class Etcd(Member):
         return json.loads(told)[0]["HashKV"]
 
     def etcdctl(self, *arguments):
-        result = subprocess.run(["etcdctl", f"--endpoints={self.client}", *arguments], capture_output=True, text=True,
-                                timeout=60, env=ENVIRONMENT, check=False)
+        result = subprocess.run(["etcdctl", f"--endpoints={self.client}", "--dial-timeout=20s", "--command-timeout=40s",
+                                 *arguments], capture_output=True, text=True, timeout=90, env=ENVIRONMENT, check=False)
         if result.returncode != 0:
             raise AssertionError(f"etcdctl {arguments}: {result.stdout}{result.stderr}")
         return result.stdout

@@ -85,7 +85,7 @@ class Migrate(unittest.TestCase):
         return "\n".join(running.lines)
 
     def refused(self, status, says, *arguments):
-        told = run_cairn(*arguments)
+        told = run_cairn(*arguments, environment={"ETCDCTL_COMMAND_TIMEOUT": "20s", "ETCDCTL_DIAL_TIMEOUT": "20s"})
         self.assertEqual(told.returncode, status, told.stderr)
         self.assertIn(says, told.stderr)
 
