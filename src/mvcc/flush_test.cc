@@ -166,5 +166,31 @@ TEST(FlushTest, OnlyAnOverloadMakesWritesWaitForIt) {
   EXPECT_GT(busy.last_flush_wait, busy.last_flush / 2);
 }
 
+TEST(Sealing, TellsBeforeItIsOverloaded) {
+  StoreHarness h(1, {.window_bytes = 4096, .max_sealed_windows = 2});
+  std::vector<int> seen;  // 0: not overloaded, 1: nearly, 2: overloaded
+  bool behind_early = false;
+  for (int i = 0; i < 1000 && !h.store().overloaded(); ++i) {  // no time for a flush to end
+    h.Put("k" + std::to_string(i), std::string(100, 'v'));
+    const int now = h.store().overloaded() ? 2 : h.store().nearly_overloaded() ? 1 : 0;
+    if (seen.empty() || seen.back() != now) seen.push_back(now);
+    behind_early |= now == 0 && h.store().flushes_behind();
+  }
+  EXPECT_EQ(seen, (std::vector<int>{0, 1, 2}));
+  EXPECT_TRUE(behind_early);
+  h.FlushAll();
+  EXPECT_FALSE(h.store().flushes_behind());
+  EXPECT_FALSE(h.store().nearly_overloaded());
+}
+
+TEST(Sealing, RecordsFillTheWindow) {
+  StoreHarness h(1, {.window_bytes = 4096});
+  WriteTxn& txn = h.store().Begin(h.next());
+  for (int i = 0; i < 100; ++i) txn.SetRecord("lease/" + std::to_string(i), std::string(64, 'x'));
+  txn.Commit();
+  EXPECT_TRUE(h.world().RunUntil(h.world().now() + env::seconds(10),
+                                 [&] { return h.store().durable() == h.store().applied(); }));
+}
+
 }  // namespace
 }  // namespace cairn::mvcc
