@@ -328,8 +328,8 @@ TEST(Config, Logging) {
 
 TEST(Config, LogRotation) {
   const auto with = [](const std::string& json) {
-    return Good(
-        {"--log-outputs=/x", "--enable-log-rotation", "--log-rotation-config-json=" + json});
+    return Good({"--log-outputs=/x", "--data-dir=d", "--enable-log-rotation",
+                 "--log-rotation-config-json=" + json});
   };
   EXPECT_FALSE(Good({}).log.rotation);
   const Config config = with(R"({"maxsize":5,"MaxAge": 7, "maxbackups": 3, "compress": false})");
@@ -342,7 +342,8 @@ TEST(Config, LogRotation) {
     EXPECT_THAT(with(json).warnings, ElementsAre(HasSubstr("is ignored"))) << json;
     EXPECT_EQ(with(json).log.rotation->max_bytes, 100u << 20) << json;
   }
-  EXPECT_THAT(Good({"--enable-log-rotation"}).warnings, ElementsAre(HasSubstr("has no file")));
+  EXPECT_THAT(Good({"--data-dir=d", "--enable-log-rotation"}).warnings,
+              ElementsAre(HasSubstr("has no file")));
 }
 
 TEST(Config, NamesThatDoNotFitIntoInitialClusterAreRefused) {
