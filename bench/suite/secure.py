@@ -31,7 +31,7 @@ BESIDE = {"put-64x8-logins": USER, "put-64x8-guesses": "ann:wrong"}
 SHAPES = (RANGE, PUT, *BESIDE)
 LOGINS = ["login", "--connections=8", "--streams=16", "--rate=1000", "--max-errors=1"]
 # How much longer than the puts the logins go on: the load generator starts twice meanwhile.
-LONGER_S = 1
+LONGER_S = 3
 
 
 @dataclass(frozen=True)
