@@ -18,8 +18,10 @@ from .processes import Cluster
 
 SLICE_S = 1  # the puts are measured in runs of this length, one after another
 SLICES_ALONE = 4  # before the backup, and again after it
-# Of the highest rate: etcdctl receives the backup on the same processors and the same disk.
+# Of the highest rate: etcdctl receives the backup on the same processors.
 SHARE = 0.25
+# Stands for another machine. etcdctl syncs the whole file at once, which would hold up the logs of all three members.
+IN_MEMORY = "/dev/shm"
 
 
 def measure_one(context: Context, cluster: Cluster) -> Figures:
@@ -34,7 +36,7 @@ def measure_one(context: Context, cluster: Cluster) -> Figures:
 
     alone = [run() for _ in range(SLICES_ALONE)]
     phases: dict[str, list[Figures]] = {}
-    with (tempfile.TemporaryDirectory(dir=context.options.disk) as folder,
+    with (tempfile.TemporaryDirectory(dir=IN_MEMORY) as folder,
           concurrent.futures.ThreadPoolExecutor(1) as thread):
         file = pathlib.Path(folder, "backup.db")
         began = time.monotonic()
