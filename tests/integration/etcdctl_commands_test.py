@@ -434,8 +434,11 @@ class Secure(Keys, Watching, Leases, Maintenance):
                 listener.wait_for_line("mine")
 
     def test_members(self):
-        added = self.ctl("member", "add", "m4", "--learner", "--peer-urls=http://127.0.0.1:1")
-        member = re.match(r"Member +([0-9a-f]+) added", added).group(1)
+        # As in etcd, the leader refuses this until it has been connected to all voters for five seconds.
+        added = self.cluster.etcdctl_until_it_passes("member", "add", "m4", "--learner",
+                                                     "--peer-urls=http://127.0.0.1:1")
+        self.assertEqual(added.returncode, 0, added.stderr)
+        member = re.match(r"Member +([0-9a-f]+) added", added.stdout).group(1)
         self.assertIn("updated", self.ctl("member", "update", member, "--peer-urls=http://127.0.0.1:2"))
         self.fails("can only promote a learner member which is in sync with leader", "member", "promote", member,
                    on=self.cluster.leader())

@@ -60,7 +60,7 @@ class FirstStart(unittest.TestCase):
             # The steps in the message solve the problem.
             listed = cluster.etcdctl("member", "list", on=away).splitlines()
             member_id = next(line.split(",")[0] for line in listed if lost.name in line)
-            cluster.etcdctl("member", "remove", member_id, on=away)
+            cluster.etcdctl_until_it_passes("member", "remove", member_id, on=away)
             added = cluster.etcdctl_until_it_passes("member", "add", lost.name, f"--peer-urls=http://{lost.peer}",
                                                     on=away)
             self.assertEqual(added.returncode, 0, added.stderr)
