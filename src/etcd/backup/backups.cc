@@ -1,5 +1,6 @@
 #include "src/etcd/backup/backups.h"
 
+#include <algorithm>
 #include <string_view>
 
 #include "src/base/log.h"
@@ -11,6 +12,10 @@ namespace {
 
 // On a busy machine, the thread waits for its turn before each piece. So they should not be small.
 constexpr size_t kPieceBytes = 1 << 20;
+// The reader paces the pieces, but nobody paces the plan. So while clients write, the thread rests
+// after each step of it, this many times as long as the step took.
+constexpr int kRestFactor = 3;
+constexpr env::Duration kLongestRest = env::milliseconds(20);
 
 }  // namespace
 
@@ -20,11 +25,20 @@ class Backup::Stream {
   Stream(const Source& source, std::string folder, const std::atomic<bool>& stop)
       : source_(source), folder_(std::move(folder)), stop_(stop) {}
 
-  Result<Piece> Next() {
-    if (ended_) return Piece{};
+  // False: the plan is complete.
+  Result<bool> Plan() {
     if (database_ == nullptr) {
       if (Status s = Open(); !s.ok()) return s;
     }
+    Result<bool> more = database_->Plan(kPieceBytes);
+    if (!more.ok() || *more) return more;
+    remaining_ = database_->bytes();
+    log::Info("sending a backup", {{"revision", database_->revision()}, {"bytes", remaining_}});
+    return false;
+  }
+
+  Result<Piece> Next() {
+    if (ended_) return Piece{};
     Result<std::string> bytes = database_->Read(kPieceBytes);
     if (!bytes.ok()) return bytes.status();
     if (bytes->empty()) {
@@ -48,9 +62,6 @@ class Backup::Stream {
     auto database = Database::Open(*std::move(state), *source_.files, folder_, stop_);
     if (!database.ok()) return database.status();
     database_ = *std::move(database);
-    remaining_ = database_->bytes();
-    log::Info("sending a backup",
-              {{"revision", database_->revision()}, {"bytes", database_->bytes()}});
     return OkStatus();
   }
 
@@ -65,13 +76,17 @@ class Backup::Stream {
 
 Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source,
                std::string folder, std::function<void()> removed)
-    : store_(store),
+    : executor_(executor),
+      store_(store),
       folder_(std::move(folder)),
       removed_(std::move(removed)),
       stream_(std::make_unique<Stream>(source, folder_, stop_)),
       worker_(executor.NewWorker("backup", env::Priority::kBackground)) {}
 
-Backup::~Backup() { stop_ = true; }
+Backup::~Backup() {
+  stop_ = true;
+  executor_.Cancel(rest_);
+}
 
 void Backup::Next(Done done) {
   done_ = std::move(done);
@@ -85,8 +100,25 @@ void Backup::Next(Done done) {
 void Backup::OnLinked(const Status& made) {
   if (state_ == State::kUnwanted) return Remove();
   state_ = State::kReading;
-  if (made.ok()) return Read();
+  if (made.ok()) return Plan();
   std::exchange(done_, nullptr)(made);
+}
+
+void Backup::Plan() {
+  auto more = std::make_shared<Result<bool>>(false);
+  worker_->Run([this, more] { *more = stream_->Plan(); },
+               [this, more, began = executor_.NowExact()] {
+                 if (state_ != State::kReading) return;
+                 if (!more->ok()) return std::exchange(done_, nullptr)(more->status());
+                 if (**more) return Rest(executor_.NowExact() - began);
+                 Read();
+               });
+}
+
+void Backup::Rest(env::Duration worked) {
+  if (std::exchange(revision_, store_.revision()) == store_.revision()) return Plan();
+  rest_ = executor_.Schedule(executor_.Now() + std::min(kRestFactor * worked, kLongestRest),
+                             [this] { Plan(); });
 }
 
 void Backup::Read() {
@@ -109,6 +141,7 @@ void Backup::End() {
 void Backup::Remove() {
   state_ = State::kRemoving;
   stop_ = true;
+  executor_.Cancel(rest_);
   worker_->Run(
       [this] {
         if (Status s = stream_->Remove(); !s.ok()) {

@@ -57,7 +57,7 @@ class Backup : public std::enable_shared_from_this<Backup> {
   ~Backup();
 
   // Gets the next piece of the database. After the last one come its SHA-256, as etcd's clients
-  // expect it, and an empty piece. Call it again only after `done` has run. `done` does not run
+  // expect it, and an empty piece. Call it again only after `done` got a piece. `done` does not run
   // after End.
   //
   // DataLoss: the store's files are damaged.
@@ -74,14 +74,19 @@ class Backup : public std::enable_shared_from_this<Backup> {
   enum class State : uint8_t { kNew, kLinking, kReading, kUnwanted, kRemoving };
 
   void OnLinked(const Status& made);
+  void Plan();
+  void Rest(env::Duration worked);
   void Read();
   void Remove();
 
+  env::Executor& executor_;
   mvcc::Store& store_;
   const std::string folder_;
   const std::function<void()> removed_;
   State state_ = State::kNew;
   Done done_;
+  int64_t revision_ = 0;  // the store's, after the last step of the plan
+  env::TimerId rest_;
   std::atomic<bool> stop_ = false;
   const std::unique_ptr<Stream> stream_;
   const std::unique_ptr<env::Worker> worker_;

@@ -186,25 +186,28 @@ std::unique_ptr<BucketRecords> VersionSizes(const RevisionOrder& versions) {
   return std::make_unique<Sizes>(versions);
 }
 
+VersionLister::VersionLister(SortedFiles& files, int64_t compacted)
+    : cursor_(files.NewCursor(Family::kVersions)), compacted_(compacted) {
+  cursor_->Seek("");
+}
+
 // docs/formats/store.md says which versions are hidden.
-Status ListVersions(SortedFiles& files, int64_t compacted, const std::atomic<bool>& stop,
-                    RevisionOrder* versions) {
-  const auto cursor = files.NewCursor(Family::kVersions);
-  std::string at, unescaped;
-  bool hidden = false;  // a newer version hides the rest of the key
-  for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
-    if (stop) return Stopped();
-    const std::string_view prefix = mvcc::VersionKeyPrefix(cursor->key());
-    if (prefix != at) {
-      at = prefix;
-      hidden = false;
+Result<bool> VersionLister::Step(size_t bytes, RevisionOrder* versions) {
+  std::string unescaped;
+  for (size_t read = 0; cursor_->Valid(); cursor_->Next()) {
+    if (read >= bytes) return true;
+    read += cursor_->key().size() + cursor_->value().size();
+    const std::string_view prefix = mvcc::VersionKeyPrefix(cursor_->key());
+    if (prefix != at_) {
+      at_ = prefix;
+      hidden_ = false;
     }
     std::string_view value;
-    const auto version = mvcc::DecodeVersionKey(cursor->key(), &unescaped);
-    const auto meta = mvcc::DecodeVersion(cursor->value(), &value);
+    const auto version = mvcc::DecodeVersionKey(cursor_->key(), &unescaped);
+    const auto meta = mvcc::DecodeVersion(cursor_->value(), &value);
     if (!version || !meta) return Damaged("a version");
-    const bool kept = version->revision.main >= compacted || (!hidden && meta->live());
-    hidden |= version->revision.main <= compacted;
+    const bool kept = version->revision.main >= compacted_ || (!hidden_ && meta->live());
+    hidden_ |= version->revision.main <= compacted_;
     if (!kept) continue;
     const mvcc::Change change = ChangeOf(version->key, version->revision, *meta, value);
     if (Status s = versions->Add(
@@ -213,7 +216,8 @@ Status ListVersions(SortedFiles& files, int64_t compacted, const std::atomic<boo
       return s;
     }
   }
-  return cursor->status();
+  if (Status s = cursor_->status(); !s.ok()) return s;
+  return false;
 }
 
 }  // namespace cairn::etcd::backup

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -29,9 +30,19 @@ std::unique_ptr<BucketRecords> ListedRecords(std::vector<Record> records);
 std::unique_ptr<BucketRecords> LeaseRecords(mvcc::SortedFiles& files);
 
 // Lists what a backup holds in the bucket `key`: all versions that a compaction at `compacted` does
-// not hide. Cancelled soon after `stop` became true.
-Status ListVersions(mvcc::SortedFiles& files, int64_t compacted, const std::atomic<bool>& stop,
-                    RevisionOrder* versions);
+// not hide.
+class VersionLister {
+ public:
+  VersionLister(mvcc::SortedFiles& files, int64_t compacted);
+  // Reads about `bytes` of the files. False: all versions are listed.
+  Result<bool> Step(size_t bytes, RevisionOrder* versions);
+
+ private:
+  const std::unique_ptr<mvcc::SortedFiles::Cursor> cursor_;
+  const int64_t compacted_;
+  std::string at_;       // the key of the last version, as the files have it
+  bool hidden_ = false;  // a newer version hides the rest of that key
+};
 // Their records. Values are read in batches, each in the order of the files.
 std::unique_ptr<BucketRecords> VersionRecords(const RevisionOrder& versions,
                                               mvcc::SortedFiles& files,

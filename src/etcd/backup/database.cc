@@ -14,6 +14,8 @@ using mvcc::SortedFiles;
 
 // For the versions that are not sorted yet.
 constexpr size_t kSortBytes = 32 << 20;
+// Laying out one record takes about as long as reading this many bytes.
+constexpr size_t kRecordCost = 128;
 
 // The few records that the store keeps in memory, as the files have them.
 struct Settings {
@@ -84,30 +86,39 @@ Result<std::unique_ptr<Database>> Database::Open(std::unique_ptr<SortedFiles> st
                                                  const std::atomic<bool>& stop) {
   std::unique_ptr<Database> database(
       new Database(std::move(state), files, std::move(folder), stop));
-  if (Status s = database->Plan(); !s.ok()) return s;
+  const auto point = mvcc::ReadDurablePoint(*database->state_);
+  if (!point.ok()) return point.status();
+  database->point_ = point->value_or(mvcc::DurablePoint());
+  database->lister_ =
+      std::make_unique<VersionLister>(*database->state_, database->point_.compacted_revision);
   return database;
 }
 
-Status Database::Plan() {
-  const auto point = mvcc::ReadDurablePoint(*state_);
-  if (!point.ok()) return point.status();
-  point_ = point->value_or(mvcc::DurablePoint());
-  if (Status s = ListVersions(*state_, point_.compacted_revision, stop_, &versions_); !s.ok()) {
-    return s;
-  }
-  if (Status s = versions_.Finish(); !s.ok()) return s;
+Result<bool> Database::Plan(size_t bytes) {
+  if (Status s = lister_ != nullptr ? List(bytes) : LayOut(bytes); !s.ok()) return s;
+  return pass_ == nullptr;
+}
 
+Status Database::List(size_t bytes) {
+  const Result<bool> more = lister_->Step(bytes, &versions_);
+  if (!more.ok() || *more) return more.status();
+  lister_.reset();
+  if (Status s = versions_.Finish(); !s.ok()) return s;
   auto sizes = Buckets(VersionSizes(versions_));
   if (!sizes.ok()) return sizes.status();
-  Pass plan(*std::move(sizes), bolt::Writer());
-  for (bool more = true; more;) {
-    if (stop_) return {StatusCode::kCancelled, "the backup is no longer wanted"};
-    const Result<bool> step = plan.Step();
-    if (!step.ok()) return step.status();
-    more = *step;
-  }
-  extent_ = plan.writer().Finish();
+  layout_ = std::make_unique<Pass>(*std::move(sizes), bolt::Writer());
+  return OkStatus();
+}
 
+Status Database::LayOut(size_t bytes) {
+  for (size_t done = 0;; done += kRecordCost) {
+    if (done >= bytes) return OkStatus();
+    const Result<bool> more = layout_->Step();
+    if (!more.ok()) return more.status();
+    if (!*more) break;
+  }
+  extent_ = layout_->writer().Finish();
+  layout_.reset();
   auto buckets = Buckets(VersionRecords(versions_, *state_, stop_));
   if (!buckets.ok()) return buckets.status();
   pass_ = std::make_unique<Pass>(*std::move(buckets), bolt::Writer(extent_));

@@ -1,7 +1,7 @@
 // Database: the state in a store's files as an etcd database, which is read once from its first
 // byte to its last. etcd starts from such a file.
 //
-// Open lists all versions and plans the pages, so it reads everything once. Read then fetches the
+// Plan lists all versions and plans the pages, so it reads everything once. Read then fetches the
 // values a second time, in the order of the revisions. Neither memory nor temporary files ever hold
 // all values.
 //
@@ -29,12 +29,16 @@ namespace cairn::etcd::backup {
 class Database {
  public:
   // `state` must not change. Temporary files go to `folder`, which must exist. `stop` must outlive
-  // the database. Soon after it became true, all calls return Cancelled.
+  // the database. Soon after it became true, Read returns Cancelled.
   static Result<std::unique_ptr<Database>> Open(std::unique_ptr<mvcc::SortedFiles> state,
                                                 env::FileSystem& files, std::string folder,
                                                 const std::atomic<bool>& stop);
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
+
+  // Plans the next part of the file, which takes about as long as reading `bytes`. False: the plan
+  // is complete, and the functions below may be called.
+  Result<bool> Plan(size_t bytes);
 
   uint64_t bytes() const { return extent_.bytes(); }
   int64_t revision() const { return point_.revision; }
@@ -63,7 +67,8 @@ class Database {
 
   Database(std::unique_ptr<mvcc::SortedFiles> state, env::FileSystem& files, std::string folder,
            const std::atomic<bool>& stop);
-  Status Plan();
+  Status List(size_t bytes);
+  Status LayOut(size_t bytes);
   // All buckets that etcd has, with `versions` in the bucket `key`.
   Result<std::vector<Bucket>> Buckets(std::unique_ptr<BucketRecords> versions);
 
@@ -72,7 +77,10 @@ class Database {
   mvcc::DurablePoint point_;
   RevisionOrder versions_;
   bolt::Writer::Extent extent_;
-  std::unique_ptr<Pass> pass_;  // null: everything was read
+  // The three stages, in order. Only the present one is not null.
+  std::unique_ptr<VersionLister> lister_;
+  std::unique_ptr<Pass> layout_;
+  std::unique_ptr<Pass> pass_;
 };
 
 }  // namespace cairn::etcd::backup

@@ -28,7 +28,13 @@ class DatabaseTest : public ::testing::Test {
     EXPECT_TRUE(files.CreateDirectories("/data/backup").ok());
     auto state = mvcc::SimFiles::Open(files, "/data/store");
     EXPECT_TRUE(state.ok());
-    return Database::Open(*std::move(state), files, "/data/backup", stop_);
+    auto database = Database::Open(*std::move(state), files, "/data/backup", stop_);
+    while (database.ok()) {
+      const Result<bool> more = (*database)->Plan(1);  // so that it pauses at every place
+      if (!more.ok()) return more.status();
+      if (!*more) break;
+    }
+    return database;
   }
   bolt::Buckets Read() {
     auto database = Open();
@@ -144,7 +150,6 @@ TEST_F(DatabaseTest, ItEndsSoonWhenItIsNotWanted) {
   ASSERT_TRUE(database.ok());
   stop_ = true;
   EXPECT_EQ((*database)->Read(1 << 20).status().code(), StatusCode::kCancelled);
-  EXPECT_EQ(Open().status().code(), StatusCode::kCancelled);
 }
 
 }  // namespace
