@@ -2,11 +2,16 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
 namespace cairn::auth {
 namespace {
+
+constexpr int kRestFactor = 3;
+// On a busy machine most of the time of a hash is waiting, which is rest enough.
+constexpr env::Duration kLongestRest = env::seconds(1);
 
 Status TooMany() {
   return {StatusCode::kUnavailable, Reason::kOther, "too many logins, try again later"};
@@ -104,7 +109,7 @@ void Passwords::OnHashed() {
   Finish(*job);
   if (wrong_) {
     const env::Time now = executor_.NowExact();
-    rests_until_ = now + (now - job->began);
+    rests_until_ = now + std::min(kRestFactor * (now - job->began), kLongestRest);
     executor_.Cancel(rest_);
     rest_ = executor_.Schedule(rests_until_, [this] { RunNext(); });
   }

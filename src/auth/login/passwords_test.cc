@@ -92,7 +92,7 @@ TEST_F(PasswordsTest, WrongPasswordsAlwaysCostAHash) {
   EXPECT_EQ(passwords_->hashes(), before + 3);
 }
 
-TEST_F(PasswordsTest, RestsAfterAWrongPasswordForAsLongAsTheHashTook) {
+TEST_F(PasswordsTest, RestsAfterAWrongPasswordThreeTimesAsLongAsTheHashTook) {
   const std::string hash = MakeHash("secret");
   const auto now = [this] { return process_.executor().Now(); };
   for (int i = 0; i < 20; ++i) {  // how long a hash takes is random
@@ -104,7 +104,7 @@ TEST_F(PasswordsTest, RestsAfterAWrongPasswordForAsLongAsTheHashTook) {
     }
     process_.Wait(env::seconds(1));
     ASSERT_EQ(answered.size(), 2u);
-    EXPECT_GE(answered[1] - answered[0], answered[0] - asked);
+    EXPECT_GE(answered[1] - answered[0], 3 * (answered[0] - asked));
   }
 }
 
