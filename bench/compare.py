@@ -42,7 +42,7 @@ def parser() -> argparse.ArgumentParser:
                         help="compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and "
                         "txn-64x8, 7 to 14 minutes; status 1 if an operation costs over 3%% more CPU than before")
     result.add_argument("--secure", action="store_true",
-                        help="compare with TLS and users: 24 short rounds of put-64x8 and range-64x8, also beside "
+                        help="compare with TLS and users: 12 short rounds of put-64x8 and range-64x8, also beside "
                         "1,000 logins a second; status 1 if a goal is missed")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
