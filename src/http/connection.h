@@ -36,6 +36,8 @@ struct ServerContext {
   const Options options;
   const std::vector<std::string> no_metadata =
       std::vector<std::string>(options.metadata.size());  // what most calls bring
+  // Goes from call to call, so that each one's token lands in memory that the CPU has cached.
+  std::vector<std::string> spare_metadata = {};
   Router router;
   ServerStats stats;
   TimingWheel call_timers;        // deadlines of calls

@@ -140,6 +140,7 @@ bool Http2Session::RecordMetadata(Http2Stream& stream, std::string_view name,
   for (size_t i = 0; i < names.size(); ++i) {
     if (names[i] != name) continue;
     if (!IsFieldValue(value)) stream.malformed = true;
+    if (stream.metadata.empty()) stream.metadata.swap(server_.spare_metadata);
     stream.metadata.resize(names.size());
     std::string& kept = stream.metadata[i];
     if (kept.empty()) {
@@ -623,7 +624,12 @@ void Http2Session::DispatchUnary(Http2Stream& stream, std::string_view body) {
   const CallRef ref = RefOf(stream);
   stream.method->unary(InfoOf(stream), body, UnaryCall(ref));
   // The handler has returned and no longer needs the request.
-  if (Http2Stream* still = Find(ref)) DropInput(*still);
+  Http2Stream* const still = Find(ref);
+  if (still == nullptr) return;
+  DropInput(*still);
+  if (still->metadata.empty()) return;
+  for (std::string& value : still->metadata) value.clear();
+  server_.spare_metadata = std::exchange(still->metadata, {});
 }
 
 void Http2Session::DispatchHttp(Http2Stream& stream, std::string_view body, bool whole) {
