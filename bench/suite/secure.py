@@ -4,7 +4,7 @@ Four systems take turns: etcd and Cairn with TLS and users, Cairn with TLS only,
 with a user are an ordinary one that may read and write every key, not root, whom nobody checks.
 
 The speed of a shared machine drifts by more than the 5% in question. So all clusters stay up and take many short turns.
-The loads with and without users even alternate twenty times a second.
+The loads on the three kinds of Cairn even alternate twenty times a second.
 """
 
 import argparse
@@ -32,14 +32,15 @@ USER = "ann:ann"
 PUT, RANGE = "put-64x8", "range-64x8"
 # Puts beside logins, and what these send.
 BESIDE = {"put-64x8-logins": USER, "put-64x8-guesses": "ann:wrong"}
-# The same load on Cairn with and without users. One generator is paused while the other runs.
-ALTERNATING = {"range-64x8-alternating": RANGE, "put-64x8-alternating": PUT}
+# The same load on the three kinds of Cairn. While one generator runs, the others are paused.
+PUTS, RANGES = "put-64x8-alternating", "range-64x8-alternating"
+ALTERNATING = {RANGES: RANGE, PUTS: PUT}
 TURN_S = 0.05
-ALTERNATING_TIMES = 4  # as long as other shapes
+ALTERNATING_TIMES = 6  # as long as other shapes
 SHAPES = (RANGE, PUT, *BESIDE, *ALTERNATING)
 LOGINS = ["login", "--connections=8", "--streams=16", "--rate=1000", "--max-errors=1"]
 # How much longer than the puts the logins go on: the load generator starts twice meanwhile.
-LONGER_S = 3
+LONGER_S = 2
 
 
 @dataclass(frozen=True)
@@ -54,11 +55,10 @@ class Goal:
 GOALS = [
     Goal("put: Cairn / etcd, both with TLS and users", (PUT, BOTH), (PUT, ETCD), 5),
     Goal("range: Cairn / etcd, both with TLS and users", (RANGE, BOTH), (RANGE, ETCD), 8),
-    Goal("put: with TLS / without", (PUT, TLS), (PUT, PLAIN), 0.75),
-    Goal("range: with TLS / without", (RANGE, TLS), (RANGE, PLAIN), 0.75),
-    Goal("put: with users / without, over TLS", ("put-64x8-alternating", BOTH), ("put-64x8-alternating", TLS), 0.95),
-    Goal("range: with users / without, over TLS", ("range-64x8-alternating", BOTH), ("range-64x8-alternating", TLS),
-         0.95),
+    Goal("put: with TLS / without", (PUTS, TLS), (PUTS, PLAIN), 0.75),
+    Goal("range: with TLS / without", (RANGES, TLS), (RANGES, PLAIN), 0.75),
+    Goal("put: with users / without, over TLS", (PUTS, BOTH), (PUTS, TLS), 0.95),
+    Goal("range: with users / without, over TLS", (RANGES, BOTH), (RANGES, TLS), 0.95),
     Goal("put: beside 1,000 logins/s / alone", ("put-64x8-logins", BOTH), (PUT, BOTH), 0.8),
     Goal("put: beside 1,000 wrong passwords/s / alone", ("put-64x8-guesses", BOTH), (PUT, BOTH), 0.8),
 ]
@@ -99,19 +99,19 @@ class Clusters(contextlib.ExitStack):
     def measure(self, context: Context, shapes: Sequence[str]) -> Outcomes:
         for shape in shapes:
             if shape in ALTERNATING:
-                if context.system.name in (BOTH, TLS):
+                if context.system.name != ETCD:
                     self.unreported = self.unreported or self.alternate(context.options, ALTERNATING[shape])
                     yield shape, self.unreported.pop(context.system.name)
-            elif shape not in BESIDE:
+            elif shape not in BESIDE and context.system.name in (ETCD, BOTH):
                 arguments = steady.arguments_of(shape, context.options)
                 yield shape, steady.measure_one(context, self.of(context, shape), arguments)
             elif context.system.name == BOTH:
                 yield shape, measure_beside_logins(context, self.of(context, shape), BESIDE[shape])
 
     def alternate(self, options: argparse.Namespace, shape: str) -> dict[str, Figures]:
-        contexts = [Context(options, system) for system in options.chosen_systems if system.name in (BOTH, TLS)]
+        contexts = [Context(options, system) for system in options.chosen_systems if system.name != ETCD]
         clusters = [self.of(context, shape) for context in contexts]
-        arguments = [*steady.arguments_of(shape, options), f"--warmup={2 * options.warmup}"]
+        arguments = [*steady.arguments_of(shape, options), f"--warmup={len(contexts) * options.warmup}"]
         lasts = ALTERNATING_TIMES * options.seconds
         with contextlib.ExitStack() as stack:
             loads = [stack.enter_context(context.begin_load(cluster, arguments, lasts))
@@ -120,10 +120,10 @@ class Clusters(contextlib.ExitStack):
             for turn in itertools.count(1):
                 if all(load.process.poll() is not None for load in loads):
                     break
-                loads[turn % 2].process.send_signal(signal.SIGSTOP)
-                loads[1 - turn % 2].process.send_signal(signal.SIGCONT)
+                for i, load in enumerate(loads):
+                    load.process.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
                 time.sleep(max(0.0, began + turn * TURN_S - time.monotonic()))
-            return {context.system.name: {"rate": load.finish()["ops"] / (lasts / 2)}
+            return {context.system.name: {"rate": load.finish()["ops"] / (lasts / len(loads))}
                     for context, load in zip(contexts, loads)}
 
     def plan(self) -> Plan:

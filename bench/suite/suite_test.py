@@ -218,7 +218,7 @@ class Secure(unittest.TestCase):
 
     def test_each_goal_is_judged_by_the_median_ratio(self):
         verdicts = secure.judge(self.runs(put=((secure.PUT, secure.ETCD), [100, 200, 500]),
-                                          tls=((secure.RANGE, secure.TLS), [700, 740, 990])))
+                                          tls=((secure.RANGES, secure.TLS), [700, 740, 990])))
         missed = [verdict.goal.what for verdict in verdicts if verdict.failed]
         self.assertEqual(missed, ["range: Cairn / etcd, both with TLS and users", "range: with TLS / without"])
         self.assertEqual(len(verdicts), len(secure.GOALS))
