@@ -123,8 +123,8 @@ class Clusters(contextlib.ExitStack):
                 for i, load in enumerate(loads):
                     load.process.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
                 time.sleep(max(0.0, began + turn * TURN_S - time.monotonic()))
-            return {context.system.name: {"rate": load.finish()["ops"] / (lasts / len(loads))}
-                    for context, load in zip(contexts, loads)}
+            rates = [load.finish()["ops"] / (lasts / len(loads)) for load in loads]
+        return {context.system.name: {"rate": rate} for context, rate in zip(contexts, rates)}
 
     def plan(self) -> Plan:
         return [(Group((shape,), self.measure, seconds, True, False), [shape]) for shape in SHAPES]
