@@ -2,7 +2,6 @@
 
 #include <openssl/crypto.h>
 
-#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -10,8 +9,6 @@ namespace cairn::auth {
 namespace {
 
 constexpr int kRestFactor = 3;
-// On a busy machine most of the time of a hash is waiting, which is rest enough.
-constexpr env::Duration kLongestRest = env::seconds(1);
 
 Status TooMany() {
   return {StatusCode::kUnavailable, Reason::kOther, "too many logins, try again later"};
@@ -109,7 +106,7 @@ void Passwords::OnHashed() {
   Finish(*job);
   if (wrong_) {
     const env::Time now = executor_.NowExact();
-    rests_until_ = now + std::min(kRestFactor * (now - job->began), kLongestRest);
+    rests_until_ = now + kRestFactor * (now - job->began);
     executor_.Cancel(rest_);
     rest_ = executor_.Schedule(rests_until_, [this] { RunNext(); });
   }
