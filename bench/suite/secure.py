@@ -85,7 +85,7 @@ class Clusters(contextlib.ExitStack):
     def __init__(self) -> None:
         super().__init__()
         self.running: dict[tuple[str, str], Cluster] = {}
-        self.unreported: dict[str, Figures] = {}  # of an alternating shape, by system
+        self.unreported: dict[str, Figures | ShapeFailed] = {}  # of an alternating shape, by system
 
     def of(self, context: Context, shape: str) -> Cluster:
         key = context.system.name, shape
@@ -100,7 +100,10 @@ class Clusters(contextlib.ExitStack):
         for shape in shapes:
             if shape in ALTERNATING:
                 if context.system.name != ETCD:
-                    self.unreported = self.unreported or self.alternate(context.options, ALTERNATING[shape])
+                    try:
+                        self.unreported = self.unreported or dict(self.alternate(context.options, shape))
+                    except ShapeFailed as failure:
+                        self.unreported = {name: failure for name in (BOTH, TLS, PLAIN)}
                     yield shape, self.unreported.pop(context.system.name)
             elif shape not in BESIDE and context.system.name in (ETCD, BOTH):
                 arguments = steady.arguments_of(shape, context.options)
@@ -111,7 +114,7 @@ class Clusters(contextlib.ExitStack):
     def alternate(self, options: argparse.Namespace, shape: str) -> dict[str, Figures]:
         contexts = [Context(options, system) for system in options.chosen_systems if system.name != ETCD]
         clusters = [self.of(context, shape) for context in contexts]
-        arguments = [*steady.arguments_of(shape, options), f"--warmup={len(contexts) * options.warmup}"]
+        arguments = [*steady.arguments_of(ALTERNATING[shape], options), f"--warmup={len(contexts) * options.warmup}"]
         lasts = ALTERNATING_TIMES * options.seconds
         with contextlib.ExitStack() as stack:
             loads = [stack.enter_context(context.begin_load(cluster, arguments, lasts))
