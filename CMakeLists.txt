@@ -14,6 +14,7 @@ set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers to build with")
 option(CAIRN_EXPENSIVE_CHECKS "Invariants that cost more than the work they guard" OFF)
 # Never in a build that anybody uses: src/base/mutation.h.
 option(CAIRN_MUTATIONS "Known bugs that the simulator can switch on, to show that it finds them" OFF)
+option(CAIRN_JOIN_SOURCES "Compile the sources of each target as one file" ON)
 # For other projects (docs/library-build.md).
 include(CMakeDependentOption)
 option(CAIRN_RAFT_ONLY "Nothing but the Raft core, for which no package need be installed" OFF)

@@ -316,8 +316,8 @@ cmd_soak() {
 }
 
 cmd_mutations() {
-  build mutations cairn-sim raft_world_test raft_script_test auth_test lease_test etcd_state_test tls_test mvcc_test \
-    mvcc_files_test replica_membership_test member_snapshots_sim_test
+  build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
+    mvcc_files_test replica_test member_test
   exec python3 tools/mutations.py "$@"
 }
 

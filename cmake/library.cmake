@@ -17,37 +17,20 @@ add_library(cairn::raft ALIAS cairn_interface)
 
 # ---- The installed libraries ----
 
-# They need position-independent code, so the sources are compiled once more. Each folder is one file, which takes far
-# less time. So names in unnamed namespaces must be unique within a folder. Unlike CMake's own unity files,
-# these name no absolute path, so ccache serves all checkouts.
-add_library(cairn_objects OBJECT EXCLUDE_FROM_ALL)
+# They are made of the same objects as the program, so nothing is compiled twice.
+set(objects "")
 foreach(module ${modules})
-  get_target_property(folder cairn_${module} SOURCE_DIR)
-  get_target_property(lines cairn_${module} SOURCES)
-  list(REMOVE_ITEM lines quoted.cc text.cc)  # they need Boost, and only the server uses them
-  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
-  list(TRANSFORM lines REPLACE ".+" "#include \"${folder}/\\0\"")
-  list(JOIN lines "\n" text)
-  set(whole ${PROJECT_BINARY_DIR}/library/${module}.cc)
-  file(CONFIGURE OUTPUT ${whole} CONTENT "${text}\n")
-  set_source_files_properties(${whole} TARGET_DIRECTORY cairn_objects cairn_${module} PROPERTIES
-    SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-  target_sources(cairn_objects PRIVATE ${whole})
-  # Other projects do not edit these sources, so the same files serve them best.
+  set_target_properties(cairn_${module} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+  target_compile_options(cairn_${module} PRIVATE -fno-semantic-interposition)
+  list(APPEND objects $<TARGET_OBJECTS:cairn_${module}>)
   if(NOT CAIRN_SERVER)
-    set_target_properties(cairn_${module} PROPERTIES SOURCES ${whole} EXCLUDE_FROM_ALL ON)
+    set_target_properties(cairn_${module} PROPERTIES EXCLUDE_FROM_ALL ON)
   endif()
 endforeach()
-set_target_properties(cairn_objects PROPERTIES POSITION_INDEPENDENT_CODE ON)
-target_compile_options(cairn_objects PRIVATE -fno-semantic-interposition)
-target_link_libraries(cairn_objects PRIVATE cairn_flags)
-# Of Abseil and xxHash the library uses only headers.
-target_include_directories(cairn_objects SYSTEM PRIVATE
-  $<$<TARGET_EXISTS:absl::btree>:$<TARGET_PROPERTY:absl::btree,INTERFACE_INCLUDE_DIRECTORIES>>)
 
 # libcairn.a has everything. It is static because the C++ interface has no stable ABI.
-add_library(cairn_static STATIC $<TARGET_OBJECTS:cairn_objects>)
-set_target_properties(cairn_static PROPERTIES OUTPUT_NAME cairn EXPORT_NAME raft)
+add_library(cairn_static STATIC ${objects})
+set_target_properties(cairn_static PROPERTIES OUTPUT_NAME cairn EXPORT_NAME raft LINKER_LANGUAGE CXX)
 target_compile_features(cairn_static INTERFACE cxx_std_20)
 target_link_libraries(cairn_static INTERFACE -pthread $<$<LINK_LANGUAGE:C>:stdc++> $<$<LINK_LANGUAGE:C>:m>)
 set(libraries cairn_static)
@@ -57,9 +40,9 @@ if(NOT CAIRN_RAFT_ONLY)
   file(READ ${PROJECT_SOURCE_DIR}/include/cairn/raft.h text)
   string(REGEX MATCH "_MAJOR ([0-9]+)\n#define CAIRN_RAFT_VERSION_MINOR ([0-9]+)" text "${text}")
   set(c_version ${CMAKE_MATCH_1}.${CMAKE_MATCH_2})
-  add_library(cairn_shared SHARED $<TARGET_OBJECTS:cairn_objects>)
+  add_library(cairn_shared SHARED ${objects})
   set_target_properties(cairn_shared PROPERTIES
-    OUTPUT_NAME cairn-c EXPORT_NAME raft_c SOVERSION ${CMAKE_MATCH_1} VERSION ${c_version})
+    OUTPUT_NAME cairn-c EXPORT_NAME raft_c SOVERSION ${CMAKE_MATCH_1} VERSION ${c_version} LINKER_LANGUAGE CXX)
   target_include_directories(cairn_shared INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
   target_link_libraries(cairn_shared PRIVATE Threads::Threads)
   target_link_options(cairn_shared PRIVATE LINKER:--version-script=${CMAKE_CURRENT_LIST_DIR}/cairn-c.map)
@@ -67,6 +50,9 @@ if(NOT CAIRN_RAFT_ONLY)
   list(APPEND libraries cairn_shared)
 endif()
 
+foreach(library ${libraries})
+  add_dependencies(${library} cairn_${top})
+endforeach()
 add_custom_target(cairn_libraries)
 add_dependencies(cairn_libraries ${libraries})
 if(NOT CAIRN_INSTALL)

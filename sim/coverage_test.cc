@@ -4,7 +4,7 @@
 
 #include <functional>
 
-namespace cairn::sim {
+namespace cairn::sim::coverage_test {
 namespace {
 
 // A run that covers everything, except that it has only one trial.
@@ -106,4 +106,4 @@ TEST(CoverageTest, RunsWithUsersInWhichNobodyWasRefused) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::coverage_test

@@ -4,7 +4,7 @@
 
 #include "src/replica/forward.h"
 
-namespace cairn::sim {
+namespace cairn::sim::lossy_link_test {
 namespace {
 
 // Accepts or refuses frames, and counts them.
@@ -75,4 +75,4 @@ TEST_F(LossyLinkTest, LosesAndDelaysInSilence) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::lossy_link_test

@@ -15,6 +15,7 @@
 #include "sim/coverage.h"
 #include "sim/run.h"
 #include "src/base/mutation.h"
+#include "src/base/mutation_list.h"
 
 namespace cairn::sim {
 namespace {

@@ -13,23 +13,22 @@ using env::milliseconds;
 using env::sim::CrashKind;
 using env::sim::Process;
 using Kind = UserCall::Kind;
-using Outcome = UserCall::Outcome;
 
 namespace {
 
 // The tokens that a user keeps, in addition to the newest one.
 constexpr size_t kOldTokens = 3;
 
-Outcome OutcomeOf(std::string_view error) {
+UserCall::Outcome OutcomeOf(std::string_view error) {
   const auto says = [&](const char* text) { return error.find(text) != std::string_view::npos; };
-  if (says("permission denied") || says("authentication failed")) return Outcome::kDenied;
-  if (says("invalid auth token")) return Outcome::kInvalid;
-  if (says("user name is empty")) return Outcome::kNobody;
-  return Outcome::kUnknown;
+  if (says("permission denied") || says("authentication failed")) return UserCall::Outcome::kDenied;
+  if (says("invalid auth token")) return UserCall::Outcome::kInvalid;
+  if (says("user name is empty")) return UserCall::Outcome::kNobody;
+  return UserCall::Outcome::kUnknown;
 }
 
-Outcome OutcomeOf(const Status& status) {
-  return status.ok() ? Outcome::kOk : OutcomeOf(status.message());
+UserCall::Outcome OutcomeOf(const Status& status) {
+  return status.ok() ? UserCall::Outcome::kOk : OutcomeOf(status.message());
 }
 
 template <class Message>
@@ -85,10 +84,10 @@ class Users::Watcher final : public http::StreamReceiver {
   void OnMessage(std::string_view message) override {
     if (over_) return;
     const auto response = Parse<etcdserverpb::WatchResponse>(message);
-    const Outcome why = OutcomeOf(response.cancel_reason());
+    const UserCall::Outcome why = OutcomeOf(response.cancel_reason());
     if (response.created()) {
-      users_.Answer(number_, response.canceled() ? why : Outcome::kOk);
-    } else if (response.canceled() && why != Outcome::kUnknown) {
+      users_.Answer(number_, response.canceled() ? why : UserCall::Outcome::kOk);
+    } else if (response.canceled() && why != UserCall::Outcome::kUnknown) {
       call().ended_at = users_.Now();
     }
     over_ = response.canceled();
@@ -98,7 +97,8 @@ class Users::Watcher final : public http::StreamReceiver {
     }
   }
   void OnDone(const Status& status) override {
-    if (!over_ && call().outcome == Outcome::kUnknown) users_.Answer(number_, OutcomeOf(status));
+    if (!over_ && call().outcome == UserCall::Outcome::kUnknown)
+      users_.Answer(number_, OutcomeOf(status));
     over_ = true;
   }
 
@@ -227,7 +227,8 @@ class Users::User {
                         if (status.ok()) take(answered, answer);
                         users_.highest_revision_ =
                             std::max(users_.highest_revision_, answered.revision);
-                        if (answered.outcome == Outcome::kInvalid) OnInvalid(answered.login);
+                        if (answered.outcome == UserCall::Outcome::kInvalid)
+                          OnInvalid(answered.login);
                         NextAfter(users_.options_.think_time_max);
                       });
   }

@@ -4,6 +4,7 @@
 import contextlib
 import io
 import pathlib
+import re
 import sys
 import unittest
 
@@ -62,6 +63,15 @@ class Finder(unittest.TestCase):
 
     def test_a_violation_by_its_checker(self):
         self.assertEqual(mutations.Search.finder("seed 3: VIOLATION of leader commit: it did"), "leader commit")
+
+
+class Names(unittest.TestCase):
+    def test_the_sources_use_the_listed_names_and_no_others(self):
+        source = pathlib.Path(__file__).resolve().parent.parent / "src"
+        listed = set(re.findall(r'^    {"([^"]+)",', (source / "base/mutation_list.h").read_text(), re.MULTILINE))
+        used = {name for path in source.rglob("*") if path.suffix in (".h", ".cc") and path.name != "mutation.h"
+                for name in re.findall(r'\bMUTATION\(\s*"([^"]+)"', path.read_text())}
+        self.assertEqual(used, listed)
 
 
 class Options(unittest.TestCase):

@@ -15,7 +15,7 @@ SCRIPTS = ROOT / "src/raft/testdata"
 RULES = ROOT / "docs/raft-rules.md"
 OVERVIEW = ROOT / "docs/raft.md"
 TESTING = ROOT / "docs/testing.md"
-MUTATIONS = ROOT / "src/base/mutation.h"
+MUTATIONS = ROOT / "src/base/mutation_list.h"
 LEAST_RULES = 70
 
 TEST = re.compile(r"\bTEST(?:_F|_P)?\(\s*(\w+),\s*(\w+)\s*\)")

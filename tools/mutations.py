@@ -34,7 +34,7 @@ SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 
 
 def script(name: str) -> tuple[str, str]:
-    return "src/raft/raft_script_test", SCRIPT + name
+    return "src/raft/raft_test", SCRIPT + name
 
 
 # The simulator looks for these in runs with users. The other runs have none.
@@ -46,7 +46,7 @@ WITH_USERS = {
 UNITS = {
     "certificate-without-its-ca": ("src/tls/tls_test", "TlsTest.ACertificateOfAnotherAuthorityIsRefused"),
     "change-answered-when-applied": (
-        "src/replica/replica_membership_test", "MembershipTest.AChangeIsConfirmedByTheLeaderBeforeItIsAnswered"),
+        "src/replica/replica_test", "MembershipTest.AChangeIsConfirmedByTheLeaderBeforeItIsAnswered"),
     "change-commits-before-its-undoing": script("membership_undo_together"),
     "conf-change-before-own-commit": script("membership_before_own_commit"),
     "deleted-role-stays-granted": ("src/auth/auth_test", "DirectoryTest.ADeletedRoleIsTakenFromItsUsers"),
@@ -60,7 +60,7 @@ UNITS = {
     "removed-leader-stays": script("membership_remove_leader"),
     "snapshot-back-in-time": script("snapshot_never_back_cut"),
     "snapshot-over-newer-state": (
-        "src/member/member_snapshots_sim_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
+        "src/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
     "snapshot-old-membership": script("snapshot_membership"),
     "transfer-never-ends": script("transfer_fails"),
     "keepalive-counts-when-applied": ("src/lease/lease_test",
@@ -230,7 +230,7 @@ def page(searches: list[Search], command: str, date: str, machine: str) -> str:
     text = f"""# Mutations, measured
 
 A mutation is a known bug that a special build can switch on. This page says how many seeds it takes until a test finds
-each one. [testing.md](testing.md#mutations) explains mutations, and `src/base/mutation.h` describes each of them.
+each one. [testing.md](testing.md#mutations) explains mutations, and `src/base/mutation_list.h` describes them.
 
 | | |
 |---|---|

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "bench/load/load.h"
 #include "src/base/check.h"
 #include "src/base/proto.h"
 
@@ -20,8 +21,6 @@ constexpr env::Duration kSetUpPatience = env::seconds(30);
 constexpr uint64_t kBatchKeys = 64;
 constexpr uint64_t kBatchBytes = 256 << 10;
 constexpr uint64_t kBatchesInFlight = 32;
-
-env::Duration Seconds(double s) { return env::Duration(static_cast<int64_t>(s * 1e9)); }
 
 }  // namespace
 

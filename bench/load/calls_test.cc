@@ -7,7 +7,7 @@
 #include "bench/load/fake_server.h"
 #include "bench/load/report.h"
 
-namespace cairn::load {
+namespace cairn::load::calls_test {
 namespace {
 
 using env::milliseconds;
@@ -230,4 +230,4 @@ TEST(Calls, MixedLoadHasItsShares) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::calls_test

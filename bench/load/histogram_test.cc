@@ -6,7 +6,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::load {
+namespace cairn::load::histogram_test {
 namespace {
 
 TEST(Histogram, NothingRecorded) {
@@ -55,4 +55,4 @@ TEST(Histogram, NegativeCountsAsZero) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::histogram_test

@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-namespace cairn::load {
+namespace cairn::load::keys_test {
 namespace {
 
 TEST(Zipf, RanksComeAsOftenAsTheLawSays) {
@@ -53,4 +53,4 @@ TEST(KeyChooser, HotIsOneKeyAndUniformIsAll) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::keys_test

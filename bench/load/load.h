@@ -20,4 +20,6 @@ class Load {
 // Everything runs on the env's executor. `options` must outlive the load.
 std::unique_ptr<Load> MakeLoad(const env::Env& env, const Options& options);
 
+inline env::Duration Seconds(double s) { return env::Duration(static_cast<int64_t>(s * 1e9)); }
+
 }  // namespace cairn::load

@@ -10,7 +10,7 @@ namespace {
 
 constexpr env::Duration kTimeout = env::seconds(10);
 constexpr env::Duration kTryAgainAfter = env::milliseconds(50);
-constexpr env::Duration kPatience = env::seconds(30);
+constexpr env::Duration kLoginPatience = env::seconds(30);
 
 // Whether a later attempt may succeed: the member may have no leader, or too many logins.
 bool IsPassing(const Status& status) {
@@ -62,7 +62,7 @@ void Login::Try() {
 
 void Login::OnReply(uint64_t, const Status& status, std::string_view message) {
   const env::Time now = env_.executor.Now();
-  if (IsPassing(status) && now - since_ < kPatience) {
+  if (IsPassing(status) && now - since_ < kLoginPatience) {
     env_.executor.Schedule(now + kTryAgainAfter, [this, alive = std::weak_ptr<bool>(alive_)] {
       if (!alive.expired()) Try();
     });

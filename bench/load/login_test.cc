@@ -5,7 +5,7 @@
 #include "bench/load/fake_server.h"
 #include "bench/load/report.h"
 
-namespace cairn::load {
+namespace cairn::load::login_test {
 namespace {
 
 using env::milliseconds;
@@ -122,4 +122,4 @@ TEST(Login, WatchesHaveAUserToo) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::login_test

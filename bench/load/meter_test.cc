@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::load {
+namespace cairn::load::meter_test {
 namespace {
 
 env::Time At(int ms) { return env::Time{env::milliseconds(ms)}; }
@@ -66,4 +66,4 @@ TEST(Schedule, NeitherDriftsNorBunches) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::meter_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::load {
+namespace cairn::load::report_test {
 namespace {
 
 Outcome Good() {
@@ -58,4 +58,4 @@ TEST(Report, NothingAnsweredIsNoReport) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::report_test

@@ -4,7 +4,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 
-namespace cairn::load {
+namespace cairn::load::requests_test {
 namespace {
 
 template <class Message>
@@ -75,4 +75,4 @@ TEST(Requests, Watch) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::requests_test

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "bench/load/load.h"
 #include "bench/load/watch_response.h"
 
 namespace cairn::load {
@@ -18,8 +19,6 @@ constexpr env::Duration kCheckEvery = env::milliseconds(100);
 constexpr uint64_t kNoRound = UINT64_MAX;
 // An open loop stops sending puts while this many have not reached all watchers.
 constexpr size_t kMostRounds = 10'000;
-
-env::Duration Seconds(double s) { return env::Duration(static_cast<int64_t>(s * 1e9)); }
 
 // A put's number, as 16 hexadecimal digits at the start of its value.
 void WriteMark(uint64_t number, char* to) {

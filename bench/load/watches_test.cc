@@ -5,7 +5,7 @@
 #include "bench/load/fake_server.h"
 #include "bench/load/report.h"
 
-namespace cairn::load {
+namespace cairn::load::watches_test {
 namespace {
 
 using testing::LoadWorld;
@@ -96,4 +96,4 @@ TEST(Watches, NoWatchAtAllIsAFailure) {
 }
 
 }  // namespace
-}  // namespace cairn::load
+}  // namespace cairn::load::watches_test

@@ -10,14 +10,13 @@ namespace cairn::sim {
 namespace {
 
 using Kind = UserCall::Kind;
-using Outcome = UserCall::Outcome;
 
 std::string Milliseconds(int64_t nanos) { return std::to_string(nanos / 1'000'000) + " ms"; }
 
-class Checker {
+class AccessChecker {
  public:
-  Checker(const std::vector<UserCall>& calls, const UsersLog& log, const TokenLife& life,
-          Violations& violations)
+  AccessChecker(const std::vector<UserCall>& calls, const UsersLog& log, const TokenLife& life,
+                Violations& violations)
       : calls_(calls), log_(log), life_(life), violations_(violations), idle_since_(calls.size()) {}
 
   AccessCounts Run() {
@@ -117,10 +116,10 @@ class Checker {
 
   void CheckLogin(const UserCall& call) {
     const size_t number = static_cast<size_t>(&call - calls_.data());
-    if (call.outcome == Outcome::kOk && TokenRevisions(number).empty()) {
+    if (call.outcome == UserCall::Outcome::kOk && TokenRevisions(number).empty()) {
       return Report(call, "a login with a password that the user did not have");
     }
-    if (call.outcome != Outcome::kDenied) return;
+    if (call.outcome != UserCall::Outcome::kDenied) return;
     ++counts_.wrong_passwords;
     const Points points = Of(call);
     for (size_t at = points.first; at <= points.last; ++at) {
@@ -133,22 +132,22 @@ class Checker {
 
   // A refusal must have a reason. `points`: when the call may have been judged.
   void CheckRefusal(const UserCall& call, Points points) {
-    if (call.outcome == Outcome::kDenied) {
+    if (call.outcome == UserCall::Outcome::kDenied) {
       ++counts_.denied;
       if (!LackedPermission(call, points))
         Report(call, "refused, although the user had the permission");
-    } else if (call.outcome == Outcome::kInvalid) {
+    } else if (call.outcome == UserCall::Outcome::kInvalid) {
       ++counts_.invalid_tokens;
       const bool young = call.answered_at - calls_[call.login].asked_at < life_.least;
       if (young && !WasInvalid(call, points)) Report(call, "a valid token was refused");
-    } else if (call.outcome == Outcome::kNobody) {
+    } else if (call.outcome == UserCall::Outcome::kNobody) {
       Report(call, "a token was ignored");
     }
   }
 
   void CheckPut(const UserCall& call) {
     const UsersLog::Put* const put = log_.FindPut(call.value);
-    if (call.outcome == Outcome::kOk) {
+    if (call.outcome == UserCall::Outcome::kOk) {
       ++counts_.answered;
       if (put == nullptr) return Report(call, "an acknowledged write is not in the log");
       if (!put->allowed) return Report(call, "a write without a permission took effect");
@@ -164,7 +163,7 @@ class Checker {
 
   void CheckRead(const UserCall& call) {
     Points points = Of(call);
-    if (call.outcome != Outcome::kOk) return CheckRefusal(call, points);
+    if (call.outcome != UserCall::Outcome::kOk) return CheckRefusal(call, points);
     ++counts_.answered;
     // A member may answer from an old state, but then the permission must be as old.
     if (call.serializable) points.first = 0;
@@ -184,7 +183,7 @@ class Checker {
   }
 
   void CheckWatch(const UserCall& call) {
-    if (call.outcome != Outcome::kOk) return CheckRefusal(call, Of(call));
+    if (call.outcome != UserCall::Outcome::kOk) return CheckRefusal(call, Of(call));
     for (const UserCall::Event& event : call.events) {
       ++counts_.events;
       if (!Exists(event.value, event.revision)) {
@@ -213,11 +212,11 @@ class Checker {
     }
     std::optional<int64_t>& since = idle_since_[call.login];
     // A call without an answer may reach its member much later, and renew the token.
-    if (call.outcome == Outcome::kUnknown) since.reset();
+    if (call.outcome == UserCall::Outcome::kUnknown) since.reset();
     if (!since) return;
     const int64_t idle = call.asked_at - *since;
     if (idle > life_.most) {
-      if (call.outcome != Outcome::kInvalid) {
+      if (call.outcome != UserCall::Outcome::kInvalid) {
         return Report(call,
                       "a token was still valid that nobody had used for " + Milliseconds(idle));
       }
@@ -267,7 +266,7 @@ std::string UserCall::ToString() const {
 
 AccessCounts CheckAccess(const std::vector<UserCall>& calls, const UsersLog& log,
                          const TokenLife& life, Violations& violations) {
-  return Checker(calls, log, life, violations).Run();
+  return AccessChecker(calls, log, life, violations).Run();
 }
 
 }  // namespace cairn::sim

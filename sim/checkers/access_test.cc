@@ -9,7 +9,7 @@
 #include "src/auth/login/bcrypt.h"
 #include "src/etcd/state/guard.h"
 
-namespace cairn::sim {
+namespace cairn::sim::access_test {
 namespace {
 
 using Kind = UserCall::Kind;
@@ -213,4 +213,4 @@ TEST_F(AccessTest, AnOldPassword) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::access_test

@@ -12,7 +12,7 @@
 #include "src/base/random.h"
 #include "src/etcd/state/command.h"
 
-namespace cairn::sim {
+namespace cairn::sim::history_checkers_test {
 namespace {
 
 using Kind = RegisterOp::Kind;
@@ -336,4 +336,4 @@ TEST(HistoryTest, ValuesAreFoundWithinOtherBytes) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::history_checkers_test

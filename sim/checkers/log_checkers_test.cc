@@ -12,7 +12,7 @@
 #include "sim/checkers/promises.h"
 #include "sim/checkers/replica_hashes.h"
 
-namespace cairn::sim {
+namespace cairn::sim::log_checkers_test {
 namespace {
 
 using Log = std::vector<LogEntry>;
@@ -498,4 +498,4 @@ TEST(ReplicaHashesTest, RevisionGoesBack) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::log_checkers_test

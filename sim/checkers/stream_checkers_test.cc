@@ -7,7 +7,7 @@
 #include "sim/checkers/watch_streams.h"
 #include "src/lease/entries.h"
 
-namespace cairn::sim {
+namespace cairn::sim::stream_checkers_test {
 namespace {
 
 // Builds a committed log entry by entry.
@@ -209,4 +209,4 @@ TEST(ReferenceTest, AnEndedLeaseTakesItsKeysInOneRevision) {
 }
 
 }  // namespace
-}  // namespace cairn::sim
+}  // namespace cairn::sim::stream_checkers_test

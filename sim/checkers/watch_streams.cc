@@ -11,10 +11,10 @@ std::string Name(const mvccpb::Event& event) {
          std::to_string(event.kv().mod_revision());
 }
 
-class Checker {
+class StreamChecker {
  public:
-  Checker(const WatchLog& watch, const Reference& reference,
-          std::map<int64_t, std::vector<mvccpb::Event>>* changes, Violations& violations)
+  StreamChecker(const WatchLog& watch, const Reference& reference,
+                std::map<int64_t, std::vector<mvccpb::Event>>* changes, Violations& violations)
       : watch_(watch), reference_(reference), changes_(*changes), violations_(violations) {}
 
   // Returns false after it has reported a violation.
@@ -139,7 +139,7 @@ void CheckWatchStreams(const std::vector<WatchLog>& watches, const Reference& re
                        bool complete, Violations& violations) {
   std::map<int64_t, std::vector<mvccpb::Event>> changes;
   for (const WatchLog& watch : watches) {
-    Checker(watch, reference, &changes, violations).Check(complete);
+    StreamChecker(watch, reference, &changes, violations).Check(complete);
   }
 }
 

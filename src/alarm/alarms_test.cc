@@ -5,7 +5,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::alarm {
+namespace cairn::alarm::alarms_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -76,4 +76,4 @@ TEST(Alarm, TextIsEtcds) {
 }
 
 }  // namespace
-}  // namespace cairn::alarm
+}  // namespace cairn::alarm::alarms_test

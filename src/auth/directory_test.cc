@@ -13,7 +13,7 @@
 #include "src/auth/ranges_harness.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::auth {
+namespace cairn::auth::directory_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -397,4 +397,4 @@ TEST_F(DirectoryTest, OutlivesTheProcessAndSpendsNoRevisionOfTheStore) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::directory_test

@@ -10,7 +10,7 @@
 #include "src/auth/ranges_harness.h"
 #include "src/base/random.h"
 
-namespace cairn::auth {
+namespace cairn::auth::intervals_test {
 namespace {
 
 const std::string kOpen(1, '\0');
@@ -69,4 +69,4 @@ TEST(IntervalsTest, AreAsAPlainList) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::intervals_test

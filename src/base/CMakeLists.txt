@@ -4,8 +4,13 @@ if(CAIRN_RAFT_ONLY)
   cairn_library(base SOURCES ${sources})
   return()
 endif()
-cairn_library(base SOURCES ${sources} checksum.cc log.cc quoted.cc text.cc
+cairn_library(base SOURCES ${sources} checksum.cc log.cc
   DEPS absl::flat_hash_map absl::any_invocable absl::function_ref)
+# These need Boost, so they are no part of the installed library.
+if(CAIRN_SERVER)
+  cairn_library(base_text SOURCES quoted.cc text.cc)
+  target_link_libraries(cairn_base PUBLIC cairn_base_text)
+endif()
 cairn_library(allocations SOURCES allocations.cc)
 
 cairn_test(base_test

@@ -10,7 +10,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn {
+namespace cairn::bytes_test {
 namespace {
 
 TEST(SharedBytesTest, CopyOwnsItsBytes) {
@@ -110,4 +110,4 @@ TEST(BytesArenaTest, SlicesOutliveTheArena) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::bytes_test

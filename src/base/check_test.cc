@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn {
+namespace cairn::check_test {
 namespace {
 
 TEST(CheckTest, TrueConditionsEvaluateOnceAndGoOn) {
@@ -34,4 +34,4 @@ TEST(CheckDeathTest, DcheckFollowsTheBuild) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::check_test

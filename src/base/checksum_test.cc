@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn {
+namespace cairn::checksum_test {
 namespace {
 
 TEST(ChecksumTest, IsXxh3WhateverTheMachine) {
@@ -47,4 +47,4 @@ TEST(ChecksumTest, SeedAndEachBitMatter) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::checksum_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn {
+namespace cairn::duration_histogram_test {
 namespace {
 
 using std::chrono::milliseconds;
@@ -33,4 +33,4 @@ TEST(DurationHistogram, ValuesAboveTheLastBoundAreCounted) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::duration_histogram_test

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::log {
+namespace cairn::log::log_test {
 namespace {
 
 class LogTest : public testing::Test {
@@ -64,4 +64,4 @@ TEST_F(LogTest, HexHasNoLeadingZeros) {
 }
 
 }  // namespace
-}  // namespace cairn::log
+}  // namespace cairn::log::log_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn {
+namespace cairn::proto_test {
 namespace {
 
 TEST(ProtoWriter, SubMessagesOfEverySizeGetTheShortestLength) {
@@ -96,4 +96,4 @@ TEST(ProtoReader, MalformedBytesEndItForGood) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::proto_test

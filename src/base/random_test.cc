@@ -4,7 +4,7 @@
 
 #include <array>
 
-namespace cairn {
+namespace cairn::random_test {
 namespace {
 
 TEST(RandomTest, SameSeedSameNumbersOnEveryMachine) {
@@ -54,4 +54,4 @@ TEST(RandomTest, ForkDoesNotDependOnLaterUse) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::random_test

@@ -6,7 +6,7 @@
 #include <sstream>
 #include <string>
 
-namespace cairn {
+namespace cairn::status_test {
 namespace {
 
 TEST(StatusTest, OkIsTheDefault) {
@@ -65,4 +65,4 @@ TEST(ResultDeathTest, AskingTheWrongOneIsABrokenInvariant) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::status_test

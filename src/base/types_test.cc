@@ -6,7 +6,7 @@
 #include <type_traits>
 #include <unordered_set>
 
-namespace cairn {
+namespace cairn::types_test {
 namespace {
 
 // These must not compile: a plain number or another strong type in place of the expected one.
@@ -36,4 +36,4 @@ TEST(TypesTest, AreHashedAndShownByValue) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::types_test

@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn {
+namespace cairn::wire_test {
 namespace {
 
 TEST(WireTest, LayoutIsLittleEndian) {
@@ -106,4 +106,4 @@ TEST(WireTest, EveryCutOfAMessageFailsCleanly) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::wire_test

@@ -13,7 +13,7 @@
 #include "src/base/random.h"
 #include "src/bolt/buckets_harness.h"
 
-namespace cairn::bolt {
+namespace cairn::bolt::reader_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -237,4 +237,4 @@ TEST(BoltReaderFromTest, AVisitBeginsAtAnyKey) {
 }
 
 }  // namespace
-}  // namespace cairn::bolt
+}  // namespace cairn::bolt::reader_test

@@ -7,7 +7,7 @@
 
 #include "src/bolt/file_harness.h"
 
-namespace cairn::bolt {
+namespace cairn::bolt::writer_test {
 namespace {
 
 std::string Write(const Buckets& buckets, size_t take_at) {
@@ -85,4 +85,4 @@ TEST(BoltWriterTest, ThePlanNeedsOnlySizes) {
 }
 
 }  // namespace
-}  // namespace cairn::bolt
+}  // namespace cairn::bolt::writer_test

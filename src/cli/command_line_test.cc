@@ -10,7 +10,7 @@
 #include "src/config/data_dir.h"
 #include "src/env/posix/file.h"
 
-namespace cairn::cli {
+namespace cairn::cli::command_line_test {
 namespace {
 
 using ::testing::Contains;
@@ -268,4 +268,4 @@ TEST_F(CommandLineTest, WithAFileNothingElseCounts) {
 }
 
 }  // namespace
-}  // namespace cairn::cli
+}  // namespace cairn::cli::command_line_test

@@ -3,14 +3,13 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/cli/member_flags.h"
 #include "src/env/file.h"
 
 namespace cairn::cli {
 namespace {
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // --from is the client's --endpoints without a default: nobody should freeze a cluster that only a
 // variable names.

@@ -4,14 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cli/member_flags.h"
 #include "src/config/values.h"
 
 namespace cairn::cli {
 namespace {
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 class Reader {
  public:

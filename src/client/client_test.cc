@@ -5,7 +5,7 @@
 #include "src/base/proto.h"
 #include "src/http/test_server.h"
 
-namespace cairn::client {
+namespace cairn::client::client_test {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -133,4 +133,4 @@ TEST_F(ClientTest, AMissingCertificateIsNamedByItsFlag) {
 }
 
 }  // namespace
-}  // namespace cairn::client
+}  // namespace cairn::client::client_test

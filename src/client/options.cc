@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/config/values.h"
 #include "src/env/posix/terminal.h"
@@ -41,8 +42,6 @@ struct Value {
   std::string shown;  // the name of the flag or the variable
 };
 using Values = std::map<std::string_view, Value>;  // has every flag
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 Values ReadEnvironment(std::span<const std::string> environment) {
   Values values;

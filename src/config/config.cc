@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/config/login_flags.h"
 #include "src/config/tls_flags.h"
@@ -22,8 +23,6 @@ constexpr int64_t kMaxElectionTimeoutMs = 50'000;
 constexpr int64_t kElectionPerHeartbeat = 5;
 
 using Urls = std::vector<membership::Url>;
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // However the URL is spelled.
 bool Has(const Urls& urls, const membership::Url& url) {

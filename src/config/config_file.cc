@@ -11,14 +11,13 @@
 #include <string>
 #include <utility>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/config/flags.h"
 #include "src/config/values.h"
 
 namespace cairn::config {
 namespace {
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 std::string FromUtf16(std::string_view text, bool big_endian) {
   std::u16string units;

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::config {
+namespace cairn::config::config_test {
 namespace {
 
 using ::testing::Contains;
@@ -370,4 +370,4 @@ TEST(Config, HostsThatRequestsMayName) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::config_test

@@ -11,7 +11,7 @@
 #include "src/member/lost_log.h"
 #include "src/wal/segment_files.h"
 
-namespace cairn::config {
+namespace cairn::config::data_dir_test {
 namespace {
 
 using ::testing::AllOf;
@@ -593,4 +593,4 @@ TEST_F(DataDirTest, NoFlipOrCutOfAnIdentityGoesUnnoticed) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::data_dir_test

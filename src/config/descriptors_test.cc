@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::config {
+namespace cairn::config::descriptors_test {
 namespace {
 
 TEST(DescriptorsTest, SomeAreLeftForTheRest) {
@@ -24,4 +24,4 @@ TEST(DescriptorsTest, ManyClientsWhereThereIsRoom) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::descriptors_test

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/config/values.h"
 
@@ -11,8 +12,6 @@ namespace cairn::config {
 namespace {
 
 constexpr std::string_view kPrefix = "ETCD_";
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // Indented lines that fit a terminal of 80 columns.
 std::string Wrapped(std::string_view text) {

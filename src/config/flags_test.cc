@@ -9,7 +9,7 @@
 #include "src/base/text.h"
 #include "src/config/values.h"
 
-namespace cairn::config {
+namespace cairn::config::flags_test {
 namespace {
 
 using ::testing::AllOf;
@@ -338,4 +338,4 @@ TEST(Text, QuotedStaysOnOneLineAndUtf8) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::flags_test

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "src/auth/login/signing_key.h"
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
 #include "src/config/values.h"
@@ -23,8 +24,6 @@ constexpr int64_t kMostLifeSeconds = 10 * 365 * 24 * 3600;
 constexpr int64_t kMostCostInEtcd = 31;
 
 using TokenOptions = std::map<std::string_view, std::string_view>;
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // Reads what follows the first word of --auth-token: "priv-key=FILE,ttl=5m".
 Result<TokenOptions> SplitOptions(const std::string& shown, std::string_view text) {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::config {
+namespace cairn::config::login_flags_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -95,4 +95,4 @@ TEST(LoginFlags, ImpossibleCostsAreChanged) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::login_flags_test

@@ -10,7 +10,7 @@ namespace {
 constexpr uint64_t kMostValues = 160 << 20;
 constexpr uint64_t kMostWindow = 32 << 20;
 constexpr uint64_t kMostFileBlocks = 32 << 20;
-constexpr uint64_t kMostClients = 512 << 20;
+constexpr uint64_t kMostClientBytes = 512 << 20;
 constexpr uint64_t kMostAnswers = 512 << 20;
 constexpr uint64_t kMostWatches = 512 << 20;
 constexpr uint64_t kMostCommands = 256 << 20;
@@ -38,7 +38,7 @@ Memory ShareMemory(uint64_t given) {
           .value_cache = part(given / 8, kMostValues),
           .window = part(given / 32, kMostWindow),
           .file_blocks = part(given / 32, kMostFileBlocks),
-          .clients = part(given / 12, kMostClients),
+          .clients = part(given / 12, kMostClientBytes),
           .answers = part(given / 16, kMostAnswers),
           .watches = part(given / 32, kMostWatches),
           .commands = part(given / 24, kMostCommands)};

@@ -4,7 +4,7 @@
 
 #include "src/mvcc/key_table.h"
 
-namespace cairn::config {
+namespace cairn::config::memory_test {
 namespace {
 
 TEST(MemoryTest, ALimitIsGivenWholeAMachineIsShared) {
@@ -43,4 +43,4 @@ TEST(MemoryTest, WithPlentyOnlyTheKeyTableGrows) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::memory_test

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/config/values.h"
 #include "src/tls/ciphers.h"
@@ -16,8 +17,6 @@ namespace {
 using Urls = std::vector<membership::Url>;
 
 constexpr int64_t kMostYears = 100;
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // Reads the flags of one network. Those for the peers begin with "peer-".
 class NetworkFlags {

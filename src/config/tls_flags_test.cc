@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::config {
+namespace cairn::config::tls_flags_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -84,4 +84,4 @@ TEST(TlsFlags, SelfSignedCertificatesAreInTheDataDirectory) {
 }
 
 }  // namespace
-}  // namespace cairn::config
+}  // namespace cairn::config::tls_flags_test

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-namespace cairn::env {
+namespace cairn::env::file_test {
 namespace {
 
 using testing::ElementsAre;
@@ -166,4 +166,4 @@ TEST(ReadWholeFileTest, FileThatShrankMeanwhileGivesWhatIsThere) {
 }
 
 }  // namespace
-}  // namespace cairn::env
+}  // namespace cairn::env::file_test

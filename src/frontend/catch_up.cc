@@ -3,7 +3,7 @@
 namespace cairn::frontend {
 namespace {
 
-constexpr env::Duration kRetry = env::milliseconds(100);
+constexpr env::Duration kCatchUpRetry = env::milliseconds(100);
 // How long to wait for a leader, in election timeouts.
 constexpr int kElections = 2;
 
@@ -23,7 +23,7 @@ void CatchUp::Ask() {
   source_.replica.ReadIndex(env::Time::Never(), [this](const Status& status) {
     done_ = status.ok();
     if (done_) return;
-    retry_ = source_.executor.Schedule(source_.executor.Now() + kRetry, [this] { Ask(); });
+    retry_ = source_.executor.Schedule(source_.executor.Now() + kCatchUpRetry, [this] { Ask(); });
   });
 }
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace cairn::frontend {
+namespace cairn::frontend::sliced_work_test {
 namespace {
 
 using env::Duration;
@@ -195,4 +195,4 @@ TEST_F(SlicedWorkTest, AClosedQueueRunsNothing) {
 }
 
 }  // namespace
-}  // namespace cairn::frontend
+}  // namespace cairn::frontend::sliced_work_test

@@ -10,7 +10,7 @@ namespace cairn::http {
 namespace {
 
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-constexpr size_t kFrameHeaderBytes = 9;
+constexpr size_t kFrameHeadBytes = 9;
 constexpr size_t kOurMaxFrame = 16384;
 
 enum FrameType : uint8_t {
@@ -36,10 +36,10 @@ constexpr uint32_t kErrorCancel = 8;
 // How much a server may send before we grant more credit, for one answer and for all together.
 // Answers are passed on as they arrive, so this does not limit our memory. We grant more credit
 // after half is used.
-constexpr uint32_t kStreamWindow = 16 << 20;
-constexpr uint32_t kConnectionWindow = 1 << 30;
+constexpr uint32_t kAnswerWindow = 16 << 20;
+constexpr uint32_t kAllAnswersWindow = 1 << 30;
 constexpr int64_t kMaxWindow = 0x7fffffff;
-constexpr size_t kKeptCapacity = 64 << 10;
+constexpr size_t kKeptBufferBytes = 64 << 10;
 
 uint32_t ReadU32(std::string_view at) {
   const auto* p = reinterpret_cast<const uint8_t*>(at.data());
@@ -66,7 +66,7 @@ void WriteFrameHeader(char* to, size_t size, uint8_t type, uint8_t flags, uint32
 
 void AppendFrameHeader(std::string& out, size_t size, uint8_t type, uint8_t flags,
                        uint32_t stream) {
-  char header[kFrameHeaderBytes];
+  char header[kFrameHeadBytes];
   WriteFrameHeader(header, size, type, flags, stream);
   out.append(header, sizeof header);
 }
@@ -132,10 +132,10 @@ GrpcClient::GrpcClient(const env::Env& env, std::unique_ptr<env::Stream> stream,
   out_.append(kPreface);
   std::string settings;
   AppendSetting(settings, 2, 0);  // ENABLE_PUSH
-  AppendSetting(settings, 4, kStreamWindow);
+  AppendSetting(settings, 4, kAnswerWindow);
   AppendControl(kSettings, 0, 0, settings);
   char update[4];
-  WriteU32(update, kConnectionWindow - 65535);
+  WriteU32(update, kAllAnswersWindow - 65535);
   AppendControl(kWindowUpdate, 0, 0, {update, sizeof update});
   stream_->Start(this);
 }
@@ -185,7 +185,7 @@ void GrpcClient::FreeCall(uint32_t index) {
   call.unsent.clear();
   call.unsent_begin = 0;
   call.in.clear();
-  if (call.in.capacity() > kKeptCapacity) call.in.shrink_to_fit();
+  if (call.in.capacity() > kKeptBufferBytes) call.in.shrink_to_fit();
   free_calls_.push_back(index);
   if (!waiting_.empty()) StartWaiting();
 }
@@ -265,11 +265,11 @@ void GrpcClient::StartCall(uint32_t index, std::string_view message) {
   ++active_;
   by_stream_.emplace(call.stream, index);
   const size_t begin = out_.size();
-  out_.append(kFrameHeaderBytes, '\0');
+  out_.append(kFrameHeadBytes, '\0');
   std::string timeout;
   if (call.timeout > env::Duration(0)) timeout = FormatGrpcTimeout(call.timeout);
   encoder_.Append(call.method.index, timeout, out_);
-  const size_t block = out_.size() - begin - kFrameHeaderBytes;
+  const size_t block = out_.size() - begin - kFrameHeadBytes;
   CHECK_LE(block, max_frame_);
   WriteFrameHeader(out_.data() + begin, block, kHeaders, kEndHeaders, call.stream);
   RequestFlush();
@@ -279,9 +279,9 @@ void GrpcClient::StartCall(uint32_t index, std::string_view message) {
     if (size <= max_frame_ && need <= connection_window_ && need <= call.send_window) {
       connection_window_ -= need;
       call.send_window -= need;
-      char head[kFrameHeaderBytes + kGrpcPrefixBytes];
+      char head[kFrameHeadBytes + kGrpcPrefixBytes];
       WriteFrameHeader(head, size, kData, kEndStream, call.stream);
-      WriteGrpcPrefix(head + kFrameHeaderBytes, static_cast<uint32_t>(message.size()));
+      WriteGrpcPrefix(head + kFrameHeadBytes, static_cast<uint32_t>(message.size()));
       out_.append(head, sizeof head).append(message);
       return;
     }
@@ -354,7 +354,7 @@ void GrpcClient::SendData(Call& call) {
   }
   call.unsent.clear();
   call.unsent_begin = 0;
-  if (call.unsent.capacity() > kKeptCapacity) call.unsent.shrink_to_fit();
+  if (call.unsent.capacity() > kKeptBufferBytes) call.unsent.shrink_to_fit();
 }
 
 void GrpcClient::SendBlocked() {
@@ -420,19 +420,18 @@ void GrpcClient::OnData(std::string_view bytes) {
     // Complete frames are read in place. Only a frame that continues in the next bytes is copied.
     std::string_view at = bytes;
     if (!in_.empty()) {
-      const size_t want_header =
-          in_.size() < kFrameHeaderBytes ? kFrameHeaderBytes - in_.size() : 0;
+      const size_t want_header = in_.size() < kFrameHeadBytes ? kFrameHeadBytes - in_.size() : 0;
       const size_t part = std::min(want_header, bytes.size());
       in_.append(bytes.substr(0, part));
       bytes.remove_prefix(part);
-      if (in_.size() < kFrameHeaderBytes) return;
+      if (in_.size() < kFrameHeadBytes) return;
       at = in_;
-    } else if (bytes.size() < kFrameHeaderBytes) {
+    } else if (bytes.size() < kFrameHeadBytes) {
       in_.assign(bytes);
       return;
     }
-    const size_t size = kFrameHeaderBytes + (ReadU32(at) >> 8);
-    if (size > kFrameHeaderBytes + kOurMaxFrame) {
+    const size_t size = kFrameHeadBytes + (ReadU32(at) >> 8);
+    if (size > kFrameHeadBytes + kOurMaxFrame) {
       good = false;
       break;
     }
@@ -461,7 +460,7 @@ bool GrpcClient::OnFrame(std::string_view frame) {
   const auto type = static_cast<uint8_t>(frame[3]);
   const auto flags = static_cast<uint8_t>(frame[4]);
   const uint32_t stream = ReadStreamId(frame.substr(5));
-  const std::string_view payload = frame.substr(kFrameHeaderBytes);
+  const std::string_view payload = frame.substr(kFrameHeadBytes);
   if (block_stream_ != 0 && type != kContinuation) return false;
   switch (type) {
     case kData:
@@ -508,7 +507,7 @@ bool GrpcClient::OnDataFrame(uint8_t flags, uint32_t stream, std::string_view pa
   if (stream == 0) return false;
   const auto size = static_cast<uint32_t>(payload.size());
   received_ += size;
-  if (received_ >= kConnectionWindow / 2) {
+  if (received_ >= kAllAnswersWindow / 2) {
     char update[4];
     WriteU32(update, static_cast<uint32_t>(received_));
     AppendControl(kWindowUpdate, 0, 0, {update, sizeof update});
@@ -520,7 +519,7 @@ bool GrpcClient::OnDataFrame(uint8_t flags, uint32_t stream, std::string_view pa
   Call& call = calls_[index];
   call.received += size;
   const bool end = (flags & kEndStream) != 0;
-  if (call.received >= kStreamWindow / 2 && !end) {
+  if (call.received >= kAnswerWindow / 2 && !end) {
     char update[4];
     WriteU32(update, std::exchange(call.received, 0));
     AppendControl(kWindowUpdate, 0, stream, {update, sizeof update});
@@ -678,7 +677,7 @@ void GrpcClient::EndCall(uint32_t index, const Status& status) {
       tag, status,
       status.ok() ? std::string_view(message).substr(kGrpcPrefixBytes) : std::string_view());
   message.clear();
-  if (message.capacity() <= kKeptCapacity && calls_[index].in.empty())
+  if (message.capacity() <= kKeptBufferBytes && calls_[index].in.empty())
     calls_[index].in.swap(message);
 }
 

@@ -12,7 +12,7 @@
 #include "src/tls/network.h"
 #include "src/tls/self_signed.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::client_certificate_test {
 namespace {
 
 constexpr env::Duration kDay = std::chrono::hours(24);
@@ -74,4 +74,4 @@ TEST(ClientCertificate, ItsCommonNameComesWithEachCall) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::client_certificate_test

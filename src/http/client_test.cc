@@ -7,7 +7,7 @@
 #include "src/base/random.h"
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::client_test {
 namespace {
 
 using ::testing::Contains;
@@ -394,4 +394,4 @@ TEST(ClientConnect, NobodyListens) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::client_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::http {
+namespace cairn::http::grpc_test {
 namespace {
 
 using env::Duration;
@@ -87,4 +87,4 @@ TEST(Grpc, StatusCodesAsText) {
 }
 
 }  // namespace
-}  // namespace cairn::http
+}  // namespace cairn::http::grpc_test

@@ -8,7 +8,7 @@
 
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::http1_test {
 namespace {
 
 using ::testing::AllOf;
@@ -375,4 +375,4 @@ TEST_F(Http1Test, ShutdownClosesIdleConnections) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::http1_test

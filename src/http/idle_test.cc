@@ -7,7 +7,7 @@
 #include "src/http/server.h"
 #include "src/http/test_http2.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::idle_test {
 namespace {
 
 // Fills the socket's buffer so often that only little is left. All of the rest is then in the
@@ -436,4 +436,4 @@ TEST_F(IdleTest, NothingIdleWakesTheServerOften) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::idle_test

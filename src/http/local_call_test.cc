@@ -4,7 +4,7 @@
 
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::local_call_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -155,4 +155,4 @@ TEST_F(LocalCallTest, Deadline) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::local_call_test

@@ -6,7 +6,7 @@
 #include "src/base/random.h"
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::malformed_test {
 namespace {
 
 class MalformedTest : public ServerTest {
@@ -370,4 +370,4 @@ TEST_F(MalformedTest, MutatedStreamsHarmNobody) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::malformed_test

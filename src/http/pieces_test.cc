@@ -4,7 +4,7 @@
 
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::pieces_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -206,4 +206,4 @@ TEST_F(PiecesTest, Http2AnswerWithoutGrpc) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::pieces_test

@@ -10,7 +10,7 @@
 #include "src/http/grpc.h"
 #include "src/http/test_server.h"
 
-namespace cairn::http::testing {
+namespace cairn::http::testing::server_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -746,4 +746,4 @@ TEST_F(SmallBudgetTest, StreamsBeyondTheBudgetAreRefused) {
 }
 
 }  // namespace
-}  // namespace cairn::http::testing
+}  // namespace cairn::http::testing::server_test

@@ -9,7 +9,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/sim/process.h"
 
-namespace cairn::http {
+namespace cairn::http::timing_wheel_test {
 namespace {
 
 struct TestTimer final : TimingWheel::Timer {
@@ -114,4 +114,4 @@ TEST_F(TimingWheelTest, AnEmptyWheelDoesNotWakeTheLoop) {
 }
 
 }  // namespace
-}  // namespace cairn::http
+}  // namespace cairn::http::timing_wheel_test

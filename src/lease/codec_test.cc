@@ -7,7 +7,7 @@
 #include "src/lease/entries.h"
 #include "src/lease/query.h"
 
-namespace cairn::lease {
+namespace cairn::lease::codec_test {
 namespace {
 
 TEST(LeaseEntries, ComeBackAsTheyWent) {
@@ -83,4 +83,4 @@ TEST(LeaseQuery, WhatIsDamagedIsRefusedOrHarmless) {
 }
 
 }  // namespace
-}  // namespace cairn::lease
+}  // namespace cairn::lease::codec_test

@@ -9,7 +9,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::lease {
+namespace cairn::lease::held_keys_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -138,4 +138,4 @@ TEST(HeldKeysTest, AreVisitedFromBehindAKey) {
 }
 
 }  // namespace
-}  // namespace cairn::lease
+}  // namespace cairn::lease::held_keys_test

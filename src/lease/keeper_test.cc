@@ -15,7 +15,7 @@
 #include "src/lease/expiry_order.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::lease {
+namespace cairn::lease::keeper_test {
 namespace {
 
 using env::milliseconds;
@@ -676,4 +676,4 @@ TEST_F(KeptPromisesTest, NeverEarlyOverManyLeadersAndLostEntries) {
 }
 
 }  // namespace
-}  // namespace cairn::lease
+}  // namespace cairn::lease::keeper_test

@@ -12,7 +12,7 @@
 #include "src/base/random.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::lease {
+namespace cairn::lease::lessor_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -371,4 +371,4 @@ TEST_F(LessorTest, DoesAsItsTwinOverRestarts) {
 }
 
 }  // namespace
-}  // namespace cairn::lease
+}  // namespace cairn::lease::lessor_test

@@ -12,7 +12,7 @@
 #include "cairn/node.h"
 #include "cairn/raft.h"
 
-namespace cairn {
+namespace cairn::library_test {
 namespace {
 
 using testing::IsSubstring;
@@ -228,4 +228,4 @@ TEST_F(Library, CoreInCRefusesWrongInput) {
 }
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::library_test

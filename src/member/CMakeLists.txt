@@ -12,15 +12,7 @@ cairn_library(member_rocksdb
   DEPS cairn_member cairn_mvcc_rocksdb)
 
 cairn_test(member_test
-  SOURCES background_work_test.cc comparison_sim_test.cc file_sets_test.cc leases_sim_test.cc
-    lone_damage_sim_test.cc lost_log_test.cc read_damage_sim_test.cc scrubber_sim_test.cc versions_sim_test.cc
+  SOURCES background_work_test.cc comparison_sim_test.cc file_sets_test.cc grown_sim_test.cc leadership_sim_test.cc
+    leases_sim_test.cc lone_damage_sim_test.cc lost_log_test.cc read_damage_sim_test.cc scrubber_sim_test.cc
+    snapshots_sim_test.cc versions_sim_test.cc
   DEPS cairn_member cairn_proto cairn_env_posix cairn_env_sim)
-cairn_test(member_grown_sim_test
-  SOURCES grown_sim_test.cc
-  DEPS cairn_member cairn_proto cairn_env_sim)
-cairn_test(member_leadership_sim_test
-  SOURCES leadership_sim_test.cc
-  DEPS cairn_member cairn_proto cairn_env_sim)
-cairn_test(member_snapshots_sim_test
-  SOURCES snapshots_sim_test.cc
-  DEPS cairn_member cairn_proto cairn_env_sim)

@@ -10,7 +10,7 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 
-namespace cairn::member {
+namespace cairn::member::background_work_test {
 namespace {
 
 class BackgroundWorkTest : public ::testing::Test {
@@ -46,4 +46,4 @@ TEST_F(BackgroundWorkTest, WithoutItsOwnerTheWorkStopsAndNothingFollows) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::background_work_test

@@ -11,7 +11,7 @@
 #include "src/mvcc/codec.h"
 #include "src/mvcc/sim_files.h"
 
-namespace cairn::member {
+namespace cairn::member::comparison_sim_test {
 namespace {
 
 using env::milliseconds;
@@ -147,4 +147,4 @@ TEST_F(ComparisonTest, WithoutAMajorityWritesStop) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::comparison_sim_test

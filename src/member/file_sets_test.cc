@@ -9,7 +9,7 @@
 #include "src/env/sim/world.h"
 #include "src/mvcc/codec.h"
 
-namespace cairn::member {
+namespace cairn::member::file_sets_test {
 namespace {
 
 const raft::EntryId kLast{Term(3), LogIndex(70)};
@@ -71,4 +71,4 @@ TEST_F(FileSetsTest, EveryChangedByteAndMissingFileIsFound) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::file_sets_test

@@ -13,7 +13,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/member/trio_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::grown_sim_test {
 namespace {
 
 using env::Duration;
@@ -544,4 +544,4 @@ TEST_F(GrownTest, TheLastMemberDoesNotWaitForOthers) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::grown_sim_test

@@ -13,7 +13,7 @@
 #include "src/member/trio_harness.h"
 #include "src/mvcc/forwarding_files.h"
 
-namespace cairn::member {
+namespace cairn::member::leadership_sim_test {
 namespace {
 
 using env::Duration;
@@ -563,4 +563,4 @@ TEST(Forwarding, CommandsLostWithAConnectionAreSentAgain) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::leadership_sim_test

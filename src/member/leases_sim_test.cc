@@ -17,7 +17,7 @@
 #include "src/lease/query.h"
 #include "src/member/trio_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::leases_sim_test {
 namespace {
 
 using env::Duration;
@@ -253,4 +253,4 @@ TEST_P(Leases, NeverEarlyAndSoonAfterWhateverBecomesOfLeaders) {
 INSTANTIATE_TEST_SUITE_P(Seeds, Leases, ::testing::Range<uint64_t>(1, 11));
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::leases_sim_test

@@ -14,7 +14,7 @@
 
 #include "src/member/trio_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::lone_damage_sim_test {
 namespace {
 
 using env::milliseconds;
@@ -130,4 +130,4 @@ TEST(LoneDamageTest, AMemberAloneKeepsAllOrKnowsWhatItLacksOrIsLeftAsItIs) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::lone_damage_sim_test

@@ -14,7 +14,7 @@
 #include "src/member/log_folder.h"
 #include "src/wal/format.h"
 
-namespace cairn::member {
+namespace cairn::member::lost_log_test {
 namespace {
 
 class LostLogTest : public ::testing::Test {
@@ -209,4 +209,4 @@ TEST(NotePlea, WhereverItIsInterruptedThereIsNoFolderWithoutAPlea) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::lost_log_test

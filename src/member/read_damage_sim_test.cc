@@ -10,7 +10,7 @@
 #include "src/member/trio_harness.h"
 #include "src/mvcc/failing_files_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::read_damage_sim_test {
 namespace {
 
 using env::seconds;
@@ -143,4 +143,4 @@ TEST_F(ReadDamageSimTest, DamageThatAClientMeetsIsRepaired) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::read_damage_sim_test

@@ -10,7 +10,7 @@
 #include "src/member/trio_harness.h"
 #include "src/mvcc/sim_files.h"
 
-namespace cairn::member {
+namespace cairn::member::scrubber_sim_test {
 namespace {
 
 using env::milliseconds;
@@ -149,4 +149,4 @@ TEST_F(ScrubberTest, AFollowerAndALeaderStayWhatTheyAre) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::scrubber_sim_test

@@ -10,7 +10,7 @@ namespace cairn::member {
 namespace {
 
 // The time between two checks of an offer, and before retrying a snapshot that could not be made.
-constexpr env::Duration kPause = env::seconds(5);
+constexpr env::Duration kOfferPause = env::seconds(5);
 // A member that fetches is never silent for longer than FetchOptions::longest_silence. After this
 // many times that, an offer may give way to a newer one that somebody needs.
 constexpr int kSilencesWhenUnused = 2;
@@ -41,7 +41,7 @@ void SnapshotSource::OnAsked(NodeId peer, LogIndex least) {
   if (std::holds_alternative<Nothing>(state_)) return Make();
   if (!std::holds_alternative<OfferedSnapshot>(state_)) return;
   AnswerPeers();
-  if (!asked_by_.empty() && member_.Now() >= UnusedAt()) End(kPause);
+  if (!asked_by_.empty() && member_.Now() >= UnusedAt()) End(kOfferPause);
 }
 
 void SnapshotSource::OnRequest(NodeId from, const snapshot::Request& request) {
@@ -56,7 +56,7 @@ void SnapshotSource::OnDamageReported(NodeId from, raft::EntryId last) {
   auto* offered = std::get_if<OfferedSnapshot>(&state_);
   if (offered == nullptr || server_.offered() != last) return;
   offered->Check(from, [this] {
-    End(kPause);  // the next one is made from the files in use at that time
+    End(kOfferPause);  // the next one is made from the files in use at that time
     member_.check_store();
   });
 }
@@ -93,7 +93,7 @@ void SnapshotSource::OnCheckpoint(const Result<mvcc::Store::CheckpointInfo>& mad
 
 void SnapshotSource::OnMakingFailed(const Status& why) {
   log::Error("a snapshot could not be made", {{"error", why}});
-  End(kPause);
+  End(kOfferPause);
 }
 
 // ---- Offering ----
@@ -103,7 +103,7 @@ void SnapshotSource::Offer(snapshot::Manifest manifest, raft::ConfState conf) {
             {{"index", manifest.id.index}, {"bytes", manifest.TotalBytes()}});
   server_.Offer(std::move(manifest), member_.kind.DataFolder(folder_));
   state_.emplace<OfferedSnapshot>(member_, server_, folder_, std::move(conf));
-  SetTimer(member_.Now() + kPause);
+  SetTimer(member_.Now() + kOfferPause);
   OfferToPeers();
 }
 
@@ -143,8 +143,8 @@ void SnapshotSource::SetTimer(env::Time at) {
 void SnapshotSource::OnTimer() {
   if (std::holds_alternative<Nothing>(state_)) return Make();
   const env::Duration unused = member_.Now() - server_.last_used();
-  if (needed_by_.empty() && unused > member_.options.offer_for) return End(kPause);
-  SetTimer(member_.Now() + kPause);
+  if (needed_by_.empty() && unused > member_.options.offer_for) return End(kOfferPause);
+  SetTimer(member_.Now() + kOfferPause);
   if (!needed_by_.empty()) OfferToPeers();
 }
 

@@ -12,7 +12,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/member/trio_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::snapshots_sim_test {
 namespace {
 
 using env::milliseconds;
@@ -549,4 +549,4 @@ TEST(SnapshotsSimTest, AFetchWhoseSourceIsGoneIsGivenUp) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::snapshots_sim_test

@@ -10,7 +10,7 @@
 
 #include "src/member/trio_harness.h"
 
-namespace cairn::member {
+namespace cairn::member::versions_sim_test {
 namespace {
 
 using env::milliseconds;
@@ -146,4 +146,4 @@ TEST_F(VersionsTest, AnOlderProgramIsRefusedOnceTheVersionHasRisen) {
 }
 
 }  // namespace
-}  // namespace cairn::member
+}  // namespace cairn::member::versions_sim_test

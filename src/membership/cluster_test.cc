@@ -4,7 +4,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::membership {
+namespace cairn::membership::cluster_test {
 namespace {
 
 Member Named(uint64_t id, std::string name) {
@@ -72,4 +72,4 @@ TEST(Cluster, ARemovedMemberStaysRemoved) {
 }
 
 }  // namespace
-}  // namespace cairn::membership
+}  // namespace cairn::membership::cluster_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::membership {
+namespace cairn::membership::introduction_test {
 namespace {
 
 TEST(Introduction, ComesBackAsItWas) {
@@ -23,4 +23,4 @@ TEST(Introduction, ComesBackAsItWas) {
 }
 
 }  // namespace
-}  // namespace cairn::membership
+}  // namespace cairn::membership::introduction_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::membership {
+namespace cairn::membership::member_test {
 namespace {
 
 TEST(MemberId, AsEtcdComputesThem) {
@@ -42,4 +42,4 @@ TEST(MemberRecord, RoundTripAndDamage) {
 }
 
 }  // namespace
-}  // namespace cairn::membership
+}  // namespace cairn::membership::member_test

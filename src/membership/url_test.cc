@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::membership {
+namespace cairn::membership::url_test {
 namespace {
 
 TEST(Url, GoodOnes) {
@@ -111,4 +111,4 @@ TEST(Url, ControlCharactersAndLengthStayOutOfTheMessage) {
 }
 
 }  // namespace
-}  // namespace cairn::membership
+}  // namespace cairn::membership::url_test

@@ -11,7 +11,7 @@
 #include "src/migration/freeze.h"
 #include "src/migration/live_database.h"
 
-namespace cairn::migration {
+namespace cairn::migration::final_state_test {
 namespace {
 
 namespace backup = etcd::backup;
@@ -127,4 +127,4 @@ TEST(Fingerprint, ShowsOtherPasswordsButNoCheckpoints) {
 }
 
 }  // namespace
-}  // namespace cairn::migration
+}  // namespace cairn::migration::final_state_test

@@ -11,7 +11,7 @@
 #include "src/monitor/screen.h"
 #include "src/monitor/words.h"
 
-namespace cairn::monitor {
+namespace cairn::monitor::monitor_test {
 namespace {
 
 using cairnpb::Event;
@@ -298,4 +298,4 @@ TEST(Words, Examples) {
 }
 
 }  // namespace
-}  // namespace cairn::monitor
+}  // namespace cairn::monitor::monitor_test

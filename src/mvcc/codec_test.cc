@@ -8,7 +8,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::codec_test {
 namespace {
 
 using namespace std::string_literals;
@@ -139,4 +139,4 @@ TEST(CodecTest, DamageIsToldNotGuessed) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::codec_test

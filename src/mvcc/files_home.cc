@@ -18,7 +18,7 @@ constexpr std::string_view kDamaged = "damaged";
 constexpr std::string_view kDamagedMagic = "cairndmg";
 constexpr uint8_t kDamagedFormat = 1;
 
-Status Damaged(const std::string& folder, std::string_view what) {
+Status DamagedFolder(const std::string& folder, std::string_view what) {
   return {StatusCode::kDataLoss, "store damaged: " + folder + ": " + std::string(what)};
 }
 
@@ -88,7 +88,7 @@ Status FilesHome::Load() {
     if (!names.ok()) return names.status();
     for (const std::string& name : *names) {
       // The first set is created only after `current` is durable.
-      if (Number(name)) return Damaged(folder_, "there is data, but no file `current`");
+      if (Number(name)) return DamagedFolder(folder_, "there is data, but no file `current`");
     }
     if (Status s = Write(number_, std::nullopt); !s.ok()) return s;
     return files_->SyncDirectory(env::ParentOf(folder_));
@@ -99,12 +99,12 @@ Status FilesHome::Load() {
   if (!found && bytes->size() > kCopyAt) {
     found = DecodeCurrent(std::string_view(*bytes).substr(kCopyAt));
   }
-  if (!found) return Damaged(path, "both copies");
+  if (!found) return DamagedFolder(path, "both copies");
   number_ = found->number;
   installed_ = found->installed;
   LoadDamage();
   if (installed_ && !files_->Exists(current())) {
-    return Damaged(current(), "the set of files in use is missing");
+    return DamagedFolder(current(), "the set of files in use is missing");
   }
   // What was read may only be in the page cache.
   return files_->SyncDirectory(folder_);

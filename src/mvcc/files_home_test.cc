@@ -8,7 +8,7 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::files_home_test {
 namespace {
 
 using env::sim::CrashKind;
@@ -233,4 +233,4 @@ TEST_F(FilesHomeTest, WhichSetWasInUseMayBeLostAndIsNotGuessed) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::files_home_test

@@ -13,11 +13,10 @@ namespace {
 // that the writing thread spends in our own code.
 constexpr size_t kAhead = 12;
 
-void Prefetch(const void* p) { __builtin_prefetch(p); }
 // Prefetches a state and the beginning of its key.
 void PrefetchKey(const KeyState* state) {
-  Prefetch(state);
-  Prefetch(reinterpret_cast<const char*>(state) + 64);
+  __builtin_prefetch(state);
+  __builtin_prefetch(reinterpret_cast<const char*>(state) + 64);
 }
 
 // Up to this many places are sorted directly by their keys.
@@ -113,10 +112,10 @@ void AddVersions(const std::vector<const Version*>& versions, int64_t bound,
   const Version* newest = nullptr;  // of the current key
   bool hidden = false;              // by a newer version of the current key
   for (size_t i = 0; i < n; ++i) {
-    if (i + 2 * kAhead < n) Prefetch(&versions[sorted[i + 2 * kAhead].position]);
+    if (i + 2 * kAhead < n) __builtin_prefetch(&versions[sorted[i + 2 * kAhead].position]);
     if (i + kAhead < n) {
       const char* ahead = reinterpret_cast<const char*>(at(i + kAhead));
-      for (size_t line = 0; line < 4; ++line) Prefetch(ahead + line * 64);
+      for (size_t line = 0; line < 4; ++line) __builtin_prefetch(ahead + line * 64);
       PrefetchKey(sorted[i + kAhead].state);
     }
     const Version& v = *at(i);

@@ -12,7 +12,7 @@
 #include "src/mvcc/no_files.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::flush_test {
 namespace {
 
 using Kind = RecordJournal::Kind;
@@ -193,4 +193,4 @@ TEST(Sealing, RecordsFillTheWindow) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::flush_test

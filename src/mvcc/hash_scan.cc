@@ -7,15 +7,14 @@
 #include "src/base/checksum.h"
 #include "src/base/wire.h"
 #include "src/mvcc/codec.h"
+#include "src/mvcc/sorted_files.h"
 
 namespace cairn::mvcc {
 namespace {
 
-// After this many versions of a key, a seek is cheaper than further steps.
-constexpr int kStepsBeforeSeek = 8;
 constexpr Revision kNewest{INT64_MAX, UINT32_MAX};
 
-Status Damaged() {
+Status UndecodableVersion() {
   return {StatusCode::kDataLoss, "store: an entry of the versions family cannot be decoded"};
 }
 
@@ -136,7 +135,7 @@ class Piece {
       const auto at = DecodeVersionKey(cursor_->key(), &unescaped_);
       const auto meta = DecodeVersion(cursor_->value(), &file_value_);
       if (!at.has_value() || !meta.has_value()) {
-        status_ = Damaged();
+        status_ = UndecodableVersion();
         return;
       }
       at_ = *at;

@@ -10,7 +10,7 @@
 #include "src/base/random.h"
 #include "src/mvcc/codec.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::hidden_versions_test {
 namespace {
 
 // The order of the files: by key, and newest first within a key. The value of the map tells whether
@@ -115,4 +115,4 @@ TEST(HiddenVersionsTest, WhatCannotBeDecodedStays) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::hidden_versions_test

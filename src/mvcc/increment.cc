@@ -39,7 +39,7 @@ std::string EncodeHead(const Head& head) {
   return bytes;
 }
 
-Status Damaged(std::string_view what) {
+Status Undecodable(std::string_view what) {
   return {StatusCode::kDataLoss, "store: " + std::string(what) + " cannot be decoded"};
 }
 
@@ -51,7 +51,7 @@ Result<Head> ReadHead(SortedFiles& increment) {
   Head head;
   head.since = static_cast<int64_t>(r.Varint());
   const std::optional<DurablePoint> point = DecodeDurablePoint(r.rest());
-  if (!*found || !r.ok() || !point) return Damaged("an increment's head");
+  if (!*found || !r.ok() || !point) return Undecodable("an increment's head");
   head.point = *point;
   return head;
 }
@@ -175,7 +175,7 @@ class Maker {
         changes_.push_back({std::string(key), r});
         bytes += sizeof(Change) + key.size();
       });
-      if (!whole) return Damaged("a chunk of revisions");
+      if (!whole) return Undecodable("a chunk of revisions");
       if (bytes < kSliceBytes) continue;
       bytes = 0;
       if (const Result<bool> fits = WriteSlice(); !fits.ok() || !*fits) return fits;
@@ -284,7 +284,7 @@ class Adder {
       const std::optional<VersionKey> version = DecodeVersionKey(versions->key(), &scratch);
       std::string_view value;
       const std::optional<VersionMeta> meta = DecodeVersion(versions->value(), &value);
-      if (!version || !meta) return Damaged("a version");
+      if (!version || !meta) return Undecodable("a version");
       if (newest) keys_ -= std::exchange(was_there, false) ? 1 : 0;
       if (version->revision.main <= own_revision_) continue;
       was_there = meta->version != 1;
@@ -309,7 +309,7 @@ class Adder {
       const bool whole = VisitRevisionChunk(chunks->value(), [&](Revision r, std::string_view key) {
         if (r.main > own_revision_) revisions.Add(r, key);
       });
-      if (!whole) return Damaged("a chunk of revisions");
+      if (!whole) return Undecodable("a chunk of revisions");
       if (Status s = GoOn(); !s.ok()) return s;
     }
     revisions.Close();

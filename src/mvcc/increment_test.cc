@@ -18,7 +18,7 @@
 #include "src/mvcc/sim_files.h"
 #include "src/mvcc/store.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::increment_test {
 namespace {
 
 using Opened = Result<std::unique_ptr<SortedFiles>>;
@@ -222,4 +222,4 @@ TEST_P(IncrementTest, ItIsNotTakenForAWholeSet) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::increment_test

@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::key_counts_test {
 namespace {
 
 std::string Show(const std::optional<KeyCounts::Known>& known) {
@@ -112,4 +112,4 @@ TEST_P(KeyCountsTwin, CountsAreExact) {
 INSTANTIATE_TEST_SUITE_P(Seeds, KeyCountsTwin, ::testing::Range<uint64_t>(1, 9));
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::key_counts_test

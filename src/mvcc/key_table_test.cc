@@ -9,7 +9,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::key_table_test {
 namespace {
 
 // The cost of each key in these tests.
@@ -100,4 +100,4 @@ TEST(KeyTableTest, SlotsFollowTheKeys) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::key_table_test

@@ -4,17 +4,15 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/mvcc/sorted_files.h"
 
 namespace cairn::mvcc {
 namespace {
 
-Status Damaged(std::string_view what) {
+Status DamagedFamily(std::string_view what) {
   return {StatusCode::kDataLoss, "store: an entry of the " + std::string(what) +
                                      " family cannot be decoded; the files are damaged"};
 }
-
-// After this many steps, a seek to the next key is cheaper.
-constexpr int kStepsBeforeSeek = 8;
 
 class VersionKeys : public FileKeys {
  public:
@@ -52,7 +50,7 @@ class VersionKeys : public FileKeys {
       const auto at = DecodeVersionKey(cursor_->key(), &unescaped_);
       const auto meta = DecodeVersion(cursor_->value(), &value_);
       if (!at.has_value() || !meta.has_value()) {
-        damage_ = Damaged("versions");
+        damage_ = DamagedFamily("versions");
         return;
       }
       at_ = *at;
@@ -116,7 +114,7 @@ class LatestKeys : public FileKeys {
       latest_ = *latest;
     } else {
       valid_ = false;
-      damage_ = Damaged("latest");
+      damage_ = DamagedFamily("latest");
     }
   }
 

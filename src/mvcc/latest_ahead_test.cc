@@ -6,7 +6,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::latest_ahead_test {
 namespace {
 
 // A key can have more than a megabyte.
@@ -52,4 +52,4 @@ TEST(LatestAheadTest, IsNotBelievedAfterAFlush) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::latest_ahead_test

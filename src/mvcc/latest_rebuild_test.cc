@@ -13,7 +13,7 @@
 #include "src/mvcc/latest_family.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::latest_rebuild_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -215,4 +215,4 @@ TEST_F(LatestRebuildTest, APowerCutAtAnyStepDoesNoHarm) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::latest_rebuild_test

@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::linear_table_test {
 namespace {
 
 struct Thing {
@@ -57,4 +57,4 @@ TEST(LinearTableTest, AgreesWithASet) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::linear_table_test

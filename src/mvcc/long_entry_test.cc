@@ -7,7 +7,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::long_entry_test {
 namespace {
 
 class LongEntry : public ::testing::Test {
@@ -202,4 +202,4 @@ TEST_F(LongEntry, DeletesWhatTheEntryHasChangedBefore) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::long_entry_test

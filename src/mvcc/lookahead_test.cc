@@ -12,7 +12,7 @@
 #include "src/mvcc/key_table.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::lookahead_test {
 namespace {
 
 std::string Key(int i) { return "key" + std::to_string(i); }
@@ -191,4 +191,4 @@ TEST(LookaheadTest, WhoFetchesTooMuchIsTold) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::lookahead_test

@@ -8,7 +8,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::point_slab_test {
 namespace {
 
 TEST(PointSlabTest, KeysOfEverySizeStayWhatTheyAre) {
@@ -61,4 +61,4 @@ TEST(PointSlabTest, WhatIsRemovedMakesRoomForKeysOfAboutItsSize) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::point_slab_test

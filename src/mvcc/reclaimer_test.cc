@@ -8,7 +8,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::reclaimer_test {
 namespace {
 
 constexpr std::string_view kAll("\0", 1);
@@ -109,4 +109,4 @@ TEST(ReclaimerTest, FilesAreNotMergedAgainAndAgainInVain) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::reclaimer_test

@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::record_journal_test {
 namespace {
 
 using Kind = RecordJournal::Kind;
@@ -60,4 +60,4 @@ TEST(RecordJournal, ARecordTakesLittleMoreThanItsBytes) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::record_journal_test

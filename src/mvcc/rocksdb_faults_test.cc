@@ -19,7 +19,7 @@
 #include "src/mvcc/faulty_file_system_harness.h"
 #include "src/mvcc/rocksdb_files_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::rocksdb_faults_test {
 namespace {
 
 using Kind = FileStep::Kind;
@@ -415,4 +415,4 @@ TEST_F(RocksDbFaultsTest, ATableThatCannotBeReadBackIsNotIngested) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::rocksdb_faults_test

@@ -15,7 +15,7 @@
 #include "src/mvcc/codec.h"
 #include "src/mvcc/rocksdb_files_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::rocksdb_files_test {
 namespace {
 
 uint64_t BytesWritten() {
@@ -182,4 +182,4 @@ TEST_F(RocksDbTest, WhatTheDiskHasIsNotWaitedFor) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::rocksdb_files_test

@@ -14,19 +14,19 @@ namespace cairn::mvcc {
 namespace {
 
 constexpr std::string_view kManifest = "MANIFEST";
-constexpr std::string_view kMagic = "cairnrun";
+constexpr std::string_view kRunMagic = "cairnrun";
 constexpr uint8_t kFormat = 1;
 // When there are this many runs, the next batch is merged with the newer half of them. Every other
 // time, it is merged with all. This keeps reads short.
 constexpr size_t kMaxRuns = 6;
 
-Status Damaged(std::string what) {
+Status DamagedFile(std::string what) {
   return {StatusCode::kDataLoss, "store: " + std::move(what) + " is damaged"};
 }
 // Data that the disk cannot read counts as damaged, as in RocksDbFiles.
 Result<std::string> ReadOrDamaged(env::FileSystem& files, const std::string& path) {
   auto bytes = env::ReadWholeFile(files, path);
-  if (!bytes.ok() && bytes.status().code() == StatusCode::kInternal) return Damaged(path);
+  if (!bytes.ok() && bytes.status().code() == StatusCode::kInternal) return DamagedFile(path);
   return bytes;
 }
 
@@ -178,12 +178,12 @@ Status SimFiles::Load() {
   if (const std::string path = folder_ + "/" + std::string(kManifest); files_.Exists(path)) {
     Result<std::string> bytes = ReadOrDamaged(files_, path);
     if (!bytes.ok()) return bytes.status();
-    if (bytes->size() < sizeof(uint64_t)) return Damaged(path);
+    if (bytes->size() < sizeof(uint64_t)) return DamagedFile(path);
     const std::string_view body(bytes->data(), bytes->size() - sizeof(uint64_t));
     WireReader sum(std::string_view(*bytes).substr(body.size()));
-    if (sum.U64() != Checksum(body)) return Damaged(path);
+    if (sum.U64() != Checksum(body)) return DamagedFile(path);
     WireReader r(body);
-    if (r.Bytes(kMagic.size()) != kMagic || r.U8() != kFormat) return Damaged(path);
+    if (r.Bytes(kRunMagic.size()) != kRunMagic || r.U8() != kFormat) return DamagedFile(path);
     next_number_ = r.Varint();
     for (uint64_t n = r.Varint(); n > 0 && r.ok(); --n) {
       auto run = std::make_shared<Run>();
@@ -194,7 +194,7 @@ Status SimFiles::Load() {
       wanted.push_back(RunPath(run->number));
       runs.push_back(std::move(run));
     }
-    if (!r.done()) return Damaged(path);
+    if (!r.done()) return DamagedFile(path);
     wanted.push_back(path);
   }
   Result<std::vector<std::string>> names = files_.List(folder_);
@@ -210,12 +210,12 @@ Status SimFiles::Load() {
 
 Status SimFiles::LoadRun(Run* run) const {
   const std::string path = RunPath(run->number);
-  if (!files_.Exists(path)) return Damaged(path);  // named, so it was durable once
+  if (!files_.Exists(path)) return DamagedFile(path);  // named, so it was durable once
   Result<std::string> bytes = ReadOrDamaged(files_, path);
   if (!bytes.ok()) return bytes.status();
   if (bytes->size() != run->size || Checksum(*bytes, run->number) != run->checksum ||
       !DecodeRun(*bytes, run)) {
-    return Damaged(path);
+    return DamagedFile(path);
   }
   return OkStatus();
 }
@@ -293,7 +293,7 @@ Status SimFiles::WriteRun(Run* run) {
 Status SimFiles::WriteManifest(const Runs& runs) {
   std::string bytes;
   WireWriter w(&bytes);
-  w.Bytes(kMagic);
+  w.Bytes(kRunMagic);
   w.U8(kFormat);
   w.Varint(next_number_);
   w.Varint(runs.size());

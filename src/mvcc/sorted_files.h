@@ -124,4 +124,7 @@ class SortedFiles {
   virtual Status VerifyPart(const Part&) { return Verify(); }
 };
 
+// A walk steps over this many versions of a key before it seeks, which costs more than a step.
+inline constexpr int kStepsBeforeSeek = 8;
+
 }  // namespace cairn::mvcc

@@ -18,7 +18,7 @@
 #include "src/mvcc/rocksdb_files.h"
 #include "src/mvcc/sim_files.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::sorted_files_test {
 namespace {
 
 // A folder in which files are opened again and again.
@@ -481,4 +481,4 @@ TEST(SimFilesTest, WhatWasOpenedSurvivesAPowerCut) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::sorted_files_test

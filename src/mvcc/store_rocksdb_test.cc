@@ -13,7 +13,7 @@
 #include "src/mvcc/rocksdb_files.h"
 #include "src/mvcc/store.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::store_rocksdb_test {
 namespace {
 
 class StoreOnRocksDbTest : public ::testing::Test {
@@ -280,4 +280,4 @@ TEST_F(StoreOnRocksDbTest, OldRevisionsStayReadableInTheFiles) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::store_rocksdb_test

@@ -10,7 +10,7 @@
 #include "src/mvcc/store_harness.h"
 #include "src/mvcc/value_cache.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::store_test {
 namespace {
 
 using namespace std::string_literals;
@@ -972,4 +972,4 @@ TEST(StoreDeathTest, AnEntryIsAppliedOnce) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::store_test

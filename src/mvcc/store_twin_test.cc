@@ -16,7 +16,7 @@
 #include "src/mvcc/store_harness.h"
 #include "src/mvcc/value_cache.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::store_twin_test {
 namespace {
 
 using namespace std::string_literals;
@@ -552,4 +552,4 @@ TEST_P(TwinTest, SameAnswersAcrossPowerCuts) { Run(500, /*power_cuts=*/true); }
 INSTANTIATE_TEST_SUITE_P(Seeds, TwinTest, ::testing::Range<uint64_t>(1, 25));
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::store_twin_test

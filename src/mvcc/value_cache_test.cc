@@ -9,7 +9,7 @@
 #include "src/base/random.h"
 #include "src/mvcc/key_table.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::value_cache_test {
 namespace {
 
 constexpr size_t kBlock = ValueCache::kBlockBytes;
@@ -113,4 +113,4 @@ TEST(ValueCacheTest, NoStateIsLeftWithACopyThatIsNotItsOwn) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::value_cache_test

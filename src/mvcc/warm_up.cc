@@ -9,7 +9,7 @@ namespace cairn::mvcc {
 namespace {
 
 constexpr env::Duration kSlice = env::microseconds(300);
-constexpr env::Duration kPause = env::milliseconds(1);
+constexpr env::Duration kWarmUpPause = env::milliseconds(1);
 constexpr int kKeysInSlice = 1024;
 
 }  // namespace
@@ -18,7 +18,7 @@ WarmUp::WarmUp(env::Executor& executor, const ReadView& view, size_t value_bytes
     : executor_(executor), view_(view), value_bytes_left_(2 * static_cast<int64_t>(value_bytes)) {}
 
 void WarmUp::Start() {
-  timer_ = executor_.Schedule(executor_.Now() + kPause, [this] { Run(); });
+  timer_ = executor_.Schedule(executor_.Now() + kWarmUpPause, [this] { Run(); });
 }
 
 void WarmUp::Run() {

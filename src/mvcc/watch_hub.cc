@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "src/base/check.h"
+#include "src/mvcc/watch_index.h"
 
 namespace cairn::mvcc {
 namespace {
 
 constexpr std::string_view kLeastKey("\0", 1);
-constexpr std::string_view kNoEnd("\0", 1);  // "every key from here on"
 
 Status EmptyRange() {
   return {StatusCode::kInvalidArgument, Reason::kEmptyRange, "watcher range is empty"};

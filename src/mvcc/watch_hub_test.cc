@@ -12,7 +12,7 @@
 #include "src/mvcc/forwarding_files.h"
 #include "src/mvcc/watch_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::watch_hub_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -691,4 +691,4 @@ TEST_F(SmallSlicesTest, ALongRevisionIsGatheredInSlicesAndGivenWhole) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::watch_hub_test

@@ -9,8 +9,6 @@
 namespace cairn::mvcc {
 namespace {
 
-constexpr std::string_view kNoEnd("\0", 1);  // "every key from here on"
-
 bool IsPrefixRange(const KeyRange& range) {
   const size_t n = range.key.size();
   if (n == 0 || range.range_end.size() != n) return false;

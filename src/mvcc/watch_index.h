@@ -164,4 +164,6 @@ class WatchIndex {
   std::vector<uint32_t> empty_;  // targets that may go at the last Release
 };
 
+inline constexpr std::string_view kNoEnd("\0", 1);  // "every key from here on"
+
 }  // namespace cairn::mvcc

@@ -8,7 +8,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::watch_index_test {
 namespace {
 
 constexpr std::string_view kFromKey("\0", 1);
@@ -175,4 +175,4 @@ TEST_F(WatchIndexTest, WhileHeldNoTargetIsAnother) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::watch_index_test

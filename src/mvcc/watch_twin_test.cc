@@ -11,7 +11,7 @@
 #include "src/base/random.h"
 #include "src/mvcc/watch_harness.h"
 
-namespace cairn::mvcc {
+namespace cairn::mvcc::watch_twin_test {
 namespace {
 
 constexpr std::string_view kFromKey("\0", 1);
@@ -360,4 +360,4 @@ TEST(WatchTwinTest, EveryWatchIsGivenExactlyItsEvents) {
 }
 
 }  // namespace
-}  // namespace cairn::mvcc
+}  // namespace cairn::mvcc::watch_twin_test

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kPlaceBytes = sizeof(void*);  // for a version in a list
 // Keys are scattered over the memory, so each one is prefetched this many keys ahead.
-constexpr ptrdiff_t kAhead = 12;
+constexpr ptrdiff_t kVersionsAhead = 12;
 
 }  // namespace
 
@@ -103,9 +103,9 @@ bool Window::OrderSome(int64_t revision, size_t max_keys) {
   KeyDigest digest;
   const auto end = begin + static_cast<ptrdiff_t>(n);
   for (auto at = begin; at != end; ++at) {
-    if (end - at > kAhead) {
-      __builtin_prefetch(at[kAhead]->state);
-      __builtin_prefetch(reinterpret_cast<const char*>(at[kAhead]->state) + 64);
+    if (end - at > kVersionsAhead) {
+      __builtin_prefetch(at[kVersionsAhead]->state);
+      __builtin_prefetch(reinterpret_cast<const char*>(at[kVersionsAhead]->state) + 64);
     }
     digest.Include((*at)->key());
   }

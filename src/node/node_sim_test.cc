@@ -4,7 +4,7 @@
 #include "src/base/checksum.h"
 #include "src/node/group_harness.h"
 
-namespace cairn::node {
+namespace cairn::node::node_sim_test {
 namespace {
 
 using namespace std::string_literals;
@@ -372,4 +372,4 @@ TEST(NodeSim, RandomFaults) {
 }
 
 }  // namespace
-}  // namespace cairn::node
+}  // namespace cairn::node::node_sim_test

@@ -5,8 +5,5 @@ cairn_library(offline
   DEPS cairn_bolt cairn_config cairn_etcd_backup cairn_member_rocksdb)
 
 cairn_test(offline_test
-  SOURCES lone_member_test.cc
-  DEPS cairn_offline cairn_env_sim)
-cairn_test(offline_restore_test
-  SOURCES restore_test.cc
+  SOURCES lone_member_test.cc restore_test.cc
   DEPS cairn_offline cairn_env_sim)

@@ -20,7 +20,7 @@
 #include "src/offline/folder_members_harness.h"
 #include "src/wal/format.h"
 
-namespace cairn::offline {
+namespace cairn::offline::lone_member_test {
 namespace {
 
 using env::seconds;
@@ -632,4 +632,4 @@ TEST(Describe, TheTermThatIsShownIsThatOfTheLastEntry) {
 }
 
 }  // namespace
-}  // namespace cairn::offline
+}  // namespace cairn::offline::lone_member_test

@@ -19,7 +19,7 @@
 #include "src/etcd/backup/sha256.h"
 #include "src/offline/folder_members_harness.h"
 
-namespace cairn::offline {
+namespace cairn::offline::restore_test {
 namespace {
 
 namespace backup = etcd::backup;
@@ -403,4 +403,4 @@ TEST_F(LoneRestoreTest, FlippedBitsAreSurvived) {
 }
 
 }  // namespace
-}  // namespace cairn::offline
+}  // namespace cairn::offline::restore_test

@@ -13,14 +13,11 @@ cairn_library(raft_testing SOURCES
   testing/cluster.cc testing/describe.cc testing/oracle.cc testing/script.cc testing/script_world.cc
   DEPS cairn_raft GTest::gtest)
 
-cairn_test(raft_raw_node_test SOURCES raw_node_test.cc DEPS cairn_raft_testing)
-cairn_test(raft_codec_test SOURCES codec_test.cc DEPS cairn_raft_testing)
 cairn_test(raft_world_test SOURCES world_test.cc DEPS cairn_raft_testing)
-cairn_test(raft_script_test SOURCES script_test.cc DEPS cairn_raft_testing)
-cairn_test(raft_log_test SOURCES log_test.cc DEPS cairn_raft)
-cairn_test(raft_entries_test SOURCES entries_test.cc DEPS cairn_raft)
-cairn_test(raft_quorum_test SOURCES quorum/quorum_test.cc DEPS cairn_raft)
-cairn_test(raft_conf_change_test SOURCES conf_change/conf_change_test.cc DEPS cairn_raft)
+cairn_test(raft_test
+  SOURCES codec_test.cc conf_change/conf_change_test.cc entries_test.cc log_test.cc quorum/quorum_test.cc
+    raw_node_test.cc script_test.cc
+  DEPS cairn_raft_testing cairn_raft)
 
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

@@ -10,7 +10,7 @@
 #include "src/base/wire.h"
 #include "src/raft/testing/describe.h"
 
-namespace cairn::raft {
+namespace cairn::raft::codec_test {
 namespace {
 
 void Add(AppendEntries& a, Entry entry) { a.entries.Append(Entries{std::move(entry)}.span(0)); }
@@ -232,4 +232,4 @@ TEST(CodecTest, SurvivesGarbage) {
 }
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::codec_test

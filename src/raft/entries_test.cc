@@ -6,7 +6,7 @@
 
 #include "src/raft/entry_cache.h"
 
-namespace cairn::raft {
+namespace cairn::raft::entries_test {
 namespace {
 
 std::vector<Entry> Make(uint64_t first, size_t count) {
@@ -70,4 +70,4 @@ TEST(EntryCacheTest, ProposalsFillABlock) {
 }
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::entries_test

@@ -9,7 +9,7 @@
 #include "src/base/random.h"
 #include "src/raft/writes.h"
 
-namespace cairn::raft {
+namespace cairn::raft::log_test {
 namespace {
 
 Entry MakeEntry(Term term, LogIndex index, size_t size = 3) {
@@ -209,4 +209,4 @@ TEST(WritesTest, ACompletionCoversAllBeforeIt) {
 }
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::log_test

@@ -11,7 +11,7 @@
 #include "src/raft/testing/cluster.h"
 #include "src/raft/testing/oracle.h"
 
-namespace cairn::raft {
+namespace cairn::raft::raw_node_test {
 namespace {
 
 using testing::Cluster;
@@ -147,4 +147,4 @@ TEST(RawNodeMemoryTest, WhatWaitsToBeAppliedIsBounded) {
 }
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::raw_node_test

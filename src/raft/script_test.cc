@@ -11,7 +11,7 @@
 
 #include "src/raft/testing/script_world.h"
 
-namespace cairn::raft {
+namespace cairn::raft::script_test {
 namespace {
 
 constexpr char kDirectory[] = "src/raft/testdata";
@@ -38,4 +38,4 @@ INSTANTIATE_TEST_SUITE_P(Scripts, ScriptTest, ::testing::ValuesIn(Scripts()),
                          [](const auto& param_info) { return param_info.param; });
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::script_test

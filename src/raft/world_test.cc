@@ -26,7 +26,7 @@
 #include "src/raft/testing/oracle.h"
 #include "src/raft/tracker/tracker.h"
 
-namespace cairn::raft {
+namespace cairn::raft::world_test {
 namespace {
 
 using testing::Cluster;
@@ -493,4 +493,4 @@ TEST(WorldTest, RandomSeeds) {
 }
 
 }  // namespace
-}  // namespace cairn::raft
+}  // namespace cairn::raft::world_test

@@ -6,11 +6,7 @@ cairn_library(replica
     received_forwards.cc replica.cc
   DEPS cairn_raft cairn_wal cairn_transport cairn_env absl::btree)
 
-cairn_test(replica_damage_test SOURCES damage_test.cc DEPS cairn_replica)
-cairn_test(replica_forward_test SOURCES forward_test.cc DEPS cairn_replica)
-cairn_test(replica_membership_test SOURCES membership_test.cc DEPS cairn_replica)
-cairn_test(replica_parts_test SOURCES log_room_test.cc ticks_test.cc DEPS cairn_replica)
-cairn_test(replica_pending_test SOURCES pending_test.cc DEPS cairn_replica)
-cairn_test(replica_query_test SOURCES query_test.cc DEPS cairn_replica)
-cairn_test(replica_resend_test SOURCES resend_test.cc DEPS cairn_replica)
-cairn_test(replica_test SOURCES replica_test.cc DEPS cairn_replica)
+cairn_test(replica_test
+  SOURCES damage_test.cc forward_test.cc log_room_test.cc membership_test.cc pending_test.cc query_test.cc
+    replica_test.cc resend_test.cc ticks_test.cc
+  DEPS cairn_replica)

@@ -19,7 +19,7 @@
 #include "src/replica/replica.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::replica {
+namespace cairn::replica::damage_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -290,4 +290,4 @@ TEST_F(ReplicaDamageTest, WhatNobodyGivesDoesNotStandBeforeTheRest) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::damage_test

@@ -9,7 +9,7 @@
 #include "src/replica/command_tag.h"
 #include "src/replica/received_forwards.h"
 
-namespace cairn::replica {
+namespace cairn::replica::forward_test {
 namespace {
 
 SharedBytes Payload(const transport::Frame& frame) {
@@ -108,4 +108,4 @@ TEST(ReceivedForwardsTest, AgreesWithATwinThatForgetsNothing) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::forward_test

@@ -4,7 +4,7 @@
 
 #include <string>
 
-namespace cairn::replica {
+namespace cairn::replica::log_room_test {
 namespace {
 
 TEST(LogRoomTest, BothTakeTurnsInGoingFirst) {
@@ -50,4 +50,4 @@ TEST(LogRoomTest, AFullLogIsTriedAgainInTheNextTurn) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::log_room_test

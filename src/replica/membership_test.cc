@@ -16,7 +16,7 @@
 #include "src/replica/replica.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::replica {
+namespace cairn::replica::membership_test {
 namespace {
 
 using raft::ConfChangeKind;
@@ -424,4 +424,4 @@ TEST_F(MembershipTest, ALeaderThatHasNotAppliedItsFirstEntryChangesNothing) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::membership_test

@@ -6,7 +6,7 @@
 #include "src/replica/pending_commands.h"
 #include "src/replica/pending_reads.h"
 
-namespace cairn::replica {
+namespace cairn::replica::pending_test {
 namespace {
 
 using env::milliseconds;
@@ -148,4 +148,4 @@ TEST_F(PendingReadsTest, ReadsServedOneByOneAreRemoved) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::pending_test

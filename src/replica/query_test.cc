@@ -17,7 +17,7 @@
 #include "src/replica/replica.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::replica {
+namespace cairn::replica::query_test {
 namespace {
 
 using env::milliseconds;
@@ -401,4 +401,4 @@ TEST_F(AskLeaderTest, AStoppedReplicaAnswersWithThat) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::query_test

@@ -21,7 +21,7 @@
 #include "src/replica/machine_harness.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::replica {
+namespace cairn::replica::replica_test {
 namespace {
 
 using ::testing::_;
@@ -500,4 +500,4 @@ TEST_F(ReplicaTest, CommandsWaitWhileTheLogIsFull) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::replica_test

@@ -14,7 +14,7 @@
 #include "src/replica/replica.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::replica {
+namespace cairn::replica::resend_test {
 namespace {
 
 // Node 1 of three; the test plays the others.
@@ -135,4 +135,4 @@ TEST_F(ResendTest, WhatIsLateIsSentAgainByALoopThatIsLateItself) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::resend_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::replica {
+namespace cairn::replica::ticks_test {
 namespace {
 
 using env::milliseconds;
@@ -31,4 +31,4 @@ TEST(TicksTest, NoDueTickIsSkipped) {
 }
 
 }  // namespace
-}  // namespace cairn::replica
+}  // namespace cairn::replica::ticks_test

@@ -15,7 +15,6 @@ cairn_library(status_front_end
 cairn_library(server_log
   SOURCES log_file.cc log_line.cc log_names.cc log_output.cc log_sink.cc trouble_log.cc
   DEPS cairn_member)
-cairn_test(server_log_test SOURCES log_sink_test.cc trouble_log_sim_test.cc DEPS cairn_server_log cairn_env_sim)
 
 # The process: a member with its front ends.
 cairn_library(server
@@ -24,5 +23,5 @@ cairn_library(server
     cairn_server_log)
 
 cairn_test(server_test
-  SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc
-  DEPS cairn_server cairn_proto cairn_env_sim)
+  SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc log_sink_test.cc trouble_log_sim_test.cc
+  DEPS cairn_server_log cairn_env_sim cairn_server cairn_proto)

@@ -12,7 +12,7 @@
 #include "src/membership/url.h"
 #include "src/server/first_start.h"
 
-namespace cairn::server {
+namespace cairn::server::first_start_sim_test {
 namespace {
 
 using env::Duration;
@@ -181,4 +181,4 @@ TEST(FirstStartSim, AMemberThatLostItsDataCannotElectOneThatLacksEntries) {
 }
 
 }  // namespace
-}  // namespace cairn::server
+}  // namespace cairn::server::first_start_sim_test

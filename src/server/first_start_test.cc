@@ -9,7 +9,7 @@
 
 #include "src/config/flags.h"
 
-namespace cairn::server {
+namespace cairn::server::first_start_test {
 namespace {
 
 using ::testing::AllOf;
@@ -120,4 +120,4 @@ TEST_F(FirstStartTest, AMemberOfARestoredClusterIsToldHowToGetItsData) {
 }
 
 }  // namespace
-}  // namespace cairn::server
+}  // namespace cairn::server::first_start_test

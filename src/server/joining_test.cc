@@ -9,7 +9,7 @@
 
 #include "src/config/flags.h"
 
-namespace cairn::server {
+namespace cairn::server::joining_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -143,4 +143,4 @@ TEST_F(BelongingTest, OnlyALoneMemberWhoseFlagsNameOthersAsksThem) {
 }
 
 }  // namespace
-}  // namespace cairn::server
+}  // namespace cairn::server::joining_test

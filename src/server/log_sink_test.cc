@@ -11,7 +11,7 @@
 #include "src/server/log_line.h"
 #include "src/server/log_output.h"
 
-namespace cairn::server {
+namespace cairn::server::log_sink_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -205,4 +205,4 @@ TEST(LogOutput, EndsEvenIfItsReaderHasStopped) {
 }
 
 }  // namespace
-}  // namespace cairn::server
+}  // namespace cairn::server::log_sink_test

@@ -6,7 +6,7 @@
 #include "src/server/log_line.h"
 #include "src/server/trouble_log.h"
 
-namespace cairn::server {
+namespace cairn::server::trouble_log_sim_test {
 namespace {
 
 using env::seconds;
@@ -170,4 +170,4 @@ TEST_F(TroubleLogTest, ANearlyFullQuotaIsToldOnce) {
 }
 
 }  // namespace
-}  // namespace cairn::server
+}  // namespace cairn::server::trouble_log_sim_test

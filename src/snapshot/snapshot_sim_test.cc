@@ -17,7 +17,7 @@
 #include "src/snapshot/fetch.h"
 #include "src/snapshot/piece_server.h"
 
-namespace cairn::snapshot {
+namespace cairn::snapshot::snapshot_sim_test {
 namespace {
 
 using env::sim::CrashKind;
@@ -473,4 +473,4 @@ TEST(SnapshotSimTest, ThePaceIsKept) {
 }
 
 }  // namespace
-}  // namespace cairn::snapshot
+}  // namespace cairn::snapshot::snapshot_sim_test

@@ -7,7 +7,7 @@
 
 #include "src/snapshot/piece_window.h"
 
-namespace cairn::snapshot {
+namespace cairn::snapshot::snapshot_test {
 namespace {
 
 const raft::EntryId kId{Term(3), LogIndex(70)};
@@ -139,4 +139,4 @@ TEST(PieceWindowTest, ItContinuesWithTheFirstIncompleteFile) {
 }
 
 }  // namespace
-}  // namespace cairn::snapshot
+}  // namespace cairn::snapshot::snapshot_test

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-namespace cairn::tls {
+namespace cairn::tls::ciphers_test {
 namespace {
 
 TEST(Ciphers, HaveGosNames) {
@@ -25,4 +25,4 @@ TEST(Ciphers, UnknownOnesAndTls13AloneAreRefused) {
 }
 
 }  // namespace
-}  // namespace cairn::tls
+}  // namespace cairn::tls::ciphers_test

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/invalid.h"
 #include "src/base/mutation.h"
 #include "src/tls/ciphers.h"
 
@@ -12,8 +13,6 @@ namespace {
 
 // A stolen ticket is useless after this time.
 constexpr long kTicketSeconds = 3600;
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 // As in Go: AES-128 first, because it is faster, and only suites with forward secrecy.
 constexpr const char* kTls13Suites =

@@ -9,7 +9,7 @@
 #include "src/tls/self_signed.h"
 #include "src/tls/test_end.h"
 
-namespace cairn::tls {
+namespace cairn::tls::network_sim_test {
 namespace {
 
 using env::seconds;
@@ -95,4 +95,4 @@ TEST(TlsSim, CarriesEverythingAndReportsTheEnd) {
 }
 
 }  // namespace
-}  // namespace cairn::tls
+}  // namespace cairn::tls::network_sim_test

@@ -20,7 +20,7 @@
 #include "src/tls/self_signed.h"
 #include "src/tls/test_end.h"
 
-namespace cairn::tls {
+namespace cairn::tls::network_test {
 namespace {
 
 using env::posix::TurnUntil;
@@ -473,4 +473,4 @@ TEST_F(TlsTest, ErrorsNameTheFlagAndTheFile) {
 }
 
 }  // namespace
-}  // namespace cairn::tls
+}  // namespace cairn::tls::network_test

@@ -7,7 +7,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::transport {
+namespace cairn::transport::send_queue_test {
 namespace {
 
 // Accepts at most `room` bytes.
@@ -138,4 +138,4 @@ TEST(SendQueueTest, ClearForgetsAHalfWrittenFrame) {
 }
 
 }  // namespace
-}  // namespace cairn::transport
+}  // namespace cairn::transport::send_queue_test

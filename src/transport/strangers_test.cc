@@ -12,7 +12,7 @@
 #include "src/transport/introduction_client.h"
 #include "src/transport/transport.h"
 
-namespace cairn::transport {
+namespace cairn::transport::strangers_test {
 namespace {
 
 using env::posix::TurnUntil;
@@ -142,4 +142,4 @@ TEST_F(StrangersTest, EveryoneMayAskWhoIsInTheCluster) {
 }
 
 }  // namespace
-}  // namespace cairn::transport
+}  // namespace cairn::transport::strangers_test

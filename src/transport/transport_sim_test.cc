@@ -13,7 +13,7 @@
 #include "src/env/sim/world.h"
 #include "src/transport/transport.h"
 
-namespace cairn::transport {
+namespace cairn::transport::transport_sim_test {
 namespace {
 
 using env::Duration;
@@ -264,4 +264,4 @@ TEST_F(TransportSimTest, PausedMemberDoesNotBlameItsPeers) {
 }
 
 }  // namespace
-}  // namespace cairn::transport
+}  // namespace cairn::transport::transport_sim_test

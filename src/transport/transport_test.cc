@@ -14,7 +14,7 @@
 #include "src/transport/notice.h"
 #include "src/transport/wire.h"
 
-namespace cairn::transport {
+namespace cairn::transport::transport_test {
 namespace {
 
 using env::posix::TurnUntil;
@@ -731,4 +731,4 @@ TEST_F(TransportTest, ListenAddressThatIsTakenIsAnError) {
 }
 
 }  // namespace
-}  // namespace cairn::transport
+}  // namespace cairn::transport::transport_test

@@ -8,7 +8,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::transport {
+namespace cairn::transport::wire_test {
 namespace {
 
 using testing::HasSubstr;
@@ -241,4 +241,4 @@ TEST(HandshakeTest, LongNamesAreCutAndLongBodiesRefused) {
 }
 
 }  // namespace
-}  // namespace cairn::transport
+}  // namespace cairn::transport::wire_test

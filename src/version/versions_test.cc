@@ -6,7 +6,7 @@
 
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::version {
+namespace cairn::version::versions_test {
 namespace {
 
 constexpr Range kOld{Version(1), Version(1)};
@@ -100,4 +100,4 @@ TEST(RangeTest, SaysWhatItContains) {
 }
 
 }  // namespace
-}  // namespace cairn::version
+}  // namespace cairn::version::versions_test

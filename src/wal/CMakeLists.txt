@@ -3,11 +3,9 @@ cairn_library(wal
           segment_files.cc segment_reader.cc segments.cc wal.cc wal_impl.cc write_queue.cc
   DEPS cairn_base cairn_env absl::any_invocable)
 
-cairn_test(wal_test SOURCES wal_test.cc DEPS cairn_wal)
-cairn_test(wal_damage_test SOURCES wal_check_test.cc wal_damage_test.cc DEPS cairn_wal)
-cairn_test(wal_sim_test SOURCES wal_sim_test.cc DEPS cairn_wal cairn_env_sim)
-
-cairn_test(wal_posix_test SOURCES wal_posix_test.cc DEPS cairn_wal cairn_env_posix)
+cairn_test(wal_test
+  SOURCES wal_check_test.cc wal_damage_test.cc wal_posix_test.cc wal_sim_test.cc wal_test.cc
+  DEPS cairn_wal cairn_env_sim cairn_env_posix)
 
 # Not a test: what a write costs on this machine's disk.
 add_executable(wal_bench wal_bench.cc)

@@ -9,7 +9,7 @@
 #include "src/wal/recovery.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::wal {
+namespace cairn::wal::wal_check_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -560,4 +560,4 @@ TEST_F(WalCheckTest, ACheckGoesThroughAllSegmentsWhileTheLogIsWritten) {
 }
 
 }  // namespace
-}  // namespace cairn::wal
+}  // namespace cairn::wal::wal_check_test

@@ -11,7 +11,7 @@
 #include "src/wal/segment_reader.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::wal {
+namespace cairn::wal::wal_damage_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -567,4 +567,4 @@ TEST_F(WalDamageTest, ALaterVersionIsNamedInTheError) {
 }
 
 }  // namespace
-}  // namespace cairn::wal
+}  // namespace cairn::wal::wal_damage_test

@@ -8,7 +8,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/wal/wal.h"
 
-namespace cairn::wal {
+namespace cairn::wal::wal_posix_test {
 namespace {
 
 class WalPosixTest : public ::testing::TestWithParam<size_t> {
@@ -70,4 +70,4 @@ TEST_P(WalPosixTest, WritesReadsAndCutsGoOnWhileTheWorkersWrite) {
 INSTANTIATE_TEST_SUITE_P(InlineAndWorker, WalPosixTest, ::testing::Values(0, 1 << 20));
 
 }  // namespace
-}  // namespace cairn::wal
+}  // namespace cairn::wal::wal_posix_test

@@ -15,7 +15,7 @@
 #include "src/wal/format.h"
 #include "src/wal/wal.h"
 
-namespace cairn::wal {
+namespace cairn::wal::wal_sim_test {
 namespace {
 
 using env::sim::CrashKind;
@@ -272,4 +272,4 @@ TEST(WalSimTest, AcknowledgedEntriesSurviveFailingSyncsToo) {
 }
 
 }  // namespace
-}  // namespace cairn::wal
+}  // namespace cairn::wal::wal_sim_test

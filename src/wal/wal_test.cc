@@ -9,7 +9,7 @@
 #include "src/wal/record_builder.h"
 #include "src/wal/testing/wal_fixture.h"
 
-namespace cairn::wal {
+namespace cairn::wal::wal_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -536,4 +536,4 @@ TEST_F(WalTest, TheNextSegmentsNameIsDurableBeforeItIsWritten) {
 }
 
 }  // namespace
-}  // namespace cairn::wal
+}  // namespace cairn::wal::wal_test

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "src/base/mutation.h"
+#include "src/base/mutation_list.h"
 #include "tests/model/explorer.h"
 
 namespace {

@@ -9,7 +9,7 @@
 #include "src/base/mutation.h"
 #include "tests/model/explorer.h"
 
-namespace cairn::raft::model {
+namespace cairn::raft::model::model_test {
 namespace {
 
 constexpr uint64_t kMaxStates = 80'000;
@@ -99,4 +99,4 @@ TEST(ModelDeathTest, TheSpecificationForbids) {
 }
 
 }  // namespace
-}  // namespace cairn::raft::model
+}  // namespace cairn::raft::model::model_test

@@ -4,7 +4,7 @@
 
 #include <string>
 
-namespace cairn::auth {
+namespace cairn::auth::bcrypt_test {
 namespace {
 
 constexpr std::string_view kSalt5 = "$2a$05$/OK.fbVrR/bpIqNJ5ianF.";
@@ -77,4 +77,4 @@ TEST(Bcrypt, TakesOnlyWhatItCanCompute) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::bcrypt_test

@@ -10,7 +10,7 @@
 #include "src/auth/login/test_keys.h"
 #include "src/auth/login/test_process.h"
 
-namespace cairn::auth {
+namespace cairn::auth::jwt_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -160,4 +160,4 @@ TEST_F(JwtTest, APublicKeyCannotIssue) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::jwt_test

@@ -12,7 +12,7 @@
 #include "src/auth/login/simple_tokens.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::auth {
+namespace cairn::auth::login_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -320,4 +320,4 @@ TEST_F(JwtLoginTest, BadKeysAreNamed) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::login_test

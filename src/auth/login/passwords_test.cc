@@ -10,7 +10,7 @@
 
 #include "src/auth/login/test_process.h"
 
-namespace cairn::auth {
+namespace cairn::auth::passwords_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -156,4 +156,4 @@ TEST_F(PasswordsTest, AFloodForOneUserDoesNotKeepOutOthers) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::passwords_test

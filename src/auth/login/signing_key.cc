@@ -13,6 +13,7 @@
 
 #include "src/auth/login/digest.h"
 #include "src/base/check.h"
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 
 namespace cairn::auth {
@@ -56,8 +57,6 @@ using tls::NoPassphrase;
 using tls::ReadFrom;
 using ContextPtr = std::unique_ptr<EVP_MD_CTX, tls::Freer<EVP_MD_CTX_free>>;
 using EcdsaPtr = std::unique_ptr<ECDSA_SIG, tls::Freer<ECDSA_SIG_free>>;
-
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 const unsigned char* Bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());

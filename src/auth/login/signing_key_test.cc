@@ -10,7 +10,7 @@
 #include "src/auth/login/test_keys.h"
 #include "src/auth/login/test_signatures.h"
 
-namespace cairn::auth {
+namespace cairn::auth::signing_key_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -89,4 +89,4 @@ TEST(SigningKey, RefusesWhatDoesNotFit) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::signing_key_test

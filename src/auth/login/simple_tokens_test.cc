@@ -7,7 +7,7 @@
 #include "src/auth/login/base64.h"
 #include "src/auth/login/test_process.h"
 
-namespace cairn::auth {
+namespace cairn::auth::simple_tokens_test {
 namespace {
 
 constexpr env::Duration kLife = env::seconds(300);
@@ -80,4 +80,4 @@ TEST_F(SimpleTokensTest, DamagedOnesAreInvalid) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::simple_tokens_test

@@ -4,7 +4,7 @@
 
 #include <string>
 
-namespace cairn::auth {
+namespace cairn::auth::token_cache_test {
 namespace {
 
 constexpr env::Duration kLife = env::seconds(10);
@@ -88,4 +88,4 @@ TEST(TokenCache, ExpiredTokensDoNotPileUp) {
 }
 
 }  // namespace
-}  // namespace cairn::auth
+}  // namespace cairn::auth::token_cache_test

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::env::posix {
+namespace cairn::env::posix::file_test {
 namespace {
 
 using testing::ElementsAre;
@@ -174,4 +174,4 @@ TEST_F(PosixFileTest, RemovesATree) {
 }
 
 }  // namespace
-}  // namespace cairn::env::posix
+}  // namespace cairn::env::posix::file_test

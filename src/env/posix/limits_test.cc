@@ -6,7 +6,7 @@
 #include <fstream>
 #include <string>
 
-namespace cairn::env::posix {
+namespace cairn::env::posix::limits_test {
 namespace {
 
 class MemoryLimitTest : public ::testing::Test {
@@ -55,4 +55,4 @@ TEST_F(MemoryLimitTest, InAContainer) {
 }
 
 }  // namespace
-}  // namespace cairn::env::posix
+}  // namespace cairn::env::posix::limits_test

@@ -17,7 +17,7 @@
 #include "src/env/posix/test_loop.h"
 #include "src/env/posix/timers.h"
 
-namespace cairn::env::posix {
+namespace cairn::env::posix::loop_test {
 namespace {
 
 using testing::ElementsAre;
@@ -367,4 +367,4 @@ TEST(SignalWatcherTest, ASignalThatComesTooLateDoesNotKill) {
 }
 
 }  // namespace
-}  // namespace cairn::env::posix
+}  // namespace cairn::env::posix::loop_test

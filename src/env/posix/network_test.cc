@@ -15,7 +15,7 @@
 #include "src/env/posix/address.h"
 #include "src/env/posix/test_loop.h"
 
-namespace cairn::env::posix {
+namespace cairn::env::posix::network_test {
 namespace {
 
 using testing::HasSubstr;
@@ -441,4 +441,4 @@ TEST(AddressTest, ShowsWhatTheSystemGave) {
 }
 
 }  // namespace
-}  // namespace cairn::env::posix
+}  // namespace cairn::env::posix::network_test

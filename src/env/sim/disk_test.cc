@@ -6,7 +6,7 @@
 
 #include "src/env/sim/process.h"
 
-namespace cairn::env::sim {
+namespace cairn::env::sim::disk_test {
 namespace {
 
 // Runs `body` as a process on `host`, then ends the process with the crash `end`.
@@ -276,4 +276,4 @@ TEST(SimDiskTest, ABadBlockIsReadAndWrittenAgainOnceItIsWrittenWhole) {
 }
 
 }  // namespace
-}  // namespace cairn::env::sim
+}  // namespace cairn::env::sim::disk_test

@@ -6,6 +6,7 @@
 
 #include "src/base/checksum.h"
 #include "src/env/sim/process.h"
+#include "src/env/sim/world.h"
 
 namespace cairn::env::sim {
 
@@ -17,10 +18,6 @@ struct Chunk {
   Time arrives;
   bool fin = false;
 };
-
-Duration Upto(Random& random, Duration max) {
-  return Duration(static_cast<int64_t>(random.Below(static_cast<uint64_t>(max.count()) + 1)));
-}
 
 }  // namespace
 

@@ -4,7 +4,7 @@
 
 #include "src/env/sim/process.h"
 
-namespace cairn::env::sim {
+namespace cairn::env::sim::network_test {
 namespace {
 
 // One side of a connection. It sends what it is given and stores what it receives.
@@ -246,4 +246,4 @@ TEST(SimNetworkTest, ATurnThatIsKilledSendsNothing) {
 }
 
 }  // namespace
-}  // namespace cairn::env::sim
+}  // namespace cairn::env::sim::network_test

@@ -6,6 +6,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/slots.h"
+#include "src/env/sim/world.h"
 
 namespace cairn::env::sim {
 namespace {
@@ -15,10 +16,6 @@ constexpr size_t kMaxTasksInTurn = 1'000'000;
 
 // Wall clocks start here: 2024-01-01.
 constexpr int64_t kUnixStart = 1'704'067'200'000'000'000;
-
-Duration Upto(Random& random, Duration max) {
-  return Duration(static_cast<int64_t>(random.Below(static_cast<uint64_t>(max.count()) + 1)));
-}
 
 }  // namespace
 

@@ -172,4 +172,9 @@ class Host {
   Process* process_ = nullptr;
 };
 
+// A random duration from 0 to `max`.
+inline Duration Upto(Random& random, Duration max) {
+  return Duration(static_cast<int64_t>(random.Below(static_cast<uint64_t>(max.count()) + 1)));
+}
+
 }  // namespace cairn::env::sim

@@ -7,7 +7,7 @@
 
 #include "src/env/sim/process.h"
 
-namespace cairn::env::sim {
+namespace cairn::env::sim::world_test {
 namespace {
 
 TEST(SimWorldTest, TurnRunsHandlersThenTurnEndTasksInOrder) {
@@ -287,4 +287,4 @@ TEST(SimWorldTest, OneMillionEventsTakeSeconds) {
 }
 
 }  // namespace
-}  // namespace cairn::env::sim
+}  // namespace cairn::env::sim::world_test

@@ -10,7 +10,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::auth_service_test {
 namespace {
 
 using namespace etcdserverpb;  // NOLINT: this is about its messages
@@ -696,4 +696,4 @@ TEST_F(AuthServiceTest, SwitchedOffEverythingIsOpenAgain) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::auth_service_test

@@ -8,7 +8,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::election_service_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -133,4 +133,4 @@ TEST_F(ElectionServiceTest, ObserversSeeEachLeader) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::election_service_test

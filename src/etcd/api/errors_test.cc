@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace cairn::etcd {
+namespace cairn::etcd::errors_test {
 namespace {
 
 TEST(EtcdErrors, AReasonGetsTheCodeAndTextOfEtcd) {
@@ -33,4 +33,4 @@ TEST(EtcdErrors, AnOutcomeStaysUnknown) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::errors_test

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace cairn::etcd {
+namespace cairn::etcd::fence_test {
 namespace {
 
 TEST(Fence, KeyAndRevision) {
@@ -36,4 +36,4 @@ TEST(Fence, TheAnswerNamesTheKey) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::fence_test

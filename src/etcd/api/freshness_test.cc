@@ -4,7 +4,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::freshness_test {
 namespace {
 
 constexpr env::Duration kBound = env::seconds(2);
@@ -212,4 +212,4 @@ TEST(RangesOfALearner, AreLinearizableUnlessItIsTooFarBehind) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::freshness_test

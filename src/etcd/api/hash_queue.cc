@@ -12,7 +12,7 @@ namespace {
 
 // The limits of one step: a small part of a slice, unless values are large.
 constexpr size_t kStepVersions = 64;
-constexpr size_t kStepBytes = 64 << 10;
+constexpr size_t kHashStepBytes = 64 << 10;
 
 // The store's hash has 64 bits, etcd's answer has 32.
 uint32_t Fold(uint64_t hash) { return static_cast<uint32_t>(hash ^ hash >> 32); }
@@ -44,7 +44,7 @@ bool HashQueue::RunSlice() {
     } else if (scan_ == nullptr) {
       if (!Begin()) Next();
     } else {
-      const Result<bool> more = scan_->Step(kStepVersions, kStepBytes);
+      const Result<bool> more = scan_->Step(kStepVersions, kHashStepBytes);
       if (!more.ok()) {
         waiting_.front().call.Fail(failures_.Report(more.status()));
         Next();

@@ -10,7 +10,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::lease_service_test {
 namespace {
 
 using etcdserverpb::LeaseGrantRequest;
@@ -379,4 +379,4 @@ TEST_F(LongEntriesTest, WhoeverWaitsForTheEndOfOneIsToldWhenItNeverComes) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::lease_service_test

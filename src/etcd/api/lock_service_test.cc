@@ -5,7 +5,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::lock_service_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -421,4 +421,4 @@ TEST_F(FencedWriteTest, ALockWithinALockIsGivenUpWithoutTheOuterOne) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::lock_service_test

@@ -10,7 +10,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::maintenance_test {
 namespace {
 
 using etcdserverpb::AlarmRequest;
@@ -421,4 +421,4 @@ TEST_F(NoQuotaTest, BelowZeroThereIsNone) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::maintenance_test

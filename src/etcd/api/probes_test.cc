@@ -5,7 +5,7 @@
 #include "src/etcd/api/endpoints.h"
 #include "src/http/test_server.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::probes_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -62,4 +62,4 @@ TEST_F(ProbesTest, WhoWantsMoreIsNotAnsweredAndGoesElsewhere) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::probes_test

@@ -17,7 +17,7 @@ namespace {
 constexpr env::Duration kMeasureEvery = env::milliseconds(100);
 // When the quota is full, each refusal measures again, but not more often than this.
 constexpr env::Duration kMeasureFullEvery = env::milliseconds(1);
-constexpr env::Duration kLookEvery = env::seconds(1);
+constexpr env::Duration kQuotaLookEvery = env::seconds(1);
 
 }  // namespace
 
@@ -66,7 +66,7 @@ void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(store_.stats()); }
 
 void Quota::LookNowAndThen() {
   Measure();
-  look_timer_ = executor_.Schedule(executor_.Now() + kLookEvery, [this] { LookNowAndThen(); });
+  look_timer_ = executor_.Schedule(executor_.Now() + kQuotaLookEvery, [this] { LookNowAndThen(); });
 }
 
 void Quota::Measure() {

@@ -9,7 +9,7 @@
 #include "src/etcd/api/api_harness.h"
 #include "src/http/test_http2.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::range_job_test {
 namespace {
 
 using etcdserverpb::RangeRequest;
@@ -427,4 +427,4 @@ TEST_F(RangeJobTest, StreamRefusals) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::range_job_test

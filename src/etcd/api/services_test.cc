@@ -6,7 +6,7 @@
 #include "src/base/random.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::services_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -674,4 +674,4 @@ TEST(Endpoints, Metrics) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::services_test

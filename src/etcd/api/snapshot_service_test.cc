@@ -8,7 +8,7 @@
 #include "src/bolt/file_harness.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::snapshot_service_test {
 namespace {
 
 using etcdserverpb::SnapshotResponse;
@@ -138,4 +138,4 @@ TEST_F(SnapshotServiceTest, DamageEndsTheStreamWithAnError) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::snapshot_service_test

@@ -3,9 +3,10 @@
 #include <gtest/gtest.h>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/base/invalid.h"
 #include "src/base/random.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::validate_test {
 namespace {
 
 using etcdserverpb::TxnRequest;
@@ -17,7 +18,6 @@ Status Check(const TxnRequest& txn, uint64_t limit = 128) {
   return Validate(parsed, limit);
 }
 
-Status Invalid(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 const Status kNoKey = Invalid("etcdserver: key is not provided");
 const Status kDuplicate = Invalid("etcdserver: duplicate key given in txn request");
 const Status kTooMany = Invalid("etcdserver: too many operations in txn request");
@@ -236,4 +236,4 @@ TEST(Validate, OverlapsThroughNesting) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::validate_test

@@ -11,7 +11,7 @@
 #include "src/etcd/api/api_harness.h"
 #include "src/etcd/api/process_stats.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::watch_service_test {
 namespace {
 
 using etcdserverpb::WatchCreateRequest;
@@ -678,4 +678,4 @@ TEST_F(SmallLimitsTest, AWatchCancelledWithinItsFragmentsIsOver) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::watch_service_test

@@ -15,7 +15,7 @@
 #include "src/lease/lessor.h"
 #include "src/mvcc/store_harness.h"
 
-namespace cairn::etcd::backup {
+namespace cairn::etcd::backup::database_test {
 namespace {
 
 using ::testing::HasSubstr;
@@ -153,4 +153,4 @@ TEST_F(DatabaseTest, ItEndsSoonWhenItIsNotWanted) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd::backup
+}  // namespace cairn::etcd::backup::database_test

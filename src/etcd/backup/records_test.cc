@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace cairn::etcd::backup {
+namespace cairn::etcd::backup::records_test {
 namespace {
 
 using namespace std::string_literals;
@@ -92,4 +92,4 @@ TEST(BackupRecordsTest, OtherRecordsAreReadAsTheyWereWritten) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd::backup
+}  // namespace cairn::etcd::backup::records_test

@@ -8,7 +8,7 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 
-namespace cairn::etcd::backup {
+namespace cairn::etcd::backup::revision_order_test {
 namespace {
 
 class RevisionOrderTest : public ::testing::Test {
@@ -64,4 +64,4 @@ TEST_F(RevisionOrderTest, InFiles) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd::backup
+}  // namespace cairn::etcd::backup::revision_order_test

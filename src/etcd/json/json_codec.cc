@@ -39,7 +39,6 @@ Type TypeOf(const FieldDescriptor& field) {
   }
 }
 
-bool IsText(Type type) { return type == Type::kString || type == Type::kBytes; }
 bool IsLengthPrefixed(Type type) { return IsText(type) || type == Type::kMessage; }
 
 // ---- To JSON

@@ -95,4 +95,8 @@ class Base64Reader {
 // Decodes a whole text at once.
 bool AppendFromBase64(std::string_view text, std::string* to);
 
+inline bool IsText(JsonField::Type type) {
+  return type == JsonField::Type::kString || type == JsonField::Type::kBytes;
+}
+
 }  // namespace cairn::etcd

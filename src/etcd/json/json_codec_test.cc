@@ -13,7 +13,7 @@
 #include "src/base/random.h"
 #include "src/etcd/json/json_decoder.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::json_codec_test {
 namespace {
 
 using google::protobuf::FieldDescriptor;
@@ -204,4 +204,4 @@ TEST(JsonCodec, MalformedBytesAreNoAnswer) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::json_codec_test

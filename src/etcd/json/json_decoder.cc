@@ -12,6 +12,7 @@
 
 #include "src/base/proto.h"
 #include "src/base/quoted.h"
+#include "src/etcd/json/json_codec.h"
 
 namespace cairn::etcd {
 namespace {
@@ -104,7 +105,6 @@ std::string_view Complaint(Type type) {
   }
 }
 
-bool IsText(Type type) { return type == Type::kString || type == Type::kBytes; }
 bool IsPacked(const JsonField& field) {
   return field.repeated && !IsText(field.type) && field.type != Type::kMessage;
 }

@@ -9,7 +9,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::json_decoder_test {
 namespace {
 
 using ::testing::AllOf;
@@ -174,4 +174,4 @@ TEST_F(RequestTest, TheValuesOfAStream) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::json_decoder_test

@@ -11,7 +11,7 @@
 #include "src/etcd/api/metadata.h"
 #include "src/http/test_server.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::json_gateway_test {
 namespace {
 
 using http::testing::Frame;
@@ -481,4 +481,4 @@ TEST_F(GatewayTest, SlowReadersHoldTheirStreamBack) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::json_gateway_test

@@ -11,7 +11,7 @@
 #include "src/mvcc/store_harness.h"
 #include "src/replica/replica_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::auto_compactor_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -127,4 +127,4 @@ TEST_F(AutoCompactorTest, RevisionsAreCountedEveryFiveMinutes) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::auto_compactor_test

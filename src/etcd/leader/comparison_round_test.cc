@@ -6,7 +6,7 @@
 
 #include "src/etcd/leader/comparison_question.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::comparison_round_test {
 namespace {
 
 using Verdict = ComparisonRound::Verdict;
@@ -100,4 +100,4 @@ TEST(ComparisonQuestionTest, ComesBackAsItWasWritten) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::comparison_round_test

@@ -22,10 +22,6 @@ bool Parse(std::string_view body, Message* message) {
   return message->ParseFromArray(body.data(), static_cast<int>(body.size()));
 }
 
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
-
 size_t Quorum(size_t voters) { return voters / 2 + 1; }
 
 // A new voter counts once it votes.

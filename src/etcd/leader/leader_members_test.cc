@@ -19,7 +19,7 @@
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replica/replica_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::leader_members_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -378,4 +378,4 @@ TEST_F(LeaderMembersTest, PeerUrlsAreUpdatedUnlessAnotherHasThem) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::leader_members_test

@@ -5,7 +5,7 @@
 #include "src/etcd/state/apply_harness.h"
 #include "src/etcd/state/space_cost.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::alarm_applier_test {
 namespace {
 
 using etcdserverpb::AlarmRequest;
@@ -146,4 +146,4 @@ TEST(SpaceCost, OfATransactionIsThatOfItsDearerBranch) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::alarm_applier_test

@@ -9,7 +9,7 @@
 #include "src/etcd/state/apply_harness.h"
 #include "src/etcd/state/model.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::applier_test {
 namespace {
 
 using etcdserverpb::Compare;
@@ -785,4 +785,4 @@ TEST_P(AgainstModel, EveryAnswerIsTheSame) {
 INSTANTIATE_TEST_SUITE_P(Seeds, AgainstModel, ::testing::Range<uint64_t>(1, 13));
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::applier_test

@@ -1,15 +1,12 @@
 #include "src/etcd/state/auth_applier.h"
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/etcd/state/command.h"
 
 namespace cairn::etcd {
 namespace {
 
 using auth::Directory;
-
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
 
 Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUserAddRequest& r) {
   if (!r.password().empty()) return Malformed();

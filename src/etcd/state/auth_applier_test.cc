@@ -6,7 +6,7 @@
 #include "src/etcd/state/apply_harness.h"
 #include "src/etcd/state/guard.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::auth_applier_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -168,4 +168,4 @@ TEST_F(AuthApplierTest, MembersWithTheSameLogHaveTheSameRecords) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::auth_applier_test

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/status.h"
+
 namespace cairn::etcd {
 
 enum class CommandKind : uint8_t {
@@ -56,6 +58,11 @@ inline void EncodeCommand(CommandKind kind, std::string_view message, std::strin
   to->reserve(1 + message.size());
   to->push_back(static_cast<char>(kind));
   to->append(message);
+}
+
+// The answer to a command whose body does not decode.
+inline Status Malformed() {
+  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
 }
 
 }  // namespace cairn::etcd

@@ -9,7 +9,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/state/guard.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::expected_keys_test {
 namespace {
 
 using ::testing::ElementsAre;
@@ -65,4 +65,4 @@ TEST(ExpectedKeysTest, NothingOfOtherOrMalformedCommands) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::expected_keys_test

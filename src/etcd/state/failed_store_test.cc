@@ -10,7 +10,7 @@
 #include "src/etcd/state/apply_harness.h"
 #include "src/mvcc/failing_files_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::failed_store_test {
 namespace {
 
 class FailedStore : public ::testing::Test {
@@ -118,4 +118,4 @@ INSTANTIATE_TEST_SUITE_P(All, FailedStoreCodes,
                                            StatusCode::kNotFound, StatusCode::kDataLoss));
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::failed_store_test

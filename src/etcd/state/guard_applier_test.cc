@@ -6,7 +6,7 @@
 #include "src/lease/entries.h"
 #include "src/version/versions.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::guard_applier_test {
 namespace {
 
 using auth::Access;
@@ -276,4 +276,4 @@ TEST_F(GuardApplierTest, AMalformedGuardChangesNothing) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::guard_applier_test

@@ -4,7 +4,7 @@
 
 #include "src/base/wire.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::guard_test {
 namespace {
 
 std::string Encoded(const Guard& guard, CommandKind kind = CommandKind::kPut) {
@@ -71,4 +71,4 @@ TEST(GuardTest, WhatCannotBeRefusedAnyMoreHasNone) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::guard_test

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/etcd/state/command.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn.h"
 #include "src/etcd/state/txn_decision.h"
@@ -13,10 +14,6 @@
 
 namespace cairn::etcd {
 namespace {
-
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
 
 // Room for a header and a small answer, so that the string is allocated only once.
 constexpr size_t kSmallAnswerBytes = 48;

@@ -7,14 +7,11 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/mutation.h"
+#include "src/etcd/state/command.h"
 #include "src/lease/entries.h"
 
 namespace cairn::etcd {
 namespace {
-
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
 
 // The next leader has promised more time to clients.
 Status OfAnotherTerm() {

@@ -11,7 +11,7 @@
 #include "src/etcd/state/apply_harness.h"
 #include "src/lease/entries.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::lease_applier_test {
 namespace {
 
 using etcdserverpb::LeaseGrantRequest;
@@ -192,4 +192,4 @@ TEST_F(LeaseApplierTest, SoDoesACheckpoint) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::lease_applier_test

@@ -6,7 +6,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/state/command.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::member_commands_test {
 namespace {
 
 TEST(MemberCommands, WhoIsAddedIsReadFromTheCommandThatAddsIt) {
@@ -26,4 +26,4 @@ TEST(MemberCommands, WhoIsAddedIsReadFromTheCommandThatAddsIt) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::member_commands_test

@@ -4,15 +4,12 @@
 #include <optional>
 
 #include "src/base/mutation.h"
+#include "src/etcd/state/command.h"
 #include "src/membership/errors.h"
 #include "src/raft/conf_change/conf_change.h"
 
 namespace cairn::etcd {
 namespace {
-
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
 
 template <class Message>
 bool Parse(std::string_view body, Message* message) {

@@ -8,7 +8,7 @@
 #include "src/base/random.h"
 #include "src/etcd/state/apply_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::range_answer_test {
 namespace {
 
 constexpr HeaderBase kHeader{kCluster, kMember, Term(1)};
@@ -228,4 +228,4 @@ TEST_F(RangeAnswerTest, RevisionsThatAreNotThere) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::range_answer_test

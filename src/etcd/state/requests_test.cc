@@ -7,7 +7,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/random.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::requests_test {
 namespace {
 
 std::string RandomBytes(Random& random) {
@@ -341,4 +341,4 @@ TEST(Requests, DepthIsBounded) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::requests_test

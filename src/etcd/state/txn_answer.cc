@@ -12,12 +12,8 @@ namespace {
 // empty.
 constexpr HeaderBase kInnerHeader{};
 
-// Field numbers: of a response in a TxnResponse, and of each kind in a ResponseOp.
+// The field number of a response in a TxnResponse.
 constexpr uint32_t kResponseField = 3;
-constexpr uint32_t kRangeField = 1;
-constexpr uint32_t kPutField = 2;
-constexpr uint32_t kDeleteField = 3;
-constexpr uint32_t kTxnField = 4;
 
 // Deleted keys are read this many at a time.
 constexpr size_t kDeletedInStep = 128;

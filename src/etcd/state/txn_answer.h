@@ -122,4 +122,7 @@ class TxnAnswer {
   uint64_t ranges_ = 0;
 };
 
+// The field numbers in a ResponseOp.
+enum ResponseField : uint32_t { kRangeField = 1, kPutField = 2, kDeleteField = 3, kTxnField = 4 };
+
 }  // namespace cairn::etcd

@@ -12,7 +12,7 @@
 #include "src/etcd/state/free_in_slices.h"
 #include "src/mvcc/failing_files_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::txn_answer_test {
 namespace {
 
 constexpr HeaderBase kHeader{kCluster, kMember, Term(1)};
@@ -354,4 +354,4 @@ TEST_F(TxnAnswerTest, OnlyRangesNeedSlices) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::txn_answer_test

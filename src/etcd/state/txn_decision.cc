@@ -7,7 +7,7 @@
 namespace cairn::etcd {
 namespace {
 
-constexpr size_t kStepBytes = 32 << 10;
+constexpr size_t kCompareStepBytes = 32 << 10;
 
 bool ComparesRanges(const std::vector<RequestOp>& ops) {
   for (const RequestOp& op : ops) {
@@ -66,7 +66,7 @@ Result<bool> TxnDecision::CompareStep(mvcc::RangeScan& scan, const Compare& comp
     all_ = true;
     ++ranges_;
   }
-  const Result<bool> more = scan.Step(kStepKeys, kStepBytes, [&](const mvcc::KeyValue& kv) {
+  const Result<bool> more = scan.Step(kStepKeys, kCompareStepBytes, [&](const mvcc::KeyValue& kv) {
     any_ = true;
     all_ = all_ && Holds(compare, kv);
   });

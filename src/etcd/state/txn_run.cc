@@ -6,12 +6,10 @@
 #include <variant>
 
 #include "src/base/proto.h"
+#include "src/etcd/state/txn_answer.h"
 
 namespace cairn::etcd {
 namespace {
-
-// The field numbers in a ResponseOp.
-enum ResponseField : uint32_t { kRangeField = 1, kPutField = 2, kDeleteField = 3, kTxnField = 4 };
 
 // A slice ends after this many bytes of answers, because values may be large.
 constexpr size_t kShownBytesInSlice = 256 << 10;

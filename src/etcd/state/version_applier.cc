@@ -5,16 +5,13 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
+#include "src/etcd/state/command.h"
 
 namespace cairn::etcd {
 namespace {
 
 // The first byte of a put in the rehearsal format.
 constexpr char kRehearsedPut = 3;
-
-Status Malformed() {
-  return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
-}
 
 }  // namespace
 

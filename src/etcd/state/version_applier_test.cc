@@ -4,7 +4,7 @@
 
 #include "src/etcd/state/apply_harness.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::version_applier_test {
 namespace {
 
 using version::Range;
@@ -116,4 +116,4 @@ TEST_F(VersionApplierTest, ARehearsedPutIsAPutToWhoSpeaksIt) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::version_applier_test

@@ -4,7 +4,7 @@
 
 #include "proto/etcd/kv.pb.h"
 
-namespace cairn::etcd {
+namespace cairn::etcd::watch_event_test {
 namespace {
 
 TEST(WatchEvent, IsTheMessageThatClientsParse) {
@@ -45,4 +45,4 @@ TEST(WatchEvent, IsTheMessageThatClientsParse) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd
+}  // namespace cairn::etcd::watch_event_test

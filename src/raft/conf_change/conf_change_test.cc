@@ -9,7 +9,7 @@
 #include "src/base/random.h"
 #include "src/raft/quorum/quorum.h"
 
-namespace cairn::raft::conf_change {
+namespace cairn::raft::conf_change::conf_change_test {
 namespace {
 
 std::vector<NodeId> Ids(std::initializer_list<uint64_t> ids) {
@@ -174,4 +174,4 @@ TEST(ConfChangeTest, DamagedBytesAreRefusedOrValid) {
 }
 
 }  // namespace
-}  // namespace cairn::raft::conf_change
+}  // namespace cairn::raft::conf_change::conf_change_test

@@ -8,7 +8,7 @@
 
 #include "src/base/random.h"
 
-namespace cairn::raft::quorum {
+namespace cairn::raft::quorum::quorum_test {
 namespace {
 
 std::vector<NodeId> Ids(std::initializer_list<uint64_t> ids) {
@@ -118,4 +118,4 @@ TEST(JointConfigTest, AgreesWithTheTwins) {
 }
 
 }  // namespace
-}  // namespace cairn::raft::quorum
+}  // namespace cairn::raft::quorum::quorum_test
