@@ -190,7 +190,7 @@ class Cluster {
   std::set<NodeId> removed_;                 // as far as any member has applied the log
   std::vector<std::unique_ptr<Node>> nodes_;
   // The newest version that members support until they are upgraded.
-  version::Version began_with_ = version::kGuardedCommands;
+  version::Version began_with_ = version::kManyGroups;
   size_t repairs_ = 0;
   std::map<raft::EntryId, std::string> commands_;  // the commands of all entries seen in any log
   // When each entry of committed_.entries() was first seen as committed.

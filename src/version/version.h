@@ -6,9 +6,9 @@
 
 #include "src/base/types.h"
 
-// Builds with this set to 3 are for upgrade tests: docs/versions.md, "How it is tested".
+// Builds with this set to 4 are for upgrade tests: docs/versions.md, "How it is tested".
 #ifndef CAIRN_FORMAT_VERSION
-#define CAIRN_FORMAT_VERSION 2
+#define CAIRN_FORMAT_VERSION 3
 #endif
 
 namespace cairn::version {
@@ -21,8 +21,10 @@ struct Version : StrongInt<Version, uint32_t> {
 inline constexpr Version kFirst{1};
 // Users, roles, and commands with a guard (src/etcd/state/guard.h).
 inline constexpr Version kGuardedCommands{2};
+// More groups than the first, stores of other kinds, and witnesses.
+inline constexpr Version kManyGroups{3};
 // Stands in for the next version in upgrade tests. Never released.
-inline constexpr Version kRehearsal{3};
+inline constexpr Version kRehearsal{4};
 
 // The versions that a program supports.
 struct Range {

@@ -13,7 +13,7 @@ from cluster import ROOT, encode_json, run_cairn, wait_for
 needs.program("curl", "curl")
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
-FORMAT_VERSION = 2
+FORMAT_VERSION = 3
 OPENING_S = 60  # time until the leases are read
 
 
