@@ -160,7 +160,8 @@ class HashScan {
   virtual int64_t compacted_revision() const = 0;
 };
 
-// The changes of one entry. All share one main revision, taken when the first change is made.
+// The changes of one entry. They share one main revision, taken when the first change is made,
+// unless BeginRevision divides them.
 //
 // Changes are made in place and cannot be undone, because a committed entry is always applied
 // completely. If a call returns an error, the files could not be read. The store is then between
@@ -188,6 +189,8 @@ class WriteTxn {
 
   // Makes a new version of the key.
   virtual Status Put(std::string_view key, std::string_view value, int64_t lease) = 0;
+  // The same for a key that certainly does not exist. This saves a search in the files.
+  virtual Status Add(std::string_view key, std::string_view value, int64_t lease) = 0;
   // Deletes every key in the range in one call, and returns their number. This takes about a
   // microsecond for each key.
   virtual Result<int64_t> DeleteRange(KeyRange keys) = 0;
@@ -208,6 +211,8 @@ class WriteTxn {
   };
   virtual Status DeleteHeld(std::span<const HeldKey> keys) = 0;
 
+  // The next change takes a main revision of its own. All of them become visible at Commit.
+  virtual void BeginRevision() = 0;
   // The store's revision if the transaction were committed now.
   virtual int64_t revision() const = 0;
 

@@ -58,6 +58,20 @@ Status Txn::Put(std::string_view key, std::string_view value, int64_t lease) {
   return OkStatus();
 }
 
+Status Txn::Add(std::string_view key, std::string_view value, int64_t lease) {
+  CheckOpen();
+  if (!error_.ok()) return error_;
+  const uint64_t hash = store_.memory.keys().Hash(key);
+  KeyState* state = store_.memory.keys().Find(key, hash);
+  if (state == nullptr) state = store_.memory.AddKey(key, hash, LatestMeta{});
+  CHECK(!state->live(), "a key that is added does not exist");
+  const Revision revision = NextRevision();
+  creates_ = true;
+  Count(key, 1);
+  Append(state, revision, {.create_revision = revision.main, .version = 1, .lease = lease}, value);
+  return OkStatus();
+}
+
 Result<KeyState*> Txn::StateForChange(std::string_view key, uint64_t hash) {
   if (KeyState* state = store_.memory.keys().Find(key, hash); state != nullptr) return state;
   const Result<LatestMeta> latest = store_.reader.FindLatestInFiles(key);
@@ -266,7 +280,8 @@ void Txn::Commit() {
   CheckOpen();
   CHECK(error_.ok(), error_.ToString());
   store_.applied.Commit(revision(), std::exchange(made_keys_, 0));
-  const bool changed = std::exchange(changes_, 0) > 0;
+  const bool changed = std::exchange(revisions_, 0) > 0;
+  changes_ = 0;
   creates_ = false;
   store_.ahead.Stop();
   store_.sealer.OnCommit();

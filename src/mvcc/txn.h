@@ -43,10 +43,12 @@ class Txn final : public WriteTxn {
   Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) override;
   Status CheckRevision(int64_t revision) const override;
   Status Put(std::string_view key, std::string_view value, int64_t lease) override;
+  Status Add(std::string_view key, std::string_view value, int64_t lease) override;
   Result<int64_t> DeleteRange(KeyRange keys) override;
   Result<Deleted> DeleteSome(KeyRange keys, size_t max_keys) override;
   Status DeleteHeld(std::span<const HeldKey> keys) override;
-  int64_t revision() const override { return store_.applied.revision() + (changes_ > 0 ? 1 : 0); }
+  void BeginRevision() override { changes_ = 0; }
+  int64_t revision() const override { return store_.applied.revision() + revisions_; }
   void SetSystem(std::string_view key, std::string_view value) override;
   void EraseSystem(std::string_view key) override;
   void SetRecord(std::string_view key, std::string_view value) override;
@@ -58,7 +60,10 @@ class Txn final : public WriteTxn {
 
  private:
   void CheckOpen() const { CHECK(store_.applied.open()); }
-  Revision NextRevision() { return {store_.applied.revision() + 1, changes_++}; }
+  Revision NextRevision() {
+    if (changes_ == 0) ++revisions_;
+    return {revision(), changes_++};
+  }
   // What is known of the key. Asks the files if the table lacks it, and adds an entry even if the
   // key does not exist.
   Result<KeyState*> StateForChange(std::string_view key, uint64_t hash);
@@ -89,7 +94,8 @@ class Txn final : public WriteTxn {
   const Parts store_;
   std::vector<Found> found_;
   std::string found_keys_;
-  int64_t changes_ = 0;
+  int64_t revisions_ = 0;  // that this entry has made
+  int64_t changes_ = 0;    // in the present one
   int64_t made_keys_ = 0;  // keys created minus keys deleted
   bool creates_ = false;   // a key that did not exist
   Status error_;
