@@ -61,6 +61,8 @@ class Stream {
   virtual std::string PeerName() const = 0;
   // The common name in the peer's certificate. Empty if there is none, or if it was not verified.
   virtual std::string PeerCommonName() const { return {}; }
+  // The whole subject likewise, as in RFC 2253: "CN=app,O=Example".
+  virtual std::string PeerSubject() const { return {}; }
   virtual bool IsEncrypted() const { return false; }
 };
 

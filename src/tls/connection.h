@@ -74,6 +74,7 @@ class Connection final : private env::StreamHandler {
   void SetReading(bool on);
   std::string PeerName() const { return peer_name_; }
   std::string PeerCommonName() const { return Context::CommonName(ssl_.get()); }
+  std::string PeerSubject() const { return Context::Subject(ssl_.get()); }
 
   // No events follow. The owner must give the connection to Shared::Bury.
   void Close();

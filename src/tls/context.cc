@@ -229,15 +229,28 @@ bool Context::StillValid(SSL* session, Refusal* refusal) const {
   return false;
 }
 
-std::string Context::CommonName(const SSL* session) {
+const X509* Context::UsersCertificate(const SSL* session) {
   const auto& context =
       *static_cast<const Context*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(session)));
   // As in etcd, names only count with this flag. Otherwise a certificate for "root" would suddenly
   // be root without a password after a move from etcd.
-  if (!context.settings_.client_cert_auth) return "";
+  if (!context.settings_.client_cert_auth) return nullptr;
   const bool verified = (SSL_get_verify_mode(session) & SSL_VERIFY_PEER) != 0;
-  const X509* certificate = verified ? SSL_get0_peer_certificate(session) : nullptr;
+  return verified ? SSL_get0_peer_certificate(session) : nullptr;
+}
+
+std::string Context::CommonName(const SSL* session) {
+  const X509* certificate = UsersCertificate(session);
   return certificate != nullptr ? CommonNameOf(certificate) : "";
+}
+
+std::string Context::Subject(const SSL* session) {
+  const X509* certificate = UsersCertificate(session);
+  if (certificate == nullptr) return "";
+  const BioPtr text(BIO_new(BIO_s_mem()));
+  const int size = X509_NAME_print_ex(text.get(), X509_get_subject_name(certificate), 0,
+                                      XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
+  return size > 0 ? TextIn(text) : "";
 }
 
 Refusal Context::NoneGiven() const {

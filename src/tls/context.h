@@ -45,11 +45,15 @@ class Context {
   // The common name of the other side's certificate, which is the user of its calls. Empty without
   // Settings::client_cert_auth.
   static std::string CommonName(const SSL* session);
+  // Its whole subject, likewise.
+  static std::string Subject(const SSL* session);
   // For a client that shows no certificate.
   Refusal NoneGiven() const;
 
  private:
   Context(const Settings& settings, Role role) : settings_(settings), role_(role) {}
+  // The other side's certificate if it names a user, or null.
+  static const X509* UsersCertificate(const SSL* session);
   Status Limit();
   Status LoadCertificate(const FileContents& files);
   Status LoadAuthorities(const FileContents& files);

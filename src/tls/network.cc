@@ -42,6 +42,7 @@ class SecureStream final : public env::Stream {
   void SetReading(bool on) override { connection_->SetReading(on); }
   std::string PeerName() const override { return connection_->PeerName(); }
   std::string PeerCommonName() const override { return connection_->PeerCommonName(); }
+  std::string PeerSubject() const override { return connection_->PeerSubject(); }
   bool IsEncrypted() const override { return true; }
 
  private:
