@@ -35,6 +35,7 @@ LAYERS = [
     ["src/etcd/api"],
     ["src/etcd/json"],
     ["src/etcd"],
+    ["src/zookeeper"],
     ["src/member"],
     ["src/config"],
     ["src/offline"],

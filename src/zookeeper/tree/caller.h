@@ -1,0 +1,20 @@
+// Caller: who makes a request, as far as permissions are concerned.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace cairn::zookeeper {
+
+struct Identity {
+  std::string scheme;  // "ip", "digest", "x509", "sasl" or "super"
+  std::string id;
+  friend bool operator==(const Identity&, const Identity&) = default;
+};
+
+struct Caller {
+  std::vector<Identity> identities{};
+  bool super = false;  // passes every ACL
+};
+
+}  // namespace cairn::zookeeper
