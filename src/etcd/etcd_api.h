@@ -103,7 +103,7 @@ class EtcdApi {
     parts_.directory.SetObserver([this] { watch_.OnPermissionsChanged(); });
     // Large writes must leave room for small ones, as much as the largest write needs. They also
     // wait for flushes, because an overloaded store would stop all writes and linearizable reads.
-    parts_.server.SetGatekeeper([this](size_t bytes) {
+    parts_.server.SetGatekeeper([this](std::string_view, size_t bytes) {
       return parts_.replica.HasRoomFor(bytes + limits_.max_request_bytes) &&
                      !parts_.store.flushes_behind()
                  ? OkStatus()

@@ -1,6 +1,8 @@
 #include "src/http/admission.h"
 
 #include <algorithm>
+#include <map>
+#include <string>
 #include <utility>
 
 #include "src/http/connection.h"
@@ -42,10 +44,14 @@ Admission::~Admission() {
 
 // All admitted requests together may use a quarter of the memory, and so may all waiting ones. The
 // rest is for answers and small requests. A single request may be larger.
-Status Admission::MayEnter(size_t bytes) {
+bool Admission::HasMemoryFor(size_t bytes) const {
   const size_t most = std::min(server_.options.server_budget_bytes / 4, kMostBytes);
-  if (bytes_ > 0 && bytes_ + bytes > most) return NoMemoryForRequest();
-  return server_.gatekeeper ? server_.gatekeeper(coming_bytes_ + bytes) : OkStatus();
+  return bytes_ == 0 || bytes_ + bytes <= most;
+}
+
+Status Admission::MayEnter(std::string_view site, size_t bytes) {
+  if (!HasMemoryFor(bytes)) return NoMemoryForRequest();
+  return server_.gatekeeper ? server_.gatekeeper(site, coming_bytes_ + bytes) : OkStatus();
 }
 
 void Admission::Enter(size_t bytes, Place* place) {
@@ -73,12 +79,19 @@ void Admission::Wait(CallRef call, size_t bytes) {
 void Admission::Review() {
   if (waiting_.empty()) return;
   const env::Time now = server_.env.executor.Now();
-  Status room;
+  // No request passes an earlier one that waits for the same thing: for memory, or for its site.
+  bool memory = true;
+  std::map<std::string, Status> sites;
   std::erase_if(waiting_, [&](const Waiting& request) {
     auto* session = static_cast<Http2Session*>(request.call.session());
     // Drop calls that have ended.
     if (session == nullptr || !session->AwaitsRoom(request.call)) return true;
-    if (room.ok()) room = MayEnter(request.bytes);
+    const std::string& site = session->SiteOf(request.call);
+    Status& room = sites[site];
+    if (room.ok()) {
+      memory = memory && HasMemoryFor(request.bytes);
+      room = memory ? MayEnter(site, request.bytes) : NoMemoryForRequest();
+    }
     // If the request's own connection has no room, others may pass it.
     if (room.ok() && session->LetIn(request.call)) return true;
     if (now < request.until) return false;

@@ -49,7 +49,7 @@ class Admission {
   ~Admission();
 
   // Returns Ok if a request of `bytes` may be admitted now.
-  Status MayEnter(size_t bytes);
+  Status MayEnter(std::string_view site, size_t bytes);
   void Enter(size_t bytes, Place* place);
 
   bool anyone_waits() const { return !waiting_.empty(); }
@@ -61,6 +61,8 @@ class Admission {
   void Review();
 
  private:
+  bool HasMemoryFor(size_t bytes) const;
+
   struct Waiting {
     CallRef call;
     size_t bytes;

@@ -28,11 +28,12 @@ ServerContext::ServerContext(const env::Env& e, const Options& o)
 
 ServerContext::~ServerContext() = default;
 
-Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> stream)
+Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> stream, std::string site)
     : server_(server),
       stream_(std::move(stream)),
       peer_(stream_->PeerName()),
       common_name_(stream_->PeerCommonName()),
+      site_(std::move(site)),
       opened_(server.env.executor.Now()) {
   ++server_.stats.connections;
   ++server_.stats.connections_total;

@@ -63,7 +63,7 @@ struct ServerContext {
 
 class Connection final : public env::StreamHandler, private TimingWheel::Timer {
  public:
-  Connection(ServerContext& server, std::unique_ptr<env::Stream> stream);
+  Connection(ServerContext& server, std::unique_ptr<env::Stream> stream, std::string site);
   ~Connection() override;
 
   void OnData(std::string_view bytes) override;
@@ -83,6 +83,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   ServerContext& server() { return server_; }
   const std::string& peer() const { return peer_; }
   const std::string& common_name() const { return common_name_; }
+  const std::string& site() const { return site_; }  // that of its listener
   bool encrypted() const { return stream_->IsEncrypted(); }
   // Call this when Fill has something to write or finished() has become true.
   void MarkDirty();
@@ -115,6 +116,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   std::unique_ptr<env::Stream> stream_;
   std::string peer_;
   std::string common_name_;  // of the client's verified certificate
+  const std::string site_;
   std::unique_ptr<Session> session_;
   std::string preface_;    // received before the protocol was known
   std::string unwritten_;  // not accepted by the socket yet; charged

@@ -21,6 +21,7 @@
 #include "src/http/cors.h"
 #include "src/http/http2_stream.h"
 #include "src/http/page_policy.h"
+#include "src/http/site_name.h"
 
 namespace cairn::http {
 namespace {
@@ -40,12 +41,15 @@ std::string_view View(beast::string_view s) { return {s.data(), s.size()}; }
 // Collects one request. For our own errors it also sets an HTTP status.
 class RequestParser final : public beast::http::basic_parser<true> {
  public:
-  // `names`: Options::metadata. They must outlive the parser.
-  explicit RequestParser(const std::vector<std::string>& names)
-      : metadata(names.size()), names_(names) {}
+  // `options` must outlive the parser.
+  RequestParser(const Options& options, std::string listeners_site)
+      : site(std::move(listeners_site)),
+        metadata(options.metadata.size()),
+        options_(options),
+        names_(options.metadata) {}
 
   // Valid when the parser is done. All except `body` are valid from the end of the header on.
-  std::string verb, target, host, origin, body;
+  std::string verb, target, host, origin, site, body;
   std::vector<std::string> metadata;
   int version = 11;
   bool expects_continue = false;
@@ -72,10 +76,14 @@ class RequestParser final : public beast::http::basic_parser<true> {
         return Refuse(400, error);
       }
     }
+    if (absl::EqualsIgnoreCase(options_.site_field, absl::string_view(name.data(), name.size()))) {
+      AddSite(View(value), error);
+    }
     switch (field) {
       case beast::http::field::host:
         if (std::exchange(has_host, true)) Refuse(400, error);
         host = View(value);
+        AddSite(SiteOfHost(options_.site_domain, host), error);
         break;
       case beast::http::field::origin:
         origin = View(value);
@@ -118,9 +126,16 @@ class RequestParser final : public beast::http::basic_parser<true> {
   void on_finish_impl(ErrorCode&) override {}
 
   static constexpr size_t kLargeBody = 1 << 20;
+  const Options& options_;
   const std::vector<std::string>& names_;
   uint64_t length_ = 0;  // of the body, if known
 
+  void AddSite(std::string_view name, ErrorCode& error) {
+    const Status named = NameSite(name, &site);
+    if (named.ok()) return;
+    why = named.message();
+    Refuse(400, error);
+  }
   void Refuse(int status, ErrorCode& error) {
     refusal = status;
     error = beast::http::error::bad_value;
@@ -254,7 +269,7 @@ size_t Http1Session::Parse(std::string_view bytes) {
   const size_t all = bytes.size();
   while (!bytes.empty() && Parses() && !closing_) {
     if (std::exchange(parser_spent_, false)) {
-      parser_.emplace(server_.options.metadata);
+      parser_.emplace(server_.options, connection_.site());
       request_since_ = last_progress_;
       parser_->eager(true);
       parser_->header_limit(static_cast<uint32_t>(server_.options.max_header_bytes));
@@ -317,7 +332,8 @@ void Http1Session::Dispatch() {
               "method not allowed\n");
     return;
   }
-  if (!connection_.encrypted() && !IsAllowedHost(server_.options.allowed_hosts, parser_->host)) {
+  if (!connection_.encrypted() && !IsAllowedHost(server_.options.allowed_hosts, parser_->host) &&
+      SiteOfHost(server_.options.site_domain, parser_->host).empty()) {
     RefuseHost();
     return;
   }
@@ -337,6 +353,7 @@ void Http1Session::Dispatch() {
   request.body_whole = !body_open_;
   request.body_stays = true;
   request.metadata = parser_->metadata;
+  request.site = parser_->site;
   request.peer = connection_.peer();
   request.common_name = connection_.common_name();
   const HttpCall call(slot_.Ref(0, request_number_));

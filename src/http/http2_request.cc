@@ -7,6 +7,7 @@
 #include "src/base/check.h"
 #include "src/http/grpc.h"
 #include "src/http/http2_session.h"
+#include "src/http/site_name.h"
 
 namespace cairn::http {
 namespace {
@@ -63,6 +64,14 @@ bool EqualsIgnoringCase(std::string_view text, std::string_view lower) {
                     [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
 }
 
+void RecordSite(Http2Stream& stream, std::string_view name) {
+  const Status named = NameSite(name, &stream.site);
+  if (named.ok()) return;
+  // OnRequestHeaders sends this answer.
+  stream.status = named.code();
+  stream.status_message = named.message();
+}
+
 }  // namespace
 
 void Http2Session::OpenStream(int32_t stream_id) {
@@ -76,6 +85,7 @@ void Http2Session::OpenStream(int32_t stream_id) {
   stream->session = this;
   stream->id = stream_id;
   stream->started = last_receive_;
+  if (!connection_.site().empty()) stream->site = connection_.site();
   if (free_indexes_.empty()) {
     stream->index = static_cast<uint32_t>(streams_.size());
     streams_.emplace_back();
@@ -152,7 +162,10 @@ bool Http2Session::RecordMetadata(Http2Stream& stream, std::string_view name,
     }
     return true;
   }
-  return false;
+  if (name.empty() || name != server_.options.site_field) return false;
+  if (!IsFieldValue(value)) stream.malformed = true;
+  RecordSite(stream, value);
+  return true;
 }
 
 // Known names need no check of each byte, and neither do values that are compared with a fixed set.
@@ -230,6 +243,8 @@ void Http2Session::RecordPseudoHeader(Http2Stream& stream, std::string_view name
     bit = kScheme;
   } else if (name == ":authority") {
     bit = kAuthority;
+    const std::string& domain = server_.options.site_domain;
+    if (!domain.empty()) RecordSite(stream, SiteOfHost(domain, value));
   }
   const bool once = bit != 0 && (stream.pseudo_headers & bit) == 0;
   if (!once || !valid || stream.fields_begun) stream.malformed = true;
@@ -260,7 +275,7 @@ void Http2Session::OnRequestHeaders(Http2Stream& stream) {
     RejectMalformed(stream);
     return;
   }
-  size_t kept = stream.path.size() + stream.verb.size() + stream.origin.size();
+  size_t kept = stream.path.size() + stream.verb.size() + stream.origin.size() + stream.site.size();
   for (const std::string& value : stream.metadata) kept += value.size();
   if (!connection_.TryCharge(kept)) {
     stream.method = nullptr;
@@ -351,9 +366,28 @@ CallInfo Http2Session::InfoOf(const Http2Stream& stream) const {
   info.path = stream.method->stats.path;
   info.peer = connection_.peer();
   info.common_name = connection_.common_name();
+  info.site = stream.site;
   info.metadata = MetadataOf(stream);
   if (stream.has_timeout) info.deadline = last_receive_ + stream.timeout;
   return info;
+}
+
+bool Http2Session::HandOver(CallRef ref) {
+  Http2Stream* stream = Find(ref);
+  if (stream == nullptr || stream->answered || !stream->grpc()) return false;
+  const std::optional<Suspended> suspended = Suspend(stream->handler, stream->maker);
+  if (!suspended) return false;
+  Restart(*stream->method, InfoOf(*stream), ref, *suspended, stream->remote_closed,
+          stream->handler);
+  return true;
+}
+
+void Http2Session::Evict(CallRef ref, const Status& why) {
+  Http2Stream* stream = Find(ref);
+  if (stream == nullptr) return;
+  if (!stream->grpc()) return Session::Evict(ref, why);
+  Finish(ref, why);
+  stream->handler.reset();
 }
 
 void Http2Session::OnBody(Http2Stream& stream, std::string_view chunk) {
@@ -427,7 +461,7 @@ bool Http2Session::Reserve(Http2Stream& stream, GrpcPrefix prefix) {
   }
   Status room = OkStatus();
   if (!server_.admission.anyone_waits()) {
-    room = server_.admission.MayEnter(size);
+    room = server_.admission.MayEnter(stream.site, size);
     if (room.ok() && TakeRoom(stream, size)) return true;
   }
   if (!server_.admission.MayWait()) {
@@ -643,6 +677,7 @@ void Http2Session::DispatchHttp(Http2Stream& stream, std::string_view body, bool
   request.body = body;
   request.body_whole = whole;
   request.body_stays = !whole;
+  request.site = stream.site;
   request.metadata = MetadataOf(stream);
   request.peer = connection_.peer();
   request.common_name = connection_.common_name();

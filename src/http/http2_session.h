@@ -69,11 +69,15 @@ class Http2Session final : public Session {
   size_t HttpSend(CallRef ref, std::string piece) override;
   void HttpEnd(CallRef ref) override;
   void HttpBreak(CallRef ref) override;
+  bool Holds(CallRef ref) const override { return Find(ref) != nullptr; }
+  bool HandOver(CallRef ref) override;
+  void Evict(CallRef ref, const Status& why) override;
 
   void OnDeadline(Http2Stream& stream);
 
   // ---- For Admission: a large request that waits.
   bool AwaitsRoom(CallRef call) const;
+  const std::string& SiteOf(CallRef call) const { return Find(call)->site; }
   // Returns false if the connection has no memory for it now.
   bool LetIn(CallRef call);
   void RefuseWaiting(CallRef call, const Status& why);

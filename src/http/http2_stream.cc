@@ -94,6 +94,7 @@ void Http2Stream::Reset() {
   ClearString(path);
   ClearString(verb);
   ClearString(origin);
+  ClearString(site);
   for (std::string& value : metadata) ClearString(value);
   grpc_content_type = bad_encoding = bad_timeout = false;
   header_too_large = has_timeout = malformed = fields_begun = false;

@@ -79,7 +79,7 @@ struct Http2Stream final : TimingWheel::Timer {
   env::Time started;  // when the first header arrived
   Method* method = nullptr;
   HttpRoute* http_route = nullptr;
-  std::string path, verb, origin;
+  std::string path, verb, origin, site;
   // The values of Options::metadata. The strings keep their memory for the next call. There are none
   // until a call has brought metadata.
   std::vector<std::string> metadata;

@@ -96,7 +96,7 @@ class LargeRequestTest : public IdleTest {
  protected:
   void SetUp() override {
     Start(Hello() + Frame(kSettings, kAck, 0));
-    server_->SetGatekeeper([this](size_t bytes) {
+    server_->SetGatekeeper([this](std::string_view, size_t bytes) {
       return bytes <= room_ ? OkStatus() : Status(StatusCode::kResourceExhausted, "no room");
     });
   }

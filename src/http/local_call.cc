@@ -8,14 +8,18 @@
 namespace cairn::http {
 
 LocalSession::LocalSession(env::Executor& executor, const Options& options, Method& method,
-                           const CallInfo& info, LocalReceiver* receiver)
+                           const CallInfo& info, LocalReceiver* receiver,
+                           FollowingReceiver* follower)
     : executor_(executor),
       started_(executor.Now()),
       max_message_bytes_(options.max_request_bytes),
       method_(method),
       receiver_(receiver),
+      follower_(follower),
       peer_(info.peer),
       common_name_(info.common_name),
+      site_(info.site),
+      resumed_(info.resumed),
       known_(info.known),
       metadata_(info.metadata.begin(), info.metadata.end()),
       deadline_(info.deadline) {
@@ -30,7 +34,9 @@ LocalSession::LocalSession(env::Executor& executor, const Options& options, Meth
       if (handler_ != nullptr) handler_->OnCancelled();
     });
   }
-  if (streaming()) handler_ = method_.stream(Info(), StreamCall(slot_.Ref(0, 0)));
+  if (!streaming_) return;
+  handler_ = method_.stream(Info(), StreamCall(slot_.Ref(0, 0)));
+  std::string().swap(resumed_);
 }
 
 LocalSession::~LocalSession() {
@@ -47,7 +53,9 @@ CallInfo LocalSession::Info() const {
           .common_name = common_name_,
           .known = known_,
           .deadline = deadline_,
-          .metadata = metadata_};
+          .metadata = metadata_,
+          .site = site_,
+          .resumed = resumed_};
 }
 
 void LocalSession::Send(std::string_view message) {
@@ -66,6 +74,7 @@ void LocalSession::Send(std::string_view message) {
 }
 
 void LocalSession::HalfClose() {
+  half_closed_ = true;
   if (!done_ && streaming()) handler_->OnHalfClose();
 }
 
@@ -92,6 +101,25 @@ void LocalSession::Finish(CallRef, const Status& status) {
   if (std::exchange(done_, true)) return;
   Count(status.code());
   receiver_->OnDone(status);
+}
+
+bool LocalSession::HandOver(CallRef ref) {
+  if (done_) return false;
+  std::optional<Suspended> suspended = Suspend(handler_, maker_);
+  if (!suspended) return false;
+  if (follower_ == nullptr) {
+    Restart(method_, Info(), ref, *suspended, half_closed_, handler_);
+  } else {
+    done_ = true;
+    follower_->OnSuspended(*std::move(suspended));
+  }
+  return true;
+}
+
+void LocalSession::Evict(CallRef ref, const Status& why) {
+  Finish(ref, why);
+  handler_.reset();
+  maker_.reset();
 }
 
 size_t LocalSession::UnsentBytes(CallRef) const { return done_ ? 0 : receiver_->unsent_bytes(); }

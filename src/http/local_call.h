@@ -16,11 +16,13 @@ namespace cairn::http {
 
 class LocalSession final : public Session, public LocalCall {
  public:
+  // `follower` is null, or the same as `receiver`.
   LocalSession(env::Executor& executor, const Options& options, Method& method,
-               const CallInfo& info, LocalReceiver* receiver);
+               const CallInfo& info, LocalReceiver* receiver,
+               FollowingReceiver* follower = nullptr);
   ~LocalSession() override;
 
-  bool streaming() const override { return method_.stats.stream; }
+  bool streaming() const override { return streaming_; }
   void Send(std::string_view message) override;
   void HalfClose() override;
   void Drained() override;
@@ -48,6 +50,9 @@ class LocalSession final : public Session, public LocalCall {
   size_t HttpSend(CallRef, std::string) override { return 0; }
   void HttpEnd(CallRef) override {}
   void HttpBreak(CallRef) override {}
+  bool Holds(CallRef) const override { return true; }
+  bool HandOver(CallRef ref) override;
+  void Evict(CallRef ref, const Status& why) override;
 
  private:
   CallInfo Info() const;
@@ -56,10 +61,13 @@ class LocalSession final : public Session, public LocalCall {
   env::Executor& executor_;
   const env::Time started_;
   const size_t max_message_bytes_;
-  Method& method_;
+  Method& method_;  // may be gone once the call is done
+  const bool streaming_ = method_.stats.stream;
   LocalReceiver* const receiver_;
+  FollowingReceiver* const follower_;
   // For the CallInfo. A unary handler only runs once its message has arrived.
-  const std::string peer_, common_name_;
+  const std::string peer_, common_name_, site_;
+  std::string resumed_;
   const std::shared_ptr<const void> known_;
   std::vector<std::string> metadata_;
   const env::Time deadline_;
@@ -69,6 +77,7 @@ class LocalSession final : public Session, public LocalCall {
   // Kept until the end, because one of its own calls may end this session.
   std::unique_ptr<AnswerMaker> maker_;
   uint64_t left_ = 0;  // for an answer in pieces
+  bool half_closed_ = false;
   bool done_ = false;
 };
 

@@ -7,6 +7,29 @@
 
 namespace cairn::http {
 
+std::optional<Suspended> Suspend(std::unique_ptr<StreamHandler>& handler,
+                                 std::unique_ptr<AnswerMaker>& maker) {
+  if (handler == nullptr && maker == nullptr) return std::nullopt;
+  std::optional<Suspended> suspended = handler != nullptr ? handler->Suspend() : maker->Suspend();
+  if (suspended) {
+    handler.reset();
+    maker.reset();
+  }
+  return suspended;
+}
+
+void Restart(Method& method, CallInfo info, CallRef call, const Suspended& suspended,
+             bool half_closed, std::unique_ptr<StreamHandler>& handler) {
+  info.resumed = suspended.state;
+  if (method.unary) return method.unary(info, suspended.messages.at(0), UnaryCall(call));
+  const StreamCall stream(call);
+  handler = method.stream(info, stream);
+  for (const std::string& message : suspended.messages) {
+    if (!stream.cancelled()) handler->OnMessage(message);
+  }
+  if (half_closed && !stream.cancelled()) handler->OnHalfClose();
+}
+
 Method& Router::Add(const std::string& path) {
   auto method = std::make_unique<Method>();
   method->stats.path = path;

@@ -21,6 +21,13 @@ struct Method {
   MethodStats stats;
 };
 
+// Asks whichever of the two a call has to give the call up, and destroys it if it does.
+std::optional<Suspended> Suspend(std::unique_ptr<StreamHandler>& handler,
+                                 std::unique_ptr<AnswerMaker>& maker);
+// Gives a suspended call to `method` again. A stream gets a new `handler`.
+void Restart(Method& method, CallInfo info, CallRef call, const Suspended& suspended,
+             bool half_closed, std::unique_ptr<StreamHandler>& handler);
+
 struct HttpRoute {
   HttpHandler handler;
   bool streams = false;  // accepts an incomplete body

@@ -51,9 +51,11 @@ class ServerImpl final : public Server {
         context_.env.executor, context_.options, *method, info, receiver));
   }
 
-  Result<env::Address> Listen(const env::Address& address) override {
+  Result<env::Address> ListenFor(std::string site, const env::Address& address) override {
     Result<std::unique_ptr<env::Listener>> listener = context_.env.network.Listen(
-        address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
+        address, [this, site = std::move(site)](std::unique_ptr<env::Stream> stream) {
+          Accept(std::move(stream), site);
+        });
     if (!listener.ok()) return listener.status();
     listeners_.push_back(*std::move(listener));
     return listeners_.back()->BoundTo();
@@ -72,12 +74,14 @@ class ServerImpl final : public Server {
     flush_.Request();  // needed if there is no connection
   }
 
+  void DestroyRetired() override { std::exchange(context_.retired, {}).clear(); }
+
   const Options& options() const override { return context_.options; }
   ServerStats stats() const override { return context_.stats; }
   std::vector<MethodStats> method_stats() const override { return context_.router.method_stats(); }
 
  private:
-  void Accept(std::unique_ptr<env::Stream> stream) {
+  void Accept(std::unique_ptr<env::Stream> stream, const std::string& site) {
     if (context_.draining) return;
     if (connections_.size() >= context_.options.max_connections) {
       if (!std::exchange(crowded_, true)) {
@@ -86,7 +90,7 @@ class ServerImpl final : public Server {
       }
       return;
     }
-    auto connection = std::make_unique<Connection>(context_, std::move(stream));
+    auto connection = std::make_unique<Connection>(context_, std::move(stream), site);
     Connection* key = connection.get();
     connections_.emplace(key, Accepted{++accepted_, std::move(connection)});
   }
@@ -105,7 +109,7 @@ class ServerImpl final : public Server {
 
   // Runs at the end of a turn, so that each connection needs only one write.
   void Flush() {
-    std::exchange(context_.retired, {}).clear();
+    DestroyRetired();
     context_.admission.Review();
     flushing_.swap(context_.dirty);
     for (Connection* connection : flushing_) {

@@ -19,6 +19,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -66,6 +67,16 @@ struct CallInfo {
   env::Time deadline = env::Time::Never();  // from grpc-timeout
   // The values of the fields that Options::metadata names, in that order. Missing ones are empty.
   std::span<const std::string> metadata = {};
+  std::string_view site = {};  // the one that the client names (sites.h); empty: none
+  // Suspended::state, if the call began with another handler. No client can set it.
+  std::string_view resumed = {};
+};
+
+// What another handler of the same method needs to go on with a call.
+struct Suspended {
+  std::string state = {};  // it finds this in CallInfo::resumed
+  // It gets these as if the client had sent them. A unary call has exactly one.
+  std::vector<std::string> messages = {};
 };
 
 // Makes an answer that takes time or is sent in pieces. The call owns it after Attach and destroys
@@ -80,6 +91,8 @@ class AnswerMaker {
   // without the complete body. `body` is everything so far and is valid until the next call.
   // `whole`: the body is complete.
   virtual void OnBody(std::string_view /*body*/, bool /*whole*/) {}
+  // Like StreamHandler::Suspend.
+  virtual std::optional<Suspended> Suspend() { return std::nullopt; }
 };
 
 // The maximum size of a message in the clients' protobuf libraries, whatever their settings.
@@ -115,6 +128,7 @@ class UnaryCall {
   // The call has ended: it was answered, the client has reset the stream or gone, or its deadline
   // has passed. Any work for it can stop.
   bool cancelled() const;
+  CallRef ref() const { return ref_; }
 
  private:
   CallRef ref_;
@@ -146,6 +160,7 @@ class StreamCall {
   void Abort(const Status& status);  // like UnaryCall::Abort
   size_t unsent_bytes() const;
   bool cancelled() const;
+  CallRef ref() const { return ref_; }
 
  private:
   CallRef ref_;
@@ -161,6 +176,9 @@ class StreamHandler {
   // called after Finish.
   virtual void OnCancelled() = 0;
   virtual void OnDrained() {}  // unsent_bytes() is zero; called in a later turn than the last Send
+  // Gives the call up, so that another handler goes on with it. This one must not use the call
+  // afterwards, and is destroyed. nullopt: it cannot do that, or not now.
+  virtual std::optional<Suspended> Suspend() { return std::nullopt; }
 };
 
 // The caller of a method within the process, see Server::StartLocal.
@@ -176,6 +194,13 @@ class LocalReceiver {
   virtual size_t unsent_bytes() const = 0;
   // The last event. It may come within any call on the LocalCall, which must not be destroyed then.
   virtual void OnDone(const Status& status) = 0;
+};
+
+// The caller of a method who finds the next handler itself when the call is suspended.
+class FollowingReceiver : public LocalReceiver {
+ public:
+  // Comes instead of OnDone, and the same rule holds.
+  virtual void OnSuspended(Suspended suspended) = 0;
 };
 
 class LocalCall {
@@ -200,6 +225,7 @@ struct HttpRequest {
   std::string_view peer;
   std::string_view common_name = {};      // as in CallInfo
   std::span<const std::string> metadata;  // as in CallInfo
+  std::string_view site = {};             // as in CallInfo
 };
 
 class HttpCall {
@@ -217,6 +243,7 @@ class HttpCall {
   void Break();
   size_t unsent_bytes() const;
   bool cancelled() const;
+  CallRef ref() const { return ref_; }
 
  private:
   CallRef ref_;
@@ -228,8 +255,8 @@ using UnaryHandler =
 using StreamFactory =
     absl::AnyInvocable<std::unique_ptr<StreamHandler>(const CallInfo& info, StreamCall call)>;
 using HttpHandler = absl::AnyInvocable<void(const HttpRequest& request, HttpCall call)>;
-// Returns Ok if there is room for large requests of `bytes` in total.
-using Gatekeeper = absl::AnyInvocable<Status(size_t bytes)>;
+// Returns Ok if `site` has room for large requests of `bytes` in total.
+using Gatekeeper = absl::AnyInvocable<Status(std::string_view site, size_t bytes)>;
 
 struct Options {
   size_t max_request_bytes = 1572864 + 512 * 1024;  // for one message: etcd's limit plus its slack
@@ -263,6 +290,10 @@ struct Options {
   std::vector<std::string> cors_origins;
   // The host names that HTTP requests without TLS may be sent to; empty: all. See allowed_hosts.h.
   std::vector<std::string> allowed_hosts;
+  // A request names the site NAME by the value of this field, which is in lower case, or by the host
+  // NAME.DOMAIN. Either may be empty. A request that names two different sites is refused.
+  std::string site_field;
+  std::string site_domain;
 
   // An HTTP body may contain a message as JSON. Base64 turns 3 bytes into 4 characters, and escapes
   // take more.
@@ -301,19 +332,16 @@ struct MethodStats {
   }
 };
 
-class Server {
+// Where services register their handlers: a whole server, or one of its sites (sites.h).
+class Routes {
  public:
-  static std::unique_ptr<Server> Create(env::Env env, const Options& options);
-  virtual ~Server() = default;
+  virtual ~Routes() = default;
 
   virtual void HandleUnary(std::string path, UnaryHandler handler) = 0;
   virtual void HandleStream(std::string path, StreamFactory factory) = 0;
   // If `prefix` ends with '/', it covers the whole subtree, otherwise only this path. The longest
   // match wins.
   virtual void HandleHttp(std::string prefix, HttpHandler handler) = 0;
-  // Like HandleHttp, for one path. The handler may be called before the body is complete, because a
-  // client may leave it open to send more later.
-  virtual void HandleHttpStream(std::string path, HttpHandler handler) = 0;
   // Asked when the length of a unary gRPC request above 32 KiB becomes known, with the total size
   // of all such requests being received. While it returns an error, the request waits and its body
   // is not read. If it waits too long, it is refused with that error (admission.h).
@@ -326,14 +354,30 @@ class Server {
   virtual Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
                                                         LocalReceiver* receiver) = 0;
 
-  virtual Result<env::Address> Listen(const env::Address& address) = 0;
+  // These are of the whole server.
+  virtual const Options& options() const = 0;
+  virtual ServerStats stats() const = 0;
+  virtual std::vector<MethodStats> method_stats() const = 0;
+};
+
+class Server : public Routes {
+ public:
+  static std::unique_ptr<Server> Create(env::Env env, const Options& options);
+
+  // Like HandleHttp, for one path. The handler may be called before the body is complete, because a
+  // client may leave it open to send more later.
+  virtual void HandleHttpStream(std::string path, HttpHandler handler) = 0;
+
+  Result<env::Address> Listen(const env::Address& address) { return ListenFor({}, address); }
+  // All requests to this address name `site`.
+  virtual Result<env::Address> ListenFor(std::string site, const env::Address& address) = 0;
   // Stops accepting connections and notifies the clients with two GOAWAYs. Calls may finish until
   // `grace` has passed. Then all connections are closed, and `done` runs.
   virtual void Shutdown(env::Duration grace, env::Task done) = 0;
 
-  virtual const Options& options() const = 0;
-  virtual ServerStats stats() const = 0;
-  virtual std::vector<MethodStats> method_stats() const = 0;
+  // Destroys the makers of calls that have ended, which otherwise live until the end of the turn.
+  // None of them may be running.
+  virtual void DestroyRetired() = 0;
 };
 
 }  // namespace cairn::http

@@ -93,6 +93,18 @@ class Session {
   virtual void HttpEnd(CallRef ref) = 0;
   virtual void HttpBreak(CallRef ref) = 0;
 
+  // ---- For the site that serves a call. No handler or maker of the call may be running. ----
+
+  // Whether the call is open, or its handler or maker still belongs to this session.
+  virtual bool Holds(CallRef ref) const { return !Cancelled(ref); }
+  // Suspends the call and starts it again. False: its handler does not give it up.
+  virtual bool HandOver(CallRef) { return false; }
+  // Ends the call if it is open. Its handler is destroyed, and its maker destroyed or retired.
+  virtual void Evict(CallRef ref, const Status& why) {
+    HttpReply(ref, 503, "text/plain; charset=utf-8", why.message() + "\n");
+    HttpBreak(ref);
+  }
+
  protected:
   SessionSlotHolder slot_;
 };

@@ -141,6 +141,34 @@ WatchWish WatchHub::WishOf(WatchStreamId stream, int64_t id) {
   return wish;
 }
 
+std::optional<WatchHub::SavedStream> WatchHub::Save(
+    WatchStreamId stream, absl::AnyInvocable<void(const WatchSpec&)> visit) {
+  Stream& s = streams_[stream.value];
+  const auto busy = [](const WatchPass& pass) { return pass.gathering() || !pass.empty(); };
+  if (failed_ || busy(live_) || (s.behind > 0 && busy(late_))) return std::nullopt;
+  for (const int64_t id : IdsOf(stream)) {
+    const Watch& w = watches_[FindWatch(s, id)];
+    int64_t next = w.next();
+    if (w.place == WatchPlace::kSynced) next = std::max(next, position_ + 1);
+    if (w.place == WatchPlace::kMember) next = std::max(next, cohorts_[w.cohort].next);
+    const WatchWish wish = WishOf(stream, id);
+    visit({.keys = {wish.key, wish.range_end},
+           .start_revision = next,
+           .id = id,
+           .no_put = wish.no_put,
+           .no_delete = wish.no_delete,
+           .prev_kv = wish.prev_kv,
+           .fragment = (w.flags & kFragment) != 0,
+           .progress = (w.flags & kProgress) != 0});
+  }
+  return SavedStream{s.next_id, s.progress_wanted};
+}
+
+void WatchHub::Restore(WatchStreamId stream, const SavedStream& saved) {
+  streams_[stream.value].next_id = saved.next_id;
+  if (saved.progress_wanted) RequestProgress(stream);
+}
+
 int64_t WatchHub::IdOf(uint32_t watch) const {
   const int32_t id = watches_[watch].id;
   return id == kLongId ? long_ids_.at(watch) : id;

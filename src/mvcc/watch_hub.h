@@ -33,6 +33,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -152,6 +153,17 @@ class WatchHub {
   std::vector<int64_t> IdsOf(WatchStreamId stream);
   // The watch must exist.
   WatchWish WishOf(WatchStreamId stream, int64_t id);
+  // For moving a stream to the hub of another member. Calls `visit` for each watch, with the first
+  // revision that it has not been given as its start. nullopt: that is not known now, because events
+  // are being handed out.
+  struct SavedStream {
+    int64_t next_id;
+    bool progress_wanted;
+  };
+  std::optional<SavedStream> Save(WatchStreamId stream,
+                                  absl::AnyInvocable<void(const WatchSpec&)> visit);
+  // Call this at the other hub, after the watches were created there.
+  void Restore(WatchStreamId stream, const SavedStream& saved);
   // The receiver has room again.
   void Resume(WatchStreamId stream);
 
