@@ -14,7 +14,6 @@
 #include "src/base/check.h"
 #include "src/base/slots.h"
 #include "src/env/posix/error.h"
-#include "src/env/posix/worker.h"
 
 namespace cairn::env::posix {
 namespace {
@@ -212,7 +211,7 @@ TimerId Loop::Schedule(Time at, Task task) {
 }
 
 std::unique_ptr<Worker> Loop::NewWorker(std::string_view name, Priority priority) {
-  return MakeThreadWorker(this, name, priority);
+  return workers_.NewWorker(*this, name, priority);
 }
 
 FdToken Loop::Register(FdHandler* handler) {

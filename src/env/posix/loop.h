@@ -29,6 +29,7 @@
 #include "src/base/status.h"
 #include "src/env/executor.h"
 #include "src/env/posix/timers.h"
+#include "src/env/posix/worker.h"
 
 namespace cairn::env::posix {
 
@@ -122,6 +123,7 @@ class Loop final : public Executor {
   std::vector<FdToken> woken_;
   std::vector<FdToken> waking_;  // the part of woken_ that the current turn handles
   TimerQueue timers_;
+  WorkerPools workers_;
   std::vector<Task> turn_end_;
   std::vector<Task> running_;  // the part of posted_ that the current turn handles
   std::array<epoll_event, kEventsPerTurn> events_;

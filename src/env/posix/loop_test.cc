@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -294,6 +295,35 @@ TEST(WorkerTest, WorkRunsInOrderOnItsThreadAndDoneOnTheLoop) {
   EXPECT_TRUE(TurnUntil(loop, [&] { return done.size() == 3; }));
   EXPECT_THAT(worked, ElementsAre(0, 1, 2));
   EXPECT_THAT(done, ElementsAre(0, 1, 2));
+}
+
+TEST(WorkerTest, WorkersOfOneNameShareThreadsAndPassABlockedOne) {
+  Loop loop;
+  std::atomic<bool> finish{false};
+  const auto blocked = loop.NewWorker("shared", Priority::kBackground);
+  blocked->Run([&] { finish.wait(false); }, nullptr);
+  constexpr size_t kWorkers = 100, kJobs = 5;
+  std::vector<std::vector<std::thread::id>> ran_on(kWorkers);
+  std::vector<std::unique_ptr<Worker>> workers;
+  size_t done = 0;
+  for (auto& ids : ran_on) {
+    workers.push_back(loop.NewWorker("shared", Priority::kBackground));
+    for (size_t job = 0; job < kJobs; ++job) {
+      workers.back()->Run(
+          [&ids, job] {
+            EXPECT_EQ(ids.size(), job);
+            ids.push_back(std::this_thread::get_id());
+          },
+          [&] { ++done; });
+    }
+  }
+  EXPECT_TRUE(TurnUntil(loop, [&] { return done == kWorkers * kJobs; }));
+  workers.clear();  // does not wait for the blocked one
+  finish = true;
+  finish.notify_one();
+  std::set<std::thread::id> threads;
+  for (const auto& ids : ran_on) threads.insert(ids.begin(), ids.end());
+  EXPECT_LT(threads.size(), WorkerPools::kMostBackground);
 }
 
 TEST(WorkerTest, ABackgroundWorkerGivesWay) {

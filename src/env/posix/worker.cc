@@ -6,100 +6,150 @@
 
 #include <condition_variable>
 #include <deque>
+#include <list>
 #include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 namespace cairn::env::posix {
-namespace {
 
-constexpr int kBackgroundNice = 10;
-
-class ThreadWorker final : public Worker {
+class ThreadPool {
  public:
-  ThreadWorker(Executor* executor, std::string_view name, Priority priority)
-      : executor_(executor), priority_(priority), life_(std::make_shared<Life>()) {
+  struct Job {
+    Task work;
+    Task done;
+  };
+  // One worker's. It is in ready_ exactly when it has jobs and none of its own runs.
+  struct Queue {
+    std::list<Job> jobs;   // guarded by mutex_
+    bool running = false;  // guarded by mutex_
+    // Shared with tasks posted to the loop, which may run after the worker is destroyed.
+    const std::shared_ptr<bool> closed = std::make_shared<bool>(false);
+  };
+
+  ThreadPool(Executor& executor, std::string_view name, Priority priority)
+      : executor_(executor),
+        name_(name.substr(0, 15)),
+        background_(priority == Priority::kBackground) {
+    AddThread();
+  }
+  ThreadPool(const ThreadPool&) = delete;
+  ThreadPool& operator=(const ThreadPool&) = delete;
+
+  ~ThreadPool() {
+    {
+      const std::lock_guard lock(mutex_);
+      stop_ = true;
+    }
+    wake_.notify_all();
+    for (std::thread& thread : threads_) thread.join();
+  }
+
+  void Add(Queue& queue, Job job) {
+    std::unique_lock lock(mutex_);
+    queue.jobs.push_back(std::move(job));
+    if (queue.running || queue.jobs.size() > 1) return;
+    ready_.push_back(&queue);
+    const bool all_busy = running_ + ready_.size() > threads_.size();
+    lock.unlock();
+    wake_.notify_one();
+    const size_t most = background_ ? WorkerPools::kMostBackground : WorkerPools::kMostOrdinary;
+    if (all_busy && threads_.size() < most) AddThread();
+  }
+
+  void Close(Queue& queue) {
+    *queue.closed = true;
+    std::unique_lock lock(mutex_);
+    std::list<Job> dropped = std::exchange(queue.jobs, {});
+    std::erase(ready_, &queue);
+    lock.unlock();
+    dropped.clear();
+    lock.lock();
+    finished_.wait(lock, [&queue] { return !queue.running; });
+  }
+
+ private:
+  static constexpr int kBackgroundNice = 10;
+
+  void AddThread() {
     // Only the loop's thread handles signals. A new thread inherits the signal mask of its creator.
     sigset_t all;
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    thread_ = std::thread([this] { Main(); });
+    threads_.emplace_back([this] { Main(); });
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    pthread_setname_np(thread_.native_handle(), std::string(name.substr(0, 15)).c_str());
+    pthread_setname_np(threads_.back().native_handle(), name_.c_str());
   }
-  ThreadWorker(const ThreadWorker&) = delete;
-  ThreadWorker& operator=(const ThreadWorker&) = delete;
-
-  ~ThreadWorker() override {
-    life_->over = true;
-    std::deque<Job> dropped;
-    {
-      const std::lock_guard lock(mutex_);
-      stop_ = true;
-      dropped.swap(jobs_);
-    }
-    wake_.notify_one();
-    dropped.clear();
-    thread_.join();
-  }
-
-  void Run(Task work, Task done) override {
-    {
-      const std::lock_guard lock(mutex_);
-      jobs_.push_back({std::move(work), std::move(done)});
-    }
-    wake_.notify_one();
-  }
-
- private:
-  struct Job {
-    Task work;
-    Task done;
-  };
-  // Shared with tasks posted to the loop, which may run after the worker is destroyed. Only used on
-  // the loop's thread.
-  struct Life {
-    bool over = false;
-  };
 
   void Main() {
     // Ignore errors, because the worker also works at normal priority.
-    if (priority_ == Priority::kBackground) (void)setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+    if (background_) (void)setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+    std::unique_lock lock(mutex_);
     while (true) {
-      Job job;
-      {
-        std::unique_lock lock(mutex_);
-        wake_.wait(lock, [this] { return stop_ || !jobs_.empty(); });
-        if (stop_) return;
-        job = std::move(jobs_.front());
-        jobs_.pop_front();
-      }
+      wake_.wait(lock, [this] { return stop_ || !ready_.empty(); });
+      if (stop_) return;
+      Queue& queue = *ready_.front();
+      ready_.pop_front();
+      Job job = std::move(queue.jobs.front());
+      queue.jobs.pop_front();
+      queue.running = true;
+      ++running_;
+      lock.unlock();
       job.work();
       // Also returns the job to the loop, so that what it holds is destroyed on the thread that
       // created it.
-      executor_->Post([life = life_, back = std::move(job)]() mutable {
-        if (!life->over && back.done) back.done();
+      executor_.Post([closed = queue.closed, back = std::move(job)]() mutable {
+        if (!*closed && back.done) back.done();
       });
+      lock.lock();
+      queue.running = false;
+      --running_;
+      if (!queue.jobs.empty()) ready_.push_back(&queue);
+      finished_.notify_one();
     }
   }
 
-  Executor* const executor_;
-  const Priority priority_;
-  const std::shared_ptr<Life> life_;
+  Executor& executor_;
+  const std::string name_;
+  const bool background_;
+  std::vector<std::thread> threads_;  // only used on the loop
   std::mutex mutex_;
-  std::condition_variable wake_;
-  std::deque<Job> jobs_;  // guarded by mutex_
-  bool stop_ = false;     // guarded by mutex_
-  std::thread thread_;
+  std::condition_variable wake_;      // the threads wait for it
+  std::condition_variable finished_;  // the loop waits for it
+  std::deque<Queue*> ready_;          // guarded by mutex_
+  size_t running_ = 0;                // guarded by mutex_
+  bool stop_ = false;                 // guarded by mutex_
+};
+
+namespace {
+
+class PooledWorker final : public Worker {
+ public:
+  explicit PooledWorker(std::shared_ptr<ThreadPool> pool) : pool_(std::move(pool)) {}
+  PooledWorker(const PooledWorker&) = delete;
+  PooledWorker& operator=(const PooledWorker&) = delete;
+  ~PooledWorker() override { pool_->Close(queue_); }
+
+  void Run(Task work, Task done) override {
+    pool_->Add(queue_, {std::move(work), std::move(done)});
+  }
+
+ private:
+  const std::shared_ptr<ThreadPool> pool_;
+  ThreadPool::Queue queue_;
 };
 
 }  // namespace
 
-std::unique_ptr<Worker> MakeThreadWorker(Executor* executor, std::string_view name,
-                                         Priority priority) {
-  return std::make_unique<ThreadWorker>(executor, name, priority);
+std::unique_ptr<Worker> WorkerPools::NewWorker(Executor& executor, std::string_view name,
+                                               Priority priority) {
+  std::weak_ptr<ThreadPool>& known = pools_[{std::string(name), priority}];
+  std::shared_ptr<ThreadPool> pool = known.lock();
+  if (pool == nullptr) known = pool = std::make_shared<ThreadPool>(executor, name, priority);
+  return std::make_unique<PooledWorker>(std::move(pool));
 }
 
 }  // namespace cairn::env::posix
