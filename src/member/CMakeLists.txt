@@ -1,10 +1,12 @@
 # One member of a cluster: everything but its front ends. The simulator runs it too.
 cairn_library(member
   SOURCES failure_handler.cc file_sets.cc group_member.cc group_state.cc host.cc incoming_set.cc log_folder.cc
-    lost_log.cc member_log.cc offered_snapshot.cc peer_book.cc rehearsal.cc scrubber.cc snapshot_fetcher.cc
+    lost_log.cc member_log.cc offered_snapshot.cc open_queue.cc peer_book.cc rehearsal.cc scrubber.cc snapshot_fetcher.cc
     snapshot_link.cc snapshot_search.cc snapshot_source.cc snapshots.cc
   DEPS cairn_snapshot cairn_etcd_backup cairn_etcd_leader cairn_proto cairn_version cairn_membership cairn_mvcc cairn_replica
     cairn_transport cairn_wal absl::strings)
+
+cairn_test(member_open_queue_test SOURCES open_queue_test.cc DEPS cairn_member)
 
 # The files of a real member.
 cairn_library(member_rocksdb

@@ -30,6 +30,7 @@
 
 namespace cairn::mvcc {
 
+class MemoryBudget;
 class SortedFiles;
 
 // main: the transaction; sub: the change within it, from 0.
@@ -263,6 +264,9 @@ struct StoreOptions {
   // Rebuilds the family `latest` in the background if the files do not say that it is right. Set
   // this to false if the files are only read. The store then does not use such a family.
   bool rebuilds_latest = true;
+  // If set, the store divides the memory above with the other stores of this budget, which outlives
+  // it.
+  MemoryBudget* budget = nullptr;
 };
 
 struct StoreStats {

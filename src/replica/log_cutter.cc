@@ -9,6 +9,13 @@
 namespace cairn::replica {
 
 void LogCutter::Cut() {
+  const LogIndex old = HoldingBack();
+  if (std::max(flushed_, machine_.durable().index) < std::min(old, machine_.applied().index)) {
+    flushed_ = machine_.applied().index;
+    machine_.Flush();
+  }
+  const LogIndex worthwhile = last_cut_ + (old == LogIndex() ? options_.least_cut_entries : 1);
+  if (machine_.applied().index < worthwhile && !held_at_) return;
   const raft::NodeStatus status = node_.status();
   LimitHold(status);
   LogIndex upto = machine_.durable().index;
@@ -19,10 +26,20 @@ void LogCutter::Cut() {
     least = std::max(least, LogIndex(upto.value - *behind));
   }
   upto = std::max(least, std::min(upto, status.everywhere));
-  if (upto < last_cut_ + options_.least_cut_entries) return;
+  if (upto < worthwhile) return;
   const std::optional<Term> term = node_.TermAt(upto);
   CHECK(term.has_value(), "the log holds everything above its last cut");
   CutAt({*term, upto});
+}
+
+// The last of the entries that keep a very old segment, and with it all that other groups have
+// written since. 0: there are none. The age differs by group, so that not all flush at once.
+LogIndex LogCutter::HoldingBack() const {
+  constexpr uint64_t kSteps = 64;
+  const uint64_t most = options_.max_log_ahead_bytes;
+  const uint64_t earlier = most / 2 / kSteps * (options_.group.value % kSteps);
+  const wal::Reach reach = wal_.ReachOf(options_.group);
+  return reach.bytes > most - earlier ? reach.oldest_until : LogIndex();
 }
 
 void LogCutter::CutThrough(LogIndex index) {
@@ -57,7 +74,7 @@ void LogCutter::LimitHold(const raft::NodeStatus& status) {
 // The index after which the log takes at most `bytes`, assuming that all entries have the same
 // size.
 LogIndex LogCutter::NewestFrom(const raft::NodeStatus& status, uint64_t bytes) const {
-  const uint64_t retained = wal_.stats().retained_bytes;
+  const uint64_t retained = wal_.ReachOf(options_.group).bytes;
   if (retained <= bytes) return LogIndex(0);
   const double part = static_cast<double>(bytes) / static_cast<double>(retained);
   const auto entries = static_cast<double>(status.last_index.value - last_cut_.value);

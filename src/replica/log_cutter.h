@@ -16,7 +16,7 @@ namespace cairn::replica {
 class LogCutter {
  public:
   // `base`: where the log begins.
-  LogCutter(const Options& options, raft::RawNode& node, wal::Wal& wal, const StateMachine& machine,
+  LogCutter(const Options& options, raft::RawNode& node, wal::Wal& wal, StateMachine& machine,
             LogIndex base)
       : options_(options), node_(node), wal_(wal), machine_(machine), last_cut_(base) {}
 
@@ -29,6 +29,7 @@ class LogCutter {
   void CutThrough(LogIndex index);
 
  private:
+  LogIndex HoldingBack() const;
   void LimitHold(const raft::NodeStatus& status);
   LogIndex KeptForOthers(const raft::NodeStatus& status) const;
   LogIndex NewestFrom(const raft::NodeStatus& status, uint64_t bytes) const;
@@ -37,8 +38,9 @@ class LogCutter {
   const Options& options_;
   raft::RawNode& node_;
   wal::Wal& wal_;
-  const StateMachine& machine_;
+  StateMachine& machine_;
   LogIndex last_cut_;
+  LogIndex flushed_;  // the applied index at the last flush that this object asked for
   std::optional<LogIndex> held_at_;
 };
 

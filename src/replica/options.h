@@ -13,6 +13,8 @@
 
 namespace cairn::replica {
 
+class Neighbours;
+
 struct Settings {
   env::Duration heartbeat_interval = env::milliseconds(100);
   env::Duration election_timeout = env::milliseconds(1000);
@@ -54,6 +56,9 @@ struct Settings {
   uint64_t least_cut_entries = 1000;
   // Only the flow-control limits count. Id, ticks, flags and seed follow from the rest.
   raft::Config raft = {};
+  // If set, the replica shares its limits and its time with the others of this process. It outlives
+  // the replica.
+  Neighbours* neighbours = nullptr;
 };
 
 struct Options : Settings {

@@ -27,7 +27,7 @@ EntryReader::Outcome EntryReader::Read(GroupId group, const RecordRef& place, Lo
   const auto opened = Open(place.segment);
   if (!opened.ok()) return {opened.status()};
   const OpenFile& from = **opened;
-  const auto record = ReadRecord(from, place);
+  const auto record = ReadRecord(from, place, group);
   if (!record.ok()) {
     return {.status = record.status(),
             .record_damaged = record.status().code() == StatusCode::kDataLoss};
@@ -35,7 +35,7 @@ EntryReader::Outcome EntryReader::Read(GroupId group, const RecordRef& place, Lo
   const auto& [head, sections] = *record;
   // A record may hold several writes of a group that begin at this index. The last one counts.
   const auto section = std::find_if(sections.rbegin(), sections.rend(), [&](const Section& s) {
-    return s.group == group && !s.entries.empty() && s.first_index == place.first;
+    return !s.entries.empty() && s.first_index == place.first;
   });
   if (section == sections.rend() || last - section->first_index >= section->entries.size()) {
     return {Damage(from.path, place.offset, "found another record in this place")};
@@ -78,8 +78,8 @@ EntryReader::Outcome EntryReader::Read(GroupId group, const RecordRef& place, Lo
   return {OkStatus()};
 }
 
-Result<EntryReader::Record> EntryReader::ReadRecord(const OpenFile& from,
-                                                    const RecordRef& place) const {
+Result<EntryReader::Record> EntryReader::ReadRecord(const OpenFile& from, const RecordRef& place,
+                                                    GroupId group) const {
   const std::string& path = from.path;
   std::string bytes(kFirstReadBytes, '\0');
   auto got = env::ReadAround(*from.file, place.offset, bytes);
@@ -101,7 +101,7 @@ Result<EntryReader::Record> EntryReader::ReadRecord(const OpenFile& from,
   if (Checksum(meta) != head->meta_checksum) {
     return Damage(path, place.offset, "record head damaged");
   }
-  auto sections = DecodeSections(*head, meta);
+  auto sections = DecodeSections(*head, meta, group);
   if (!sections.ok()) return Damage(path, place.offset, sections.status().message());
   return Record{*head, std::move(*sections)};
 }

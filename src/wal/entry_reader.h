@@ -60,7 +60,7 @@ class EntryReader {
     std::vector<Section> sections;
   };
   Result<const OpenFile*> Open(uint32_t segment);
-  Result<Record> ReadRecord(const OpenFile& from, const RecordRef& place) const;
+  Result<Record> ReadRecord(const OpenFile& from, const RecordRef& place, GroupId group) const;
 
   env::FileSystem& files_;
   const std::string directory_;

@@ -74,6 +74,8 @@ bool TakeBody(Cursor& in, const SectionHead& head, Section* section) {
       return in.Take(&section->base);
     case SectionType::kWrite:
       return TakeWrite(in, head, section);
+    case SectionType::kEnd:
+      return true;
   }
   return false;
 }
@@ -133,6 +135,10 @@ void PutCutSection(std::string* meta, GroupId group, raft::EntryId base) {
   PutEntryId(meta, base);
 }
 
+void PutEndSection(std::string* meta, GroupId group) {
+  Put(meta, SectionHead{.type = SectionType::kEnd, .group = group.value});
+}
+
 void PutWriteSection(std::string* meta, const Write& write) {
   const size_t at = meta->size();
   const std::vector<raft::Entry>& entries = write.entries;
@@ -168,27 +174,29 @@ uint64_t WriteSectionBytes(bool has_hard_state, bool resets, size_t entries) {
          (entries == 0 ? 0 : sizeof(uint64_t) + entries * sizeof(EntryHead));
 }
 
-Result<std::vector<Section>> DecodeSections(const RecordHead& head, std::string_view meta) {
+Result<std::vector<Section>> DecodeSections(const RecordHead& head, std::string_view meta,
+                                            std::optional<GroupId> only) {
   Cursor in(meta);
   std::vector<Section> sections;
   uint64_t data_at = 0;
-  while (!in.empty()) {
+  uint32_t count = 0;
+  for (; !in.empty(); ++count) {
     SectionHead section_head;
     if (!in.Take(&section_head)) return Status(StatusCode::kDataLoss, "section cut short");
     Section section;
     section.type = section_head.type;
     section.group = GroupId(section_head.group);
     section.data_at = data_at;
-    if (section.type < SectionType::kState || section.type > SectionType::kCut) {
+    if (section.type < SectionType::kState || section.type > SectionType::kEnd) {
       return Status(StatusCode::kUnimplemented, "section type unknown to this version");
     }
     if (!TakeBody(in, section_head, &section)) {
       return Status(StatusCode::kDataLoss, "section cut short");
     }
     for (const EntryHead& entry : section.entries) data_at += entry.length;
-    sections.push_back(std::move(section));
+    if (!only || section.group == *only) sections.push_back(std::move(section));
   }
-  if (data_at != head.data_bytes || sections.size() != head.sections) {
+  if (data_at != head.data_bytes || count != head.sections) {
     return Status(StatusCode::kDataLoss, "record head and sections contradict each other");
   }
   return sections;

@@ -23,7 +23,10 @@ inline constexpr uint64_t kFirstRecord = 8192;     // where a segment's records 
 inline constexpr uint64_t kMinSegmentBytes = 32 << 10;
 inline constexpr uint64_t kMaxSegmentBytes = 1 << 30;
 inline constexpr uint32_t kMagic = 0x4c415743;  // "CWAL"
-inline constexpr uint8_t kVersion = 1;
+// Records have version 2 once the log has held another group than the first. All other heads have
+// version 1.
+inline constexpr uint8_t kOneGroupVersion = 1;
+inline constexpr uint8_t kVersion = 2;
 
 // The first read at the place of a record: its head and usually its whole meta.
 inline constexpr size_t kFirstReadBytes = 4096;
@@ -34,7 +37,7 @@ enum class Kind : uint8_t { kSegment = 1, kRecord = 2, kIdentity = 3 };
 struct Prefix {
   uint64_t checksum = 0;
   uint32_t magic = kMagic;
-  uint8_t version = kVersion;
+  uint8_t version = kOneGroupVersion;
   Kind kind = Kind::kRecord;
   uint8_t copy = 0;
   uint8_t flags = 0;
@@ -97,7 +100,7 @@ constexpr uint64_t ShareOfRecord(uint64_t bytes, uint64_t meta_bytes, uint64_t d
 inline uint64_t RecordHead::copy_at() const { return RoundUp(data_at() + data_bytes); }
 inline uint64_t RecordHead::total_bytes() const { return RecordBytes(meta_bytes, data_bytes); }
 
-enum class SectionType : uint8_t { kState = 1, kWrite = 2, kCut = 3 };
+enum class SectionType : uint8_t { kState = 1, kWrite = 2, kCut = 3, kEnd = 4 };
 // SectionHead::flags of a write.
 inline constexpr uint8_t kHasHardState = 1;
 inline constexpr uint8_t kResets = 2;
@@ -149,13 +152,15 @@ std::optional<Head> Unseal(std::string_view bytes);
 void PutStateSection(std::string* meta, GroupId group, const raft::HardState& hard_state,
                      raft::EntryId base, LogIndex last);
 void PutCutSection(std::string* meta, GroupId group, raft::EntryId base);
+void PutEndSection(std::string* meta, GroupId group);
 void PutWriteSection(std::string* meta, const Write& write);
 uint64_t WriteSectionBytes(const Write& write);
 uint64_t WriteSectionBytes(bool has_hard_state, bool resets, size_t entries);
 
 // The sections of a meta whose checksum is right. DataLoss: the contents are still invalid.
-// Unimplemented: a section type of a later version.
-Result<std::vector<Section>> DecodeSections(const RecordHead& head, std::string_view meta);
+// Unimplemented: a section type of a later version. If `only` is set, the sections of other groups are left out.
+Result<std::vector<Section>> DecodeSections(const RecordHead& head, std::string_view meta,
+                                            std::optional<GroupId> only = {});
 
 // ---- Fill ----
 uint64_t FillWord(uint64_t generation, uint64_t sector);

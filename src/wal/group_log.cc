@@ -100,7 +100,7 @@ void GroupLog::Cut(raft::EntryId upto) {
 }
 
 void GroupLog::Reset(raft::EntryId base) {
-  CHECK(base.index > shape_.base.index, "a snapshot never goes back in time");
+  CHECK(MayReset(base), "a snapshot never goes back in time");
   shape_ = {.base = base, .last = base.index, .runs = {}};
   refs_.clear();
   parts_.clear();

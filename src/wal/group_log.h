@@ -65,6 +65,9 @@ class GroupLog {
   bool Holds(raft::EntryId id) const;
   // The entries up to `upto` are no longer needed.
   void Cut(raft::EntryId upto);
+  // A new base is later than the old one. Only a witness, whose base is its last entry, may get a
+  // lower index from the leader of a later term.
+  bool MayReset(raft::EntryId to) const { return to.index > base().index || to.term > base().term; }
   // Removes all entries. The log begins again after `base`.
   void Reset(raft::EntryId base);
 
@@ -74,6 +77,8 @@ class GroupLog {
   LogIndex LastUpToSegment(uint64_t segment) const;
   // The disk space of the group's writes, from the lowest segment with a needed entry on.
   uint64_t RetainedBytes() const;
+  // The number of writes that hold the needed entries.
+  size_t writes() const { return refs_.size(); }
   // The first entry after the base whose record is unknown; nullopt if all are known.
   std::optional<LogIndex> FirstUnplaced() const;
   // The record that holds `index`, and the last entry that it still holds.

@@ -26,6 +26,11 @@ void RecordBuilder::AddCut(GroupId group, raft::EntryId base) {
   ++sections_;
 }
 
+void RecordBuilder::AddEnd(GroupId group) {
+  PutEndSection(&buffer_, group);
+  ++sections_;
+}
+
 void RecordBuilder::AddWrite(const Write& write) {
   PutWriteSection(&buffer_, write);
   for (const raft::Entry& entry : write.entries) {

@@ -18,6 +18,7 @@ class RecordBuilder {
   void AddState(GroupId group, const raft::HardState& hard_state, raft::EntryId base,
                 LogIndex last);
   void AddCut(GroupId group, raft::EntryId base);
+  void AddEnd(GroupId group);
   // The entries' data must live until the record is written.
   void AddWrite(const Write& write);
 

@@ -278,7 +278,9 @@ Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
     if (!section.entries.empty()) NoteConfs(image, record, section);
   }
   for (const DamagedEntry& entry : DamagedEntries(image, record)) {
-    GroupLog& group = out_.groups[entry.group];
+    const auto found = out_.groups.find(entry.group);
+    if (found == out_.groups.end()) continue;  // this record has also ended it
+    GroupLog& group = found->second;
     if (entry.index > group.base().index) group.Lose(entry.index, entry.data);
   }
   if (opens && !out_.next_record.any && states != groups) {
@@ -287,6 +289,7 @@ Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
   out_.next_record = {
       .sequence = head.sequence + 1, .previous = head.prefix.checksum, .any = false};
   out_.first_segment = head.first_segment;
+  out_.version = head.prefix.version;
   out_.last_is_mark = head.sections == 0;
   return OkStatus();
 }
@@ -317,6 +320,10 @@ Status Recovery::ApplySection(const Examined& record, const Section& section) {
       }
       group.Cut(section.base);
       return OkStatus();
+    case SectionType::kEnd:
+      out_.groups.erase(section.group);
+      out_.confs.erase(section.group);
+      return OkStatus();
     case SectionType::kWrite:
       break;
   }
@@ -325,7 +332,7 @@ Status Recovery::ApplySection(const Examined& record, const Section& section) {
     group.SetHardState(*section.hard_state);
   }
   if (section.resets) {
-    if (section.base.index <= group.base().index) return wrong("a snapshot that goes back in time");
+    if (!group.MayReset(section.base)) return wrong("a snapshot that goes back in time");
     group.Reset(section.base);
     out_.confs.erase(section.group);
   }

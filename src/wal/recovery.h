@@ -30,6 +30,7 @@ struct RecoveredLog {
   // The configuration changes in the groups' logs whose data is intact.
   std::map<GroupId, std::map<LogIndex, raft::Entry>> confs;
   Expected next_record;
+  uint8_t version = kOneGroupVersion;   // of the last record
   uint64_t first_segment = 0;           // the lowest that is needed
   std::optional<SegmentInfo> active;    // nullopt: there is no log here yet
   uint64_t tail = kFirstRecord;         // where the next record goes in `active`

@@ -39,7 +39,7 @@ struct Options {
   bool go_on_without_data = false;
 };
 
-// A group's state as the log holds it when it is opened.
+// A group's state as the log holds it.
 struct GroupState {
   raft::HardState hard_state;
   raft::LogShape log;
@@ -65,6 +65,15 @@ struct Write {
   std::optional<raft::EntryId> reset = {};
 };
 
+// How far back a group needs the log.
+struct Reach {
+  // From the beginning of the oldest segment that it needs to the log's end, whoever wrote them.
+  uint64_t bytes = 0;
+  // A cut up to here releases that segment. 0: the segment is still being written, or the log has
+  // no other group that could suffer.
+  LogIndex oldest_until = {};
+};
+
 struct Stats {
   uint64_t syncs = 0;
   uint64_t bytes_written = 0;
@@ -77,7 +86,7 @@ struct Stats {
 class Wal {
  public:
   // Ok: the write is durable. Otherwise the disk has failed: every later write fails too, and the
-  // owner must stop. Writes complete in the order in which they were given.
+  // owner must stop. The writes of a group complete in the order in which they were given.
   using Done = absl::AnyInvocable<void(const Status&)>;
   // Gets the duration of each sync (for a histogram).
   using SyncObserver = absl::AnyInvocable<void(env::Duration)>;
@@ -88,10 +97,19 @@ class Wal {
   static Result<std::unique_ptr<Wal>> Open(env::Env env, Options options);
   virtual ~Wal() = default;
 
-  // The groups found, in order of id.
+  // The groups that were written and have not ended, in order of id.
   virtual std::vector<GroupId> Groups() const = 0;
-  // The recovered state of a group; empty for an unknown one.
+  // The most groups that may exist at once. Each segment begins with the states of all.
+  virtual size_t max_groups() const = 0;
+  // The state from which a group's replica starts; empty for an unknown group. It includes all
+  // writes and cuts so far. So a group that was written since Open must be closed first.
   virtual GroupState Recovered(GroupId group) const = 0;
+  // The group's replica is gone. Its writes go on, but no completion of an earlier Append or Mend
+  // runs any more. `done` runs, as for Append, when all its writes are durable.
+  virtual void Close(GroupId group, Done done) = 0;
+  // Closes the group, and forgets its entries and its hard state. `done` runs when that is durable;
+  // a crash before it may leave the group as it was. Only then may the id be written again.
+  virtual void End(GroupId group, Done done) = 0;
 
   // `done` never runs inside the call, and must not destroy the Wal. Entries follow the log without
   // a gap, and their terms never fall. An entry has at most max_entry_bytes() of data.
@@ -131,6 +149,7 @@ class Wal {
 
   // The disk space of the group's own writes, from the first segment that it needs.
   virtual uint64_t RetainedBytes(GroupId group) const = 0;
+  virtual Reach ReachOf(GroupId group) const = 0;
 
   virtual Stats stats() const = 0;
   virtual void SetSyncObserver(SyncObserver observer) = 0;

@@ -21,12 +21,6 @@ bool IsEmpty(const Write& write) {
   return !write.hard_state && !write.reset && write.entries.empty();
 }
 
-std::map<GroupId, GroupState> StatesOf(const std::map<GroupId, GroupLog>& groups) {
-  std::map<GroupId, GroupState> states;
-  for (const auto& [id, log] : groups) states[id] = {log.hard_state(), log.shape()};
-  return states;
-}
-
 }  // namespace
 
 WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
@@ -34,7 +28,7 @@ WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
     : env_(env),
       options_(std::move(options)),
       log_id_(found.log_id),
-      recovered_(StatesOf(found.groups)),
+      version_(found.version),
       queue_(options_.segment_bytes),
       groups_(std::move(found.groups)),
       segments_(
@@ -50,21 +44,10 @@ WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
   if (!found.last_is_mark) idle_.Arm();
 }
 
-std::vector<GroupId> WalImpl::Groups() const {
-  std::vector<GroupId> ids;
-  for (const auto& [id, state] : recovered_) ids.push_back(id);
-  return ids;
-}
-
-GroupState WalImpl::Recovered(GroupId group) const {
-  const auto it = recovered_.find(group);
-  return it == recovered_.end() ? GroupState{} : it->second;
-}
-
 // ---- One record, in the order of the steps ----
 
 void WalImpl::Append(Write write, Done done) {
-  groups_.Append(write);
+  if (!IsEmpty(write)) groups_.Append(write);
   queue_.Add(std::move(write), std::move(done));
   turn_end_.Request();
 }
@@ -98,6 +81,7 @@ void WalImpl::BuildRecord() {
   if (end_.OpensSegment()) groups_.AddStates(&builder_);
   for (const WriteQueue::Item& item : queue_.batch()) {
     if (!IsEmpty(item.write)) builder_.AddWrite(item.write);
+    if (item.purpose == WriteQueue::Purpose::kEnd) builder_.AddEnd(item.write.group);
   }
 }
 
@@ -126,21 +110,26 @@ bool WalImpl::EnsureRoom() {
 // Notes where the batch will be, and adds the cuts that may be written with it.
 void WalImpl::PlaceBatch() {
   const uint64_t active = segments_.active().number;
-  // Older segments may become free when something is cut, or when records go to another segment.
-  bool frees = end_.OpensSegment();
+  if (end_.OpensSegment() && groups_.size() > 1) to_carry_ = groups_.Ids();
   for (const WriteQueue::Item& item : queue_.batch()) {
+    if (item.purpose == WriteQueue::Purpose::kEnd) {
+      version_ = kVersion;
+      groups_.OnEndRecorded(item.write.group);
+    }
     if (IsEmpty(item.write)) continue;
+    // An older program would neither serve nor cut another group, so it must refuse the log.
+    if (item.write.group != kFirstGroup) version_ = kVersion;
     groups_.OnRecorded(item.write, active, end_.offset(), builder_.ShareOf(item.bytes));
-    frees |= item.write.reset.has_value();
   }
-  frees |= groups_.MaybeAddCuts(queue_, &builder_);
+  groups_.AddCuts(queue_, &builder_);
   // While a cut waits for entries that are not written, a restart needs the segments as before.
-  if (frees && !groups_.HasWaitingCuts()) segments_.SetFirst(groups_.FirstNeededSegment(active));
+  if (!groups_.HasWaitingCuts()) segments_.SetFirst(groups_.FirstNeededSegment(active));
 }
 
 void WalImpl::WriteRecord(bool may_inline) {
   PlaceBatch();
   RecordHead head = end_.NextHead();
+  head.prefix.version = version_;
   head.prefix.log_id = log_id_;
   head.segment = segments_.active().number;
   head.generation = segments_.active().generation;
@@ -194,6 +183,7 @@ void WalImpl::OnWritten(const Status& status, env::Duration took) {
   if (queue_.BatchWantsSync() || groups_.HasWaitingCuts() || queue_.HasWaiting()) idle_.Arm();
   if (queue_.WantsSync()) turn_end_.Request();
   queue_.CompleteBatch(OkStatus());
+  CarryOn();
 }
 
 // ---- Other events ----
@@ -301,9 +291,13 @@ bool WalImpl::Mend(GroupId group, const raft::Entry& entry, Done done) {
   if (log == nullptr || !failed_.ok()) return false;
   const LostData* lost = log->FindLost(entry);
   if (lost == nullptr) return false;
+  const auto& token = mending_.try_emplace(group, std::make_shared<const bool>()).first->second;
+  Done tell = [open = std::weak_ptr(token), done = std::move(done)](const Status& status) mutable {
+    if (!open.expired()) done(status);
+  };
   segments_.Rewrite(lost->segment, lost->at, entry.data, DurableEnd(lost->segment),
                     [this, group, id = entry.id(), segment = lost->segment,
-                     done = std::move(done)](const Status& outcome) mutable {
+                     done = std::move(tell)](const Status& outcome) mutable {
                       if (IsForLater(outcome, segment)) return done(OkStatus());
                       // NotFound: the segment is no longer needed.
                       if (!outcome.ok() && outcome.code() != StatusCode::kNotFound) {
@@ -311,7 +305,7 @@ bool WalImpl::Mend(GroupId group, const raft::Entry& entry, Done done) {
                                     "log: data could not be written again: " + outcome.message()));
                         return done(failed_);
                       }
-                      groups_.Find(group)->Regain(id);
+                      if (GroupLog* mended = groups_.Find(group)) mended->Regain(id);
                       done(OkStatus());
                     });
   return true;

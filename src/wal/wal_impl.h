@@ -31,8 +31,11 @@ class WalImpl final : public Wal {
   WalImpl(env::Env env, Options options, RecoveredLog found, std::unique_ptr<env::File> active,
           std::unique_ptr<env::File> next);
 
-  std::vector<GroupId> Groups() const override;
+  std::vector<GroupId> Groups() const override { return groups_.Ids(); }
+  size_t max_groups() const override;
   GroupState Recovered(GroupId group) const override;
+  void Close(GroupId group, Done done) override;
+  void End(GroupId group, Done done) override;
   void Append(Write write, Done done) override;
   size_t max_entry_bytes() const override { return queue_.max_entry_bytes(); }
   Result<std::vector<raft::Entry>> Read(GroupId group, LogIndex first, LogIndex last,
@@ -43,6 +46,7 @@ class WalImpl final : public Wal {
   LogIndex DamagedUpTo(GroupId group) const override;
   void Cut(GroupId group, raft::EntryId upto) override;
   uint64_t RetainedBytes(GroupId group) const override;
+  Reach ReachOf(GroupId group) const override;
   Stats stats() const override;
   void SetSyncObserver(SyncObserver observer) override { observer_ = std::move(observer); }
 
@@ -69,6 +73,11 @@ class WalImpl final : public Wal {
   void OnPrepared(const Status& status);
   void Fail(const Status& status);
 
+  // ---- Many groups ----
+  void CloseFor(WriteQueue::Purpose purpose, GroupId group, Done done);
+  void CarryOn();
+  void Carry(GroupId group, const GroupLog& log);
+
   // ---- Damage ----
   uint64_t DurableEnd(uint64_t segment) const;
   void OnChecked(uint64_t from_segment, const DiskCheckResult& found, CheckDone done);
@@ -80,13 +89,16 @@ class WalImpl final : public Wal {
   env::Env env_;
   const Options options_;
   const uint64_t log_id_;
-  std::map<GroupId, GroupState> recovered_;
+  uint8_t version_;  // of the next record
 
   WriteQueue queue_;
   GroupLogs groups_;
   Segments segments_;
   LogEnd end_;
   EntryReader reader_;
+  std::vector<GroupId> to_carry_;  // not looked at since the active segment began
+  // Completions of Mend hold these weakly, and Close drops them.
+  std::map<GroupId, std::shared_ptr<const bool>> mending_;
 
   Phase phase_ = Phase::kReady;
   Status failed_;  // the first error; nothing is written after it

@@ -1,5 +1,5 @@
 // Compares the log with a simple model in the simulator. It makes random writes, cuts and reads,
-// while the process is killed and the power fails at any moment. Everything acknowledged must be
+// and closes and ends groups, while the process is killed and the power fails at any moment. Everything acknowledged must be
 // there. Everything there must have been written, in order and without gaps.
 #include <gtest/gtest.h>
 
@@ -24,33 +24,31 @@ using env::sim::Process;
 using env::sim::World;
 
 constexpr uint64_t kGroups = 3;
+constexpr uint64_t kQuietGroup = 4;  // is seldom written and never cut, so the log carries it on
 
 // The expected state of a group after some write.
 struct TwinGroup {
   raft::HardState hard_state;
   std::vector<raft::Entry> entries;  // [i] has index i + 1; cut ones are kept
 };
-using TwinState = std::map<uint64_t, std::shared_ptr<const TwinGroup>>;
 
-// Entries up to `cuts` may be missing.
-bool Same(const TwinState& a, const TwinState& b, const std::map<uint64_t, uint64_t>& cuts) {
-  return std::ranges::equal(a, b, [&](const auto& x, const auto& y) {
-    const auto cut = static_cast<std::ptrdiff_t>(cuts.at(y.first));
-    const auto& [hard_state, entries] = *x.second;
-    const auto& [other_hard_state, other_entries] = *y.second;
-    return x.first == y.first && hard_state == other_hard_state &&
-           entries.size() == other_entries.size() &&
-           std::equal(entries.begin() + cut, entries.end(), other_entries.begin() + cut);
-  });
+// Entries up to `cut` may be missing.
+bool Same(const TwinGroup& a, const TwinGroup& b, uint64_t cut) {
+  const auto from = static_cast<std::ptrdiff_t>(cut);
+  return a.hard_state == b.hard_state && a.entries.size() == b.entries.size() &&
+         std::equal(a.entries.begin() + from, a.entries.end(), b.entries.begin() + from);
 }
 
+// Of one group.
 struct Twin {
   // states.front() follows the last write that is known to be durable. There is one more for each
   // later write.
-  std::deque<TwinState> states{TwinState{}};
-  std::map<uint64_t, uint64_t> cuts;  // the highest cut requested
+  std::deque<TwinGroup> states{TwinGroup{}};
+  uint64_t cut = 0;              // the highest cut requested
+  uint64_t given = 0, done = 0;  // writes since the group was opened
+  bool closed = false;
 
-  const TwinState& now() const { return states.back(); }
+  const TwinGroup& now() const { return states.back(); }
 };
 
 class LogSimulation {
@@ -119,55 +117,68 @@ class LogSimulation {
       return;
     }
     wal_ = std::move(*opened);
-    CheckRecovered();
+    for (uint64_t id = 1; id <= kQuietGroup; ++id) OpenGroup(id);
     if (!::testing::Test::HasFatalFailure()) Act();
   }
 
   // The log must hold one of the states since the last durable write.
-  void CheckRecovered() {
-    TwinState found;
-    given_ = done_ = 0;
-    std::map<uint64_t, uint64_t> cuts;
-    for (const GroupId id : wal_->Groups()) {
-      const GroupState state = wal_->Recovered(id);
-      TwinGroup group;
-      group.hard_state = state.hard_state;
-      const uint64_t base = state.log.base.index.value;
-      ASSERT_LE(base, twin_.cuts[id.value]);
-      cuts[id.value] = base;
-      group.entries.resize(base, {state.log.base.term, state.log.base.index, {}, {}});
-      for (LogIndex next(base + 1); next <= state.log.last;) {
-        auto read = wal_->Read(id, next, state.log.last, 3000);
-        ASSERT_TRUE(read.ok()) << read.status();
-        ASSERT_FALSE(read->empty());
-        for (raft::Entry& e : *read) group.entries.push_back(std::move(e));
-        next = LogIndex(group.entries.size() + 1);
-      }
-      found[id.value] = std::make_shared<const TwinGroup>(std::move(group));
+  void OpenGroup(uint64_t id) {
+    Twin& twin = twins_[id];
+    const GroupState state = wal_->Recovered(GroupId(id));
+    TwinGroup found;
+    found.hard_state = state.hard_state;
+    const uint64_t base = state.log.base.index.value;
+    ASSERT_LE(base, twin.cut);
+    found.entries.resize(base, {state.log.base.term, state.log.base.index, {}, {}});
+    for (LogIndex next(base + 1); next <= state.log.last;) {
+      auto read = wal_->Read(GroupId(id), next, state.log.last, 3000);
+      if (HasStopped(read.status())) return;
+      ASSERT_TRUE(read.ok()) << read.status();
+      ASSERT_FALSE(read->empty());
+      for (raft::Entry& e : *read) found.entries.push_back(std::move(e));
+      next = LogIndex(found.entries.size() + 1);
     }
-    size_t match = twin_.states.size();
-    while (match > 0 && !Same(twin_.states[match - 1], found, cuts)) --match;
-    ASSERT_GT(match, 0u) << "acknowledged writes are lost, or others stand in their place";
-    twin_.states = {found};
-    twin_.cuts = cuts;
+    ASSERT_TRUE(std::ranges::any_of(twin.states, [&](const auto& s) {
+      return Same(s, found, base);
+    })) << "acknowledged writes are lost, or others stand in their place";
+    twin = {.states = {found}, .cut = base};
+  }
+
+  bool HasStopped(const Status& read) const {
+    return !process_->alive() || (failing_syncs_ && read.code() == StatusCode::kInternal);
+  }
+
+  void CloseOrEnd() {
+    const uint64_t id = 1 + random_.Below(kGroups);
+    Twin& twin = twins_[id];
+    if (std::exchange(twin.closed, true)) return;
+    const auto open_again = [this, id, &twin](const Status& s) {
+      if (!s.ok()) return;
+      twin.states = {twin.now()};
+      OpenGroup(id);
+    };
+    if (random_.Chance(0.5)) return wal_->Close(GroupId(id), open_again);
+    twin.states.emplace_back();
+    wal_->End(GroupId(id), open_again);
   }
 
   void Act() {
-    if (wal_ == nullptr) return;
+    if (wal_ == nullptr || !process_->alive()) return;
     const uint64_t writes = random_.Below(5);
     for (uint64_t i = 0; i < writes; ++i) Write();
     if (random_.Chance(0.2)) Cut();
     if (random_.Chance(0.2)) ReadSome();
+    if (random_.Chance(0.03)) CloseOrEnd();
     const env::Duration pause =
         random_.Chance(0.03) ? env::milliseconds(70) : env::microseconds(200);
     process_->Schedule(process_->Now() + pause, [this] { Act(); });
   }
 
   void Write() {
-    if (twin_.states.size() > 200) return;  // only a failed log has so many
-    const uint64_t id = 1 + random_.Below(kGroups);
-    TwinState state = twin_.now();
-    TwinGroup group = state.contains(id) ? *state.at(id) : TwinGroup();
+    const uint64_t id = random_.Chance(0.002) ? kQuietGroup : 1 + random_.Below(kGroups);
+    Twin& twin = twins_[id];
+    if (twin.closed || twin.states.size() > 70) return;  // only a failed log has so many
+    TwinGroup group = twin.now();
     wal::Write write;
     write.group = GroupId(id);
     write.sync = random_.Chance(0.8);
@@ -177,12 +188,12 @@ class LogSimulation {
       const uint64_t base = group.entries.size() + 1 + random_.Below(5);
       write.reset = raft::EntryId{term, LogIndex(base)};
       group.entries.assign(base, {term, LogIndex(base), {}, {}});
-      twin_.cuts[id] = base;
+      twin.cut = base;
     }
     const uint64_t count = random_.Below(5);
     if (count > 0) {
       uint64_t first = group.entries.size() + 1;
-      if (random_.Chance(0.1)) first = random_.Between(twin_.cuts[id] + 1, first);
+      if (random_.Chance(0.1)) first = random_.Between(twin.cut + 1, first);
       group.entries.resize(first - 1);
       for (uint64_t i = 0; i < count; ++i) {
         group.entries.push_back({term, LogIndex(first + i),
@@ -195,14 +206,14 @@ class LogSimulation {
           raft::HardState{term, NodeId(random_.Below(3)), LogIndex(group.entries.size())};
       group.hard_state = *write.hard_state;
     }
-    state[id] = std::make_shared<const TwinGroup>(std::move(group));
-    twin_.states.push_back(std::move(state));
-    const uint64_t number = ++given_;
-    wal_->Append(std::move(write), [this, number](const Status& s) {
+    twin.states.push_back(std::move(group));
+    const uint64_t number = ++twin.given;
+    wal_->Append(std::move(write), [this, &twin, number](const Status& s) {
+      ASSERT_FALSE(twin.closed);
       if (!s.ok()) return;
-      ASSERT_EQ(number, ++done_) << "in order";
+      ASSERT_EQ(number, ++twin.done) << "in order";
       ++acknowledged_;
-      twin_.states.pop_front();
+      twin.states.pop_front();
     });
   }
 
@@ -214,9 +225,10 @@ class LogSimulation {
 
   void Cut() {
     const uint64_t id = 1 + random_.Below(kGroups);
-    if (!twin_.now().contains(id)) return;
-    const auto& entries = twin_.now().at(id)->entries;
-    uint64_t& cut = twin_.cuts[id];
+    Twin& twin = twins_[id];
+    if (twin.closed) return;
+    const auto& entries = twin.now().entries;
+    uint64_t& cut = twin.cut;
     if (entries.size() <= cut) return;
     cut = random_.Between(cut + 1, entries.size());
     wal_->Cut(GroupId(id), entries[cut - 1].id());
@@ -224,15 +236,15 @@ class LogSimulation {
 
   void ReadSome() {
     const uint64_t id = 1 + random_.Below(kGroups);
-    if (!twin_.now().contains(id)) return;
-    const auto& entries = twin_.now().at(id)->entries;
-    const uint64_t cut = twin_.cuts[id];
+    Twin& twin = twins_[id];
+    if (twin.closed) return;
+    const auto& entries = twin.now().entries;
+    const uint64_t cut = twin.cut;
     if (entries.size() <= cut) return;
     const uint64_t first = random_.Between(cut + 1, entries.size());
     const uint64_t last = random_.Between(first, entries.size());
     auto read = wal_->Read(GroupId(id), LogIndex(first), LogIndex(last), random_.Below(3000));
-    if (!process_->alive()) return;
-    if (failing_syncs_ && read.status().code() == StatusCode::kInternal) return;  // the log failed
+    if (HasStopped(read.status())) return;
     ASSERT_TRUE(read.ok()) << read.status();
     ASSERT_FALSE(read->empty());
     for (size_t i = 0; i < read->size(); ++i) ASSERT_EQ((*read)[i], entries[first - 1 + i]);
@@ -246,8 +258,7 @@ class LogSimulation {
   Options options_;
   Process* process_ = nullptr;
   std::unique_ptr<Wal> wal_;
-  Twin twin_;
-  uint64_t given_ = 0, done_ = 0;  // since the last start
+  std::map<uint64_t, Twin> twins_;
   uint64_t acknowledged_ = 0, failed_opens_ = 0;
 };
 

@@ -263,14 +263,15 @@ TEST_F(WalTest, TheOldLogIsKeptUntilTheSnapshotsResetIsDurable) {
   options.inline_sync_bytes = 0;
   Open();
   // Entries in the first segment, and another group's writes in the later ones.
-  Put(1, {Entry(1, 1, "a"), Entry(1, 2, "b")}, HardState(1, 2, 1));
+  const std::string large(5 << 10, 'a');  // is not carried on
+  Put(1, {Entry(1, 1, large), Entry(1, 2, "b")}, HardState(1, 2, 1));
   uint64_t i = 0;
   while (wal->stats().segments < 3) Put(2, {Entry(1, ++i, std::string(900, 'x'))});
   wal->Cut(GroupId(2), {Term(1), LogIndex(i)});
   // Too much for one record, so the reset is not in the first of them.
   Append(2, {Entry(1, i + 1, std::string(5 << 10, 'x'))});
   Append(1, {Entry(1, 3, "c")});
-  Append(2, {Entry(1, i + 2, std::string(5 << 10, 'x'))});
+  Append(1, {Entry(1, 4, large)});
   // At an index that the log has, in another term.
   wal->Append({GroupId(1), std::nullopt, {}, true, raft::EntryId{Term(4), LogIndex(2)}},
               Counting());
@@ -280,7 +281,7 @@ TEST_F(WalTest, TheOldLogIsKeptUntilTheSnapshotsResetIsDurable) {
   while (loop.Work("wal-prepare")) loop.Turn();
   newest = LogIndex(1);
   Open();  // as if the process had stopped here
-  EXPECT_THAT(ReadAll(1), ElementsAre(Entry(1, 1, "a"), Entry(1, 2, "b"), Entry(1, 3, "c")));
+  EXPECT_THAT(ReadAll(1), ElementsAre(Entry(1, 1, large), Entry(1, 2, "b"), Entry(1, 3, "c")));
 
   wal->Append({GroupId(1), std::nullopt, {}, true, raft::EntryId{Term(4), LogIndex(2)}},
               Counting());

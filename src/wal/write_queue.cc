@@ -2,6 +2,7 @@
 
 #include <iterator>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "src/base/check.h"
@@ -20,6 +21,10 @@ uint64_t WriteQueue::MaxBatchBytes() const {
   return std::min<uint64_t>(kMaxBatchBytes, (segment_bytes_ - kFirstRecord) / 4);
 }
 
+uint64_t WriteQueue::BytesOf(const raft::Entry& entry) {
+  return entry.data.size() + 2 * sizeof(EntryHead);
+}
+
 void WriteQueue::Add(Write write, Wal::Done done) {
   const uint64_t limit = MaxBatchBytes();
   std::vector<raft::Entry>& entries = write.entries;
@@ -27,7 +32,7 @@ void WriteQueue::Add(Write write, Wal::Done done) {
   size_t from = 0;
   for (size_t i = 0; i < entries.size(); ++i) {
     CHECK_LE(entries[i].data.size(), max_entry_bytes());
-    const uint64_t entry_bytes = entries[i].data.size() + 2 * sizeof(EntryHead);
+    const uint64_t entry_bytes = BytesOf(entries[i]);
     if (i > from && bytes + entry_bytes > limit) {
       Write part{
           write.group, write.hard_state, {}, write.sync, std::exchange(write.reset, std::nullopt)};
@@ -49,29 +54,57 @@ void WriteQueue::Add(Write write, Wal::Done done) {
 
 void WriteQueue::Push(Write&& write, Wal::Done&& done) {
   waiting_syncs_ += write.sync ? 1 : 0;
-  waiting_.push_back({std::move(write), std::move(done)});
+  uint64_t bytes = 2 * WriteSectionBytes(write);
+  for (const raft::Entry& entry : write.entries) bytes += entry.data.size();
+  waiting_.push_back({std::move(write), std::move(done), bytes});
+}
+
+void WriteQueue::Close(GroupId group, Purpose purpose, Wal::Done done) {
+  const auto silence = [group](Item& item) {
+    if (item.write.group == group && item.purpose == Purpose::kWrite) item.done = nullptr;
+  };
+  std::ranges::for_each(completing_, silence);
+  std::ranges::for_each(batch_, silence);
+  std::ranges::for_each(waiting_, silence);
+  Push({group, std::nullopt, {}}, std::move(done));
+  waiting_.back().purpose = purpose;
 }
 
 void WriteQueue::FailWaiting(const Status& status) {
-  std::deque<Item> waiting = std::exchange(waiting_, {});
+  std::ranges::move(waiting_, std::back_inserter(completing_));
+  waiting_.clear();
   waiting_syncs_ = 0;
-  for (Item& item : waiting) {
-    if (item.done) item.done(status);
-  }
+  Complete(status);
 }
 
 void WriteQueue::TakeBatch() {
   const uint64_t limit = MaxBatchBytes();
   uint64_t bytes = 0;
-  while (!waiting_.empty()) {
-    Item& item = waiting_.front();
-    item.bytes = 2 * WriteSectionBytes(item.write);
-    for (const raft::Entry& entry : item.write.entries) item.bytes += entry.data.size();
-    if (!batch_.empty() && bytes + item.bytes > limit) break;
-    bytes += item.bytes;
-    waiting_syncs_ -= item.write.sync ? 1 : 0;
-    batch_.push_back(std::move(item));
+  while (!waiting_.empty() && (batch_.empty() || bytes + waiting_.front().bytes <= limit)) {
+    bytes += waiting_.front().bytes;
+    Take(std::move(waiting_.front()));
     waiting_.pop_front();
+  }
+  // A segment has room for the largest entry, but for no more beside it.
+  if (!waiting_.empty() && bytes + limit / 4 <= max_entry_bytes()) Overtake(limit / 4);
+}
+
+void WriteQueue::Take(Item&& item) {
+  waiting_syncs_ -= item.write.sync ? 1 : 0;
+  batch_.push_back(std::move(item));
+}
+
+// A group with a long queue delays the others by one record at most.
+void WriteQueue::Overtake(uint64_t room) {
+  std::set<GroupId> held = {waiting_.front().write.group};
+  for (Item& item : std::exchange(waiting_, {})) {
+    if (item.bytes <= room && !held.contains(item.write.group)) {
+      room -= item.bytes;
+      Take(std::move(item));
+    } else {
+      held.insert(item.write.group);
+      waiting_.push_back(std::move(item));
+    }
   }
 }
 
@@ -81,12 +114,16 @@ bool WriteQueue::BatchWantsSync() const {
 
 void WriteQueue::CompleteBatch(const Status& status) {
   // Emptied first, because a callback may read. It then finds the entries on the disk.
-  std::vector<Item> batch = std::exchange(batch_, {});
-  for (Item& item : batch) {
-    if (item.done) item.done(status);
+  completing_.swap(batch_);
+  Complete(status);
+}
+
+void WriteQueue::Complete(const Status& status) {
+  for (Item& item : completing_) {
+    // A completion may close its own group.
+    if (Wal::Done done = std::exchange(item.done, nullptr)) done(status);
   }
-  batch.clear();
-  if (batch_.empty() && batch_.capacity() < batch.capacity()) batch_.swap(batch);
+  completing_.clear();
 }
 
 const raft::Entry* WriteQueue::Find(GroupId group, LogIndex index) const {

@@ -15,25 +15,33 @@ namespace cairn::wal {
 
 class WriteQueue {
  public:
+  enum class Purpose : uint8_t { kWrite, kClose, kEnd };
   struct Item {
     Write write;
     Wal::Done done;  // only the last part of a large write has it
-    // The size of its section, which is written twice, and its data; set in the batch.
+    // The size of its section, which is written twice, and its data.
     uint64_t bytes = 0;
+    Purpose purpose = Purpose::kWrite;  // the others have an empty write
   };
 
   // The size of the log's segments limits that of entries and batches.
   explicit WriteQueue(uint64_t segment_bytes) : segment_bytes_(segment_bytes) {}
   size_t max_entry_bytes() const { return segment_bytes_ / 2; }
+  // A write is not split while the BytesOf its entries are at most this.
+  uint64_t MaxBatchBytes() const;
+  static uint64_t BytesOf(const raft::Entry& entry);
 
   // ---- Waiting ----
   // Splits a write that is too large for one record into parts that are each valid alone.
   void Add(Write write, Wal::Done done);
+  // Drops the completions of the group's writes. `done` follows the last of them.
+  void Close(GroupId group, Purpose purpose, Wal::Done done);
   bool HasWaiting() const { return !waiting_.empty(); }
   bool WantsSync() const { return waiting_syncs_ > 0; }
   void FailWaiting(const Status& status);
 
   // ---- The batch of one record ----
+  // Takes the oldest writes. If not all fit, small writes overtake those of other groups.
   void TakeBatch();
   const std::vector<Item>& batch() const { return batch_; }
   // Whether a caller waits for it. Otherwise it only holds commit indexes, or nothing.
@@ -64,13 +72,16 @@ class WriteQueue {
     }
     return first;
   }
-  uint64_t MaxBatchBytes() const;
   void Push(Write&& write, Wal::Done&& done);
+  void Complete(const Status& status);
+  void Take(Item&& item);
+  void Overtake(uint64_t room);
 
   const uint64_t segment_bytes_;
   std::deque<Item> waiting_;
   size_t waiting_syncs_ = 0;  // the number of them that ask for a sync
   std::vector<Item> batch_;
+  std::vector<Item> completing_;  // their completions are being called
 };
 
 }  // namespace cairn::wal

@@ -1,0 +1,31 @@
+#include "src/member/open_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+#include "src/wal/testing/memory_env.h"
+
+namespace cairn::member::open_queue_test {
+namespace {
+
+TEST(OpenQueueTest, GroupsThatSomebodyWaitsForGoFirst) {
+  wal::testing::HandLoop loop(1);
+  OpenQueue queue(loop);
+  std::vector<uint64_t> opened;
+  for (uint64_t id = 1; id <= 10; ++id) {
+    queue.Add(
+        GroupId(id), [] {}, [&opened, id] { opened.push_back(id); });
+  }
+  queue.Hurry(GroupId(10), OpenQueue::Asker::kClient);
+  for (const uint64_t id : {8u, 9u, 10u, 8u}) queue.Hurry(GroupId(id), OpenQueue::Asker::kPeer);
+  queue.Cancel(GroupId(6));
+  // Only the first lane works, so 2 to 4 stay in theirs.
+  for (int i = 0; i < 6 && loop.Work("open"); ++i) loop.Turn();
+  queue.Cancel(GroupId(3));
+  while (loop.Work("open")) loop.Turn();
+  EXPECT_EQ(opened, (std::vector<uint64_t>{1, 10, 9, 8, 5, 7, 2, 4}));
+}
+
+}  // namespace
+}  // namespace cairn::member::open_queue_test
