@@ -62,6 +62,12 @@ UNITS = {
     "snapshot-over-newer-state": (
         "src/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
     "snapshot-old-membership": script("snapshot_membership"),
+    "witness-as-successor": script("witness_never_leads"),
+    "witness-before-copies": script("witness_leader_dies"),
+    "witness-before-disk": script("witness"),
+    "witness-forgets": script("witness"),
+    "witness-leads": script("witness_never_leads"),
+    "witness-without-hysteresis": script("witness_hysteresis"),
     "transfer-never-ends": script("transfer_fails"),
     "keepalive-counts-when-applied": ("src/lease/lease_test",
                                       "KeeperTest.TimeBeginsAnewWhenTheLeaderIsConfirmedNotWhenItCanAnswer"),

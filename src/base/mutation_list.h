@@ -57,6 +57,14 @@ inline constexpr MutationInfo kMutations[] = {
     {"snapshot-back-in-time", "a snapshot replaces a newer state"},
     {"snapshot-over-newer-state", "a fetched snapshot is used although the state is newer by then"},
     {"snapshot-old-membership", "a snapshot is installed without its configuration"},
+    // Witnesses.
+    {"witness-leads", "a witness campaigns and leads"},
+    {"witness-as-successor", "a leader hands leadership to a witness"},
+    {"witness-before-disk", "a witness hears of an entry that no disk holds yet"},
+    {"witness-before-copies", "a witness hears of an entry that a living voter lacks"},
+    {"witness-without-hysteresis",
+     "a voter that was left out is waited for again while it is slow"},
+    {"witness-forgets", "a witness acknowledges an entry without writing its id"},
     // Durability.
     {"ack-before-fsync", "acknowledgements and votes are sent before their write is durable"},
     {"sync-skipped", "the log reports a write as durable without a sync"},

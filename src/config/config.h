@@ -76,6 +76,7 @@ struct Config {
   env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s
   bool pre_vote = true;
   env::Duration election_delay{0};
+  std::optional<env::Duration> witness_after;  // not set: never
   bool leader_lease = false;
   uint32_t leader_lease_drift_percent = 0;
   env::Duration corrupt_check_time{0};  // 0: the member's default

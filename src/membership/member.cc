@@ -14,6 +14,7 @@ namespace {
 constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kLearner = 1;
 constexpr uint8_t kJoining = 2;
+constexpr uint8_t kWitness = 4;  // added to one of the others
 
 uint64_t FirstBytesOfSha1(std::string_view bytes) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
@@ -63,7 +64,8 @@ std::string EncodeMember(const Member& member) {
   WireWriter writer(&record);
   writer.U8(kRecordVersion);
   writer.U64(member.id.value);
-  writer.U8(member.is_learner ? kLearner : member.joining ? kJoining : 0);
+  const uint8_t kind = member.is_learner ? kLearner : member.joining ? kJoining : 0;
+  writer.U8(static_cast<uint8_t>(kind | (member.is_witness ? kWitness : 0)));
   writer.String(member.name);
   WriteList(writer, member.peer_urls);
   WriteList(writer, member.client_urls);
@@ -75,7 +77,9 @@ Result<Member> DecodeMember(std::string_view record) {
   const uint8_t version = reader.U8();
   Member member;
   member.id = NodeId(reader.U64());
-  const uint8_t kind = reader.U8();
+  const uint8_t bits = reader.U8();
+  const auto kind = static_cast<uint8_t>(bits & ~kWitness);
+  member.is_witness = (bits & kWitness) != 0;
   member.is_learner = kind == kLearner;
   member.joining = kind == kJoining;
   member.name = reader.String();

@@ -23,6 +23,8 @@ struct Member {
   // A new voter first catches up as a learner of the Raft group and is then promoted. Users see a
   // voter from the beginning.
   bool joining = false;
+  // It keeps no data and serves no clients (docs/witness.md). Set when it has said so, for good.
+  bool is_witness = false;
   friend bool operator==(const Member&, const Member&) = default;
 };
 
@@ -38,7 +40,7 @@ ClusterId MakeClusterId(std::vector<NodeId> members);
 //
 //     version  1 byte, 1
 //     id       8 bytes
-//     kind     1 byte: 0 voter, 1 learner, 2 voter that is joining
+//     kind     1 byte: 0 voter, 1 learner, 2 voter that is joining; plus 4 for a witness
 //     name     see base/wire.h, like the rest
 //     peer URLs, then client URLs: each list starts with its length
 std::string EncodeMember(const Member& member);

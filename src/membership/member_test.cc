@@ -27,6 +27,12 @@ TEST(MemberId, TokenAndTimeCount) {
   EXPECT_EQ(MemberId(urls, "t", 1700000000), MemberId(urls, "t1700000000"));
 }
 
+TEST(MemberRecord, KeepsAWitnessThatIsJoining) {
+  Member member;
+  member.joining = member.is_witness = true;
+  EXPECT_EQ(*DecodeMember(EncodeMember(member)), member);
+}
+
 TEST(MemberRecord, RoundTripAndDamage) {
   Member member{
       NodeId(0xfedcba9876543210), "m1", {"http://a:1", "http://b:1"}, {"http://c:1"}, true};

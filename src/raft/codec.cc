@@ -29,14 +29,16 @@ enum class Kind : uint8_t {
   kRequestVoteByTransfer = 14,
   kPlea = 15,
   kReadmission = 16,
+  kNoteEntry = 17,
 };
-static_assert(std::variant_size_v<MessageBody> == 15, "a new message needs a kind");
+static_assert(std::variant_size_v<MessageBody> == 16, "a new message needs a kind");
 
 // The first 13 messages have kinds 1 to 13, in the order of MessageBody. The others were added
 // later or are variants of these.
 uint8_t KindOf(const MessageBody& body) {
   if (std::holds_alternative<Plea>(body)) return static_cast<uint8_t>(Kind::kPlea);
   if (std::holds_alternative<Readmission>(body)) return static_cast<uint8_t>(Kind::kReadmission);
+  if (std::holds_alternative<NoteEntry>(body)) return static_cast<uint8_t>(Kind::kNoteEntry);
   const auto* vote = std::get_if<RequestVote>(&body);
   const Kind kind = vote != nullptr && vote->by_transfer ? Kind::kRequestVoteByTransfer
                                                          : static_cast<Kind>(body.index() + 1);
@@ -159,6 +161,11 @@ class BodyEncoder {
   void operator()(const Readmission& r) {
     w_.U64(r.number);
     w_.Varint(r.index.value);
+  }
+  void operator()(const NoteEntry& n) {
+    w_.Varint(n.index.value);
+    w_.Varint(n.round);
+    w_.Varint(n.plea);
   }
 
  private:
@@ -286,6 +293,8 @@ std::optional<MessageBody> ReadSmall(Kind kind, WireReader& r, bool* bad) {
       readmission.index = LogIndex(r.Varint());
       return readmission;
     }
+    case Kind::kNoteEntry:
+      return NoteEntry{.index = LogIndex(r.Varint()), .round = r.Varint(), .plea = r.Varint()};
     case Kind::kRequestVoteReply:
       return RequestVoteReply{.granted = ReadBool(r, bad)};
     case Kind::kAppendEntries:

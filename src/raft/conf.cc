@@ -70,6 +70,8 @@ Result<EntryId> RawNode::Core::ProposeConfChange(const ConfProposal& proposal) {
   if (proposal.changes.empty()) return Refused("the configuration is not joint");
   Result<ConfState> next = conf_change::Enter(conf(), proposal.changes, proposal.transition);
   if (!next.ok()) return next.status();
+  if (conf_change::IsWitness(*next, config.id))
+    return Status(StatusCode::kInvalidArgument, "the leader cannot become a witness");
   if (Status s = CaughtUp(*l, proposal.changes); !s.ok()) return s;
   return AppendConf(*l, {std::move(*next), proposal.changes, proposal.context});
 }

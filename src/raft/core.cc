@@ -18,10 +18,12 @@ LogIndex InitialCommit(const Restored& r) {
 
 RawNode::Core::Core(const Config& config_in, const Restored& restored)
     : config(config_in),
-      confs({restored.applied, restored.conf}),
+      confs({config_in.witness ? LogIndex() : restored.applied, restored.conf}),
       term(restored.hard_state.term),
       vote(restored.hard_state.vote),
-      log(restored.log, InitialCommit(restored), restored.applied),
+      log(config_in.witness ? Log({}, {}, {})
+                            : Log(restored.log, InitialCommit(restored), restored.applied)),
+      noted(config_in.witness ? restored.log.base : EntryId()),
       applying(config_in.max_committed_bytes),
       election_timer(config_in),
       clock{restored.clock},
@@ -32,7 +34,8 @@ RawNode::Core::Core(const Config& config_in, const Restored& restored)
   CHECK_GT(config.heartbeat_ticks, 0u);
   CHECK_GT(config.election_ticks, config.heartbeat_ticks);
   CHECK_GT(config.max_inflight_messages, 0u);
-  CHECK_GE(term, log.last().term);
+  CHECK_GE(term, LastId().term);
+  CHECK(!config.witness || restored.log.runs.empty(), "the log of a witness has no entries");
   CHECK(!leases() || (config.check_quorum && config.lease_drift_percent < 100));
   for (const Entry& e : restored.conf_entries) {
     CHECK(e.index > confs.index() && log.Holds(e.id()));
@@ -69,6 +72,9 @@ NodeStatus RawNode::Core::status() const {
   s.conf_index = confs.index();
   s.conf_committed = confs.committed();
   s.pleading = plea != 0;
+  s.data_copies = DataCopies();
+  s.one_copy_ticks = one_copy_ticks;
+  s.noted = noted;
   if (const auto* l = std::get_if<Leader>(&role)) {
     s.uncommitted_bytes = l->uncommitted_bytes;
     s.lease_valid = LeaseHolds(*l);
@@ -79,7 +85,7 @@ NodeStatus RawNode::Core::status() const {
                          self ? ProgressState::kReplicate : p.state,
                          self || now - p.last_heard < config.election_ticks,
                          p.state == ProgressState::kSnapshot, self || p.caught_up, p.leaving,
-                         p.without_lease});
+                         p.without_lease, p.witness, p.pace.left_out()});
     }
   }
   return s;

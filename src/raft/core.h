@@ -10,6 +10,7 @@
 //   transfer.cc     leadership transfer
 //   snapshots.cc    snapshots that replace the log
 //   plea.cc         nodes that have lost their promises
+//   witness.cc      voters without data, both sides
 //   reads.cc        ReadIndex
 //   read_lease.cc   the leader's read lease
 //   ready.cc        outputs
@@ -56,7 +57,9 @@ struct RawNode::Core {
   void OnLeaderTick(Leader& l);
   void OnCampaign();
   bool FitToLead() const { return !disk_stalled && restriction.may_lead; }
-  bool Promotable() const { return FitToLead() && plea == 0 && confs.MayLead(config.id); }
+  bool Promotable() const;
+  // The end of the log, as votes compare it.
+  EntryId LastId() const { return config.witness ? noted : log.last(); }
   bool HeardFromLeader() const;
   void OnPeerLost(const PeerLost& e);
   void OnRequestPreVote(const Message& m, const RequestPreVote& r);
@@ -148,6 +151,15 @@ struct RawNode::Core {
   void OnReadmission(const Message& m, const Readmission& r);
   void MaybeReadmit();
 
+  // ---- witness.cc ----
+  void MeasurePaces(Leader& l);
+  LogIndex IndexForWitnesses(const Leader& l) const;
+  bool WantsNote(const Leader& l, const tracker::Progress& p) const;
+  void SendNote(const Leader& l, tracker::Progress& p, LogIndex index);
+  uint32_t DataCopies() const;
+  bool FitsThisNode(const MessageBody& body) const;
+  void OnNoteEntry(const Message& m, const NoteEntry& n);
+
   // ---- read_lease.cc ----
   bool leases() const { return config.vote_promise > 0; }
   void OnClock(const Clock& c);
@@ -172,6 +184,7 @@ struct RawNode::Core {
   bool MustSync() const;
   bool HasPersist() const;
   bool AckReady(const Follower& f) const;
+  LogIndex VerifiedAndStable(const Follower& f) const;
   LogIndex Acknowledgeable(LogIndex upto) const;
   void TakePersist(Ready& ready);
   void TakePromises(Ready& ready);
@@ -207,6 +220,7 @@ struct RawNode::Core {
   Term term;
   NodeId vote;
   Log log;
+  EntryId noted;  // a witness keeps this instead of a log, and `log` stays empty
   Writes writes;
   Applying applying;
   RoleState role;
@@ -215,6 +229,8 @@ struct RawNode::Core {
   ElectionTimer election_timer;
   uint64_t clock = 0;  // see Clock
   VotePromise vote_promise;
+  // The last leader, if the connection to it broke and nothing was heard from it since.
+  NodeId lost_leader;
   bool disk_stalled = false;
   Restriction restriction;
   uint64_t plea = 0;  // not 0: this node promises nothing to anyone
@@ -232,7 +248,7 @@ struct RawNode::Core {
   };
   std::optional<Fetching> fetching;
   bool fetch_due = false;
-  // Set when a snapshot replaced the log and no write contains that yet.
+  // Set when a snapshot or a noted entry replaced the log and no write contains that yet.
   std::optional<EntryId> log_reset;
 
   // Outputs collected for the next Ready.
@@ -249,6 +265,7 @@ struct RawNode::Core {
   bool promises_lost = false;
 
   uint64_t ignored_messages = 0;
+  uint64_t one_copy_ticks = 0;
   Invariants invariants;
 };
 

@@ -33,6 +33,7 @@ void RawNode::Core::OnLeaderTick(Leader& l) {
     return BecomeFollower(term, kNobody);
   }
   ExpireTransfer(l);
+  MeasurePaces(l);
   if (++l.heartbeat_elapsed < config.heartbeat_ticks) return;
   l.heartbeat_elapsed = 0;
   l.heartbeat_due = true;
@@ -48,6 +49,12 @@ void RawNode::Core::OnLeaderTick(Leader& l) {
   if (l.transfer.has_value()) TellSuccessor(l);
   TransferIfUnfit(l);
   FinishConfChange(l);
+}
+
+bool RawNode::Core::Promotable() const {
+  const bool witness = config.witness || conf_change::IsWitness(conf(), config.id);
+  if (witness && !MUTATION("witness-leads")) return false;
+  return FitToLead() && plea == 0 && confs.MayLead(config.id);
 }
 
 void RawNode::Core::OnCampaign() {
@@ -73,6 +80,7 @@ void RawNode::Core::OnPeerLost(const PeerLost& e) {
   auto* f = std::get_if<Follower>(&role);
   if (f == nullptr || f->leader != e.peer || e.peer == kNobody || !config.pre_vote) return;
   f->leader_lost = now;
+  lost_leader = e.peer;
   election_timer.Shorten(config);
 }
 
@@ -83,7 +91,7 @@ void RawNode::Core::OnRequestPreVote(const Message& m, const RequestPreVote& r) 
   if (HeardFromLeader() || VoteIsPromised()) return;
   const bool free = m.term > term ||
                     (m.term == term && leader() == kNobody && (vote == kNobody || vote == m.from));
-  if (free && r.last >= log.last()) {
+  if (free && r.last >= LastId()) {
     SendInTerm(m.from, m.term, RequestPreVoteReply{.granted = true});
   } else {
     // Our term, if higher, brings the candidate up to date, so that its next election can succeed.
@@ -105,7 +113,7 @@ void RawNode::Core::OnRequestPreVoteReply(const Message& m, const RequestPreVote
 void RawNode::Core::OnRequestVote(const Message& m, const RequestVote& r) {
   if (plea != 0 && !MUTATION("plea-votes")) return;  // it may have voted for another node
   const bool free = vote == m.from || (vote == kNobody && leader() == kNobody);
-  bool granted = free && r.last >= log.last();  // paper 5.4.1
+  bool granted = free && r.last >= LastId();  // paper 5.4.1
   if (MUTATION("vote-without-log-check")) granted = free;
   if (granted) {
     if (vote != m.from) {

@@ -70,7 +70,7 @@ void Invariants::CheckRole(const RawNode::Core& core) {
   if (const auto* f = std::get_if<Follower>(&core.role)) {
     CHECK_NE(f->leader, core.config.id);
     CHECK_LE(f->promised, f->verified);
-    CHECK_LE(f->verified, core.log.last_index());
+    CHECK_LE(f->verified, core.LastId().index);
   } else if (std::holds_alternative<PreCandidate>(core.role)) {
     CHECK(core.config.pre_vote);
   } else if (std::holds_alternative<Candidate>(core.role)) {
@@ -116,6 +116,7 @@ void Invariants::CheckProgress(const RawNode::Core& core) {
     }
     CHECK_LE(p.match, p.sent);
     CHECK_LE(p.sent, last);
+    if (p.witness) CHECK(p.state == ProgressState::kReplicate && p.inflights.messages() == 0);
     CHECK_LE(p.inflights.messages(), core.config.max_inflight_messages);
     if (p.state != ProgressState::kReplicate) CHECK_EQ(p.inflights.messages(), 0u);
   }

@@ -104,10 +104,18 @@ struct Readmission {
   LogIndex index;
 };
 
+// What a witness gets instead of entries. The leader's entry at `index` is of the message's term,
+// and the witness notes it as the end of its own log. It answers with an AppendEntriesReply.
+struct NoteEntry {
+  LogIndex index;
+  uint64_t round = 0;  // see Heartbeat
+  uint64_t plea = 0;   // not 0: this is also the Readmission for that plea
+};
+
 using MessageBody =
     std::variant<RequestPreVote, RequestPreVoteReply, RequestVote, RequestVoteReply, AppendEntries,
                  AppendEntriesReply, Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply,
-                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, Plea, Readmission>;
+                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, Plea, Readmission, NoteEntry>;
 
 struct Message {
   NodeId from;

@@ -43,10 +43,11 @@ void RawNode::Core::OnPlea(const Message& m, const Plea& said) {
 // Runs with each heartbeat. The answer is repeated until the node acknowledges again.
 void RawNode::Core::AnswerPleas(Leader& l) {
   bool entry_wanted = false;
-  for (const Progress& p : l.tracker.all()) {
+  for (Progress& p : l.tracker.all()) {
     if (p.plea == 0) continue;
     if (log.commit_index() > p.plea_after && log.commit_index() >= l.term_start) {
-      Send(p.id, Readmission{.number = p.plea, .index = p.plea_after.Next()});
+      const LogIndex index = p.plea_after.Next();
+      p.witness ? SendNote(l, p, index) : Send(p.id, Readmission{.number = p.plea, .index = index});
     }
     entry_wanted |= log.last_index() == p.plea_after;
   }
@@ -71,7 +72,7 @@ void RawNode::Core::OnReadmission(const Message& m, const Readmission& r) {
 void RawNode::Core::MaybeReadmit() {
   auto* f = std::get_if<Follower>(&role);
   if (plea == 0 || f == nullptr || f->readmitted_at.value == 0) return;
-  if (std::min(f->verified, log.stable_index()) < f->readmitted_at) return;
+  if (VerifiedAndStable(*f) < f->readmitted_at) return;
   if (vote == kNobody) {
     vote = f->leader;
     writes.TermOrVoteChanged();

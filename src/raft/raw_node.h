@@ -80,6 +80,14 @@ struct Config {
   size_t max_early_bytes = 4 << 20;
   uint32_t max_pending_reads = 65536;  // reads that wait for a round or for the leader's answer
   bool check_invariants = kExpensiveChecks;  // after every call, see invariants.h
+
+  // This node is a witness (docs/witness.md). It never leads and takes no entries. Its whole log is
+  // one id, which it stores with Persist::reset and gets back as Restored::log.base. It needs no
+  // configuration.
+  bool witness = false;
+  // As a leader, this node waits this long for a voter with data before a witness stands in for it.
+  // 0: for ever.
+  uint32_t witness_after_ticks = 30;
 };
 
 // The state from which a node starts.
@@ -124,7 +132,7 @@ struct ReadRequest {
 // Start an election now, without waiting for the timeout.
 struct Campaign {};
 
-// Transfers leadership to `to`, which must be a voter. kNobody selects the voter with the most
+// Transfers leadership to `to`, which must be a voter with data. kNobody selects the voter with the most
 // complete log. The transfer ends within an election timeout, by success or by giving up. Meanwhile
 // proposals are refused. Ignored unless this node leads and no other transfer is in progress.
 struct TransferLeadership {
@@ -279,6 +287,9 @@ struct PeerStatus {
   bool leaving = false;
   // With leases: it promises less than this node does, so it does not count for this node's lease.
   bool without_lease = false;
+  bool witness = false;
+  // A voter with data that was silent or behind for too long, so a witness may stand in for it.
+  bool left_out = false;
 };
 
 struct NodeStatus {
@@ -300,6 +311,11 @@ struct NodeStatus {
   bool pleading = false;       // started with Restored::plea and not readmitted yet
   NodeId transfer_to;          // the target of a leadership transfer in progress
   bool lease_valid = false;    // on a leader: it serves reads without a round
+  // The voters with data that this node knows to be up to date. A leader knows of all. A follower
+  // only knows of its leader and itself.
+  uint32_t data_copies = 0;
+  uint64_t one_copy_ticks = 0;  // how long it has led with a witness and no second copy
+  EntryId noted = {};           // on a witness: the last entry that it knows of
 };
 
 class RawNode {

@@ -18,10 +18,15 @@ bool RawNode::Core::HasPersist() const { return MustSync() || commit_write_due; 
 // What it says must be durable already, or go out with a write that makes it durable.
 bool RawNode::Core::AckReady(const Follower& f) const {
   if (f.leader == kNobody) return false;
-  if (!f.ack_due && Acknowledgeable(std::min(f.verified, log.stable_index())) <= f.promised) {
+  if (!f.ack_due && Acknowledgeable(VerifiedAndStable(f)) <= f.promised) {
     return false;
   }
   return writes.term_and_vote_durable() || MustSync();
+}
+
+// A witness writes what it notes together with its term and vote, and all callers wait for those.
+LogIndex RawNode::Core::VerifiedAndStable(const Follower& f) const {
+  return config.witness ? f.verified : std::min(f.verified, log.stable_index());
 }
 
 // We must not acknowledge an entry whose data this disk has lost.
@@ -120,7 +125,7 @@ void RawNode::Core::TakePromises(Ready& ready) {
 // If this Ready has a write, the reply follows that write and covers everything. If not, it covers
 // what is durable now, and Appended triggers another reply for the rest.
 void RawNode::Core::TakeAck(Follower& f, Ready& ready) {
-  const LogIndex durable = Acknowledgeable(std::min(f.verified, log.stable_index()));
+  const LogIndex durable = Acknowledgeable(VerifiedAndStable(f));
   if (f.leader == kNobody || (!f.ack_due && durable <= f.promised)) return;
   const bool term_durable = writes.term_and_vote_durable();
   const bool after_write = ready.persist.has_value() && ready.persist->must_sync &&

@@ -14,6 +14,7 @@ using tracker::Progress;
 
 void RawNode::Core::OnAppendEntries(const Message& m, AppendEntries& a) {
   Follower& f = FollowLeader(m.from);
+  f.behind = a.commit > std::max(f.verified, a.prev.index + a.entries.size());
   if (a.prev.index > log.commit_index() && !log.Holds(a.prev)) {
     if (!MaybeKeepEarly(f, a)) Refuse(m.from, a.prev, a.round);
     return;
@@ -90,7 +91,7 @@ void RawNode::Core::AcceptEntries(AppendEntries& a) {
 // The leader's knowledge of us may be from before our loss, so we use only its commit index.
 void RawNode::Core::OnHeartbeatWhilePleading(const Heartbeat& h) {
   auto& f = std::get<Follower>(role);
-  CommitTo(std::min(h.commit, f.verified));
+  if (!config.witness) CommitTo(std::min(h.commit, f.verified));
   f.ack_due = true;
 }
 
@@ -106,11 +107,13 @@ void RawNode::Core::Refuse(NodeId to, EntryId prev, uint64_t round) {
 void RawNode::Core::OnHeartbeat(const Message& m, const Heartbeat& h) {
   Follower& f = FollowLeader(m.from);
   if (plea != 0) return OnHeartbeatWhilePleading(h);
-  if (h.commit > log.last_index()) {
+  // A witness acknowledges only entries of the leader's own term.
+  const bool lacks_term = config.witness && h.commit.value > 0 && noted.term < term;
+  if (h.commit > LastId().index || lacks_term) {
     promises_lost = true;
     return;
   }
-  CommitTo(h.commit);
+  if (!config.witness) CommitTo(h.commit);
   if (std::min(h.everywhere, log.commit_index()) > everywhere) {
     // After our commit index, our log may differ from the leader's.
     everywhere = std::min(h.everywhere, log.commit_index());
@@ -212,7 +215,7 @@ bool RawNode::Core::IsStaleRefusal(const Progress& p, const AppendEntriesReply& 
 
 // The refusal tells us where to look next.
 void RawNode::Core::OnRefused(Progress& p, const AppendEntriesReply& r) {
-  if (p.state == ProgressState::kSnapshot || IsStaleRefusal(p, r)) return;
+  if (p.witness || p.state == ProgressState::kSnapshot || IsStaleRefusal(p, r)) return;
   // The last entry of ours that its log may also hold: not after its hint, and not of a later term.
   // This skips whole terms that either side lacks.
   const std::optional<EntryId> at =
@@ -276,7 +279,7 @@ void RawNode::Core::UpdateEverywhere(const Leader& l) {
 // ---- Leader: sending ----
 
 bool RawNode::Core::WantsAppend(const Progress& p) const {
-  if (p.id == config.id || p.state == ProgressState::kSnapshot) return false;
+  if (p.id == config.id || p.witness || p.state == ProgressState::kSnapshot) return false;
   if (p.state == ProgressState::kProbe) return !p.probe_sent;
   if (p.verify) return true;
   if (p.next > log.last_index() || p.inflights.Full()) return false;
@@ -337,14 +340,14 @@ void RawNode::Core::SendHeartbeat(Progress& p, uint64_t round) {
 }
 
 bool RawNode::Core::OwesCommit(const Progress& p) const {
-  return p.id != config.id && std::min(log.commit_index(), p.match) > p.commit_sent;
+  return p.id != config.id && !p.witness && std::min(log.commit_index(), p.match) > p.commit_sent;
 }
 
 bool RawNode::Core::LeaderHasMessages(const Leader& l) const {
   if (l.heartbeat_due || l.round_due || (!l.reads.empty() && l.reads.back().round > l.round))
     return true;
   for (const Progress& p : l.tracker.all()) {
-    if (WantsAppend(p) || OwesCommit(p) || WantsSnapshot(p)) return true;
+    if (WantsAppend(p) || OwesCommit(p) || WantsSnapshot(p) || WantsNote(l, p)) return true;
   }
   return false;
 }
@@ -367,6 +370,7 @@ void RawNode::Core::MakeLeaderMessages(Leader& l) {
     if (p.id == config.id) continue;
     if (new_round || l.heartbeat_due) SendHeartbeat(p, l.round);
     SendAppends(l, p);
+    if (WantsNote(l, p)) SendNote(l, p, IndexForWitnesses(l));
     if (OwesCommit(p)) SendHeartbeat(p, 0);
     if (WantsSnapshot(p)) {
       p.snapshot_asked = true;
@@ -387,7 +391,7 @@ void RawNode::Core::Compact(LogIndex upto) {
     for (Progress& p : l->tracker.all()) {
       // The entries being read for this member are gone from the disk, so no result will arrive.
       if (p.read_id != 0 && p.read_first <= upto) p.read_id = 0;
-      if (p.id != config.id && p.next <= upto && p.state != ProgressState::kSnapshot)
+      if (p.id != config.id && !p.witness && p.next <= upto && p.state != ProgressState::kSnapshot)
         p.BecomeSnapshot();
     }
   }

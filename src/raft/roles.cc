@@ -87,6 +87,11 @@ void RawNode::Core::BecomeLeader() {
   tracker::Progress* self = l.tracker.Find(config.id);
   self->MaybeUpdateMatch(Acknowledgeable(log.stable_index()));
   self->round_acked = l.round;
+  // It was waited for before the election, so a witness need not wait again.
+  if (tracker::Progress* lost = l.tracker.Find(lost_leader);
+      lost != nullptr && config.witness_after_ticks > 0 && !conf().witnesses.empty()) {
+    lost->pace.LeaveOut();
+  }
   Leader& leader_role = role.emplace<Leader>(std::move(l));
   // Before an entry of this term is committed, a leader must not commit earlier entries by counting
   // replicas (paper 5.4.2) or serve reads (dissertation 6.4). The no-op ends this state quickly.
@@ -97,6 +102,7 @@ Follower& RawNode::Core::FollowLeader(NodeId id) {
   // The promise must survive a restart, so the answer that carries it waits until the disk has it.
   if (leases() && vote_promise.Extend(clock)) writes.TermOrVoteChanged();
   CHECK(!std::holds_alternative<Leader>(role), "two leaders in one term");
+  lost_leader = kNobody;
   auto* f = std::get_if<Follower>(&role);
   if (f == nullptr) {
     BecomeFollower(term, id);

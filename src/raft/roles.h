@@ -48,6 +48,7 @@ struct Follower {
   uint64_t ack_round = 0;    // the highest round in those AppendEntries
   uint64_t heard_round = 0;  // the highest round of an answered heartbeat
   LogIndex readmitted_at;    // index from Readmission, see plea.cc; 0: none yet
+  bool behind = false;       // the last AppendEntries ended before the leader's commit index
   Ring<ForwardedRead> reads;
   EarlyAppends early;  // of this term
   // The tick at which the connection to the leader broke, if nothing was heard from it since.

@@ -30,7 +30,7 @@ void RawNode::Core::OnSnapshotOffer(const SnapshotOffer& offer) {
   Progress* p = l->tracker.Find(offer.to);
   const EntryId last = offer.snapshot.last;
   // An offer is useful only if it is newer than what the peer has and our log continues after it.
-  if (p == nullptr || p->id == config.id || last.index <= p->match ||
+  if (p == nullptr || p->id == config.id || p->witness || last.index <= p->match ||
       last.index < log.base().index || last.index > log.commit_index()) {
     return;
   }

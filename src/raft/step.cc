@@ -64,6 +64,10 @@ bool Valid(const Message&, const Readmission& r) {
   return r.index.value > 0 && r.index.value < kAbsurd;
 }
 
+bool Valid(const Message&, const NoteEntry& n) {
+  return n.index.value > 0 && n.index.value < kAbsurd;
+}
+
 template <class Body>
 bool Valid(const Message&, const Body&) {
   return true;
@@ -92,7 +96,7 @@ void RawNode::Core::Step(Event& event) {
 }
 
 bool RawNode::Core::Admissible(const Message& m) const {
-  if (m.to != config.id || m.from == config.id) return false;
+  if (m.to != config.id || m.from == config.id || !FitsThisNode(m.body)) return false;
   if (m.term.value == 0 || m.term.value >= kAbsurd) return false;
   // Accept requests from any node, member or not (4.1). We may need an unknown leader to learn that
   // it is a member, and a candidate may need our vote. The configuration only decides whose
@@ -105,6 +109,7 @@ void RawNode::Core::OnMessage(Message& m) {
     ++ignored_messages;
     return;
   }
+  if (m.from == lost_leader) lost_leader = kNobody;
   // Pre-votes concern a term that has not started, so they never change our own term.
   if (const auto* r = std::get_if<RequestPreVote>(&m.body)) return OnRequestPreVote(m, *r);
   if (const auto* r = std::get_if<RequestPreVoteReply>(&m.body))
@@ -141,6 +146,7 @@ void RawNode::Core::OnMessage(Message& m) {
                  [&](const InstallSnapshotReply& r) { OnInstallSnapshotReply(m, r); },
                  [&](const Plea& p) { OnPlea(m, p); },
                  [&](const Readmission& r) { OnReadmission(m, r); },
+                 [&](const NoteEntry& n) { OnNoteEntry(m, n); },
              },
              m.body);
 }

@@ -37,6 +37,7 @@ const Progress* RawNode::Core::BestSuccessor(const Leader& l, uint64_t heard_sin
   const Progress* best = nullptr;
   for (const Progress& p : l.tracker.all()) {
     if (p.id == config.id || p.plea != 0 || !confs.voters().incoming().contains(p.id)) continue;
+    if (p.witness && !MUTATION("witness-as-successor")) continue;
     if (p.last_heard < heard_since) continue;
     if (best == nullptr || rank(p) > rank(*best)) best = &p;
   }
@@ -53,6 +54,7 @@ void RawNode::Core::OnTransferLeadership(const TransferLeadership& t) {
     to = best->id;
   }
   if (to == config.id || !confs.voters().incoming().contains(to)) return;
+  if (conf_change::IsWitness(conf(), to) && !MUTATION("witness-as-successor")) return;
   l->transfer = Transfer{.to = to, .since = now};
   TellSuccessor(*l);
 }

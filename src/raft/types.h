@@ -59,6 +59,9 @@ struct ConfState {
   std::vector<NodeId> learners;
   std::vector<NodeId> learners_next;
   bool auto_leave = false;
+  // The members, among those above, that keep no data and never lead (docs/witness.md). Each list
+  // of voters has at most one witness, and at least one voter with data.
+  std::vector<NodeId> witnesses = {};
   friend bool operator==(const ConfState&, const ConfState&) = default;
 };
 
@@ -74,6 +77,8 @@ enum class ConfChangeKind : uint8_t {
   kAddVoter = 0,    // a new node, or a learner to promote
   kAddLearner = 1,  // a new node, or a voter to demote
   kRemove = 2,
+  // Marks a member as a witness for good. A new node begins as a learner; kAddVoter promotes it.
+  kAddWitness = 3,
 };
 struct ConfChange {
   ConfChangeKind kind = ConfChangeKind::kAddVoter;

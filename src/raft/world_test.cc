@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "src/base/random.h"
+#include "src/raft/conf_change/conf_change.h"
 #include "src/raft/testing/cluster.h"
 #include "src/raft/testing/describe.h"
 #include "src/raft/testing/oracle.h"
@@ -50,7 +51,7 @@ struct Totals {
   size_t committed = 0, leaders = 0, reads = 0, crashes = 0, lost = 0, doubled = 0, log_reads = 0,
          compactions = 0, proposals_refused = 0, conf_changes = 0, joint = 0, undone = 0,
          conf_refused = 0, transfers = 0, snapshots = 0, lease_reads = 0, forgotten = 0,
-         deposed = 0;
+         deposed = 0, noted = 0;
 };
 
 class World {
@@ -67,7 +68,10 @@ class World {
     differ_ = Timed() && random_.Chance(0.6);
     for (const NodeId id : ids_) {
       Configure(id);
-      cluster_.Add(id, Disk{}, LogIndex(0));
+      // In worlds with a witness, some of the nodes that may join are witnesses too.
+      const bool spare = !conf_change::Holds(first_, id);
+      cluster_.Add(id, Disk{}, LogIndex(0),
+                   spare && !first_.witnesses.empty() && random_.Chance(0.5));
     }
     if (random_.Chance(0.5)) change_ = random_.Between(4, 40);
     // A node that forgets its data needs a majority without itself.
@@ -83,6 +87,7 @@ class World {
     for (int i = 0; i < steps; ++i) Act();
     Recover();
     totals_.committed += oracle_.committed();
+    for (const Node& n : cluster_.nodes()) totals_.noted += n.witness && n.disk.base != EntryId();
     totals_.leaders += oracle_.leaders();
     totals_.reads += oracle_.reads_answered();
   }
@@ -105,6 +110,7 @@ class World {
     config.max_committed_bytes = random_.Between(50, 1000);
     config.max_cache_bytes = random_.Chance(0.5) ? 0 : random_.Between(0, 500);
     config.max_pending_reads = 20;
+    config.witness_after_ticks = static_cast<uint32_t>(random_.Below(5));
     config.max_early_bytes = random_.Chance(0.3) ? 0 : random_.Between(100, 4000);
     if (config.check_quorum && random_.Chance(0.4)) {
       config.vote_promise = config.election_ticks * kLeaseTick;
@@ -135,6 +141,7 @@ class World {
       if (i <= voters + learners) (i <= voters ? conf.voters : conf.learners).emplace_back(i);
     }
     if (voters >= 3 && random_.Chance(0.1)) conf.voters_outgoing = {NodeId(1), NodeId(2)};
+    if (voters >= 2 && random_.Chance(0.35)) conf.witnesses = {NodeId(voters)};
     first_ = conf;
     return conf;
   }
@@ -240,14 +247,19 @@ class World {
       totals_.undone += cluster_.UndoConf(*leader).ok();
       return;
     }
+    const ConfState conf = cluster_.node(*leader).raw->status().conf;
     ConfProposal proposal;
     proposal.transition = random_.Chance(0.6)   ? Transition::kShortest
                           : random_.Chance(0.5) ? Transition::kJoint
                                                 : Transition::kStayJoint;
     if (random_.Chance(0.8)) {
       for (uint64_t n = random_.Between(1, 3); n > 0; --n) {
-        const auto kind = static_cast<ConfChangeKind>(random_.Below(3));
-        proposal.changes.push_back({kind, AnyNode()});
+        const NodeId id = AnyNode();
+        auto kind = static_cast<ConfChangeKind>(random_.Below(3));
+        if (cluster_.node(id).witness && !conf_change::Holds(conf, id)) {
+          kind = ConfChangeKind::kAddWitness;
+        }
+        proposal.changes.push_back({kind, id});
       }
     }
     const bool ok = cluster_.ChangeConf(*leader, proposal).ok();
@@ -322,8 +334,19 @@ class World {
                             [id](const Node& n) { return n.id != id && n.plea != 0; })) {
       return;
     }
+    if (MayHaveTheOnlyCopy(cluster_.node(id))) return;
     cluster_.Forget(id);
     ++totals_.forgotten;
+  }
+
+  // With a witness, a committed entry may be on a single disk. Its loss stops the group for good.
+  bool MayHaveTheOnlyCopy(const Node& n) {
+    if (first_.witnesses.empty() || n.witness) return false;
+    const EntryId last = n.disk.entries.empty() ? n.disk.base : n.disk.entries.back().id();
+    return std::ranges::none_of(first_.voters, [&](NodeId id) {
+      const Node& other = cluster_.node(id);
+      return id != n.id && !other.witness && other.disk.Holds(last);
+    });
   }
 
   void CutOrHeal(NodeId id) {
@@ -419,6 +442,7 @@ class World {
   bool AllApplied(EntryId id, const ConfState& conf) {
     return std::ranges::all_of(tracker::Members(conf), [&](NodeId member) {
       const Node& n = cluster_.node(member);
+      if (n.witness) return n.plea == 0;
       return n.applied.size() >= id.index.value && n.applied[id.index.value - 1].term == id.term;
     });
   }
@@ -466,11 +490,11 @@ TEST(WorldTest, RandomSeeds) {
   std::printf(
       "committed %zu leaders %zu reads %zu crashes %zu lost %zu doubled %zu log reads %zu "
       "compactions %zu refused %zu configurations %zu joint %zu undone %zu refused %zu transfers "
-      "%zu snapshots %zu lease reads %zu forgotten %zu deposed %zu\n",
+      "%zu snapshots %zu lease reads %zu forgotten %zu deposed %zu noted %zu\n",
       totals.committed, totals.leaders, totals.reads, totals.crashes, totals.lost, totals.doubled,
       totals.log_reads, totals.compactions, totals.proposals_refused, totals.conf_changes,
       totals.joint, totals.undone, totals.conf_refused, totals.transfers, totals.snapshots,
-      totals.lease_reads, totals.forgotten, totals.deposed);
+      totals.lease_reads, totals.forgotten, totals.deposed, totals.noted);
   if (one != nullptr) return;
   EXPECT_GT(totals.committed, count * 10);
   EXPECT_GT(totals.leaders, count * 2);
@@ -489,6 +513,7 @@ TEST(WorldTest, RandomSeeds) {
   EXPECT_GT(totals.snapshots, count / 10);
   EXPECT_GT(totals.lease_reads, count / 2);
   EXPECT_GT(totals.forgotten, count / 10);
+  EXPECT_GT(totals.noted, count / 10);
   EXPECT_GT(totals.deposed, count / 100);
 }
 

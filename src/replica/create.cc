@@ -6,7 +6,6 @@
 #include "src/replica/replica_impl.h"
 
 namespace cairn::replica {
-namespace {
 
 raft::Config CoreConfig(const Options& options, uint64_t seed) {
   raft::Config config = options.raft;
@@ -24,9 +23,14 @@ raft::Config CoreConfig(const Options& options, uint64_t seed) {
                             ? static_cast<uint64_t>(env::Duration(options.election_timeout).count())
                             : 0;
   config.lease_drift_percent = options.lease_drift_percent;
+  config.witness_after_ticks =
+      options.witness_after ? std::max(1u, static_cast<uint32_t>(*options.witness_after / tick))
+                            : 0;
   config.seed = seed;
   return config;
 }
+
+namespace {
 
 Status LogAndStateDisagree(const std::string& detail) {
   return {StatusCode::kDataLoss,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/raft/conf_change/conf_change.h"
 
 namespace cairn::replica {
 namespace {
@@ -112,7 +113,7 @@ std::vector<NodeId> LostEntries::Peers() const {
   const raft::ConfState conf = node_.status().conf;
   for (const auto* list : {&conf.voters, &conf.voters_outgoing, &conf.learners}) {
     for (const NodeId id : *list) {
-      if (id != options_.self) peers.push_back(id);
+      if (id != options_.self && !raft::conf_change::IsWitness(conf, id)) peers.push_back(id);
     }
   }
   return peers;

@@ -32,6 +32,9 @@ struct Settings {
   // The disk counts as stalled while a write of the log takes longer than this. A leader then
   // transfers leadership, and a follower does not campaign.
   env::Duration disk_stall_after = env::milliseconds(500);
+  // A leader waits this long for a voter with data before a witness stands in for it. nullopt: for
+  // ever, so nothing is committed with a single copy.
+  std::optional<env::Duration> witness_after = env::milliseconds(300);
   // Limits for unanswered commands. Beyond either limit new ones are refused
   // (Reason::kTooManyRequests).
   size_t max_pending_commands = 200'000;
@@ -87,5 +90,8 @@ struct Options : Settings {
   // another reason before, for instance because the plea cannot be written.
   std::function<void(const Status& why)> promises_lost = {};
 };
+
+// The core's configuration that follows from these options.
+raft::Config CoreConfig(const Options& options, uint64_t seed);
 
 }  // namespace cairn::replica

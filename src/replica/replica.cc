@@ -236,6 +236,9 @@ Stats ReplicaImpl::stats() const {
   stats.slow_applies = apply_queue_.slow();
   stats.slow_reads = reads_.slow();
   stats.reads_failed = reads_.failed();
+  const raft::NodeStatus status = node_.status();
+  if (!status.conf.witnesses.empty()) stats.data_copies = status.data_copies;
+  stats.one_copy_time = status.one_copy_ticks * ticks_.length();
   return stats;
 }
 

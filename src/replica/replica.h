@@ -52,6 +52,9 @@ struct Stats {
   uint64_t heartbeat_send_failures = 0;
   uint64_t slow_applies = 0, slow_reads = 0, reads_failed = 0;
   uint64_t frames_not_understood = 0;
+  // In a group with a witness: see raft::NodeStatus.
+  std::optional<uint32_t> data_copies = {};
+  env::Duration one_copy_time{0};
 };
 
 // What the replica leaves to the code that moves snapshots. Called on the executor's thread.
@@ -149,7 +152,7 @@ class Replica : public transport::Receiver {
   virtual void SetDelayedQueryObserver(DelayedQueryObserver observer) = 0;
   // Starts an election now.
   virtual void Campaign() = 0;
-  // Transfers leadership to `to`, a voter. kNobody: tries the voter with the longest matching log
+  // Transfers leadership to `to`, a voter with data. kNobody: tries the voter with the longest matching log
   // first, and then the others in turn. Commands wait meanwhile, and the next leader takes them.
   //
   // Answered once it is decided, after a few election timeouts at most. Ok: that member (or, for

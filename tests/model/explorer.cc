@@ -63,6 +63,7 @@ Explored Explore(const Options& options, uint64_t max_states) {
     if (!seen.insert(next.Hash()).second) continue;
     result.most_committed = std::max(result.most_committed, next.committed());
     result.joint_seen |= next.AnyJoint();
+    result.noted_seen |= next.AnyNoted();
     way.push_back(Enter(std::move(next)));
     result.deepest = std::max(result.deepest, way.size());
   }

@@ -17,7 +17,8 @@ struct Explored {
   size_t deepest = 0;
   size_t most_committed = 0;
   bool joint_seen = false;
-  bool complete = false;  // max_states was not reached
+  bool noted_seen = false;  // a witness knew of an entry
+  bool complete = false;    // max_states was not reached
 };
 
 Explored Explore(const Options& options, uint64_t max_states);

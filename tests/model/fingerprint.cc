@@ -53,7 +53,7 @@ void Put(WireWriter& w, const tracker::Progress& p) {
   w.Varint(p.round_acked);
   w.Varint(p.inflights.messages());
   w.U8(static_cast<uint8_t>(p.probe_sent | p.verify << 1 | p.stalled << 2 | p.caught_up << 3 |
-                            p.leaving << 4 | p.snapshot_asked << 5));
+                            p.leaving << 4 | p.snapshot_asked << 5 | p.pace.left_out() << 6));
   if (p.snapshot.has_value()) Put(w, p.snapshot->last);
 }
 
@@ -94,6 +94,7 @@ void Fingerprint::Append(const RawNode& node, std::string* to) {
   w.Varint(core.term.value);
   w.Varint(core.vote.value);
   Put(w, core.log);
+  Put(w, core.noted);
   Put(w, core.writes);
   w.Varint(core.everywhere.value);
   for (const auto& c : core.confs.all()) {

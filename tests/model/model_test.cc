@@ -29,6 +29,8 @@ TEST(ModelTest, EveryStepIsOneOfTheSpecification) {
     complete += e.complete;
     committed = std::max(committed, e.most_committed);
     joint |= e.joint_seen;
+    // A witness hears of entries exactly in the worlds in which a voter can be late.
+    EXPECT_EQ(e.noted_seen, options.waits > 0) << options.name;
   }
   EXPECT_GT(states, 100'000u);
   EXPECT_GT(steps, states);

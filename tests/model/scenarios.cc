@@ -92,12 +92,42 @@ void AddConfChanges(int scale, std::vector<Options>& all) {
   all.push_back(removal);
 }
 
+Options WithWitness(std::string name, int scale) {
+  Options o = Make(std::move(name), {1, 2, 3});
+  o.conf.witnesses = {NodeId(3)};
+  o.max_messages = 3 + static_cast<size_t>(scale);
+  return o;
+}
+
+void AddWitnesses(int scale, std::vector<Options>& all) {
+  // Nobody is late, so the witness only votes. It is asked to campaign, and offered leadership.
+  Options idle = WithWitness("an idle witness", scale);
+  idle.campaigns = 1 + scale;
+  idle.transfers = 1;
+  all.push_back(idle);
+
+  // A leader goes on with the witness, and the other machine campaigns.
+  Options standing_in = WithWitness("a witness stands in", scale);
+  standing_in.waits = 1 + scale;
+  standing_in.proposals = scale;
+  all.push_back(standing_in);
+
+  // That leader, or the witness, crashes with writes that are not durable.
+  Options crashes = WithWitness("a witness and crashes", scale);
+  crashes.slow_disks = true;
+  crashes.campaigns = 1 + scale;
+  crashes.waits = 1;
+  crashes.crashes = 1;
+  all.push_back(crashes);
+}
+
 }  // namespace
 
 std::vector<Options> Scenarios(int scale) {
   std::vector<Options> all;
   AddElectionsAndLogs(scale, all);
   AddConfChanges(scale, all);
+  AddWitnesses(scale, all);
   // Leadership is transferred while another node campaigns.
   Options transfer = Make("transfer", {1, 2, 3});
   transfer.campaigns = 1 + scale;

@@ -50,6 +50,34 @@ void Spec::Stepped(NodeId id, const AbstractNode& before, const AbstractNode& af
   CheckElection(id, before, after);
   CheckLog(before, after);
   CheckCommit(before, after, all, conf_asked_for ? after.conf : before.conf);
+  if (after.witness) CheckWitness(before, after, all);
+}
+
+// A witness refuses its vote to a log that is older than its own. So rules 2 and 3 say who could
+// still get that vote after a power cut.
+void Spec::CheckWitness(const AbstractNode& before, const AbstractNode& after,
+                        const std::vector<const AbstractNode*>& all) {
+  CHECK(!after.leads, "rule 1: a witness leads");
+  if (after.log == before.log) return;
+  size_t copies = 0, electable = 0;
+  for (const AbstractNode* node : all) {
+    if (node->witness) continue;
+    ++copies;
+    electable += LastOf(node->durable_log) >= LastOf(after.log);
+  }
+  CHECK(electable > 0, "rule 2: a witness knows of an entry that no disk holds");
+  CHECK(electable == copies || FindReign(after.term)->impatient,
+        "rule 3: a witness knows of an entry that a living voter lacks");
+}
+
+std::vector<Term> Spec::LogUpTo(EntryId last) const {
+  if (last == EntryId()) return {};
+  const auto reign = std::ranges::find(reigns_, last.term, &Reign::term);
+  CHECK(reign != reigns_.end() && last.index.value <= reign->log.size());
+  std::vector<Term> log = reign->log;
+  log.resize(last.index.value);
+  CHECK(LastOf(log) == last, "an id that no entry has");
+  return log;
 }
 
 // "Set currentTerm"; "votedFor"; "reply false"; "If votedFor is null or candidateId, and
@@ -173,6 +201,7 @@ void Spec::AppendTo(std::string* fingerprint) const {
     w.Varint(r.term.value);
     for (const Term t : r.log) w.Varint(t.value);
     w.Varint(r.commit.value);
+    w.U8(r.impatient);
   }
   w.U8(0);
   for (const Term t : committed_) w.Varint(t.value);

@@ -10,6 +10,9 @@
 // - who asked for votes, with which log
 // - which votes were durable
 // - which entries were committed
+//
+// A witness stores one id. Here it has the whole log that ends with this id, so figure 2 applies to
+// it unchanged. Its three rules (docs/witness.md) come on top.
 #pragma once
 
 #include <string>
@@ -31,6 +34,7 @@ struct AbstractNode {
   Term durable_term;
   NodeId durable_vote;
   std::vector<Term> durable_log;
+  bool witness = false;
 };
 
 class Spec {
@@ -42,6 +46,11 @@ class Spec {
                const std::vector<const AbstractNode*>& all, bool conf_asked_for);
   // The node has crashed and restarted.
   void Restarted(const AbstractNode& before, const AbstractNode& after) const;
+
+  // The leader of `term` may have waited in vain for a voter.
+  void RanOutOfPatience(Term term) { FindReign(term)->impatient = true; }
+  // The log that ends with `last`, which a leader must have appended.
+  std::vector<Term> LogUpTo(EntryId last) const;
 
   void AppendTo(std::string* fingerprint) const;
   const std::vector<Term>& committed() const { return committed_; }
@@ -58,6 +67,7 @@ class Spec {
     NodeId leader;
     std::vector<Term> log;  // the leader's log in this term
     LogIndex commit;
+    bool impatient = false;
   };
   Election* FindElection(Term term, NodeId candidate);
   Reign* FindReign(Term term);
@@ -66,6 +76,8 @@ class Spec {
   void CheckLog(const AbstractNode& before, const AbstractNode& after);
   void CheckCommit(const AbstractNode& before, const AbstractNode& after,
                    const std::vector<const AbstractNode*>& all, const ConfState& conf);
+  void CheckWitness(const AbstractNode& before, const AbstractNode& after,
+                    const std::vector<const AbstractNode*>& all);
 
   std::vector<Election> elections_;
   std::vector<Reign> reigns_;

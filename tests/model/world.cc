@@ -7,6 +7,7 @@
 #include "src/base/checksum.h"
 #include "src/base/wire.h"
 #include "src/raft/codec.h"
+#include "src/raft/conf_change/conf_change.h"
 #include "src/raft/testing/describe.h"
 #include "src/raft/tracker/tracker.h"
 #include "tests/model/fingerprint.h"
@@ -21,11 +22,13 @@ std::string BytesOf(const Message& m) {
   return bytes;
 }
 
+void PutId(WireWriter& w, EntryId id) {
+  w.Varint(id.term.value);
+  w.Varint(id.index.value);
+}
+
 void PutIds(WireWriter& w, const auto& entries) {
-  for (const Entry& e : entries) {
-    w.Varint(e.term.value);
-    w.Varint(e.index.value);
-  }
+  for (const Entry& e : entries) PutId(w, e.id());
   w.U8(0);
 }
 
@@ -52,6 +55,8 @@ std::shared_ptr<World::Node> World::Start(NodeId id, testing::Disk disk) const {
   config.pre_vote = options_->pre_vote;
   config.check_quorum = false;
   config.check_invariants = true;
+  config.witness = conf_change::IsWitness(options_->conf, id);
+  config.witness_after_ticks = 1;
   const std::vector<NodeId> first = tracker::Members(options_->conf);
   const bool member = std::ranges::binary_search(first, id);
   Restored restored{disk.hard_state, member ? options_->conf : ConfState{}, disk.Shape(), {}, {}};
@@ -83,6 +88,7 @@ std::vector<Action> World::Actions() const {
     if (leads && proposals_ < options_->proposals) actions.push_back({Kind::kPropose, id, 0});
     if (leads && changes_ < options_->changes.size()) actions.push_back({Kind::kChange, id, 0});
     if (leads && undos_ < options_->undos) actions.push_back({Kind::kUndo, id, 0});
+    if (leads && waits_ < options_->waits) actions.push_back({Kind::kWait, id, 0});
     for (size_t kept = 0; crashes_ < options_->crashes && kept <= n.pending.size(); ++kept) {
       actions.push_back({Kind::kCrash, id, kept});
     }
@@ -134,6 +140,10 @@ void World::Apply(const Action& action, Node& n) {
     case Kind::kTransfer:
       ++transfers_;
       return n.raw.Step(TransferLeadership{NodeId(action.i)});
+    case Kind::kWait:
+      ++waits_;
+      n.raw.Step(Tick{});  // the first tick notes what the others owe
+      return n.raw.Step(Tick{});
     case Kind::kCrash:
       return;
   }
@@ -211,6 +221,7 @@ void World::Finish(NodeId id, std::shared_ptr<Node> n, Kind kind) {
   std::vector<const AbstractNode*> all;
   for (const auto& other : nodes_) all.push_back(&other->abstract);
   spec->Stepped(id, before, n->abstract, all, kind == Kind::kChange || kind == Kind::kUndo);
+  if (kind == Kind::kWait) spec->RanOutOfPatience(before.term);
   spec_ = std::move(spec);
 }
 
@@ -226,6 +237,11 @@ AbstractNode World::Abstract(const Node& n) const {
   a.durable_term = n.disk.hard_state.term;
   a.durable_vote = n.disk.hard_state.vote;
   a.durable_log = TermsOf(n.disk);
+  a.witness = conf_change::IsWitness(options_->conf, s.id);
+  if (a.witness) {
+    a.log = spec_->LogUpTo(s.noted);
+    a.durable_log = spec_->LogUpTo(n.disk.base);
+  }
   return a;
 }
 
@@ -238,10 +254,12 @@ std::string World::Remember(const Node& n) const {
     w.Varint(hs.commit.value);
   };
   put_hard_state(n.disk.hard_state);
+  PutId(w, n.disk.base);
   PutIds(w, n.disk.entries);
   for (const Persist& p : n.pending) {
     w.U8(p.hard_state.has_value());
     if (p.hard_state.has_value()) put_hard_state(*p.hard_state);
+    PutId(w, p.reset.value_or(EntryId()));
     PutIds(w, p.entries);
     for (const Message& m : p.messages) w.String(BytesOf(m));
   }
@@ -252,7 +270,7 @@ std::string World::Remember(const Node& n) const {
 uint64_t World::Hash() const {
   std::string bytes;
   WireWriter w(&bytes);
-  for (const int used : {campaigns_, proposals_, crashes_, duplicates_, undos_, transfers_,
+  for (const int used : {campaigns_, proposals_, crashes_, duplicates_, undos_, transfers_, waits_,
                          static_cast<int>(changes_)}) {
     w.U8(static_cast<uint8_t>(used));
   }
@@ -265,6 +283,11 @@ uint64_t World::Hash() const {
 bool World::AnyJoint() const {
   return std::ranges::any_of(
       nodes_, [](const auto& n) { return !n->abstract.conf.voters_outgoing.empty(); });
+}
+
+bool World::AnyNoted() const {
+  return std::ranges::any_of(
+      nodes_, [](const auto& n) { return n->abstract.witness && !n->abstract.log.empty(); });
 }
 
 std::string World::Describe(const Action& action) const {
@@ -288,6 +311,8 @@ std::string World::Describe(const Action& action) const {
       return who + " is asked to take the change back";
     case Kind::kTransfer:
       return who + " hands over to " + std::to_string(action.i);
+    case Kind::kWait:
+      return who + " has waited long";
   }
   return "?";
 }

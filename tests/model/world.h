@@ -2,7 +2,7 @@
 // the actions that are possible next, and returns the world after an action. Worlds share equal
 // parts, so a step only copies one node.
 //
-// No time passes: elections start when the explorer says so. Messages may arrive in any order or
+// Elections start, and leaders run out of patience, when the explorer says so. Messages may arrive in any order or
 // not at all. The options limit how many may arrive twice.
 #pragma once
 
@@ -31,6 +31,7 @@ struct Options {
   std::vector<ConfProposal> changes;  // in this order, each at most once
   int undos = 0;
   int transfers = 0;
+  int waits = 0;              // a leader waits so long that a witness may stand in for a voter
   size_t max_messages = 100;  // in transit at the same time; paths with more are not followed
 };
 
@@ -44,6 +45,7 @@ enum class Kind : uint8_t {
   kChange,
   kUndo,
   kTransfer,
+  kWait,
 };
 
 struct Action {
@@ -67,6 +69,8 @@ class World {
   size_t committed() const { return spec_->committed().size(); }
   // Whether the first leader uses a joint configuration. False if there is no leader.
   bool AnyJoint() const;
+  // Whether a witness knows of an entry.
+  bool AnyNoted() const;
 
  private:
   struct Node {
@@ -98,6 +102,7 @@ class World {
   const Options* options_;
   // How much of each limit is used.
   int campaigns_ = 0, proposals_ = 0, crashes_ = 0, duplicates_ = 0, undos_ = 0, transfers_ = 0;
+  int waits_ = 0;
   size_t changes_ = 0;
   std::vector<std::shared_ptr<const Node>> nodes_;
   std::vector<std::shared_ptr<const Sent>>

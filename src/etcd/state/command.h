@@ -32,6 +32,7 @@ enum class CommandKind : uint8_t {
   kMemberRemove = 18,   // etcdserverpb.MemberRemoveRequest
   kMemberPromote = 19,  // etcdserverpb.MemberPromoteRequest
   kMemberRestore = 22,  // membership::EncodeMember: restores the member when a change is undone
+  kMemberWitness = 64,  // etcdserverpb.Member: ID and name; came with version::kManyGroups
   // See docs/versions.md. Bodies: src/version/versions.h.
   kMemberVersion = 20,   // the versions that a member supports
   kClusterVersion = 21,  // the version that all members write

@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint8_t kVersion = 1;
 constexpr uint8_t kAutoLeave = 1;
+constexpr uint8_t kHasWitnesses = 2;
 
 using Nodes = std::vector<NodeId>;
 
@@ -42,7 +43,9 @@ Status Refused(StatusCode code, NodeId node, const char* why) {
 }
 
 // Applies one change to the lists of the final configuration.
-Status Apply(const ConfChange& change, Nodes& voters, Nodes& learners) {
+Status Apply(const ConfChange& change, ConfState& conf) {
+  Nodes& voters = conf.voters;
+  Nodes& learners = conf.learners;
   const NodeId id = change.node;
   if (id == kNobody) return {StatusCode::kInvalidArgument, "0 names no node"};
   switch (change.kind) {
@@ -59,8 +62,32 @@ Status Apply(const ConfChange& change, Nodes& voters, Nodes& learners) {
     case ConfChangeKind::kRemove:
       if (Erase(voters, id) || Erase(learners, id)) return OkStatus();
       return Refused(StatusCode::kNotFound, id, "is no member");
+    case ConfChangeKind::kAddWitness:
+      if (IsWitness(conf, id))
+        return Refused(StatusCode::kAlreadyExists, id, "is a witness already");
+      if (!Has(voters, id)) Insert(learners, id);
+      Insert(conf.witnesses, id);
+      return OkStatus();
   }
   return {StatusCode::kInvalidArgument, "unknown kind of change"};
+}
+
+// Then every majority of `voters` has a voter with data.
+bool HasEnoughData(const Nodes& voters, const Nodes& witnesses) {
+  const auto count = std::ranges::count_if(voters, [&](NodeId id) { return Has(witnesses, id); });
+  return count == 0 || (count == 1 && voters.size() > 1);
+}
+
+bool WitnessesAreValid(const ConfState& conf) {
+  return IsSet(conf.witnesses) && HasEnoughData(conf.voters, conf.witnesses) &&
+         HasEnoughData(conf.voters_outgoing, conf.witnesses) &&
+         std::ranges::all_of(conf.witnesses, [&](NodeId id) { return Holds(conf, id); });
+}
+
+// Those of `nodes` that are members of `conf`.
+Nodes HeldBy(const ConfState& conf, Nodes nodes) {
+  std::erase_if(nodes, [&](NodeId id) { return !Holds(conf, id); });
+  return nodes;
 }
 
 size_t Differing(const Nodes& a, const Nodes& b) {
@@ -93,12 +120,14 @@ bool IsValid(const ConfState& conf) {
          IsSet(conf.learners_next) && Disjoint(conf.learners, conf.voters) &&
          Disjoint(conf.learners, outgoing) && Disjoint(conf.learners_next, conf.voters) &&
          std::ranges::all_of(conf.learners_next, [&](NodeId id) { return Has(outgoing, id); }) &&
-         (IsJoint(conf) || !conf.auto_leave);
+         (IsJoint(conf) || !conf.auto_leave) && WitnessesAreValid(conf);
 }
 
 bool Holds(const ConfState& conf, NodeId id) {
   return Has(conf.voters, id) || Has(conf.voters_outgoing, id) || Has(conf.learners, id);
 }
+
+bool IsWitness(const ConfState& conf, NodeId id) { return Has(conf.witnesses, id); }
 
 Result<ConfState> Enter(const ConfState& now, std::span<const ConfChange> changes,
                         Transition transition) {
@@ -107,24 +136,30 @@ Result<ConfState> Enter(const ConfState& now, std::span<const ConfChange> change
                  .voters_outgoing = {},
                  .learners = now.learners,
                  .learners_next = {},
-                 .auto_leave = false};
+                 .auto_leave = false,
+                 .witnesses = now.witnesses};
   for (size_t i = 0; i < changes.size(); ++i) {
     for (size_t j = 0; j < i; ++j) {
       if (changes[j].node == changes[i].node)
         return Refused(StatusCode::kInvalidArgument, changes[i].node, "is changed twice");
     }
-    if (Status s = Apply(changes[i], next.voters, next.learners); !s.ok()) return s;
+    if (Status s = Apply(changes[i], next); !s.ok()) return s;
   }
   if (next.voters.empty()) return Status(StatusCode::kInvalidArgument, "no voter would be left");
   if (next.voters.size() + next.learners.size() > kMaxMembers)
     return Status(StatusCode::kResourceExhausted, "too many members");
-  if (transition == Transition::kShortest && Differing(now.voters, next.voters) <= 1) return next;
-
-  next.voters_outgoing = now.voters;
-  next.auto_leave = transition != Transition::kStayJoint;
-  // A voter that becomes a learner keeps its vote until the old half is gone.
-  for (const NodeId id : now.voters) {
-    if (Erase(next.learners, id)) Insert(next.learners_next, id);
+  if (transition != Transition::kShortest || Differing(now.voters, next.voters) > 1) {
+    next.voters_outgoing = now.voters;
+    next.auto_leave = transition != Transition::kStayJoint;
+    // A voter that becomes a learner keeps its vote until the old half is gone.
+    for (const NodeId id : now.voters) {
+      if (Erase(next.learners, id)) Insert(next.learners_next, id);
+    }
+  }
+  next.witnesses = HeldBy(next, next.witnesses);
+  if (!WitnessesAreValid(next)) {
+    return Status(StatusCode::kInvalidArgument,
+                  "only one witness may vote, and only beside a voter with data");
   }
   return next;
 }
@@ -135,6 +170,7 @@ ConfState Leave(const ConfState& joint) {
   next.voters = joint.voters;
   next.learners = joint.learners;
   for (const NodeId id : joint.learners_next) Insert(next.learners, id);
+  next.witnesses = HeldBy(next, joint.witnesses);
   return next;
 }
 
@@ -142,6 +178,7 @@ ConfState Undo(const ConfState& joint) {
   CHECK(IsJoint(joint));
   ConfState next;
   next.voters = joint.voters_outgoing;
+  next.witnesses = joint.witnesses;
   next.learners = joint.learners;
   for (const NodeId id : joint.voters) {
     if (!Has(next.voters, id)) Insert(next.learners, id);
@@ -150,11 +187,13 @@ ConfState Undo(const ConfState& joint) {
 }
 
 void PutConfState(WireWriter& to, const ConfState& conf) {
-  to.U8(conf.auto_leave ? kAutoLeave : 0);
+  to.U8(static_cast<uint8_t>((conf.auto_leave ? kAutoLeave : 0) |
+                             (conf.witnesses.empty() ? 0 : kHasWitnesses)));
   for (const Nodes* nodes :
        {&conf.voters, &conf.voters_outgoing, &conf.learners, &conf.learners_next}) {
     PutNodes(to, *nodes);
   }
+  if (!conf.witnesses.empty()) PutNodes(to, conf.witnesses);
 }
 
 Result<ConfState> ReadConfState(WireReader& from) {
@@ -164,8 +203,9 @@ Result<ConfState> ReadConfState(WireReader& from) {
   for (Nodes* nodes : {&conf.voters, &conf.voters_outgoing, &conf.learners, &conf.learners_next}) {
     *nodes = ReadNodes(from);
   }
+  if ((flags & kHasWitnesses) != 0) conf.witnesses = ReadNodes(from);
   if (!from.ok()) return Malformed("cut short");
-  if ((flags & ~kAutoLeave) != 0) return Malformed("unknown flags");
+  if ((flags & ~(kAutoLeave | kHasWitnesses)) != 0) return Malformed("unknown flags");
   if (!IsValid(conf)) return Malformed("its lists contradict each other");
   return conf;
 }
@@ -194,7 +234,8 @@ Result<ConfEntry> Decode(const SharedBytes& data) {
   const uint64_t count = from.Varint();
   for (uint64_t i = 0; i < count && from.ok(); ++i) {
     const uint8_t kind = from.U8();
-    if (kind > static_cast<uint8_t>(ConfChangeKind::kRemove)) return Malformed("unknown change");
+    if (kind > static_cast<uint8_t>(ConfChangeKind::kAddWitness))
+      return Malformed("unknown change");
     entry.changes.push_back({static_cast<ConfChangeKind>(kind), NodeId(from.U64())});
   }
   if (!from.ok()) return Malformed("cut short");

@@ -32,6 +32,7 @@ struct ConfEntry {
 inline bool IsJoint(const ConfState& conf) { return !conf.voters_outgoing.empty(); }
 // True for a voter of either half and for a learner.
 bool Holds(const ConfState& conf, NodeId id);
+bool IsWitness(const ConfState& conf, NodeId id);
 // The lists satisfy the rules of ConfState, and there is at least one voter.
 bool IsValid(const ConfState& conf);
 

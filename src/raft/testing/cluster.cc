@@ -44,9 +44,10 @@ bool Disk::Holds(EntryId id) const {
   return id.index <= last_index() && At(id.index).term == id.term;
 }
 
-void Cluster::Add(NodeId id, Disk disk, LogIndex applied) {
+void Cluster::Add(NodeId id, Disk disk, LogIndex applied, bool witness) {
   Node n;
   n.id = id;
+  n.witness = witness || conf_change::IsWitness(conf_, id);
   n.disk = std::move(disk);
   n.applied_durable = applied;
   for (LogIndex i(1); i <= applied; i = i.Next()) n.applied.push_back(n.disk.At(i));
@@ -91,6 +92,7 @@ void Cluster::StartRaw(Node& n) {
   const auto own = own_configs_.find(n.id);
   Config config = own == own_configs_.end() ? config_ : own->second;
   config.id = n.id;
+  config.witness = n.witness;
   config.seed = config_.seed + 1000 * n.lives++;
   n.applied.resize(n.applied_durable.value);
   // The node crashed after it installed a snapshot, but before the log restarted after it.
@@ -323,7 +325,9 @@ void Cluster::Forget(NodeId id) {
   Node& n = node(id);
   CHECK(n.raw == nullptr);
   n.plea = 100 + n.lives;
-  if (n.disk.last_index() > n.forgotten.last_index()) n.forgotten = n.disk;
+  const bool later =
+      n.witness ? n.disk.base > n.forgotten.base : n.disk.last_index() > n.forgotten.last_index();
+  if (later) n.forgotten = n.disk;
   n.disk = Disk();
   n.applied.clear();
   n.applied_durable = LogIndex();

@@ -34,6 +34,7 @@ struct Disk {
 
 struct Node {
   NodeId id;
+  bool witness = false;
   std::unique_ptr<RawNode> raw;  // null while the node is down
   Disk disk;                     // what is durable
   Disk written;                  // the disk after all pending writes
@@ -80,7 +81,7 @@ class Cluster {
 
   // Creates a node from the contents of its disk and state machine, and starts it. A node that is
   // not in the first configuration starts without one.
-  void Add(NodeId id, Disk disk, LogIndex applied);
+  void Add(NodeId id, Disk disk, LogIndex applied, bool witness = false);
   Node& node(NodeId id);
   Node* Find(NodeId id);  // null if it was never started
   std::vector<Node>& nodes() { return nodes_; }

@@ -28,6 +28,11 @@ struct BodyDescriber {
   }
   void operator()(const Plea& p) { os << "Plea " << p.number << " match " << p.match; }
   void operator()(const Readmission& r) { os << "Readmission " << r.number << " at " << r.index; }
+  void operator()(const NoteEntry& n) {
+    os << "NoteEntry " << n.index;
+    if (n.round > 1) os << " round " << n.round;
+    if (n.plea != 0) os << " readmits " << n.plea;
+  }
   void operator()(const RequestVoteReply& r) { os << "RequestVoteReply " << Granted(r.granted); }
   void operator()(const AppendEntries& a) {
     os << "AppendEntries prev " << Describe(a.prev) << " [";
@@ -87,6 +92,7 @@ std::string Describe(const ConfState& conf) {
   list(" outgoing", conf.voters_outgoing);
   list(" learners", conf.learners);
   list(" learners_next", conf.learners_next);
+  list(" witnesses", conf.witnesses);
   if (conf.auto_leave) os << " auto-leave";
   return os.str();
 }

@@ -19,6 +19,7 @@ void Oracle::OnStep(const Node& node) {
 // Election safety (figure 3): at most one leader per term.
 void Oracle::CheckElectionSafety(const Node& node) {
   if (node.raw->role() != Role::kLeader) return;
+  CHECK(!node.witness, "a witness leads");
   const auto [it, fresh] = leaders_.emplace(node.raw->term(), node.id);
   CHECK_EQ(it->second, node.id);
   if (fresh) CheckLeaderCompleteness(node);
@@ -58,6 +59,7 @@ bool Oracle::HeldByQuorum(const ConfState& conf, EntryId id) {
   const auto held = [&](NodeId node) -> std::optional<bool> {
     const Node* n = cluster_.Find(node);
     // A node that lost its disk counts too, because its vote can no longer harm the entry.
+    if (n != nullptr && n->witness) return std::max(n->disk.base, n->forgotten.base) >= id;
     return n != nullptr && (n->disk.Holds(id) || n->forgotten.Holds(id));
   };
   return tracker::Voters(conf).Result(held) == quorum::VoteResult::kWon;

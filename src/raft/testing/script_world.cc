@@ -61,6 +61,8 @@ void ScriptWorld::SetOption(Config& config, const std::string& option) {
     config.lease_drift_percent = static_cast<uint32_t>(value);
   } else if (name == "election_ticks") {
     config.election_ticks = static_cast<uint32_t>(value);
+  } else if (name == "witness_after") {
+    config.witness_after_ticks = static_cast<uint32_t>(value);
   } else if (name == "pre_vote") {
     config.pre_vote = value != 0;
   } else if (name == "check_quorum") {
@@ -86,12 +88,15 @@ void ScriptWorld::Start(const Command& c) {
   config.election_spread_ticks = 10;
   config.heartbeat_ticks = 2;
   config.check_invariants = true;
-  for (size_t i = 1; i < c.args.size(); ++i) SetOption(config, c.args[i]);
+  ConfState conf;
+  for (size_t i = 1; i < c.args.size(); ++i) {
+    const auto [name, value] = SplitAt(c.args[i], '=');
+    name == "witness" ? conf.witnesses.push_back(Id(value)) : SetOption(config, c.args[i]);
+  }
   const std::string& size = c.args.at(0);
   const uint64_t voters = Number(size);
   const uint64_t all =
       size.find('+') == std::string::npos ? voters : voters + Number(SplitAt(size, '+').second);
-  ConfState conf;
   for (uint64_t i = 1; i <= all; ++i) (i <= voters ? conf.voters : conf.learners).emplace_back(i);
 
   cluster_ = std::make_unique<Cluster>(config, conf);
@@ -241,7 +246,7 @@ void ScriptWorld::PrintResult(const Result<EntryId>& r) {
 
 bool ScriptWorld::DoOnMembers(NodeId id, const Command& c) {
   if (c.name == "join") {
-    cluster_->Add(id, Disk{}, LogIndex(0));
+    cluster_->Add(id, Disk{}, LogIndex(0), c.args.back() == "witness");
   } else if (c.name == "restart") {
     Config config = cluster_->config();
     for (size_t i = 1; i < c.args.size(); ++i) SetOption(config, c.args[i]);
@@ -250,6 +255,7 @@ bool ScriptWorld::DoOnMembers(NodeId id, const Command& c) {
   } else if (c.name == "change") {
     const std::map<std::string, ConfChangeKind> kinds = {{"add", ConfChangeKind::kAddVoter},
                                                          {"learner", ConfChangeKind::kAddLearner},
+                                                         {"witness", ConfChangeKind::kAddWitness},
                                                          {"remove", ConfChangeKind::kRemove}};
     ConfProposal proposal;
     for (size_t i = 1; i < c.args.size(); ++i) {
@@ -354,6 +360,8 @@ void ScriptWorld::PrintStatus() {
        << s.leader << " last " << Describe(EntryId{*n.raw->TermAt(s.last_index), s.last_index})
        << " stable " << s.stable_index << " commit " << s.commit_index << " applied "
        << s.applied_index << " everywhere " << s.everywhere;
+    if (n.witness) os << " noted " << Describe(s.noted);
+    if (s.role == Role::kLeader && !s.conf.witnesses.empty()) os << " copies " << s.data_copies;
     if (s.lease_valid) os << " lease";
     if (s.transfer_to != kNobody) os << " transfer to " << s.transfer_to;
     if (s.uncommitted_bytes > 0) os << " uncommitted " << s.uncommitted_bytes;
@@ -372,7 +380,7 @@ void ScriptWorld::PrintPeers(NodeId id) {
            : p.caught_up ? " caught up"
                          : " behind") +
           (p.leaving ? " leaving" : "") + (p.without_lease ? " without lease" : "") +
-          (p.needs_snapshot ? " needs a snapshot" : ""));
+          (p.left_out ? " left out" : "") + (p.needs_snapshot ? " needs a snapshot" : ""));
   }
 }
 

@@ -5,9 +5,10 @@
 //                                  Config by name. An input line gives node I a log with entries of
 //                                  these terms:
 //     I: terms=1,1,2 [term= vote= commit= applied=]
+//                                  The option witness=I makes node I a witness.
 //   reset                          the last cluster again from its start
-//   join I                         a node that knows no configuration
-//   change I add=N learner=N remove=N .. [stay-joint] | leave I | undo I
+//   join I [witness]               a node that knows no configuration
+//   change I add=N learner=N witness=N remove=N .. [stay-joint] | leave I | undo I
 //   transfer I N (0: to the best) | stall I | unstall I
 //   restrict I [no-lead] [lost=N]  what damage forbids I
 //   campaign I | propose I value.. | propose I count=N size=B | read I id | tick I [n]

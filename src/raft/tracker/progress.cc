@@ -21,7 +21,14 @@ void Progress::BeginAnew(LogIndex next_index, uint64_t now, const Config& config
   anew.leaving = leaving;
   anew.left_at = left_at;
   anew.sent = sent;  // it may already hold what was sent earlier in this term
+  anew.pace = pace;
+  anew.SetWitness(witness);
   *this = std::move(anew);
+}
+
+void Progress::SetWitness(bool is_witness) {
+  if (std::exchange(witness, is_witness) == is_witness) return;
+  witness ? BecomeReplicate() : BecomeProbe(next);
 }
 
 LogIndex Progress::Counted() const {
@@ -52,6 +59,10 @@ void Progress::BeginRound(LogIndex end, uint64_t now) {
 }
 
 void Progress::UpdateCaughtUp(LogIndex last, uint64_t now, uint32_t election_ticks) {
+  if (witness) {  // it has nothing to fetch, so an answer is enough
+    caught_up = plea == 0 && round_acked > 0 && now - last_heard <= election_ticks;
+    return;
+  }
   const bool in_time = now - round_began <= election_ticks;
   if (Counted() < round_end) {
     caught_up = caught_up && in_time;

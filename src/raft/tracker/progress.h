@@ -16,6 +16,7 @@
 
 #include "src/raft/raw_node.h"
 #include "src/raft/tracker/inflights.h"
+#include "src/raft/tracker/pace.h"
 #include "src/raft/types.h"
 
 namespace cairn::raft::tracker {
@@ -27,7 +28,8 @@ struct Progress {
         last_heard(now),
         inflights(config.max_inflight_messages, config.max_inflight_bytes),
         round_end(next_index.Prev()),
-        round_began(now) {}
+        round_began(now),
+        pace(next_index, now) {}
 
   NodeId id;
   LogIndex match;  // the member's log is durable and equal to ours up to here
@@ -67,6 +69,11 @@ struct Progress {
   void BeginRound(LogIndex end, uint64_t now);
   void UpdateCaughtUp(LogIndex last, uint64_t now, uint32_t election_ticks);
 
+  // A witness gets no entries and is always in Replicate. Its `sent` and `match` count NoteEntry.
+  bool witness = false;
+  void SetWitness(bool is_witness);
+  Pace pace;  // of a voter with data, while there is a witness
+
   // The number of failed attempts to transfer leadership to this member, and the tick of the last
   // one. The member may be unable to lead and unable to say so.
   uint32_t transfers_failed = 0;
@@ -83,7 +90,7 @@ struct Progress {
   uint64_t plea = 0;
   LogIndex plea_after;
   uint64_t plea_round = 0;
-  // Resets everything known about the node, except that it is leaving.
+  // Resets everything known about the node, except its kind, its pace and that it is leaving.
   void BeginAnew(LogIndex next_index, uint64_t now, const Config& config);
   // The index up to which this member counts towards a commit.
   LogIndex Counted() const;

@@ -38,6 +38,7 @@ void ProgressTracker::Reconfigure(const ConfState& conf, LogIndex next, uint64_t
   for (const NodeId id : members) {
     const auto at = std::ranges::lower_bound(all_, id, {}, &Progress::id);
     if (at == all_.end() || at->id != id) all_.emplace(at, id, next, now, config);
+    Find(id)->SetWitness(std::ranges::binary_search(conf.witnesses, id));
   }
 }
 
@@ -63,10 +64,17 @@ LogIndex ProgressTracker::CommittedIndex() const {
   return voters_.CommittedIndex([this](NodeId id) { return Find(id)->Counted(); });
 }
 
+LogIndex ProgressTracker::CommittedIfNoted(LogIndex index) const {
+  return voters_.CommittedIndex([&](NodeId id) {
+    const Progress& p = *Find(id);
+    return p.witness && p.plea == 0 ? index : p.Counted();
+  });
+}
+
 LogIndex ProgressTracker::Everywhere() const {
   LogIndex least(UINT64_MAX);
   for (const Progress& p : all_) {
-    if (!p.leaving) least = std::min(least, p.match);
+    if (!p.leaving && !p.witness) least = std::min(least, p.match);
   }
   return all_.empty() ? LogIndex() : least;
 }

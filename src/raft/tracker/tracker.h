@@ -40,7 +40,9 @@ class ProgressTracker {
 
   // The index up to which a quorum holds the log durably.
   LogIndex CommittedIndex() const;
-  // The index up to which every member, including learners, holds the log durably.
+  // The same, if the witnesses had noted the entry at `index`.
+  LogIndex CommittedIfNoted(LogIndex index) const;
+  // The index up to which every member with data, including learners, holds the log durably.
   LogIndex Everywhere() const;
   // The highest round that a quorum has answered.
   uint64_t ConfirmedRound() const;
