@@ -17,7 +17,7 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
 CLIENT_PACKAGES="etcd-client"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
 # node_client.
-LINT_PACKAGES="clang-14 clang-format-14 clang-tidy-14 shellcheck flake8 mypy"
+LINT_PACKAGES="clang-14 clang-format-14 clang-tidy-22 shellcheck flake8 mypy"
 # The server that `./x bench` measures beside ours, the load generator that it measures its own beside, and what makes
 # certificates for both.
 BENCH_PACKAGES="etcd-server nghttp2-client openssl"
@@ -144,8 +144,8 @@ lint_packages() {
   # shellcheck disable=SC2086
   if [ -n "$(missing_packages $LINT_PACKAGES)" ] && apt-cache show shellcheck >/dev/null 2>&1 &&
     ! apt-cache show clang-14 >/dev/null 2>&1; then
-    die "this needs clang 14, because other versions format differently and find other things.
-Debian 12 and Ubuntu 24.04 have it, this release does not. ./x test works here."
+    die "this needs clang 14 and clang-tidy 22, because other versions format differently and find other things.
+Debian 12 has them, this release does not. ./x test works here."
   fi
   # shellcheck disable=SC2086
   packages $LINT_PACKAGES
@@ -253,6 +253,22 @@ checked=debug
 # What these integration tests need beside the binary that ships.
 test_packages() { sed -n 's/^needs\.[a-z]*("\([^"]*\)".*/\1/p' "$@"; }
 
+test_all() {
+  # shellcheck disable=SC2046,SC2086
+  packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
+  node_client
+  build release cairn cairn-next cairn-portable cairn_libraries
+  configure "$checked"
+  # Integration tests mostly wait, so the compiler gets the time that they leave.
+  nice -n 19 ninja -C "build/$checked" -j "$(jobs)" >/dev/null &
+  passed=true
+  run_ctest "$checked" -L integration || passed=false
+  say "building build/$checked"
+  wait $! || build "$checked" # once more, to show the error
+  run_ctest "$checked" -LE integration
+  $passed || die "integration tests have failed: see above"
+}
+
 cmd_test() {
   what=$1
   if [ -n "$what" ] && is_preset "$what"; then
@@ -262,12 +278,7 @@ cmd_test() {
   fi
   # Integration tests drive the binary that ships; everything else runs with the costly checks on.
   if [ -z "$what" ]; then
-    # shellcheck disable=SC2046,SC2086
-    packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
-    node_client
-    build release cairn cairn-next cairn-portable cairn_libraries
-    build "$checked"
-    run_ctest "$checked"
+    test_all
     return
   fi
   configure debug
@@ -377,7 +388,7 @@ cmd_lint() {
   [ -n "$files" ] || return 0
   say "lint: clang-tidy on $(echo "$files" | wc -l) files"
   # Generated headers must be there; nothing else needs to be built.
-  build clang cairn_proto
+  build clang cairn_proto_sources
   echo "$files" | xargs python3 -B tools/tidy.py --jobs "$(jobs)" build/clang
 }
 

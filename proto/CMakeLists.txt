@@ -22,6 +22,8 @@ foreach(proto ${protos})
 endforeach()
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
 
+add_custom_target(cairn_proto_sources DEPENDS ${generated})
 add_library(cairn_proto STATIC ${generated})
+add_dependencies(cairn_proto cairn_proto_sources)
 target_link_libraries(cairn_proto PUBLIC protobuf::libprotobuf)
 target_include_directories(cairn_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)

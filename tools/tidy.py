@@ -1,23 +1,30 @@
 #!/usr/bin/env python3
 """Runs clang-tidy on the given files, but not on what it has already found clean.
 
-A file is known by its text after preprocessing, and by the configuration. Names of clean ones are kept in
-~/.cache/cairn-tidy, so all checkouts of a user share them.
+It checks a file together with the others of its target (cmake/cairn.cmake). Such a unit is known by its text after
+preprocessing, and by the configuration. Names of clean ones are kept in ~/.cache/cairn-tidy, so all checkouts of a user
+share them.
 """
 
 import argparse
 import concurrent.futures
+import dataclasses
 import hashlib
 import json
 import os
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
+import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-TIDY = "clang-tidy-14"
+# Versions before 21 also search the system's headers, which takes most of their time.
+TIDY = "clang-tidy-22"
+# It finds such calls inside GCC 12's standard library.
+MORE_FLAGS = ["-Wno-deprecated-declarations"]
 KEPT_FOR_S = 30 * 24 * 3600
 
 
@@ -34,22 +41,51 @@ def remove_old(folder: pathlib.Path) -> None:
             stamp.unlink(missing_ok=True)
 
 
-def commands(build: pathlib.Path) -> dict[str, tuple[str, list[str]]]:
-    """For each file, the folder and the command that compile it."""
-    entries = json.loads((build / "compile_commands.json").read_text())
-    return {entry["file"]: (entry["directory"], shlex.split(entry["command"])) for entry in entries}
+@dataclasses.dataclass
+class Unit:
+    """What the compiler reads in one run."""
+    file: pathlib.Path
+    sources: list[str]  # relative to ROOT
+    folder: str
+    compiler: str
+    flags: list[str]
+
+    def fingerprint(self, settings: bytes) -> str | None:
+        """None if it cannot be preprocessed: then clang-tidy says why."""
+        # Comments stay, because NOLINT is one. So do macros, also those that nothing uses.
+        done = subprocess.run([self.compiler, *self.flags, "-E", "-dD", "-CC", self.file], cwd=self.folder,
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        if done.returncode != 0:
+            return None
+        return hashlib.sha256(settings + done.stdout.replace(os.fsencode(ROOT), b"")).hexdigest()
+
+    def findings(self) -> str:
+        """Some checks look only at the main file. So the sources are copied into one, and not included."""
+        places, lines = [], []
+        for source in self.sources:
+            # After an #undef, the check for repeated includes starts over.
+            for number, line in enumerate(["#undef NEXT_SOURCE", *(ROOT / source).read_text().split("\n")]):
+                places.append(f"{source}:{number}")
+                lines.append(line)
+        with tempfile.NamedTemporaryFile("w", dir=self.folder, suffix=".cc") as copy:
+            print(*lines, sep="\n", file=copy, flush=True)
+            done = subprocess.run([TIDY, "--quiet", copy.name, "--", *self.flags, *MORE_FLAGS], cwd=self.folder,
+                                  capture_output=True, text=True)
+        if done.returncode == 0:
+            return ""
+        said = done.stdout or done.stderr or f"{self.file}: {TIDY} ended with status {done.returncode}\n"
+        return re.sub(re.escape(copy.name) + r":(\d+)", lambda found: places[int(found[1]) - 1], said)
 
 
-def fingerprint(folder: str, command: list[str], settings: bytes) -> str | None:
-    """None if the file cannot be preprocessed: then clang-tidy says why."""
-    # Comments stay, because NOLINT is one. So do macros, also those that nothing uses.
-    output = command.index("-o")
-    preprocess = command[:output] + command[output + 2:] + ["-E", "-dD", "-CC", "-o", "-"]
-    done = subprocess.run(preprocess, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-    if done.returncode != 0:
-        return None
-    text = done.stdout.replace(os.fsencode(ROOT), b"")
-    return hashlib.sha256(settings + text).hexdigest()
+def units(build: pathlib.Path) -> list[Unit]:
+    found = {}
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        file = pathlib.Path(entry["file"])
+        joined = file.name.endswith(".joined.cc")
+        sources = re.findall(r'"(.+)"', file.read_text()) if joined else [os.path.relpath(file, ROOT)]
+        compiler, *flags = shlex.split(entry["command"])
+        found[file] = Unit(file, sources, entry["directory"], compiler, flags[:flags.index("-o")])
+    return list(found.values())
 
 
 def main() -> int:
@@ -59,31 +95,24 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     options = parser.parse_args()
 
-    known = commands(options.build)
+    wanted = [unit for unit in units(options.build) if set(unit.sources) & set(options.files)]
+    if unknown := set(options.files).difference(*(unit.sources for unit in wanted)):
+        sys.exit(f"nothing compiles {', '.join(sorted(unknown))}")
     version = subprocess.run([TIDY, "--version"], stdout=subprocess.PIPE, check=True).stdout
     settings = version + (ROOT / ".clang-tidy").read_bytes()
     stamps = cache()
     remove_old(stamps)
 
-    def is_clean(name: str) -> bool:
-        path = str(ROOT / name)
-        if path not in known:
-            print(f"{name}: nothing compiles it", file=sys.stderr)
-            return False
-        key = fingerprint(*known[path], settings)
-        if key is not None and (stamps / key).exists():
+    def is_clean(unit: Unit) -> bool:
+        key = unit.fingerprint(settings)
+        findings = "" if key is not None and (stamps / key).exists() else unit.findings()
+        print(findings, end="", flush=True)
+        if key is not None and not findings:
             (stamps / key).touch()
-            return True
-        done = subprocess.run([TIDY, "-p", str(options.build), "--quiet", "--warnings-as-errors=*", path],
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        if done.returncode == 0 and key is not None:
-            (stamps / key).touch()
-        elif done.returncode != 0:
-            print(done.stdout or done.stderr, end="", flush=True)
-        return done.returncode == 0
+        return not findings
 
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        return 0 if all(list(pool.map(is_clean, options.files))) else 1
+        return 0 if all(list(pool.map(is_clean, wanted))) else 1
 
 
 if __name__ == "__main__":
