@@ -20,7 +20,8 @@ TEST(DescriptorsTest, SomeAreLeftForTheRest) {
 TEST(DescriptorsTest, ManyClientsWhereThereIsRoom) {
   EXPECT_EQ(ShareDescriptors(1 << 20).clients, 65536u);
   EXPECT_EQ(ShareDescriptors(0).clients, 65536u);
-  EXPECT_EQ(ShareDescriptors(1 << 20).store_files, 512);
+  EXPECT_EQ(ShareDescriptors(65536).store_files, 512);
+  EXPECT_GT(ShareDescriptors(1 << 20).store_files, 65536);
 }
 
 }  // namespace

@@ -10,10 +10,13 @@ FilesKind RocksDbFilesKind(int max_open_files, size_t block_cache_bytes) {
   FilesKind kind;
   kind.subfolder = mvcc::kRocksDbSubfolder;
   mvcc::RocksDbOptions options;
-  if (max_open_files > 0) options.max_open_files = max_open_files;
+  const int descriptors = max_open_files > 0 ? max_open_files : options.max_open_files;
+  options.max_open_files = std::min(options.max_open_files, descriptors);
   if (block_cache_bytes > 0) options.block_cache_bytes = block_cache_bytes;
-  kind.open = [options](env::FileSystem&, const std::string& folder) {
-    return mvcc::OpenRocksDbFiles(folder, options);
+  // All copies of this kind, and so all stores, share the cache and the descriptors.
+  kind.open = [shared = mvcc::Shared(options, descriptors)](env::FileSystem&,
+                                                            const std::string& folder) {
+    return mvcc::OpenRocksDbFiles(folder, shared);
   };
   // These files are read once, while the files in use are open too.
   options.max_open_files = std::min(options.max_open_files, 64);

@@ -3,7 +3,7 @@ find_package(RocksDB REQUIRED)
 # The store, over any SortedFiles; simulation links this alone.
 cairn_library(mvcc
   SOURCES applied_point.cc changes.cc checkpoint.cc codec.cc files_home.cc flush.cc flusher.cc hash_scan.cc hidden_versions.cc increment.cc
-    key_counts.cc key_table.cc key_walk.cc latest_ahead.cc latest_family.cc latest_from_versions.cc latest_rebuild.cc lookahead.cc memory.cc owned_records.cc
+    key_counts.cc key_table.cc key_walk.cc latest_ahead.cc latest_family.cc latest_from_versions.cc latest_rebuild.cc lookahead.cc memory.cc memory_budget.cc owned_records.cc
     prefetch.cc range_counts.cc reader.cc reclaimer.cc record_journal.cc scan.cc sealer.cc sim_files.cc store.cc system_records.cc txn.cc
     value_cache.cc warm_up.cc window.cc
     point_slab.cc watch_delivery.cc watch_hub.cc watch_index.cc watch_pass.cc
@@ -11,6 +11,7 @@ cairn_library(mvcc
 # The SortedFiles of a real member.
 cairn_library(mvcc_rocksdb
   SOURCES manifest_guard.cc rocksdb_batch.cc rocksdb_families.cc rocksdb_files.cc rocksdb_merges.cc rocksdb_status.cc torn_manifest.cc unwaiting_reads.cc
+    shared_folders.cc
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
 cairn_test(mvcc_test
@@ -23,6 +24,7 @@ cairn_test(mvcc_watch_test
 cairn_test(mvcc_files_test
   SOURCES increment_test.cc rocksdb_files_test.cc sorted_files_test.cc store_rocksdb_test.cc
   DEPS cairn_mvcc_rocksdb cairn_env_sim cairn_env_posix)
+cairn_test(mvcc_sharing_test SOURCES memory_budget_test.cc rocksdb_commons_test.cc DEPS cairn_mvcc_rocksdb cairn_env_sim)
 cairn_test(mvcc_rocksdb_faults_test SOURCES rocksdb_faults_test.cc DEPS cairn_mvcc_rocksdb)
 
 add_executable(mvcc_bench mvcc_bench.cc)

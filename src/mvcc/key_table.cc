@@ -20,11 +20,14 @@ constexpr uint64_t kPointerMask = (uint64_t{1} << kTagShift) - 1;
 // MB of segments.
 constexpr size_t kSegmentKeys = 1024;
 constexpr int kMostSegmentBits = 16;
+// Most of a thousand stores are small. So a table gets all its segments only once these are full.
+constexpr int kFirstSegmentBits = 3;
 constexpr size_t kUsualKeyBytes = 16;
 constexpr uint32_t kLeastSlots = 8;
 // An insertion beyond the limit looks at up to this many slots for a key to drop. It skips keys
 // that must stay. So it is short even when nearly all keys have versions in memory.
 constexpr int kEvictSteps = 32;
+constexpr int kShrinkSteps = 1024;
 // Eviction looks at a cache line of slots, then at another one far away.
 constexpr size_t kLineSlots = 8;
 constexpr size_t kLineStride = 0x9e3779b97f4a7c15u;  // odd: visits all lines before any repeats
@@ -61,11 +64,12 @@ void FreeState(KeyState* state) {
 
 }  // namespace
 
-KeyTable::KeyTable(size_t limit_bytes, uint64_t seed)
+KeyTable::KeyTable(size_t limit_bytes, uint64_t seed, size_t* sum)
     : limit_bytes_(limit_bytes),
       seed_(seed),
-      segment_bits_(SegmentBits(limit_bytes)),
-      segments_(size_t{1} << segment_bits_) {}
+      segment_bits_(std::min(SegmentBits(limit_bytes), kFirstSegmentBits)),
+      segments_(size_t{1} << segment_bits_),
+      bytes_(sum) {}
 
 KeyTable::~KeyTable() {
   for (const Segment& segment : segments_) {
@@ -110,15 +114,36 @@ void KeyTable::PrefetchState(uint64_t hash) const {
 }
 
 KeyState* KeyTable::Insert(std::string_view key, uint64_t hash, int64_t files_revision) {
-  MakeRoom(Cost(key.size()), files_revision);
-  Segment& segment = SegmentOf(hash);
-  if (segment.slots == nullptr || segment.size + 1 > (segment.mask + 1) / 4 * 3) Grow(segment);
+  for (int step = 0; step < kEvictSteps && !HasRoom(key.size()); ++step) MoveHand(files_revision);
+  if (size_ == kSegmentKeys << segment_bits_ && segment_bits_ < SegmentBits(limit_bytes_)) Spread();
   KeyState* state = NewState(key, hash);
-  Place(segment, TagOf(hash) | reinterpret_cast<uint64_t>(state));
-  ++segment.size;
+  Add(TagOf(hash) | reinterpret_cast<uint64_t>(state));
   ++size_;
-  bytes_ += Cost(key.size());
+  bytes_.Add(Cost(key.size()));
   return state;
+}
+
+bool KeyTable::Shrink(int64_t files_revision) {
+  bool any = false;
+  for (int step = 0; step < kShrinkSteps; ++step) any |= MoveHand(files_revision);
+  return any;
+}
+
+void KeyTable::Add(uint64_t word) {
+  Segment& segment = SegmentOf(StateOf(word)->hash);
+  if (segment.size + 1 > (segment.mask + 1) / 4 * 3) Resize(segment, 2 * (segment.mask + 1));
+  Place(segment, word);
+  ++segment.size;
+}
+
+void KeyTable::Spread() {
+  segment_bits_ = SegmentBits(limit_bytes_);
+  const auto few = std::exchange(segments_, std::vector<Segment>(size_t{1} << segment_bits_));
+  for (const Segment& segment : few) {
+    for (size_t i = 0; segment.slots != nullptr && i <= segment.mask; ++i) {
+      if (segment.slots[i] != 0) Add(segment.slots[i]);
+    }
+  }
 }
 
 void KeyTable::Place(Segment& segment, uint64_t word) {
@@ -127,10 +152,10 @@ void KeyTable::Place(Segment& segment, uint64_t word) {
   segment.slots[i] = word;
 }
 
-void KeyTable::Grow(Segment& segment) {
+void KeyTable::Resize(Segment& segment, uint32_t slots) {
   const auto old = std::exchange(segment.slots, nullptr);
   const uint32_t count = old == nullptr ? 0 : segment.mask + 1;
-  segment.mask = std::max(2 * count, kLeastSlots) - 1;
+  segment.mask = std::max(slots, kLeastSlots) - 1;
   segment.slots = std::make_unique<uint64_t[]>(segment.mask + 1);
   for (uint32_t i = 0; i < count; ++i) {
     if (old[i] != 0) Place(segment, old[i]);
@@ -141,35 +166,32 @@ void KeyTable::Grow(Segment& segment) {
 // far from the last one. If the hand went through the slots in order, those behind it would be
 // empty. Those ahead, filled since the last round, would be twice as full as the table. With linear
 // probing, that makes one endless run.
-void KeyTable::MakeRoom(size_t bytes, int64_t files_revision) {
-  for (int step = 0; step < kEvictSteps && bytes_ + bytes > limit_bytes_; ++step) {
-    const size_t line = hand_ / kLineSlots;
-    Segment& segment = segments_[line & (segments_.size() - 1)];
-    if (segment.size == 0) {
-      hand_ = (line + 1) * kLineSlots;
-      continue;
-    }
-    const size_t line_in_segment = (line >> segment_bits_) * kLineStride;
-    const size_t slot = (line_in_segment * kLineSlots + hand_ % kLineSlots) & segment.mask;
-    if (const uint64_t word = segment.slots[slot]; word != 0) {
-      KeyState* state = StateOf(word);
-      if (state->mod_main <= files_revision) {
-        if (!state->used) {
-          Erase(segment, slot);
-          continue;  // another key may have moved here
-        }
-        state->used = false;
-      }
-    }
+//
+// True: it has dropped a key, or taken its second chance.
+bool KeyTable::MoveHand(int64_t files_revision) {
+  const size_t line = hand_ / kLineSlots;
+  Segment& segment = segments_[line & (segments_.size() - 1)];
+  if (segment.size == 0) {
+    hand_ = (line + 1) * kLineSlots;
+    return false;
+  }
+  const size_t line_in_segment = (line >> segment_bits_) * kLineStride;
+  const size_t slot = (line_in_segment * kLineSlots + hand_ % kLineSlots) & segment.mask;
+  KeyState* state = StateOf(segment.slots[slot]);
+  const bool may_go = state != nullptr && state->mod_main <= files_revision;
+  if (may_go && !std::exchange(state->used, false)) {
+    Erase(segment, slot);  // the hand stays, because another key may have moved here
+  } else {
     ++hand_;
   }
+  return may_go;
 }
 
 void KeyTable::Erase(Segment& segment, size_t slot) {
   uint64_t* slots = segment.slots.get();
   const size_t mask = segment.mask;
   KeyState* state = StateOf(slots[slot]);
-  bytes_ -= Cost(state->key_size);
+  bytes_.Subtract(Cost(state->key_size));
   --size_;
   --segment.size;
   ValueCache::Drop(state);
@@ -185,6 +207,7 @@ void KeyTable::Erase(Segment& segment, size_t slot) {
     }
   }
   slots[gap] = 0;
+  if (segment.size < mask / 8) Resize(segment, (segment.mask + 1) / 2);
 }
 
 size_t KeyTable::Slots() const {

@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/tally.h"
 #include "src/mvcc/window.h"
 
 namespace cairn::mvcc {
@@ -28,8 +29,8 @@ class KeyTable {
   }
 
   // `limit_bytes`: the most that the table takes. Only keys that have versions in memory may exceed
-  // it.
-  KeyTable(size_t limit_bytes, uint64_t seed);
+  // it. Tables with the same `sum` share the limit.
+  KeyTable(size_t limit_bytes, uint64_t seed, size_t* sum = nullptr);
   KeyTable(const KeyTable&) = delete;
   KeyTable& operator=(const KeyTable&) = delete;
   ~KeyTable();  // leaves copies of values alone, as the cache may be gone
@@ -47,12 +48,14 @@ class KeyTable {
   // Adds a key that is not here. This may first drop keys whose newest version is at or below
   // `files_revision`. A KeyState keeps its address as long as the table holds it.
   KeyState* Insert(std::string_view key, uint64_t hash, int64_t files_revision);
+  // Drops some such keys, for the sake of other tables. False: it met only keys that must stay.
+  bool Shrink(int64_t files_revision);
 
   size_t size() const { return size_; }
   // True if one more key of this size fits without dropping another.
-  bool HasRoom(size_t key_size) const { return bytes_ + Cost(key_size) <= limit_bytes_; }
-  bool over_limit() const { return bytes_ > limit_bytes_; }
-  size_t bytes() const { return bytes_; }
+  bool HasRoom(size_t key_size) const { return bytes_.all() + Cost(key_size) <= limit_bytes_; }
+  bool over_limit() const { return bytes_.all() > limit_bytes_; }
+  size_t bytes() const { return bytes_.own(); }
   // Both read the whole table. LongestRun is the largest number of taken slots in a row, and so
   // bounds the slowest call.
   size_t LongestRun() const;
@@ -77,17 +80,19 @@ class KeyTable {
     return (hash >> segment_bits_) & segment.mask;
   }
   void Place(Segment& segment, uint64_t word);
-  void Grow(Segment& segment);
-  void MakeRoom(size_t bytes, int64_t files_revision);
+  void Add(uint64_t word);
+  void Resize(Segment& segment, uint32_t slots);
+  void Spread();
+  bool MoveHand(int64_t files_revision);
   void Erase(Segment& segment, size_t slot);
 
   const size_t limit_bytes_;
   const uint64_t seed_;
-  const int segment_bits_;
+  int segment_bits_;
   std::vector<Segment> segments_;  // a power of two
   size_t size_ = 0;
-  size_t bytes_ = 0;
-  size_t hand_ = 0;  // how many slots eviction has looked at: see MakeRoom
+  Tally bytes_;
+  size_t hand_ = 0;  // how many slots eviction has looked at: see MoveHand
 };
 
 }  // namespace cairn::mvcc

@@ -4,10 +4,10 @@
 
 namespace cairn::mvcc {
 
-Memory::Memory(SortedFiles& files, const StoreOptions& options, uint64_t seed)
-    : pool_(options.window_bytes / BlockPool::kBlockBytes + 1),
-      table_(options.key_table_bytes, seed),
-      values_(options.value_cache_bytes),
+Memory::Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget, uint64_t seed)
+    : budget_(budget),
+      table_(options.key_table_bytes, seed, &budget.sums().keys),
+      values_(options.value_cache_bytes, &budget.sums().values),
       view_{.table = &table_, .values = &values_, .files = &files, .windows = {}} {}
 
 void Memory::Start(int64_t revision, LatestState latest) {
@@ -32,7 +32,7 @@ std::unique_ptr<Window> Memory::TakeWindow(int64_t revision) {
 }
 
 void Memory::OpenWindow(int64_t revision) {
-  window_ = std::make_unique<Window>(revision, &pool_);
+  window_ = std::make_unique<Window>(revision, &budget_.blocks());
   view_.windows.push_back(window_.get());
 }
 

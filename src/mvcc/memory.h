@@ -40,6 +40,7 @@
 
 #include "src/mvcc/key_table.h"
 #include "src/mvcc/latest_family.h"
+#include "src/mvcc/memory_budget.h"
 #include "src/mvcc/reader.h"
 #include "src/mvcc/sorted_files.h"
 #include "src/mvcc/store.h"
@@ -50,8 +51,8 @@ namespace cairn::mvcc {
 
 class Memory {
  public:
-  // `files` outlives it. `seed` is for the KeyTable.
-  Memory(SortedFiles& files, const StoreOptions& options, uint64_t seed);
+  // `files` and `budget` outlive it. `seed` is for the KeyTable.
+  Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& budget, uint64_t seed);
   Memory(const Memory&) = delete;
   Memory& operator=(const Memory&) = delete;
 
@@ -61,6 +62,9 @@ class Memory {
   // What reads look at. It lives as long as this object.
   const ReadView& view() const { return view_; }
   const KeyTable& keys() const { return table_; }
+  MemoryBudget& budget() const { return budget_; }
+  bool ShrinkKeys() { return table_.Shrink(view_.files_revision); }
+  bool ShrinkValues() { return values_.Shrink(); }
 
   // ---- Changes
 
@@ -90,7 +94,7 @@ class Memory {
   void OpenWindow(int64_t revision);
   void DropOldest(int64_t revision);
 
-  BlockPool pool_;
+  MemoryBudget& budget_;
   KeyTable table_;
   ValueCache values_;
   std::unique_ptr<Window> window_;  // takes the changes

@@ -8,7 +8,7 @@ Prefetch::Prefetch(env::Executor& executor, SortedFiles& files, const AppliedPoi
                    Memory& memory, size_t value_bytes)
     : applied_(applied),
       memory_(memory),
-      warm_up_(executor, memory.view(), value_bytes),
+      warm_up_(executor, memory.view(), memory.budget(), value_bytes),
       lookahead_(executor, files,
                  [this](std::string_view key, const Lookahead::Answer& answer,
                         int64_t files_revision) { OnAnswer(key, answer, files_revision); }) {}

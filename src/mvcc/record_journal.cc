@@ -1,5 +1,6 @@
 #include "src/mvcc/record_journal.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -12,6 +13,7 @@ namespace {
 // - the key and the value
 constexpr size_t kMaxVarint = 10;
 constexpr int kKindBits = 2;
+constexpr size_t kFirstChunkBytes = 4 << 10;
 
 char* PutVarint(uint64_t v, char* to) {
   for (; v >= 0x80; v >>= 7) *to++ = static_cast<char>(v | 0x80);
@@ -54,8 +56,11 @@ RecordJournal::~RecordJournal() {
 
 char* RecordJournal::Room(size_t bytes) {
   if (chunks_.empty() || chunks_.back().bytes - chunks_.back().used < bytes) {
-    if (bytes > BlockPool::kBlockBytes) {
-      chunks_.push_back({BlockPool::Block(new char[bytes]), bytes});
+    // Chunks grow, so that a store with a few records does not take a whole block.
+    const size_t next = chunks_.empty() ? kFirstChunkBytes : 2 * chunks_.back().bytes;
+    const size_t size = std::max(bytes, std::min(next, BlockPool::kBlockBytes));
+    if (size != BlockPool::kBlockBytes) {
+      chunks_.push_back({BlockPool::Block(new char[size]), size});
     } else {
       chunks_.push_back({pool_->Take(), BlockPool::kBlockBytes});
     }

@@ -66,7 +66,7 @@ class RecordJournal {
   static constexpr int kChunkShift = 32;
   struct Chunk {
     BlockPool::Block block;
-    size_t bytes;  // kBlockBytes, or the size of its one long record
+    size_t bytes;  // if kBlockBytes, the block is the pool's
     size_t used = 0;
   };
   const char* Address(Position position) const {

@@ -6,9 +6,12 @@
 #include <rocksdb/table.h>
 
 #include <algorithm>
+#include <cstdarg>
+#include <cstdio>
 #include <string>
 #include <string_view>
 
+#include "src/base/log.h"
 #include "src/mvcc/codec.h"
 #include "src/mvcc/hidden_versions.h"
 #include "src/mvcc/rocksdb_status.h"
@@ -55,6 +58,20 @@ class HiddenVersionsFilter final : public rocksdb::CompactionFilter {
   // One thread uses each filter.
   mutable HiddenVersions hidden_;
   mutable int dropped_ = 0;  // one after another
+};
+
+// Puts RocksDB's warnings into our log. Its own file would cost each store a descriptor and a list of
+// all options. Errors that matter also reach us as a status.
+class DebugLines final : public rocksdb::Logger {
+ public:
+  DebugLines() : Logger(rocksdb::InfoLogLevel::WARN_LEVEL) {}
+  void LogHeader(const char*, va_list) override {}
+  using Logger::Logv;
+  [[gnu::format(printf, 2, 0)]] void Logv(const char* format, va_list arguments) override {
+    std::array<char, 1024> text;
+    if (std::vsnprintf(text.data(), text.size(), format, arguments) < 0) return;
+    log::Debug("a line from RocksDB", {{"text", text.data()}});
+  }
 };
 
 bool Supports(rocksdb::CompressionType type) {
@@ -118,6 +135,15 @@ rocksdb::ColumnFamilyOptions FamilyOptions(Family family, const RocksDbOptions& 
   return options;
 }
 
+rocksdb::ColumnFamilyOptions UnusedFamilyOptions() {
+  rocksdb::BlockBasedTableOptions table;
+  table.no_block_cache = true;
+  rocksdb::ColumnFamilyOptions options;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.write_buffer_size = 64 << 10;
+  return options;
+}
+
 rocksdb::DBOptions DatabaseOptions(const RocksDbOptions& from) {
   rocksdb::DBOptions options;
   options.create_if_missing = true;
@@ -134,8 +160,9 @@ rocksdb::DBOptions DatabaseOptions(const RocksDbOptions& from) {
   options.skip_stats_update_on_db_open = true;
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
-  options.keep_log_file_num = 2;
-  options.max_log_file_size = 4 << 20;
+  options.manifest_preallocation_size = 64 << 10;  // not 4 MiB for each store
+  options.max_file_opening_threads = 1;            // not 16 for each family of each store
+  options.info_log = std::make_shared<DebugLines>();
   options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   return options;
 }

@@ -46,5 +46,7 @@ class HiddenVersionsFilters final : public rocksdb::CompactionFilterFactory {
 rocksdb::DBOptions DatabaseOptions(const RocksDbOptions& from);
 rocksdb::ColumnFamilyOptions FamilyOptions(Family family, const RocksDbOptions& from,
                                            const std::shared_ptr<rocksdb::Cache>& cache);
+// For the default family, which RocksDB insists on.
+rocksdb::ColumnFamilyOptions UnusedFamilyOptions();
 
 }  // namespace cairn::mvcc

@@ -8,6 +8,7 @@
 #include <rocksdb/utilities/checkpoint.h>
 
 #include <algorithm>
+#include <climits>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -15,9 +16,11 @@
 #include "src/base/log.h"
 #include "src/mvcc/manifest_guard.h"
 #include "src/mvcc/rocksdb_batch.h"
+#include "src/mvcc/rocksdb_commons.h"
 #include "src/mvcc/rocksdb_families.h"
 #include "src/mvcc/rocksdb_merges.h"
 #include "src/mvcc/rocksdb_status.h"
+#include "src/mvcc/shared_folders.h"
 #include "src/mvcc/torn_manifest.h"
 #include "src/mvcc/unwaiting_reads.h"
 
@@ -60,11 +63,10 @@ class RocksDbFiles final : public SortedFiles {
  public:
   RocksDbFiles(std::string folder, RocksDbOptions options)
       : folder_(std::move(folder)),
-        options_(std::move(options)),
-        env_(rocksdb::NewCompositeEnv(GuardManifest(
-            options_.file_system != nullptr ? options_.file_system : NewUnwaitingFileSystem(),
-            db_folder()))),
-        cache_(rocksdb::NewLRUCache(options_.block_cache_bytes, /*num_shard_bits=*/2)),
+        options_(options.commons != nullptr ? std::move(options)
+                                            : Shared(std::move(options), INT_MAX)),
+        env_(rocksdb::NewCompositeEnv(
+            GuardManifest(ShareFolder(options_.commons->files, db_folder()), db_folder()))),
         merges_(database_, folder_, options_),
         batches_{.database = database_, .merges = merges_, .folder = folder_ + "/new"} {}
   ~RocksDbFiles() override;
@@ -97,7 +99,6 @@ class RocksDbFiles final : public SortedFiles {
   const std::string folder_;
   const RocksDbOptions options_;
   const std::unique_ptr<rocksdb::Env> env_;
-  const std::shared_ptr<rocksdb::Cache> cache_;
   Database database_;
   RocksDbMerges merges_;
   BatchHome batches_;           // for the batches' thread only
@@ -129,14 +130,14 @@ Status RocksDbFiles::Load(bool to_read) {
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (size_t i = 0; i < kFamilies; ++i) {
     const Family family = static_cast<Family>(i);
-    rocksdb::ColumnFamilyOptions options = FamilyOptions(family, options_, cache_);
+    rocksdb::ColumnFamilyOptions options = FamilyOptions(family, options_, options_.commons->cache);
     merges_.Register(family, &options);
     batches_.options[i] = rocksdb::Options(db_options, options);
     // Otherwise SstFileWriter would take every file for one of the lowest level.
     batches_.options[i].bottommost_compression = rocksdb::kDisableCompressionOption;
     families.emplace_back(kFamilyNames[i], std::move(options));
   }
-  families.emplace_back(rocksdb::kDefaultColumnFamilyName, rocksdb::ColumnFamilyOptions());
+  families.emplace_back(rocksdb::kDefaultColumnFamilyName, UnusedFamilyOptions());
   rocksdb::DB* db = nullptr;
   const auto open = [&] {
     std::vector<rocksdb::ColumnFamilyHandle*>* handles = &database_.handles;
@@ -289,6 +290,11 @@ Result<std::unique_ptr<SortedFiles>> OpenFiles(const std::string& folder,
 }
 
 }  // namespace
+
+RocksDbOptions Shared(RocksDbOptions options, int table_descriptors) {
+  options.commons = std::make_shared<RocksDbCommons>(options, table_descriptors);
+  return options;
+}
 
 Result<std::unique_ptr<SortedFiles>> OpenRocksDbFiles(const std::string& folder,
                                                       const RocksDbOptions& options) {

@@ -28,6 +28,8 @@ namespace cairn::mvcc {
 // The part of the folder that holds the data.
 inline constexpr std::string_view kRocksDbSubfolder = "db";
 
+struct RocksDbCommons;
+
 struct RocksDbOptions {
   size_t block_cache_bytes = 32 << 20;  // data blocks
   int max_open_files = 512;             // each holds its index and filters, up to about 1 MB
@@ -42,7 +44,12 @@ struct RocksDbOptions {
   // Where the database lies; null: NewUnwaitingFileSystem() (unwaiting_reads.h). Tests put one here
   // that fails.
   std::shared_ptr<rocksdb::FileSystem> file_system = nullptr;
+  std::shared_ptr<RocksDbCommons> commons = nullptr;  // see Shared
 };
+
+// All databases that are opened with the result have one block cache, one limit for the speed of
+// merges, and this many descriptors for their tables. Further tables are opened for each read.
+RocksDbOptions Shared(RocksDbOptions options, int table_descriptors);
 
 // `folder` is created if missing; its parent must exist. DataLoss when the database is damaged,
 // Unavailable when another process has it open.

@@ -25,7 +25,6 @@ constexpr std::chrono::seconds kLongestWait{2};
 // Reclaim merges a family when at least one entry in five is a deletion. Then a third or more of
 // the family is useless, and each byte that is given back costs at most three that are moved.
 constexpr uint64_t kLeastDeletions = 5;
-constexpr int64_t kNoRateLimit = int64_t{1} << 40;
 // Merges must not slow the loop, but they must progress even if the processors are never idle. The
 // lowest priority would give them only 1% then, and files would pile up until each write waits.
 constexpr int kMergeNice = 7;
@@ -61,13 +60,13 @@ RocksDbMerges::RocksDbMerges(const Database& database, std::string folder,
       options_(options),
       listener_(std::make_shared<MergeListener>()),
       filters_(std::make_shared<HiddenVersionsFilters>()),
-      limiter_(rocksdb::NewGenericRateLimiter(kNoRateLimit)) {}
+      speed_(options.commons->speed) {}
 
 RocksDbMerges::~RocksDbMerges() = default;
 
 void RocksDbMerges::Register(rocksdb::DBOptions* options) {
   options->listeners.push_back(listener_);
-  options->rate_limiter = limiter_;
+  options->rate_limiter = speed_.limiter();
 }
 
 void RocksDbMerges::Register(Family family, rocksdb::ColumnFamilyOptions* options) {
@@ -95,7 +94,7 @@ void RocksDbMerges::WaitUntilCaughtUp() {
     const bool behind = OverlappingFiles() > static_cast<uint64_t>(options_.max_overlapping_files);
     lock.lock();
     if (!behind) return;
-    limiter_->SetBytesPerSecond(kNoRateLimit);
+    speed_.Hurry();
     if (!listener_->changed.wait_until(lock, until,
                                        [&] { return listener_->completed != completed; })) {
       return;
@@ -202,7 +201,7 @@ bool RocksDbMerges::BeginLimited(Family family) {
     lock.lock();
     if (!merging && !stopped_) {
       // Under the mutex, so that a Stop that follows lifts the limit again.
-      limiter_->SetBytesPerSecond(options_.reclaim_bytes_per_second);
+      speed_.BeginLimit(this);
       return true;
     }
     // A merge that fails before it begins is not reported, so look again after a while.
@@ -226,7 +225,7 @@ Status RocksDbMerges::MergeWhole(Family family, uint64_t bytes) {
   how.canceled = &stopped_;
   const rocksdb::Status s =
       database_->CompactRange(how, database_.handle(family), nullptr, nullptr);
-  limiter_->SetBytesPerSecond(kNoRateLimit);
+  speed_.EndLimit(this);
   return s.IsIncomplete() && stopped_ ? stopped : ToStatus(s);
 }
 
@@ -235,7 +234,7 @@ void RocksDbMerges::Stop() {
   stopped_ = true;
   // A merge notices only between its writes, each of which may wait for the limit. And another
   // merge may have begun just before ours, which RocksDB then waits for.
-  limiter_->SetBytesPerSecond(kNoRateLimit);
+  speed_.Hurry();
   listener_->changed.notify_all();
 }
 

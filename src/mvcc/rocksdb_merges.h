@@ -8,7 +8,6 @@
 #pragma once
 
 #include <rocksdb/options.h>
-#include <rocksdb/rate_limiter.h>
 
 #include <atomic>
 #include <cstdint>
@@ -17,6 +16,7 @@
 #include <string>
 
 #include "src/base/status.h"
+#include "src/mvcc/rocksdb_commons.h"
 #include "src/mvcc/rocksdb_families.h"
 #include "src/mvcc/rocksdb_files.h"
 
@@ -70,7 +70,7 @@ class RocksDbMerges {
   const RocksDbOptions options_;
   const std::shared_ptr<MergeListener> listener_;
   const std::shared_ptr<HiddenVersionsFilters> filters_;
-  const std::shared_ptr<rocksdb::RateLimiter> limiter_;  // of all merges
+  MergeSpeed& speed_;
   // Changed under the listener's mutex.
   std::atomic<bool> stopped_ = false;
   std::mutex deletions_;

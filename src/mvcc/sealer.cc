@@ -22,7 +22,9 @@ Sealer::Sealer(env::Executor& executor, const StoreOptions& options, const Appli
       applied_(applied),
       memory_(memory),
       system_(system),
-      flusher_(flusher) {}
+      flusher_(flusher),
+      open_bytes_(&memory.budget().sums().open_windows),
+      sealed_bytes_(&memory.budget().sums().sealed_windows) {}
 
 void Sealer::Start() {
   sealed_ = applied_.get();
@@ -36,6 +38,8 @@ void Sealer::DrawLimit() { limit_ = window_bytes_ - executor_.random().Below(win
 void Sealer::SealNow() {
   const env::Time began = executor_.NowExact();
   wanted_ = false;
+  open_bytes_.Set(0);
+  sealed_bytes_.Add(memory_.window_bytes());
   SealedWindow sealed{.window = memory_.TakeWindow(applied_.revision()),
                       .point = applied_.get(),
                       .latest = memory_.view().latest,
@@ -51,7 +55,9 @@ void Sealer::SealNow() {
 // While the store is overloaded nothing is applied. The overload began after the last seal.
 void Sealer::OnFlushed() {
   last_wait_ = std::exchange(sealing_, env::Duration(0));
-  if (!overloaded()) return;
+  const bool was_overloaded = overloaded();
+  sealed_bytes_.Subtract(flusher_.sealed().front().window->bytes());
+  if (!was_overloaded) return;
   const env::Time now = executor_.NowExact();
   last_wait_ += now - std::exchange(counted_to_, now);
 }
@@ -84,11 +90,17 @@ void Sealer::FlushCompaction() {
 }
 
 bool Sealer::overloaded() const {
-  return flusher_.sealed().size() > max_sealed_windows_ && MemoryIsFull(0);
+  return (flusher_.sealed().size() > max_sealed_windows_ && MemoryIsFull(0)) || WaitsForBudget();
 }
 
 bool Sealer::nearly_overloaded() const {
-  return flusher_.sealed().size() >= max_sealed_windows_ && MemoryIsFull(window_bytes_ / 2);
+  return (flusher_.sealed().size() >= max_sealed_windows_ && MemoryIsFull(window_bytes_ / 2)) ||
+         WaitsForBudget();
+}
+
+// A store without a sealed window has not caused the shortage, and goes on.
+bool Sealer::WaitsForBudget() const {
+  return sealed_bytes_.own() > 0 && memory_.budget().WindowsAreFull();
 }
 
 bool Sealer::MemoryIsFull(size_t more) const {

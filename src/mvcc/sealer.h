@@ -9,6 +9,7 @@
 
 #include <cstddef>
 
+#include "src/base/tally.h"
 #include "src/env/executor.h"
 #include "src/mvcc/applied_point.h"
 #include "src/mvcc/flusher.h"
@@ -32,8 +33,12 @@ class Sealer {
 
   // An entry has been committed.
   void OnCommit() {
-    if (wanted_ || memory_.window_bytes() >= limit_) SealNow();
+    if (wanted_ || memory_.window_bytes() >= limit_) return SealNow();
+    open_bytes_.Set(memory_.window_bytes());
+    memory_.budget().OnGrown();
   }
+  // What Seal would take out of the open window now.
+  size_t sealable_bytes() const { return applied_.open() ? 0 : open_bytes_.own(); }
   // Seals the window now, or at the commit if an entry is open.
   void Seal();
   // Does the same, but only if an entry has been applied since the last seal.
@@ -57,6 +62,7 @@ class Sealer {
  private:
   void SealNow();
   void DrawLimit();
+  bool WaitsForBudget() const;
   // True if the windows and `more` bytes would use up all the memory for windows.
   bool MemoryIsFull(size_t more) const;
 
@@ -66,9 +72,10 @@ class Sealer {
   Memory& memory_;
   SystemRecords& system_;
   Flusher& flusher_;
-  size_t limit_ = 0;     // the window is full at this size
-  bool wanted_ = false;  // at the next commit
-  DurablePoint sealed_;  // as of the last seal
+  Tally open_bytes_, sealed_bytes_;  // as the budget knows them
+  size_t limit_ = 0;                 // the window is full at this size
+  bool wanted_ = false;              // at the next commit
+  DurablePoint sealed_;              // as of the last seal
   env::TimerId compaction_timer_;
   env::Duration sealing_{0};  // the loop's time for seals since the last flush
   env::Time counted_to_;      // an overload may have begun after this

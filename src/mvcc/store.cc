@@ -43,13 +43,16 @@ Status CheckEmpty(SortedFiles& files) {
 }
 
 // Puts the parts together. Each fact belongs to one of them, and this class has none of its own.
-class StoreImpl final : public Store, private Flusher::Owner {
+class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudget::User {
  public:
   StoreImpl(env::Executor& executor, std::unique_ptr<SortedFiles> files,
             const StoreOptions& options)
       : executor_(executor),
         files_(std::move(files)),
-        memory_(*files_, options, executor.random().Next()),
+        memory_(
+            *files_, options,
+            options.budget != nullptr ? *options.budget : own_budget_.emplace(executor, options),
+            executor.random().Next()),
         counts_(executor, memory_.view(), applied_, options.count_piece_keys),
         reader_(&memory_.view()),
         ahead_(executor, *files_),
@@ -65,7 +68,10 @@ class StoreImpl final : public Store, private Flusher::Owner {
                         .system = system_,
                         .removal = removal_,
                         .sealer = sealer_,
-                        .observers = observers_}) {}
+                        .observers = observers_}) {
+    memory_.budget().Add(this);
+  }
+  ~StoreImpl() override { memory_.budget().Remove(this); }
 
   // Called once, before anything else. `latest` is what the files say of that family. If it is to
   // be rebuilt, `rebuild` is the same files, else null.
@@ -140,6 +146,9 @@ class StoreImpl final : public Store, private Flusher::Owner {
     const int64_t compacted = applied_.compacted_revision();
     return hold == nullptr ? compacted : std::min(compacted, hold->revision());
   }
+  // MemoryBudget::User
+  size_t Holds(MemoryBudget::Use use) const override;
+  bool GiveWay(MemoryBudget::Use use) override;
   // Flusher::Owner
   int64_t OnFlushBegins(SealedWindow& sealed) override;
   void OnFlushed(const SealedWindow& sealed) override;
@@ -152,6 +161,7 @@ class StoreImpl final : public Store, private Flusher::Owner {
   StoreObservers observers_;
   AppliedPoint applied_;
   SystemRecords system_;
+  std::optional<MemoryBudget> own_budget_;
   Memory memory_;
   RangeCounts counts_;
   Reader reader_;
@@ -254,6 +264,22 @@ StoreStats StoreImpl::stats() const {
           .flushes = flusher_.flushes(),
           .last_flush = flusher_.last_flush(),
           .last_flush_wait = sealer_.last_wait()};
+}
+
+// --- Memory
+
+size_t StoreImpl::Holds(MemoryBudget::Use use) const {
+  if (use == MemoryBudget::Use::kKeys) return memory_.keys().bytes();
+  if (use == MemoryBudget::Use::kValues) return memory_.view().values->bytes();
+  return sealer_.sealable_bytes();
+}
+
+bool StoreImpl::GiveWay(MemoryBudget::Use use) {
+  if (use == MemoryBudget::Use::kKeys) return memory_.ShrinkKeys();
+  if (use == MemoryBudget::Use::kValues) return memory_.ShrinkValues();
+  if (sealer_.sealable_bytes() == 0) return false;
+  sealer_.Seal();
+  return true;
 }
 
 // --- The files

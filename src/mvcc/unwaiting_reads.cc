@@ -32,37 +32,49 @@ rocksdb::IOStatus ErrorOf(const std::string& what, int error) {
   return rocksdb::IOStatus::IOError(what, text);
 }
 
+// How many more files may stay open.
+using FreeDescriptors = std::shared_ptr<std::atomic<int>>;
+
 class RandomFile final : public rocksdb::FSRandomAccessFile {
  public:
-  RandomFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
-  ~RandomFile() override { ::close(fd_); }
+  RandomFile(std::string path, FreeDescriptors free)
+      : path_(std::move(path)), free_(std::move(free)) {}
+  ~RandomFile() override {
+    if (kept_ < 0) return;
+    ::close(kept_);
+    ++*free_;
+  }
+
+  // Calls `use` with the file's descriptor, which stays open if there is room.
+  template <class Use>
+  rocksdb::IOStatus WithDescriptor(Use use) const {
+    int fd = kept_;
+    if (fd >= 0) return use(fd);
+    do {
+      fd = ::open(path_.c_str(), O_RDONLY | O_CLOEXEC);
+    } while (fd < 0 && errno == EINTR);
+    if (fd < 0) return ErrorOf("While open a file for random read: " + path_, errno);
+    rocksdb::IOStatus s = use(fd);
+    if (int none = -1; --*free_ < 0 || !kept_.compare_exchange_strong(none, fd)) {
+      ::close(fd);
+      ++*free_;
+    }
+    return s;
+  }
 
   rocksdb::IOStatus Read(uint64_t offset, size_t n, const rocksdb::IOOptions&,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext*) const override {
-    size_t done = 0;
     *result = {};
-    while (done < n) {
-      const ssize_t got = ReadSome(scratch + done, n - done, offset + done);
-      if (got == 0) break;  // the end of the file
-      if (got > 0) {
-        done += static_cast<size_t>(got);
-      } else if (errno == EAGAIN && waiting != Waiting::kAllowed) {
-        return WouldWait();
-      } else if (errno != EINTR) {
-        return ErrorOf("While pread offset " + std::to_string(offset) + " len " +
-                           std::to_string(n) + ": " + path_,
-                       errno);
-      }
-    }
-    *result = rocksdb::Slice(scratch, done);
-    return rocksdb::IOStatus::OK();
+    return WithDescriptor([&](int fd) { return ReadAll(fd, offset, n, result, scratch); });
   }
 
   rocksdb::IOStatus Prefetch(uint64_t offset, size_t n, const rocksdb::IOOptions&,
                              rocksdb::IODebugContext*) override {
-    if (::readahead(fd_, static_cast<off64_t>(offset), n) == 0) return rocksdb::IOStatus::OK();
-    return ErrorOf("While prefetching: " + path_, errno);
+    return WithDescriptor([&](int fd) {
+      if (::readahead(fd, static_cast<off64_t>(offset), n) == 0) return rocksdb::IOStatus::OK();
+      return ErrorOf("While prefetching: " + path_, errno);
+    });
   }
 
   void Hint(AccessPattern pattern) override {
@@ -81,31 +93,55 @@ class RandomFile final : public rocksdb::FSRandomAccessFile {
   }
 
   rocksdb::IOStatus InvalidateCache(size_t offset, size_t length) override {
-    (void)::posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(length),
-                          POSIX_FADV_DONTNEED);
+    Advise(POSIX_FADV_DONTNEED, static_cast<off_t>(offset), static_cast<off_t>(length));
     return rocksdb::IOStatus::OK();
   }
 
  private:
-  ssize_t ReadSome(char* to, size_t n, uint64_t offset) const {
+  rocksdb::IOStatus ReadAll(int fd, uint64_t offset, size_t n, rocksdb::Slice* result,
+                            char* scratch) const {
+    size_t done = 0;
+    while (done < n) {
+      const ssize_t got = ReadSome(fd, scratch + done, n - done, offset + done);
+      if (got == 0) break;  // the end of the file
+      if (got > 0) {
+        done += static_cast<size_t>(got);
+      } else if (errno == EAGAIN && waiting != Waiting::kAllowed) {
+        return WouldWait();
+      } else if (errno != EINTR) {
+        return ErrorOf("While pread offset " + std::to_string(offset) + " len " +
+                           std::to_string(n) + ": " + path_,
+                       errno);
+      }
+    }
+    *result = rocksdb::Slice(scratch, done);
+    return rocksdb::IOStatus::OK();
+  }
+
+  static ssize_t ReadSome(int fd, char* to, size_t n, uint64_t offset) {
     if (waiting != Waiting::kAllowed && supported.load(std::memory_order_relaxed)) {
       const iovec part{to, n};
-      const ssize_t got = ::preadv2(fd_, &part, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+      const ssize_t got = ::preadv2(fd, &part, 1, static_cast<off_t>(offset), RWF_NOWAIT);
       if (got >= 0 || errno == EAGAIN || errno == EINTR) return got;
       // The plain read below reports any other error.
       if (errno == EOPNOTSUPP || errno == ENOSYS) supported = false;
     }
-    return ::pread(fd_, to, n, static_cast<off_t>(offset));
+    return ::pread(fd, to, n, static_cast<off_t>(offset));
   }
-  void Advise(int advice) const { (void)::posix_fadvise(fd_, 0, 0, advice); }
+  void Advise(int advice, off_t offset = 0, off_t length = 0) const {
+    if (kept_ >= 0) (void)::posix_fadvise(kept_, offset, length, advice);
+  }
 
   const std::string path_;
-  const int fd_;
+  const FreeDescriptors free_;
+  mutable std::atomic<int> kept_ = -1;
 };
 
 class UnwaitingFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  UnwaitingFileSystem() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  explicit UnwaitingFileSystem(int descriptors)
+      : FileSystemWrapper(rocksdb::FileSystem::Default()),
+        free_(std::make_shared<std::atomic<int>>(descriptors)) {}
   const char* Name() const override { return "cairn.UnwaitingFileSystem"; }
 
   rocksdb::IOStatus NewRandomAccessFile(const std::string& path,
@@ -116,14 +152,14 @@ class UnwaitingFileSystem final : public rocksdb::FileSystemWrapper {
       return FileSystemWrapper::NewRandomAccessFile(path, options, result, context);
     }
     if (waiting != Waiting::kAllowed) return WouldWait();
-    int fd = -1;
-    do {
-      fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    } while (fd < 0 && errno == EINTR);
-    if (fd < 0) return ErrorOf("While open a file for random read: " + path, errno);
-    *result = std::make_unique<RandomFile>(path, fd);
-    return rocksdb::IOStatus::OK();
+    auto file = std::make_unique<RandomFile>(path, free_);
+    rocksdb::IOStatus s = file->WithDescriptor([](int) { return rocksdb::IOStatus::OK(); });
+    if (s.ok()) *result = std::move(file);
+    return s;
   }
+
+ private:
+  const FreeDescriptors free_;
 };
 
 }  // namespace
@@ -137,8 +173,8 @@ NeverWait::~NeverWait() { waiting = Waiting::kAllowed; }
 
 bool NeverWait::failed() const { return waiting == Waiting::kHasFailed; }
 
-std::shared_ptr<rocksdb::FileSystem> NewUnwaitingFileSystem() {
-  return std::make_shared<UnwaitingFileSystem>();
+std::shared_ptr<rocksdb::FileSystem> NewUnwaitingFileSystem(int descriptors) {
+  return std::make_shared<UnwaitingFileSystem>(descriptors);
 }
 
 }  // namespace cairn::mvcc

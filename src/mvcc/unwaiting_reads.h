@@ -5,6 +5,7 @@
 
 #include <rocksdb/file_system.h>
 
+#include <climits>
 #include <memory>
 
 namespace cairn::mvcc {
@@ -22,7 +23,7 @@ class NeverWait {
   bool failed() const;
 };
 
-// Respects NeverWait in the files that it opens for random reads.
-std::shared_ptr<rocksdb::FileSystem> NewUnwaitingFileSystem();
+// Respects NeverWait in the files that it opens for random reads. At most `descriptors` of them stay open. The others are opened for each read, so they must keep their names.
+std::shared_ptr<rocksdb::FileSystem> NewUnwaitingFileSystem(int descriptors = INT_MAX);
 
 }  // namespace cairn::mvcc

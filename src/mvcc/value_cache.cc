@@ -20,10 +20,10 @@ ValueCopy* At(char* p) { return std::launder(reinterpret_cast<ValueCopy*>(p)); }
 
 void ValueCache::Add(KeyState* state, std::string_view value) {
   DCHECK(!state->has_copy);
-  if (most_blocks_ < 2 || value.size() > kMaxValueBytes) return;
+  if ((blocks_.empty() && full()) || value.size() > kMaxValueBytes) return;
   const size_t bytes = BytesOf(value.size());
-  if (blocks_.empty() || blocks_[head_].used + bytes > kBlockBytes) NextBlock();
-  Block& block = blocks_[head_];
+  if (blocks_.empty() || blocks_.back().used + bytes > kBlockBytes) NextBlock();
+  Block& block = blocks_.back();
   char* at = block.data.get() + block.used;
   block.used += bytes;
   auto* copy = new (at) ValueCopy{.state = state, .size = static_cast<uint32_t>(value.size())};
@@ -46,17 +46,26 @@ void ValueCache::Drop(KeyState* state) {
   state->has_copy = false;
 }
 
-void ValueCache::NextBlock() {
-  if (blocks_.size() < most_blocks_) {
-    head_ = blocks_.size();
-    blocks_.push_back({.data = std::make_unique_for_overwrite<char[]>(kBlockBytes)});
-    return;
-  }
-  head_ = (head_ + 1) % blocks_.size();
-  Sweep(blocks_[head_]);
+bool ValueCache::Shrink() {
+  if (blocks_.empty()) return false;
+  Sweep(blocks_.front(), 0);
+  blocks_.pop_front();
+  bytes_.Subtract(kBlockBytes);
+  return true;
 }
 
-void ValueCache::Sweep(Block& block) {
+void ValueCache::NextBlock() {
+  if (!full()) {
+    blocks_.push_back({.data = std::make_unique_for_overwrite<char[]>(kBlockBytes)});
+    bytes_.Add(kBlockBytes);
+    return;
+  }
+  blocks_.splice(blocks_.end(), blocks_, blocks_.begin());
+  // Half of the block becomes free, so that enough new values fit in it to be worth the sweep.
+  Sweep(blocks_.back(), kBlockBytes / 2);
+}
+
+void ValueCache::Sweep(Block& block, size_t most_bytes) {
   char* const begin = block.data.get();
   char* to = begin;
   for (size_t at = 0; at < block.used;) {
@@ -65,9 +74,7 @@ void ValueCache::Sweep(Block& block) {
     at += bytes;
     KeyState* state = copy->state;
     if (state == nullptr) continue;
-    // Half of the block becomes free, so that enough new values fit in it to be worth the sweep.
-    const bool stays =
-        state->copy_used && static_cast<size_t>(to - begin) + bytes <= kBlockBytes / 2;
+    const bool stays = state->copy_used && static_cast<size_t>(to - begin) + bytes <= most_bytes;
     if (!stays) {
       Drop(state);
       continue;

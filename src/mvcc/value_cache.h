@@ -17,9 +17,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <string_view>
-#include <vector>
+
+#include "src/base/tally.h"
 
 namespace cairn::mvcc {
 
@@ -39,21 +41,24 @@ class ValueCache {
   static constexpr size_t kMaxValueBytes = kBlockBytes / 8;
 
   // `bytes`: the most memory to use, taken as it is needed. With less than two blocks, nothing is
-  // held.
-  explicit ValueCache(size_t bytes) : most_blocks_(bytes / kBlockBytes) {}
+  // held. Caches with the same `sum` share the limit.
+  explicit ValueCache(size_t bytes, size_t* sum = nullptr)
+      : most_blocks_(bytes / kBlockBytes), bytes_(sum) {}
   ValueCache(const ValueCache&) = delete;
   ValueCache& operator=(const ValueCache&) = delete;
 
   // `value` is the state's newest version, which is in the files and has no copy yet.
   void Add(KeyState* state, std::string_view value);
-  // For a state with has_copy. Valid until the next Add.
+  // For a state with has_copy. Valid until the next Add or Shrink.
   static std::string_view Read(KeyState* state);
   // Forgets the state's copy if it has one.
   static void Drop(KeyState* state);
+  // Frees the oldest block, for the sake of other caches. False: there is none.
+  bool Shrink();
 
   // True if the cache is full, so that each new value replaces others.
-  bool full() const { return most_blocks_ < 2 || blocks_.size() == most_blocks_; }
-  size_t bytes() const { return blocks_.size() * kBlockBytes; }
+  bool full() const { return most_blocks_ < 2 || bytes_.all() >= most_blocks_ * kBlockBytes; }
+  size_t bytes() const { return bytes_.own(); }
 
  private:
   struct Block {
@@ -61,12 +66,12 @@ class ValueCache {
     size_t used = 0;
   };
   void NextBlock();
-  // Keeps only the values that were read since the last sweep.
-  static void Sweep(Block& block);
+  // Keeps only the values that were read since the last sweep, and at most `most_bytes` of them.
+  static void Sweep(Block& block, size_t most_bytes);
 
   const size_t most_blocks_;
-  std::vector<Block> blocks_;
-  size_t head_ = 0;
+  std::list<Block> blocks_;  // the head is the last one
+  Tally bytes_;
 };
 
 }  // namespace cairn::mvcc

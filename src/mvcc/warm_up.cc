@@ -14,11 +14,15 @@ constexpr int kKeysInSlice = 1024;
 
 }  // namespace
 
-WarmUp::WarmUp(env::Executor& executor, const ReadView& view, size_t value_bytes)
-    : executor_(executor), view_(view), value_bytes_left_(2 * static_cast<int64_t>(value_bytes)) {}
+WarmUp::WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budget,
+               size_t value_bytes)
+    : executor_(executor),
+      view_(view),
+      budget_(budget),
+      value_bytes_left_(2 * static_cast<int64_t>(value_bytes)) {}
 
 void WarmUp::Start() {
-  timer_ = executor_.Schedule(executor_.Now() + kWarmUpPause, [this] { Run(); });
+  timer_ = executor_.Schedule(budget_.NextWarmUp(kWarmUpPause), [this] { Run(); });
 }
 
 void WarmUp::Run() {

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "src/env/executor.h"
+#include "src/mvcc/memory_budget.h"
 #include "src/mvcc/reader.h"
 
 namespace cairn::mvcc {
@@ -17,7 +18,7 @@ namespace cairn::mvcc {
 class WarmUp {
  public:
   // `view` is the owner's, and all its parts outlive this. `value_bytes` is the size of the cache.
-  WarmUp(env::Executor& executor, const ReadView& view, size_t value_bytes);
+  WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budget, size_t value_bytes);
   WarmUp(const WarmUp&) = delete;
   WarmUp& operator=(const WarmUp&) = delete;
   ~WarmUp() { executor_.Cancel(timer_); }
@@ -33,6 +34,7 @@ class WarmUp {
 
   env::Executor& executor_;
   const ReadView& view_;
+  MemoryBudget& budget_;
   env::TimerId timer_;
   bool keys_done_ = false;
   // Includes values that do not get into the cache because they are too long, or because the table

@@ -24,9 +24,10 @@ Window::~Window() {
 char* Window::Allocate(size_t size) {
   size = (size + alignof(Version) - 1) & ~(alignof(Version) - 1);
   bytes_ += size;
-  if (size > BlockPool::kBlockBytes / 4) {  // would waste the rest of a block
-    large_.emplace_back(new char[size]);
-    return large_.back().get();
+  // A large version would waste the rest of a block, and so would a store that is seldom written.
+  if (size > BlockPool::kBlockBytes / 4 || bytes_ < BlockPool::kBlockBytes / 2) {
+    single_.emplace_back(new char[size]);
+    return single_.back().get();
   }
   if (block_used_ + size > BlockPool::kBlockBytes) {
     blocks_.push_back(pool_->Take());

@@ -139,7 +139,7 @@ class Window {
   const int64_t base_revision_;
   BlockPool* const pool_;
   std::vector<BlockPool::Block> blocks_;
-  std::vector<std::unique_ptr<char[]>> large_;  // one version each
+  std::vector<std::unique_ptr<char[]>> single_;  // one version each
   size_t block_used_ = BlockPool::kBlockBytes;
   size_t bytes_ = 0;
   std::vector<const Version*> versions_;
