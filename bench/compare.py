@@ -7,6 +7,7 @@ too, and makes the command fail.
 
 With --against two binaries of Cairn take turns instead, and what is compared is the CPU that an operation costs.
 With --secure both have TLS and users, and Cairn is also measured without them.
+With --stores Cairn runs alone, with many named stores.
 """
 
 import argparse
@@ -23,14 +24,14 @@ from typing import Sequence
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
-from bench.suite import against, report, secure, selfcheck, shapes, steady
+from bench.suite import against, report, secure, selfcheck, shapes, steady, stores
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 from bench.suite.loading import Figures
 from bench.suite.processes import System
 
 QUICK = {"rounds": 1, "seconds": 2.0, "warmup": 0.5, "keys": 50_000, "idle_watches": 10_000, "restart_mb": 100.0,
-         "large_mb": 1024.0, "limit_mb": 256.0, "failovers": 2}
+         "large_mb": 1024.0, "limit_mb": 256.0, "failovers": 2, "restart_stores": 100}
 
 
 def parser() -> argparse.ArgumentParser:
@@ -44,6 +45,10 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--secure", action="store_true",
                         help="compare with TLS and users: 12 short rounds of put-64x8 and range-64x8, also beside "
                         "1,000 logins a second; status 1 if a goal is missed")
+    result.add_argument("--stores", action="store_true",
+                        help=f"many named stores, in the shapes {', '.join(stores.SHAPES)}; status 1 if a goal is "
+                        "missed")
+    result.add_argument("--restart-stores", type=int, default=1000, help="of stores-restart (default 1,000)")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
@@ -73,18 +78,20 @@ def parser() -> argparse.ArgumentParser:
 
 
 def options_of(arguments: Sequence[str]) -> argparse.Namespace:
-    """The options, with those of --against, --secure and --quick where nothing else was asked for."""
+    """The options, with those of --against, --secure, --stores and --quick where nothing else was asked for."""
     result = parser()
     first = result.parse_args(arguments)
     if first.against:
         result.set_defaults(**against.DEFAULTS)
     if first.secure:
         result.set_defaults(**secure.DEFAULTS)
+    if first.stores:
+        result.set_defaults(**stores.DEFAULTS)
     if first.quick:
         result.set_defaults(**QUICK)
     options = result.parse_args(arguments)
     try:
-        options.plan = shapes.chosen(options.shapes)
+        options.plan = stores.chosen(options.shapes) if options.stores else shapes.chosen(options.shapes)
     except ValueError as error:
         result.error(str(error))
     commands = {"etcd": ["etcd"], "cairn": [str(options.cairn.resolve()), "server"]}
@@ -97,6 +104,8 @@ def options_of(arguments: Sequence[str]) -> argparse.Namespace:
     for file in needed:
         if not file.exists():
             result.error(f"{file} is missing: build it with ./x build")
+    if options.stores and (options.against or options.secure or options.systems != "cairn"):
+        result.error("--stores measures Cairn alone, and cannot be combined with --against or --secure")
     if options.secure:
         if options.against or options.shapes:
             result.error("--secure has its own shapes, and cannot be combined with --against")
@@ -183,7 +192,7 @@ def main(arguments: Sequence[str]) -> int:
         began = time.monotonic()
         results = measure(options)
     medians = report.medians_of(results.runs)
-    comparison = against if options.against else secure if options.secure else None
+    comparison = against if options.against else secure if options.secure else stores if options.stores else None
     verdicts = comparison.judge(results.runs) if comparison else []
     table = comparison.table(verdicts) if comparison else report.table(medians, base, ours)
     print(f"\n{table}\n\nin {(time.monotonic() - began) / 60:.1f} minutes")

@@ -13,13 +13,13 @@ constexpr env::Duration kReconnectAfter = env::milliseconds(50);
 }  // namespace
 
 Link::Link(const env::Env& env, const Options& options, Login& login, LinkOwner& owner,
-           size_t endpoint)
+           size_t number)
     : slots(options.streams),
       env_(env),
       options_(options),
       login_(login),
       owner_(owner),
-      endpoint_(endpoint) {
+      number_(number) {
   Open();
 }
 
@@ -28,7 +28,7 @@ void Link::Open() {
   token_ = login_.number();
   stream_ = {};
   slot_of_lease_.clear();
-  client_ = Connect(env_, options_, endpoint_++, login_.token(), [this](const Status&) {
+  client_ = Connect(env_, options_, number_, attempts_++, login_.token(), [this](const Status&) {
     lost_ = true;
     lost_at_ = env_.executor.Now();
   });

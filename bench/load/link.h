@@ -44,8 +44,7 @@ class Link final : private http::UnaryReceiver, private http::StreamReceiver {
   };
 
   // Starts to connect immediately.
-  Link(const env::Env& env, const Options& options, Login& login, LinkOwner& owner,
-       size_t endpoint);
+  Link(const env::Env& env, const Options& options, Login& login, LinkOwner& owner, size_t number);
 
   bool usable() const { return !lost_ && !stale_ && client_->open(); }
   // Reconnects if the connection has been lost for a short while. Returns true if it did.
@@ -72,7 +71,8 @@ class Link final : private http::UnaryReceiver, private http::StreamReceiver {
   const Options& options_;
   Login& login_;
   LinkOwner& owner_;
-  size_t endpoint_;
+  const size_t number_;
+  size_t attempts_ = 0;
   uint64_t token_ = 0;  // the number of the token that the connection sends
   bool stale_ = false;  // that token is no longer valid
   bool lost_ = false;

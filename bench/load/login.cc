@@ -22,13 +22,17 @@ bool IsPassing(const Status& status) {
 }  // namespace
 
 std::unique_ptr<http::GrpcClient> Connect(const env::Env& env, const Options& options,
-                                          size_t number, const std::string& token,
+                                          size_t number, size_t attempt, const std::string& token,
                                           http::GrpcClient::ClosedHandler on_closed) {
-  const env::Address address{options.endpoints[number % options.endpoints.size()]};
+  const env::Address address{options.endpoints[(number + attempt) % options.endpoints.size()]};
   http::ClientOptions client_options;
   const size_t host = address.text.starts_with(tls::kPrefix) ? tls::kPrefix.size() : 0;
   client_options.authority = address.text.substr(host);
   if (!token.empty()) client_options.metadata = {{"token", token}};
+  if (!options.stores.empty()) {
+    client_options.metadata.emplace_back("cairn-store",
+                                         options.stores[number % options.stores.size()]);
+  }
   return std::make_unique<http::GrpcClient>(env, env.network.Connect(address), client_options,
                                             std::move(on_closed));
 }
@@ -56,7 +60,7 @@ void Login::Renew(uint64_t number) {
 }
 
 void Login::Try() {
-  client_ = Connect(env_, options_, tries_++, "", [](const Status&) {});
+  client_ = Connect(env_, options_, 0, tries_++, "", [](const Status&) {});
   client_->Unary(client_->AddMethod(kAuthenticate), request_, this, 0, kTimeout);
 }
 

@@ -19,9 +19,9 @@ namespace cairn::load {
 
 inline constexpr char kAuthenticate[] = "/etcdserverpb.Auth/Authenticate";
 
-// A client of the endpoint whose turn it is. It sends `token` with each call, unless that is empty.
+// A client for connection `number`, which chooses store and endpoint. Each further `attempt` goes to the next endpoint. It sends `token` with each call, unless that is empty.
 std::unique_ptr<http::GrpcClient> Connect(const env::Env& env, const Options& options,
-                                          size_t number, const std::string& token,
+                                          size_t number, size_t attempt, const std::string& token,
                                           http::GrpcClient::ClosedHandler on_closed);
 
 class Login final : private http::UnaryReceiver {

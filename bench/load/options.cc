@@ -24,6 +24,10 @@ void AddCommon(CLI::App& app, Options& o, std::string& endpoints, std::string& u
   app.add_option("--user", user,
                  "NAME:PASSWORD: log in once, and again if the token becomes invalid")
       ->take_last();
+  app.add_option("--stores", o.stores,
+                 "named stores of Cairn, several with commas; connections take turns")
+      ->delimiter(',')
+      ->allow_extra_args(false);
   app.add_option("--connections", o.connections, "HTTP/2 connections")
       ->check(CLI::Range(1, 100000))
       ->capture_default_str();
@@ -75,6 +79,15 @@ void SetUser(const std::string& text, Options& o) {
   }
   o.user = text.substr(0, colon);
   o.password = text.substr(colon + 1);
+}
+
+void CheckStores(const Options& o, bool watches) {
+  if (o.stores.size() > 1 && (!o.user.empty() || o.preload > 0 || watches)) {
+    throw CLI::ValidationError("--stores", "name only one with --user, --preload or watch");
+  }
+  if (o.stores.size() > o.connections) {
+    throw CLI::ValidationError("--stores", "each store needs one of the --connections");
+  }
 }
 
 void ReadBody(const std::string& file, Options& o) {
@@ -142,6 +155,7 @@ Options ParseCommandLine(int argc, char** argv) {
   try {
     app.parse(argc, argv);
     if (!user.empty() || login->parsed()) SetUser(user, o);
+    CheckStores(o, watch->parsed());
   } catch (const CLI::ParseError& error) {
     std::exit(app.exit(error));
   }

@@ -29,6 +29,7 @@ struct Options {
   std::vector<std::string> endpoints = {"127.0.0.1:2379"};  // with tls::kPrefix for TLS
   std::string ca_file, cert_file, key_file;                 // for TLS
   std::string user, password;                               // empty: calls have no user
+  std::vector<std::string> stores;  // connections take turns; empty: the default store
   uint32_t connections = 1;
   uint32_t streams = 1;  // calls in flight per connection; kWatch: puts in flight
   double seconds = 10;   // measured time; ignored if `total` is set

@@ -92,7 +92,8 @@ void Watches::At(env::Time at, env::Task what) {
 }
 
 std::unique_ptr<http::GrpcClient> Watches::Open(size_t number) {
-  return Connect(env_, options_, number, login_.token(), [this](const Status& why) { Fail(why); });
+  return Connect(env_, options_, number, 0, login_.token(),
+                 [this](const Status& why) { Fail(why); });
 }
 
 void Watches::Start(env::Task done) {

@@ -1,0 +1,205 @@
+"""Many stores in one cluster: what an idle one costs, how soon they are back, and what they do to each other."""
+
+import argparse
+import concurrent.futures
+import os
+import statistics
+import subprocess
+import time
+from dataclasses import dataclass
+from typing import Sequence
+
+from .context import Context, each_on_its_own
+from .errors import ShapeFailed
+from .loading import Figures
+from .processes import START_TIMEOUT_S, Cluster
+from .shapes import Group, Plan
+
+DEFAULTS = {"systems": "cairn", "rounds": 5, "seconds": 3.0, "warmup": 0.5, "keys": 160_000}
+IDLE, RESTART, LOADED, NEIGHBOUR = "stores-idle", "stores-restart", "stores-loaded", "stores-neighbour"
+IDLE_STORES, LOADED_STORES = 100, 16
+FULL_LOAD = ["put", "--connections=64", "--streams=8"]
+LIGHT_LOAD = ["put", "--connections=3", "--streams=64", "--rate=200"]
+MIB = 1 << 20
+
+
+def create(context: Context, cluster: Cluster, count: int) -> list[str]:
+    """The names of new stores, each of which has taken a put."""
+    def create_one(name: str) -> None:
+        command = [context.system.command[0], "store", "create", name, f"--endpoints={cluster.endpoints()}"]
+        done = subprocess.run(command, capture_output=True, text=True, check=False, env={"PATH": os.environ["PATH"]})
+        if done.returncode != 0:
+            raise ShapeFailed(f"cairn store create {name}: {done.stderr}")
+
+    names = [f"s{number}" for number in range(count)]
+    with concurrent.futures.ThreadPoolExecutor(32) as pool:
+        list(pool.map(create_one, names))
+    put_into_each(context, cluster, names)
+    return names
+
+
+def put_into_each(context: Context, cluster: Cluster, names: Sequence[str]) -> None:
+    """Tries until all have taken one."""
+    deadline = time.monotonic() + START_TIMEOUT_S
+    while True:
+        try:
+            context.load(cluster, ["put", flag(names), f"--connections={len(names)}", f"--total={len(names)}",
+                                   "--max-errors=0"])
+            return
+        except ShapeFailed:
+            if time.monotonic() > deadline:
+                raise
+
+
+def flag(names: Sequence[str]) -> str:
+    return f"--stores={','.join(names)}"
+
+
+def idle_use(cluster: Cluster, seconds: float) -> dict[str, float]:
+    """Of one member, on average."""
+    cluster.settle(10)
+    before = cluster.usage()
+    time.sleep(seconds)  # the time that is measured
+    use = {"cpu_percent": 100 * (cluster.usage() - before).cpu_seconds / seconds,
+           "memory_mib": sum(cluster.rss_bytes()) / MIB, "disk_mib": cluster.disk_bytes() / MIB,
+           "descriptors": sum(len(os.listdir(f"/proc/{m.process.pid}/fd")) for m in cluster.members),
+           "threads": sum(len(os.listdir(f"/proc/{m.process.pid}/task")) for m in cluster.members)}
+    return {name: value / cluster.SIZE for name, value in use.items()}
+
+
+def measure_idle(context: Context, cluster: Cluster) -> Figures:
+    """All that a member uses, divided by its stores. So each also bears a share of the process and of the log."""
+    create(context, cluster, IDLE_STORES)
+    return {name: value / IDLE_STORES for name, value in idle_use(cluster, 3 * context.options.seconds).items()}
+
+
+def measure_restart(context: Context, cluster: Cluster) -> Figures:
+    names = create(context, cluster, context.options.restart_stores)
+    cluster.kill()
+    began = time.monotonic()
+    for member in cluster.members:
+        member.start()
+    put_into_each(context, cluster, names[-1:])
+    first = time.monotonic() - began
+    put_into_each(context, cluster, names)
+    return {"first_s": first, "all_s": time.monotonic() - began}
+
+
+def full_load(context: Context, cluster: Cluster, names: Sequence[str]) -> tuple[float, float]:
+    """Puts a second, and a member's syncs of the log a second. The stores divide the clients and the keys."""
+    def syncs() -> float:
+        return statistics.mean(m.metric("etcd_disk_wal_fsync_duration_seconds_count") or 0 for m in cluster.members)
+
+    arguments = [*FULL_LOAD, flag(names), f"--keys={max(1, context.options.keys // len(names))}"]
+    context.load(cluster, arguments, context.options.warmup)
+    before = syncs()
+    figures = context.load(cluster, arguments)
+    return figures["rate"], (syncs() - before) / figures["seconds"]
+
+
+def medians(rounds: Sequence[dict[str, float]]) -> Figures:
+    return {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
+
+
+def measure_loaded(context: Context, cluster: Cluster) -> Figures:
+    single, *many = create(context, cluster, 1 + LOADED_STORES)
+    rounds = []
+    for _ in range(context.options.rounds):
+        one_rate, one_syncs = full_load(context, cluster, [single])
+        rate, syncs = full_load(context, cluster, many)
+        rounds.append({"one_rate": one_rate, "many_rate": rate, "rate_ratio": rate / one_rate,
+                       "one_syncs": one_syncs, "many_syncs": syncs, "syncs_ratio": syncs / one_syncs})
+    return medians(rounds)
+
+
+def measure_neighbour(context: Context, cluster: Cluster) -> Figures:
+    busy, quiet = create(context, cluster, 2)
+    options = context.options
+    light = [*LIGHT_LOAD, flag([quiet]), f"--warmup={options.warmup}"]
+    rounds = []
+    for _ in range(options.rounds):
+        alone = context.load(cluster, light)
+        with context.begin_load(cluster, [*FULL_LOAD, flag([busy]), f"--keys={options.keys}"],
+                                options.seconds + 1.5 * options.warmup) as load:
+            beside = context.load(cluster, light)
+            full = load.finish()
+        cluster.settle()
+        rounds.append({"alone_p99": alone["p99_us"] / 1000, "beside_p99": beside["p99_us"] / 1000,
+                       "alone_p50": alone["p50_us"] / 1000, "beside_p50": beside["p50_us"] / 1000,
+                       "p99_ratio": beside["p99_us"] / alone["p99_us"],
+                       "busy_rate": full["rate"], "busy_p99": full["p99_us"] / 1000})
+    return medians(rounds)
+
+
+SHAPES = {IDLE: measure_idle, RESTART: measure_restart, LOADED: measure_loaded, NEIGHBOUR: measure_neighbour}
+
+
+def seconds_of(options: argparse.Namespace, _: Sequence[str]) -> float:
+    return float(10 + 2 * options.rounds * (options.seconds + options.warmup))
+
+
+def chosen(text: str) -> Plan:
+    """As shapes.chosen."""
+    names = list(SHAPES) if text in ("", "all") else text.split(",")
+    if not set(names) <= set(SHAPES):
+        raise ValueError(f"--stores has the shapes {', '.join(SHAPES)}")
+    return [(Group((name,), each_on_its_own(SHAPES[name]), seconds_of, False, False), [name]) for name in names]
+
+
+@dataclass(frozen=True)
+class Line:
+    shape: str
+    figure: str
+    what: str
+    least: float | None = None
+    most: float | None = None
+
+
+LINES = [
+    Line(IDLE, "memory_mib", "an idle store on a member: memory, MiB", most=2),
+    Line(IDLE, "cpu_percent", "  % of a core", most=0.03),
+    Line(IDLE, "disk_mib", "  disk, MiB", most=1),
+    Line(IDLE, "descriptors", "  descriptors"),
+    Line(IDLE, "threads", "  threads"),
+    Line(RESTART, "first_s", "after kill -9: the store asked for, s", most=2),
+    Line(RESTART, "all_s", "  all stores, s", most=60),
+    Line(LOADED, "one_rate", "puts/s: one store"),
+    Line(LOADED, "many_rate", f"  {LOADED_STORES} stores"),
+    Line(LOADED, "rate_ratio", "  ratio", least=0.95),
+    Line(LOADED, "one_syncs", "syncs of the log/s: one store"),
+    Line(LOADED, "many_syncs", f"  {LOADED_STORES} stores"),
+    Line(LOADED, "syncs_ratio", "  ratio", most=1),
+    Line(NEIGHBOUR, "alone_p50", "p50 of a quiet store, ms: alone"),
+    Line(NEIGHBOUR, "beside_p50", "  beside a store at full load"),
+    Line(NEIGHBOUR, "alone_p99", "p99 of a quiet store, ms: alone"),
+    Line(NEIGHBOUR, "beside_p99", "  beside a store at full load"),
+    Line(NEIGHBOUR, "p99_ratio", "  ratio", most=2),
+    Line(NEIGHBOUR, "busy_rate", "the store at full load: puts/s"),
+    Line(NEIGHBOUR, "busy_p99", "  p99, ms"),
+]
+
+
+@dataclass(frozen=True)
+class Verdict:
+    line: Line
+    value: float
+
+    @property
+    def failed(self) -> bool:
+        least, most = self.line.least, self.line.most
+        return (least is not None and self.value < least) or (most is not None and self.value > most)
+
+    def __str__(self) -> str:
+        line = self.line
+        text = f"{line.what:<42}{self.value:>12,.{0 if self.value >= 100 else 3}f}"
+        goal = f"at least {line.least:g}" if line.least else f"at most {line.most:g}" if line.most else ""
+        return f"{text}   {goal}: {'MISSED' if self.failed else 'ok'}" if goal else text
+
+
+def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
+    """Of the shapes that were measured."""
+    return [Verdict(line, run[line.figure]) for line in LINES for run in runs.get(line.shape, {}).get("cairn", [])]
+
+
+def table(verdicts: Sequence[Verdict]) -> str:
+    return "\n".join(map(str, verdicts))
