@@ -80,6 +80,8 @@ SYSTEM_ALLOWED = {
     "src/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
     "src/library/mailbox.h": ({"condition_variable", "mutex"}, "the way from the user's threads to a node"),
+    "src/mvcc/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/mvcc/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/mvcc/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/mvcc/rocksdb_merges.cc": ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
     "src/mvcc/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),

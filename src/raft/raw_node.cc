@@ -74,6 +74,14 @@ void RawNode::Compact(LogIndex upto) {
   Check();
 }
 
+void RawNode::LimitCache(size_t bytes) {
+  core_->config.max_cache_bytes = bytes;
+  if (cache_bytes() > bytes) core_->EvictCache();
+  Check();
+}
+
+size_t RawNode::cache_bytes() const { return core_->log.cache_bytes(); }
+
 NodeStatus RawNode::status() const { return core_->status(); }
 Role RawNode::role() const { return core_->role_kind(); }
 Term RawNode::term() const { return core_->term; }

@@ -379,6 +379,9 @@ class RawNode {
 
   // Entries up to `upto` were removed from the log on disk. Requires upto <= durable applied index.
   void Compact(LogIndex upto);
+  // Replaces Config::max_cache_bytes, for nodes that share their memory.
+  void LimitCache(size_t bytes);
+  size_t cache_bytes() const;
 
   NodeStatus status() const;
   // Parts of status() that are cheap enough for the hot path.

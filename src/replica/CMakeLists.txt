@@ -6,6 +6,7 @@ cairn_library(replica
     received_forwards.cc replica.cc witness_changes.cc
   DEPS cairn_raft cairn_wal cairn_transport cairn_env absl::btree)
 
+cairn_test(replica_neighbours_test SOURCES neighbours_test.cc DEPS cairn_replica)
 cairn_test(replica_test
   SOURCES damage_test.cc forward_test.cc log_room_test.cc membership_test.cc pending_test.cc query_test.cc
     replica_test.cc resend_test.cc ticks_test.cc

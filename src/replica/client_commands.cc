@@ -24,15 +24,16 @@ Status TimedOutUnknown(bool leader_lost) {
 
 ClientCommands::ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                                raft::RawNode& node, transport::Sender& sender, ConfProposer& confs,
-                               LogRoom& room, Turns& turns)
+                               LogRoom& room, Neighbour& neighbour, Turns& turns)
     : options_(options),
       max_entry_bytes_(max_entry_bytes),
       incarnation_(incarnation),
       node_(node),
       confs_(confs),
       room_(room),
+      neighbour_(neighbour),
       turns_(turns),
-      pending_(/*first_sequence=*/1),
+      pending_(/*first_sequence=*/1, neighbour.pending_sum()),
       forwarder_(options, incarnation, node, sender, pending_) {}
 
 Status ClientCommands::MayTake(std::string_view command) const {
@@ -44,7 +45,7 @@ Status ClientCommands::MayTake(std::string_view command) const {
 }
 
 bool ClientCommands::HasRoomFor(size_t bytes) const {
-  return pending_.bytes() + bytes <= options_.max_pending_bytes;
+  return neighbour_.HasRoom(pending_.tally(), bytes, options_.max_pending_bytes);
 }
 
 void ClientCommands::Take(raft::EntryType type, std::string_view command, env::Time deadline,

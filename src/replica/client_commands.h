@@ -17,6 +17,7 @@
 #include "src/replica/conf_proposer.h"
 #include "src/replica/forward.h"
 #include "src/replica/log_room.h"
+#include "src/replica/neighbours.h"
 #include "src/replica/options.h"
 #include "src/replica/pending_commands.h"
 #include "src/replica/turns.h"
@@ -30,7 +31,7 @@ class ClientCommands {
 
   ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                  raft::RawNode& node, transport::Sender& sender, ConfProposer& confs, LogRoom& room,
-                 Turns& turns);
+                 Neighbour& neighbour, Turns& turns);
 
   // ---- From the client ----
 
@@ -94,6 +95,7 @@ class ClientCommands {
   raft::RawNode& node_;
   ConfProposer& confs_;
   LogRoom& room_;
+  Neighbour& neighbour_;
   Turns& turns_;
 
   BytesArena arena_;

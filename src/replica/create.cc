@@ -120,9 +120,10 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
       machine_(machine),
       node_(config, restored),
       turns_(
-          executor_, options.self, [this] { RunTurn(); }, [this] { OnEnd(); }),
+          executor_, options.self, options.group, [this] { RunTurn(); }, [this] { OnEnd(); }),
+      neighbour_(options.neighbours, executor_.Now()),
       ticks_(options.heartbeat_interval / options.ticks_per_heartbeat, options.ticks_per_heartbeat,
-             executor_.Now()),
+             executor_.Now(), neighbour_.first_tick()),
       clock_(executor_, node_, options.leader_leases || restored.hard_state.vote_promise > 0),
       incarnation_(executor_.random().Next()),
       // Never 0, and different from the ids before a restart, whose answers may still arrive.
@@ -130,7 +131,7 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
              turns_),
       confs_(node_, machine),
       commands_(options_, wal.max_entry_bytes(), incarnation_, node_, sender, confs_, room_,
-                turns_),
+                neighbour_, turns_),
       forwarded_(options_, wal.max_entry_bytes(), node_, sender, confs_, room_, turns_),
       conf_applier_(options.self, machine, logged_confs_, commands_, reads_, turns_),
       apply_queue_(options_, node_, machine, commands_, conf_applier_, turns_),
@@ -163,7 +164,7 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
   if (node_.status().conf.voters == std::vector<NodeId>{options.self}) {
     node_.Step(raft::Campaign{});
   }
-  tick_timer_ = executor_.Schedule(ticks_.next(), [this] { OnTick(); });
+  ScheduleTick();
   turns_.Request();
 }
 

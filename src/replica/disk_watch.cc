@@ -46,9 +46,11 @@ std::optional<bool> DiskWatch::Look(bool entries_wait) {
     log::Warn("the disk takes no writes: this member does not lead until it does again",
               {{"member", options_.self},
                {"disk-of", log_stalled ? "log" : "state"},
-               {"write_ms", (log_stalled ? log_age : state_age) / env::milliseconds(1)}});
+               {"write_ms", (log_stalled ? log_age : state_age) / env::milliseconds(1)},
+               {"group", options_.group.value}});
   } else {
-    log::Warn("the disk takes writes again", {{"member", options_.self}});
+    log::Warn("the disk takes writes again",
+              {{"member", options_.self}, {"group", options_.group.value}});
   }
   return stalled;
 }

@@ -20,6 +20,11 @@ bool FitsTheLog(const raft::Message& message, size_t max_entry_bytes) {
          });
 }
 
+bool IsHeartbeat(const raft::Message& message) {
+  return std::holds_alternative<raft::Heartbeat>(message.body) ||
+         std::holds_alternative<raft::HeartbeatReply>(message.body);
+}
+
 }  // namespace
 
 // ---- Requests ----
@@ -153,6 +158,7 @@ bool ReplicaImpl::TakeMessage(NodeId from, const SharedBytes& payload) {
     return false;
   }
   clock_.Tell();
+  IsHeartbeat(decoded->message) ? ticks_.NoteHeartbeat() : Wake();
   node_.Step(std::move(decoded->message));
   turns_.Request();
   return true;
@@ -167,6 +173,7 @@ void ReplicaImpl::OnPeerConnected(NodeId peer) {
 
 void ReplicaImpl::OnPeerDisconnected(NodeId peer, const Status&) {
   if (!turns_.running()) return;
+  Wake();
   node_.Step(raft::PeerLost{peer});
 }
 

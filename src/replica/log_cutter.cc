@@ -67,7 +67,9 @@ void LogCutter::LimitHold(const raft::NodeStatus& status) {
   if (!held_at_ || *held_at_ >= NewestFrom(status, most)) return;
   log::Warn(
       "the log is no longer kept for a member that fetches a snapshot: it has grown too large",
-      {{"index", *held_at_}, {"retained_bytes", wal_.stats().retained_bytes}});
+      {{"index", *held_at_},
+       {"retained_bytes", wal_.stats().retained_bytes},
+       {"group", options_.group.value}});
   held_at_.reset();
 }
 

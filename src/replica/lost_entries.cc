@@ -64,7 +64,8 @@ void LostEntries::Look() {
 
 void LostEntries::Report(bool first) const {
   if (lost_.empty()) {
-    log::Warn("the log has all its data again", {{"member", options_.self}});
+    log::Warn("the log has all its data again",
+              {{"member", options_.self}, {"group", options_.group.value}});
     return;
   }
   if (!first) return;
@@ -74,10 +75,11 @@ void LostEntries::Report(bool first) const {
               {"entries", lost_.size()},
               {"first-index", lost_.front().index},
               {"last-index", lost_.back().index},
-              {"state-lacks-them", needed ? "yes" : "no"}});
+              {"state-lacks-them", needed ? "yes" : "no"},
+              {"group", options_.group.value}});
   if (needed && Peers().empty()) {
     log::Error("there is no other member to ask: this one cannot lead; see `cairn help recover`",
-               {{"member", options_.self}});
+               {{"member", options_.self}, {"group", options_.group.value}});
   }
 }
 
@@ -156,7 +158,7 @@ void LostEntries::OnFound(const EntryFound& found) {
       }));
   if (!taken) {
     log::Warn("a member's copy of an entry differs from the one that was lost here",
-              {{"index", id.index}, {"term", id.term}});
+              {{"index", id.index}, {"term", id.term}, {"group", options_.group.value}});
   }
 }
 
@@ -206,7 +208,7 @@ void LostEntries::CutLost() {
   log::Warn(
       "no member has the data of lost entries, but the state holds their effects: the log is cut "
       "there",
-      {{"member", options_.self}, {"index", durable.index}});
+      {{"member", options_.self}, {"index", durable.index}, {"group", options_.group.value}});
   const auto after = std::ranges::upper_bound(lost_, durable.index, {}, &raft::EntryId::index);
   cutter_.CutThrough(std::prev(after)->index);
 }
@@ -221,7 +223,7 @@ void LostEntries::CutDamaged() {
     return;
   }
   log::Warn("a part of the log is damaged, but the state holds its effects: the log is cut there",
-            {{"member", options_.self}, {"index", upto}});
+            {{"member", options_.self}, {"index", upto}, {"group", options_.group.value}});
   cutter_.CutThrough(upto);
 }
 

@@ -23,22 +23,27 @@ void PeerWarnings::Report() {
 void PeerWarnings::ReportStragglers(const raft::NodeStatus& status) {
   for (const raft::PeerStatus& peer : status.peers) {
     if (!peer.needs_snapshot && peer.caught_up && std::erase(stragglers_, peer.id) > 0) {
-      log::Warn("a member that needed a snapshot follows the log again", {{"member", peer.id}});
+      log::Warn("a member that needed a snapshot follows the log again",
+                {{"member", peer.id}, {"group", options_.group.value}});
     }
     if (!peer.needs_snapshot || std::ranges::count(stragglers_, peer.id) > 0) continue;
     stragglers_.push_back(peer.id);
     log::Warn("a member needs entries that are cut from the log: it gets a snapshot",
-              {{"member", peer.id}, {"next", peer.next}, {"match", peer.match}});
+              {{"member", peer.id},
+               {"next", peer.next},
+               {"match", peer.match},
+               {"group", options_.group.value}});
   }
 }
 
 void PeerWarnings::ReportLogGrowth() {
-  const uint64_t retained = wal_.stats().retained_bytes;
+  const uint64_t retained = wal_.ReachOf(options_.group).bytes;
   if (retained > kLogGrowthToTell && !log_growth_told_) {
     log::Warn("the log is held for a member that is behind or away",
-              {{"retained_bytes", retained}});
+              {{"retained_bytes", retained}, {"group", options_.group.value}});
   } else if (retained <= kLogGrowthToTell && log_growth_told_) {
-    log::Warn("the log has shrunk again", {{"retained_bytes", retained}});
+    log::Warn("the log has shrunk again",
+              {{"retained_bytes", retained}, {"group", options_.group.value}});
   }
   log_growth_told_ = retained > kLogGrowthToTell;
 }
@@ -54,7 +59,7 @@ void PeerWarnings::ReportWithoutLease(const raft::NodeStatus& status) {
     log::Warn(
         "a member does not take part in leader leases: it has them off, or a shorter election "
         "timeout than this one; where no majority does, each linearizable read asks the others",
-        {{"member", peer.id}});
+        {{"member", peer.id}, {"group", options_.group.value}});
   }
 }
 

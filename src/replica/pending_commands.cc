@@ -14,7 +14,7 @@ uint64_t PendingCommands::Add(SharedBytes data, env::Time deadline, Done done,
                               raft::EntryType type) {
   const uint64_t sequence = next_sequence();
   count_ += 1;
-  bytes_ += data.size();
+  bytes_.Add(data.size());
   if (deadline != env::Time::Never()) deadlines_[SlotOf(deadline)].push_back(sequence);
   commands_.push_back(
       Command{State::kWaiting, Term(), std::move(data), deadline, std::move(done), type});
@@ -26,7 +26,7 @@ PendingCommands::Done PendingCommands::Settle(uint64_t sequence) {
   CHECK(command != nullptr, "a command is answered once");
   Done done = std::move(command->done);
   count_ -= 1;
-  bytes_ -= command->data.size();
+  bytes_.Subtract(command->data.size());
   *command = Command();
   while (!commands_.empty() && commands_.front().state == State::kSettled) {
     commands_.pop_front();

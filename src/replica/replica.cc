@@ -19,6 +19,8 @@ constexpr int kReadysPerTurn = 16;
 constexpr uint64_t kTicksBetweenCuts = 10;
 // Another member is asked for lost entries once in this many heartbeats.
 constexpr uint64_t kHeartbeatsBetweenQuestions = 5;
+// A dozing replica's timeouts may be off by a heartbeat, so an election timeout must have this many.
+constexpr int kHeartbeatsToDoze = 5;
 
 }  // namespace
 
@@ -28,6 +30,7 @@ void ReplicaImpl::RunTurn() {
   // 1. Everything that arrived since the last turn becomes one batch: one write, one frame for each
   // peer.
   clock_.Tell();
+  if (commands_.count() > 0) Wake();
   room_.Share([this] { return commands_.Submit(); }, [this] { return forwarded_.Submit(); });
   SubmitQueries();
   reads_.Submit();
@@ -72,7 +75,7 @@ void ReplicaImpl::HandleReady(raft::Ready ready) {
   // The log that a readmission rests on is durable.
   if (ready.readmitted && options_.readmitted) {
     log::Warn("this member is readmitted: it votes and acknowledges again",
-              {{"member", options_.self}});
+              {{"member", options_.self}, {"group", options_.group.value}});
     options_.readmitted();
   }
 
@@ -142,7 +145,10 @@ void ReplicaImpl::OnSoftState(const raft::SoftState& state) {
   if (new_leader) stats_.leader_changes += 1;
   if (state.leader != soft_state_.leader) {
     log::Info(state.leader == kNobody ? "raft: no leader" : "raft: leader elected",
-              {{"member", options_.self}, {"leader", state.leader}, {"term", node_.term()}});
+              {{"member", options_.self},
+               {"leader", state.leader},
+               {"term", node_.term()},
+               {"group", options_.group.value}});
   }
   soft_state_ = state;
   warnings_.ForgetStragglers();
@@ -189,6 +195,7 @@ void ReplicaImpl::OnTick() {
   if (ticks_.Due(kHeartbeatsBetweenQuestions * heartbeat)) lost_.Ask();
   reads_.DropLate();
   if (ticks_.Due(kTicksBetweenCuts)) {
+    node_.LimitCache(neighbour_.ClaimCache(node_.cache_bytes(), options_.raft.max_cache_bytes));
     cutter_.Cut();
     warnings_.Report();
     lost_.Look();
@@ -198,8 +205,29 @@ void ReplicaImpl::OnTick() {
     }
     log_reads_.RetryStarved();
   }
-  tick_timer_ = executor_.Schedule(ticks_.next(), [this] { OnTick(); });
+  ticks_.ConsiderDozing(IsIdle(), node_.role() == raft::Role::kLeader);
+  ScheduleTick();
   turns_.Request();
+}
+
+void ReplicaImpl::ScheduleTick() {
+  tick_timer_ = executor_.Schedule(ticks_.next(), [this] { OnTick(); });
+}
+
+bool ReplicaImpl::IsIdle() const {
+  return !neighbour_.alone() && node_.leader() != kNobody && commands_.count() == 0 &&
+         !apply_queue_.waiting() &&
+         options_.election_timeout >= kHeartbeatsToDoze * options_.heartbeat_interval;
+}
+
+// Comes before the event, so that the ticks since the last heartbeat do not count as its age.
+void ReplicaImpl::Wake() {
+  const bool dozed = ticks_.dozing();
+  const uint64_t missed = ticks_.Wake(executor_.Now());
+  if (!dozed) return;
+  for (uint64_t i = 0; i < missed; ++i) node_.Step(raft::Tick{});
+  executor_.Cancel(tick_timer_);
+  ScheduleTick();
 }
 
 void ReplicaImpl::ExpireRequests() {

@@ -2,6 +2,7 @@
 // facts that its header names, and only it changes them:
 //
 //   Turns, Ticks               when the replica works, and whether it has stopped
+//   Neighbour                  its share of what the process's replicas have together
 //   ReadLeaseClock             the time for the core's read leases
 //   ClientCommands             commands of our clients; CommandForwarder sends them to the leader
 //   ForwardedCommands          commands that others send to us as the leader; LogRoom is for both
@@ -34,6 +35,7 @@
 #include "src/replica/log_room.h"
 #include "src/replica/logged_confs.h"
 #include "src/replica/lost_entries.h"
+#include "src/replica/neighbours.h"
 #include "src/replica/peer_warnings.h"
 #include "src/replica/query_asker.h"
 #include "src/replica/query_responder.h"
@@ -102,6 +104,9 @@ class ReplicaImpl final : public Replica {
   void OnPromisesLost();
   void SubmitQueries();
   void OnTick();
+  void ScheduleTick();
+  bool IsIdle() const;
+  void Wake();
   void ExpireRequests();
   void OnEnd();
 
@@ -119,6 +124,7 @@ class ReplicaImpl final : public Replica {
   raft::RawNode node_;
 
   Turns turns_;
+  Neighbour neighbour_;
   Ticks ticks_;
   env::TimerId tick_timer_;
   ReadLeaseClock clock_;

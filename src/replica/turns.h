@@ -21,9 +21,10 @@ namespace cairn::replica {
 class Turns {
  public:
   // `run` is the turn's work. `on_end` runs once, when stopped() has just become an error.
-  Turns(env::Executor& executor, NodeId self, env::Task run, env::Task on_end)
+  Turns(env::Executor& executor, NodeId self, GroupId group, env::Task run, env::Task on_end)
       : executor_(executor),
         self_(self),
+        group_(group),
         next_(executor, std::move(run)),
         on_end_(std::move(on_end)) {}
 
@@ -65,7 +66,7 @@ class Turns {
   void Stop(const Status& why) {
     if (!running()) return;
     log::Error("replica stopped: this member serves nobody until it is restarted",
-               {{"member", self_}, {"reason", why}});
+               {{"member", self_}, {"reason", why}, {"group", group_.value}});
     End(why);
   }
   // The same without a failure.
@@ -79,6 +80,7 @@ class Turns {
  private:
   env::Executor& executor_;
   const NodeId self_;
+  const GroupId group_;
   env::TurnTask next_;
   env::Task on_end_;
   bool posted_ = false;
