@@ -66,7 +66,7 @@ find_package(OpenSSL REQUIRED)
 
 set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt src/raft src/wal src/snapshot src/transport
   src/replica src/node src/library
-  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/http src/frontend
+  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/placement src/http src/frontend
   src/etcd/state src/etcd/leader src/etcd/backup src/etcd/api src/etcd/json src/monitor
   src/member src/config src/offline src/server src/client src/migration src/cli)
 # Another project's tests are its own.

@@ -28,6 +28,7 @@ LAYERS = [
     ["src/library"],
     ["src/mvcc"],
     ["src/lease", "src/auth", "src/alarm", "src/membership", "src/version"],
+    ["src/placement"],
     ["src/http"],
     ["src/frontend", "src/monitor"],
     ["src/etcd/state"],

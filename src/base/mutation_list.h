@@ -128,6 +128,16 @@ inline constexpr MutationInfo kMutations[] = {
     {"token-of-deleted-user", "a token is valid for whoever has its user's name now"},
     {"token-outlives-its-life", "a token that nobody has used for its whole life is still valid"},
     {"certificate-without-its-ca", "a certificate is accepted whoever has signed it"},
+    // Groups.
+    {"returning-copy-votes", "a copy that was deleted and comes back votes without a plea"},
+    {"plea-in-first-group-only", "a member that has lost its log pleads only in the first group"},
+    {"reopened-before-log-is-durable", "a group opens again while its writes are still under way"},
+    {"frame-for-the-next-group", "a frame for a group that is not here goes to another one"},
+    {"group-id-reused", "a new store gets the group of a removed one"},
+    {"map-goes-back", "a member follows the first group's older state after a restart"},
+    {"copy-deleted-while-it-votes", "a move ends before the old copies have left the group"},
+    {"move-ended-by-an-earlier-one", "the end of a move also ends the move that has replaced it"},
+    {"deletion-not-resumed", "a crash leaves the remains of a deleted copy for ever"},
     // Apply.
     {"apply-depends-on-member", "the member that received a command applies it differently"},
 };

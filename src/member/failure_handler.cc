@@ -1,7 +1,5 @@
 #include "src/member/failure_handler.h"
 
-#include <utility>
-
 #include "src/base/log.h"
 
 namespace cairn::member {
@@ -14,37 +12,25 @@ constexpr uint64_t kEnoughFreeBytes = 1 << 30;
 
 }  // namespace
 
-FailureHandler::FailureHandler(env::Env env, const HostOptions& host, const GroupOptions& options,
-                               MemberLog& log, GroupState& state, replica::Replica& replica)
-    : env_(env),
-      host_(host),
-      options_(options),
-      log_(log),
-      state_(state),
-      replica_(replica),
-      alive_(std::make_shared<FailureHandler*>(this)) {}
-
-FailureHandler::~FailureHandler() { env_.executor.Cancel(timer_); }
-
 void FailureHandler::OnFailure(const Status& why) {
   if (!replica_.stopped().ok()) return;
-  if (why.code() == StatusCode::kAborted) return RestartSoon();
+  if (why.code() == StatusCode::kAborted) return host_.reopen(state_.group);
   if (why.code() == StatusCode::kDataLoss && state_.damage.ok()) {
     if (Status s = state_.home.MarkDamaged(why.message()); !s.ok()) {
       log::Error("could not record that the state is damaged", {{"error", s}});
       return replica_.Stop(s);
     }
   }
+  state_failed_ = true;
   replica_.Stop(why);
 }
 
-// A lack of descriptors or memory is temporary, and a restart releases those that this process
-// holds.
+// A lack of descriptors or memory is temporary, and closing the group releases those that it holds.
 void FailureHandler::OnUnreadable(const Status& why) {
   const bool worked = replica_.stopped().ok();
   OnFailure(why);
   if (!worked || why.code() != StatusCode::kResourceExhausted) return;
-  timer_ = env_.executor.Schedule(env_.executor.Now() + kPause, [this] { RestartSoon(); });
+  env_.executor.Schedule(env_.executor.Now() + kPause, [this] { host_.reopen(state_.group); });
 }
 
 // Resources are exhausted: if the disk has room, descriptors or memory are lacking.
@@ -59,21 +45,22 @@ void FailureHandler::OnFlushFailed(const Status& why) {
 // Runs in its own turn, because the reader is still on the stack.
 void FailureHandler::OnReadFailed(const Status& why) {
   if (why.code() != StatusCode::kDataLoss) return;
-  env_.executor.Post([alive = std::weak_ptr(alive_), why] {
-    if (const auto self = alive.lock()) (*self)->OnFailure(why);
-  });
+  env_.executor.Post([this, why] { OnFailure(why); });
 }
 
-// The log stays, because its contents are correct. But a restarted member that does not find the
-// plea would vote. So if the plea cannot be written (the disk may be full), the member stays
-// stopped and tries again.
+// The log stays, because its contents are correct. It may have lost promises of any group, so all
+// stop at once. A restarted member that does not find the plea would vote. So if the plea cannot be
+// written (the disk may be full), the member stays stopped and tries again.
 void FailureHandler::OnPromisesLost(const std::string& why) {
-  const Status s = log_.PleadAtNextStart(why);
-  if (s.ok()) return RestartSoon();
-  replica_.Stop(
-      Status(s.code(), why + "; the member restarts once it can record this: " + s.message()));
-  timer_ =
-      env_.executor.Schedule(env_.executor.Now() + kPause, [this, why] { OnPromisesLost(why); });
+  const Status s = host_.log.PleadAtNextStart(why);
+  const Status stop =
+      s.ok()
+          ? Status(StatusCode::kDataLoss, why)
+          : Status(s.code(), why + "; the member restarts once it can record this: " + s.message());
+  replica_.Stop(stop);
+  host_.halt(stop);
+  if (s.ok()) return host_.restart();
+  env_.executor.Schedule(env_.executor.Now() + kPause, [this, why] { OnPromisesLost(why); });
 }
 
 // The running member still knows everything that the log said. The log no longer writes to the
@@ -88,19 +75,13 @@ void FailureHandler::OnLogDamaged(const Status& why) {
     return;
   }
   log::Error("the log is damaged; the member is opened anew", {{"error", why}});
-  RestartSoon();
+  host_.restart();
 }
 
-// A restart finds out what is damaged, and what the member may still promise.
+// The next opening finds out what is damaged, and what the member may still promise.
 void FailureHandler::OnReplicaStopped() {
-  if (replica_.stopped().code() == StatusCode::kDataLoss) RestartSoon();
-}
-
-void FailureHandler::RestartSoon() {
-  if (std::exchange(restarts_, true)) return;
-  env_.executor.Post([alive = std::weak_ptr(alive_)] {
-    if (const auto self = alive.lock()) (*self)->host_.restart();
-  });
+  if (replica_.stopped().code() != StatusCode::kDataLoss) return;
+  state_failed_ ? host_.reopen(state_.group) : host_.restart();
 }
 
 }  // namespace cairn::member

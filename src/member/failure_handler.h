@@ -1,17 +1,14 @@
 // FailureHandler: what a member does when a part of one of its groups fails while it runs. The
-// replica stops, as it does when the log's disk fails. If a restart can repair the damage, the
-// handler records that on the disk and the member restarts. docs/damage.md says which damage is
-// repaired how.
+// replica stops, as it does when the log's disk fails. The handler records on the disk what is damaged. For a damaged state the group is opened again. For a damaged log, which all groups share, the whole member restarts. docs/damage.md says which damage is repaired how.
 //
 // On the executor's thread.
 #pragma once
 
-#include <memory>
 #include <string>
 
 #include "src/env/env.h"
 #include "src/member/group_state.h"
-#include "src/member/member_log.h"
+#include "src/member/host_parts.h"
 #include "src/member/member_options.h"
 #include "src/replica/replica.h"
 
@@ -19,15 +16,15 @@ namespace cairn::member {
 
 class FailureHandler {
  public:
-  // All outlive it.
-  FailureHandler(env::Env env, const HostOptions& host, const GroupOptions& options, MemberLog& log,
-                 GroupState& state, replica::Replica& replica);
+  // All outlive it. `env` is the group's.
+  FailureHandler(env::Env env, const HostParts& host, const GroupOptions& options,
+                 GroupState& state, replica::Replica& replica)
+      : env_(env), host_(host), options_(options), state_(state), replica_(replica) {}
   FailureHandler(const FailureHandler&) = delete;
   FailureHandler& operator=(const FailureHandler&) = delete;
-  ~FailureHandler();
 
   // A part other than the log cannot continue. DataLoss: the state is damaged. Aborted: one part of
-  // the state contradicts another from which a restart rebuilds it.
+  // the state contradicts another from which the next opening rebuilds it.
   void OnFailure(const Status& why);
   // A half-applied entry or a watch needs data that cannot be read at present.
   void OnUnreadable(const Status& why);
@@ -42,17 +39,12 @@ class FailureHandler {
   void OnReplicaStopped();
 
  private:
-  void RestartSoon();
-
   env::Env env_;
-  const HostOptions& host_;
+  const HostParts& host_;
   const GroupOptions& options_;
-  MemberLog& log_;
   GroupState& state_;
   replica::Replica& replica_;
-  bool restarts_ = false;
-  env::TimerId timer_;
-  std::shared_ptr<FailureHandler*> alive_;  // lets later completions see that it was destroyed
+  bool state_failed_ = false;  // the replica was stopped for its state, not for the log
 };
 
 }  // namespace cairn::member

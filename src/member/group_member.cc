@@ -5,6 +5,10 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/etcd/state/version_applier.h"
+#include "src/member/group_frames.h"
+#include "src/placement/map_records.h"
+#include "src/placement/planner.h"
 #include "src/replica/conf_record.h"
 
 namespace cairn::member {
@@ -19,27 +23,70 @@ raft::ConfState FirstConf(const HostOptions& host) {
 
 }  // namespace
 
-Result<std::unique_ptr<GroupMember>> GroupMember::Open(HostParts host, const GroupOptions& options,
-                                                       std::unique_ptr<GroupState> state) {
-  std::unique_ptr<GroupMember> member(new GroupMember(std::move(host), options, std::move(state)));
-  if (Status s = member->Start(); !s.ok()) return s;
+placement::StoreRecord FirstRecord() {
+  return {.group = kFirstGroup,
+          .name = std::string(placement::kDefaultStore),
+          .kind = std::string(placement::kEtcdKind)};
+}
+
+GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, GroupOptions options)
+    : host_(host),
+      record_(std::move(record)),
+      options_(std::move(options)),
+      scope_(host.loop),
+      env_{scope_, host.env.files, host.env.network} {}
+
+Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
+                                                       placement::StoreRecord record,
+                                                       GroupOptions options, GroupFiles files) {
+  std::unique_ptr<GroupMember> member(new GroupMember(host, std::move(record), std::move(options)));
+  auto state = GroupState::Open(member->env_, member->record_, host.options, member->options_,
+                                host.log.wal(), std::move(files));
+  if (!state.ok()) return state.status();
+  member->state_ = *std::move(state);
+  const version::Version agreed = member->versions().agreed();
+  if (member->is_first() && !host.options.speaks.Contains(agreed)) {
+    return etcd::DoesNotSpeak(agreed, host.options.speaks);
+  }
   return member;
 }
 
 etcd::backup::Source GroupMember::BackupSource() const {
   etcd::backup::Source source{.files = &host_.env.files,
                               .folder = state_->home.incoming() + ".backup",
-                              .check_store = host_.check_store};
+                              .check_store = [this] { host_.check_store(id()); }};
   if (damage().ok()) source.open = options_.files.open_to_read;
   return source;
 }
 
-Status GroupMember::Start() {
-  if (Status s = CheckLogIsLongEnough(); !s.ok()) return s;
+Status GroupMember::Start(transport::Sender& sender) {
+  sender_ = &sender;
+  scope_.SendThrough(sender_);
+  pleading_ = is_first() ? host_.log.pleading() : host_.map.Pleads(id());
+  const Status log_length = CheckLogIsLongEnough();
+  if (!log_length.ok()) pleading_ = true;
+  // The first group starts before the others, which then find the plea.
+  if (!log_length.ok() && is_first()) {
+    if (Status s = host_.log.Plead(log_length.message()); !s.ok()) return s;
+  }
   if (Status s = OpenReplica(); !s.ok()) return s;
   StartLeaderDuties();
   AnswerQuestions();
   Observe();
+  UpdateServes();
+  if (is_first()) {
+    StartClusterDuties();
+    return OkStatus();
+  }
+  mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
+  FollowFirstGroup();
+  if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
+  // A new store need not wait for an election timeout. The members take turns in this.
+  const std::vector<NodeId>& first = record_.first.members;
+  if (replica_->term() == Term() && first[id().value % first.size()] == host_.options.self &&
+      options_.replica.election_delay == env::Duration(0)) {
+    replica_->Campaign();
+  }
   return OkStatus();
 }
 
@@ -58,7 +105,7 @@ Status GroupMember::CheckLogIsLongEnough() {
       "the log has lost entries; this member neither votes nor acknowledges until a leader "
       "has readmitted it",
       {{"error", why}});
-  return host_.log.Plead(why);
+  return {StatusCode::kDataLoss, why};
 }
 
 Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& first) {
@@ -76,10 +123,7 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica.promises_lost = [this](const Status& why) { failures_->OnPromisesLost(why.message()); };
   if (!pleading()) return replica;
   if (!MUTATION("plea-forgotten")) replica.plea = host_.env.executor.random().Next() | 1;
-  replica.readmitted = [this] {
-    if (Status s = host_.log.EndPlea(); !s.ok()) replica_->Stop(s);
-    host_.readmitted();
-  };
+  replica.readmitted = [this] { OnReadmitted(); };
   // A new log begins after the last entry of the state.
   const LogIndex last = host_.log.wal().Recovered(id()).log.last;
   if (damage().ok() && last < store().durable().index) replica.installed = store().durable();
@@ -87,18 +131,18 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
 }
 
 Status GroupMember::OpenReplica() {
-  const raft::ConfState first = FirstConf(host_.options);
+  const raft::ConfState first =
+      is_first() ? FirstConf(host_.options) : placement::ConfOf(record_.first);
   const auto options = ReplicaOptions(first);
   if (!options.ok()) return options.status();
   wal::Wal& wal = host_.log.wal();
-  auto opened = replica::Replica::Create(host_.env, *options, wal, host_.sender, state_->machine());
+  auto opened = replica::Replica::Create(env_, *options, wal, scope_, state_->machine());
   if (!opened.ok()) return opened.status();
   replica_ = std::move(opened).value();
-  failures_ = std::make_unique<FailureHandler>(host_.env, host_.options, options_, host_.log,
-                                               *state_, *replica_);
+  failures_ = std::make_unique<FailureHandler>(env_, host_, options_, *state_, *replica_);
   snapshots_ = std::make_unique<Snapshots>(
-      host_.env, options_.snapshots, options_.files, state_->home, store(), *replica_, host_.sender,
-      first, [this] { host_.options.restart(); }, [this] { host_.check_store(); });
+      env_, id(), options_.snapshots, options_.files, state_->home, store(), *replica_, scope_,
+      first, [this] { host_.reopen(id()); }, [this] { host_.check_store(id()); });
   replica_->SetSnapshotHooks(snapshots_.get());
   if (!damage().ok()) snapshots_->Repair(wal.Recovered(id()).log.base.index);
   return OkStatus();
@@ -106,7 +150,7 @@ Status GroupMember::OpenReplica() {
 
 // The parts that work while this member leads, and those that ask the leader.
 void GroupMember::StartLeaderDuties() {
-  env::Executor& executor = host_.env.executor;
+  env::Executor& executor = scope_;
   const NodeId self = host_.options.self;
   const env::Duration election_timeout = options_.replica.election_timeout;
 
@@ -119,13 +163,23 @@ void GroupMember::StartLeaderDuties() {
         executor, *replica_, store(), cluster(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
-  version_keeper_ = std::make_unique<etcd::VersionKeeper>(executor, *replica_, versions(),
-                                                          cluster(), self, election_timeout);
   if (options_.auto_compaction.on()) {
     auto_compactor_ = std::make_unique<etcd::AutoCompactor>(executor, *replica_, store(), self,
                                                             options_.auto_compaction);
   }
+}
+
+// What the first group does for the whole cluster.
+void GroupMember::StartClusterDuties() {
+  env::Executor& executor = scope_;
+  const NodeId self = host_.options.self;
+  const env::Duration election_timeout = options_.replica.election_timeout;
+  version_keeper_ = std::make_unique<etcd::VersionKeeper>(executor, *replica_, versions(),
+                                                          cluster(), self, election_timeout);
   etcd::LeaderMembersOptions members;
+  members.may_remove = [this](NodeId member) {
+    return placement::CheckStoresSurvive(placement::MapRecords(store()).Read(), cluster(), member);
+  };
   members.strict_reconfig_check = options_.membership.strict_reconfig_check;
   members.healthy_after = options_.membership.healthy_after;
   members.max_learners = options_.membership.max_learners;
@@ -152,15 +206,80 @@ void GroupMember::AnswerQuestions() {
 void GroupMember::Observe() {
   replica_->SetObserver([this] {
     leases_->OnReplicaChanged();
-    leader_members_->OnReplicaChanged();
+    if (leader_members_) leader_members_->OnReplicaChanged();
+    UpdateServes();
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
     if (replica_observer_) replica_observer_();
   });
+  replica_->SetConfObserver([this] { OnConfChanged(); });
   applier().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
   watch_hub().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
   store().observers().flush.Add(this, [this](const Status& flushed) {
     if (!flushed.ok()) failures_->OnFlushFailed(flushed);
   });
+}
+
+// Nobody may count on this copy before the end of its plea is durable. If it pleaded again after a
+// crash, the others might no longer have a majority that could readmit it.
+void GroupMember::OnReadmitted() {
+  const auto admitted = [this] {
+    scope_.SendThrough(sender_);
+    pleading_ = false;
+    OnConfChanged();
+  };
+  if (is_first()) {
+    if (Status s = host_.log.EndPlea(); !s.ok()) replica_->Stop(s);
+    return admitted();
+  }
+  scope_.SendThrough(nullptr);
+  host_.map.EndPlea(id(), scope_.Guard(admitted));
+}
+
+void GroupMember::OnConfChanged() {
+  UpdateServes();
+  host_.conf_changed(id());
+}
+
+void GroupMember::UpdateServes() {
+  bool serving = replica_->health().ok();
+  if (serving && !is_first()) {
+    const NodeId self = host_.options.self;
+    const raft::ConfState conf = replica_->status().conf;
+    const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
+    serving = !pleading_ && !leaves && std::ranges::binary_search(conf.voters, self);
+  }
+  if (std::exchange(serves_, serving) != serving) host_.serving_changed();
+}
+
+void GroupMember::SetRecord(const placement::StoreRecord& record) {
+  if (record == record_) return;
+  record_ = record;
+  FollowFirstGroup();
+  UpdateServes();
+  mover_->OnRecordChanged();
+}
+
+void GroupMember::FollowFirstGroup() {
+  if (is_first()) return;
+  GroupMember* first = host_.map.first();
+  state_->versions.Follow(version::kManyGroups);
+  if (first != nullptr) state_->versions.Follow(first->versions().agreed());
+  std::vector<membership::Member> members;
+  for (const NodeId holder : record_.holders) {
+    const auto known = (first != nullptr ? first : this)->cluster().Find(holder);
+    membership::Member& member = members.emplace_back(known.value_or(membership::Member()));
+    member.id = holder;
+    member.is_learner = member.joining = false;  // the first group's state may be old
+    snapshots_->OnStranger(holder);              // a damaged state does not know whom to ask
+  }
+  cluster().Assign(members);
+}
+
+void GroupMember::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (kind != kDrainedFrame || is_first()) return replica_->OnFrame(from, kind, std::move(payload));
+  WireReader reader(payload.view());
+  reader.Varint();  // the group
+  mover_->OnDrained(from, reader.Varint());
 }
 
 }  // namespace cairn::member

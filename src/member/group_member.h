@@ -16,35 +16,40 @@
 #include "src/etcd/leader/state_comparison.h"
 #include "src/etcd/leader/version_keeper.h"
 #include "src/member/failure_handler.h"
+#include "src/member/group_scope.h"
 #include "src/member/group_state.h"
-#include "src/member/member_log.h"
+#include "src/member/host_parts.h"
 #include "src/member/member_options.h"
+#include "src/member/mover.h"
 #include "src/member/snapshots.h"
 #include "src/replica/replica.h"
 #include "src/transport/transport.h"
 
 namespace cairn::member {
 
-// What the process gives to each of its groups. All of it outlives them.
-struct HostParts {
-  env::Env env;
-  const HostOptions& options;
-  MemberLog& log;
-  transport::Sender& sender;
-  etcd::ConnectedSince connected_since;
-  std::function<void()> check_store;  // there is a sign that the store's files are damaged
-  std::function<void()> readmitted;   // a leader has readmitted this member: see MemberLog
-};
+// The first group is not in the map. Its record has only a group, a name and a kind.
+placement::StoreRecord FirstRecord();
 
 class GroupMember final {
  public:
-  // Starts to take part in the group. `options` outlives the member.
-  static Result<std::unique_ptr<GroupMember>> Open(HostParts host, const GroupOptions& options,
-                                                   std::unique_ptr<GroupState> state);
+  // Reads the group's state. `host` outlives the member.
+  static Result<std::unique_ptr<GroupMember>> Load(const HostParts& host,
+                                                   placement::StoreRecord record,
+                                                   GroupOptions options, GroupFiles files);
   GroupMember(const GroupMember&) = delete;
   GroupMember& operator=(const GroupMember&) = delete;
 
   GroupId id() const { return state_->group; }
+  const placement::StoreRecord& record() const { return record_; }
+  const std::string& name() const { return record_.name; }
+  const std::string& kind() const { return record_.kind; }
+  // Its executor drops all tasks and timers when the group closes.
+  env::Env env() const { return env_; }
+  // Whether new calls of clients should go to this copy. False while it is damaged or catching up
+  // after a move, and shortly before a move takes it out of the group. Cheap.
+  bool serves() const { return serves_; }
+  // What StoreKind::make has returned. Null in a store of etcd's kind.
+  etcd::KindApplier* kind_applier() { return state_->kind_applier.get(); }
   replica::Replica& replica() { return *replica_; }
   mvcc::Store& store() { return *state_->store; }
   mvcc::SortedFiles* files() { return state_->files; }  // the store's; null if they are damaged
@@ -68,7 +73,7 @@ class GroupMember final {
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
   // This member has lost its promises, and no leader has readmitted it yet.
-  bool pleading() const { return host_.log.pleading(); }
+  bool pleading() const { return pleading_; }
   // Entries whose data the log has lost.
   std::vector<raft::EntryId> lost_entries() const { return host_.log.wal().Lost(id()); }
   // Nothing is damaged as far as this member knows.
@@ -79,13 +84,26 @@ class GroupMember final {
     return comparison_ ? comparison_->stats() : etcd::ComparisonStats();
   }
 
+  // ---- For the Host
+
+  // Starts to take part in the group. Before that, only the state may be used.
+  Status Start(transport::Sender& sender);
+  // From now on nothing of the group runs, and it can be destroyed.
+  void CutOff() { scope_.Close(); }
+  void SetRecord(const placement::StoreRecord& record);
+  // A group other than the first takes its cluster() and versions() from the first.
+  void FollowFirstGroup();
+  void OnFrame(NodeId from, uint8_t kind, SharedBytes payload);
   // A member has connected that this one does not know: see Snapshots.
   void OnStranger(NodeId node) { snapshots_->OnStranger(node); }
 
  private:
-  GroupMember(HostParts host, const GroupOptions& options, std::unique_ptr<GroupState> state)
-      : host_(std::move(host)), options_(options), state_(std::move(state)) {}
-  Status Start();
+  GroupMember(const HostParts& host, placement::StoreRecord record, GroupOptions options);
+  bool is_first() const { return id() == kFirstGroup; }
+  void OnReadmitted();
+  void OnConfChanged();
+  void UpdateServes();
+  void StartClusterDuties();
   Status CheckLogIsLongEnough();
   Status OpenReplica();
   Result<replica::Options> ReplicaOptions(const raft::ConfState& first);
@@ -93,19 +111,26 @@ class GroupMember final {
   void AnswerQuestions();
   void Observe();
 
-  const HostParts host_;
-  const GroupOptions& options_;
+  const HostParts& host_;
+  placement::StoreRecord record_;
+  const GroupOptions options_;
+  transport::Sender* sender_ = nullptr;  // the process's
+  bool pleading_ = false;
+  bool serves_ = false;
   std::function<void()> replica_observer_;
   // Declared in order of creation; each uses only those above it.
-  const std::unique_ptr<GroupState> state_;
+  GroupScope scope_;
+  const env::Env env_;
+  std::unique_ptr<GroupState> state_;
   std::unique_ptr<replica::Replica> replica_;
   std::unique_ptr<FailureHandler> failures_;
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<etcd::LeaseDuties> leases_;
-  std::unique_ptr<etcd::StateComparison> comparison_;  // null while the state is damaged
-  std::unique_ptr<etcd::VersionKeeper> version_keeper_;
+  std::unique_ptr<etcd::StateComparison> comparison_;    // null while the state is damaged
   std::unique_ptr<etcd::AutoCompactor> auto_compactor_;  // null unless the options ask for it
-  std::unique_ptr<etcd::LeaderMembers> leader_members_;
+  std::unique_ptr<etcd::VersionKeeper> version_keeper_;  // only in the first group
+  std::unique_ptr<etcd::LeaderMembers> leader_members_;  // only in the first group
+  std::unique_ptr<Mover> mover_;                         // only in the others
 };
 
 }  // namespace cairn::member

@@ -45,28 +45,29 @@ using Opened = Result<std::unique_ptr<GroupState>>;
 
 class Opener {
  public:
-  Opener(env::Env env, GroupId group, const HostOptions& host, const GroupOptions& options,
-         const wal::Wal& log)
+  Opener(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
+         const GroupOptions& options, const wal::Wal& log)
       : env_(env),
-        group_(group),
+        record_(record),
         host_(host),
         options_(options),
-        log_base_(log.Recovered(group).log.base),
-        log_lost_entries_(!log.Lost(group).empty()) {}
+        log_base_(log.Recovered(record.group).log.base),
+        log_lost_entries_(!log.Lost(record.group).empty()) {}
 
-  Opened Open() {
-    Opened state = FromFiles();
+  Opened Open(GroupFiles files) {
+    Opened state = FromFiles(std::move(files));
     return state.status().code() == StatusCode::kDataLoss ? Repair(state.status())
                                                           : std::move(state);
   }
 
  private:
-  Opened FromFiles();
+  Status Load(GroupState& state) const;
+  Opened FromFiles(GroupFiles found);
   Opened Repair(const Status& why);
   Opened Empty(const Status& damage);
 
   const env::Env env_;
-  const GroupId group_;
+  const placement::StoreRecord& record_;
   const HostOptions& host_;
   const GroupOptions& options_;
   const raft::EntryId log_base_;
@@ -74,17 +75,26 @@ class Opener {
   std::optional<mvcc::FilesHome> home_;  // once it is known
 };
 
-Opened Opener::FromFiles() {
-  auto home = mvcc::FilesHome::Open(env_.files, options_.store_folder);
-  if (!home.ok()) return home.status();
-  home_ = std::move(home).value();
-  if (home_->damage()) return Status(StatusCode::kDataLoss, *home_->damage());
-  // After a failed sync, files that were fetched before the restart may only be in the page cache.
-  if (Status s = home_->RemoveOthers(); !s.ok()) return s;
-  auto files = options_.files.open(env_.files, home_->current());
-  if (!files.ok()) return files.status();
-  mvcc::SortedFiles* const opened = files->get();
-  auto store = mvcc::Store::Open(env_.executor, std::move(files).value(), options_.store);
+Status Opener::Load(GroupState& state) const {
+  if (Status s = state.lessor.Load(); !s.ok()) return s;
+  if (record_.kind == placement::kEtcdKind) return OkStatus();
+  const auto kind = host_.kinds.find(record_.kind);
+  if (kind == host_.kinds.end()) {
+    return {StatusCode::kUnimplemented,
+            "this program does not know stores of the kind " + record_.kind + "; upgrade it"};
+  }
+  auto made = kind->second.make({*state.store, state.lessor, state.alarms});
+  if (!made.ok()) return made.status();
+  state.kind_applier = *std::move(made);
+  state.applier.SetKind(state.kind_applier.get());
+  return OkStatus();
+}
+
+Opened Opener::FromFiles(GroupFiles found) {
+  home_ = std::move(found.home);
+  if (!found.status.ok()) return found.status;
+  mvcc::SortedFiles* const opened = found.files.get();
+  auto store = mvcc::Store::Open(env_.executor, std::move(found.files), options_.store);
   if (!store.ok()) return store.status();
   const LogIndex durable = (*store)->durable().index;
   LogIndex base = log_base_.index;
@@ -95,9 +105,9 @@ Opened Opener::FromFiles() {
                   "store damaged: it holds the state up to entry " + std::to_string(durable.value) +
                       ", the log begins after entry " + std::to_string(base.value));
   }
-  auto state = std::make_unique<GroupState>(env_, group_, host_, options_, *home_,
+  auto state = std::make_unique<GroupState>(env_, record_.group, host_, options_, *home_,
                                             std::move(store).value(), opened);
-  if (Status s = state->lessor.Load(); !s.ok()) return s;
+  if (Status s = Load(*state); !s.ok()) return s;
   return state;
 }
 
@@ -107,16 +117,17 @@ Opened Opener::Repair(const Status& why) {
     if (!home.ok()) return home.status();
     home_ = std::move(home).value();
   }
-  // If the log has lost entries, only the old files may still hold their effect.
-  if (log_base_.index.value == 0 && !log_lost_entries_) {
+  // If the log has lost entries, only the old files may still hold their effect. A prepared
+  // state was never in the log.
+  if (log_base_.index.value == 0 && !log_lost_entries_ && record_.seed == 0) {
     log::Error(
         "the state is damaged; it is rebuilt from the log, which holds everything since the "
         "beginning",
-        {{"error", why}});
+        {{"store", record_.name}, {"error", why}});
     if (Status s = home_->StartOver(); !s.ok()) return s;
-    return FromFiles();
+    return FromFiles(GroupFiles::Open(env_.files, options_));
   }
-  if (host_.alone) {
+  if (record_.group == kFirstGroup ? host_.alone : record_.holders == std::vector{host_.self}) {
     return Status(StatusCode::kDataLoss,
                   why.message() +
                       "; there is no other member to fetch the state from: restore the data "
@@ -124,7 +135,7 @@ Opened Opener::Repair(const Status& why) {
   }
   log::Error(
       "the state is damaged; this member fetches it from another one, and serves nobody until then",
-      {{"error", why}, {"log-begins-after", log_base_.index}});
+      {{"store", record_.name}, {"error", why}, {"log-begins-after", log_base_.index}});
   return Empty(why);
 }
 
@@ -135,11 +146,11 @@ Opened Opener::Empty(const Status& damage) {
   if (Status s = home_->RemoveIncoming(); !s.ok()) return s;
   auto store = mvcc::Store::Open(env_.executor, std::make_unique<mvcc::NoFiles>(), options_.store);
   if (!store.ok()) return store.status();
-  auto state = std::make_unique<GroupState>(env_, group_, host_, options_, *home_,
+  auto state = std::make_unique<GroupState>(env_, record_.group, host_, options_, *home_,
                                             std::move(store).value(), /*its_files=*/nullptr);
   state->damage = damage;
   state->stand_in = std::make_unique<StandIn>(log_base_);
-  if (Status s = state->lessor.Load(); !s.ok()) return s;
+  if (Status s = Load(*state); !s.ok()) return s;
   return state;
 }
 
@@ -159,13 +170,24 @@ GroupState::GroupState(env::Env env, GroupId id, const HostOptions& host,
       lessor(*store),
       versions(*store, host.speaks),
       applier(*store, cluster, alarms, directory, lessor, versions, host.self,
-              options.apply_slice_keys) {
+              options.apply_slice_keys, id) {
   applier.SetMostAnswerBytes(options.apply_answer_bytes);
 }
 
-Opened GroupState::Open(env::Env env, GroupId group, const HostOptions& host,
-                        const GroupOptions& options, const wal::Wal& log) {
-  return Opener(env, group, host, options, log).Open();
+GroupFiles GroupFiles::Open(env::FileSystem& system, const GroupOptions& options) {
+  auto found = mvcc::FilesHome::Open(system, options.store_folder);
+  if (!found.ok()) return {found.status(), std::nullopt, nullptr};
+  if (found->damage()) return {Status(StatusCode::kDataLoss, *found->damage()), *found, nullptr};
+  // After a failed sync, files that were fetched earlier may only be in the page cache.
+  if (Status s = found->RemoveOthers(); !s.ok()) return {s, *found, nullptr};
+  auto opened = options.files.open(system, found->current());
+  if (!opened.ok()) return {opened.status(), *found, nullptr};
+  return {OkStatus(), *found, *std::move(opened)};
+}
+
+Opened GroupState::Open(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
+                        const GroupOptions& options, const wal::Wal& log, GroupFiles files) {
+  return Opener(env, record, host, options, log).Open(std::move(files));
 }
 
 }  // namespace cairn::member

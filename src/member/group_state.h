@@ -7,6 +7,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "src/alarm/alarms.h"
 #include "src/auth/directory.h"
@@ -24,12 +25,23 @@
 
 namespace cairn::member {
 
+// The slow part of opening a state, which any thread may do.
+struct GroupFiles {
+  static GroupFiles Open(env::FileSystem& system, const GroupOptions& options);
+
+  Status status;
+  std::optional<mvcc::FilesHome> home;       // if it is known
+  std::unique_ptr<mvcc::SortedFiles> files;  // null unless `status` is Ok
+};
+
 struct GroupState {
   // `log` is this process's open log. DataLoss: the state is damaged, and this member cannot repair
   // it.
-  static Result<std::unique_ptr<GroupState>> Open(env::Env env, GroupId group,
+  static Result<std::unique_ptr<GroupState>> Open(env::Env env,
+                                                  const placement::StoreRecord& record,
                                                   const HostOptions& host,
-                                                  const GroupOptions& options, const wal::Wal& log);
+                                                  const GroupOptions& options, const wal::Wal& log,
+                                                  GroupFiles files);
   GroupState(env::Env env, GroupId id, const HostOptions& host, const GroupOptions& options,
              mvcc::FilesHome where, std::unique_ptr<mvcc::Store> opened,
              mvcc::SortedFiles* its_files);
@@ -47,6 +59,7 @@ struct GroupState {
   auth::Directory directory;
   lease::Lessor lessor;
   version::Versions versions;
+  std::unique_ptr<etcd::KindApplier> kind_applier;  // null in a store of etcd's kind
   etcd::Applier applier;
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.

@@ -5,7 +5,12 @@
 
 #include "src/base/log.h"
 #include "src/etcd/state/version_applier.h"
+#include "src/member/controller.h"
+#include "src/member/group_frames.h"
+#include "src/member/leader_spread.h"
+#include "src/member/local_groups.h"
 #include "src/member/lost_log.h"
+#include "src/member/urgent_groups.h"
 #include "src/membership/introduction.h"
 #include "src/transport/notice.h"
 
@@ -22,7 +27,11 @@ Host::Host(env::Env env, MemberOptions options)
     : env_(env),
       options_(std::move(options)),
       began_(env.executor.Now()),
-      look_at_members_(env.executor, [this] { LookAtMembers(); }) {}
+      scope_(env.executor),
+      look_at_members_(env.executor, [this] { LookAtMembers(); }),
+      tell_of_stores_(env.executor, [this] { OnStoresChanged(); }) {}
+
+Host::~Host() = default;
 
 Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options) {
   std::unique_ptr<Host> host(new Host(env, std::move(options)));
@@ -34,19 +43,46 @@ Status Host::Start() {
   auto log = MemberLog::Open(env_, options_);
   if (!log.ok()) return log.status();
   log_ = std::move(log).value();
-  auto state = GroupState::Open(env_, kFirstGroup, options_, options_, log_->wal());
-  if (!state.ok()) return state.status();
-  const version::Version agreed = (*state)->versions.agreed();
-  if (!options_.speaks.Contains(agreed)) return etcd::DoesNotSpeak(agreed, options_.speaks);
-  if (Status s = Listen(**state); !s.ok()) return s;
-  if (Status s = OpenGroup(std::move(state).value()); !s.ok()) return s;
-  if (options_.speaks.Contains(version::kRehearsal)) Rehearse();
-  FollowMembers();
-  StartScrubber();
+  map_ = std::make_unique<MapFollower>(env_, options_, [this] { OnMapChanged(); });
+  parts_.emplace(Parts());
+  auto first =
+      GroupMember::Load(*parts_, FirstRecord(), options_, GroupFiles::Open(env_.files, options_));
+  if (!first.ok()) return first.status();
+  if (Status s = Listen((*first)->cluster()); !s.ok()) return s;
+  StartParts();
+  // This may find that the log has lost something, which the catalog must then record.
+  if (Status s = (*first)->Start(sender()); !s.ok()) return s;
+  if (Status s = map_->Load(*log_); !s.ok()) return s;
+  if (stores().version() > 0 && !options_.speaks.Contains(version::kManyGroups)) {
+    return etcd::DoesNotSpeak(version::kManyGroups, options_.speaks);
+  }
+  if (Status s = groups_->Start(*std::move(first)); !s.ok()) return s;
+  LookAtStores();
   return OkStatus();
 }
 
-Status Host::Listen(GroupState& state) {
+HostParts Host::Parts() {
+  return {.loop = env_.executor,
+          .env = {scope_, env_.files, env_.network},
+          .options = options_,
+          .log = *log_,
+          .map = *map_,
+          .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
+          .check_store = [this](GroupId id) { scrubber_->CheckStoreNow(id); },
+          .reopen = [this](GroupId id) { Reopen(id); },
+          .conf_changed =
+              [this](GroupId id) {
+                if (id != kFirstGroup) return;
+                peer_book_->Refresh();
+                NoteWhetherAlone();
+              },
+          .serving_changed = [this] { tell_of_stores_.Request(); },
+          .has_open_calls = [this](GroupId id) { return HasOpenCalls(*Find(id)); },
+          .halt = [this](const Status& why) { groups_->Halt(why); },
+          .restart = [this] { scope_.Post([this] { Restart(); }); }};
+}
+
+Status Host::Listen(const membership::Cluster& cluster) {
   transport::Options options;
   options.cluster = options_.cluster;
   options.self = options_.self;
@@ -54,16 +90,16 @@ Status Host::Listen(GroupState& state) {
   options.listen = options_.listen_peers;
   // The member's present address by the command line, and the one that the cluster has recorded.
   options.self_urls = options_.self_urls;
-  if (const auto me = state.cluster.Find(options_.self)) {
+  if (const auto me = cluster.Find(options_.self)) {
     for (const std::string& url : me->peer_urls) {
       if (std::ranges::count(options.self_urls, url) == 0) options.self_urls.push_back(url);
     }
   }
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
-  options.agreed_format = [this] { return group_->versions().agreed().value; };
+  options.agreed_format = [this] { return group().versions().agreed().value; };
   options.introduction = [this] {
-    const bool begun = log_->pleading() || group_->replica().status().last_index > LogIndex(0);
-    return membership::EncodeIntroduction(membership::Introduce(group_->cluster(), begun));
+    const bool begun = log_->pleading() || group().replica().status().last_index > LogIndex(0);
+    return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
   };
   options_.free_ports();
   auto transport = transport::Transport::Create(env_, std::move(options), this);
@@ -73,18 +109,30 @@ Status Host::Listen(GroupState& state) {
   return OkStatus();
 }
 
-Status Host::OpenGroup(std::unique_ptr<GroupState> state) {
-  HostParts parts{.env = env_,
-                  .options = options_,
-                  .log = *log_,
-                  .sender = sender(),
-                  .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
-                  .check_store = [this] { scrubber_->CheckStoreNow(); },
-                  .readmitted = [this] { NoteWhetherAlone(); }};
-  auto group = GroupMember::Open(std::move(parts), options_, std::move(state));
-  if (!group.ok()) return group.status();
-  group_ = std::move(group).value();
-  return OkStatus();
+void Host::StartParts() {
+  const replica::Settings& settings = options_.replica;
+  GroupObserver& observer = *this;
+  groups_ =
+      std::make_unique<LocalGroups>(*parts_, options_, sender(), observer, [this] { Restart(); });
+  peer_book_ = std::make_unique<PeerBook>(env_.executor, *transport_, options_.self,
+                                          settings.heartbeat_interval, options_.listed);
+  scrubber_ = std::make_unique<Scrubber>(env_, options_.scrub, log_->wal(),
+                                         [this](const Status& why) { OnLogDamaged(why); });
+  admin_ = std::make_unique<StoreAdmin>(env_.executor, options_, *map_,
+                                        [this](NodeId id) { return parts_->Reaches(id); });
+  controller_ = std::make_unique<Controller>(*parts_, settings.election_timeout);
+  spread_ = std::make_unique<LeaderSpread>(*parts_, *groups_, sender(), settings);
+  urgent_ = std::make_unique<UrgentGroups>(*parts_, *groups_, sender(), settings);
+  if (!options_.speaks.Contains(version::kManyGroups)) return;
+  SetFrameHandler(
+      kLeadsFrame, kHurryFrame, [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
+        const uint64_t number = WireReader(payload.view()).Varint();
+        kind == kLeadsFrame ? spread_->OnReport(from, number) : groups_->Hurry(GroupId(number));
+      });
+}
+
+void Host::Restart() {
+  if (!std::exchange(restarts_, true)) options_.restart();
 }
 
 void Host::Rehearse() {
@@ -94,36 +142,112 @@ void Host::Rehearse() {
     return ids;
   };
   rehearsal_ =
-      std::make_unique<Rehearsal>(env_.executor, group_->replica(), sender(), group_->versions(),
+      std::make_unique<Rehearsal>(env_.executor, group().replica(), sender(), group().versions(),
                                   options_.self, peers, options_.replica.election_timeout);
+}
+
+// A group without its state cannot do without the damaged part of the log, so it decides.
+void Host::OnLogDamaged(const Status& why) {
+  const std::vector<GroupMember*> open = OpenGroups();
+  if (open.empty()) return;
+  const auto damaged = std::ranges::find_if(open, [](GroupMember* g) { return !g->damage().ok(); });
+  (damaged != open.end() ? *damaged : open.front())->failures().OnLogDamaged(why);
+}
+
+// ---- Groups ----
+
+GroupMember& Host::group() {
+  GroupMember* first = Find(kFirstGroup);
+  CHECK(first != nullptr, "the member goes on although it was told to restart");
+  return *first;
+}
+
+GroupMember* Host::Find(GroupId id) { return groups_->Find(id); }
+std::vector<GroupMember*> Host::OpenGroups() { return groups_->OpenGroups(); }
+CopyStatus Host::StatusOf(GroupId id) const { return groups_->StatusOf(id); }
+void Host::Hurry(GroupId id) { urgent_->Add(id); }
+void Host::HandOverStores(env::Task done) { spread_->HandOverAll(std::move(done)); }
+
+void Host::Reopen(GroupId id) {
+  if (id == kFirstGroup && !options_.reopens_first_group) return parts_->restart();
+  groups_->Reopen(id);
+}
+
+void Host::AddObserver(GroupObserver* observer) {
+  observers_.push_back(observer);
+  for (GroupMember* open : OpenGroups()) observer->OnOpened(*open);
+}
+
+void Host::RemoveObserver(GroupObserver* observer) { std::erase(observers_, observer); }
+
+void Host::OnOpened(GroupMember& opened) {
+  if (opened.files() != nullptr) {
+    scrubber_->Add(opened.id(), opened.store(), *opened.files(),
+                   [&opened](const Status& why) { opened.failures().OnFailure(why); });
+  }
+  if (opened.id() == kFirstGroup) {
+    if (options_.speaks.Contains(version::kRehearsal)) Rehearse();
+    map_->Follow(&opened);
+    peer_book_->Follow(opened.replica(), opened.cluster());
+    opened.cluster().SetObserver([this] { look_at_members_.Request(); });
+    NoteWhetherAlone();
+    LookAtMembers();
+    for (const NodeId stranger : peer_book_->strangers()) opened.OnStranger(stranger);
+  }
+  for (GroupObserver* observer : observers_) observer->OnOpened(opened);
+}
+
+// A later observer may have built on what an earlier one has, so it goes first.
+void Host::OnClosing(GroupMember& closing) {
+  for (size_t i = observers_.size(); i > 0; --i) observers_[i - 1]->OnClosing(closing);
+  scrubber_->Remove(closing.id());
+  if (closing.id() != kFirstGroup) return;
+  rehearsal_.reset();
+  peer_book_->Unfollow();
+  map_->Follow(nullptr);
+}
+
+void Host::OnStoresChanged() {
+  if (restarts_) return;
+  for (GroupObserver* observer : observers_) observer->OnStoresChanged();
+}
+
+bool Host::HasOpenCalls(GroupMember& leaving) {
+  return std::ranges::any_of(observers_,
+                             [&](GroupObserver* o) { return o->HasOpenCalls(leaving); });
+}
+
+void Host::OnMapChanged() {
+  groups_->OnMapChanged();
+  OnStoresChanged();
+  if (!looks_at_stores_) LookAtStores();
+}
+
+void Host::LookAtStores() {
+  looks_at_stores_ = !stores().all().empty() && !restarts_;
+  if (!looks_at_stores_) return;
+  scope_.Schedule(scope_.Now() + options_.replica.election_timeout, [this] { LookAtStores(); });
+  if (followed_ < group().versions().agreed()) look_at_members_.Request();
+  controller_->Look();
+  spread_->Look();
 }
 
 // ---- Membership ----
 
-void Host::FollowMembers() {
-  peer_book_ = std::make_unique<PeerBook>(env_.executor, group_->replica(), group_->cluster(),
-                                          *transport_, options_.self,
-                                          options_.replica.heartbeat_interval, options_.listed);
-  group_->cluster().SetObserver([this] { look_at_members_.Request(); });
-  group_->replica().SetConfObserver([this] {
-    peer_book_->Refresh();
-    NoteWhetherAlone();
-  });
-  NoteWhetherAlone();
-  LookAtMembers();
-}
-
 void Host::LookAtMembers() {
-  if (group_->cluster().Removed(options_.self)) {
+  if (restarts_) return;
+  if (group().cluster().Removed(options_.self)) {
     return OnRemoved("it has applied the entry that says so");
   }
   peer_book_->Refresh();
+  followed_ = group().versions().agreed();
+  for (GroupMember* open : OpenGroups()) open->FollowFirstGroup();
 }
 
 // Uses the configuration in force. A damaged member may only know an old one.
 void Host::NoteWhetherAlone() {
-  if (!group_->whole() || !group_->replica().stopped().ok()) return;
-  const raft::ConfState conf = group_->replica().status().conf;
+  if (!group().whole() || !group().replica().stopped().ok()) return;
+  const raft::ConfState conf = group().replica().status().conf;
   const auto another = [this](NodeId voter) { return voter != options_.self; };
   options_.note_alone(std::ranges::none_of(conf.voters, another) &&
                       std::ranges::none_of(conf.voters_outgoing, another));
@@ -138,13 +262,13 @@ void Host::OnRemoved(const std::string& how) {
 
 void Host::EndForGood(std::string_view why) {
   removed_ = true;
-  group_->replica().End(Status(StatusCode::kUnavailable, std::string(why)));
+  groups_->Halt(Status(StatusCode::kUnavailable, std::string(why)));
   env_.executor.Post([removed = options_.removed] { removed(); });
 }
 
 transport::Receiver::Stranger Host::OnStranger(NodeId node, const std::vector<std::string>& urls) {
   const Stranger stranger = peer_book_->OnStranger(node, urls);
-  if (stranger == Stranger::kAdded) group_->OnStranger(node);
+  if (stranger == Stranger::kAdded) group().OnStranger(node);
   return stranger;
 }
 
@@ -171,24 +295,27 @@ void Host::OnSoughtByAnotherCluster(NodeId node) {
   EndForGood("this member has run before and lost its data");
 }
 
-// ---- Messages and events for the group ----
+// ---- Messages and events for the groups ----
 
-void Host::StartScrubber() {
-  mvcc::SortedFiles* const files = group_->files();
-  scrubber_ = std::make_unique<Scrubber>(
-      env_, options_.scrub,
-      Scrubber::Disk{log_->wal(), files == nullptr ? nullptr : &group_->store(), files},
-      [this](const Status& why) { group_->failures().OnLogDamaged(why); },
-      [this](const Status& why) { group_->failures().OnFailure(why); });
+void Host::SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) {
+  for (int kind = first; kind <= last; ++kind)
+    frame_handlers_[static_cast<uint8_t>(kind)] = handler;
 }
 
 void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (const std::optional<GroupId> id = GroupOfFrame(kind, payload.view())) {
+    return groups_->Deliver(*id, from, kind, std::move(payload));
+  }
+  if (const auto handler = frame_handlers_.find(kind); handler != frame_handlers_.end()) {
+    if (handler->second) handler->second(from, kind, std::move(payload));
+    return;
+  }
   if (transport::IsNotice(kind)) {
     if (notice_observer_) notice_observer_(from, kind, payload.view());
     return;
   }
   if (kind == kRehearsalFrame && rehearsal_) return;
-  group_->replica().OnFrame(from, kind, std::move(payload));
+  groups_->Deliver(kFirstGroup, from, kind, std::move(payload));  // which reports it as unknown
 }
 
 std::optional<env::Time> Host::ConnectedSince(NodeId peer) const {
@@ -198,10 +325,12 @@ std::optional<env::Time> Host::ConnectedSince(NodeId peer) const {
   return std::nullopt;
 }
 
-void Host::OnPeerConnected(NodeId peer) { group_->replica().OnPeerConnected(peer); }
+void Host::OnPeerConnected(NodeId peer) {
+  for (GroupMember* open : OpenGroups()) open->replica().OnPeerConnected(peer);
+}
 
 void Host::OnPeerDisconnected(NodeId peer, const Status& why) {
-  group_->replica().OnPeerDisconnected(peer, why);
+  for (GroupMember* open : OpenGroups()) open->replica().OnPeerDisconnected(peer, why);
 }
 
 }  // namespace cairn::member

@@ -1,12 +1,12 @@
 // Host: the parts that a process has once, whatever its groups: the log, the transport, the
-// addresses of its peers and the scrubber. It opens its group and passes messages to it. Today
-// there is one group, which also holds the cluster's membership.
+// addresses of its peers and the scrubber. It passes each frame to its group. The first group holds the default store, the cluster's members and the map of the other stores (docs/groups.md).
 //
 // The process makes one Host on the real world, and the simulator makes several on simulated ones.
 // So simulations run the code that ships.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,23 +16,55 @@
 
 #include "src/env/env.h"
 #include "src/member/group_member.h"
+#include "src/member/group_observer.h"
 #include "src/member/member_log.h"
 #include "src/member/member_options.h"
 #include "src/member/peer_book.h"
 #include "src/member/rehearsal.h"
 #include "src/member/scrubber.h"
+#include "src/member/store_admin.h"
 #include "src/transport/transport.h"
 
 namespace cairn::member {
 
-class Host final : private transport::Receiver {
+class Controller;
+class LeaderSpread;
+class LocalGroups;
+class UrgentGroups;
+
+class Host final : private transport::Receiver, private GroupObserver {
  public:
   // Opens the log and the state, listens for peers and begins to take part. A damaged state is
   // replaced while the member runs (docs/damage.md). DataLoss: the disk has damage that this member
   // cannot repair, and nothing was changed.
   static Result<std::unique_ptr<Host>> Open(env::Env env, MemberOptions options);
+  ~Host() override;
 
-  GroupMember& group() { return *group_; }
+  // The first group. It closes and opens again within one turn, so it is always there, but not
+  // always the same object. If it cannot be opened again, HostOptions::restart has been called.
+  GroupMember& group();
+  // Null: the group is not open here. Valid until GroupObserver::OnClosing.
+  GroupMember* Find(GroupId id);
+  // In order of id, so the first group is first.
+  std::vector<GroupMember*> OpenGroups();
+  CopyStatus StatusOf(GroupId id) const;
+  // A client waits for this group, which is not open or has no leader. All members open their
+  // copies of it before others. Cheap enough to call for each such request.
+  void Hurry(GroupId id);
+  // Closes the group and opens it again from the disk, as after a snapshot.
+  void Reopen(GroupId id);
+  // AddObserver calls OnOpened for the groups that are open. Call neither from an observer.
+  void AddObserver(GroupObserver* observer);
+  void RemoveObserver(GroupObserver* observer);
+
+  // The newest map that this member knows. It never goes back, and is there while the first group
+  // is damaged or has no leader. Pointers into it are valid until OnStoresChanged.
+  const placement::StoreMap& stores() const { return map_->map(); }
+  StoreAdmin& admin() { return *admin_; }
+  // Before the process stops: hands over all groups but the first, and asks for no others. `done`
+  // runs in a later turn, when all attempts have ended.
+  void HandOverStores(env::Task done);
+
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
   const ScrubStats& scrub_stats() const { return scrubber_->stats(); }
@@ -43,17 +75,29 @@ class Host final : private transport::Receiver {
   bool SendNotice(NodeId to, uint8_t kind, std::string payload) {
     return sender().Send(to, transport::Channel::kControl, {kind, std::move(payload), {}});
   }
+  // Frames of the kinds from `first` to `last` go to `handler`, and not to a group. Null: they are
+  // dropped.
+  using FrameHandler = std::function<void(NodeId from, uint8_t kind, SharedBytes payload)>;
+  void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler);
+  transport::Sender& sender() { return interposed_ ? *interposed_ : *transport_; }
 
  private:
   Host(env::Env env, MemberOptions options);
   Status Start();
-  Status Listen(GroupState& state);
-  Status OpenGroup(std::unique_ptr<GroupState> state);
-  transport::Sender& sender() { return interposed_ ? *interposed_ : *transport_; }
+  HostParts Parts();
+  Status Listen(const membership::Cluster& cluster);
+  void StartParts();
+  void Restart();
   std::optional<env::Time> ConnectedSince(NodeId peer) const;
   void Rehearse();
-  void FollowMembers();
-  void StartScrubber();
+  void OnLogDamaged(const Status& why);
+
+  void OnOpened(GroupMember& opened) override;
+  void OnClosing(GroupMember& closing) override;
+  void OnStoresChanged() override;
+  bool HasOpenCalls(GroupMember& leaving) override;
+  void OnMapChanged();
+  void LookAtStores();
 
   // Checks whether this process is still a member, and whether others vote.
   void LookAtMembers();
@@ -72,17 +116,30 @@ class Host final : private transport::Receiver {
   const env::Env env_;
   const MemberOptions options_;
   const env::Time began_;
+  GroupScope scope_;  // ends all tasks with this object
   env::TurnTask look_at_members_;
+  env::TurnTask tell_of_stores_;
   bool removed_ = false;
+  bool restarts_ = false;
+  bool looks_at_stores_ = false;  // the timer for that runs
+  version::Version followed_;     // the agreed version, as the other groups were told
   NoticeObserver notice_observer_;
-  // Declared in order of creation; each uses only those above it.
+  std::map<uint8_t, FrameHandler> frame_handlers_;
+  std::vector<GroupObserver*> observers_;
+  // Declared in order of creation.
   std::unique_ptr<MemberLog> log_;
+  std::unique_ptr<MapFollower> map_;
+  std::optional<HostParts> parts_;
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it
-  std::unique_ptr<GroupMember> group_;
-  std::unique_ptr<Rehearsal> rehearsal_;  // null: there is no version to rehearse
+  std::unique_ptr<LocalGroups> groups_;
   std::unique_ptr<PeerBook> peer_book_;
   std::unique_ptr<Scrubber> scrubber_;
+  std::unique_ptr<StoreAdmin> admin_;
+  std::unique_ptr<Controller> controller_;
+  std::unique_ptr<LeaderSpread> spread_;
+  std::unique_ptr<UrgentGroups> urgent_;
+  std::unique_ptr<Rehearsal> rehearsal_;  // null: there is no version to rehearse
 };
 
 }  // namespace cairn::member

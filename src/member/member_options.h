@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -18,9 +19,11 @@
 #include "src/member/file_sets.h"
 #include "src/member/scrubber.h"
 #include "src/member/snapshots.h"
+#include "src/member/store_kind.h"
 #include "src/membership/member.h"
 #include "src/mvcc/store.h"
 #include "src/mvcc/watch_hub.h"
+#include "src/placement/store_map.h"
 #include "src/replica/replica.h"
 #include "src/transport/transport.h"
 #include "src/version/versions.h"
@@ -57,9 +60,16 @@ struct HostOptions {
   // because it takes a while to make a new log.
   std::function<void()> free_ports = [] {};
   ScrubOptions scrub;
-  // The member must be closed and opened again, because a snapshot has replaced its files or
-  // because they are damaged. Runs at most once, in its own turn.
+  // The kinds of store beside etcd's, by name. All members need all kinds, also those whose front
+  // end is switched off here.
+  std::map<std::string, StoreKind, std::less<>> kinds;
+  // Changes the options of a group other than the first, whenever it opens. May be empty.
+  std::function<void(const placement::StoreRecord&, GroupOptions&)> adjust;
+  // The whole member must be closed and opened again. The shared log is damaged, or the first group
+  // could not be opened again. Runs at most once.
   std::function<void()> restart = [] {};
+  // False: the caller does not observe the first group, so the member restarts instead.
+  bool reopens_first_group = false;
   // This member was removed. It has stopped, and must not start again. Runs at most once, in its
   // own turn.
   std::function<void()> removed = [] {};
@@ -89,7 +99,7 @@ struct GroupOptions {
   etcd::ComparisonOptions comparison;
 };
 
-// For a process with one group.
+// The GroupOptions are those of the first group. The other groups begin with a copy of them.
 struct MemberOptions : HostOptions, GroupOptions {};
 
 }  // namespace cairn::member

@@ -38,12 +38,9 @@ std::vector<env::Address> AddressesOf(const std::vector<std::string>& urls) {
 
 }  // namespace
 
-PeerBook::PeerBook(env::Executor& executor, replica::Replica& replica,
-                   const membership::Cluster& cluster, transport::Transport& transport, NodeId self,
+PeerBook::PeerBook(env::Executor& executor, transport::Transport& transport, NodeId self,
                    env::Duration interval, std::vector<membership::Member> listed)
     : executor_(executor),
-      replica_(replica),
-      cluster_(cluster),
       transport_(transport),
       self_(self),
       interval_(interval),
@@ -52,13 +49,25 @@ PeerBook::PeerBook(env::Executor& executor, replica::Replica& replica,
 
 PeerBook::~PeerBook() { executor_.Cancel(timer_); }
 
+void PeerBook::Follow(replica::Replica& replica, const membership::Cluster& cluster) {
+  replica_ = &replica;
+  cluster_ = &cluster;
+  strangers_.clear();
+  for (const auto& [id, addresses] : peers_) strangers_.push_back(id);
+}
+
+void PeerBook::Unfollow() {
+  replica_ = nullptr;
+  cluster_ = nullptr;
+}
+
 std::map<NodeId, PeerBook::Addresses> PeerBook::Wanted() const {
   std::map<NodeId, Addresses> wanted;
   const auto want = [&](NodeId id, Addresses addresses) {
     if (id == self_ || id == kNobody || addresses.empty()) return;
     wanted[id] = std::move(addresses);
   };
-  for (const membership::Member& m : cluster_.Members()) {
+  for (const membership::Member& m : cluster_->Members()) {
     const auto said = announced_.find(m.id);
     Addresses addresses = said != announced_.end() ? said->second : Addresses();
     AddNew(AddressesOf(m.peer_urls), &addresses);
@@ -70,7 +79,7 @@ std::map<NodeId, PeerBook::Addresses> PeerBook::Wanted() const {
     }
     want(m.id, std::move(addresses));
   }
-  for (const replica::UnappliedConf& conf : replica_.UnappliedConfs()) {
+  for (const replica::UnappliedConf& conf : replica_->UnappliedConfs()) {
     const std::optional<membership::Member> added = etcd::AddedBy(conf.command.view());
     if (added) want(added->id, AddressesOf(added->peer_urls));
   }
@@ -82,8 +91,8 @@ std::map<NodeId, PeerBook::Addresses> PeerBook::Wanted() const {
 // yet.
 bool PeerBook::MayStay(NodeId id) const {
   if (MUTATION("removed-member-heard")) return true;
-  if (cluster_.Removed(id)) {
-    const raft::NodeStatus status = replica_.status();
+  if (cluster_->Removed(id)) {
+    const raft::NodeStatus status = replica_->status();
     return std::ranges::any_of(status.peers,
                                [id](const raft::PeerStatus& p) { return p.id == id && p.leaving; });
   }
@@ -91,6 +100,7 @@ bool PeerBook::MayStay(NodeId id) const {
 }
 
 void PeerBook::Refresh() {
+  if (cluster_ == nullptr) return;
   std::map<NodeId, Addresses> wanted = Wanted();
   std::vector<NodeId> gone;
   bool somebody_goes = false;
@@ -98,7 +108,7 @@ void PeerBook::Refresh() {
     if (wanted.contains(id)) continue;
     if (!MayStay(id)) {
       gone.push_back(id);
-    } else if (cluster_.Removed(id)) {
+    } else if (cluster_->Removed(id)) {
       somebody_goes = true;
     }
   }
@@ -133,7 +143,8 @@ void PeerBook::OnAnnounced(NodeId node, const std::vector<std::string>& urls) {
 }
 
 Stranger PeerBook::OnStranger(NodeId node, const std::vector<std::string>& urls) {
-  if (cluster_.Removed(node) && !MUTATION("removed-member-heard")) return Stranger::kRemoved;
+  if (cluster_ == nullptr) return Stranger::kUnknown;
+  if (cluster_->Removed(node) && !MUTATION("removed-member-heard")) return Stranger::kRemoved;
   Addresses addresses = AddressesOf(urls);
   if (addresses.empty() || strangers_.size() >= kMaxStrangers) return Stranger::kUnknown;
   log::Info("an unknown member has connected", {{"peer", node}});

@@ -24,12 +24,18 @@ namespace cairn::member {
 class PeerBook {
  public:
   // All outlive it. `listed`: members on the command line, matched by name.
-  PeerBook(env::Executor& executor, replica::Replica& replica, const membership::Cluster& cluster,
-           transport::Transport& transport, NodeId self, env::Duration interval,
-           std::vector<membership::Member> listed);
+  PeerBook(env::Executor& executor, transport::Transport& transport, NodeId self,
+           env::Duration interval, std::vector<membership::Member> listed);
   PeerBook(const PeerBook&) = delete;
   PeerBook& operator=(const PeerBook&) = delete;
   ~PeerBook();
+
+  // Call it whenever the first group has opened. Its state may be older than before, or lost. Other
+  // groups still need their connections, so the peers that it does not know stay as strangers.
+  void Follow(replica::Replica& replica, const membership::Cluster& cluster);
+  // The first group closes.
+  void Unfollow();
+  const std::vector<NodeId>& strangers() const { return strangers_; }
 
   // Updates the transport, now or at the end of the turn.
   void Refresh();
@@ -45,8 +51,8 @@ class PeerBook {
   bool MayStay(NodeId id) const;
 
   env::Executor& executor_;
-  replica::Replica& replica_;
-  const membership::Cluster& cluster_;
+  replica::Replica* replica_ = nullptr;
+  const membership::Cluster* cluster_ = nullptr;
   transport::Transport& transport_;
   const NodeId self_;
   const env::Duration interval_;

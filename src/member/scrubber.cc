@@ -16,151 +16,120 @@ constexpr env::Duration kLongestRest = env::seconds(1);
 
 }  // namespace
 
-Scrubber::Scrubber(env::Env env, ScrubOptions options, Disk disk, OnDamage on_log_damage,
-                   OnDamage on_store_damage)
-    : env_(env),
+Scrubber::Scrubber(env::Env env, ScrubOptions options, wal::Wal& log, OnDamage on_log_damage)
+    : executor_(env.executor),
       options_(options),
-      disk_(disk),
-      on_log_damage_(std::move(on_log_damage)),
-      on_store_damage_(std::move(on_store_damage)),
-      alive_(std::make_shared<Scrubber*>(this)),
-      worker_(env.executor.NewWorker("scrub", env::Priority::kBackground)) {
+      log_(log),
+      on_log_damage_(std::move(on_log_damage)) {
   // A start has just read the log.
-  if (options_.bytes_per_second > 0) Schedule(options_.piece_bytes);
+  if (options_.bytes_per_second > 0) Then(options_.piece_bytes, [this] { CheckLog({}); });
 }
 
-Scrubber::~Scrubber() {
-  *over_ = true;
-  env_.executor.Cancel(timer_);
+void Scrubber::Add(GroupId group, mvcc::Store& store, mvcc::SortedFiles& files,
+                   OnDamage on_damage) {
+  stores_[group] = std::make_unique<Checked>(
+      store, files, std::move(on_damage), executor_.NewWorker("scrub", env::Priority::kBackground));
 }
 
-void Scrubber::CheckStoreNow() {
-  if (disk_.files == nullptr || std::exchange(checks_now_, true)) return;
-  auto found = std::make_shared<Status>();
-  worker_->Run(
-      [files = disk_.files, over = over_, found] { *found = VerifyParts(*files, {}, *over); },
-      [alive = std::weak_ptr(alive_), found] {
-        const auto self = alive.lock();
-        if (self == nullptr) return;
-        (*self)->checks_now_ = false;
-        if (found->code() != StatusCode::kDataLoss) return;
-        ++(*self)->stats_.damages;
-        log::Error("damage was found on the disk", {{"error", *found}});
-        (*self)->on_store_damage_(*found);
-      });
+void Scrubber::Remove(GroupId group) {
+  if (stores_.erase(group) == 0 || group != current_) return;
+  executor_.Cancel(timer_);
+  Then(0, [this] { CheckNextStore(); });
 }
 
-void Scrubber::Schedule(uint64_t bytes_read, env::Duration least_pause) {
+void Scrubber::CheckStoreNow(GroupId group) {
+  const auto found = stores_.find(group);
+  if (found == stores_.end() || std::exchange(found->second->checks_now, true)) return;
+  Checked& checked = *found->second;
+  checked.work.Run([&files = checked.files](
+                       const std::atomic<bool>& stop) { return VerifyParts(files, {}, stop); },
+                   [this, &checked](const Status& verified) {
+                     checked.checks_now = false;
+                     if (verified.code() == StatusCode::kDataLoss)
+                       Report(checked.on_damage, verified);
+                   });
+}
+
+void Scrubber::Then(uint64_t bytes_read, env::Task step, env::Duration least_pause) {
   stats_.bytes += bytes_read;
   const auto pause = std::chrono::nanoseconds(
       static_cast<int64_t>(static_cast<double>(std::max<uint64_t>(bytes_read, 4096)) * 1e9 /
                            static_cast<double>(options_.bytes_per_second)));
-  timer_ = env_.executor.Schedule(env_.executor.Now() + std::max<env::Duration>(pause, least_pause),
-                                  [this] { Step(); });
+  timer_ = executor_.Schedule(executor_.Now() + std::max<env::Duration>(pause, least_pause),
+                              std::move(step));
 }
 
-void Scrubber::Step() {
-  timer_ = {};
-  switch (part_) {
-    case Part::kLog:
-      return StepLog();
-    case Part::kFiles:
-      return StepStore();
-    case Part::kLatest:
-      return StepLatest();
+void Scrubber::CheckLog(wal::CheckPlace from) {
+  log_.Check(
+      from, options_.piece_bytes, executor_.Guard([this](const Result<wal::CheckPlace>& next) {
+        if (!next.ok()) return GiveUp(on_log_damage_, next.status());
+        Then(options_.piece_bytes,
+             [this, place = *next] { place.segment == 0 ? CheckNextStore() : CheckLog(place); });
+      }));
+}
+
+void Scrubber::CheckNextStore() {
+  const auto next = stores_.upper_bound(current_);
+  if (next == stores_.end()) {
+    if (!std::exchange(skipped_, false)) ++stats_.rounds;
+    current_ = {};
+    timer_ = executor_.Schedule(executor_.Now() + options_.pause, [this] { CheckLog({}); });
+    return;
   }
+  current_ = next->first;
+  Checked& checked = *next->second;
+  checked.work.Run([&files = checked.files](const std::atomic<bool>&) { return files.Parts(); },
+                   [this, &checked](Result<Parts> parts) {
+                     if (!parts.ok()) return GiveUp(checked.on_damage, parts.status());
+                     CheckParts(checked, *std::move(parts));
+                   });
 }
 
-void Scrubber::StepLog() {
-  disk_.log.Check(place_, options_.piece_bytes,
-                  [alive = std::weak_ptr(alive_)](Result<wal::CheckPlace> next) {
-                    const auto self = alive.lock();
-                    if (self == nullptr) return;
-                    Scrubber& s = **self;
-                    if (!next.ok()) return s.Found(s.on_log_damage_, next.status());
-                    s.place_ = *next;
-                    if (next->segment == 0) s.part_ = Part::kFiles;
-                    s.Schedule(s.options_.piece_bytes);
-                  });
-}
-
-void Scrubber::StepStore() {
-  if (disk_.files == nullptr) return EndRound();
-  struct Outcome {
-    Status status;
-    std::vector<mvcc::SortedFiles::Part> parts;
-    uint64_t bytes = 0;
-  };
-  auto outcome = std::make_shared<Outcome>();
-  const bool list = parts_.empty();
-  if (!list) outcome->bytes = parts_.back().bytes;
-  worker_->Run(
-      [files = disk_.files, list, part = list ? mvcc::SortedFiles::Part() : parts_.back(),
-       outcome] {
-        if (!list) {
-          outcome->status = files->VerifyPart(part);
-          return;
-        }
-        auto parts = files->Parts();
-        outcome->status = parts.status();
-        if (parts.ok()) outcome->parts = std::move(*parts);
-      },
-      [alive = std::weak_ptr(alive_), list, outcome] {
-        const auto self = alive.lock();
-        if (self == nullptr) return;
-        Scrubber& s = **self;
-        if (!outcome->status.ok()) return s.Found(s.on_store_damage_, outcome->status);
-        if (list) {
-          s.parts_ = std::move(outcome->parts);
-        } else {
-          s.parts_.pop_back();
-        }
-        if (s.parts_.empty()) s.part_ = Part::kLatest;
-        s.Schedule(outcome->bytes);
+void Scrubber::CheckParts(Checked& checked, Parts left) {
+  if (left.empty()) return Then(0, [this, &checked] { CheckLatest(checked, {}); });
+  const mvcc::SortedFiles::Part part = std::move(left.back());
+  left.pop_back();
+  checked.work.Run(
+      [&files = checked.files, part](const std::atomic<bool>&) { return files.VerifyPart(part); },
+      [this, &checked, bytes = part.bytes, left = std::move(left)](const Status& verified) mutable {
+        if (!verified.ok()) return GiveUp(checked.on_damage, verified);
+        Then(bytes, [this, &checked, left = std::move(left)]() mutable {
+          CheckParts(checked, std::move(left));
+        });
       });
 }
 
 // Each block may be intact although their contents contradict each other.
-void Scrubber::StepLatest() {
-  disk_.store->CompareLatest(
-      latest_from_, options_.piece_bytes,
-      [alive = std::weak_ptr(alive_),
-       began = env_.executor.NowExact()](Result<std::optional<std::string>> rest) {
-        const auto self = alive.lock();
-        if (self == nullptr) return;
-        Scrubber& s = **self;
-        if (!rest.ok()) return s.Found(s.on_store_damage_, rest.status());
-        if (!rest->has_value()) return s.EndRound();
-        s.latest_from_ = **std::move(rest);
-        const env::Duration took = s.env_.executor.NowExact() - began;
-        s.Schedule(s.options_.piece_bytes, std::min(kRestTimes * took, kLongestRest));
-      });
+void Scrubber::CheckLatest(Checked& checked, std::string from) {
+  const auto compared = [this, &checked, began = executor_.NowExact()](
+                            const Result<std::optional<std::string>>& rest) {
+    if (!rest.ok()) return GiveUp(checked.on_damage, rest.status());
+    if (!rest->has_value()) return CheckNextStore();
+    const env::Duration took = executor_.NowExact() - began;
+    Then(
+        options_.piece_bytes, [this, &checked, key = **rest] { CheckLatest(checked, key); },
+        std::min(kRestTimes * took, kLongestRest));
+  };
+  checked.store.CompareLatest(std::move(from), options_.piece_bytes, checked.work.Guard(compared));
 }
 
-void Scrubber::EndRound() {
-  ++stats_.rounds;
-  Pause();
-}
-
-void Scrubber::Pause() {
-  part_ = Part::kLog;
-  place_ = {};
-  parts_.clear();
-  latest_from_.clear();
-  timer_ = env_.executor.Schedule(env_.executor.Now() + options_.pause, [this] { Step(); });
-}
-
-void Scrubber::Found(const OnDamage& tell, const Status& what) {
-  if (what.code() == StatusCode::kResourceExhausted) {
+// Skips the rest of the log, or of the current store.
+void Scrubber::GiveUp(const OnDamage& tell, const Status& why) {
+  if (why.code() == StatusCode::kResourceExhausted) {
     // Descriptors or memory are exhausted, which says nothing about the disk. The next round checks
     // it.
-    log::Warn("the data on the disk could not be checked", {{"error", what}});
-    return Pause();
+    log::Warn("the data on the disk could not be checked", {{"error", why}});
+    skipped_ = true;
+  } else {
+    Report(tell, why);
   }
+  CheckNextStore();
+}
+
+void Scrubber::Report(const OnDamage& tell, const Status& damage) {
   ++stats_.damages;
-  log::Error("damage was found on the disk", {{"error", what}});
-  EndRound();
-  tell(what);
+  log::Error("damage was found on the disk", {{"error", damage}});
+  tell(damage);
 }
 
 }  // namespace cairn::member

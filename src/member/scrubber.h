@@ -6,14 +6,16 @@
 // stay within the configured rate.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "src/env/env.h"
+#include "src/member/background_work.h"
+#include "src/member/group_scope.h"
 #include "src/mvcc/sorted_files.h"
 #include "src/mvcc/store.h"
 #include "src/wal/wal.h"
@@ -36,52 +38,58 @@ struct ScrubStats {
 
 class Scrubber {
  public:
-  // The log or the store has damage beyond the data of entries. (The log itself keeps track of
-  // damaged entry data.) The round ends with it.
+  // The log or a store has damage beyond the data of entries. (The log itself keeps track of
+  // damaged entry data.) The rest of it is skipped in this round.
   using OnDamage = std::function<void(const Status&)>;
 
-  // What it reads. All of it outlives the scrubber.
-  struct Disk {
-    wal::Wal& log;
-    mvcc::Store* store = nullptr;        // null: there is no store to check
-    mvcc::SortedFiles* files = nullptr;  // the store's
-  };
-  Scrubber(env::Env env, ScrubOptions options, Disk disk, OnDamage on_log_damage,
-           OnDamage on_store_damage);
-  ~Scrubber();
+  // `log` outlives the scrubber.
+  Scrubber(env::Env env, ScrubOptions options, wal::Wal& log, OnDamage on_log_damage);
 
-  // Checks the store outside the rounds and without pauses, because there is a sign of damage.
-  void CheckStoreNow();
+  // A round reads the log, and then one store after the other. `files` are the store's.
+  void Add(GroupId group, mvcc::Store& store, mvcc::SortedFiles& files, OnDamage on_damage);
+  // Waits for the piece of that store that is being read, if any.
+  void Remove(GroupId group);
+  // Checks a store outside the rounds and without pauses, because there is a sign of damage.
+  void CheckStoreNow(GroupId group);
 
   const ScrubStats& stats() const { return stats_; }
 
  private:
-  void Schedule(uint64_t bytes_read, env::Duration least_pause = env::Duration(0));
-  void Step();
-  void StepLog();
-  void StepStore();
-  void StepLatest();
-  void EndRound();
-  // Waits until the next round is due.
-  void Pause();
-  void Found(const OnDamage& tell, const Status& what);
+  struct Checked {
+    Checked(mvcc::Store& its_store, mvcc::SortedFiles& its_files, OnDamage tell,
+            std::unique_ptr<env::Worker> reader)
+        : store(its_store),
+          files(its_files),
+          on_damage(std::move(tell)),
+          worker(std::move(reader)) {}
 
-  env::Env env_;
+    mvcc::Store& store;
+    mvcc::SortedFiles& files;
+    OnDamage on_damage;
+    std::unique_ptr<env::Worker> worker;
+    BackgroundWork work{*worker};
+    bool checks_now = false;
+  };
+  using Parts = std::vector<mvcc::SortedFiles::Part>;
+
+  // Runs `step` after a pause that fits the bytes read.
+  void Then(uint64_t bytes_read, env::Task step, env::Duration least_pause = env::Duration(0));
+  void CheckLog(wal::CheckPlace from);
+  void CheckNextStore();
+  void CheckParts(Checked& checked, Parts left);
+  void CheckLatest(Checked& checked, std::string from);
+  void GiveUp(const OnDamage& tell, const Status& why);
+  void Report(const OnDamage& tell, const Status& damage);
+
+  GroupScope executor_;  // ends all tasks with this object
   const ScrubOptions options_;
-  const Disk disk_;
-  OnDamage on_log_damage_, on_store_damage_;
-  wal::CheckPlace place_;
-  enum class Part : uint8_t { kLog, kFiles, kLatest };  // of a round
-  Part part_ = Part::kLog;
-  std::vector<mvcc::SortedFiles::Part> parts_;  // the files left to read in this round, last first
-  std::string latest_from_;                     // where the comparison continues
-  bool checks_now_ = false;
+  wal::Wal& log_;
+  const OnDamage on_log_damage_;
+  std::map<GroupId, std::unique_ptr<Checked>> stores_;
+  GroupId current_;       // whose store the round has reached; 0: none yet
+  bool skipped_ = false;  // this round could not check something
   ScrubStats stats_;
   env::TimerId timer_;
-  std::shared_ptr<Scrubber*> alive_;
-  // Set when this object is destroyed, so that its work on the worker stops soon.
-  const std::shared_ptr<std::atomic<bool>> over_ = std::make_shared<std::atomic<bool>>(false);
-  std::unique_ptr<env::Worker> worker_;
 };
 
 }  // namespace cairn::member

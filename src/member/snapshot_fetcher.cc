@@ -71,7 +71,7 @@ void SnapshotFetcher::Begin(raft::EntryId last, NodeId from, bool only_for_searc
   attempt_.reset();  // its fetch uses the same folders
   attempt_.emplace(last, only_for_search);
   attempt_->fetch = std::make_unique<snapshot::Fetch>(
-      member_.env, kFirstGroup, member_.link, from, last, incoming_.Target(have),
+      member_.env, member_.group, member_.link, from, last, incoming_.Target(have),
       member_.options.fetch,
       [this](const Result<snapshot::Manifest>& fetched) { OnFetched(fetched); });
   SetTimer(member_.options.ask_again, [this] { LookAtSource(); });
@@ -162,7 +162,7 @@ void SnapshotFetcher::PutInUse() {
   }
   log::Warn("a snapshot is put in use; the member is opened anew",
             {{"index", last.index}, {"term", last.term}});
-  SetTimer(env::Duration(0), [this] { member_.restart(); });
+  SetTimer(env::Duration(0), [this] { member_.reopen(); });
 }
 
 // ---- Failing ----

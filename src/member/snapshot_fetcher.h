@@ -5,7 +5,7 @@
 //   idle        kFetching    a snapshot is offered
 //   kFetching   kChecking    all of it is on the disk
 //               idle         its source no longer has it, or is silent
-//   kChecking   kOver        it is put in use, and the member is opened again
+//   kChecking   kOver        it is put in use, and the group is opened again
 //   (these two) kRemoving    it is damaged, no longer needed, or too large for the disk
 //               kOver        the disk has failed, and the member stops
 //   kRemoving   idle         after a pause

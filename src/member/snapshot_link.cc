@@ -21,15 +21,15 @@ void SnapshotLink::Send(NodeId to, snapshot::Piece piece) {
 }
 
 void SnapshotLink::AskFor(NodeId to, LogIndex least) {
-  Send(to, FrameKind::kSnapshotWanted, snapshot::EncodeWanted({kFirstGroup, least}));
+  Send(to, FrameKind::kSnapshotWanted, snapshot::EncodeWanted({group_, least}));
 }
 
 void SnapshotLink::Offer(NodeId to, raft::EntryId last) {
-  Send(to, FrameKind::kSnapshotOffered, snapshot::EncodeOffered({kFirstGroup, last}));
+  Send(to, FrameKind::kSnapshotOffered, snapshot::EncodeOffered({group_, last}));
 }
 
 void SnapshotLink::ReportDamage(NodeId to, raft::EntryId last) {
-  Send(to, FrameKind::kSnapshotDamaged, snapshot::EncodeOffered({kFirstGroup, last}));
+  Send(to, FrameKind::kSnapshotDamaged, snapshot::EncodeOffered({group_, last}));
 }
 
 void SnapshotLink::Send(NodeId to, FrameKind kind, std::string payload) {

@@ -13,7 +13,7 @@ namespace cairn::member {
 class SnapshotLink final : public snapshot::Link {
  public:
   // `sender` outlives it.
-  explicit SnapshotLink(transport::Sender& sender) : sender_(sender) {}
+  SnapshotLink(GroupId group, transport::Sender& sender) : group_(group), sender_(sender) {}
 
   // The request for data, at the pace of source and fetching member.
   void Send(NodeId to, const snapshot::Request& request) override;
@@ -29,6 +29,7 @@ class SnapshotLink final : public snapshot::Link {
  private:
   void Send(NodeId to, replica::FrameKind kind, std::string payload);
 
+  const GroupId group_;
   transport::Sender& sender_;
 };
 

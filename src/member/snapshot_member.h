@@ -15,6 +15,7 @@ namespace cairn::member {
 // The member as the parts of Snapshots see it. They share one object, which outlives them.
 struct SnapshotMember {
   env::Env env;
+  GroupId group;
   SnapshotOptions options;
   FilesKind kind;  // of the sets of files in `home`
   mvcc::FilesHome& home;
@@ -23,8 +24,8 @@ struct SnapshotMember {
   raft::ConfState first_conf;  // of the group, before any change
   SnapshotLink& link;
   env::Worker& worker;
-  // The files in use have changed under the member: it must be opened again.
-  std::function<void()> restart;
+  // The files in use have changed under the group: it must be opened again.
+  std::function<void()> reopen;
   // A copy of the files in use is damaged, so the files themselves may be, too.
   std::function<void()> check_store;
 

@@ -21,7 +21,7 @@ SnapshotSource::SnapshotSource(const SnapshotMember& member)
     : member_(member),
       folder_(member.home.incoming() + ".offer"),
       work_(member.worker),
-      server_(member.env, kFirstGroup, member.link, [this] {
+      server_(member.env, member.group, member.link, [this] {
         // Reads in progress may report the same damage.
         if (std::holds_alternative<OfferedSnapshot>(state_)) End(env::Duration(0));
         member_.check_store();

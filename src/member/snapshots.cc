@@ -8,13 +8,14 @@ namespace cairn::member {
 
 using replica::FrameKind;
 
-Snapshots::Snapshots(env::Env env, const SnapshotOptions& options, FilesKind kind,
+Snapshots::Snapshots(env::Env env, GroupId group, const SnapshotOptions& options, FilesKind kind,
                      mvcc::FilesHome& home, mvcc::Store& store, replica::Replica& replica,
                      transport::Sender& sender, raft::ConfState first_conf,
-                     std::function<void()> restart, std::function<void()> check_store)
+                     std::function<void()> reopen, std::function<void()> check_store)
     : worker_(env.executor.NewWorker("snapshot", env::Priority::kBackground)),
-      link_(sender),
+      link_(group, sender),
       member_{.env = env,
+              .group = group,
               .options = options,
               .kind = std::move(kind),
               .home = home,
@@ -23,7 +24,7 @@ Snapshots::Snapshots(env::Env env, const SnapshotOptions& options, FilesKind kin
               .first_conf = std::move(first_conf),
               .link = link_,
               .worker = *worker_,
-              .restart = std::move(restart),
+              .reopen = std::move(reopen),
               .check_store = std::move(check_store)},
       source_(member_),
       search_(member_, [this] { return !fetcher_.idle(); }),
@@ -55,17 +56,17 @@ void Snapshots::OnFrame(NodeId from, FrameKind kind, const SharedBytes& payload)
   switch (kind) {
     case FrameKind::kSnapshotWanted: {
       const auto wanted = snapshot::DecodeWanted(payload.view());
-      if (!wanted.ok() || wanted->group != kFirstGroup || damaged_) return;
+      if (!wanted.ok() || wanted->group != member_.group || damaged_) return;
       return source_.OnAsked(from, wanted->least);
     }
     case FrameKind::kSnapshotOffered: {
       const auto offered = snapshot::DecodeOffered(payload.view());
-      if (!offered.ok() || offered->group != kFirstGroup) return;
+      if (!offered.ok() || offered->group != member_.group) return;
       return fetcher_.OnFound(offered->id, from);
     }
     case FrameKind::kSnapshotDamaged: {
       const auto damaged = snapshot::DecodeOffered(payload.view());
-      if (!damaged.ok() || damaged->group != kFirstGroup) return;
+      if (!damaged.ok() || damaged->group != member_.group) return;
       return source_.OnDamageReported(from, damaged->id);
     }
     case FrameKind::kSnapshotRequest: {

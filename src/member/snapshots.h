@@ -4,7 +4,7 @@
 //   SnapshotSource    makes a snapshot of this member's files, and offers it
 //   SnapshotSearch    asks the other members for one, if no leader knows that this one needs it
 //   SnapshotFetcher   fetches one, checks every block of it, and puts it in use by one step on the
-//                     disk; then the member is opened again from the new files
+//                     disk; then the group is opened again from the new files
 //
 // The headers of SnapshotSource and SnapshotFetcher say what a crash leaves behind, and what the
 // next start does about it. docs/snapshots.md is the introduction.
@@ -34,9 +34,9 @@ namespace cairn::member {
 class Snapshots final : public replica::SnapshotHooks {
  public:
   // All references outlive it. `first_conf` and the two functions: as in SnapshotMember.
-  Snapshots(env::Env env, const SnapshotOptions& options, FilesKind kind, mvcc::FilesHome& home,
-            mvcc::Store& store, replica::Replica& replica, transport::Sender& sender,
-            raft::ConfState first_conf, std::function<void()> restart,
+  Snapshots(env::Env env, GroupId group, const SnapshotOptions& options, FilesKind kind,
+            mvcc::FilesHome& home, mvcc::Store& store, replica::Replica& replica,
+            transport::Sender& sender, raft::ConfState first_conf, std::function<void()> reopen,
             std::function<void()> check_store);
 
   // The files in use are damaged, and `store` is an empty replacement. Searches for a snapshot that
@@ -60,7 +60,7 @@ class Snapshots final : public replica::SnapshotHooks {
   SnapshotSource source_;
   SnapshotSearch search_;
   SnapshotFetcher fetcher_;
-  bool damaged_ = false;  // the files in use are damaged, until the member is opened again
+  bool damaged_ = false;  // the files in use are damaged, until the group is opened again
 };
 
 }  // namespace cairn::member

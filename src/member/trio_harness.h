@@ -80,7 +80,8 @@ class TrioBase {
       opened_[i] = host.status();
       if (!host.ok()) return;
       processes_[i] = std::move(*host);
-      members_[i] = &processes_[i]->group();
+      followers_[i].first = &members_[i];
+      processes_[i]->AddObserver(&followers_[i]);
     });
   }
 
@@ -142,8 +143,26 @@ class TrioBase {
   std::vector<membership::Member> first_;
   ClusterId cluster_;
   std::array<std::unique_ptr<Host>, kMembers> processes_;  // null while the member is down
-  std::array<GroupMember*, kMembers> members_ = {};        // their groups
+  std::array<GroupMember*, kMembers> members_ = {};        // their first groups
   std::array<Status, kMembers> opened_;
+
+  // How often a member's first group has closed in a living process.
+  int closings(size_t i) const { return followers_[i].closings; }
+
+ private:
+  struct Follower final : GroupObserver {
+    void OnOpened(GroupMember& group) override {
+      if (group.id() == kFirstGroup) *first = &group;
+    }
+    void OnClosing(GroupMember& group) override {
+      if (group.id() != kFirstGroup) return;
+      *first = nullptr;
+      ++closings;
+    }
+    GroupMember** first = nullptr;
+    int closings = 0;
+  };
+  std::array<Follower, kMembers> followers_;
 };
 
 }  // namespace cairn::member

@@ -85,6 +85,12 @@ void Cluster::Remove(mvcc::WriteTxn& txn, NodeId id) {
   Changed();
 }
 
+void Cluster::Assign(const std::vector<Member>& members) {
+  first_.clear();
+  for (const Member& member : members) first_.emplace(member.id, member);
+  Changed();
+}
+
 void Cluster::Changed() {
   ++version_;
   if (observer_) observer_();

@@ -42,6 +42,9 @@ class Cluster {
   void Save(mvcc::WriteTxn& txn, const Member& member);
   void Remove(mvcc::WriteTxn& txn, NodeId id);
 
+  // For a group other than the first, whose store has no such records: these are its members now.
+  void Assign(const std::vector<Member>& members);
+
   // Increases with every change since the process started, so that callers can cache what they read
   // here.
   uint64_t version() const { return version_; }

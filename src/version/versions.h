@@ -41,6 +41,10 @@ class Versions {
   // Call these in an entry's transaction. `to` must be greater than agreed().
   static void Publish(mvcc::WriteTxn& txn, NodeId member, Range speaks);
   void Agree(mvcc::WriteTxn& txn, Version to);
+  // For a group other than the first, whose store has no such records: the first one has agreed.
+  void Follow(Version agreed) {
+    if (agreed > agreed_) agreed_ = agreed;
+  }
 
  private:
   const mvcc::Store& store_;

@@ -131,6 +131,7 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeRemove(std::string_view body)
   std::vector<Member> left = voters;
   std::erase_if(left, [id](const Member& m) { return m.id == id; });
   if (left.empty() || Started(left) < Quorum(left.size())) return membership::NotEnoughStarted();
+  if (Status s = options_.may_remove(id); !s.ok()) return s;
   // Removing a member that is down does not endanger the majority.
   if (!IsReachable(status, id)) return change;
   if (CountHealthy(status, voters) < 2 + (voters.size() - 1) / 2) return membership::Unhealthy();

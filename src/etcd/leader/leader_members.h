@@ -38,6 +38,8 @@ struct LeaderMembersOptions {
   // must be less than an election timeout: after that, a leader without a majority under the new
   // configuration steps down.
   env::Duration undo_after = env::milliseconds(500);
+  // Part of the strict check: whether the other groups can do without this voter.
+  std::function<Status(NodeId)> may_remove = [](NodeId) { return OkStatus(); };
 };
 
 class LeaderMembers {

@@ -11,6 +11,7 @@
 #include "src/etcd/state/guard_applier.h"
 #include "src/etcd/state/kv_applier.h"
 #include "src/etcd/state/lease_applier.h"
+#include "src/etcd/state/map_applier.h"
 #include "src/etcd/state/membership_applier.h"
 #include "src/etcd/state/version_applier.h"
 #include "src/raft/conf_change/conf_change.h"
@@ -31,15 +32,23 @@ class UnknownApplier final : public CommandApplier {
 
 Applier::Applier(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
                  auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
-                 NodeId self, size_t slice_keys)
-    : store_(store), cluster_(cluster), self_(self), slice_keys_(slice_keys) {
+                 NodeId self, size_t slice_keys, GroupId group)
+    : store_(store),
+      cluster_(cluster),
+      self_(self),
+      slice_keys_(slice_keys),
+      first_group_(group == kFirstGroup) {
   std::unique_ptr<CommandApplier> chain = std::make_unique<UnknownApplier>();
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
-  chain = std::make_unique<MembershipApplier>(cluster_, std::move(chain));
+  if (first_group_) {
+    chain = std::make_unique<MapApplier>(
+        cluster_, [this] { map_observer_(); }, std::move(chain));
+    chain = std::make_unique<MembershipApplier>(cluster_, std::move(chain));
+  }
   chain = std::make_unique<LeaseApplier>(lessor, std::move(chain));
   chain = std::make_unique<KvApplier>(lessor, std::move(chain));
   chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
-  chain = std::make_unique<VersionApplier>(versions, cluster_, std::move(chain));
+  if (first_group_) chain = std::make_unique<VersionApplier>(versions, cluster_, std::move(chain));
   chain_ = std::make_unique<GuardApplier>(directory, lessor, std::move(chain));
 }
 
@@ -55,8 +64,9 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
   if (command.empty()) [[unlikely]] {
     return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
   }
-  return End(
-      chain_->Apply(*context_, CommandKind{static_cast<uint8_t>(command[0])}, command.substr(1)));
+  const CommandKind kind{static_cast<uint8_t>(command[0])};
+  if (kind_ != nullptr) return End(kind_->Apply(*context_, kind, command.substr(1), *chain_));
+  return End(chain_->Apply(*context_, kind, command.substr(1)));
 }
 
 Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& conf,
@@ -67,7 +77,7 @@ Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& 
   context_.emplace(store_, id, HeaderBase{cluster_.id(), self_, id.term}, reply_wanted, slice_keys_,
                    answer_bytes_, stats_);
   context_->conf = &conf;
-  RemoveWhoHasLeft(conf);
+  if (first_group_) RemoveWhoHasLeft(conf);
   std::string record;
   WireWriter writer(&record);
   raft::conf_change::PutConfState(writer, conf);
@@ -120,6 +130,7 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
   } else {
     store_.Skip(context_->entry());
   }
+  if (kind_ != nullptr) kind_->Committed();
   if (!between_entries_.empty()) [[unlikely]] {
     for (env::Task& work : std::exchange(between_entries_, {})) work();
   }
@@ -141,8 +152,9 @@ void Applier::Skip(raft::EntryId id) {
 
 void Applier::Expect(std::string_view command) {
   if (command.empty() || !store_.expects()) return;
-  VisitExpectedKeys(CommandKind{static_cast<uint8_t>(command[0])}, command.substr(1),
-                    [this](std::string_view key) { store_.Expect(key); });
+  const CommandKind kind{static_cast<uint8_t>(command[0])};
+  if (kind_ != nullptr) return kind_->Expect(kind, command.substr(1));
+  VisitExpectedKeys(kind, command.substr(1), [this](std::string_view key) { store_.Expect(key); });
 }
 
 }  // namespace cairn::etcd

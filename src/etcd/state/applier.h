@@ -1,4 +1,4 @@
-// Applier: the state machine of the first group. It is a chain of small appliers on top of the
+// Applier: the state machine of a group. It is a chain of small appliers on top of the
 // store. Each applier handles its own kinds of command and passes on all others. The appliers that
 // may refuse commands (alarms, permissions) come first.
 //
@@ -126,6 +126,20 @@ class CommandApplier {
                                     std::string_view body) = 0;
 };
 
+// The state machine of a store of another kind than etcd (src/member/store_kind.h). It sees each
+// command first, and leaves those that all groups have to `common`.
+class KindApplier {
+ public:
+  virtual ~KindApplier() = default;
+  // As CommandApplier::Apply.
+  virtual Result<std::string> Apply(ApplyContext& context, CommandKind kind, std::string_view body,
+                                    CommandApplier& common) = 0;
+  // As StateMachine::Expect.
+  virtual void Expect(CommandKind /*kind*/, std::string_view /*body*/) {}
+  // The entry is applied and visible to readers. Its client has no reply yet.
+  virtual void Committed() {}
+};
+
 class GuardApplier;
 
 class Applier final : public replica::StateMachine {
@@ -135,11 +149,16 @@ class Applier final : public replica::StateMachine {
   static constexpr size_t kSliceKeys = 256;
 
   // Everything passed here must outlive the applier. `lessor` must be loaded. `self` goes into the
-  // headers of answers.
+  // headers of answers. Only the first group has commands for members, versions and the map of stores.
   Applier(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
           auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
-          NodeId self, size_t slice_keys = kSliceKeys);
+          NodeId self, size_t slice_keys = kSliceKeys, GroupId group = kFirstGroup);
   ~Applier() override;
+
+  // Call it before the first entry. `kind` must outlive the applier.
+  void SetKind(KindApplier* kind) { kind_ = kind; }
+  // Runs inside each entry that changes the map of stores. It should only note that.
+  void SetMapObserver(env::Task observer) { map_observer_ = std::move(observer); }
 
   // The observer runs once, inside Apply, for one of two reasons. Either the store could not be
   // read (with its status), or the cluster moves to a version that this program does not support.
@@ -191,6 +210,7 @@ class Applier final : public replica::StateMachine {
   membership::Cluster& cluster_;
   NodeId self_;
   const size_t slice_keys_;
+  const bool first_group_;
   size_t answer_bytes_ = kMaxAnswerBytes;
   std::optional<ApplyContext> context_;  // of the current or the last entry
   bool busy_ = false;                    // an entry is unfinished: Continue must be called
@@ -198,7 +218,9 @@ class Applier final : public replica::StateMachine {
   uint64_t tell_beyond_ = UINT64_MAX;
   env::Task growth_observer_;
   std::unique_ptr<GuardApplier> chain_;  // its first
+  KindApplier* kind_ = nullptr;
   FailureObserver failure_observer_;
+  env::Task map_observer_ = [] {};
   Status failed_;
   ApplyStats stats_;
 };

@@ -50,6 +50,7 @@ enum class CommandKind : uint8_t {
   kRoleDelete = 32,            // etcdserverpb.AuthRoleDeleteRequest
   kRoleGrantPermission = 33,   // etcdserverpb.AuthRoleGrantPermissionRequest
   kRoleRevokePermission = 34,  // etcdserverpb.AuthRoleRevokePermissionRequest
+  kStoreMap = 48,              // placement::MapCommand; came with version::kManyGroups
   kRehearsal = 127             // a put in a format that exists only in version::kRehearsal
 };
 

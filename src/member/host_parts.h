@@ -1,0 +1,33 @@
+// What the process gives to each of its groups. All of it outlives them.
+#pragma once
+
+#include <functional>
+
+#include "src/env/env.h"
+#include "src/etcd/leader/leader_members.h"
+#include "src/member/map_follower.h"
+#include "src/member/member_log.h"
+#include "src/member/member_options.h"
+
+namespace cairn::member {
+
+struct HostParts {
+  env::Executor& loop;  // the process's own, for the scopes of groups
+  env::Env env;         // its tasks and timers end with the Host
+  const HostOptions& options;
+  MemberLog& log;
+  MapFollower& map;
+  etcd::ConnectedSince connected_since;
+  std::function<void(GroupId)> check_store;  // there is a sign that the store's files are damaged
+  std::function<void(GroupId)> reopen;       // closes the group in a later turn, and opens it again
+  // The configuration in force has changed, or the group's plea has ended.
+  std::function<void(GroupId)> conf_changed;
+  std::function<void()> serving_changed;        // GroupMember::serves()
+  std::function<bool(GroupId)> has_open_calls;  // see GroupObserver
+  std::function<void(const Status& why)> halt;  // ends the replicas of all groups at once
+  std::function<void()> restart;                // HostOptions::restart, in a later turn
+
+  bool Reaches(NodeId id) const { return id == options.self || connected_since(id).has_value(); }
+};
+
+}  // namespace cairn::member

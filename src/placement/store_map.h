@@ -1,0 +1,103 @@
+// The map of stores: which stores a cluster has beside the default one, and where their copies are.
+// It is part of the first group's state. docs/groups.md explains it, and docs/formats/groups.md has
+// the bytes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/base/wire.h"
+#include "src/raft/types.h"
+
+namespace cairn::placement {
+
+// The store of the first group. It is not in the map.
+inline constexpr std::string_view kDefaultStore = "default";
+inline constexpr std::string_view kEtcdKind = "etcd";
+inline constexpr uint32_t kDefaultCopies = 3;
+// As a number of copies: one on each member that votes and holds data.
+inline constexpr uint32_t kEverywhere = 0;
+
+// The voters of a group.
+struct Placement {
+  std::vector<NodeId> members = {};  // those with data; sorted
+  NodeId witness = kNobody;
+
+  bool Has(NodeId member) const;  // with data
+  size_t voters() const { return members.size() + (witness == kNobody ? 0 : 1); }
+  friend bool operator==(const Placement&, const Placement&) = default;
+};
+
+raft::ConfState ConfOf(const Placement& placement);
+
+struct StoreRecord {
+  // These never change. No other store ever gets the same group, not even one of the same name.
+  GroupId group = {};
+  std::string name = {};
+  std::string kind = {};
+  Placement first = {};  // the group's first configuration
+  uint64_t seed = 0;     // not 0: its only first member had prepared a state under this number
+
+  int64_t quota_bytes = 0;  // 0: each member's --quota-backend-bytes; negative: no limit
+  // The controller keeps this many copies, as far as the cluster has members.
+  uint32_t copies = kDefaultCopies;
+  Placement wanted = {};
+  uint64_t generation = 1;  // rises whenever `copies` and `wanted` are set
+  // The members with data that the group's configuration may name; sorted. A wanted member enters
+  // when it has announced its copy. The others leave when the move ends.
+  std::vector<NodeId> holders = {};
+  // During a move: the group has at least this many voters. Otherwise 0.
+  uint32_t least_voters = 0;
+
+  bool moving() const { return least_voters != 0; }
+  bool IsHolder(NodeId member) const;
+  // Whether this member must keep a copy with data.
+  bool HasCopyOn(NodeId member) const { return wanted.Has(member) || IsHolder(member); }
+  friend bool operator==(const StoreRecord&, const StoreRecord&) = default;
+};
+
+// The map at one moment.
+class StoreMap {
+ public:
+  StoreMap() = default;
+  StoreMap(uint64_t version, GroupId last_group) : version_(version), last_group_(last_group) {}
+  // False: the name or the group is there already.
+  bool Add(StoreRecord record);
+
+  // Counts the changes. 0: the cluster has never had a second store.
+  uint64_t version() const { return version_; }
+  // The newest group. A group up to here that the map lacks was removed for good.
+  GroupId last_group() const { return last_group_; }
+
+  const std::map<GroupId, StoreRecord>& all() const { return stores_; }
+  // Null: there is no such store.
+  const StoreRecord* Find(GroupId group) const;
+  const StoreRecord* Find(std::string_view name) const;
+
+ private:
+  uint64_t version_ = 0;
+  GroupId last_group_ = kFirstGroup;
+  std::map<GroupId, StoreRecord> stores_;
+  std::map<std::string, GroupId, std::less<>> names_;
+};
+
+// A name must be usable as a label of a host name. InvalidArgument says what is wrong.
+Status CheckName(std::string_view name);
+
+// The readers return nothing if the bytes are malformed.
+void PutPlacement(WireWriter& writer, const Placement& placement);
+std::optional<Placement> ReadPlacement(WireReader& reader);
+std::string EncodeRecord(const StoreRecord& record);
+std::optional<StoreRecord> DecodeRecord(std::string_view bytes);
+std::string EncodeMap(const StoreMap& map);
+std::optional<StoreMap> DecodeMap(std::string_view bytes);
+
+}  // namespace cairn::placement
