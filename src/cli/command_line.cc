@@ -9,9 +9,11 @@
 #include <utility>
 
 #include "src/base/text.h"
+#include "src/cli/import_command.h"
 #include "src/cli/status_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/flags.h"
+#include "src/config/zoo_cfg.h"
 #include "src/etcd/api/version.h"
 #include "src/member/log_folder.h"
 
@@ -38,6 +40,8 @@ constexpr std::string_view kUsage =
     "                   make a member of a new cluster from a backup, of cairn or of etcd\n"
     "  migrate --from ENDPOINTS [flags]\n"
     "                   make a member of a new cluster from a running etcd\n"
+    "  import-zookeeper SOURCE --to TARGET [flags]\n"
+    "                   copy the nodes of a running ZooKeeper into a running cluster\n"
     "  config [flags]   check the settings that `server` would read (flags, environment, file)\n"
     "                   and print them as one configuration file\n"
     "  help COMMAND     the flags of a command\n"
@@ -125,6 +129,7 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "recover") return Print(kRecoverUsage);
   if (topic == "restore") return Print(RestoreUsage());
   if (topic == "migrate") return Print(MigrateUsage());
+  if (topic == "import-zookeeper") return Print(ImportUsage());
   if (topic.empty() || topic == "help" || topic == "version") return Print(kUsage);
   return Status(StatusCode::kInvalidArgument,
                 "there is no help on " + Quoted(topic) + "; see `cairn help`");
@@ -212,6 +217,8 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   if (!path.empty() && given.given.size() > 1) {
     values->warnings.push_back("--config-file is given, so these are ignored: " + Hidden(given));
   }
+  const auto read = [&files](const std::string& name) { return ReadWholeFile(files, name); };
+  if (Status s = config::AddZooCfg(read, &*values); !s.ok()) return s;
   auto config = config::MakeConfig(*values);
   if (!config.ok()) return config.status();
   const auto is_new = config::DataDir::IsNew(files, *config);
@@ -227,6 +234,7 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   } else {
     WarnOfBeginning(*values, &*config);
   }
+  if (Status s = config::ReadSaslUsers(*values, read, &config->zookeeper); !s.ok()) return s;
   return Settings{*std::move(values), *std::move(config)};
 }
 
@@ -362,6 +370,10 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     if (!flags.ok()) return flags.status();
     request.migrate = *std::move(flags);
     return request;
+  }
+  if (command == "import-zookeeper") {
+    if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
+    return Request{Action::kImport, "", {}, {}};
   }
   if (command == "version" || command == "--version" || command == "-version")
     return Print(kVersion);

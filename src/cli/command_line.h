@@ -13,7 +13,16 @@
 
 namespace cairn::cli {
 
-enum class Action : uint8_t { kPrint, kServe, kStatus, kVerify, kRecover, kRestore, kMigrate };
+enum class Action : uint8_t {
+  kPrint,
+  kServe,
+  kStatus,
+  kVerify,
+  kRecover,
+  kRestore,
+  kMigrate,
+  kImport
+};
 
 // Flags for a member's folder while no member runs in it.
 struct FolderFlags {

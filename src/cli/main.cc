@@ -20,6 +20,7 @@
 
 #include "src/base/log.h"
 #include "src/cli/command_line.h"
+#include "src/cli/import_command.h"
 #include "src/cli/status_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/descriptors.h"
@@ -394,6 +395,12 @@ int Migrate(const config::Config& config, const MigrateFlags& flags) {
   return 0;
 }
 
+int Import(std::span<const std::string> flags, std::span<const std::string> environment) {
+  const Status status = RunImport(flags, environment, Say);
+  const bool mistake = status.code() == StatusCode::kInvalidArgument;
+  return status.ok() ? 0 : Complain(status.message(), mistake ? kBadCommandLine : kCannotStart);
+}
+
 // Compares resolved paths, so that spelling and links do not matter.
 Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
   if (wal_dir.empty()) return OkStatus();
@@ -424,6 +431,8 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   if (migrate) return Migrate(request->config, request->migrate);
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
+  if (request->action == Action::kImport)
+    return Import(std::span(arguments).subspan(2), environment);
   std::fputs(request->text.c_str(), stdout);
   return 0;
 }

@@ -12,6 +12,7 @@
 #include "src/base/types.h"
 #include "src/config/flags.h"
 #include "src/config/log_flags.h"
+#include "src/config/zookeeper_flags.h"
 #include "src/env/time.h"
 #include "src/etcd/leader/auto_compaction.h"
 #include "src/membership/member.h"
@@ -105,6 +106,7 @@ struct Config {
   env::Duration watch_progress_interval{0};  // at least 100 ms
 
   LogConfig log;
+  ZooKeeperConfig zookeeper;
 
   tls::Settings client_tls;
   tls::Settings peer_tls;

@@ -255,6 +255,7 @@ std::string FlagHelp() {
   section("TLS between members:", FlagTopic::kPeerTls);
   section("Users:", FlagTopic::kUsers);
   section("Log and metrics:", FlagTopic::kLog);
+  section("ZooKeeper's protocol:", FlagTopic::kZooKeeper);
   section("Accepted for compatibility, with a warning and without effect:", FlagTopic::kNoEffect);
   return text;
 }

@@ -38,6 +38,7 @@ enum class FlagTopic : uint8_t {
   kPeerTls,
   kUsers,
   kLog,
+  kZooKeeper,
   kNoEffect,  // accepted, with a warning that it has no effect here
 };
 

@@ -8,13 +8,12 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/config/flag_reader.h"
 #include "src/config/values.h"
 #include "src/tls/ciphers.h"
 
 namespace cairn::config {
 namespace {
-
-using Urls = std::vector<membership::Url>;
 
 constexpr int64_t kMostYears = 100;
 

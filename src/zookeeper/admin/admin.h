@@ -1,0 +1,38 @@
+// Four-letter words and admin pages, in ZooKeeper's own formats, because tools parse them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "src/zookeeper/admin/settings.h"
+#include "src/zookeeper/api/facts.h"
+#include "src/zookeeper/api/options.h"
+
+namespace cairn::http {
+class Server;
+}
+
+namespace cairn::zookeeper {
+
+// What the process knows besides the front end's facts.
+struct Admin {
+  AdminSettings settings;
+  Options options;
+  std::function<uint64_t()> log_bytes;  // of the Raft log on disk
+};
+
+// Empty if there is no such word.
+std::string AnswerWord(std::string_view word, const Admin& admin, Facts& facts);
+
+struct AdminPage {
+  int status = 200;
+  std::string json;
+};
+// `name` is what follows "/commands/". An empty one lists the pages.
+AdminPage MakeAdminPage(std::string_view name, const Admin& admin, Facts& facts);
+// `admin` and `facts` must outlive the server.
+void ServeAdminPages(http::Server& server, const Admin& admin, Facts& facts);
+
+}  // namespace cairn::zookeeper
