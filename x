@@ -31,6 +31,7 @@ help() {
 usage: ./x COMMAND
 
   run [options]      start three members here, show their state once a second; Ctrl-C stops them
+  run --zookeeper    the same, and the members also speak ZooKeeper's protocol
   run --restart m1   start a killed member again, from another terminal
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
   package            make Debian packages, the portable binary and a container recipe, in build/packages
@@ -41,7 +42,7 @@ usage: ./x COMMAND
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
   model [options]    search small worlds of the core exhaustively (./x model --help)
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
-  bench [options]    measure beside Debian's etcd, or beside an older build (./x bench --help)
+  bench [options]    measure beside Debian's etcd or ZooKeeper, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
@@ -228,7 +229,7 @@ cmd_run() {
   exec python3 -B tools/run_cluster.py --binary build/release/cairn "$@"
 }
 
-# npm's etcd3 in build/node, as its lock file says; nothing happens when that is there already.
+# npm's clients in build/node, as their lock file says; nothing happens when they are there already.
 node_client() {
   # Node may be there from elsewhere than Debian, whose package it then shuts out.
   if ! command -v node >/dev/null 2>&1 || ! command -v npm >/dev/null 2>&1; then
@@ -236,7 +237,7 @@ node_client() {
   fi
   lock=tests/integration/node/package-lock.json
   if ! cmp -s "$lock" build/node/installed.json; then
-    say "installing npm's etcd3 into build/node"
+    say "installing npm's clients into build/node"
     mkdir -p build/node
     cp tests/integration/node/package.json "$lock" build/node/
     if (cd build/node && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error >&2); then
@@ -295,7 +296,7 @@ cmd_test() {
   if [ -n "$scripts" ]; then
     # shellcheck disable=SC2046,SC2086
     packages $CLIENT_PACKAGES $(test_packages $scripts)
-    case "$scripts" in *node_etcd3_test.py*) node_client ;; esac
+    case "$scripts" in *node_etcd3_test.py* | *zookeeper_clients_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
     build release cairn $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
@@ -335,6 +336,7 @@ cmd_mutations() {
 cmd_bench() {
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
+  case " $* " in *" --zookeeper "*) packages zookeeper ;; esac
   build release cairn cairn-load cairn-http-echo
   exec python3 -B bench/compare.py "$@"
 }

@@ -8,6 +8,7 @@ too, and makes the command fail.
 With --against two binaries of Cairn take turns instead, and what is compared is the CPU that an operation costs.
 With --secure both have TLS and users, and Cairn is also measured without them.
 With --stores Cairn runs alone, with many named stores.
+With --zookeeper Cairn speaks ZooKeeper's protocol, beside Debian's ZooKeeper.
 """
 
 import argparse
@@ -24,7 +25,7 @@ from typing import Sequence
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
-from bench.suite import against, report, secure, selfcheck, shapes, steady, stores
+from bench.suite import against, report, secure, selfcheck, shapes, steady, stores, zookeeper
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 from bench.suite.loading import Figures
@@ -49,6 +50,9 @@ def parser() -> argparse.ArgumentParser:
                         help=f"many named stores, in the shapes {', '.join(stores.SHAPES)}; status 1 if a goal is "
                         "missed")
     result.add_argument("--restart-stores", type=int, default=1000, help="of stores-restart (default 1,000)")
+    result.add_argument("--zookeeper", action="store_true",
+                        help="compare with ZooKeeper, in these shapes: " + ", ".join(zookeeper.GROUPS[0].shapes) +
+                        "; status 1 if a goal is missed")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
@@ -87,18 +91,24 @@ def options_of(arguments: Sequence[str]) -> argparse.Namespace:
         result.set_defaults(**secure.DEFAULTS)
     if first.stores:
         result.set_defaults(**stores.DEFAULTS)
+    if first.zookeeper:
+        if first.against or first.secure or first.stores:
+            result.error("--zookeeper cannot be combined with --against, --secure or --stores")
+        result.set_defaults(**zookeeper.DEFAULTS)
     if first.quick:
         result.set_defaults(**QUICK)
     options = result.parse_args(arguments)
     try:
-        options.plan = stores.chosen(options.shapes) if options.stores else shapes.chosen(options.shapes)
+        groups = zookeeper.GROUPS if options.zookeeper else shapes.GROUPS
+        options.plan = stores.chosen(options.shapes) if options.stores else shapes.chosen(options.shapes, groups)
     except ValueError as error:
         result.error(str(error))
-    commands = {"etcd": ["etcd"], "cairn": [str(options.cairn.resolve()), "server"]}
+    theirs = {zookeeper.THEIRS: zookeeper.COMMAND} if options.zookeeper else {"etcd": ["etcd"]}
+    commands = {**theirs, "cairn": [str(options.cairn.resolve()), "server"]}
     options.chosen_systems = []
     for name in options.systems.split(","):
         if name not in commands:
-            result.error(f"no system {name}: etcd or cairn")
+            result.error(f"no system {name}: {' or '.join(commands)}")
         options.chosen_systems.append(System(name, commands[name]))
     needed = [options.load, options.echo] if options.self_check else [options.load, options.cairn]
     for file in needed:
@@ -183,8 +193,12 @@ def main(arguments: Sequence[str]) -> int:
             options.chosen_systems = stack.enter_context(against.systems(options.cairn, options.against, options.disk))
         if options.secure:
             options.plan = stack.enter_context(secure.Clusters()).plan()
+        if options.zookeeper:
+            binaries = {zookeeper.THEIRS: pathlib.Path("java"), zookeeper.OURS: options.cairn}
         base, ours = binaries
         facts = report.machine(ROOT, binaries)
+        if options.zookeeper:
+            facts[base] = f"{zookeeper.version()} on {facts[base]}"
         free_gb = shutil.disk_usage(options.disk).free / 1e9
         minutes = shapes.total_seconds(options.plan, options, len(options.chosen_systems)) / 60
         print(f"about {minutes:.0f} minutes; {facts['cores']} x {facts['cpu']}, load {facts['load_before']}, "
@@ -195,6 +209,9 @@ def main(arguments: Sequence[str]) -> int:
     comparison = against if options.against else secure if options.secure else stores if options.stores else None
     verdicts = comparison.judge(results.runs) if comparison else []
     table = comparison.table(verdicts) if comparison else report.table(medians, base, ours)
+    if options.zookeeper:
+        verdicts = zookeeper.judge(results.runs)
+        table += f"\n\n{zookeeper.table(verdicts)}"
     print(f"\n{table}\n\nin {(time.monotonic() - began) / 60:.1f} minutes")
     for note in results.notes:
         print(f"note: {note}")

@@ -25,6 +25,7 @@ from listener import Listener, find_listener
 
 CLIENT_PORTS = [2379, 22379, 32379]
 PEER_PORTS = [2380, 22380, 32380]
+ZOOKEEPER_PORTS = [2181, 22181, 32181]
 NAMES = ["m1", "m2", "m3"]
 DEFAULT_DATA = pathlib.Path("data")
 HTTP_TIMEOUT_S = 1.0
@@ -56,7 +57,7 @@ class State:
 
 
 class Member:
-    def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path) -> None:
+    def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path, zookeeper: bool = False) -> None:
         self.name = NAMES[index]
         self.client = f"127.0.0.1:{CLIENT_PORTS[index]}"
         self.peer = f"127.0.0.1:{PEER_PORTS[index]}"
@@ -71,6 +72,10 @@ class Member:
             f"--listen-peer-urls=http://{self.peer}", f"--initial-advertise-peer-urls=http://{self.peer}",
             f"--initial-cluster={cluster}",
         ]
+        self.zookeeper = f"127.0.0.1:{ZOOKEEPER_PORTS[index]}" if zookeeper else ""
+        if zookeeper:
+            self.ports.append(ZOOKEEPER_PORTS[index])
+            self.command += [f"--listen-zookeeper-urls={self.zookeeper}", "--zookeeper-words=*"]
         self.process: subprocess.Popen[bytes] | None = None
         self.was_up = False
         self.log_start = 0  # where the log of this run starts
@@ -403,13 +408,14 @@ def etcdctl_agrees(endpoints: str, screen: Screen) -> None:
 def welcome(members: list[Member], endpoints: str, data: pathlib.Path) -> str:
     """Fits on a terminal of 80x24 together with the status line. The next command for the user comes last."""
     client = "" if shutil.which("etcdctl") else "etcdctl is not installed. As root: apt-get install etcd-client\n"
+    zookeeper = f"ZooKeeper: zkCli.sh -server {','.join(m.zookeeper for m in members)}\n"
     victim = members[0]
     assert victim.process is not None
     return f"""
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
 Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metrics
-
+{zookeeper if victim.zookeeper else ""}
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}
   {restart_command(victim.name, data)}
@@ -486,6 +492,8 @@ def parse(arguments: collections.abc.Sequence[str] | None = None) -> argparse.Na
     parser.add_argument("--restart", metavar="MEMBER", choices=NAMES,
                         help="start a killed member (m1, m2 or m3) again while ./x run goes on in another terminal; "
                              "a member that runs is stopped first")
+    parser.add_argument("--zookeeper", action="store_true",
+                        help="also speak ZooKeeper's protocol, on the ports " + ", ".join(map(str, ZOOKEEPER_PORTS)))
     # For ./x run, which only compiles if the members can then start.
     parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_args(arguments)
@@ -495,7 +503,7 @@ def main() -> int:
     options = parse()
     screen = Screen()
     folder = ClusterFolder(options.data)
-    members = [Member(i, options.binary, options.data) for i in range(len(NAMES))]
+    members = [Member(i, options.binary, options.data, options.zookeeper) for i in range(len(NAMES))]
     if options.check:
         refuse_if_busy(members, folder)
         return 0

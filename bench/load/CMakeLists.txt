@@ -1,4 +1,5 @@
-cairn_library(load SOURCES calls.cc link.cc load.cc login.cc process_times.cc report.cc watches.cc DEPS cairn_http)
+cairn_library(load SOURCES calls.cc link.cc load.cc login.cc process_times.cc report.cc watches.cc znodes.cc
+  DEPS cairn_http cairn_zookeeper_client)
 add_executable(cairn-load main.cc options.cc)
 # With the allocator of the product.
 find_library(JEMALLOC jemalloc REQUIRED)

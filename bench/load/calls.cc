@@ -298,7 +298,10 @@ void Calls::Issue(Link& link, uint32_t s, env::Time since) {
       break;
     case Workload::kWatch:
     case Workload::kIdleWatch:
-      CHECK(false, "watches are a load of their own");
+    case Workload::kZnodeCreate:
+    case Workload::kZnodeSet:
+    case Workload::kZnodeGet:
+      CHECK(false, "watches and znodes are loads of their own");
   }
 }
 

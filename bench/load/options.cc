@@ -105,7 +105,7 @@ void ReadBody(const std::string& file, Options& o) {
 
 Options ParseCommandLine(int argc, char** argv) {
   Options o;
-  CLI::App app("Load for any etcd v3 endpoint: rates and latencies.");
+  CLI::App app("Load for any etcd v3 or ZooKeeper endpoint: rates and latencies.");
   app.require_subcommand(1);
   app.fallthrough();
   std::string endpoints, user, body_file;
@@ -129,6 +129,9 @@ Options ParseCommandLine(int argc, char** argv) {
   CLI::App* call = add("call", "any unary method with one body", Workload::kCall);
   CLI::App* watch = add("watch", "one put to many watchers; counts events", Workload::kWatch);
   CLI::App* idle = add("watch-idle", "watches that nothing happens to", Workload::kIdleWatch);
+  add("zk-create", "ZooKeeper's create of a new node", Workload::kZnodeCreate);
+  add("zk-set", "ZooKeeper's setData of a node from --preload", Workload::kZnodeSet);
+  add("zk-get", "ZooKeeper's getData of a node from --preload", Workload::kZnodeGet);
 
   for (CLI::App* reads : {range, mixed}) {
     reads->add_flag("--serializable", o.serializable,

@@ -20,6 +20,10 @@ enum class Workload {
   kCall,       // any unary method with a fixed body, like h2load
   kWatch,      // one key with puts and many watchers
   kIdleWatch,  // watches of keys that never change
+  // In ZooKeeper's protocol.
+  kZnodeCreate,
+  kZnodeSet,
+  kZnodeGet,
 };
 
 enum class Distribution { kUniform, kZipf, kHot };

@@ -37,14 +37,15 @@ GROUPS = [
 ALL = [shape for group in GROUPS for shape in group.shapes]
 
 
-def chosen(text: str) -> Plan:
+def chosen(text: str, groups: Sequence[Group] = GROUPS) -> Plan:
     """ValueError names what does not exist. "" is the default, "all" everything."""
     names = [name for name in text.split(",") if name]
-    unknown = [name for name in names if name not in ALL and name != "all"]
+    known = [shape for group in groups for shape in group.shapes]
+    unknown = [name for name in names if name not in known and name != "all"]
     if unknown:
-        raise ValueError(f"no shape {', '.join(unknown)}; there are {', '.join(ALL)}")
+        raise ValueError(f"no shape {', '.join(unknown)}; there are {', '.join(known)}")
     result = []
-    for group in GROUPS:
+    for group in groups:
         wanted = [s for s in group.shapes if "all" in names or s in names or (not names and group.by_default)]
         if wanted:
             result.append((group, wanted))

@@ -1,0 +1,116 @@
+"""ZooKeeper's protocol: Cairn beside Debian's ZooKeeper, with the same load generator.
+
+One cluster of each system serves all shapes of a round. It is filled, its memory is measured, and reads come first.
+ZooKeeper runs with the heap that its own start script gives it. Its reads may be stale; Cairn's are linearizable.
+"""
+
+import pathlib
+import socket
+from dataclasses import dataclass
+from typing import Sequence
+
+from . import report, shapes, steady
+from .context import Context, Outcomes
+from .errors import ShapeFailed
+from .loading import Figures
+from .processes import Cluster, Member, first_number, free_ports
+
+THEIRS, OURS = "zookeeper", "cairn"
+JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
+# Java compiles its code during the warm-up.
+DEFAULTS = {"warmup": 5.0, "systems": f"{THEIRS},{OURS}"}
+COMMAND = ["java", "-Xmx1000m", "-cp", str(JAR), "org.apache.zookeeper.server.quorum.QuorumPeerMain"]
+VALUE = "--value-size=100"
+# Name: the generator's workload, and how many of the nodes it uses at most.
+LOADS = {"get-64x8": ("zk-get", None), "get-64x8-10k": ("zk-get", 10_000), "set-64x8": ("zk-set", None),
+         "set-64x8-10k": ("zk-set", 10_000), "create-64x8": ("zk-create", None)}
+# Shape, figure, and the bound for Cairn's figure divided by ZooKeeper's.
+GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("set-64x8", "rate", 4.0),
+         ("set-64x8", "cpu_us_per_op", 0.2), ("get-64x8", "rate", 4.0), ("memory", "rss_mb", 1 / 3)]
+
+
+def version() -> str:
+    return JAR.resolve().stem.replace("-", " ")
+
+
+class Server(Member):
+    """A member whose `client` address speaks ZooKeeper's protocol."""
+
+    def nodes(self) -> int:
+        """0 while it does not serve."""
+        host, port = self.client.split(":")
+        try:
+            with socket.create_connection((host, int(port)), timeout=5) as connection:
+                connection.sendall(b"srvr")
+                return first_number(connection.makefile().read(), "Node count:")
+        except OSError:
+            return 0
+
+    def healthy(self) -> bool:
+        return self.nodes() > 0
+
+
+class Ensemble(Cluster):
+    def make_member(self, number: int, size: int, *flags: str) -> Member:
+        last_port = int(self.addresses[-1][1].split(":")[1])
+        address = f"127.0.0.1:{free_ports(size, last_port + 1)[number]}"
+        member = super().make_member(number, size, f"--listen-zookeeper-urls={address}", *flags)
+        command = member.command if self.system.name == OURS else [*COMMAND, self.write_zoo_cfg(number, address)]
+        return Server(member.name, command, address, member.peer, self.folder)
+
+    def write_zoo_cfg(self, number: int, address: str) -> str:
+        folder = self.folder / f"m{number}.data"
+        folder.mkdir()
+        (folder / "myid").write_text(f"{number + 1}\n")
+        host, port = address.split(":")
+        lines = ["tickTime=2000", "initLimit=10", "syncLimit=10", "admin.enableServer=false", f"dataDir={folder}",
+                 f"clientPortAddress={host}", f"clientPort={port}"]
+        for i, (election, peer) in enumerate(self.addresses[:self.SIZE]):
+            lines.append(f"server.{i + 1}={peer}:{election.split(':')[1]}")
+        (folder / "zoo.cfg").write_text("\n".join(lines) + "\n")
+        return str(folder / "zoo.cfg")
+
+
+def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
+    options = context.options
+    with Ensemble(context.system, options.disk, options.ports) as cluster:
+        context.load(cluster, ["zk-set", "--connections=3", "--total=100", f"--preload={options.keys}",
+                               f"--keys={options.keys}", VALUE], extra_s=options.preload_timeout)
+        cluster.wait(lambda: all(isinstance(m, Server) and m.nodes() > options.keys for m in cluster.members), "filled")
+        cluster.settle()
+        for shape in wanted:
+            if shape == "memory":
+                yield shape, {"rss_mb": sum(cluster.rss_bytes()) / cluster.SIZE / 1e6}
+                continue
+            workload, most = LOADS[shape]
+            keys = min(options.keys, most or options.keys)
+            try:
+                yield shape, steady.measure_one(
+                    context, cluster, [workload, "--connections=64", "--streams=8", f"--keys={keys}", VALUE])
+            except ShapeFailed as failure:
+                yield shape, failure
+
+
+GROUPS = [shapes.Group(("memory", *LOADS), measure, steady.seconds, True, True)]
+
+
+@dataclass(frozen=True)
+class Verdict:
+    text: str
+    failed: bool
+
+
+def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
+    """Of the goals that were measured on both systems."""
+    medians = report.medians_of(runs)
+    verdicts = []
+    for shape, figure, bound in GOALS:
+        if len(medians.get(shape, {})) == 2:
+            ratio = medians[shape][OURS][figure] / medians[shape][THEIRS][figure]
+            verdicts.append(Verdict(f"{shape}, {figure}: {ratio:.2f} of ZooKeeper's; the goal is {bound:.2f}",
+                                    ratio < bound if figure == "rate" else ratio > bound))
+    return verdicts
+
+
+def table(verdicts: list[Verdict]) -> str:
+    return "\n".join(f"{'MISSED' if verdict.failed else 'ok':<8}{verdict.text}" for verdict in verdicts)
