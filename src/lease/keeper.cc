@@ -73,11 +73,17 @@ void Keeper::End() {
   waiting_.clear();  // They get no answer and ask the next leader.
 }
 
+void Keeper::ScheduleTick() {
+  tick_timer_ = executor_.Schedule(executor_.Now() + options_.tick, [this] { OnTick(); });
+}
+
 void Keeper::OnTick() {
   const Time now = executor_.Now();
-  tick_timer_ = executor_.Schedule(now + options_.tick, [this] { OnTick(); });
   keys_since_tick_ = 0;
   held_up_ = HeldUp();
+  tick_timer_ = {};
+  // A store without leases has no timer, because a process may have a thousand such stores.
+  if (lessor_.count() > 0 || held_up_ || !failed_.empty()) ScheduleTick();
   if (held_up_) return;
   for (size_t i = 0; i < shards_.size(); ++i) {
     Shard& shard = shards_[i];
@@ -181,6 +187,10 @@ void Keeper::ArmShard(size_t number) {
 
 void Keeper::OnGranted(int64_t id, int64_t ttl) {
   if (!term_.has_value()) return;
+  if (tick_timer_ == env::TimerId()) {
+    last_tick_ = executor_.Now();
+    ScheduleTick();
+  }
   Shard& shard = ShardFor(id);
   Timer& timer = shard.timers[id];
   // The start time of this turn would be too early: the client may have sent the request after it.

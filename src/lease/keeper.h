@@ -176,6 +176,7 @@ class Keeper final : private LessorObserver {
 
   void Begin(Term term);
   void End();
+  void ScheduleTick();
   void OnTick();
   bool HeldUp();
   // Does a slice of the pending work.
