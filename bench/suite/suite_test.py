@@ -14,7 +14,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
 from bench import compare
-from bench.suite import against, loading, noise, processes, report, secure, shapes, steady
+from bench.suite import against, loading, noise, processes, report, secure, shapes, steady, stores
 from bench.suite.errors import ShapeFailed, Skipped
 
 
@@ -204,6 +204,19 @@ class Against(unittest.TestCase):
         rounds = ["".join(order[at:at + 3]) for at in range(0, 18, 3)]
         self.assertEqual(len(set(rounds)), 6)
         self.assertEqual({"".join(sorted(each)) for each in rounds}, {"cno"})
+
+
+class Stores(unittest.TestCase):
+    def test_goals_of_the_measured_shapes_are_judged(self):
+        loaded = {"one_rate": 1000, "many_rate": 940, "rate_ratio": 0.94, "one_syncs": 9, "many_syncs": 9,
+                  "syncs_ratio": 1}
+        verdicts = stores.judge({stores.IDLE: {"cairn": []}, stores.LOADED: {"cairn": [loaded]},
+                                 stores.RESTART: {"cairn": [{"first_s": 2.1, "all_s": 30}]}})
+        self.assertEqual([v.line.figure for v in verdicts if v.failed], ["first_s", "rate_ratio"])
+        self.assertEqual(stores.table(verdicts).count("MISSED"), 2)
+
+    def test_an_unknown_shape_is_refused(self):
+        self.assertRaisesRegex(ValueError, "stores-idle", stores.chosen, "put-64x8")
 
 
 class Secure(unittest.TestCase):

@@ -82,6 +82,8 @@ void RawNode::LimitCache(size_t bytes) {
 
 size_t RawNode::cache_bytes() const { return core_->log.cache_bytes(); }
 
+void RawNode::LimitUncommitted(size_t bytes) { core_->config.max_uncommitted_bytes = bytes; }
+
 NodeStatus RawNode::status() const { return core_->status(); }
 Role RawNode::role() const { return core_->role_kind(); }
 Term RawNode::term() const { return core_->term; }

@@ -382,6 +382,8 @@ class RawNode {
   // Replaces Config::max_cache_bytes, for nodes that share their memory.
   void LimitCache(size_t bytes);
   size_t cache_bytes() const;
+  // Replaces Config::max_uncommitted_bytes, for nodes that share a disk and connections.
+  void LimitUncommitted(size_t bytes);
 
   NodeStatus status() const;
   // Parts of status() that are cheap enough for the hot path.

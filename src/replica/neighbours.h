@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <utility>
 
 #include "src/base/tally.h"
+#include "src/base/types.h"
 #include "src/env/time.h"
 
 namespace cairn::replica {
@@ -22,6 +24,9 @@ class Neighbours {
   size_t replicas_ = 0;
   size_t pending_bytes_ = 0;
   size_t cached_bytes_ = 0;
+  GroupId last_writer_;
+  // Until then the last writer counts as busy, and so does the group that wrote before it.
+  env::Time last_busy_until_, other_busy_until_;
 };
 
 // One replica among them.
@@ -47,7 +52,19 @@ class Neighbour {
     return share;
   }
 
+  void NoteWrite(GroupId group, env::Time now) {
+    if (std::exchange(all_.last_writer_, group) != group)
+      all_.other_busy_until_ = all_.last_busy_until_;
+    all_.last_busy_until_ = now + kBusyAfterWrite;
+  }
+  // Whether another group has appended entries lately.
+  bool OthersWrite(GroupId group, env::Time now) const {
+    return now < (all_.last_writer_ == group ? all_.other_busy_until_ : all_.last_busy_until_);
+  }
+
  private:
+  static constexpr env::Duration kBusyAfterWrite = env::seconds(1);
+
   // Half of what the others leave. So however many are busy, a quiet one still finds room.
   size_t ShareOf(const Tally& used, size_t limit) const {
     return alone() ? limit : (limit - std::min(limit, used.all() - used.own())) / 2;

@@ -117,6 +117,26 @@ TEST_F(NeighboursTest, BusyGroupsLeaveRoomForTheCommandsOfAQuietOne) {
   EXPECT_TRUE(quiet.replica->HasRoomFor(1000));
 }
 
+TEST_F(NeighboursTest, AGroupWritesInSlicesOnlyWhileAnotherWrites) {
+  options.inline_sync_bytes = 0;
+  Reopen();
+  Group& quiet = Add();
+  Group& busy = Add();
+  const auto appended_at_once = [&] {
+    const LogIndex before = busy.machine.applied().index;
+    for (int i = 0; i < 60; ++i) Propose(busy, 30'000);
+    loop.Turn();
+    const uint64_t appended = busy.replica->status().last_index - before;
+    loop.Settle();
+    EXPECT_EQ(busy.machine.applied().index, before + 60);
+    return appended;
+  };
+  loop.Pass(seconds(2));
+  EXPECT_EQ(appended_at_once(), 60u);
+  Propose(quiet, 1);
+  EXPECT_LE(appended_at_once(), 35u);
+}
+
 TEST_F(NeighboursTest, EntriesForAnAbsentMemberShareOneCache) {
   settings.conf.learners = {kOther};
   settings.raft.max_cache_bytes = 20'000;

@@ -1,6 +1,7 @@
 // A turn of a replica, in the order that safety depends on.
 #include "src/replica/replica.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/log.h"
@@ -21,6 +22,9 @@ constexpr uint64_t kTicksBetweenCuts = 10;
 constexpr uint64_t kHeartbeatsBetweenQuestions = 5;
 // A dozing replica's timeouts may be off by a heartbeat, so an election timeout must have this many.
 constexpr int kHeartbeatsToDoze = 5;
+// While other groups write too, a leader has at most this much uncommitted. Their entries would
+// wait behind it, in the log and in the connections. Its further commands wait in its own queue.
+constexpr size_t kSliceBytes = 1 << 20;
 
 }  // namespace
 
@@ -31,6 +35,9 @@ void ReplicaImpl::RunTurn() {
   // peer.
   clock_.Tell();
   if (commands_.count() > 0) Wake();
+  const size_t most = options_.raft.max_uncommitted_bytes;
+  const bool crowded = neighbour_.OthersWrite(options_.group, executor_.Now());
+  node_.LimitUncommitted(crowded ? std::min(most, kSliceBytes) : most);
   room_.Share([this] { return commands_.Submit(); }, [this] { return forwarded_.Submit(); });
   SubmitQueries();
   reads_.Submit();
@@ -117,6 +124,7 @@ void ReplicaImpl::Write(raft::Persist persist) {
       machine_.Expect(CommandOf(entry.data.view()));
     }
   }
+  if (!persist.entries.empty()) neighbour_.NoteWrite(options_.group, executor_.Now());
   wal::Write write{options_.group, persist.hard_state,
                    std::vector<raft::Entry>(persist.entries.begin(), persist.entries.end()),
                    persist.must_sync, persist.reset};
