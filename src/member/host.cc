@@ -21,11 +21,20 @@ namespace {
 // One that first dials after this time more likely belongs to a leftover cluster.
 constexpr env::Duration kBeginning = env::seconds(60);
 
+MemberOptions WithShared(MemberOptions options, mvcc::MemoryBudget& budget,
+                         replica::Neighbours& neighbours) {
+  options.store.budget = &budget;
+  options.replica.neighbours = &neighbours;
+  return options;
+}
+
 }  // namespace
 
 Host::Host(env::Env env, MemberOptions options)
     : env_(env),
-      options_(std::move(options)),
+      budget_(env.executor, options.store),
+      neighbours_(env.executor.Now()),
+      options_(WithShared(std::move(options), budget_, neighbours_)),
       began_(env.executor.Now()),
       scope_(env.executor),
       look_at_members_(env.executor, [this] { LookAtMembers(); }),

@@ -23,6 +23,8 @@
 #include "src/member/rehearsal.h"
 #include "src/member/scrubber.h"
 #include "src/member/store_admin.h"
+#include "src/mvcc/memory_budget.h"
+#include "src/replica/neighbours.h"
 #include "src/transport/transport.h"
 
 namespace cairn::member {
@@ -114,7 +116,9 @@ class Host final : private transport::Receiver, private GroupObserver {
   void OnSoughtByAnotherCluster(NodeId node) override;
 
   const env::Env env_;
-  const MemberOptions options_;
+  mvcc::MemoryBudget budget_;
+  replica::Neighbours neighbours_;
+  const MemberOptions options_;  // each group gets the two above from here
   const env::Time began_;
   GroupScope scope_;  // ends all tasks with this object
   env::TurnTask look_at_members_;
