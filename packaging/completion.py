@@ -46,6 +46,8 @@ def bash(commands: list[Command]) -> str:
 
     cases = [case("'help help'", [command.name for command in commands], files=False)]
     for command in commands:
+        if command.verbs():
+            cases.append(case(f"'{command.name} {command.name}'", command.verbs(), files=False))
         cases += [case(f"'{command.name} --{flag.name}'", flag.choices, flag.takes_path)
                   for flag in command.flags if flag.takes_value]
         cases.append(case(f"'{command.name} '*", [f"--{flag.name}" for flag in command.flags], command.takes_file()))
@@ -64,6 +66,8 @@ def zsh(commands: list[Command]) -> str:
     cases = []
     for command in commands:
         arguments = [zsh_argument(flag) for flag in command.flags] + ([":file:_files"] if command.takes_file() else [])
+        if command.verbs():
+            arguments += [f":verb:({' '.join(command.verbs())})", "*:name: "]
         if arguments:
             cases.append(" \\\n    ".join([f"  {command.name}) _arguments", *map(shlex.quote, arguments)]) + " ;;")
     return ZSH % ("\n".join("  " + shlex.quote(f"{c.name}:{c.summary}") for c in commands), "\n".join(cases))
@@ -77,6 +81,8 @@ def fish(commands: list[Command]) -> str:
         within = ["-n", f"__fish_seen_subcommand_from {command.name}"]
         if command.takes_file():
             rules.append([*within, "-F"])
+        if verbs := " ".join(command.verbs()):
+            rules.append(["-n", f"{within[1]}; and not __fish_seen_subcommand_from {verbs}", "-a", verbs])
         for flag in command.flags:
             value = ["-rF"] if flag.takes_path else ["-xa", " ".join(flag.choices)] if flag.takes_value else []
             rules.append([*within, "-l", flag.name, *value, "-d", flag.text])

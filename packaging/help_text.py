@@ -35,6 +35,10 @@ class Command:
     blocks: list[Item | Paragraph]
     flags: list[Flag]
 
+    def verbs(self) -> list[str]:
+        """The words that may follow its name, as in `cairn store ls`."""
+        return [found[1] for line in self.usage if (found := re.match(f"cairn {self.name} ([a-z]+) ", line))]
+
     def takes_file(self) -> bool:
         return any(f"{self.name} FILE" in line for line in self.usage)
 

@@ -2,6 +2,7 @@
 # code.
 set(protos
   proto/cairn/monitor.proto
+  proto/cairn/stores.proto
   proto/etcd/auth.proto
   proto/etcd/election.proto
   proto/etcd/kv.proto

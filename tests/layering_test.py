@@ -30,7 +30,7 @@ LAYERS = [
     ["src/lease", "src/auth", "src/alarm", "src/membership", "src/version"],
     ["src/placement"],
     ["src/http"],
-    ["src/frontend", "src/monitor"],
+    ["src/frontend", "src/monitor", "src/relay"],
     ["src/etcd/state"],
     ["src/etcd/leader", "src/etcd/backup"],
     ["src/etcd/api"],

@@ -11,6 +11,7 @@
 #include "src/base/text.h"
 #include "src/cli/import_command.h"
 #include "src/cli/status_command.h"
+#include "src/cli/store_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/flags.h"
 #include "src/config/zoo_cfg.h"
@@ -33,6 +34,7 @@ constexpr std::string_view kUsage =
     "\n"
     "  server [flags]   run a member of a cluster (flags, environment and file as for etcd)\n"
     "  status [flags]   show the members of a running cluster, what is wrong and what to do\n"
+    "  store VERB       create, list, move and remove named stores: separate etcds in a cluster\n"
     "  verify [flags]   read a stopped member's data and report damage (--data-dir, --wal-dir)\n"
     "  recover [flags]  after the permanent loss of a majority: turn the survivor into a new\n"
     "                   cluster of one member; shows what may be lost, and needs --yes\n"
@@ -124,6 +126,7 @@ Request PrintServerHelp() { return Print(std::string(kServerUsage) + config::Fla
 Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "server") return PrintServerHelp();
   if (topic == "status") return Print(StatusUsage());
+  if (topic == "store") return Print(StoreUsage());
   if (topic == "config") return Print(kConfigUsage);
   if (topic == "verify") return Print(kVerifyUsage);
   if (topic == "recover") return Print(kRecoverUsage);
@@ -342,9 +345,9 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
   if (command == "server" || command == "config") {
     return ReadServer(rest.subspan(1), environment, files, look_up, kVersion, command == "config");
   }
-  if (command == "status") {
+  if (command == "status" || command == "store") {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
-    return Request{Action::kStatus, "", {}, {}};
+    return Request{command == "store" ? Action::kStore : Action::kStatus, "", {}, {}};
   }
   if (command == "verify" || command == "recover") {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);

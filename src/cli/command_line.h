@@ -17,6 +17,7 @@ enum class Action : uint8_t {
   kPrint,
   kServe,
   kStatus,
+  kStore,
   kVerify,
   kRecover,
   kRestore,

@@ -6,7 +6,7 @@
 //     3   the member was removed from its cluster, or has run before and lost its data; 0 if the
 //         program is called etcd
 //
-// `cairn status` has exit statuses of its own: see status_command.cc.
+// `cairn status` and `cairn store` have exit statuses of their own: see their help.
 #include <google/protobuf/stubs/logging.h>
 #include <unistd.h>
 
@@ -22,6 +22,7 @@
 #include "src/cli/command_line.h"
 #include "src/cli/import_command.h"
 #include "src/cli/status_command.h"
+#include "src/cli/store_command.h"
 #include "src/config/data_dir.h"
 #include "src/config/descriptors.h"
 #include "src/env/posix/address.h"
@@ -411,8 +412,9 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   env::posix::PosixFileSystem files;
   auto request = ReadCommandLine(arguments, environment, files, env::posix::AddressesOf);
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
-  if (request->action == Action::kStatus) {
-    const Result<int> status = RunStatus(std::span(arguments).subspan(2), environment);
+  if (request->action == Action::kStatus || request->action == Action::kStore) {
+    const auto run = request->action == Action::kStore ? RunStore : RunStatus;
+    const Result<int> status = run(std::span(arguments).subspan(2), environment);
     return status.ok() ? *status : Complain(status.status().message(), kBadCommandLine);
   }
   const bool serve = request->action == Action::kServe;

@@ -14,6 +14,7 @@
 #include "src/config/values.h"
 #include "src/env/file.h"
 #include "src/member/log_folder.h"
+#include "src/placement/store_map.h"
 
 namespace cairn::config {
 namespace {
@@ -36,6 +37,46 @@ void ReadAllUrls(const FlagValues& values, Reader* reader, Config* config) {
   if (values.Given("listen-client-urls") && !values.Given("advertise-client-urls")) {
     reader->Refuse("listen-client-urls",
                    " is given, and --advertise-client-urls is not; they go together");
+  }
+}
+
+void ReadStoreUrls(const FlagValues& values, Reader* reader, Config* config) {
+  constexpr std::string_view kFlag = "listen-store";
+  Urls taken = config->listen_client_urls;
+  for (const std::string_view entry : SplitList(values.Get(kFlag))) {
+    const size_t equals = entry.find('=');
+    if (equals == std::string_view::npos)
+      return reader->Refuse(kFlag,
+                            ": " + Quoted(entry) + " is not of the form name=http://host:port");
+    const std::string name(Trim(entry.substr(0, equals)));
+    const auto url = membership::ParseUrl(entry.substr(equals + 1));
+    const Status wrong = url.ok() ? placement::CheckName(name) : url.status();
+    if (!wrong.ok()) return reader->Refuse(kFlag, ": " + wrong.message());
+    if (url->port != "0" && Has(taken, *url))
+      return reader->Refuse(
+          kFlag, ": " + Quoted(url->text) + " serves another store too; each needs its own");
+    CheckListenUrls(kFlag, {*url}, reader);
+    taken.push_back(*url);
+    config->listen_stores.push_back({name, *url});
+  }
+}
+
+void ReadStoreDomain(Reader* reader, Config* config) {
+  std::string& domain = config->store_domain = reader->Word("store-domain");
+  if (domain.empty()) return;
+  // As people know it from certificates and from DNS.
+  domain.erase(0, domain.find_first_not_of("*."));
+  if (domain.ends_with('.')) domain.pop_back();
+  if (domain.empty() ||
+      domain.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
+    return reader->RefuseValue("store-domain",
+                               ": give a domain such as etcd.example, without scheme and port");
+  }
+  for (const membership::Url& url : config->advertise_client_urls) {
+    if (!absl::AsciiStrToLower(url.host).ends_with("." + domain)) continue;
+    reader->RefuseValue("store-domain",
+                        " would make this member's host " + Quoted(url.host) +
+                            " the name of a store; give the stores a domain of their own");
   }
 }
 
@@ -330,6 +371,30 @@ Config::Before ReadBefore(const FlagValues& values) {
 
 }  // namespace
 
+std::vector<std::string> ClientUrlsOf(const Config& config, const std::string& store) {
+  std::set<std::string> urls;
+  const auto add = [&urls](const membership::Url& like, const std::string& host) {
+    urls.insert((like.tls() ? "https://" : "http://") +
+                (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + like.port);
+  };
+  for (const StoreUrl& listen : config.listen_stores) {
+    if (listen.store != store) continue;
+    if (listen.url.host != "0.0.0.0" && listen.url.host != "::") {
+      urls.insert(listen.url.text);
+      continue;
+    }
+    for (const membership::Url& url : config.advertise_client_urls) {
+      if (!url.port.empty()) add(listen.url, url.host);
+    }
+  }
+  if (urls.empty() && !config.store_domain.empty()) {
+    for (const membership::Url& url : config.advertise_client_urls) {
+      if (!url.port.empty()) add(url, store + "." + config.store_domain);
+    }
+  }
+  return {urls.begin(), urls.end()};
+}
+
 std::string ToString(std::span<const membership::Member> members) {
   std::vector<std::string> entries;
   for (const membership::Member& member : members) {
@@ -377,6 +442,8 @@ Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up) 
   config.data_dir = env::NormalPath(config.data_dir);
   ReadWalDir(&reader, &config);
   ReadAllUrls(values, &reader, &config);
+  ReadStoreUrls(values, &reader, &config);
+  ReadStoreDomain(&reader, &config);
   if (Status s = ReadTls(values, &config); !s.ok()) reader.Fail(s.message());
   if (reader.status().ok()) ReadBeginning(values, &config);
   ReadChanges(values, &reader, &config);

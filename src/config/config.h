@@ -30,6 +30,11 @@ struct Joined {
   std::vector<membership::Member> first_members;  // in order of id
 };
 
+struct StoreUrl {
+  std::string store;
+  membership::Url url;
+};
+
 struct Config {
   version::Range speaks;      // what this program supports; not set by a flag
   uint64_t open_files = 0;    // the system's limit; 0: unknown. Not set by a flag
@@ -41,6 +46,8 @@ struct Config {
   std::vector<membership::Url> listen_peer_urls;
   std::vector<membership::Url> listen_client_urls;   // those of --listen-client-http-urls included
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
+  std::vector<StoreUrl> listen_stores;
+  std::string store_domain;  // in lower case; may be empty
   std::vector<membership::Url> advertise_peer_urls;
   std::vector<membership::Url> advertise_client_urls;
 
@@ -128,6 +135,9 @@ struct Config {
 
 // Checks the values and fills in the rest. InvalidArgument has one line that says what to do.
 Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up = nullptr);
+
+// The URLs at which clients reach a named store through this member, by port or by host name.
+std::vector<std::string> ClientUrlsOf(const Config& config, const std::string& store);
 
 // In the format of --initial-cluster: "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380".
 std::string ToString(std::span<const membership::Member> members);

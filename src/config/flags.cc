@@ -128,6 +128,11 @@ Status ReadArguments(std::span<const std::string> arguments, FlagValues* values)
         return Invalid(shown + " needs a value: " + std::string(KindName(flag->kind)));
       }
     }
+    std::string all;
+    if (flag->name == "listen-store" && values->Given(flag->name)) {
+      all = std::string(values->Get(flag->name)) + "," + std::string(value);
+      value = all;
+    }
     values->before.insert_or_assign(std::string(flag->name), std::string(value));
     if (Status s = Take(*flag, shown, value, values); !s.ok()) return s;
   }

@@ -3,7 +3,7 @@
 // This is a table-driven reader of our own because C++ libraries do not read Go's flag syntax:
 //   - A flag has one dash or two. Its value follows '=' or is the next argument.
 //   - A boolean is bare or `=false`, never with a separate value.
-//   - The last value of a repeated flag counts.
+//   - The last value of a repeated flag counts. Only those of --listen-store add up.
 //   - The first word that is not a flag ends the flags.
 #pragma once
 

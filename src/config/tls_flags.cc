@@ -184,8 +184,12 @@ Status ReadTls(const FlagValues& values, Config* config) {
   WarnOfMissingCertificates(clients, config);
   WarnOfPlainText(config->listen_peer_urls, peers, config);
   WarnOfPlainText(config->listen_client_urls, clients, config);
+  Urls stores;
+  for (const StoreUrl& store : config->listen_stores) stores.push_back(store.url);
+  WarnOfPlainText(stores, clients, config);
   for (const Status& s :
-       {NeedCertificate("listen-peer-urls", config->listen_peer_urls, peers),
+       {NeedCertificate("listen-store", stores, clients),
+        NeedCertificate("listen-peer-urls", config->listen_peer_urls, peers),
         NeedCertificate("listen-client-urls", config->listen_client_urls, clients),
         NeedCertificate("listen-metrics-urls", config->listen_metrics_urls, clients)}) {
     if (!s.ok()) return s;

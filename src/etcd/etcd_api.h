@@ -1,11 +1,11 @@
-// EtcdApi: registers all services of the etcd API with the front end's server. The server answers
+// EtcdApi: registers all services of the etcd API for one store. The server answers
 // UNIMPLEMENTED for all other methods.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <list>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,10 +35,10 @@
 #include "src/etcd/api/parts.h"
 #include "src/etcd/api/quota.h"
 #include "src/etcd/api/read_failures.h"
+#include "src/etcd/api/root_method.h"
 #include "src/etcd/api/snapshot_service.h"
 #include "src/etcd/api/this_member.h"
 #include "src/etcd/api/watch_service.h"
-#include "src/etcd/json/json_gateway.h"
 #include "src/frontend/catch_up.h"
 #include "src/frontend/freshness.h"
 #include "src/frontend/sliced_work.h"
@@ -49,7 +49,6 @@ namespace cairn::etcd {
 // What whoever sets up the API can choose.
 struct ApiOptions {
   Limits limits;
-  bool json_gateway = true;
   std::string_view front_page = {};  // HTML for GET /; must outlive the API
 };
 
@@ -61,15 +60,16 @@ class EtcdApi {
   EtcdApi(Parts parts, const ApiOptions& options, Monitored monitored)
       : parts_(std::move(parts)),
         limits_(options.limits),
+        budgets_(parts_.budgets ? parts_.budgets : std::make_shared<Budgets>(limits_)),
         monitored_(std::move(monitored)),
         member_(parts_.self, parts_.cluster, parts_.replica),
         failures_(parts_.read_failed),
         agreement_(parts_.executor, parts_.versions),
-        callers_(parts_.directory, parts_.lessor, agreement_, parts_.login),
+        callers_(parts_.directory, parts_.lessor, agreement_, parts_.login, parts_.store_name),
         catch_up_(source()),
         freshness_(source(), catch_up_, limits_.serializable_max_staleness),
         methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
-                 freshness_, limits_.request_timeout),
+                 freshness_, limits_.request_timeout, budgets_->held),
         quota_(parts_.executor, parts_.replica, parts_.store, parts_.applier, parts_.alarms,
                parts_.self, limits_),
         slices_(
@@ -78,21 +78,23 @@ class EtcdApi {
         hashes_(parts_.store, member_, failures_, stats_, slices_),
         kv_(methods_, parts_.replica, parts_.applier, quota_, delete_limit_, freshness_,
             {parts_.store, member_, failures_, callers_, limits_.reader_patience, slices_,
-             std::make_shared<IndexBudget>(IndexBudget{.limit = limits_.answer_bytes})},
+             budgets_->answers},
             limits_),
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
                parts_.applier, member_, quota_, slices_, limits_),
         auth_(methods_, callers_, parts_.executor, parts_.replica, parts_.store, parts_.directory,
               agreement_, parts_.login, member_),
-        cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_),
+        cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
+                 parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
                      parts_.alarms, parts_.versions, member_, quota_, hashes_),
         snapshots_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
                    limits_.reader_patience, parts_.backup),
         watch_(methods_, callers_, parts_.executor, parts_.store, parts_.watch_hub, member_,
-               failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_),
+               failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_,
+               *budgets_),
         claims_(inner_calls(), parts_.store, parts_.watch_hub, member_, failures_, slices_,
-                limits_),
+                budgets_->claims),
         lock_(methods_, inner_calls(), claims_),
         election_(methods_, inner_calls(), claims_),
         health_(methods_, member_),
@@ -110,7 +112,6 @@ class EtcdApi {
                  : EtcdError(Reason::kTooManyRequests);
     });
     endpoints_.Serve(parts_.server, options.front_page);
-    if (options.json_gateway) gateway_.emplace(parts_.server, slices_);
   }
   EtcdApi(const EtcdApi&) = delete;
   EtcdApi& operator=(const EtcdApi&) = delete;
@@ -121,11 +122,15 @@ class EtcdApi {
 
   const Callers& callers() const { return callers_; }
   const frontend::CatchUp& catch_up() const { return catch_up_; }
-  const Quota& quota() const { return quota_; }
+  Quota& quota() { return quota_; }
   const ApiStats& stats() const { return stats_; }
+  const std::shared_ptr<frontend::SliceQueue>& slices() const { return slices_; }
+  // Whether work for a lock goes on, perhaps after the end of its call.
+  bool has_claims() const { return claims_.size() > 0; }
 
-  // Serves /health, /metrics and similar endpoints on another server too.
-  void ServeEndpoints(http::Server& server) { endpoints_.Serve(server); }
+  void HandleForRoot(std::string_view path, bool reads, RootMethod::Handler handler) {
+    added_.emplace_back(methods_, callers_, path, reads, std::move(handler));
+  }
   // Call this from the replica's observer.
   void OnReplicaChanged() {
     health_.OnReplicaChanged();
@@ -173,6 +178,7 @@ class EtcdApi {
 
   const Parts parts_;
   const Limits limits_;
+  const std::shared_ptr<Budgets> budgets_;
   const Monitored monitored_;
   ApiStats stats_;
   // ---- Shared by the services.
@@ -200,7 +206,7 @@ class EtcdApi {
   ElectionService election_;
   HealthService health_;
   Endpoints endpoints_;
-  std::optional<JsonGateway> gateway_;
+  std::list<RootMethod> added_;
 };
 
 }  // namespace cairn::etcd

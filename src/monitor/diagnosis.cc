@@ -229,6 +229,43 @@ void CheckVersions(const Report& report, Findings& found) {
                    "Finish the upgrade, one member after another.", "docs/versions.md#upgrading"});
 }
 
+// These are only warnings, because the cluster and its other stores go on.
+void CheckStores(const Report& report, Findings& found) {
+  using cairnpb::Store;
+  const auto warn = [&](const char* code, const std::string& what, const char* advice,
+                        auto applies) {
+    constexpr size_t kMostNames = 4;
+    Names names;
+    for (const Store& store : report.stores()) {
+      if (applies(store)) names.push_back(store.name());
+    }
+    const size_t count = names.size();
+    if (count == 0) return;
+    if (count > kMostNames) {
+      names.resize(kMostNames);
+      names.back() = Grouped(count - kMostNames + 1) + " more";
+    }
+    found.push_back({Problem::WARNING, code,
+                     (count == 1 ? "The store " : "The stores ") + Listed(names) +
+                         (count == 1 ? " has " : " have ") + what,
+                     std::string(advice) + " For details, run:", "docs/stores.md",
+                     "cairn store status " + names.front()});
+  };
+  warn("store_no_leader", "no leader, so writes fail there.",
+       "An election takes a few seconds, and needs a majority of the copies.",
+       [](const Store& store) { return store.state() == Store::NO_LEADER; });
+  warn("store_alarm", "an alarm.", "Remove its cause, and disarm it in that store.",
+       [](const Store& store) { return !store.alarms().empty(); });
+  warn("store_degraded", "a copy that does not work.",
+       "If this lasts, repair that member or move the store.",
+       [](const Store& store) { return store.state() == Store::DEGRADED; });
+  warn("store_nearly_full", "nearly used up the quota.",
+       "Delete keys and compact, or use cairn store quota.", [](const Store& store) {
+         return store.alarms().empty() && store.quota_bytes() > 0 &&
+                store.data_bytes() * 100 / store.quota_bytes() >= kNearlyFullPercent;
+       });
+}
+
 void Add(const Finding& finding, Report* report) {
   Problem* problem = report->add_problems();
   problem->set_severity(finding.severity);
@@ -263,6 +300,7 @@ void Diagnose(Report* report) {
   CheckAlarms(*report, found);
   for (const Member& member : report->members()) CheckMember(*report, member, found);
   CheckSpace(*report, found);
+  CheckStores(*report, found);
   CheckVersions(*report, found);
   report->set_health(Report::HEALTHY);
   for (const Finding& finding : found) Add(finding, report);

@@ -42,6 +42,7 @@ class Monitor {
   // Looks at the cluster now, and notes what has changed.
   cairnpb::Report Look() { return ReportOf(See()); }
 
+  const Contacts& contacts() const { return contacts_; }
   const History& history() const { return history_; }
 
  private:

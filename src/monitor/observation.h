@@ -26,6 +26,14 @@ struct Observation {
     std::string type;
     NodeId member;
   };
+  struct Store {
+    GroupId group;
+    std::string name, kind;
+    std::vector<NodeId> wanted;
+    std::vector<NodeId> leaving = {};
+    NodeId witness = kNobody;
+    bool moving = false;
+  };
 
   env::Time now;
   int64_t unix_ms = 0;
@@ -39,6 +47,7 @@ struct Observation {
   std::vector<NodeId> voters, voters_outgoing;
   std::vector<Link> links;
   std::vector<Alarm> alarms;
+  std::vector<Store> stores;  // the named ones
   uint32_t format_version = 0;
   int64_t revision = 0;
   int64_t keys = 0;

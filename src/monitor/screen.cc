@@ -176,6 +176,10 @@ std::string Facts(const Report& report) {
          Paragraph("Leader", (report.has_leader() ? report.leader() : "none") + ", term " +
                                  Grouped(report.term())) +
          Paragraph("Data", Data(report)) +
+         (report.store_count() > 0
+              ? Paragraph("Stores", Grouped(report.store_count()) +
+                                        " beside the default one; see `cairn store ls`")
+              : "") +
          (report.has_load() ? Paragraph("Load", Load(report.load())) : "") +
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", "));
 }
@@ -203,7 +207,62 @@ std::string Problems(const Report& report, bool colour) {
   return out.empty() ? out : "\n" + out;
 }
 
+std::string Table(const std::vector<std::vector<std::string>>& rows) {
+  std::vector<size_t> widths(rows[0].size());
+  for (const auto& row : rows) {
+    for (size_t c = 0; c < row.size(); ++c) widths[c] = std::max(widths[c], Width(row[c]));
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    std::string line;
+    for (size_t c = 0; c < row.size(); ++c)
+      line.append(Printable(row[c])).append(widths[c] + 2 - Width(row[c]), ' ');
+    out.append(Trim(line)) += '\n';
+  }
+  return out;
+}
+
 }  // namespace
+
+std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store>& stores) {
+  std::vector<std::vector<std::string>> rows = {
+      {"STORE", "KIND", "STATE", "LEADER", "MEMBERS", "KEYS", "DATA"}};
+  for (const cairnpb::Store& store : stores) {
+    std::vector<std::string> members;
+    for (const cairnpb::Store::Copy& copy : store.copies()) members.push_back(copy.member());
+    rows.push_back({store.name(), store.kind(), Word(cairnpb::Store::State_Name(store.state())),
+                    store.has_leader() ? store.leader() : "-", Join(members, ","),
+                    store.has_keys() ? Grouped(store.keys()) : "-",
+                    store.has_data_bytes() ? Size(store.data_bytes()) : "-"});
+  }
+  return Table(rows);
+}
+
+std::string StoreScreen(const cairnpb::Store& store) {
+  std::string out = Paragraph("Store", store.name() + ", id " + std::to_string(store.id()) +
+                                           ", kind " + store.kind()) +
+                    Paragraph("State", Word(cairnpb::Store::State_Name(store.state())));
+  if (store.has_keys()) {
+    out += Paragraph(
+        "Data", Counted(store.keys(), "key", "keys") + ", revision " + Grouped(store.revision()) +
+                    "; " + Size(store.data_bytes()) +
+                    (store.has_quota_bytes() ? " of " + Size(store.quota_bytes()) : "") + " used");
+    out += Paragraph("Alarms", store.alarms().empty()
+                                   ? "none"
+                                   : Join({store.alarms().begin(), store.alarms().end()}, ", "));
+  }
+  std::vector<std::vector<std::string>> rows = {
+      {"MEMBER", "STATE", "APPLIED", "DATA", "ADDRESSES"}};
+  for (const cairnpb::Store::Copy& copy : store.copies()) {
+    const auto& urls = copy.client_urls();
+    rows.push_back({copy.member(), Word(cairnpb::Store::Copy::State_Name(copy.state())),
+                    copy.has_applied_index() ? Grouped(copy.applied_index()) : "-",
+                    copy.has_data_bytes() ? Size(copy.data_bytes()) : "-",
+                    urls.empty() ? "-" : Join({urls.begin(), urls.end()}, ",")});
+    if (!copy.reason().empty()) out += Paragraph("Failed", copy.member() + ": " + copy.reason());
+  }
+  return out + "\n" + Table(rows);
+}
 
 std::string Screen(const Report& report, bool colour) {
   const std::string_view paint = report.health() == Report::HEALTHY    ? kGreen

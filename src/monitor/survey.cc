@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/log.h"
+#include "src/monitor/stores.h"
 #include "src/monitor/words.h"
 
 namespace cairn::monitor {
@@ -228,6 +229,10 @@ cairnpb::Report Survey::Facts() const {
     to->set_type(alarm.type);
     to->set_member(NameOf(alarm.member));
   }
+  std::map<NodeId, Holder> holders;
+  for (const membership::Member& m : seen_.members)
+    holders[m.id] = {NameOf(m.id), Reached(m.id), Fresh(m.id)};
+  DescribeStores(seen_, holders, &report);
   return report;
 }
 

@@ -1,7 +1,7 @@
 # What `cairn recover`, `cairn verify` and `cairn restore` do with the files of a member that does not run.
 cairn_library(offline
-  SOURCES backup_file.cc backup_history.cc backup_records.cc kept_state.cc lone_member.cc new_member.cc offline.cc
-    restore.cc
+  SOURCES backup_file.cc backup_history.cc backup_records.cc kept_state.cc lone_member.cc lone_stores.cc
+    new_member.cc offline.cc restore.cc seeder.cc
   DEPS cairn_bolt cairn_config cairn_etcd_backup cairn_member_rocksdb)
 
 cairn_test(offline_test

@@ -14,6 +14,7 @@
 #include "src/member/lost_log.h"
 #include "src/mvcc/files_home.h"
 #include "src/offline/kept_state.h"
+#include "src/placement/map_records.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replica/command_tag.h"
 #include "src/replica/conf_record.h"
@@ -126,6 +127,13 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
   beginning.Change({raft::ConfChangeKind::kAddVoter, self}, etcd::PromoteCommand(self));
   if (plan.moves) beginning.Do(etcd::UpdateCommand(self, plan.peer_urls));
+  if (plan.stores.catalog.map.version() > 0) {
+    std::string command;
+    etcd::EncodeCommand(etcd::CommandKind::kStoreMap,
+                        placement::EncodeMapCommand(placement::Replace{plan.stores.catalog.map}),
+                        &command);
+    beginning.Do(command);
+  }
   return beginning.Take();
 }
 
@@ -166,11 +174,26 @@ Status SaveIdentity(env::Env env, const OfflineFolder& folder, const LoneMemberP
 }
 
 // A start reads less of the state than this inspection did, and may not find the damage.
-Status NoteDamage(env::Env env, const OfflineFolder& folder, const Status& damage) {
-  auto home = mvcc::FilesHome::Open(env.files, folder.data_dir + "/member/store");
+Status NoteDamage(env::Env env, const OfflineFolder& folder, GroupId group, const Status& damage) {
+  if (damage.ok()) return OkStatus();
+  auto home = mvcc::FilesHome::Open(env.files, StoreFolder(folder, group));
   if (home.status().code() == StatusCode::kDataLoss) return OkStatus();  // this is always found
   if (!home.ok()) return home.status();
   return home->damage() ? OkStatus() : home->MarkDamaged(damage.message());
+}
+
+Status NoteAllDamage(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
+  for (const auto& [group, log] : plan.stores.kept) {
+    if (Status s = NoteDamage(env, folder, group, plan.found.copies.at(group).store); !s.ok())
+      return s;
+  }
+  return NoteDamage(env, folder, folder.group, plan.found.store);
+}
+
+Status SaveCatalog(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
+  if (!env.files.Exists(GroupsFolder(folder)) && plan.stores.catalog.map.version() == 0)
+    return OkStatus();
+  return member::WriteCatalog(env.files, GroupsFolder(folder), plan.stores.catalog);
 }
 
 // Checks that the log now is what was planned.
@@ -184,10 +207,6 @@ Status CheckLog(env::Env env, const OfflineFolder& folder, const LoneMemberPlan&
   }
   return {StatusCode::kInternal, "the log ends at entry " + std::to_string(now.shape.last.value) +
                                      " and not at " + std::to_string(last.value)};
-}
-
-bool Holds(const raft::LogShape& log, raft::EntryId id) {
-  return id.index >= log.base.index && id.index <= log.last && EntryAt(log, id.index) == id;
 }
 
 // Why this member cannot be the survivor, as far as a first look at its files tells.
@@ -248,6 +267,10 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
     plan->others.push_back(std::move(member));
   }
   plan->counted = state.store().applied().index;
+  auto stores = PlanStores(placement::MapRecords(state.store()).Read(),
+                           plan->keep.value - plan->counted.value, &plan->found);
+  if (!stores.ok()) return stores.status();
+  plan->stores = *std::move(stores);
   plan->revision = state.store().revision();
   plan->keys = state.store().stats().keys;
   const auto me = state.cluster().Find(self);
@@ -271,11 +294,7 @@ Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
   Inspection& i = plan.found;
   if (Status s = MayBeSurvivor(i, LogFolder(folder)); !s.ok()) return s;
   if (!i.store.ok()) i.point.emplace();  // it is rebuilt from the log
-  const raft::EntryId applied = i.point->applied;
-  plan.log_anew = !i.log_readable || !Holds(i.shape, applied);
-  plan.keep = plan.log_anew ? applied.index : i.usable();
-  plan.cut = !plan.log_anew && !i.lost.empty() && i.lost.front() <= applied.index;
-  plan.term = std::max(i.hard_state.term, applied.term).Next();
+  static_cast<LogPlan&>(plan) = PlanLog(i);
   if (Status s = PlanState(env, folder, std::move(peer_urls), &plan); !s.ok()) return s;
   plan.alone_already = plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves;
   return plan;
@@ -329,6 +348,7 @@ std::string Describe(const LoneMemberPlan& plan) {
         "  So may be what this member itself acknowledged before: no leader has admitted it "
         "since.\n";
   }
+  out += Describe(plan.stores, i);
   if (plan.others.size() == plan.removed.size()) return out + "There is no other member.\n";
   out += "Members that would be removed:\n";
   for (const membership::Member& m : plan.others) {
@@ -352,12 +372,11 @@ std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
   if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
     if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return Finish(work, s);
   }
-  if (!plan.found.store.ok()) {
-    if (Status s = NoteDamage(env, folder, plan.found.store); !s.ok()) return Finish(work, s);
-  }
+  if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return Finish(work, s);
   wal::Options options;
   options.directory = LogFolder(folder);
-  if (plan.log_anew) {
+  // A log that the default store cannot use may still hold the entries of other stores.
+  if (plan.log_anew && (!plan.found.log_readable || plan.found.copies.empty())) {
     if (Status s = PutAside(env, folder, &work->plan, &options); !s.ok()) return Finish(work, s);
   }
   options.segment_bytes = folder.segment_bytes;
@@ -365,28 +384,25 @@ std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
   auto log = wal::Wal::Open(env, options);
   if (!log.ok()) return Finish(work, log.status());
   work->log = *std::move(log);
-  const raft::EntryId applied = plan.found.point->applied;
-  if (plan.cut) work->log->Cut(folder.group, applied);  // takes effect with the write
-  wal::Write write;
-  write.group = folder.group;
-  write.entries = FirstEntries(plan);
-  const LogIndex last = plan.keep + write.entries.size();
-  write.hard_state = raft::HardState{plan.term, plan.found.identity.self, last};
-  if (plan.log_anew && applied.index.value > 0) write.reset = applied;
+  AppendToStores(*work->log, plan.stores, plan.found);
+  std::vector<raft::Entry> entries = FirstEntries(plan);
+  const LogIndex last = entries.back().index;
   const auto check_and_save = [folder, last](const std::shared_ptr<Work>& w) {
     w->log.reset();
     if (Status s = CheckLog(w->env, folder, w->plan, last); !s.ok()) return s;
+    if (Status s = SaveCatalog(w->env, folder, w->plan); !s.ok()) return s;
     if (Status s = SaveIdentity(w->env, folder, w->plan); !s.ok()) return s;
     return member::ForgetPlea(w->env.files, LogFolder(folder));
   };
-  work->log->Append(std::move(write),
-                    [check_and_save, weak = std::weak_ptr<Work>(work)](const Status& written) {
-                      const auto w = weak.lock();
-                      if (w == nullptr) return;
-                      if (!written.ok()) return void(Finish(w, written));
-                      // The log must not be destroyed inside its own completion.
-                      w->env.executor.Post([check_and_save, w] { Finish(w, check_and_save(w)); });
-                    });
+  AppendFirst(*work->log, folder.group, plan.found, plan, plan.found.identity.self,
+              std::move(entries),
+              [check_and_save, weak = std::weak_ptr<Work>(work)](const Status& written) {
+                const auto w = weak.lock();
+                if (w == nullptr) return;
+                if (!written.ok()) return void(Finish(w, written));
+                // The log must not be destroyed inside its own completion.
+                w->env.executor.Post([check_and_save, w] { Finish(w, check_and_save(w)); });
+              });
   return work;
 }
 

@@ -16,18 +16,16 @@
 #include "src/base/status.h"
 #include "src/env/env.h"
 #include "src/membership/member.h"
+#include "src/offline/lone_stores.h"
 #include "src/offline/offline.h"
 
 namespace cairn::offline {
 
-struct LoneMemberPlan {
+// The base is about the default store.
+struct LoneMemberPlan : LogPlan {
   std::shared_ptr<FolderLock> lock;  // keeps the findings valid
   Inspection found;
-  LogIndex keep;          // the last entry that will count
-  Term term;              // of the new cluster's first entries
-  bool log_anew = false;  // the log is unusable: a new one begins after the state
-  // The log has lost entries that the state covers: it is cut at the state's index.
-  bool cut = false;
+  StoresPlan stores;
   // What the member will serve: the state after entry `counted`. This is `keep`, unless applying
   // the log here would take too much memory.
   LogIndex counted;

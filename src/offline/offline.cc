@@ -7,6 +7,7 @@
 #include "src/base/text.h"
 #include "src/config/memory.h"
 #include "src/etcd/state/command.h"
+#include "src/member/group_folders.h"
 #include "src/member/log_folder.h"
 #include "src/member/lost_log.h"
 #include "src/mvcc/files_home.h"
@@ -16,8 +17,9 @@
 namespace cairn::offline {
 namespace {
 
-Status LookAtStore(env::FileSystem& files, const OfflineFolder& folder, Inspection* found) {
-  const std::string store = folder.data_dir + "/member/store";
+Status LookAtStore(env::FileSystem& files, const OfflineFolder& folder, GroupId group,
+                   GroupInspection* found) {
+  const std::string store = StoreFolder(folder, group);
   if (!files.Exists(store + "/current")) {
     return {StatusCode::kDataLoss, "store damaged: there is none in " + store};
   }
@@ -38,6 +40,69 @@ Status LookAtStore(env::FileSystem& files, const OfflineFolder& folder, Inspecti
                 ", the log begins after entry " + std::to_string(base.value)};
   }
   return OkStatus();
+}
+
+void LookAtLog(wal::RecoveredLog& log, GroupId id, GroupInspection* found) {
+  found->log_readable = true;
+  found->confs = std::move(log.confs[id]);
+  const auto group = log.groups.find(id);
+  if (group == log.groups.end()) return;
+  found->hard_state = group->second.hard_state();
+  found->shape = group->second.shape();
+  for (const auto& [index, data] : group->second.lost()) found->lost.push_back(index);
+  if (!found->lost.empty()) found->log = {StatusCode::kDataLoss, "log damaged: data of entries"};
+}
+
+// Finds out which named stores have a copy here.
+Status LookAtCatalog(env::FileSystem& files, const OfflineFolder& folder, Inspection* found) {
+  const std::string groups = GroupsFolder(folder);
+  bool whole = true;
+  auto catalog = member::ReadCatalog(files, groups, &whole);
+  const StatusCode code = catalog.status().code();
+  if (!catalog.ok() && code != StatusCode::kNotFound && code != StatusCode::kDataLoss)
+    return catalog.status();
+  if (catalog.ok()) found->catalog = *std::move(catalog);
+  if (!whole || code == StatusCode::kDataLoss)
+    found->catalog_file = {StatusCode::kDataLoss, "it is damaged"};
+  for (const auto& [group, store] : found->catalog.map.all()) {
+    if (!store.HasCopyOn(found->identity.self)) continue;
+    CopyInspection& copy = found->copies[group];
+    copy.name = store.name;
+    if (found->catalog.pleading.contains(group)) copy.plea = "no leader has admitted it yet";
+  }
+  // Other folders up to the catalog's last group are the remains of deleted copies.
+  const auto folders = member::FindGroupFolders(files, groups);
+  if (!folders.ok()) return folders.status();
+  for (const GroupId group : folders->groups) {
+    if (group <= found->catalog.map.last_group() || !files.Exists(StoreFolder(folder, group)))
+      continue;
+    found->copies.try_emplace(group);
+    found->catalog_file = {StatusCode::kDataLoss, "it does not name all stores in " + groups};
+  }
+  return OkStatus();
+}
+
+std::string DescribeCopies(const Inspection& i) {
+  std::string out;
+  if (!i.catalog_file.ok())
+    out += "catalog of stores: DAMAGED\n       " + i.catalog_file.message() + "\n";
+  for (const auto& [group, copy] : i.copies) {
+    out += "store " +
+           (copy.name.empty() ? "with the id " + std::to_string(group.value) : copy.name) + ": " +
+           (copy.log.ok() && copy.store.ok() ? "whole" : "DAMAGED");
+    if (copy.store.ok())
+      out += ", up to entry " + std::to_string(copy.usable().value) + ", " +
+             std::to_string(copy.store_bytes) + " bytes";
+    out += "\n";
+    for (const std::string& why :
+         {copy.log.message(), copy.store.message(), copy.plea.value_or("")}) {
+      if (!why.empty()) out += "       " + why + "\n";
+    }
+  }
+  for (const auto& [group, store] : i.catalog.map.all()) {
+    if (!i.copies.contains(group)) out += "store " + store.name + ": no copy on this member\n";
+  }
+  return out;
 }
 
 // Opening a missing database would create an empty one, and an inspection must not do that.
@@ -79,6 +144,15 @@ bool SaysOnlyWhoRuns(const raft::Entry& entry) {
 
 std::string LogFolder(const OfflineFolder& folder) {
   return folder.wal_dir.empty() ? folder.data_dir + "/member/wal" : folder.wal_dir;
+}
+
+std::string GroupsFolder(const OfflineFolder& folder) {
+  return member::GroupsFolder(folder.data_dir + "/member/store");
+}
+
+std::string StoreFolder(const OfflineFolder& folder, GroupId group) {
+  return group == folder.group ? folder.data_dir + "/member/store"
+                               : member::GroupFolder(GroupsFolder(folder), group);
 }
 
 Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folder) {
@@ -141,14 +215,8 @@ Status InspectLog(env::FileSystem& files, const OfflineFolder& folder, Inspectio
                   "log damaged: " + std::to_string(log->mends) +
                       " heads of segments or records; their copies are intact"};
   }
-  found->log_readable = true;
-  found->confs = std::move(log->confs[folder.group]);
-  const auto group = log->groups.find(folder.group);
-  if (group == log->groups.end()) return OkStatus();
-  found->hard_state = group->second.hard_state();
-  found->shape = group->second.shape();
-  for (const auto& [index, data] : group->second.lost()) found->lost.push_back(index);
-  if (!found->lost.empty()) found->log = {StatusCode::kDataLoss, "log damaged: data of entries"};
+  LookAtLog(*log, folder.group, found);
+  for (auto& [group, copy] : found->copies) LookAtLog(*log, group, &copy);
   return OkStatus();
 }
 
@@ -196,7 +264,12 @@ raft::EntryId EntryAt(const raft::LogShape& log, LogIndex index) {
   return {term, index};
 }
 
-LogIndex Inspection::usable() const {
+bool Inspection::whole() const {
+  return intact() && identity_files.ok() && catalog_file.ok() &&
+         std::ranges::all_of(copies, [](const auto& copy) { return copy.second.intact(); });
+}
+
+LogIndex GroupInspection::usable() const {
   LogIndex usable = point && store.ok() ? point->applied.index : LogIndex();
   if (!log_readable || usable < shape.base.index) return usable;
   LogIndex end = std::max(usable, shape.last);
@@ -215,9 +288,18 @@ Result<Inspection> Inspect(env::Env env, const OfflineFolder& folder) {
   found.identity_files = identity->damage;
   if (Status s = config::CheckWhoseLog(files, LogFolder(folder), &found.identity); !s.ok())
     return s;
+  if (Status s = LookAtCatalog(files, folder, &found); !s.ok()) return s;
   if (Status s = InspectLog(files, folder, &found); !s.ok()) return s;
-  found.store = LookAtStore(files, folder, &found);
+  found.store = LookAtStore(files, folder, folder.group, &found);
   if (!found.store.ok() && found.store.code() != StatusCode::kDataLoss) return found.store;
+  for (auto& [group, copy] : found.copies) {
+    if (!copy.log_readable) copy.log = found.log;
+    // The member may have stopped before it made the files of a new copy.
+    const bool begun = copy.shape.last > LogIndex() || !copy.log_readable ||
+                       files.Exists(StoreFolder(folder, group));
+    if (begun) copy.store = LookAtStore(files, folder, group, &copy);
+    if (!copy.store.ok() && copy.store.code() != StatusCode::kDataLoss) return copy.store;
+  }
   return found;
 }
 
@@ -251,7 +333,14 @@ std::string Describe(const Inspection& i) {
            std::to_string(i.point->revision) + ", " + std::to_string(i.point->keys) + " keys, " +
            std::to_string(i.store_bytes) + " bytes\n";
   }
+  out += DescribeCopies(i);
   if (i.whole()) return out + "nothing is damaged\n";
+  if (std::ranges::any_of(i.copies, [](const auto& copy) { return !copy.second.intact(); })) {
+    out +=
+        "repair of named stores: start the member; it fetches what it lacks from their other "
+        "copies. For a store without any, see docs/stores.md\n";
+    if (i.intact()) return out;
+  }
   const bool alone = i.identity.alone();
   const bool nothing_needed =
       i.lost.empty() || (i.point && i.lost.back() <= i.point->applied.index);

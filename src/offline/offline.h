@@ -14,6 +14,7 @@
 #include "src/base/status.h"
 #include "src/config/data_dir.h"
 #include "src/env/env.h"
+#include "src/member/catalog.h"
 #include "src/member/snapshots.h"
 #include "src/mvcc/codec.h"
 #include "src/raft/types.h"
@@ -34,22 +35,18 @@ struct OfflineFolder {
 OfflineFolder RealFolder(const std::string& data_dir, const std::string& wal_dir,
                          uint64_t memory_limit);
 std::string LogFolder(const OfflineFolder& folder);
+std::string GroupsFolder(const OfflineFolder& folder);
+std::string StoreFolder(const OfflineFolder& folder, GroupId group);
 
 // Keeps other processes from using the folder while it exists.
 using FolderLock = std::vector<std::unique_ptr<env::FileLock>>;
 // NotFound: there is no member. Unavailable: a member runs there.
 Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folder);
 
-// What a member's folder holds. The inspection changes nothing in it, except that the store's
-// database may clean up after its last shutdown, as at any start.
-struct Inspection {
-  config::Identity identity;
-  Status identity_files;  // DataLoss: one of the two is damaged
+// What a member's folder holds of one group.
+struct GroupInspection {
   // ---- The log ----
   Status log;  // DataLoss: the first damage that was found
-  // The folder of the log is missing, empty or holds other things, and no request for readmission
-  // says that the log was put aside. So the log may be elsewhere.
-  bool log_may_be_elsewhere = false;
   // Whether it is known which entries exist. If not, the members below are empty.
   bool log_readable = false;
   raft::HardState hard_state;
@@ -66,9 +63,29 @@ struct Inspection {
   bool log_holds_all() const {
     return log_readable && lost.empty() && shape.base.index.value == 0 && !plea;
   }
-  bool whole() const { return identity_files.ok() && log.ok() && store.ok() && !plea; }
+  bool intact() const { return log.ok() && store.ok() && !plea; }
   // The highest entry up to which this member has the effects or the data of every entry.
   LogIndex usable() const;
+};
+
+// This member's copy of a named store.
+struct CopyInspection : GroupInspection {
+  std::string name;  // empty: the catalog is lost
+};
+
+// What a member's folder holds; the base is about the default store. The inspection changes nothing,
+// except that a store's database may clean up after its last shutdown, as at any start.
+struct Inspection : GroupInspection {
+  config::Identity identity;
+  Status identity_files;  // DataLoss: one of the two is damaged
+  // The folder of the log is missing, empty or holds other things, and no request for readmission
+  // says that the log was put aside. So the log may be elsewhere.
+  bool log_may_be_elsewhere = false;
+  member::Catalog catalog;  // empty if there is none
+  Status catalog_file;      // DataLoss: it is damaged, in part or as a whole
+  std::map<GroupId, CopyInspection> copies;
+
+  bool whole() const;
 };
 
 // The caller must have locked the folder. Damage is reported in the Inspection. Errors mean that
@@ -78,7 +95,7 @@ struct Inspection {
 //   Unimplemented       the same
 //   others              from the file system
 Result<Inspection> Inspect(env::Env env, const OfflineFolder& folder);
-// Inspects the log only.
+// Inspects the log only, for the default store and for the copies that `found` lists.
 Status InspectLog(env::FileSystem& files, const OfflineFolder& folder, Inspection* found);
 // Whether the log proves that the member's cluster never held a key, a lease or another member, so
 // that starting over would lose nothing. False if that is uncertain, for instance while a member

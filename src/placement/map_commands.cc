@@ -4,7 +4,7 @@ namespace cairn::placement {
 namespace {
 
 // Part of the log's format: a number never gets a second meaning.
-enum Operation : uint8_t { kCreate = 1, kRemove, kSetQuota, kMove, kAnnounce, kSettle };
+enum Operation : uint8_t { kCreate = 1, kRemove, kSetQuota, kMove, kAnnounce, kSettle, kReplace };
 
 struct CommandWriter {
   WireWriter w;
@@ -21,6 +21,10 @@ struct CommandWriter {
     w.U32(c.copies);
     w.U64(static_cast<uint64_t>(c.quota_bytes));
     w.Varint(c.seed);
+  }
+  void operator()(const Replace& c) {
+    w.U8(kReplace);
+    w.String(EncodeMap(c.map));
   }
   void operator()(const Remove& c) { Begin(kRemove, c.group); }
   void operator()(const SetQuota& c) {
@@ -69,6 +73,9 @@ std::optional<MapCommand> ReadCommand(WireReader& r) {
       return Announce{GroupId(r.Varint()), r.Varint(), NodeId(r.U64())};
     case kSettle:
       return Settle{GroupId(r.Varint()), r.Varint()};
+    case kReplace:
+      if (const auto map = DecodeMap(r.String())) return Replace{*map};
+      return std::nullopt;
     default:
       return std::nullopt;
   }

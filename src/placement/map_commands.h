@@ -1,4 +1,4 @@
-// The commands that change the map of stores (docs/formats/groups.md). All but Create name a group,
+// The commands that change the map of stores (docs/formats/groups.md). Changes of a store name its group,
 // so a late one cannot hit a newer store of the same name.
 #pragma once
 
@@ -50,7 +50,12 @@ struct Settle {
   uint64_t generation = 0;
 };
 
-using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle>;
+// Sets the whole map, with its version. Only `cairn recover` writes this.
+struct Replace {
+  StoreMap map;
+};
+
+using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace>;
 
 std::string EncodeMapCommand(const MapCommand& command);
 // Nothing if the bytes are malformed.

@@ -137,9 +137,12 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
       std::visit([&](const auto& c) { return After(c, cluster); }, command);
   if (!record.ok()) return record;
   if (std::holds_alternative<Remove>(command)) {
-    txn.EraseSystem(GroupKey(record->group));
-    txn.EraseSystem(NameKey(record->name));
-    CountChange(record->group, txn);
+    Erase(*record, txn);
+  } else if (const auto* replace = std::get_if<Replace>(&command)) {
+    const StoreMap before = Read();
+    for (const auto& [group, store] : before.all()) Erase(store, txn);
+    for (const auto& [group, store] : replace->map.all()) Save(store, txn);
+    txn.SetSystem(kHeadKey, EncodeMap({replace->map.version(), replace->map.last_group()}));
   } else {
     Save(*record, txn);
   }
@@ -149,6 +152,12 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
 void MapRecords::Save(const StoreRecord& record, mvcc::WriteTxn& txn) const {
   txn.SetSystem(GroupKey(record.group), EncodeRecord(record));
   txn.SetSystem(NameKey(record.name), std::to_string(record.group.value));
+  CountChange(record.group, txn);
+}
+
+void MapRecords::Erase(const StoreRecord& record, mvcc::WriteTxn& txn) const {
+  txn.EraseSystem(GroupKey(record.group));
+  txn.EraseSystem(NameKey(record.name));
   CountChange(record.group, txn);
 }
 

@@ -27,8 +27,12 @@ class MapRecords {
 
  private:
   StoreMap ReadHead() const;  // a map without its stores
+  void Erase(const StoreRecord& record, mvcc::WriteTxn& txn) const;
   void CountChange(GroupId group, mvcc::WriteTxn& txn) const;
   Result<StoreRecord> After(const Create& create, const membership::Cluster& cluster) const;
+  static Result<StoreRecord> After(const Replace&, const membership::Cluster&) {
+    return StoreRecord();
+  }
   template <class Change>
   Result<StoreRecord> After(const Change& change, const membership::Cluster& cluster) const;
 

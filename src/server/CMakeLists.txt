@@ -3,13 +3,15 @@ cairn_library(first_start
   SOURCES first_start.cc joining.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
-# The etcd API of a member.
-cairn_library(etcd_front_end SOURCES etcd_front_end.cc DEPS cairn_member cairn_etcd_api cairn_etcd_json)
+# The etcd APIs of a member's stores.
+cairn_library(etcd_front_end
+  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc
+  DEPS cairn_member cairn_etcd_api cairn_etcd_json cairn_relay)
 
-# What `cairn status` and the status page ask.
+# What `cairn status`, `cairn store` and the status page ask.
 cairn_library(status_front_end
-  SOURCES status_access.cc status_front_end.cc status_source.cc
-  DEPS cairn_etcd_front_end cairn_monitor)
+  SOURCES status_access.cc status_front_end.cc status_source.cc stores_service.cc
+  DEPS cairn_etcd_front_end cairn_monitor cairn_offline)
 
 # The log of the process.
 cairn_library(server_log

@@ -2,67 +2,12 @@
 
 #include <utility>
 
+#include "src/server/store_metrics.h"
+
 namespace cairn::server {
+namespace {
 
-Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env, member::Host& host,
-                                                         http::Server& http,
-                                                         const EtcdFrontEndOptions& options) {
-  auto login = auth::Login::Make(env, host.group().directory(), options.login);
-  if (!login.ok()) return login.status();
-  return std::unique_ptr<EtcdFrontEnd>(
-      new EtcdFrontEnd(env, host, http, options, *std::move(login)));
-}
-
-EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
-                           const EtcdFrontEndOptions& options, std::unique_ptr<auth::Login> login)
-    : host_(host),
-      login_(std::move(login)),
-      api_(
-          etcd::Parts{
-              .executor = env.executor,
-              .replica = host.group().replica(),
-              .store = host.group().store(),
-              .watch_hub = host.group().watch_hub(),
-              .cluster = host.group().cluster(),
-              .alarms = host.group().alarms(),
-              .directory = host.group().directory(),
-              .versions = host.group().versions(),
-              .lessor = host.group().lessor(),
-              .keeper = host.group().keeper(),
-              .applier = host.group().applier(),
-              .login = *login_,
-              .server = http,
-              .self = options.self,
-              .backup = host.group().BackupSource(),
-              .read_failed =
-                  [&host](const Status& why) { host.group().failures().OnReadFailed(why); },
-          },
-          options.api,
-          etcd::Monitored{
-              .speaks = options.speaks,
-              .wal = [&host] { return host.wal().stats(); },
-              .peers = [&host] { return host.transport().stats(); },
-              .damage = [&host] { return DamageOf(host); },
-          }) {
-  Observe();
-}
-
-void EtcdFrontEnd::Observe() {
-  member::GroupMember& group = host_.group();
-  group.SetReplicaObserver([this] {
-    api_.OnReplicaChanged();
-    if (replica_observer_) replica_observer_();
-  });
-  mvcc::StoreObservers& store = group.store().observers();
-  store.flush.Add(this, [this](const Status& flushed) {
-    if (flushed.ok()) api_.OnFlush();
-  });
-  store.removal.Add(this, [this] { api_.OnRemoval(); });
-  host_.wal().SetSyncObserver([this](env::Duration took) { api_.OnWalSync(took); });
-}
-
-etcd::Damage EtcdFrontEnd::DamageOf(member::Host& host) {
-  const member::GroupMember& group = host.group();
+etcd::Damage DamageOf(const member::Host& host, const member::GroupMember& group) {
   const member::ScrubStats& scrub = host.scrub_stats();
   return {.store = !group.damage().ok(),
           .entries_lost = group.lost_entries().size(),
@@ -71,6 +16,160 @@ etcd::Damage EtcdFrontEnd::DamageOf(member::Host& host) {
           .scrub_bytes = scrub.bytes,
           .scrub_damages = scrub.damages,
           .states_hashed = group.comparison_stats().hashes};
+}
+
+// It has the id, so that the tokens of a removed store open no later one of the same name.
+std::string RealmOf(const member::GroupMember& group) {
+  return group.id() == kFirstGroup ? "" : group.name() + "." + std::to_string(group.id().value);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env, member::Host& host,
+                                                         http::Server& http,
+                                                         const EtcdFrontEndOptions& options) {
+  auto logins = auth::Logins::Make(env, options.login);
+  if (!logins.ok()) return logins.status();
+  std::unique_ptr<EtcdFrontEnd> made(new EtcdFrontEnd(env, host, http, options));
+  made->logins_ = *std::move(logins);
+  host.AddObserver(made.get());
+  return made;
+}
+
+EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
+                           const EtcdFrontEndOptions& options)
+    : env_(env),
+      host_(host),
+      options_(options),
+      budgets_(std::make_shared<etcd::Budgets>(options.api.limits)),
+      router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
+      slices_(std::make_shared<frontend::SliceQueue>(
+          env.executor, [this, &http] { return http.stats().requests + syncs_.count(); })) {
+  if (options.json_gateway) gateway_.emplace(http, slices_);
+  host.wal().SetSyncObserver([this](env::Duration took) {
+    syncs_.Observe(took);
+    if (StoreApi* const api = first()) api->services().OnWalSync(took);
+  });
+}
+
+EtcdFrontEnd::~EtcdFrontEnd() {
+  env_.executor.Cancel(stop_timer_);
+  host_.RemoveObserver(this);
+  host_.wal().SetSyncObserver([](env::Duration) {});
+  slices_->Close();
+  apis_.clear();
+}
+
+StoreApi* EtcdFrontEnd::first() {
+  const auto found = apis_.find(kFirstGroup);
+  return found == apis_.end() ? nullptr : &found->second;
+}
+
+void EtcdFrontEnd::ExtendFirst(std::function<void(StoreApi&)> extend) {
+  extensions_.emplace_back(std::move(extend))(*first());
+}
+
+int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
+  const placement::StoreRecord* const store = host_.stores().Find(group);
+  return store != nullptr && store->quota_bytes != 0 ? store->quota_bytes
+                                                     : options_.api.limits.quota_backend_bytes;
+}
+
+StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) {
+  const GroupId id = group.id();
+  StoreApi::Surroundings around{.host = host_,
+                                .sites = router_.sites(),
+                                .self = options_.self,
+                                .budgets = budgets_,
+                                .options = options_.api,
+                                .monitored = {.speaks = options_.speaks, .damage = [this, &group] {
+                                                return DamageOf(host_, group);
+                                              }}};
+  if (id != kFirstGroup) {
+    around.options.limits.quota_backend_bytes = QuotaOf(id);
+    around.options.front_page = {};
+    around.copies = [this, &group] { return CopiesOf(group); };
+    around.leaving = [this, id] { router_.PassOnTokens(id); };
+    return around;
+  }
+  around.monitored.wal = [this] { return host_.wal().stats(); };
+  around.monitored.peers = [this] { return host_.transport().stats(); };
+  around.monitored.more = [this](etcd::MetricsText* page) {
+    AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
+  };
+  around.replica_changed = [this] {
+    if (replica_observer_) replica_observer_();
+  };
+  return around;
+}
+
+// Clients that follow this list must never be sent to the addresses of the default store.
+std::vector<membership::Member> EtcdFrontEnd::CopiesOf(member::GroupMember& group) const {
+  std::vector<membership::Member> members = group.cluster().Members();
+  for (membership::Member& member : members) {
+    member.client_urls.clear();
+    if (options_.client_urls) member.client_urls = options_.client_urls(member.id, group.record());
+  }
+  return members;
+}
+
+void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
+  if (group.kind() != placement::kEtcdKind) return;
+  StoreApi& api =
+      apis_
+          .try_emplace(group.id(), group, logins_->For(group.directory(), RealmOf(group)),
+                       SurroundingsOf(group))
+          .first->second;
+  if (group.id() != kFirstGroup) return;
+  for (const auto& extend : extensions_) extend(api);
+}
+
+void EtcdFrontEnd::OnClosing(member::GroupMember& group) {
+  const auto found = apis_.find(group.id());
+  if (found == apis_.end()) return;
+  found->second.Retire();
+  found->second.HandOver();
+  apis_.erase(found);
+}
+
+void EtcdFrontEnd::OnStoresChanged() {
+  router_.OnStoresChanged();
+  for (auto& [id, api] : apis_) {
+    if (id == kFirstGroup) continue;
+    api.Review();
+    api.services().quota().SetLimit(QuotaOf(id));
+  }
+}
+
+bool EtcdFrontEnd::HasOpenCalls(member::GroupMember& group) {
+  const auto found = apis_.find(group.id());
+  if (found == apis_.end()) return false;
+  found->second.Review();
+  return found->second.HandOver();
+}
+
+void EtcdFrontEnd::ServeEndpoints(http::Server& server) {
+  server.HandleHttp("/", [this](const http::HttpRequest& request, http::HttpCall call) {
+    const bool page = request.path == "/" || request.path.starts_with("/status");
+    if (page && request.method != "OPTIONS")
+      return call.Reply(404, "text/plain; charset=utf-8", "not found\n");
+    router_.sites().ServeHttp(request, call);
+  });
+}
+
+void EtcdFrontEnd::Stop(env::Time deadline, env::Task done) {
+  constexpr env::Duration kLookAgain = env::milliseconds(5);
+  for (auto& [id, api] : apis_) api.Retire();
+  // This may run within a handler.
+  stop_timer_ = env_.executor.Schedule(env_.executor.Now() + kLookAgain,
+                                       [this, deadline, then = std::move(done)]() mutable {
+                                         for (auto& [id, api] : apis_) api.HandOver();
+                                         if (router_.busy() && env_.executor.Now() < deadline)
+                                           return Stop(deadline, std::move(then));
+                                         for (auto& [id, api] : apis_) api.services().EndStreams();
+                                         router_.EndStreams(etcd::EtcdError(Reason::kStopped));
+                                         then();
+                                       });
 }
 
 }  // namespace cairn::server

@@ -1,54 +1,93 @@
-// EtcdFrontEnd: the etcd API of one member, and what it needs beside the member: logins and
-// observers. The process serves it, and so do the members of a simulated cluster.
+// EtcdFrontEnd: serves the stores of etcd's kind to clients. It keeps a StoreApi for each open group,
+// and has what they share. The process runs it, and so do the members of a simulated cluster.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
-#include "src/auth/login/login.h"
 #include "src/env/env.h"
-#include "src/etcd/etcd_api.h"
+#include "src/etcd/json/json_gateway.h"
 #include "src/http/server.h"
+#include "src/member/group_observer.h"
 #include "src/member/host.h"
+#include "src/server/store_api.h"
+#include "src/server/store_router.h"
 #include "src/version/version.h"
 
 namespace cairn::server {
+
+// For http::Options::site_field.
+inline constexpr std::string_view kStoreField = "cairn-store";
 
 struct EtcdFrontEndOptions {
   NodeId self;
   version::Range speaks;
   auth::LoginOptions login;
   etcd::ApiOptions api;
+  bool json_gateway = true;
+  // Where clients reach a named store through a member, as far as this is known.
+  std::function<std::vector<std::string>(NodeId, const placement::StoreRecord&)> client_urls = {};
 };
 
-class EtcdFrontEnd {
+class EtcdFrontEnd final : private member::GroupObserver {
  public:
-  // Registers the services with `http`. `host` and `http` must outlive this object. Fails if the
-  // options for logins name files that cannot be used.
+  // Registers the services with `http`. `host` and `http` must outlive this object, and the loop must
+  // not run in between. Fails if the options for logins name files that cannot be used.
   static Result<std::unique_ptr<EtcdFrontEnd>> Make(const env::Env& env, member::Host& host,
                                                     http::Server& http,
                                                     const EtcdFrontEndOptions& options);
   EtcdFrontEnd(const EtcdFrontEnd&) = delete;
   EtcdFrontEnd& operator=(const EtcdFrontEnd&) = delete;
+  ~EtcdFrontEnd();
 
-  etcd::EtcdApi& services() { return api_; }
-  auth::Login& login() { return *login_; }
-  // Like GroupMember::SetReplicaObserver, which this class uses itself.
+  // The default store's API. Null if its group could not be opened again; the process then restarts.
+  StoreApi* first();
+  // Runs `extend` for that API now, and whenever it is made anew.
+  void ExtendFirst(std::function<void(StoreApi&)> extend);
+  // Like GroupMember::SetReplicaObserver, for the default store.
   void SetReplicaObserver(std::function<void()> observer) {
     replica_observer_ = std::move(observer);
   }
+  const DurationHistogram& syncs() const { return syncs_; }
+  // Negative: no limit.
+  int64_t QuotaOf(GroupId group) const;
+
+  // Serves /health, /metrics and similar endpoints on another server too.
+  void ServeEndpoints(http::Server& server);
+  // Call this before the process exits. It gives back the calls of other members, and ends streams, so
+  // that their clients go to another member. `done` runs in a later turn, by about `deadline`.
+  void Stop(env::Time deadline, env::Task done);
 
  private:
   EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
-               const EtcdFrontEndOptions& options, std::unique_ptr<auth::Login> login);
-  void Observe();
-  static etcd::Damage DamageOf(member::Host& host);
+               const EtcdFrontEndOptions& options);
 
+  void OnOpened(member::GroupMember& group) override;
+  void OnClosing(member::GroupMember& group) override;
+  void OnStoresChanged() override;
+  bool HasOpenCalls(member::GroupMember& group) override;
+
+  StoreApi::Surroundings SurroundingsOf(member::GroupMember& group);
+  std::vector<membership::Member> CopiesOf(member::GroupMember& group) const;
+
+  const env::Env env_;
   member::Host& host_;
-  const std::unique_ptr<auth::Login> login_;
-  etcd::EtcdApi api_;
+  const EtcdFrontEndOptions options_;
+  std::unique_ptr<auth::Logins> logins_;
+  const std::shared_ptr<etcd::Budgets> budgets_;
+  DurationHistogram syncs_{etcd::ApiStats::kDiskBounds};
+  std::vector<std::function<void(StoreApi&)>> extensions_;
   std::function<void()> replica_observer_;
+  StoreApis apis_;
+  StoreRouter router_;
+  const std::shared_ptr<frontend::SliceQueue> slices_;  // the gateway's
+  std::optional<etcd::JsonGateway> gateway_;
+  env::TimerId stop_timer_;
 };
 
 }  // namespace cairn::server

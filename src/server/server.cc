@@ -12,10 +12,12 @@
 #include "src/etcd/api/version.h"
 #include "src/etcd/state/member_commands.h"
 #include "src/http/server.h"
+#include "src/member/group_folders.h"
 #include "src/member/host.h"
 #include "src/monitor/page_files.h"
 #include "src/server/etcd_front_end.h"
 #include "src/server/status_front_end.h"
+#include "src/server/stores_service.h"
 #include "src/server/trouble_log.h"
 
 namespace cairn::server {
@@ -116,6 +118,8 @@ http::Options ToHttpOptions(const config::Config& config, size_t max_connections
   options.max_concurrent_streams = config.max_concurrent_streams;
   options.cors_origins = config.cors_origins;
   options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
+  options.site_field = kStoreField;
+  options.site_domain = config.store_domain;
   options.keepalive_min_time = config.grpc_keepalive_min_time;
   options.keepalive_interval = config.grpc_keepalive_interval;
   options.keepalive_timeout = config.grpc_keepalive_timeout;
@@ -147,6 +151,8 @@ class ServerImpl final : public Server {
   Status RegisterServices();
   Status Listen();
   void LogTroubles();
+  void OnTransferred();
+  void EndCalls();
   void ShutDown(env::Task done);
   void Publish();
   void OnPublished(const Result<std::string>& outcome);
@@ -166,12 +172,15 @@ class ServerImpl final : public Server {
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
   std::unique_ptr<EtcdFrontEnd> api_;
   std::unique_ptr<StatusFrontEnd> status_;
+  std::unique_ptr<StoresService> stores_;
+  member::FilesKind files_;
   etcd::Limits limits_;
   std::unique_ptr<TroubleLog> troubles_;
   env::TimerId publish_timer_;
   bool publish_failed_ = false;
   bool stopping_ = false;
   env::Task stopped_;  // Stop's argument, until leadership is transferred
+  int transfers_ = 2;  // that Stop waits for: of the first group, and of all others
   env::TimerId transfer_timer_;
 };
 
@@ -186,14 +195,19 @@ Status ServerImpl::Start() {
   // From the next turn on the member may vote and acknowledge. If it loses its log later, the
   // folder must already show that it took part.
   if (Status s = dir_->MarkComplete(); !s.ok()) return s;
-  LogTroubles();
   log::Info("member started", {{"name", dir_->identity().name},
                                {"member-id", dir_->identity().self},
                                {"cluster-id", dir_->identity().cluster},
                                {"applied-index", host_->group().store().applied().index}});
-  // Scheduled in its own turn: this one began before the files were read, so a deadline counted
-  // from its start may already have passed.
-  publish_timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Publish(); });
+  // Also after a snapshot or a repair, so that the log says when the member serves again.
+  api_->ExtendFirst([this](StoreApi&) {
+    if (stopping_) return;
+    LogTroubles();
+    // Scheduled in its own turn: this one began before the files were read, so a deadline counted
+    // from its start may already have passed.
+    env_.executor.Cancel(publish_timer_);
+    publish_timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Publish(); });
+  });
   return OkStatus();
 }
 
@@ -206,6 +220,8 @@ Status ServerImpl::OpenMember() {
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
+  options.reopens_first_group = true;
+  files_ = options.files;
   options.removed = [this] { OnRemoved(); };
   options.note_log = [this](uint64_t log_id) { return dir_->NoteLog(log_id); };
   options.note_alone = [this](bool alone) {
@@ -232,17 +248,25 @@ Status ServerImpl::RegisterServices() {
   limits_.min_lease_ttl =
       etcd::Limits::MinLeaseTtl(config_.heartbeat_interval, config_.election_timeout);
   if (config_.quota_backend_bytes != 0) limits_.quota_backend_bytes = config_.quota_backend_bytes;
-  auto api = EtcdFrontEnd::Make(env_, *host_, *http_,
-                                {.self = dir_->identity().self,
-                                 .speaks = config_.speaks,
-                                 .login = config_.login,
-                                 .api = {.limits = limits_,
-                                         .json_gateway = config_.json_gateway,
-                                         .front_page = monitor::PageFile("index.html")}});
+  const auto client_urls = [this](NodeId member, const placement::StoreRecord& store) {
+    return member == dir_->identity().self ? config::ClientUrlsOf(config_, store.name)
+                                           : status_->ClientUrls(member, store.group);
+  };
+  auto api =
+      EtcdFrontEnd::Make(env_, *host_, *http_,
+                         {.self = dir_->identity().self,
+                          .speaks = config_.speaks,
+                          .login = config_.login,
+                          .api = {.limits = limits_, .front_page = monitor::PageFile("index.html")},
+                          .json_gateway = config_.json_gateway,
+                          .client_urls = client_urls});
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
-  status_ = StatusFrontEnd::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name,
-                                 config_.initial_cluster);
+  status_ =
+      StatusFrontEnd::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name, config_);
+  stores_ = StoresService::Make(env_, *host_, *api_, *status_,
+                                {dir_->identity().self, member::GroupsFolder(dir_->store_dir()),
+                                 files_, limits_.request_timeout});
   return OkStatus();
 }
 
@@ -252,10 +276,15 @@ Status ServerImpl::Listen() {
     if (!bound.ok()) return bound.status();
     log::Info("serving client traffic", {{"address", bound->text}});
   }
+  for (const config::StoreUrl& listen : config_.listen_stores) {
+    auto bound = http_->ListenFor(listen.store, listen.url.ToAddress());
+    if (!bound.ok()) return bound.status();
+    log::Info("serving a store", {{"store", listen.store}, {"address", bound->text}});
+  }
   if (config_.listen_metrics_urls.empty()) return OkStatus();
   metrics_http_ = http::Server::Create(
       client_env_, ToHttpOptions(config_, config::ShareDescriptors(config_.open_files).metrics));
-  api_->services().ServeEndpoints(*metrics_http_);
+  api_->ServeEndpoints(*metrics_http_);
   for (const membership::Url& url : config_.listen_metrics_urls) {
     auto bound = metrics_http_->Listen(url.ToAddress());
     if (!bound.ok()) return bound.status();
@@ -322,30 +351,42 @@ void ServerImpl::Stop(env::Task done) {
   stopping_ = true;
   troubles_.reset();
   env_.executor.Cancel(publish_timer_);
+  // The first group could not be opened again, and nothing works without it.
+  if (api_->first() == nullptr) return done();
   stopped_ = std::move(done);
+  transfer_timer_ =
+      env_.executor.Schedule(env_.executor.Now() + kTransferPatience, [this] { EndCalls(); });
+  host_->HandOverStores([this] { OnTransferred(); });
   const bool leads = host_->group().replica().leader() == dir_->identity().self &&
                      !dir_->identity().alone();  // an only voter has nobody to transfer to
-  transfer_timer_ = env_.executor.Schedule(env_.executor.Now() + kTransferPatience,
-                                           [this] { ShutDown(std::exchange(stopped_, nullptr)); });
   host_->group().replica().TransferLeadership(kNobody, [this, leads](const Status& status) {
     if (!stopped_) return;  // the transfer took too long
-    env_.executor.Cancel(transfer_timer_);
     if (status.ok()) {
       log::Info("leadership is handed over", {{"leader", host_->group().replica().leader()}});
     } else if (leads) {
       log::Warn("leadership is not handed over", {{"reason", status}});
     }
-    ShutDown(std::exchange(stopped_, nullptr));
+    OnTransferred();
   });
 }
 
+void ServerImpl::OnTransferred() {
+  if (--transfers_ == 0 && stopped_) EndCalls();
+}
+
+void ServerImpl::EndCalls() {
+  env_.executor.Cancel(transfer_timer_);
+  api_->Stop(
+      env_.executor.Now() + kShutdownGrace,
+      [this, done = std::exchange(stopped_, nullptr)]() mutable { ShutDown(std::move(done)); });
+}
+
 void ServerImpl::ShutDown(env::Task done) {
-  api_->services().EndStreams();
   if (metrics_http_) metrics_http_->Shutdown(env::Duration(0), [] {});
   http_->Shutdown(kShutdownGrace, [this, done = std::move(done)]() mutable {
     // A cut of the log becomes durable with the next write. Without this one, damage that a cut has
     // just removed would be back after the stop.
-    host_->wal().Append({host_->group().id(), std::nullopt, {}},
+    host_->wal().Append({kFirstGroup, std::nullopt, {}},
                         [done = std::move(done)](const Status&) mutable { done(); });
   });
 }

@@ -22,8 +22,8 @@ class Server {
   // `names` outlives the server, which keeps it up to date.
   // `free_ports` runs once everything else is ready: what still listens at the member's addresses
   // must end then.
-  // `restart` runs at most once: the process should stop in order and start again, because a
-  // snapshot has replaced the member's files.
+  // `restart` runs at most once: the process should stop in order and start again, because its
+  // log is damaged or its first group could not be opened again.
   // `removed` runs at most once: the process should stop in order for good. The member was removed
   // from the cluster, or has run before with data that is lost.
   // `ready` runs once there is a leader and the cluster knows this member.

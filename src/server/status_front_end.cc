@@ -4,6 +4,7 @@
 #include <absl/strings/numbers.h>
 
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "src/monitor/json.h"
 #include "src/monitor/monitor.h"
 #include "src/monitor/page_files.h"
+#include "src/monitor/stores.h"
 #include "src/server/status_access.h"
 #include "src/server/status_source.h"
 #include "src/transport/notice.h"
@@ -70,24 +72,23 @@ StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
 class FrontEnd final : public StatusFrontEnd {
  public:
   FrontEnd(env::Executor& executor, member::Host& host, EtcdFrontEnd& etcd, http::Server& http,
-           const std::string& name, const std::vector<membership::Member>& listed)
+           const std::string& name, const config::Config& config)
       : executor_(executor),
         host_(host),
         etcd_(etcd),
-        monitor_(StatusSource{executor, host, http, etcd.services().stats().wal_fsync, name, listed,
-                              etcd.services().quota().limit(), executor.Now()},
+        monitor_(StatusSource{executor, host, http, etcd, config, name, executor.Now()},
                  [&host](NodeId peer, const std::string& vitals) {
                    return host.SendNotice(peer, transport::kVitalsNotice, vitals);
                  }),
-        access_(executor, host.group().directory(), etcd.login(), etcd.services().callers(),
-                [this] { return KnowsUsers(); }),
-        look_(executor, [this] { monitor_.Look(); }) {
+        look_(executor, [this] {
+          if (etcd_.first() != nullptr) monitor_.Look();
+        }) {
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
       if (kind == transport::kVitalsNotice) monitor_.OnVitals(from, payload, executor_.Now());
     });
     // A leader may come and go between two ticks.
     etcd.SetReplicaObserver([this] { look_.Request(); });
-    Serve(http);
+    etcd.ExtendFirst([this](StoreApi& api) { Serve(api); });
     look_.Request();
     TickLater();
   }
@@ -97,7 +98,24 @@ class FrontEnd final : public StatusFrontEnd {
     etcd_.SetReplicaObserver(nullptr);
   }
 
+  cairnpb::Report Look() override { return monitor_.Look(); }
+  std::vector<std::string> ClientUrls(NodeId member, GroupId group) const override {
+    const monitor::Contact* const contact = monitor_.contacts().Find(member);
+    if (contact == nullptr || !contact->vitals) return {};
+    const cairnpb::Vitals::Copy* const copy = monitor::FindCopy(*contact->vitals, group);
+    if (copy == nullptr) return {};
+    return {copy->client_urls().begin(), copy->client_urls().end()};
+  }
+
  private:
+  // The page asks every second.
+  cairnpb::Report Brief() {
+    constexpr int kMostStores = 20;
+    cairnpb::Report report = monitor_.Look();
+    while (report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
+    return report;
+  }
+
   void TickLater() {
     timer_ = executor_.Schedule(executor_.Now() + Monitor::kTick, [this] {
       monitor_.Tick();
@@ -117,7 +135,8 @@ class FrontEnd final : public StatusFrontEnd {
       return {StatusCode::kUnavailable,
               "this member has no data yet, and needs a leader; wait, or ask another member"};
     }
-    if (group.directory().enabled() || etcd_.services().catch_up().done()) return OkStatus();
+    if (group.directory().enabled() || etcd_.first()->services().catch_up().done())
+      return OkStatus();
     const Status stopped = group.replica().stopped();
     return {StatusCode::kUnavailable,
             stopped.ok()
@@ -125,7 +144,10 @@ class FrontEnd final : public StatusFrontEnd {
                 : "this member has stopped: " + etcd::ToEtcdError(stopped).message()};
   }
 
-  void Serve(http::Server& http) {
+  void Serve(StoreApi& api) {
+    access_.emplace(executor_, api.group().directory(), api.login(), api.services().callers(),
+                    [this] { return KnowsUsers(); });
+    http::Routes& http = api.site();
     http.HandleUnary(std::string(monitor::kReportMethod),
                      std::bind_front(&FrontEnd::GetReport, this));
     http.HandleHttp("/status", ServePage);
@@ -138,18 +160,18 @@ class FrontEnd final : public StatusFrontEnd {
   void GetReport(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
     cairnpb::ReportRequest request;
     if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
-    access_.Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
-                   info.common_name, info.peer},
-                  [this, call](const Result<auth::Caller>& caller) mutable {
-                    if (!caller.ok()) return call.Fail(caller.status());
-                    call.Reply(monitor_.Look().SerializeAsString());
-                  });
+    access_->Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
+                    info.common_name, info.peer},
+                   [this, call](const Result<auth::Caller>& caller) mutable {
+                     if (!caller.ok()) return call.Fail(caller.status());
+                     call.Reply(Brief().SerializeAsString());
+                   });
   }
 
   void ServeReport(const HttpRequest& request, HttpCall call) {
     if (!etcd::IsGet(request, call)) return;
     Answer(CredentialsOf(request), call,
-           [this](const auth::Caller&) { return monitor::ToJson(monitor_.Look()); });
+           [this](const auth::Caller&) { return monitor::ToJson(Brief()); });
   }
 
   void ServeHistory(const HttpRequest& request, HttpCall call) {
@@ -170,43 +192,44 @@ class FrontEnd final : public StatusFrontEnd {
     const StatusAccess::Credentials credentials = CredentialsOf(request);
     if (request.method == "OPTIONS") return call.Reply(200, {}, {});
     if (request.method == "DELETE") {
-      access_.CloseSession(credentials.token);
+      access_->CloseSession(credentials.token);
       return call.Reply(200, kJson, "{}\n");
     }
     if (request.method != "POST") return ReplyError(405, "use POST or DELETE", call);
     // A session would outlive a token or a certificate.
     if (credentials.user.empty()) return ReplyError(401, "give a user and a password", call);
     Answer(credentials, call, [this](const auth::Caller& caller) {
-      return "{\"session\":" + Quoted(access_.OpenSession(caller)) + "}";
+      return "{\"session\":" + Quoted(access_->OpenSession(caller)) + "}";
     });
   }
 
   // Answers with the JSON that `make` returns, if the credentials suffice.
   void Answer(const StatusAccess::Credentials& credentials, HttpCall call,
               std::function<std::string(const auth::Caller&)> make) {
-    access_.Admit(credentials,
-                  [call, make = std::move(make)](const Result<auth::Caller>& caller) mutable {
-                    if (caller.ok()) return call.Reply(200, kJson, make(*caller) + "\n");
-                    const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
-                    ReplyError(refused ? 401 : 503, caller.status().message(), call);
-                  });
+    access_->Admit(credentials,
+                   [call, make = std::move(make)](const Result<auth::Caller>& caller) mutable {
+                     if (caller.ok()) return call.Reply(200, kJson, make(*caller) + "\n");
+                     const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
+                     ReplyError(refused ? 401 : 503, caller.status().message(), call);
+                   });
   }
 
   env::Executor& executor_;
   member::Host& host_;
   EtcdFrontEnd& etcd_;
   Monitor monitor_;
-  StatusAccess access_;
+  std::optional<StatusAccess> access_;
   env::TurnTask look_;
   env::TimerId timer_;
 };
 
 }  // namespace
 
-std::unique_ptr<StatusFrontEnd> StatusFrontEnd::Make(
-    env::Executor& executor, member::Host& host, EtcdFrontEnd& etcd, http::Server& http,
-    const std::string& name, const std::vector<membership::Member>& listed) {
-  return std::make_unique<FrontEnd>(executor, host, etcd, http, name, listed);
+std::unique_ptr<StatusFrontEnd> StatusFrontEnd::Make(env::Executor& executor, member::Host& host,
+                                                     EtcdFrontEnd& etcd, http::Server& http,
+                                                     const std::string& name,
+                                                     const config::Config& config) {
+  return std::make_unique<FrontEnd>(executor, host, etcd, http, name, config);
 }
 
 }  // namespace cairn::server

@@ -6,21 +6,32 @@
 #include <string>
 #include <vector>
 
+#include "src/config/config.h"
 #include "src/env/executor.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
 #include "src/server/etcd_front_end.h"
 
+namespace cairnpb {
+class Report;
+}
+
 namespace cairn::server {
 
 class StatusFrontEnd {
  public:
-  // Registers its routes with `http`. The references must outlive the result. `name` is the member's, and `listed` is its --initial-cluster.
+  // Registers its routes with the default store. The references must outlive the result. `name` is
+  // the member's.
   static std::unique_ptr<StatusFrontEnd> Make(env::Executor& executor, member::Host& host,
                                               EtcdFrontEnd& etcd, http::Server& http,
                                               const std::string& name,
-                                              const std::vector<membership::Member>& listed);
+                                              const config::Config& config);
   virtual ~StatusFrontEnd() = default;
+
+  // The report, with all stores.
+  virtual cairnpb::Report Look() = 0;
+  // What another member last told of its addresses for a named store.
+  virtual std::vector<std::string> ClientUrls(NodeId member, GroupId group) const = 0;
 };
 
 }  // namespace cairn::server

@@ -30,8 +30,8 @@ cairnpb::Work WorkOf(const StatusSource& source) {
     if (std::ranges::count(kWrites, method.path) > 0) Count(method, work.mutable_writes());
     if (std::ranges::count(kReads, method.path) > 0) Count(method, work.mutable_reads());
   }
-  work.mutable_syncs()->set_count(source.syncs.count());
-  work.mutable_syncs()->set_seconds(source.syncs.sum_seconds());
+  work.mutable_syncs()->set_count(source.etcd.syncs().count());
+  work.mutable_syncs()->set_seconds(source.etcd.syncs().sum_seconds());
   return work;
 }
 
@@ -59,13 +59,55 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
     follower->set_match_index(peer.match.value);
   }
   vitals.set_data_bytes(etcd::DataBytes(store));
-  vitals.set_quota_bytes(std::max<int64_t>(source.quota_bytes, 0));
+  vitals.set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(kFirstGroup), 0));
   vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
   vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
   vitals.set_damage(DamageOf(group));
   vitals.set_pleading(group.pleading());
   *vitals.mutable_work() = WorkOf(source);
   return vitals;
+}
+
+void DescribeCopy(member::GroupMember& group, NodeId self, cairnpb::Vitals::Copy* copy) {
+  const replica::Replica& replica = group.replica();
+  const mvcc::StoreStats store = group.store().stats();
+  if (replica.leader() == self) copy->set_leads_term(replica.term().value);
+  copy->set_votes(group.serves() && !group.pleading());
+  copy->set_failure(monitor::Printable(replica.health().message()));
+  copy->set_applied_index(group.store().applied().index.value);
+  copy->set_revision(store.revision);
+  copy->set_keys(store.keys);
+  copy->set_data_bytes(etcd::DataBytes(store));
+  for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {
+    const std::string name = alarm::Name(alarm.type);
+    if (std::ranges::count(copy->alarms(), name) == 0) copy->add_alarms(name);
+  }
+}
+
+void AddStores(const StatusSource& source, monitor::Observation* seen) {
+  for (const auto& [id, record] : source.host.stores().all()) {
+    seen->stores.push_back({id,
+                            record.name,
+                            record.kind,
+                            record.wanted.members,
+                            {},
+                            record.wanted.witness,
+                            record.moving()});
+    for (const NodeId holder : record.holders) {
+      if (!record.wanted.Has(holder)) seen->stores.back().leaving.push_back(holder);
+    }
+    member::GroupMember* const group = source.host.Find(id);
+    const Status failure = source.host.StatusOf(id).failure;
+    if (group == nullptr && failure.ok()) continue;
+    cairnpb::Vitals::Copy* const copy = seen->vitals.add_copies();
+    copy->set_group(id.value);
+    copy->set_failure(monitor::Printable(failure.message()));
+    copy->set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(id), 0));
+    if (group != nullptr) DescribeCopy(*group, seen->self, copy);
+    if (record.kind != placement::kEtcdKind) continue;
+    for (const std::string& url : config::ClientUrlsOf(source.config, record.name))
+      copy->add_client_urls(monitor::Printable(url));
+  }
 }
 
 }  // namespace
@@ -81,7 +123,7 @@ monitor::Observation StatusSource::operator()() const {
   seen.self = node.id;
   seen.vitals = VitalsOf(*this, node, store);
   seen.members = group.cluster().Members();
-  seen.listed = listed;
+  seen.listed = config.initial_cluster;
   seen.voters = node.conf.voters;
   seen.voters_outgoing = node.conf.voters_outgoing;
   for (const transport::PeerStats& peer : host.transport().stats()) {
@@ -95,6 +137,7 @@ monitor::Observation StatusSource::operator()() const {
   seen.revision = store.revision;
   seen.keys = store.keys;
   seen.leases = group.lessor().count();
+  AddStores(*this, &seen);
   return seen;
 }
 

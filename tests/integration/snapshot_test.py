@@ -26,7 +26,7 @@ class Snapshots(unittest.TestCase):
             wait_for(lambda: "a snapshot is put in use" in behind.log_text(), "the snapshot's install",
                      explain=cluster.logs)
             cluster.wait_healthy()
-            self.assertTrue(behind.running(), "the process is the one that was started")
+            self.assertEqual(behind.log_text().count("cairn starts"), 2, "the process has not restarted itself")
             self.assertEqual([line for line in behind.log_text().splitlines() if '"level":"error"' in line], [])
             cluster.wait_level()
             for member in cluster.members:

@@ -73,10 +73,10 @@ Result<std::string> Jwt::Issue(const Caller& caller, uint64_t revision) {
   const int64_t end_seconds = std::chrono::floor<env::seconds>(end).count();
   if (issued_end_ != end_seconds) issued_.clear();
   issued_end_ = end_seconds;
-  const std::string claims = "{\"exp\":" + std::to_string(end_seconds) +
-                             ",\"revision\":" + std::to_string(revision) +
-                             ",\"user_since\":" + std::to_string(caller.since) +
-                             ",\"username\":" + Quoted(caller.name) + "}";
+  const std::string claims =
+      "{\"exp\":" + std::to_string(end_seconds) + ",\"revision\":" + std::to_string(revision) +
+      ",\"user_since\":" + std::to_string(caller.since) + ",\"username\":" + Quoted(caller.name) +
+      (realm_.empty() ? "" : ",\"cairn_store\":" + Quoted(realm_)) + "}";
   std::string& token = issued_[claims];
   if (token.empty()) {
     const std::string header = R"({"alg":")" + std::string(key_.method()) + R"(","typ":"JWT"})";
@@ -100,6 +100,7 @@ std::optional<Claims> Jwt::Read(std::string_view token) const {
   if (TextOf(*header, "alg") != key_.method() || Find(*header, "crit") != nullptr) {
     return std::nullopt;
   }
+  if (TextOf(*claims, "cairn_store").value_or("") != realm_) return std::nullopt;
   std::optional<std::string> user = TextOf(*claims, "username");
   std::optional<uint64_t> since;
   std::optional<uint64_t> revision;

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "src/auth/login/jwt.h"
-#include "src/auth/login/signing_key.h"
 #include "src/auth/login/simple_tokens.h"
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/base/wire.h"
 #include "src/env/file.h"
 
 namespace cairn::auth {
@@ -36,12 +36,7 @@ Result<std::string> ReadKey(env::FileSystem& files, const std::string& option,
                 "--auth-token: " + option + ": " + text.status().message());
 }
 
-Result<std::unique_ptr<Tokens>> MakeTokens(const env::Env& env, const LoginOptions& options) {
-  using TokensPtr = std::unique_ptr<Tokens>;
-  if (!options.jwt) {
-    return TokensPtr(std::make_unique<SimpleTokens>(env.executor, options.token_life));
-  }
-  const JwtOptions& jwt = *options.jwt;
+Result<SigningKey> ReadKeys(const env::Env& env, const JwtOptions& jwt) {
   const auto public_key = ReadKey(env.files, "pub-key", jwt.public_key_file);
   if (!public_key.ok()) return public_key.status();
   const auto private_key = ReadKey(env.files, "priv-key", jwt.private_key_file);
@@ -50,27 +45,58 @@ Result<std::unique_ptr<Tokens>> MakeTokens(const env::Env& env, const LoginOptio
   if (!key.ok()) {
     return Status(StatusCode::kInvalidArgument, "--auth-token: " + key.status().message());
   }
-  return TokensPtr(std::make_unique<Jwt>(env.executor, *std::move(key), jwt.life));
+  return key;
 }
 
 }  // namespace
 
+Logins::Logins(env::Executor& executor, const LoginOptions& options)
+    : executor_(executor),
+      options_(options),
+      passwords_(std::make_shared<Passwords>(
+          executor, PasswordOptions{.bcrypt_cost = options.bcrypt_cost})) {}
+
+Result<std::unique_ptr<Logins>> Logins::Make(const env::Env& env, const LoginOptions& options) {
+  std::unique_ptr<Logins> logins(new Logins(env.executor, options));
+  if (!options.jwt) return logins;
+  auto key = ReadKeys(env, *options.jwt);
+  if (!key.ok()) return key.status();
+  logins->key_.emplace(*std::move(key));
+  return logins;
+}
+
+std::unique_ptr<Login> Logins::For(const Directory& directory, const std::string& realm) const {
+  std::unique_ptr<Tokens> tokens;
+  if (key_) {
+    tokens = std::make_unique<Jwt>(executor_, *key_, options_.jwt->life, realm);
+  } else {
+    tokens = std::make_unique<SimpleTokens>(executor_, options_.token_life);
+  }
+  return std::make_unique<Login>(executor_, directory, options_, std::move(tokens), passwords_,
+                                 realm);
+}
+
 Result<std::unique_ptr<Login>> Login::Make(const env::Env& env, const Directory& directory,
                                            const LoginOptions& options) {
-  auto tokens = MakeTokens(env, options);
-  if (!tokens.ok()) return tokens.status();
-  return std::make_unique<Login>(env.executor, directory, options, *std::move(tokens));
+  const auto logins = Logins::Make(env, options);
+  if (!logins.ok()) return logins.status();
+  return (*logins)->For(directory, "");
 }
 
 Login::Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
-             std::unique_ptr<Tokens> tokens)
+             std::unique_ptr<Tokens> tokens, std::shared_ptr<Passwords> passwords,
+             std::string realm)
     : executor_(executor),
       directory_(directory),
       tokens_(std::move(tokens)),
       seen_(options.most_tokens),
       generation_(directory.generation()),
       secret_(directory.token_secret()),
-      passwords_(executor, {.bcrypt_cost = options.bcrypt_cost}) {
+      realm_(std::move(realm)),
+      passwords_(passwords != nullptr
+                     ? std::move(passwords)
+                     : std::make_shared<Passwords>(
+                           executor, PasswordOptions{.bcrypt_cost = options.bcrypt_cost})) {
   tokens_->SetSecret(secret_);
 }
 
@@ -91,12 +117,58 @@ void Login::LogIn(std::string_view user, std::string_view password, LoggedIn don
   }
   // If the user or its password changes meanwhile, the token is invalid from the beginning.
   const Caller caller{std::string(user), found->since};
-  passwords_.Check(caller, found->password_hash, password,
-                   [this, caller, done = std::move(done)](Status checked) mutable {
-                     if (!checked.ok()) return done(std::move(checked));
-                     FollowDirectory();
-                     done(tokens_->Issue(caller, directory_.revision()));
-                   });
+  passwords_->Check({realm_ + "/" + caller.name, caller.since}, found->password_hash, password,
+                    [this, alive = std::weak_ptr(alive_), caller,
+                     done = std::move(done)](Status checked) mutable {
+                      if (alive.expired()) return;
+                      if (!checked.ok()) return done(std::move(checked));
+                      FollowDirectory();
+                      done(tokens_->Issue(caller, directory_.revision()));
+                    });
+}
+
+void Login::HashPassword(std::string_view password, Passwords::Hashed done) {
+  passwords_->Hash(password, [alive = std::weak_ptr(alive_),
+                              done = std::move(done)](Result<std::string> hash) mutable {
+    if (!alive.expired()) done(std::move(hash));
+  });
+}
+
+std::string Login::ExportTokens() {
+  FollowDirectory();
+  std::string bytes;
+  WireWriter writer(&bytes);
+  writer.String(View(HmacSha256(secret_, realm_)));
+  for (const TokenCache::Entry& entry : seen_.entries()) {
+    const env::Duration left = entry.expires - executor_.Now();
+    if (!entry.claims.renewed_by_use || !entry.claims.since || left <= env::Duration(0)) continue;
+    writer.String(entry.token);
+    writer.String(entry.claims.user);
+    writer.Varint(*entry.claims.since);
+    writer.Varint(static_cast<uint64_t>(entry.claims.valid_for.count()));
+    writer.Varint(static_cast<uint64_t>(left.count()));
+  }
+  return bytes;
+}
+
+void Login::ImportTokens(std::string_view bytes) {
+  FollowDirectory();
+  WireReader reader(bytes);
+  // A new secret ends all tokens.
+  if (reader.String() != View(HmacSha256(secret_, realm_))) return;
+  const env::Time now = executor_.Now();
+  while (!reader.done()) {
+    const std::string_view token = reader.String();
+    Claims claims{.user = std::string(reader.String()),
+                  .since = reader.Varint(),
+                  .valid_for = env::Duration(reader.Varint()),
+                  .renewed_by_use = true};
+    const env::Duration left(reader.Varint());
+    if (!reader.ok()) return;
+    if (seen_.Find(token, now) != nullptr) continue;
+    seen_.Forget(token);
+    seen_.Add(token, std::move(claims), now).expires = now + left;
+  }
 }
 
 Result<Login::CallerPtr> Login::Verify(std::string_view token, std::string_view connection) {
@@ -122,6 +194,7 @@ Result<Login::CallerPtr> Login::Verify(std::string_view token, std::string_view 
 Result<Claims> Login::Read(std::string_view token, std::string_view connection) {
   const bool known = seen_.Forget(token);
   const env::Time began = executor_.NowExact();
+  suspected_until_.resize(kPlaces);
   env::Time& suspected_until = suspected_until_[Checksum(connection) % kPlaces];
   if (!known && began < next_unknown_ && began < suspected_until) {
     return Status(StatusCode::kUnavailable, Reason::kOther,

@@ -12,15 +12,17 @@
 
 #include <absl/functional/any_invocable.h>
 
-#include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "src/auth/directory.h"
 #include "src/auth/login/login_options.h"
 #include "src/auth/login/passwords.h"
+#include "src/auth/login/signing_key.h"
 #include "src/auth/login/token_cache.h"
 #include "src/auth/login/tokens.h"
 #include "src/base/status.h"
@@ -37,10 +39,11 @@ class Login {
   // line that says what to do.
   static Result<std::unique_ptr<Login>> Make(const env::Env& env, const Directory& directory,
                                              const LoginOptions& options);
-  // With another kind of tokens than the options say.
+  // With another kind of tokens than the options say. For the rest see Logins.
   Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
-        std::unique_ptr<Tokens> tokens);
-  // May wait for one hash.
+        std::unique_ptr<Tokens> tokens, std::shared_ptr<Passwords> passwords = nullptr,
+        std::string realm = {});
+  // May wait for one hash. No `done` runs afterwards.
   ~Login() = default;
 
   // Makes a token for a user. The caller must first have caught up with the cluster
@@ -53,9 +56,7 @@ class Login {
 
   // Makes the hash of a new password, for AddUser and ChangePassword. Check first that the client may
   // do that, because a hash takes long. Errors as for Passwords::Hash.
-  void HashPassword(std::string_view password, Passwords::Hashed done) {
-    passwords_.Hash(password, std::move(done));
-  }
+  void HashPassword(std::string_view password, Passwords::Hashed done);
 
   // Whose token this is. Every call with a token asks, so a token that was used here lately costs one
   // search and no allocation. Do not ask while authentication is off. Errors:
@@ -68,8 +69,13 @@ class Login {
   // `connection` is the name of the one that it came over.
   Result<CallerPtr> Verify(std::string_view token, std::string_view connection);
 
+  // Only this member knows that use has kept a token alive. When its clients' calls go to another
+  // member from now on, that one imports what this one exports.
+  std::string ExportTokens();
+  void ImportTokens(std::string_view bytes);
+
   size_t tokens() const { return seen_.size(); }
-  uint64_t hashes() const { return passwords_.hashes(); }
+  uint64_t hashes() const { return passwords_->hashes(); }
 
  private:
   // Takes over the directory's secret if it has changed.
@@ -87,10 +93,29 @@ class Login {
   // Until when a connection counts as one that has. Its name chooses the place, so a few connections
   // share one.
   static constexpr int kPlaces = 4096;
-  std::array<env::Time, kPlaces> suspected_until_;
-  uint64_t generation_;  // of the directory, when `secret_` was taken from it
+  std::vector<env::Time> suspected_until_;  // empty until a token comes
+  uint64_t generation_;                     // of the directory, when `secret_` was taken from it
   std::string secret_;
-  Passwords passwords_;
+  const std::string realm_;
+  const std::shared_ptr<Passwords> passwords_;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+// Makes a Login for each store of a process. They share the keys and the thread for passwords.
+class Logins {
+ public:
+  // Like Login::Make.
+  static Result<std::unique_ptr<Logins>> Make(const env::Env& env, const LoginOptions& options);
+  // `realm` identifies a named store, and has no slash. No token or password is valid in two realms.
+  std::unique_ptr<Login> For(const Directory& directory, const std::string& realm) const;
+
+ private:
+  Logins(env::Executor& executor, const LoginOptions& options);
+
+  env::Executor& executor_;
+  const LoginOptions options_;
+  const std::shared_ptr<Passwords> passwords_;
+  std::optional<SigningKey> key_;  // for JSON web tokens
 };
 
 }  // namespace cairn::auth

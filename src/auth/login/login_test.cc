@@ -101,6 +101,23 @@ TEST_F(LoginTest, APasswordGivesATokenAndATokenTheCaller) {
   EXPECT_EQ(login_->Verify(*token, kClient)->get(), caller->get());  // from the cache
 }
 
+TEST_F(LoginTest, ATokenThatUseHasKeptAliveFollowsAMove) {
+  const std::string token = *LogIn("a", "secret");
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_EQ(Verify(token), Reason::kNone);
+    Wait(kLife / 2);
+  }
+  const std::string exported = login_->ExportTokens();
+  Begin({});
+  EXPECT_EQ(Verify(token), Reason::kInvalidAuthToken);
+  login_->ImportTokens(exported);
+  EXPECT_EQ(Verify(token), Reason::kNone);
+
+  login_ = (*Logins::Make(h_.host().process()->env(), {}))->For(*directory_, "other.2");
+  login_->ImportTokens(exported);
+  EXPECT_EQ(Verify(token), Reason::kInvalidAuthToken);
+}
+
 TEST_F(LoginTest, OnlyTheRightPassword) {
   EXPECT_EQ(LogIn("a", "Secret").status().reason(), Reason::kAuthFailed);
   EXPECT_EQ(LogIn("b", "secret").status().reason(), Reason::kAuthFailed);

@@ -1,6 +1,7 @@
 // SigningKey: a key with one of the signature methods of JSON web tokens (RFC 7518, RFC 8037).
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -36,8 +37,8 @@ class SigningKey {
   std::string TrySign(std::string_view text) const;
 
   const SigningMethod* method_;
-  tls::KeyPtr key_;     // null for HS256, HS384 and HS512
-  std::string shared_;  // their key
+  std::shared_ptr<tls::KeyPtr::element_type> key_;  // null for HS256, HS384 and HS512
+  std::string shared_;                              // their key
   bool can_sign_;
 };
 

@@ -50,6 +50,7 @@ class TokenCache {
   // `token` must be unknown.
   Entry& Add(std::string_view token, Claims claims, env::Time now);
   void Clear();
+  const std::list<Entry>& entries() const { return entries_; }
   size_t size() const { return entries_.size(); }
 
  private:

@@ -15,6 +15,7 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 #include "src/etcd/etcd_api.h"
+#include "src/etcd/json/json_gateway.h"
 #include "src/etcd/leader/lease_duties.h"
 #include "src/etcd/state/watch_event.h"
 #include "src/http/client.h"
@@ -170,6 +171,7 @@ struct ServerLife {
   std::unique_ptr<auth::Login> login;
   std::unique_ptr<http::Server> http;
   std::unique_ptr<EtcdApi> api;
+  std::unique_ptr<JsonGateway> gateway;
 
   static transport::PeerStats StatsOfOther() {
     transport::PeerStats peer;
@@ -249,6 +251,7 @@ struct ServerLife {
             .peers = [] { return std::vector<transport::PeerStats>{StatsOfOther()}; },
             .damage = [this] { return damage; },
         });
+    gateway = std::make_unique<JsonGateway>(*http, api->slices());
     store->observers().removal.Add(api.get(), [this] { api->OnRemoval(); });
     store->observers().flush.Add(api.get(), [this](const Status& flushed) {
       if (flushed.ok()) api->OnFlush();

@@ -19,7 +19,7 @@ class CallOrigin {
   explicit CallOrigin(const http::CallInfo& info)
       : peer_(info.peer),
         common_name_(info.common_name),
-        known_(info.known),
+        known_(info.known != nullptr ? info.known : Resumed(info.resumed).caller),
         metadata_(info.metadata.begin(), info.metadata.end()) {}
 
   // Keeps the user instead of the token, because the token may end before the work does. Does
@@ -42,6 +42,8 @@ class CallOrigin {
             .known = known_,
             .metadata = metadata_};
   }
+  // Null unless the user is known.
+  const auth::Caller* caller() const { return static_cast<const auth::Caller*>(known_.get()); }
   // How much a client made this object keep.
   size_t bytes() const {
     size_t bytes = 0;

@@ -38,6 +38,13 @@ Result<CallerPtr> Callers::Identify(std::string_view token, std::string_view com
     return caller;
   }
   if (common_name.empty()) return CallerPtr();
+  if (!common_name.ends_with(suffix_)) {
+    return Status(StatusCode::kPermissionDenied,
+                  "cairn: this certificate is for no user of this store; log in, or use one with "
+                  "the common name USER" +
+                      suffix_);
+  }
+  common_name.remove_suffix(suffix_.size());
   if (certified_ == nullptr || certified_->name != common_name) {
     certified_ = std::make_shared<const auth::Caller>(auth::Caller{std::string(common_name)});
   }

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "src/auth/directory.h"
@@ -15,6 +16,7 @@
 #include "src/base/status.h"
 #include "src/etcd/api/agreement.h"
 #include "src/etcd/api/fence.h"
+#include "src/etcd/api/resumed.h"
 #include "src/etcd/state/guard.h"
 #include "src/etcd/state/requests.h"
 #include "src/http/server.h"
@@ -43,10 +45,15 @@ struct Conditions {
 
 class Callers {
  public:
-  // The references must outlive this object.
+  // All stores trust the same authorities. So in a named `store`, the certificate of a user has the
+  // common name USER@STORE. The references must outlive this object.
   Callers(const auth::Directory& directory, const lease::Lessor& lessor, const Agreement& agreement,
-          auth::Login& login)
-      : directory_(directory), lessor_(lessor), agreement_(agreement), login_(login) {}
+          auth::Login& login, const std::string& store)
+      : directory_(directory),
+        lessor_(lessor),
+        agreement_(agreement),
+        login_(login),
+        suffix_(store.empty() ? "" : "@" + store) {}
   Callers(const Callers&) = delete;
   Callers& operator=(const Callers&) = delete;
 
@@ -60,6 +67,9 @@ class Callers {
     if (!enabled()) [[likely]]
       return CallerPtr();
     if (info.known != nullptr) return std::static_pointer_cast<const auth::Caller>(info.known);
+    if (!info.resumed.empty()) [[unlikely]] {
+      if (CallerPtr caller = Resumed(info.resumed).caller) return caller;
+    }
     return Identify(TokenOf(info), info.common_name, info.peer);
   }
   // The same for what was kept of a call.
@@ -96,6 +106,7 @@ class Callers {
   const lease::Lessor& lessor_;
   const Agreement& agreement_;
   auth::Login& login_;
+  const std::string suffix_;  // of common names
   // The last caller that was known by its certificate. Most clients of a member share one.
   mutable CallerPtr certified_;
 };

@@ -35,13 +35,14 @@ Result<std::vector<std::string>> ReadUrls(const Urls& texts) {
 
 ClusterService::ClusterService(Methods& methods, const Callers& callers, env::Executor& executor,
                                replica::Replica& replica, const membership::Cluster& cluster,
-                               const ThisMember& member)
+                               const ThisMember& member, Copies copies)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
       replica_(replica),
       cluster_(cluster),
-      member_(member) {
+      member_(member),
+      copies_(std::move(copies)) {
   methods.HandleUnary("/etcdserverpb.Cluster/MemberAdd", this, &ClusterService::MemberAdd);
   methods.HandleUnary("/etcdserverpb.Cluster/MemberRemove", this, &ClusterService::MemberRemove);
   methods.HandleUnary("/etcdserverpb.Cluster/MemberUpdate", this, &ClusterService::MemberUpdate);
@@ -66,6 +67,11 @@ void ClusterService::MemberAdd(const http::CallInfo& info, std::string_view mess
 
 void ClusterService::Change(const http::CallInfo& info, CommandKind kind, std::string_view message,
                             http::UnaryCall call) {
+  if (copies_) {
+    return call.Fail({StatusCode::kPermissionDenied,
+                      "cairn: members can only be changed through the default store; `cairn store "
+                      "move` gives this store other members"});
+  }
   const Result<CallerPtr> caller = callers_.Of(info);
   if (!caller.ok()) return call.Fail(caller.status());
   if (!info.metadata[kFence].empty()) {
@@ -131,7 +137,9 @@ void ClusterService::AnswerMemberList(const CallerPtr& caller, http::UnaryCall& 
   if (Status s = callers_.IsSomebody(caller); !s.ok()) return call.Fail(s);
   etcdserverpb::MemberListResponse response;
   FillHeader(member_.header(), response.mutable_header());
-  FillMembers(cluster_, response.mutable_members());
+  for (const membership::Member& member : copies_ ? copies_() : cluster_.Members()) {
+    *response.add_members() = ToProto(member);
+  }
   call.Reply(response.SerializeAsString());
 }
 

@@ -2,7 +2,9 @@
 // The leader decides whether the change is allowed (LeaderMembers).
 #pragma once
 
+#include <functional>
 #include <string_view>
+#include <vector>
 
 #include "src/env/executor.h"
 #include "src/etcd/api/callers.h"
@@ -17,10 +19,13 @@ namespace cairn::etcd {
 
 class ClusterService {
  public:
-  // The executor gives the time, which is a part of a new member's id.
+  using Copies = std::function<std::vector<membership::Member>()>;
+
+  // The executor gives the time, which is a part of a new member's id. With `copies`, this is
+  // a named store: it lists those members, and changes none.
   ClusterService(Methods& methods, const Callers& callers, env::Executor& executor,
                  replica::Replica& replica, const membership::Cluster& cluster,
-                 const ThisMember& member);
+                 const ThisMember& member, Copies copies);
   ClusterService(const ClusterService&) = delete;
   ClusterService& operator=(const ClusterService&) = delete;
 
@@ -42,6 +47,7 @@ class ClusterService {
   replica::Replica& replica_;
   const membership::Cluster& cluster_;
   const ThisMember& member_;
+  const Copies copies_;
 };
 
 }  // namespace cairn::etcd

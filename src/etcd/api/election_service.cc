@@ -56,6 +56,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
         callers_(calls.callers),
         origin_(info),
         call_(std::move(call)),
+        told_(static_cast<int64_t>(Resumed(info.resumed).rest.Varint())),
         find_(calls.executor, [this] { Find(); }),
         inner_(calls) {}
 
@@ -73,8 +74,21 @@ class ElectionService::Observer final : public http::StreamHandler, private http
   void OnDrained() override {
     if (watch_ != nullptr) watch_->Drained();
   }
+  std::optional<http::Suspended> Suspend() override {
+    over_ = true;
+    http::Suspended suspended{BeginState(origin_.caller()), {}};
+    WireWriter(&suspended.state).Varint(static_cast<uint64_t>(told_));
+    v3electionpb::LeaderRequest request;
+    request.set_name(name_);
+    if (asked_) suspended.messages.push_back(request.SerializeAsString());
+    return suspended;
+  }
 
  private:
+  void Tell(etcdserverpb::ResponseHeader* header, mvccpb::KeyValue* kv) {
+    told_ = kv->mod_revision();
+    call_.Send(LeaderAnswer(header, kv));
+  }
   void FindAgain() {
     watches_ = false;
     find_.Request();
@@ -93,10 +107,12 @@ class ElectionService::Observer final : public http::StreamHandler, private http
     etcdserverpb::WatchRequest watch;
     auto& create = *watch.mutable_create_request();
     create.set_start_revision(found.header().revision() + 1);
+    const bool first = !std::exchange(looked_, true);
     has_leader_ = found.kvs_size() > 0;
     if (has_leader_) {
       create.set_key(found.kvs(0).key());
-      call_.Send(LeaderAnswer(found.mutable_header(), found.mutable_kvs(0)));
+      if (!first || found.kvs(0).mod_revision() != told_)
+        Tell(found.mutable_header(), found.mutable_kvs(0));
     } else {
       create.set_key(name_ + "/");
       create.set_range_end(name_ + "0");
@@ -125,7 +141,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
       }
       if (!has_leader_) continue;
       etcdserverpb::ResponseHeader header = response.header();
-      call_.Send(LeaderAnswer(&header, event.mutable_kv()));
+      Tell(&header, event.mutable_kv());
     }
     return call_.unsent_bytes();
   }
@@ -138,13 +154,14 @@ class ElectionService::Observer final : public http::StreamHandler, private http
     if (!std::exchange(over_, true)) call_.Finish(status);
   }
 
-  http::Server& server_;
+  http::Routes& server_;
   const Callers& callers_;
   CallOrigin origin_;
   http::StreamCall call_;
   std::string name_;
-  bool asked_ = false, over_ = false;
+  bool asked_ = false, looked_ = false, over_ = false;
   bool has_leader_ = false;  // the watch is on the leader's key, otherwise on all keys
+  int64_t told_;  // the revision of the value that the client has, perhaps from another member
   env::TurnTask find_;
   InnerCall inner_;
   std::unique_ptr<http::LocalCall> watch_;

@@ -31,13 +31,6 @@ std::vector<std::pair<std::string_view, std::string_view>> Parameters(std::strin
   return result;
 }
 
-void ReplyHealth(const std::string& failure, http::HttpCall& call) {
-  const bool healthy = failure.empty();
-  call.Reply(healthy ? 200 : 503, kJson,
-             std::string("{\"health\":\"") + (healthy ? "true" : "false") +
-                 "\",\"reason\":" + Quoted(failure) + "}");
-}
-
 void ReplyMetrics(std::string page, http::HttpCall& call) {
   call.Reply(200, "text/plain; version=0.0.4; charset=utf-8", std::move(page));
 }
@@ -50,6 +43,13 @@ void ReplyVersion(version::Version agreed, http::HttpCall& call) {
 }
 
 }  // namespace
+
+void ReplyHealth(const std::string& failure, http::HttpCall& call) {
+  const bool healthy = failure.empty();
+  call.Reply(healthy ? 200 : 503, kJson,
+             std::string("{\"health\":\"") + (healthy ? "true" : "false") +
+                 "\",\"reason\":" + Quoted(failure) + "}");
+}
 
 bool IsGet(const http::HttpRequest& request, http::HttpCall& call) {
   if (request.method == "GET" || request.method == "HEAD") return true;
@@ -87,7 +87,7 @@ Endpoints::Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::S
       stats_(stats),
       metrics_(std::move(metrics)) {}
 
-void Endpoints::Serve(http::Server& server, std::string_view front_page) {
+void Endpoints::Serve(http::Routes& server, std::string_view front_page) {
   server.HandleHttp("/health", [this](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) Health(request, std::move(call));
   });

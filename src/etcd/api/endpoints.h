@@ -42,9 +42,9 @@ class Endpoints {
   Endpoints(const Endpoints&) = delete;
   Endpoints& operator=(const Endpoints&) = delete;
 
-  // Registers the endpoints with a server: the clients' server, or one for metrics only. This
-  // object must outlive the server's use of it. So must `front_page`, the HTML for GET /, if any.
-  void Serve(http::Server& server, std::string_view front_page = {});
+  // Registers the endpoints with a server. This object must outlive the server's use of it.
+  // So must `front_page`, the HTML for GET /, if any.
+  void Serve(http::Routes& server, std::string_view front_page = {});
 
  private:
   struct Run;
@@ -84,6 +84,9 @@ class Endpoints {
 
 // Whether the request is GET or HEAD. Otherwise this answers it.
 bool IsGet(const http::HttpRequest& request, http::HttpCall& call);
+
+// Answers /health. An empty `failure`: all is well.
+void ReplyHealth(const std::string& failure, http::HttpCall& call);
 
 // Serves the same endpoints for a process that is not a member yet. They report that it is alive
 // but not ready, because of `why`. Any other request finds its connection closed, as if nothing

@@ -51,6 +51,12 @@ class HealthService::WatchStream final : public http::StreamHandler {
   }
   void OnCancelled() override { watching_ = false; }
   void OnDrained() override { Update(); }
+  std::optional<http::Suspended> Suspend() override {
+    if (!watching_) return http::Suspended();
+    HealthCheckRequest request;
+    if (!known_) request.set_service("unknown");
+    return http::Suspended{.messages = {request.SerializeAsString()}};
+  }
 
   void Update() {
     if (!watching_ || streams_->service == nullptr || call_.unsent_bytes() > 0) return;

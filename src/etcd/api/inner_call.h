@@ -30,7 +30,7 @@ Message ParsedAnswer(std::string_view bytes) {
 // What inner calls need. These must outlive them.
 struct InnerCalls {
   env::Executor& executor;
-  http::Server& server;
+  http::Routes& server;
   const Callers& callers;
 };
 
@@ -63,7 +63,7 @@ class InnerCall final : private http::LocalReceiver {
   }
   void Finish();
 
-  http::Server& server_;
+  http::Routes& server_;
   std::unique_ptr<http::LocalCall> call_;
   Done done_;
   std::string answer_;

@@ -1,6 +1,7 @@
 #include "src/etcd/api/lease_service.h"
 
 #include <algorithm>
+#include <list>
 #include <optional>
 #include <span>
 #include <utility>
@@ -54,7 +55,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
         number_(++streams_->last),
         wants_leader_(RequiresLeader(info)),
         caller_(service().callers_, info),
-        state_(std::make_shared<State>(State{std::move(call), 0, false})) {
+        state_(std::make_shared<State>(State{std::move(call), {}, false})) {
     streams_->open.emplace(number_, this);
   }
   ~KeepAliveStream() override { streams_->open.erase(number_); }
@@ -66,11 +67,12 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
     }
     etcdserverpb::LeaseKeepAliveRequest request;
     if (!Parse(message, &request)) return End(MalformedRequest());
-    if (state_->outstanding >= kMaxOutstanding || state_->call.unsent_bytes() > kMaxUnsentBytes) {
+    if (state_->outstanding.size() >= kMaxOutstanding ||
+        state_->call.unsent_bytes() > kMaxUnsentBytes) {
       return End(EtcdError(Reason::kTooManyRequests));
     }
-    ++state_->outstanding;
     const int64_t id = request.id();
+    state_->outstanding.push_back(id);
     if (service().methods_.caught_up() && Judge(id).ok()) return Ask(id);
     // This member may not know yet what the client is allowed to do.
     service().methods_.CatchUp(Deadline(),
@@ -85,6 +87,14 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
     state_->MaybeFinish();
   }
   void OnCancelled() override {}
+  // A keep-alive may be repeated, so the next handler answers those that are on their way.
+  std::optional<http::Suspended> Suspend() override {
+    http::Suspended suspended;
+    for (const int64_t id : state_->outstanding)
+      ProtoWriter(&suspended.messages.emplace_back()).Int64(1, id);
+    state_->call = {};
+    return suspended;
+  }
 
   bool wants_leader() const { return wants_leader_; }
   void End(const Status& status) { state_->call.Finish(status); }
@@ -117,11 +127,11 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
 
   struct State {
     http::StreamCall call;
-    size_t outstanding;
+    std::list<int64_t> outstanding;  // answers come nearly in this order
     bool half_closed;
 
     void OnAnswer(int64_t id, std::string header, const Result<std::string>& answer) {
-      --outstanding;
+      outstanding.erase(std::ranges::find(outstanding, id));
       if (!answer.ok()) return call.Finish(ToEtcdError(answer.status()));
       const std::optional<int64_t> ttl = lease::DecodeKeepAliveAnswer(*answer);
       if (!ttl.has_value()) return call.Finish(MalformedAnswer());
@@ -132,7 +142,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
       MaybeFinish();
     }
     void MaybeFinish() {
-      if (half_closed && outstanding == 0) call.Finish(OkStatus());
+      if (half_closed && outstanding.empty()) call.Finish(OkStatus());
     }
   };
 

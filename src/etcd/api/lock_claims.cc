@@ -7,6 +7,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/check.h"
+#include "src/base/proto.h"
 #include "src/etcd/api/inner_call.h"
 
 namespace cairn::etcd {
@@ -16,8 +17,6 @@ namespace {
 constexpr int64_t kOwnLeaseTtl = 60;
 // The memory for a waiting call, in addition to its name and value.
 constexpr size_t kClaimBytes = 1024;
-// Waiting calls and their queues may use this part of the memory for watches, in addition to it.
-constexpr size_t kBudgetPart = 4;
 
 std::string KeyOf(const std::string& name, int64_t lease) {
   char digits[17];  // an id may be negative
@@ -32,6 +31,7 @@ class LockClaims::CallEnd final : public http::AnswerMaker {
  public:
   CallEnd(std::shared_ptr<LockClaims*> claims, uint64_t id) : claims_(std::move(claims)), id_(id) {}
   ~CallEnd() override;
+  std::optional<http::Suspended> Suspend() override;
 
  private:
   const std::shared_ptr<LockClaims*> claims_;
@@ -83,6 +83,19 @@ class LockClaims::Claim {
     if (place_ == nullptr) return;  // the answer to the inner call comes first
     place_.reset();
     Withdraw(OkStatus());
+  }
+
+  // The key stays, and the same lease finds it again. Destroys this object if it succeeds.
+  std::optional<http::Suspended> Suspend() {
+    if (place_ == nullptr) return std::nullopt;
+    http::Suspended suspended{BeginState(origin_.caller()), {}};
+    // A LockRequest is a CampaignRequest without a value.
+    ProtoWriter writer(&suspended.messages.emplace_back());
+    writer.Bytes(1, request_.name);
+    writer.Int64(2, request_.lease);
+    writer.Bytes(3, request_.value);
+    Over();
+    return suspended;
   }
 
   void End(const Status& why) {
@@ -233,13 +246,19 @@ LockClaims::CallEnd::~CallEnd() {
   if (claim != (*claims_)->claims_.end()) claim->second->OnCallEnded();
 }
 
+std::optional<http::Suspended> LockClaims::CallEnd::Suspend() {
+  if (*claims_ == nullptr) return std::nullopt;
+  const auto claim = (*claims_)->claims_.find(id_);
+  return claim == (*claims_)->claims_.end() ? std::nullopt : claim->second->Suspend();
+}
+
 LockClaims::LockClaims(InnerCalls inner_calls, mvcc::Store& store, mvcc::WatchHub& watch_hub,
                        const ThisMember& member, const ReadFailures& failures,
-                       std::shared_ptr<frontend::SliceQueue> slices, const Limits& limits)
+                       std::shared_ptr<frontend::SliceQueue> slices,
+                       std::shared_ptr<IndexBudget> budget)
     : inner_calls_(inner_calls),
       member_(member),
-      budget_(
-          std::make_shared<IndexBudget>(IndexBudget{.limit = limits.watch_bytes / kBudgetPart})),
+      budget_(std::move(budget)),
       queues_(store, watch_hub, failures, std::move(slices), budget_) {}
 
 LockClaims::~LockClaims() { *self_ = nullptr; }

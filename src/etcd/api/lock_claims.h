@@ -15,7 +15,6 @@
 
 #include "src/etcd/api/claim_queues.h"
 #include "src/etcd/api/inner_call.h"
-#include "src/etcd/api/limits.h"
 #include "src/etcd/api/read_failures.h"
 #include "src/etcd/api/this_member.h"
 #include "src/frontend/sliced_work.h"
@@ -46,7 +45,7 @@ class LockClaims {
   // The references must outlive this object.
   LockClaims(InnerCalls inner_calls, mvcc::Store& store, mvcc::WatchHub& watch_hub,
              const ThisMember& member, const ReadFailures& failures,
-             std::shared_ptr<frontend::SliceQueue> slices, const Limits& limits);
+             std::shared_ptr<frontend::SliceQueue> slices, std::shared_ptr<IndexBudget> budget);
   LockClaims(const LockClaims&) = delete;
   LockClaims& operator=(const LockClaims&) = delete;
   ~LockClaims();

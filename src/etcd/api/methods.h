@@ -40,9 +40,10 @@ class Methods {
 
   // `request_timeout`: for clients that set no shorter one. The references must outlive this
   // object.
-  Methods(http::Server& server, const env::Executor& executor, const ThisMember& member,
+  Methods(http::Routes& server, const env::Executor& executor, const ThisMember& member,
           const Callers& callers, Agreement& agreement, const frontend::CatchUp& catch_up,
-          frontend::Freshness& freshness, env::Duration request_timeout)
+          frontend::Freshness& freshness, env::Duration request_timeout,
+          std::shared_ptr<IndexBudget> budget)
       : server_(server),
         executor_(executor),
         member_(member),
@@ -50,7 +51,8 @@ class Methods {
         agreement_(agreement),
         catch_up_(catch_up),
         freshness_(freshness),
-        request_timeout_(request_timeout) {}
+        request_timeout_(request_timeout),
+        budget_(std::move(budget)) {}
   Methods(const Methods&) = delete;
   Methods& operator=(const Methods&) = delete;
 
@@ -145,7 +147,7 @@ class Methods {
   void Hold(Needs needs, const http::CallInfo& info, std::string_view message, http::UnaryCall call,
             http::UnaryHandler handler) const;
 
-  http::Server& server_;
+  http::Routes& server_;
   const env::Executor& executor_;
   const ThisMember& member_;
   const Callers& callers_;
@@ -154,8 +156,7 @@ class Methods {
   frontend::Freshness& freshness_;
   const env::Duration request_timeout_;
   // For requests that wait until this member has caught up.
-  const std::shared_ptr<IndexBudget> budget_ =
-      std::make_shared<IndexBudget>(IndexBudget{.limit = 64 << 20});
+  const std::shared_ptr<IndexBudget> budget_;
 };
 
 }  // namespace cairn::etcd

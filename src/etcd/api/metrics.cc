@@ -81,8 +81,6 @@ void AddServer(const Parts& parts, const ThisMember& member, const Quota& quota,
 }
 
 void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& stats, Page* page) {
-  page->Histogram("etcd_disk_wal_fsync_duration_seconds", "Time of each sync of the log",
-                  stats.wal_fsync);
   page->Histogram("etcd_disk_backend_commit_duration_seconds",
                   "Time for which each flush of the store may have kept writes waiting",
                   stats.flush_wait);
@@ -92,6 +90,8 @@ void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& sta
   page->Gauge("cairn_log_first_index", "Index of the oldest entry that the log still holds",
               Number(parts.replica.status().first_index.value));
   if (monitored.wal) {
+    page->Histogram("etcd_disk_wal_fsync_duration_seconds", "Time of each sync of the log",
+                    stats.wal_fsync);
     const wal::Stats wal = monitored.wal();
     page->Gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log",
                 Number(wal.bytes_written));
@@ -275,6 +275,8 @@ std::string MetricsPage(const Parts& parts, const Monitored& monitored, const Th
   AddDisk(parts, monitored, stats, &page);
   AddStore(parts, stats, &page);
   AddLeases(parts.lessor, parts.keeper, &page);
+  if (!parts.store_name.empty()) return page.Text();
+  if (monitored.more) monitored.more(&page);
   AddNetwork(parts, monitored, &page);
   AddGrpc(parts.server.method_stats(), &page);
   AddProcess(&page);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "src/etcd/api/api_stats.h"
+#include "src/etcd/api/metrics_text.h"
 #include "src/etcd/api/parts.h"
 #include "src/etcd/api/quota.h"
 #include "src/etcd/api/this_member.h"
@@ -34,9 +35,11 @@ struct Monitored {
   std::function<wal::Stats()> wal = {};
   std::function<std::vector<transport::PeerStats>()> peers = {};
   std::function<Damage()> damage = {};
+  std::function<void(MetricsText*)> more = {};  // adds to the page
 };
 
-// The whole page in the Prometheus text format.
+// The whole page in the Prometheus text format. A named store shows nothing that it shares with
+// the others.
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
                         const Quota& quota, const ApiStats& stats);
 // The page of a process that is not a member yet.

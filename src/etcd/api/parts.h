@@ -3,6 +3,9 @@
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <string>
+#include <vector>
 
 #include "src/alarm/alarms.h"
 #include "src/auth/directory.h"
@@ -10,6 +13,7 @@
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/env/executor.h"
+#include "src/etcd/api/budgets.h"
 #include "src/etcd/backup/backups.h"
 #include "src/etcd/state/applier.h"
 #include "src/http/server.h"
@@ -36,11 +40,15 @@ struct Parts {
   const lease::Keeper& keeper;
   Applier& applier;
   auth::Login& login;
-  http::Server& server;
+  http::Routes& server;
   NodeId self;
   backup::Source backup = {};
   // Called for each failed read of the store, whatever the reason. May be empty.
   std::function<void(const Status&)> read_failed = {};
+  std::shared_ptr<Budgets> budgets = nullptr;  // null: this API has its own
+  // Both are empty for the default store. A named one lists the members that have a copy of it.
+  std::string store_name = {};
+  std::function<std::vector<membership::Member>()> copies = {};
 };
 
 }  // namespace cairn::etcd

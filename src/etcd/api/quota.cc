@@ -33,8 +33,13 @@ Quota::Quota(env::Executor& executor, replica::Replica& replica, mvcc::Store& st
       applier_(applier),
       alarms_(alarms),
       self_(self),
-      request_timeout_(limits.request_timeout),
-      limit_(limits.quota_backend_bytes) {
+      request_timeout_(limits.request_timeout) {
+  SetLimit(limits.quota_backend_bytes);
+}
+
+void Quota::SetLimit(int64_t bytes) {
+  if (std::exchange(limit_, bytes) == bytes) return;
+  executor_.Cancel(look_timer_);
   if (limit_ < 0) return;
   bytes_after_removal_ = DataBytes(store_.stats());
   LookNowAndThen();
@@ -66,7 +71,9 @@ void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(store_.stats()); }
 
 void Quota::LookNowAndThen() {
   Measure();
-  look_timer_ = executor_.Schedule(executor_.Now() + kQuotaLookEvery, [this] { LookNowAndThen(); });
+  // All stores look at the same moment, so that an idle process wakes up once.
+  const env::Duration wait = kQuotaLookEvery - (executor_.Now() - env::Time()) % kQuotaLookEvery;
+  look_timer_ = executor_.Schedule(executor_.Now() + wait, [this] { LookNowAndThen(); });
 }
 
 void Quota::Measure() {
@@ -79,6 +86,7 @@ void Quota::Measure() {
 }
 
 void Quota::OnGrowth() {
+  if (limit_ < 0) return;
   if (raising_) return;  // RaiseAlarm measures again afterwards
   Measure();
   if (!Fits(bytes_)) RaiseAlarm();

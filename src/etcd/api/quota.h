@@ -43,6 +43,7 @@ class Quota {
   ~Quota();
 
   int64_t limit() const { return limit_; }  // negative: none
+  void SetLimit(int64_t bytes);
   // Whether a request that adds `cost` bytes (src/etcd/state/space_cost.h) may go on. If not, this
   // takes over the call and fails it once the alarm is raised.
   bool Admit(uint64_t cost, http::UnaryCall& call);
@@ -70,7 +71,7 @@ class Quota {
   const alarm::Alarms& alarms_;
   const NodeId self_;
   const env::Duration request_timeout_;  // for the command that raises the alarm
-  const int64_t limit_;                  // negative: no limit
+  int64_t limit_ = -1;                   // negative: no limit
   // The size at the last measurement, plus the cost of all requests admitted since.
   uint64_t bytes_ = 0;
   env::Time measured_at_;

@@ -15,7 +15,8 @@ StreamCaller::StreamCaller(const Callers& callers, const http::CallInfo& info)
     : callers_(&callers),
       common_name_(info.common_name),
       peer_(info.peer),
-      known_(std::static_pointer_cast<const auth::Caller>(info.known)) {
+      known_(std::static_pointer_cast<const auth::Caller>(info.known)),
+      last_(Resumed(info.resumed).caller) {
   const std::string_view token = Callers::TokenOf(info);
   const bool valid = callers.enabled() && callers.Of(info).ok();
   token_ = valid ? token : token.substr(0, kMostUncheckedBytes);

@@ -65,6 +65,20 @@ mvcc::WatchSpec SpecOf(const WatchCreateRequest& request) {
   return spec;
 }
 
+WatchCreateRequest RequestOf(const mvcc::WatchSpec& spec) {
+  WatchCreateRequest request;
+  request.set_key(std::string(spec.keys.key));
+  request.set_range_end(std::string(spec.keys.range_end));
+  request.set_start_revision(spec.start_revision);
+  request.set_watch_id(spec.id);
+  if (spec.no_put) request.add_filters(WatchCreateRequest::NOPUT);
+  if (spec.no_delete) request.add_filters(WatchCreateRequest::NODELETE);
+  request.set_prev_kv(spec.prev_kv);
+  request.set_fragment(spec.fragment);
+  request.set_progress_notify(spec.progress);
+  return request;
+}
+
 // etcd writes the code too, and its client asks again if it finds an invalid token here.
 std::string ReasonOf(const Status& refusal) {
   const char* const code = refusal.code() == StatusCode::kUnauthenticated    ? "Unauthenticated"
@@ -159,6 +173,7 @@ class WatchService::Stream final : public http::StreamHandler, private mvcc::Wat
         call_(std::move(call)),
         id_(hub_.Open(this)) {
     streams_->open.emplace(number_, this);
+    if (!info.resumed.empty()) Resume(Resumed(info.resumed).rest);
   }
   ~Stream() override { Leave(); }
 
@@ -185,6 +200,23 @@ class WatchService::Stream final : public http::StreamHandler, private mvcc::Wat
   void OnHalfClose() override {}  // watches continue
   void OnCancelled() override { Leave(); }
   void OnDrained() override { GoOn(); }
+  std::optional<http::Suspended> Suspend() override {
+    if (left_ || rest_ != nullptr || service().held_.contains(number_) ||
+        service().refused_.contains(number_)) {
+      return std::nullopt;
+    }
+    std::string watches;
+    const auto saved = hub_.Save(id_, [&](const mvcc::WatchSpec& spec) {
+      WireWriter(&watches).String(RequestOf(spec).SerializeAsString());
+    });
+    if (!saved) return std::nullopt;
+    http::Suspended suspended{BeginState(caller_.Earlier().get()), {}};
+    WireWriter writer(&suspended.state);
+    writer.Varint(static_cast<uint64_t>(saved->next_id));
+    writer.U8(saved->progress_wanted);
+    writer.String(watches);
+    return suspended;
+  }
 
   void End(const Status& why) {
     Leave();
@@ -224,18 +256,35 @@ class WatchService::Stream final : public http::StreamHandler, private mvcc::Wat
   }
   void Create(const WatchCreateRequest& request) {
     if (request.start_revision() < 0) return Refuse(EtcdError(Reason::kCompacted).message());
+    const Result<int64_t> id = Add(request);
+    if (!id.ok()) return Refuse(id.status().message());
+    Say({.watch_id = *id, .created = true});
+  }
+  Result<int64_t> Add(const WatchCreateRequest& request) {
     const size_t bytes = kWatchBytes + request.key().size() + request.range_end().size();
     if (service().watch_bytes_ + bytes > service().limits_.watch_bytes) {
-      return Refuse(kTooMany);
+      return Status(StatusCode::kUnavailable, std::string(kTooMany));
     }
-    const Result<int64_t> id = hub_.Create(id_, SpecOf(request));
-    if (!id.ok()) return Refuse(ToEtcdError(id.status()).message());
+    Result<int64_t> id = hub_.Create(id_, SpecOf(request));
+    if (!id.ok()) return ToEtcdError(id.status());
     ++watches_;
     watch_bytes_ += bytes;
     service().watch_bytes_ += bytes;
-    Say({.watch_id = *id, .created = true});
-    if (left_) return;
     if (request.progress_notify() && notify_timer_ == env::TimerId()) StartNotifying();
+    return id;
+  }
+  // Goes on with the watches of a suspended stream. The client hears nothing of that.
+  void Resume(WireReader state) {
+    const mvcc::WatchHub::SavedStream saved{static_cast<int64_t>(state.Varint()), state.U8() != 0};
+    for (WireReader watches(state.String()); !watches.done();) {
+      WatchCreateRequest request;
+      if (!Parse(watches.String(), &request) || request.start_revision() <= 0)
+        return End(MalformedRequest());
+      if (const Result<int64_t> id = Add(request); !id.ok()) return End(id.status());
+    }
+    hub_.Restore(id_, saved);
+    --judged_;  // permissions may have changed on the way
+    Judge();
   }
   // A watch has ended. Its size is not known individually, so this subtracts the stream's average.
   void OnWatchOver() {
@@ -444,7 +493,7 @@ class WatchService::Stream final : public http::StreamHandler, private mvcc::Wat
 WatchService::WatchService(Methods& methods, const Callers& callers, env::Executor& executor,
                            mvcc::Store& store, mvcc::WatchHub& hub, const ThisMember& member,
                            const ReadFailures& failures, const frontend::CatchUp& catch_up,
-                           size_t max_message_bytes, const Limits& limits)
+                           size_t max_message_bytes, const Limits& limits, Budgets& budgets)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
@@ -463,6 +512,8 @@ WatchService::WatchService(Methods& methods, const Callers& callers, env::Execut
                      });
                    }),
       catch_up_(catch_up),
+      held_bytes_(budgets.held_watch_bytes),
+      watch_bytes_(budgets.watch_bytes),
       judge_(executor, [this] { JudgeStreams(); }) {
   methods.HandleStream("/etcdserverpb.Watch/Watch", this, &WatchService::Watch);
 }

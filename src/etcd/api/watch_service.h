@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "src/env/executor.h"
+#include "src/etcd/api/budgets.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/leader_loss.h"
 #include "src/etcd/api/limits.h"
@@ -68,7 +69,7 @@ class WatchService {
   WatchService(Methods& methods, const Callers& callers, env::Executor& executor,
                mvcc::Store& store, mvcc::WatchHub& hub, const ThisMember& member,
                const ReadFailures& failures, const frontend::CatchUp& catch_up,
-               size_t max_message_bytes, const Limits& limits);
+               size_t max_message_bytes, const Limits& limits, Budgets& budgets);
   WatchService(const WatchService&) = delete;
   WatchService& operator=(const WatchService&) = delete;
   ~WatchService();
@@ -125,8 +126,8 @@ class WatchService {
     size_t asked_for = 0;  // how many of them came before this member asked the leader
   };
   std::map<uint64_t, Refused> refused_;
-  size_t held_bytes_ = 0;   // of both
-  size_t watch_bytes_ = 0;  // memory of all watches
+  size_t& held_bytes_;   // of both
+  size_t& watch_bytes_;  // memory of all watches
   env::TimerId held_timer_;
   uint64_t judged_ = 0;  // the last stream that JudgeStreams has dealt with; 0: all
   env::TurnTask judge_;

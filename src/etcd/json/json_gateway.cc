@@ -207,6 +207,7 @@ class JsonGateway::Call final : public http::AnswerMaker,
 
   void Run(const http::HttpRequest& request) {
     peer_ = request.peer;
+    site_ = request.site;
     for (const Metadata name : {kAuthorization, kFence}) metadata_[name] = request.metadata[name];
     if (request.body_stays || request.body.size() <= kStepBytes) {
       decoder_.emplace(*route_.request, request.body, request.body_whole);
@@ -274,6 +275,7 @@ class JsonGateway::Call final : public http::AnswerMaker,
     http::CallInfo info;
     info.path = route_.method;
     info.peer = peer_;
+    info.site = site_;
     info.metadata = metadata_;
     auto local = gateway_.server_.StartLocal(info, this);
     if (!local.ok()) return Refuse(local.status());
@@ -344,7 +346,7 @@ class JsonGateway::Call final : public http::AnswerMaker,
   const std::shared_ptr<size_t> held_bytes_;
   const Route& route_;
   http::HttpCall call_;
-  std::string peer_;
+  std::string peer_, site_;
   // What etcd's gateway passes on, which is the Authorization header, and the fence.
   std::array<std::string, kMetadataNames.size()> metadata_;
   // A copy of the body, if reading takes several steps and the original does not live that long.

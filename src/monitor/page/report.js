@@ -7,7 +7,7 @@ import { clock, counted, millis, number, size, span, word } from "./format.js";
 const TONES = {
   good: ["healthy", "ok", "member_up", "alarm_ended"],
   bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm"],
-  plain: ["note", "started", "leader", "membership"],
+  plain: ["note", "started", "leader", "membership", "moving"],
 };
 export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
 
@@ -69,13 +69,21 @@ const COLUMNS = {
   Address: (m) => m.client_urls.map((url) => html("code", {}, url)),
 };
 
-function members(report) {
-  const columns = Object.entries(COLUMNS);
-  const row = (member, i) =>
-    html("tr", {}, columns.map(([name, cell]) => html("td", { "data-name": name }, cell(member, i))));
+const STORE_COLUMNS = {
+  Store: (s) => [html("strong", {}, s.name), small(s.kind)],
+  State: (s) => [badge(s.state), small(s.alarms.join(", "))],
+  Keys: (s) => [number(s.keys), s.revision !== null && small(`revision ${number(s.revision)}`)],
+  Data: COLUMNS.Data,
+  Copies: (s) => s.copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", "),
+};
+
+function table(cells, items) {
+  const columns = Object.entries(cells);
+  const row = (item, i) =>
+    html("tr", {}, columns.map(([name, cell]) => html("td", { "data-name": name }, cell(item, i))));
   return [
     html("thead", {}, html("tr", {}, columns.map(([name]) => html("th", { scope: "col", "data-name": name }, name)))),
-    html("tbody", {}, report.members.map(row)),
+    html("tbody", {}, items.map(row)),
   ];
 }
 
@@ -93,6 +101,10 @@ export function showReport(report) {
   show(byId("verdict"), verdict(report));
   show(byId("problems"), report.problems.map(problem));
   show(byId("facts"), facts(report));
-  show(byId("members"), members(report));
+  show(byId("members"), table(COLUMNS, report.members));
+  byId("named").hidden = report.store_count === 0;
+  show(byId("stores"), report.store_count > 0 && table(STORE_COLUMNS, report.stores));
+  const more = report.store_count - report.stores.length;
+  show(byId("more-stores"), more > 0 && [html("code", {}, "cairn store ls"), ` shows ${number(more)} more.`]);
   show(byId("events"), report.events.map((each) => event(each, report.time_ms)));
 }

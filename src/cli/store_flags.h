@@ -1,0 +1,26 @@
+// The command line of `cairn store`, without the flags for the connection.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "proto/cairn/stores.pb.h"
+#include "src/base/status.h"
+
+namespace cairn::cli {
+
+struct StoreFlags {
+  std::string verb;  // as the help spells it
+  std::vector<std::string> names;
+  cairnpb::StoreRequest request;  // without a name
+  std::string backup;             // a path, or empty
+  bool json = false;
+  bool yes = false;
+  bool wait = true;
+};
+
+// InvalidArgument: one line that says what to do.
+Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments);
+
+}  // namespace cairn::cli

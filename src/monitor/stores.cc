@@ -1,0 +1,105 @@
+#include "src/monitor/stores.h"
+
+#include <algorithm>
+
+#include "src/base/log.h"
+
+namespace cairn::monitor {
+namespace {
+
+using cairnpb::Store;
+using Told = cairnpb::Vitals::Copy;
+
+class StoreSurvey {
+ public:
+  StoreSurvey(const Observation::Store& record, const std::map<NodeId, Holder>& members, Store* to)
+      : record_(record), members_(members), to_(*to) {}
+
+  void Describe() {
+    to_.set_name(record_.name);
+    to_.set_kind(record_.kind);
+    to_.set_id(record_.group.value);
+    to_.set_moving(record_.moving);
+    for (const NodeId id : record_.wanted) AddCopy(id, Store::Copy::FOLLOWER);
+    for (const NodeId id : record_.leaving) AddCopy(id, Store::Copy::LEAVING);
+    if (record_.witness != kNobody) AddCopy(record_.witness, Store::Copy::WITNESS);
+    if (leader_ != nullptr) {
+      leader_->set_state(Store::Copy::LEADER);
+      to_.set_leader(leader_->member());
+    }
+    if (newest_ != nullptr) {
+      to_.set_revision(newest_->revision());
+      to_.set_keys(newest_->keys());
+      to_.set_data_bytes(newest_->data_bytes());
+      if (newest_->quota_bytes() > 0) to_.set_quota_bytes(newest_->quota_bytes());
+      *to_.mutable_alarms() = newest_->alarms();
+    }
+    std::sort(to_.mutable_copies()->pointer_begin(), to_.mutable_copies()->pointer_end(),
+              [](const Store::Copy* a, const Store::Copy* b) { return a->member() < b->member(); });
+    to_.set_state(State());
+  }
+
+ private:
+  // `role`: its state if all is well.
+  void AddCopy(NodeId id, Store::Copy::State role) {
+    Store::Copy& copy = *to_.add_copies();
+    const auto member = members_.find(id);
+    copy.set_member(member == members_.end() ? log::Hex(id.value) : member->second.name);
+    if (member == members_.end() || !member->second.reached)
+      return copy.set_state(Store::Copy::DOWN);
+    const cairnpb::Vitals* const vitals = member->second.vitals;
+    const Told* const told = vitals == nullptr ? nullptr : FindCopy(*vitals, record_.group);
+    const bool stays = role == Store::Copy::FOLLOWER;
+    if (told == nullptr) return copy.set_state(stays ? Store::Copy::OPENING : role);
+    copy.set_reason(told->failure());
+    if (!told->failure().empty()) return copy.set_state(Store::Copy::FAILED);
+    copy.set_state(stays && !told->votes() ? Store::Copy::JOINING : role);
+    copy.set_applied_index(told->applied_index());
+    copy.set_data_bytes(told->data_bytes());
+    *copy.mutable_client_urls() = told->client_urls();
+    if (newest_ == nullptr || told->applied_index() > newest_->applied_index()) newest_ = told;
+    if (told->leads_term() <= term_) return;
+    term_ = told->leads_term();
+    leader_ = &copy;
+  }
+
+  Store::State State() const {
+    const auto has = [this](Store::Copy::State state) {
+      return std::ranges::count(to_.copies(), state, &Store::Copy::state) > 0;
+    };
+    if (leader_ == nullptr) return Store::NO_LEADER;
+    if (!to_.alarms().empty()) return Store::ALARM;
+    if (has(Store::Copy::DOWN) || has(Store::Copy::FAILED)) return Store::DEGRADED;
+    if (record_.moving) return Store::MOVING;
+    return has(Store::Copy::OPENING) || has(Store::Copy::JOINING) ? Store::DEGRADED : Store::OK;
+  }
+
+  const Observation::Store& record_;
+  const std::map<NodeId, Holder>& members_;
+  Store& to_;
+  const Told* newest_ = nullptr;
+  Store::Copy* leader_ = nullptr;
+  uint64_t term_ = 0;  // the leader's
+};
+
+}  // namespace
+
+const cairnpb::Vitals::Copy* FindCopy(const cairnpb::Vitals& vitals, GroupId group) {
+  const auto found =
+      std::partition_point(vitals.copies().begin(), vitals.copies().end(),
+                           [group](const Told& copy) { return copy.group() < group.value; });
+  return found != vitals.copies().end() && found->group() == group.value ? &*found : nullptr;
+}
+
+void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& members,
+                    cairnpb::Report* report) {
+  report->set_store_count(static_cast<uint32_t>(seen.stores.size()));
+  for (const Observation::Store& store : seen.stores)
+    StoreSurvey(store, members, report->add_stores()).Describe();
+  std::sort(report->mutable_stores()->pointer_begin(), report->mutable_stores()->pointer_end(),
+            [](const Store* a, const Store* b) {
+              return a->state() != b->state() ? a->state() > b->state() : a->name() < b->name();
+            });
+}
+
+}  // namespace cairn::monitor

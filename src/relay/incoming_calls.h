@@ -1,0 +1,55 @@
+// IncomingCalls: the end of a link at the member that has the store.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/types.h"
+#include "src/http/server.h"
+#include "src/relay/link.h"
+
+namespace cairn::relay {
+
+// The stores of this member.
+class Destination {
+ public:
+  // Null: this member does not serve the group now. A call is never passed on a second time.
+  virtual Result<std::unique_ptr<http::LocalCall>> Take(GroupId group, const http::CallInfo& info,
+                                                        http::FollowingReceiver* receiver) = 0;
+  virtual void OnNote(GroupId group, std::string_view note) = 0;
+
+ protected:
+  ~Destination() = default;
+};
+
+class IncomingCalls final : public Link {
+ public:
+  // The references must outlive this object. `most_bytes`: of answers that wait to be sent.
+  IncomingCalls(env::Executor& executor, uint64_t id, SendFrame send,
+                const std::vector<std::string>& metadata, size_t most_bytes,
+                Destination& destination);
+  ~IncomingCalls() override;
+
+  bool busy() const { return !broken() && (!calls_.empty() || sent() < written()); }
+
+ private:
+  class Call;
+
+  void OnRecord(Record record, uint64_t call, WireReader& body) override;
+  void OnBroken() override;
+  void Open(uint64_t id, WireReader& body);
+
+  env::Executor& executor_;
+  const std::vector<std::string>& metadata_;
+  const size_t most_bytes_;
+  Destination& destination_;
+  std::vector<uint64_t> ended_;  // they are destroyed at the end of the turn
+  env::TurnTask sweep_;
+  std::map<uint64_t, std::unique_ptr<Call>> calls_;
+};
+
+}  // namespace cairn::relay

@@ -1,0 +1,94 @@
+// Link: records between two members, in both directions, over frames that may be lost. Each record
+// arrives once and in order, or the link breaks. Nothing is sent again. docs/formats/relay.md has
+// the bytes.
+//
+// Few bytes are on their way at a time, so that Raft's messages do not wait behind them.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "src/base/wire.h"
+#include "src/env/executor.h"
+
+namespace cairn::relay {
+
+enum class Record : uint8_t {
+  // From the member that has the client.
+  kOpen = 1,
+  kRequest = 2,
+  kHalfClose = 3,
+  kCancel = 4,
+  kRead = 5,
+  kNote = 6,
+  // From the member that has the store.
+  kAnswer = 16,
+  kSize = 17,
+  kPiece = 18,
+  kDone = 19,
+  kSuspended = 20,
+  kDeclined = 21,
+};
+
+// The base of the two ends.
+class Link {
+ public:
+  static constexpr env::Duration kTick = env::milliseconds(250);
+  // False: the frame was dropped.
+  using SendFrame = std::function<bool(std::string frame)>;
+
+  Link(env::Executor& executor, uint64_t id, SendFrame send);
+  Link(const Link&) = delete;
+  Link& operator=(const Link&) = delete;
+  virtual ~Link() = default;
+
+  // `frame`: what follows the link's id.
+  void OnFrame(std::string_view frame);
+  // Call it every kTick. It tells the other end that this one lives, and notices silence.
+  void Tick();
+  // Tells the other end too.
+  void Break();
+
+  bool broken() const { return broken_; }
+  // No late frame is expected any more.
+  bool over() const { return broken_ && silent_ticks_ >= kMostSilentTicks; }
+
+ protected:
+  // The record leaves at the end of the turn, or when there is room. Its body is `head` and `rest`.
+  void Write(Record record, uint64_t call, std::string_view head = {}, std::string_view rest = {});
+  // Positions in the sequence of all records. What lies beyond sent() has not left this process.
+  uint64_t written() const { return written_; }
+  uint64_t sent() const { return sent_; }
+
+  // Neither runs within Write.
+  virtual void OnRecord(Record record, uint64_t call, WireReader& body) = 0;
+  virtual void OnBroken() = 0;
+
+ private:
+  static constexpr int kMostSilentTicks = 20;
+
+  void Append(std::string_view bytes);
+  void Flush();
+  void Send(std::string_view bytes);
+
+  const uint64_t id_;
+  const SendFrame send_;
+  std::deque<std::string> out_;  // one for each frame
+  std::string in_;               // an incomplete record
+  uint64_t written_ = 0, sent_ = 0, confirmed_ = 0;
+  uint64_t received_ = 0, told_ = 0;  // the other end knows of told_
+  int silent_ticks_ = 0;
+  bool broken_ = false;
+  env::TurnTask flush_;
+};
+
+inline std::string VarintOf(uint64_t number) {
+  std::string bytes;
+  WireWriter(&bytes).Varint(number);
+  return bytes;
+}
+
+}  // namespace cairn::relay

@@ -1,0 +1,98 @@
+#include "src/server/store_api.h"
+
+#include <utility>
+
+#include "src/base/quoted.h"
+
+namespace cairn::server {
+
+Status NoSuchStore(std::string_view name) {
+  return {StatusCode::kNotFound,
+          "cairn: there is no store " + Quoted(name) + "; see `cairn store ls`"};
+}
+
+StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login,
+                   Surroundings around)
+    : host_(around.host),
+      group_(group),
+      login_(std::move(login)),
+      replica_changed_(std::move(around.replica_changed)),
+      leaving_(std::move(around.leaving)),
+      site_(around.sites, named() ? group.name() : ""),
+      api_(PartsOf(around), around.options, around.monitored),
+      settle_(group.env().executor, [this] { Settle(); }) {
+  group.SetReplicaObserver([this] { OnReplicaChanged(); });
+  mvcc::StoreObservers& store = group.store().observers();
+  store.flush.Add(this, [this](const Status& flushed) {
+    if (flushed.ok()) api_.OnFlush();
+  });
+  store.removal.Add(this, [this] { api_.OnRemoval(); });
+  Review();
+}
+
+StoreApi::~StoreApi() {
+  site_.Close(etcd::EtcdError(Reason::kStopped));
+  group_.SetReplicaObserver(nullptr);
+  group_.store().observers().flush.Remove(this);
+  group_.store().observers().removal.Remove(this);
+}
+
+etcd::Parts StoreApi::PartsOf(const Surroundings& around) {
+  return {
+      .executor = group_.env().executor,
+      .replica = group_.replica(),
+      .store = group_.store(),
+      .watch_hub = group_.watch_hub(),
+      .cluster = group_.cluster(),
+      .alarms = group_.alarms(),
+      .directory = group_.directory(),
+      .versions = group_.versions(),
+      .lessor = group_.lessor(),
+      .keeper = group_.keeper(),
+      .applier = group_.applier(),
+      .login = *login_,
+      .server = site_,
+      .self = around.self,
+      .backup = group_.BackupSource(),
+      .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
+      .budgets = around.budgets,
+      .store_name = named() ? group_.name() : "",
+      .copies = around.copies,
+  };
+}
+
+void StoreApi::OnReplicaChanged() {
+  Review();
+  // The services of a stopped replica end their streams. Those of a named store may go on elsewhere.
+  if (serves_) api_.OnReplicaChanged();
+  replica_changed_();
+}
+
+void StoreApi::Review() {
+  const replica::Replica& replica = group_.replica();
+  const bool served = std::exchange(
+      serves_, !named() || (!retired_ && !removed() && group_.serves() && replica.health().ok()));
+  // Until the first leader is known, calls take the detour, which makes the other members hurry.
+  had_leader_ = had_leader_ || replica.leader() != kNobody;
+  site_.SetServing(serves_ && (had_leader_ || !named()));
+  if (served && !serves_) leaving_();
+  if (!serves_) settle_.Request();
+}
+
+void StoreApi::Settle() {
+  HandOver();
+  api_.OnReplicaChanged();
+}
+
+void StoreApi::Retire() {
+  retired_ = true;
+  Review();
+}
+
+bool StoreApi::HandOver() {
+  // Its calls must not go on in a new store of the same name.
+  if (removed()) site_.Close(NoSuchStore(group_.name()));
+  return !serves_ && (site_.HandOver() > 0 || api_.has_claims());
+}
+
+}  // namespace cairn::server

@@ -1,0 +1,16 @@
+// A few metrics for each copy of a named store, on the page of the default store. So one scrape of
+// a member covers them all.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "src/etcd/api/metrics_text.h"
+#include "src/member/host.h"
+
+namespace cairn::server {
+
+void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
+                     etcd::MetricsText* page);
+
+}  // namespace cairn::server

@@ -1,0 +1,62 @@
+// StoreRouter: brings each call to a copy of its store. A call for a store that serves here goes
+// straight to that site. All others take the detour: they wait, go to another member, or are refused.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string_view>
+
+#include "src/http/sites.h"
+#include "src/member/host.h"
+#include "src/relay/detour.h"
+#include "src/relay/relay.h"
+#include "src/server/store_api.h"
+
+namespace cairn::server {
+
+class StoreRouter final : private relay::Guide, private relay::Destination {
+ public:
+  // The references must outlive this object. `patience`: how long a call may wait for its store.
+  StoreRouter(env::Executor& executor, member::Host& host, http::Server& http, StoreApis& apis,
+              NodeId self, env::Duration patience);
+  StoreRouter(const StoreRouter&) = delete;
+  StoreRouter& operator=(const StoreRouter&) = delete;
+  ~StoreRouter();
+
+  http::Sites& sites() { return sites_; }
+  // Tells the other copies which tokens are in use here.
+  void PassOnTokens(GroupId group);
+  void OnStoresChanged();
+  // Whether other members wait for answers from this one.
+  bool busy() const { return relay_.busy(); }
+  void EndStreams(const Status& why) { detour_.EndStreams(why); }
+
+ private:
+  using Started = Result<std::unique_ptr<http::LocalCall>>;
+
+  Started Lead(const http::CallInfo& info, relay::Search& search,
+               http::FollowingReceiver* receiver) override;
+  Status Translate(const Status& error) const override { return etcd::ToEtcdError(error); }
+  Started Take(GroupId group, const http::CallInfo& info,
+               http::FollowingReceiver* receiver) override;
+  void OnNote(GroupId group, std::string_view note) override;
+
+  StoreApi* Find(GroupId group);
+  Started Inquire(std::string_view name, relay::Search& search);
+  NodeId Choose(const placement::StoreRecord& store, NodeId failed);
+  void ServeHttp(const http::HttpRequest& request, http::HttpCall call);
+
+  env::Executor& executor_;
+  member::Host& host_;
+  http::Server& http_;
+  StoreApis& apis_;
+  const NodeId self_;
+  const env::Duration patience_;
+  // Calls keep going to the same member, which knows their tokens and never shows an older state.
+  std::map<GroupId, NodeId> chosen_;
+  relay::Relay relay_;
+  relay::Detour detour_;
+  http::Sites sites_;
+};
+
+}  // namespace cairn::server

@@ -1,0 +1,331 @@
+#!/usr/bin/env python3
+"""Named stores as their users see them: with `cairn store`, etcdctl, the JSON gateway and plain gRPC, which repeats no
+call and so hides no error."""
+
+import collections
+import concurrent.futures
+import contextlib
+import json
+import queue
+import shutil
+import threading
+import unittest
+import urllib.error
+import urllib.request
+
+import needs
+from certificates import Authority
+from cluster import PATIENCE_S, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
+from contents import encoded
+
+needs.modules("python3-etcd3", "etcd3", "grpc")
+
+import grpc  # noqa: E402
+from etcd3 import etcdrpc  # noqa: E402
+
+
+class StoresCluster(Cluster):
+    """Each member has a port for each store in `ported`."""
+
+    def __init__(self, ported, size=3, extra=()):
+        super().__init__(size, ["--store-domain=etcd.test", "--bcrypt-cost=4", *extra], election_ms=1000)
+        self.doors = {}  # for etcdctl(on=...)
+        for member in self.members:
+            for name in ported:
+                door = self.doors[name, member] = Member(member.name, *free_ports(2), self.folder)
+                member.extra.append(f"--listen-store={name}={door.client_url()}")
+
+    def cairn(self, *arguments):
+        endpoints = ",".join(m.endpoint() for m in self.running())
+        return run_cairn(*arguments, f"--endpoints={endpoints}", "--command-timeout=60s")
+
+    def store(self, *arguments, status=0):
+        result = self.cairn("store", *arguments)
+        if result.returncode != status:
+            raise AssertionError(f"{result}\n{self.logs()}")
+        return result.stdout + result.stderr
+
+    def wait_state(self, name, state):
+        def reached():
+            store = json.loads(self.cairn("store", "status", name, "--json").stdout or "{}")
+            return store.get("state") == state and store
+        return wait_for(reached, f"{name} is {state}", explain=self.logs)
+
+    def enable_users(self, door, password):
+        for step in (f"user add root:{password}", "user grant-role root root", "auth enable"):
+            self.etcdctl(*step.split(), on=door)
+
+
+def ask(member, path, body=None, **headers):
+    """(status, text) over HTTP."""
+    request = urllib.request.Request(member.client_url() + path, body,
+                                     {name.replace("_", "-"): value for name, value in headers.items()})
+    try:
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code, error.read().decode()
+
+
+def read(member, **headers):
+    return ask(member, "/v3/kv/range", encode_json(key="k"), **headers)
+
+
+def token_of(door, password):
+    return door.post("/v3/auth/authenticate", {"name": "root", "password": password})["token"]
+
+
+class Load(contextlib.ExitStack):
+    """Puts, reads, watches and keep-alives through one member. The first error ends it."""
+
+    def __init__(self, member, metadata):
+        super().__init__()
+        self.channel = grpc.insecure_channel(member.client)
+        self.options = {"metadata": metadata, "timeout": 3 * PATIENCE_S}
+        self.kv, self.key = etcdrpc.KVStub(self.channel), member.name.encode()
+        self.version = 0
+        self.rounds = collections.Counter()
+        leases = etcdrpc.LeaseStub(self.channel)
+        self.lease = leases.LeaseGrant(etcdrpc.LeaseGrantRequest(TTL=600), **self.options).ID
+        self.keep, self.kept = self.open(leases.LeaseKeepAlive)
+        self.watch, self.events = self.open(etcdrpc.WatchStub(self.channel).Watch)
+        self.watches = [self.create_watch(key) for key in (b"quiet", self.key)]
+        self.callback(self.channel.close)
+        threads = self.enter_context(concurrent.futures.ThreadPoolExecutor(3))
+        self.ending = threading.Event()
+        self.callback(self.ending.set)
+        self.running = {work: threads.submit(self.repeat, work) for work in (self.put, self.get, self.keep_alive)}
+
+    def open(self, method):
+        requests = queue.Queue()
+        self.callback(requests.put, None)
+        return requests.put, method(iter(requests.get, None), **self.options)
+
+    def create_watch(self, key):
+        self.watch(etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=key)))
+        return next(self.events).watch_id
+
+    def repeat(self, work):
+        while not self.ending.wait(0.002):
+            work()
+            self.rounds[work] += 1
+
+    def put(self):
+        self.kv.Put(etcdrpc.PutRequest(key=self.key, lease=self.lease), **self.options)
+        self.version += 1
+        told = next(self.events)
+        assert (told.watch_id, [e.kv.version for e in told.events]) == (self.watches[1], [self.version]), told
+
+    def get(self):
+        least = self.version
+        found = self.kv.Range(etcdrpc.RangeRequest(key=self.key), **self.options)
+        assert sum(kv.version for kv in found.kvs) >= least, found
+
+    def keep_alive(self):
+        self.keep(etcdrpc.LeaseKeepAliveRequest(ID=self.lease))
+        assert next(self.kept).TTL == 600
+
+    def wait_for_progress(self):
+        before = self.rounds.copy()
+        for work, running in self.running.items():
+            wait_for(lambda w=work, r=running: r.result() if r.done() else self.rounds[w] > before[w] + 3, work)
+
+    def stop(self):
+        self.ending.set()
+        for running in self.running.values():
+            running.result()
+
+
+class Stores(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(StoresCluster(["shop", "small", "saved", "copy", "gone", "busy"]))
+        cls.m1, cls.m2, cls.m3 = cls.cluster.members
+
+    def test_a_client_chooses_by_port_host_or_metadata(self):
+        cluster = self.cluster
+        self.assertEqual(cluster.store("create", "shop", "--members=m1,m2"), "created shop on m1 and m2\n")
+        cluster.put("k", "of shop", on=cluster.doors["shop", self.m3])
+        cluster.put("k", "of default")
+        for member in (self.m1, self.m3):
+            door = cluster.doors["shop", member]
+            for _, text in (read(door), read(member, cairn_store="shop"), read(member, host="Shop.etcd.test:2379")):
+                self.assertIn(encoded("of shop"), text)
+            with grpc.insecure_channel(member.client, [("grpc.default_authority", "shop.etcd.test")]) as channel:
+                self.assertEqual(etcdrpc.KVStub(channel).Range(etcdrpc.RangeRequest(key=b"k")).kvs[0].value, b"of shop")
+            self.assertIn(encoded("of default"), read(member, cairn_store="default")[1])
+            for status, text in (read(member, cairn_store="shoq"), read(member, host="shoq.etcd.test")):
+                self.assertEqual((status, "there is no store" in text), (404, True), text)
+            self.assertEqual(read(door, cairn_store="default")[0], 400)
+            self.assertEqual(ask(door, "/status/report")[0], 404)
+            wait_for(door.healthy, "the store is healthy")
+            self.assertEqual(ask(member, "/health", cairn_store="shoq")[0], 503)
+
+        cluster.wait_state("shop", "ok")
+        door = cluster.doors["shop", self.m1]
+        listed = door.post("/v3/cluster/member/list", {})["members"]
+        self.assertEqual({m["name"]: m["clientURLs"] for m in listed},
+                         {m.name: [cluster.doors["shop", m].client_url()] for m in (self.m1, self.m2)})
+        refused = cluster.etcdctl("member", "remove", f"{int(listed[0]['ID']):x}", on=door, check=False)
+        self.assertIn("only be changed through the default store", refused.stderr)
+        self.assertIn("address of a named store", run_cairn("store", "ls", f"--endpoints={door.client}").stderr)
+        self.assertEqual(door.metric("etcd_debugging_mvcc_keys_total"), 1)
+        self.assertEqual(self.m1.metric('cairn_copy_keys{store="shop"}'), 1)
+        self.assertRegex(cluster.store("ls"), r"\nshop +etcd .* m1,m2 +1 ")
+
+    def test_mistakes_change_nothing(self):
+        for line, status, text in (("", 2, "needs create, ls"), ("create ok Bad", 2, "lowercase"),
+                                   ("create ok --quota=much", 2, "is no quota"), ("move ok", 2, "needs --members"),
+                                   ("ls --yes", 2, "has no flag"), ("rm default --yes", 2, "always there"),
+                                   ("create ok --members=m9", 1, "no member"),
+                                   (f"create ok --from={__file__}", 1, "the file"), ("status ok", 1, "no store")):
+            self.assertIn(text, self.cluster.store(*line.split(), status=status))
+        for flag in ("--listen-store=http://127.0.0.1:1", "--listen-store=a=https://127.0.0.1:1", "--store-domain=a:1"):
+            result = run_cairn("config", flag)
+            self.assertEqual((result.returncode, flag.partition("=")[0] in result.stderr), (2, True), result)
+
+    def test_a_full_store_stops_no_other(self):
+        cluster, door = self.cluster, self.cluster.doors["small", self.m1]
+        cluster.store("create", "small", "--quota=50KiB")
+        self.assertIn("space exceeded", cluster.etcdctl("put", "k", "x" * 60_000, on=door, check=False).stderr)
+        cluster.put("other", "x" * 60_000)
+        self.assertEqual(cluster.wait_state("small", "alarm")["quota_bytes"], 51_200)
+        self.assertIn("The store small has an alarm", cluster.cairn("status").stdout)
+        cluster.store("quota", "small", "none")
+        for member in cluster.members:
+            wait_for(lambda m=member: 'quota_bytes{store="small"} -1' in m.get("/metrics")[1], "the new quota")
+        cluster.etcdctl("alarm", "disarm", on=door)
+        cluster.put("k", "x" * 60_000, on=door)
+
+    def test_a_backup_becomes_another_store(self):
+        cluster, backup = self.cluster, self.cluster.folder / "saved.db"
+        cluster.store("create", "saved", "--members=m2")
+        door = cluster.doors["saved", self.m1]
+        for key in "abc":
+            cluster.etcdctl("put", key, text_in=key * 1_000_000, on=door)
+        cluster.enable_users(door, "pw")
+        cluster.etcdctl("--user=root:pw", "snapshot", "save", str(backup), on=door)
+        self.assertIn("on m2 and m3", cluster.store("create", "copy", f"--from={backup}", "--members=m2,m3"))
+        copy = cluster.doors["copy", self.m1]
+        saved, restored = (json.loads(cluster.etcdctl("--user=root:pw", "get", "a", "z", "-w=json", on=on))["kvs"]
+                           for on in (door, copy))
+        self.assertTrue(len(saved) == 3 and restored == saved)
+        self.assertEqual(read(copy, authorization=token_of(door, "pw"))[0], 401)
+        self.assertIn("3 keys", run_cairn("restore", str(backup), f"--data-dir={cluster.folder}/own").stdout)
+
+    def test_a_removed_store_ends_its_calls_and_its_name_begins_anew(self):
+        cluster, door = self.cluster, self.cluster.doors["gone", self.m1]
+        cluster.store("create", "gone", "--members=m1")
+        cluster.put("k", "old", on=door)
+        folder = self.m1.data_dir / f"member/groups/{cluster.wait_state('gone', 'ok')['id']}"
+        self.assertIn("Nothing was changed", cluster.store("rm", "gone", status=1))
+        self.assertTrue(folder.exists())
+        watches = [self.stream(cluster.doors["gone", m], "/v3/watch", {"create_request": {"key": encoded("k")}})
+                   for m in (self.m1, self.m2)]
+        cluster.store("rm", "gone", "--yes")
+        cluster.store("create", "gone")
+        for watch in watches:
+            self.assertIn(b"there is no store", watch.read())
+        self.assertEqual(cluster.get("k", on=door), "")
+        wait_for(lambda: not folder.exists(), "its files are deleted")
+
+    def stream(self, door, path, request):
+        return self.enterContext(urllib.request.urlopen(door.client_url() + path, json.dumps(request).encode(),
+                                                        timeout=PATIENCE_S))
+
+    def test_no_client_notices_a_move(self):
+        cluster, door = self.cluster, self.cluster.doors["busy", self.m1]
+        cluster.store("create", "busy", "--members=m1")
+        loads = [self.enterContext(Load(m, [("cairn-store", "busy")])) for m in cluster.members]
+        first, second = ({"name": encoded("vote"), "lease": load.lease, "value": encoded(load.key.decode())}
+                         for load in loads[:2])
+        leader = door.post("/v3/election/campaign", first)["leader"]
+        observer = self.stream(door, "/v3/election/observe", {"name": encoded("vote")})
+        threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
+        waiting = threads.submit(ask, door, "/v3/election/campaign", json.dumps(second).encode())
+        for members in ("m2", "m1,m3", "m3"):
+            # The quiet watches must go on although all that they were told is compacted.
+            revision = door.post("/v3/kv/range", {"key": encoded("k")})["header"]["revision"]
+            for load in loads:
+                load.wait_for_progress()
+            door.post("/v3/kv/compaction", {"revision": revision})
+            cluster.store("move", "busy", f"--members={members}")
+        self.assertEqual([copy["member"] for copy in cluster.wait_state("busy", "ok")["copies"]], ["m3"])
+        for load in loads:
+            load.wait_for_progress()
+            load.stop()
+        cluster.put("quiet", "at last", on=door)
+        for load in loads:
+            told = next(load.events)
+            self.assertEqual((told.watch_id, told.events[0].kv.value, load.create_watch(b"new")), (0, b"at last", 2))
+        self.assertFalse(waiting.done())
+        door.post("/v3/election/resign", {"leader": leader})
+        self.assertEqual(waiting.result()[0], 200)
+        self.assertEqual([json.loads(observer.readline())["result"]["kv"]["value"] for _ in range(2)],
+                         [first["value"], second["value"]])
+
+
+class Users(unittest.TestCase):
+    def test_root_of_one_store_is_nobody_in_another(self):
+        cluster = StoresCluster("ab", size=2)
+        m1, m2 = cluster.members
+        (cluster.folder / "key").write_text("a key that all stores share")
+        ca = Authority(cluster.folder / "tls")
+        for name in ("server", "root", "root@a", "root@b"):
+            ca.sign(name)
+        secure = Member("m1", *free_ports(2), cluster.folder)
+        secure.client_scheme = "https"
+        m1.extra += [f"--listen-store=a={secure.client_url()}", *ca.server_flags("server")]
+        for member in cluster.members:
+            member.extra.append(f"--auth-token=jwt,sign-method=HS256,priv-key={cluster.folder}/key,ttl=1h")
+        with cluster:
+            cluster.store("create", "a", "b", "--members=m2")
+            doors = {"a": cluster.doors["a", m1], "b": cluster.doors["b", m2], "default": m2}
+            for name, door in doors.items():
+                cluster.enable_users(door, name)
+            for name, own in doors.items():
+                token, login = token_of(own, name), json.dumps({"name": "root", "password": name}).encode()
+                for door in doors.values():
+                    answers = read(door, authorization=token)[0], ask(door, "/v3/auth/authenticate", login)[0]
+                    self.assertEqual(answers, (200, 200) if door is own else (401, 400), name)
+            for name in ("root", "root@a", "root@b"):
+                put = cluster.etcdctl(*ca.etcdctl_flags(name), "put", "k", "v", on=secure, check=False)
+                self.assertIn("OK" if name == "root@a" else "USER@a", put.stdout + put.stderr)
+            cluster.etcdctl("--user=root:default", "user", "add", "guest:pw", on=m1)
+            for login in ([], ["--user=guest:pw"]):
+                self.assertIn("needs the role root", cluster.store("rm", "a", "--yes", *login, status=1))
+            cluster.store("rm", "a", "--yes", "--user=root:default")
+
+
+class Recovery(unittest.TestCase):
+    def test_a_survivor_keeps_its_stores_and_names_the_lost_ones(self):
+        with StoresCluster(["kept", "hurt"], size=2) as cluster:
+            m1, m2 = cluster.members
+            cluster.store("create", "kept", "hurt")
+            cluster.store("create", "elsewhere", "--members=m2")
+            for name in ("kept", "hurt"):
+                cluster.put("k", name, on=cluster.doors[name, m1])
+            hurt = m1.data_dir / f"member/groups/{cluster.wait_state('hurt', 'ok')['id']}"
+            self.assertEqual(m1.terminate(), 0)
+            m2.kill()
+            folder = f"--data-dir={m1.data_dir}"
+            self.assertRegex(run_cairn("verify", folder).stdout, "(?s)store kept: whole.*nothing is damaged")
+            shutil.rmtree(hurt)
+            verified = run_cairn("verify", folder)
+            self.assertEqual((verified.returncode, "store hurt: DAMAGED" in verified.stdout), (1, True), verified)
+            recovered = run_cairn("recover", folder, "--yes")
+            self.assertEqual(recovered.returncode, 0, recovered)
+            self.assertRegex(recovered.stdout, "(?s)would go on.*kept.*hurt.*NOT SERVE.*elsewhere")
+            m1.initial_cluster = ""
+            m1.start()
+            cluster.wait_healthy([m1])
+            for name in ("kept", "hurt"):
+                self.assertEqual(cluster.get("k", on=cluster.doors[name, m1]), name)
+                self.assertEqual(len(cluster.wait_state(name, "ok")["copies"]), 1)
+            self.assertIn("no leader", cluster.store("status", "elsewhere", status=3))
+            cluster.store("rm", "elsewhere", "--yes")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
