@@ -19,6 +19,7 @@
 #include "src/server/status_front_end.h"
 #include "src/server/stores_service.h"
 #include "src/server/trouble_log.h"
+#include "src/server/zookeeper_ports.h"
 
 namespace cairn::server {
 namespace {
@@ -105,6 +106,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
         std::min(options.comparison.ask_every, config.corrupt_check_time);
   }
   options.speaks = config.speaks;
+  AddZooKeeperKind(options);
   return options;
 }
 
@@ -144,9 +146,15 @@ class ServerImpl final : public Server {
   }
 
   Status Start();
-  void Stop(env::Task done) override;
+  void Stop(env::Task done) override {
+    if (zookeeper_ == nullptr) return HandOverAndStop(std::move(done));
+    zookeeper_->Shutdown(kShutdownGrace, [this, then = std::move(done)]() mutable {
+      HandOverAndStop(std::move(then));
+    });
+  }
 
  private:
+  void HandOverAndStop(env::Task done);
   Status OpenMember();
   Status RegisterServices();
   Status Listen();
@@ -168,6 +176,7 @@ class ServerImpl final : public Server {
   env::Task ready_;
   std::unique_ptr<config::DataDir> dir_;
   std::unique_ptr<member::Host> host_;
+  std::unique_ptr<ZooKeeperPorts> zookeeper_;  // null without --listen-zookeeper-urls
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
   std::unique_ptr<EtcdFrontEnd> api_;
@@ -189,6 +198,11 @@ Status ServerImpl::Start() {
   http::Options options =
       ToHttpOptions(config_, config::ShareDescriptors(config_.open_files).clients);
   options.allowed_hosts = config_.allowed_hosts;  // etcd too checks them on these addresses alone
+  if (!config_.zookeeper.listen_urls.empty()) {
+    auto ports = ZooKeeperPorts::Open(client_env_, *host_, dir_->identity().self, config_, options);
+    if (!ports.ok()) return ports.status();
+    zookeeper_ = *std::move(ports);
+  }
   http_ = http::Server::Create(client_env_, options);
   if (Status s = RegisterServices(); !s.ok()) return s;
   if (Status s = Listen(); !s.ok()) return s;
@@ -347,7 +361,7 @@ void ServerImpl::OnRemoved() {
 
 // A leader transfers leadership first, while everything still works. Clients then see a change of
 // leader that takes milliseconds, instead of an election timeout.
-void ServerImpl::Stop(env::Task done) {
+void ServerImpl::HandOverAndStop(env::Task done) {
   stopping_ = true;
   troubles_.reset();
   env_.executor.Cancel(publish_timer_);

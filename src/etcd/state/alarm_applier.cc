@@ -46,6 +46,15 @@ Status NoSpace() {
 
 Status CorruptCluster() { return {StatusCode::kDataLoss, Reason::kCorrupt, "corrupt cluster"}; }
 
+std::string EncodeAlarmRequest(etcdserverpb::AlarmRequest::AlarmAction action,
+                               const alarm::Alarm& alarm) {
+  etcdserverpb::AlarmRequest request;
+  request.set_action(action);
+  request.set_memberid(alarm.member.value);
+  request.set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
+  return request.SerializeAsString();
+}
+
 }  // namespace
 
 Result<std::string> AlarmApplier::Apply(ApplyContext& context, CommandKind kind,
@@ -81,11 +90,11 @@ Result<std::string> AlarmApplier::ApplyAlarm(ApplyContext& context, std::string_
 }
 
 std::string EncodeActivation(const alarm::Alarm& alarm) {
-  etcdserverpb::AlarmRequest request;
-  request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-  request.set_memberid(alarm.member.value);
-  request.set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
-  return request.SerializeAsString();
+  return EncodeAlarmRequest(etcdserverpb::AlarmRequest::ACTIVATE, alarm);
+}
+
+std::string EncodeDeactivation(const alarm::Alarm& alarm) {
+  return EncodeAlarmRequest(etcdserverpb::AlarmRequest::DEACTIVATE, alarm);
 }
 
 void AppendAlarms(std::span<const alarm::Alarm> alarms, std::string* to) {

@@ -26,8 +26,9 @@ class AlarmApplier final : public CommandApplier {
   std::unique_ptr<CommandApplier> next_;
 };
 
-// The body of the command that raises the alarm.
+// The body of the command that raises the alarm, and of the one that disarms it.
 std::string EncodeActivation(const alarm::Alarm& alarm);
+std::string EncodeDeactivation(const alarm::Alarm& alarm);
 
 // Appends the field `alarms` of an AlarmResponse.
 void AppendAlarms(std::span<const alarm::Alarm> alarms, std::string* to);

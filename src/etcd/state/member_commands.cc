@@ -23,6 +23,14 @@ std::string PublishCommand(NodeId id, const std::string& name,
   return Encoded(CommandKind::kMemberAttributes, member);
 }
 
+std::string AddCommand(NodeId id, const std::vector<std::string>& peer_urls, bool learner) {
+  etcdserverpb::Member member;
+  member.set_id(id.value);
+  member.mutable_peerurls()->Assign(peer_urls.begin(), peer_urls.end());
+  member.set_islearner(learner);
+  return Encoded(CommandKind::kMemberAdd, member);
+}
+
 std::string UpdateCommand(NodeId id, const std::vector<std::string>& peer_urls) {
   etcdserverpb::MemberUpdateRequest request;
   request.set_id(id.value);

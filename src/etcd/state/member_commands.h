@@ -14,6 +14,7 @@ namespace cairn::etcd {
 
 std::string PublishCommand(NodeId id, const std::string& name,
                            const std::vector<std::string>& client_urls);
+std::string AddCommand(NodeId id, const std::vector<std::string>& peer_urls, bool learner);
 std::string UpdateCommand(NodeId id, const std::vector<std::string>& peer_urls);
 std::string RemoveCommand(NodeId id);
 std::string PromoteCommand(NodeId id);

@@ -7,7 +7,7 @@
 namespace cairn::zookeeper {
 
 struct Identity {
-  std::string scheme;  // "ip", "digest", "x509", "sasl" or "super"
+  std::string scheme;  // "ip", "digest", "x509" or "sasl"
   std::string id;
   friend bool operator==(const Identity&, const Identity&) = default;
 };

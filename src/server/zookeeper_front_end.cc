@@ -1,0 +1,150 @@
+#include "src/server/zookeeper_front_end.h"
+
+#include <optional>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/env/log_limit.h"
+#include "src/server/zookeeper_members.h"
+#include "src/server/zookeeper_space.h"
+#include "src/tls/network.h"
+#include "src/zookeeper/machine/machine.h"
+
+namespace cairn::server {
+namespace {
+
+// ZooKeeper's clients never read the past, and never ask for a compaction. Only a member that
+// catches up by an increment needs some history.
+constexpr env::Duration kZooKeeperHistory = env::seconds(60);
+constexpr env::Duration kCreateRetry = env::milliseconds(100);
+constexpr env::Duration kCreatePatience = env::seconds(5);
+
+class ZooKeeperFrontEndImpl final : public ZooKeeperFrontEnd, private member::GroupObserver {
+ public:
+  ZooKeeperFrontEndImpl(const env::Env& env, member::Host& host, ZooKeeperFrontEndOptions options)
+      : executor_(env.executor),
+        host_(host),
+        options_(std::move(options)),
+        front_end_(zookeeper::FrontEnd::Create(env, options_.options, options_.words)),
+        follow_(executor_, [this] { Follow(); }) {}
+  ~ZooKeeperFrontEndImpl() override {
+    if (members_) host_.RemoveObserver(this);
+    executor_.Cancel(create_timer_);
+  }
+
+  Status Start();
+  zookeeper::Facts& facts() override { return *front_end_; }
+  void Shutdown(env::Duration grace, env::Task done) override {
+    front_end_->Shutdown(grace, std::move(done));
+  }
+
+ private:
+  void OnOpened(member::GroupMember& group) override;
+  void OnClosing(member::GroupMember& group) override;
+  void OnStoresChanged() override { follow_.Request(); }
+  // Acts on the present state of the store and of this member's copy.
+  void Follow();
+  void CreateStore();
+
+  env::Executor& executor_;
+  member::Host& host_;
+  const ZooKeeperFrontEndOptions options_;
+  std::optional<ZooKeeperMembers> members_;  // once it listens
+  const std::unique_ptr<zookeeper::FrontEnd> front_end_;
+  member::GroupMember* group_ = nullptr;  // null while the store is not open here
+  std::optional<ZooKeeperSpace> space_;
+  bool attached_ = false, creating_ = false;
+  env::TurnTask follow_;
+  env::TimerId create_timer_;
+  env::LogLimit warnings_;
+};
+
+Status ZooKeeperFrontEndImpl::Start() {
+  std::string advertise = options_.advertise;
+  for (const env::Address& address : options_.listen) {
+    const Result<env::Address> bound = front_end_->Listen(address);
+    if (!bound.ok()) return bound.status();
+    log::Info("serving ZooKeeper's clients", {{"address", bound->text}});
+    const bool plain =
+        !address.text.starts_with(tls::kPrefix) && !address.text.starts_with("unix:");
+    if (advertise.empty() && plain) advertise = bound->text;
+  }
+  members_.emplace(executor_, host_, options_.self, std::move(advertise));
+  warnings_.Allow(executor_.Now());  // a new cluster needs a moment, which is worth no warning
+  host_.AddObserver(this);
+  follow_.Request();
+  return OkStatus();
+}
+
+void ZooKeeperFrontEndImpl::OnOpened(member::GroupMember& group) {
+  if (group.name() != zookeeper::kStoreName || group.kind() != zookeeper::kStoreName) return;
+  // A store that was removed may close after its successor has opened.
+  if (group_ != nullptr) OnClosing(*group_);
+  group_ = &group;
+  space_.emplace(group, options_.self, options_.quota_bytes);
+  follow_.Request();
+}
+
+void ZooKeeperFrontEndImpl::OnClosing(member::GroupMember& group) {
+  if (&group != group_) return;
+  if (std::exchange(attached_, false)) front_end_->Detach();
+  space_.reset();
+  group_ = nullptr;
+}
+
+void ZooKeeperFrontEndImpl::Follow() {
+  const placement::StoreRecord* store = host_.stores().Find(zookeeper::kStoreName);
+  if (store == nullptr || store->kind != zookeeper::kStoreName) {
+    CreateStore();
+  } else if (group_ == nullptr) {
+    host_.Hurry(store->group);
+  }
+  const bool serves = group_ != nullptr && group_->serves();
+  if (std::exchange(attached_, serves) == serves) return;
+  if (!serves) return front_end_->Detach();
+  front_end_->Attach({group_->replica(), static_cast<zookeeper::Machine&>(*group_->kind_applier()),
+                      *members_, options_.self,
+                      [this](const Status& why) { group_->failures().OnReadFailed(why); }});
+}
+
+void ZooKeeperFrontEndImpl::CreateStore() {
+  if (std::exchange(creating_, true)) return;
+  const std::string name(zookeeper::kStoreName);
+  host_.admin().Create(
+      {.name = name, .kind = name, .where = {.copies = placement::kEverywhere}},
+      executor_.Now() + kCreatePatience, [this](const Result<placement::StoreRecord>& made) {
+        const placement::StoreRecord* store = host_.stores().Find(zookeeper::kStoreName);
+        const bool exists = store != nullptr && store->kind == zookeeper::kStoreName;
+        if (!made.ok() && !exists && warnings_.Allow(executor_.Now())) {
+          log::Warn("ZooKeeper's clients are refused, because their store cannot be made yet",
+                    {{"error", made.status()}});
+        }
+        create_timer_ = executor_.Schedule(executor_.Now() + kCreateRetry, [this] {
+          creating_ = false;
+          Follow();
+        });
+      });
+}
+
+}  // namespace
+
+void AddZooKeeperKind(member::HostOptions& options) {
+  member::StoreKind& kind = options.kinds[std::string(zookeeper::kStoreName)];
+  kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<etcd::KindApplier>> {
+    auto machine = zookeeper::Machine::Open(parts.store, parts.lessor, parts.alarms);
+    if (!machine.ok()) return machine.status();
+    return std::unique_ptr<etcd::KindApplier>(*std::move(machine));
+  };
+  kind.adjust = [](member::GroupOptions& group) {
+    if (!group.auto_compaction.on()) group.auto_compaction.period = kZooKeeperHistory;
+  };
+}
+
+Result<std::unique_ptr<ZooKeeperFrontEnd>> ZooKeeperFrontEnd::Make(
+    const env::Env& env, member::Host& host, ZooKeeperFrontEndOptions options) {
+  auto made = std::make_unique<ZooKeeperFrontEndImpl>(env, host, std::move(options));
+  if (Status s = made->Start(); !s.ok()) return s;
+  return std::unique_ptr<ZooKeeperFrontEnd>(std::move(made));
+}
+
+}  // namespace cairn::server

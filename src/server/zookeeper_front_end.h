@@ -1,0 +1,41 @@
+// ZooKeeperFrontEnd: ZooKeeper's protocol on a member. It has the store `zookeeper` made if the
+// cluster lacks it, and serves clients whenever this member's copy of it does.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/env.h"
+#include "src/member/host.h"
+#include "src/zookeeper/api/front_end.h"
+
+namespace cairn::server {
+
+// Every member needs this, also one without the front end.
+void AddZooKeeperKind(member::HostOptions& options);
+
+struct ZooKeeperFrontEndOptions {
+  NodeId self{};
+  zookeeper::Options options{};
+  std::vector<env::Address> listen{};
+  std::string advertise{};  // "host:port"; empty: the first address without TLS
+  zookeeper::FrontEnd::AnswerWord words{};
+  int64_t quota_bytes = -1;  // unless the store has its own; negative: no limit
+};
+
+class ZooKeeperFrontEnd {
+ public:
+  // `env` has the network of clients. `host` must outlive the front end, but no further turn.
+  static Result<std::unique_ptr<ZooKeeperFrontEnd>> Make(const env::Env& env, member::Host& host,
+                                                         ZooKeeperFrontEndOptions options);
+  virtual ~ZooKeeperFrontEnd() = default;
+
+  virtual zookeeper::Facts& facts() = 0;
+  // See zookeeper::FrontEnd.
+  virtual void Shutdown(env::Duration grace, env::Task done) = 0;
+};
+
+}  // namespace cairn::server

@@ -1,0 +1,65 @@
+#include "src/server/zookeeper_members.h"
+
+#include <algorithm>
+
+#include "src/etcd/state/member_commands.h"
+
+namespace cairn::server {
+
+std::optional<membership::Url> ZooKeeperMembers::OwnPeerUrl() {
+  const std::optional<membership::Member> own = host_.group().cluster().Find(self_);
+  if (!own || !host_.group().damage().ok()) return std::nullopt;
+  for (const std::string& text : own->peer_urls) {
+    const Result<membership::Url> url = membership::ParseUrl(text);
+    if (url.ok() && !url->port.empty()) return *url;
+  }
+  return std::nullopt;
+}
+
+// There is no port for elections. Java's clients refuse a line that repeats the port for peers.
+std::string ZooKeeperMembers::OwnAddress() {
+  const std::optional<membership::Url> url = OwnPeerUrl();
+  if (!url) return "";
+  return url->text.substr(url->text.rfind('/') + 1) + ":0:participant" +
+         (advertise_.empty() ? "" : ";" + advertise_);
+}
+
+void ZooKeeperMembers::Add(std::string_view peer_address, bool learner, env::Time deadline,
+                           Done done) {
+  const std::optional<membership::Url> own = OwnPeerUrl();
+  const std::string url = (own && own->tls() ? "https://" : "http://") + std::string(peer_address);
+  for (const membership::Member& present : host_.group().cluster().Members()) {
+    if (std::ranges::count(present.peer_urls, url) == 0) continue;
+    if (present.is_learner == learner) return Answer(present.id, std::move(done));
+    if (present.is_learner) {
+      return Change(present.id, etcd::PromoteCommand(present.id), deadline, std::move(done));
+    }
+    return Answer(Status(StatusCode::kInvalidArgument, "a voter cannot become a learner"),
+                  std::move(done));
+  }
+  const NodeId id = membership::MemberId({url}, "", executor_.UnixNanos());
+  Change(id, etcd::AddCommand(id, {url}, learner), deadline, std::move(done));
+}
+
+void ZooKeeperMembers::Remove(NodeId member, env::Time deadline, Done done) {
+  Change(member, etcd::RemoveCommand(member), deadline,
+         [member, then = std::move(done)](const Result<NodeId>& outcome) mutable {
+           const bool was_gone = outcome.status().code() == StatusCode::kNotFound;
+           then(was_gone ? Result<NodeId>(member) : outcome);
+         });
+}
+
+void ZooKeeperMembers::Change(NodeId member, const std::string& command, env::Time deadline,
+                              Done done) {
+  host_.group().replica().ProposeConfChange(
+      command, deadline,
+      [member, then = std::move(done)](const Result<std::string>& reply) mutable {
+        then(reply.ok() ? Result<NodeId>(member) : reply.status());
+      });
+}
+
+void ZooKeeperMembers::Answer(Result<NodeId> outcome, Done done) {
+  executor_.Post([known = std::move(outcome), then = std::move(done)]() mutable { then(known); });
+}
+
+}  // namespace cairn::server

@@ -1,0 +1,137 @@
+#include "src/zookeeper/api/authentication.h"
+
+#include <absl/strings/escaping.h>
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "src/auth/login/digest.h"
+#include "src/base/check.h"
+#include "src/base/text.h"
+#include "src/zookeeper/wire/protocol.h"
+
+namespace cairn::zookeeper {
+namespace {
+
+// Each command of the connection carries its identities.
+constexpr size_t kMaxIdentities = 32, kMaxIdBytes = 512;
+constexpr size_t kMaxSaslResponseBytes = 4096;  // RFC 2831
+constexpr size_t kNonceBytes = 16;
+
+std::string Hash(const EVP_MD* kind, std::string_view text) {
+  std::string hash(static_cast<size_t>(EVP_MD_size(kind)), '\0');
+  auto* const to = reinterpret_cast<unsigned char*>(hash.data());
+  CHECK(EVP_Digest(text.data(), text.size(), to, nullptr, kind, nullptr) == 1);
+  return hash;
+}
+
+std::string HexMd5(std::string_view text) { return absl::BytesToHexString(Hash(EVP_md5(), text)); }
+
+// A list of name=value or name="value", with commas between.
+std::map<std::string_view, std::string> ParseDirectives(std::string_view text) {
+  std::map<std::string_view, std::string> directives;
+  for (size_t at = text.find('='); at != text.npos; at = text.find('=')) {
+    std::string& value = directives[Trim(text.substr(0, at))];
+    bool quoted = false;
+    for (++at; at < text.size() && (quoted || text[at] != ','); ++at) {
+      if (text[at] == '"') {
+        quoted = !quoted;
+      } else if (quoted && text[at] == '\\' && at + 1 < text.size()) {
+        value += text[++at];
+      } else if (quoted || text[at] != ' ') {
+        value += text[at];
+      }
+    }
+    text.remove_prefix(std::min(at + 1, text.size()));
+  }
+  return directives;
+}
+
+}  // namespace
+
+std::string SessionPassword(std::string_view secret, int64_t session) {
+  std::string id;
+  JuteWriter(&id).Long(session);
+  return {auth::HmacSha256(secret, id).data(), kPasswordBytes};
+}
+
+std::string SaslChallenge(std::string_view nonce) {
+  return R"(realm="zk-sasl-md5",nonce=")" + std::string(nonce) +
+         R"(",qop="auth",charset=utf-8,algorithm=md5-sess)";
+}
+
+std::optional<SaslLogin> CheckSaslResponse(std::string_view response, std::string_view nonce,
+                                           const Options& options) {
+  if (response.size() > kMaxSaslResponseBytes) return std::nullopt;
+  auto given = ParseDirectives(response);
+  const std::string& user = given["username"];
+  const auto known = options.sasl_users.find(user);
+  if (known == options.sasl_users.end()) return std::nullopt;
+  // Our own nonce, count and quality go into the hash, so the client's need no check. For the same
+  // reason, nobody can ask to act as another user.
+  std::string a1 = Hash(EVP_md5(), user + ":" + given["realm"] + ":" + known->second) + ":" +
+                   std::string(nonce) + ":" + given["cnonce"];
+  if (given.contains("authzid")) a1 += ":" + user;
+  const auto digest = [&](const std::string& method) {
+    return HexMd5(HexMd5(a1) + ":" + std::string(nonce) + ":00000001:" + given["cnonce"] +
+                  ":auth:" + HexMd5(method + ":" + given["digest-uri"]));
+  };
+  if (!auth::SameSecret(given["response"], digest("AUTHENTICATE"))) return std::nullopt;
+  return SaslLogin{user, "rspauth=" + digest("")};
+}
+
+Authentication::Authentication(const Options& options, std::string_view host, std::string subject)
+    : options_(options) {
+  Add({"ip", std::string(host)});
+  if (!subject.empty()) Add({"x509", std::move(subject)});
+}
+
+bool Authentication::Has(std::string_view scheme) const {
+  return std::ranges::count(caller_.identities, scheme, &Identity::scheme) > 0;
+}
+
+bool Authentication::Add(Identity identity) {
+  if (std::ranges::count(caller_.identities, identity) > 0) return true;
+  if (caller_.identities.size() == kMaxIdentities || identity.id.size() > kMaxIdBytes) return false;
+  caller_.identities.push_back(std::move(identity));
+  return true;
+}
+
+bool Authentication::AddAuth(std::string_view scheme, std::string_view credentials) {
+  if (scheme != "digest") return (scheme == "ip" || scheme == "x509") && Has(scheme);
+  std::string id = std::string(credentials.substr(0, credentials.find(':'))) + ":" +
+                   absl::Base64Escape(Hash(EVP_sha1(), credentials));
+  if (auth::SameSecret(id, options_.super_digest)) caller_.super = true;
+  return Add({"digest", std::move(id)});
+}
+
+bool Authentication::StepSasl(std::string_view token, env::Executor& executor, JuteWriter reply) {
+  if (options_.sasl_users.empty()) {  // the client goes on without, as with ZooKeeper
+    reply.Buffer(std::nullopt);
+    return true;
+  }
+  if (nonce_.empty()) {
+    nonce_.resize(kNonceBytes);
+    executor.FillSecret(nonce_);
+    nonce_ = absl::BytesToHexString(nonce_);
+    reply.String(SaslChallenge(nonce_));
+    return true;
+  }
+  const auto login = CheckSaslResponse(token, std::exchange(nonce_, {}), options_);
+  if (!login) return false;
+  reply.String(login->proof);
+  if (login->user == "super") caller_.super = true;
+  return Add({"sasl", login->user});
+}
+
+void Authentication::Describe(JuteWriter reply) const {
+  reply.Count(caller_.identities.size());
+  for (const auto& [scheme, id] : caller_.identities) {
+    reply.String(scheme);
+    reply.String(scheme == "digest" ? id.substr(0, id.find(':')) : id);
+  }
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,51 @@
+// Authentication: finds out who the client of one connection is. Its identities add up.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "src/env/executor.h"
+#include "src/zookeeper/api/options.h"
+#include "src/zookeeper/tree/caller.h"
+#include "src/zookeeper/wire/jute.h"
+
+namespace cairn::zookeeper {
+
+// Only the session's client and the members know it.
+std::string SessionPassword(std::string_view secret, int64_t session);
+
+// The server's side of DIGEST-MD5 (RFC 2831), with the quality of protection "auth".
+struct SaslLogin {
+  std::string user;
+  std::string proof;  // that the server knows the password too
+};
+std::string SaslChallenge(std::string_view nonce);
+std::optional<SaslLogin> CheckSaslResponse(std::string_view response, std::string_view nonce,
+                                           const Options& options);
+
+class Authentication {
+ public:
+  // `subject` is that of the client's verified certificate, or empty.
+  Authentication(const Options& options, std::string_view host, std::string subject);
+
+  const Caller& caller() const { return caller_; }
+  bool lacks_sasl() const { return options_.require_sasl && !Has("sasl"); }
+
+  // These two return false if the client has failed. The connection must then be closed.
+  bool AddAuth(std::string_view scheme, std::string_view credentials);
+  bool StepSasl(std::string_view token, env::Executor& executor, JuteWriter reply);
+
+  // The reply to whoAmI.
+  void Describe(JuteWriter reply) const;
+
+ private:
+  bool Has(std::string_view scheme) const;
+  bool Add(Identity identity);
+
+  const Options& options_;
+  Caller caller_;
+  std::string nonce_;  // of the open SASL challenge
+};
+
+}  // namespace cairn::zookeeper

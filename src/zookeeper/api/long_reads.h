@@ -1,0 +1,24 @@
+// The reads that are done in slices. Each appends to the body of its answer.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "src/zookeeper/api/reads.h"
+
+namespace cairn::zookeeper {
+
+// Reads a path, as reads do: the empty one is the root.
+std::string_view ReadPath(JuteReader& r);
+
+// Writes the names, and then the Stat if there is one.
+std::unique_ptr<LongRead> ListChildren(const ReadContext& context, std::string_view path,
+                                       uint32_t count, std::optional<Stat> stat);
+std::unique_ptr<LongRead> CountDescendants(const ReadContext& context, std::string_view path);
+std::unique_ptr<LongRead> ListEphemerals(const ReadContext& context, std::string_view prefix);
+std::unique_ptr<LongRead> ReadMany(const ReadContext& context, const Request& request);
+// For setWatches. Unlike the others, it judges each path by the newest state.
+std::unique_ptr<LongRead> RestoreWatches(const ReadContext& context, const Request& request);
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,90 @@
+#include "src/zookeeper/api/sweeper.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "src/replica/replica.h"
+#include "src/zookeeper/api/wall_clock.h"
+#include "src/zookeeper/machine/machine.h"
+
+namespace cairn::zookeeper {
+namespace {
+
+constexpr env::Duration kSightEvery = env::seconds(1);
+constexpr env::Duration kLongestSighting = env::seconds(3600);
+constexpr env::Duration kSweepPatience = env::seconds(10);
+constexpr size_t kJudgedAtOnce = 64;
+constexpr size_t kSweepBytes = 8 << 10;  // of the paths in one command
+
+}  // namespace
+
+Sweeper::Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
+                 env::Duration interval)
+    : SlicedWork(slices),
+      executor_(slices->executor()),
+      copy_(copy),
+      interval_(interval),
+      reader_(copy.machine.store()),
+      next_round_(executor_.Now() + interval) {
+  OnTick();
+}
+
+void Sweeper::OnTick() {
+  const env::Time now = executor_.NowExact();
+  timer_ = executor_.Schedule(now + std::min(interval_, kSightEvery), [this] { OnTick(); });
+  const int64_t zxid = copy_.machine.zxid();
+  if (sightings_.empty() || sightings_.back().zxid != zxid) sightings_.push_back({now, zxid});
+  while (sightings_.size() > 1 && now - sightings_[1].time > kLongestSighting) {
+    sightings_.pop_front();
+  }
+  if (now < next_round_ || scan_ != nullptr || proposing_ || !copy_.replica.health().ok()) return;
+  next_round_ = now + interval_;
+  // A scan of the newest revision cannot be refused.
+  scan_ = copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
+  Continue();
+}
+
+bool Sweeper::RunSlice() {
+  const Result<bool> more = JudgeSome();
+  if (!more.ok()) copy_.read_failed(more.status());
+  if (!more.ok() || !*more) scan_.reset();
+  if (scan_ != nullptr && due_bytes_ < kSweepBytes) return true;
+  if (std::exchange(due_bytes_, 0) == 0) return false;
+  proposing_ = true;
+  copy_.replica.Propose(Encode(std::exchange(due_, {})), executor_.Now() + kSweepPatience,
+                        [this, alive = std::weak_ptr(alive_)](const Result<std::string>& reply) {
+                          if (alive.expired()) return;
+                          proposing_ = false;
+                          if (!reply.ok()) scan_.reset();  // the next round tries again
+                          if (scan_ != nullptr) Continue();
+                        });
+  return false;
+}
+
+Result<bool> Sweeper::JudgeSome() {
+  std::vector<std::string> paths;
+  Result<bool> more = scan_->Step(kJudgedAtOnce, kSweepBytes, [&](const mvcc::KeyValue& stored) {
+    paths.emplace_back(PathOfSweptKey(stored.key));
+  });
+  for (std::string& path : paths) {
+    Node node;
+    const Reader::Found found = reader_.Read(path, {}, &node, [](const NodeRecord&) {});
+    if (found == Reader::Found::kFailed) return reader_.failure();
+    if (found != Reader::Found::kYes || !IsDue(node)) continue;
+    due_bytes_ += path.size();
+    due_.items.push_back({std::move(path), node.mzxid, node.ToStat().pzxid});
+  }
+  return more;
+}
+
+bool Sweeper::IsDue(const Node& node) const {
+  if (!node.swept || node.counters.children > 0) return false;
+  if (node.ttl_ms == 0) return node.counted;  // a container that has had children
+  const auto seen = std::ranges::lower_bound(sightings_, node.mzxid, {}, &Sighting::zxid);
+  const auto needed = std::min<env::Duration>(env::milliseconds(node.ttl_ms), kLongestSighting);
+  return seen != sightings_.end() && executor_.Now() - seen->time >= needed &&
+         UnixMillis(executor_) - node.mtime > node.ttl_ms;
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,56 @@
+// State: all that the commands of ZooKeeper's store change. Job: a command that changes it in
+// steps.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/etcd/state/applier.h"
+#include "src/zookeeper/machine/ensemble.h"
+#include "src/zookeeper/machine/sessions.h"
+#include "src/zookeeper/tree/tree.h"
+
+namespace cairn::zookeeper {
+
+class State {
+ public:
+  struct Numbers {
+    TreeTotals tree;
+    int64_t importer = 0;  // the session of the import that is open; 0: none is
+    friend bool operator==(const Numbers&, const Numbers&) = default;
+  };
+
+  State(mvcc::Store& store, lease::Lessor& lessor)
+      : tree(store, numbers.tree), sessions(tree, lessor) {}
+
+  Status Load(const mvcc::Store& store);
+  void SaveEnsemble();
+  // Ends each entry that has begun the tree's transaction.
+  void EndEntry(etcd::ApplyContext& context);
+  // As of the last whole entry.
+  const Numbers& saved() const { return saved_; }
+
+  Numbers numbers;
+  Ensemble ensemble;
+  Tree tree;
+  Sessions sessions;
+
+ private:
+  Numbers saved_;
+};
+
+// Members may cut a job into different slices. Its steps are the same on all of them.
+class Job : public etcd::LongWork {
+ public:
+  explicit Job(State& state) : state_(state) {}
+  replica::StateMachine::Reply Go(etcd::ApplyContext& context) final;
+
+ protected:
+  // Does a little work. False: the job is finished.
+  virtual bool Step() = 0;
+
+  State& state_;
+  std::string reply_;
+};
+
+}  // namespace cairn::zookeeper

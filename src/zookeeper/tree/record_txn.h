@@ -1,0 +1,74 @@
+// RecordTxn: the store's transaction, as the tree uses it. It counts its work, so that long entries
+// can be cut into slices.
+//
+// It also keeps the first failure of the store. After that it finds nothing and writes nothing. So
+// the rules of the tree handle no such errors; the owner checks failure() after each step.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "src/base/status.h"
+#include "src/mvcc/store.h"
+#include "src/zookeeper/tree/records.h"
+
+namespace cairn::zookeeper {
+
+class RecordTxn {
+ public:
+  struct Totals {
+    size_t work = 0;  // in reads or writes of small records
+    uint64_t puts = 0, put_bytes = 0;
+  };
+
+  void Begin(mvcc::WriteTxn& txn) {
+    txn_ = &txn;
+    totals_ = {};
+  }
+  mvcc::WriteTxn& raw() { return *txn_; }
+
+  // Calls `visit` with the record, if there is one. Its views are valid during the visit.
+  template <class Record, class Visit>
+  bool Get(std::string_view key, Visit visit) {
+    if (!failure_.ok()) return false;
+    bool found = false;
+    AddWork(key.size());
+    const auto read = txn_->Range({.keys = {key, {}}}, [&](const mvcc::KeyValue& stored) {
+      totals_.work += stored.value.size() / kBytesForAUnit;
+      Record record;
+      found = Decode(stored, &record);
+      if (!found) return Note(DamagedRecord());
+      visit(record);
+    });
+    if (!read.ok()) Note(read.status());
+    return found;
+  }
+  void Put(std::string_view key, bool exists, std::string_view value, int64_t lease = 0) {
+    if (!failure_.ok()) return;
+    AddWork(key.size() + value.size());
+    ++totals_.puts;
+    totals_.put_bytes += key.size() + value.size();
+    Note(exists ? txn_->Put(key, value, lease) : txn_->Add(key, value, lease));
+  }
+  void Delete(std::string_view key) {
+    if (!failure_.ok()) return;
+    AddWork(key.size());
+    Note(txn_->DeleteRange({key, {}}).status());
+  }
+
+  void AddWork(size_t bytes) { totals_.work += 1 + bytes / kBytesForAUnit; }
+  const Totals& totals() const { return totals_; }
+  void Note(const Status& status) {
+    if (!status.ok() && failure_.ok()) failure_ = status;
+  }
+  const Status& failure() const { return failure_; }
+
+ private:
+  static constexpr size_t kBytesForAUnit = 512;
+
+  mvcc::WriteTxn* txn_ = nullptr;
+  Totals totals_;
+  Status failure_;
+};
+
+}  // namespace cairn::zookeeper

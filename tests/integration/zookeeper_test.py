@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""ZooKeeper's protocol on real members, with kazoo."""
+
+import contextlib
+import logging
+import unittest
+
+import needs
+from certificates import Authority
+from cluster import PATIENCE_S, Cluster, free_ports, wait_for
+
+needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
+
+from kazoo.client import KazooClient
+from kazoo.exceptions import NoAuthError
+from kazoo.security import make_acl
+
+logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+RETRY = {"max_tries": -1, "delay": 0.05, "max_delay": 0.2}
+
+
+def listen(member, scheme=""):
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    member.extra.append(f"--listen-zookeeper-urls={scheme}{address}")
+    return address
+
+
+@contextlib.contextmanager
+def connect(*addresses, **options):
+    client = KazooClient(",".join(addresses), timeout=40, randomize_hosts=False, connection_retry=RETRY,
+                         command_retry={**RETRY, "deadline": PATIENCE_S}, **options)
+    try:
+        client.start(PATIENCE_S)
+        yield client
+    finally:
+        client.stop()
+        client.close()
+
+
+class ZooKeeper(unittest.TestCase):
+    def test_a_lock_outlives_its_member_and_a_crash_of_all(self):
+        cluster = Cluster()
+        first, second = (listen(member) for member in cluster.members[:2])  # the third only keeps a copy
+        with cluster, connect(second) as rival:
+            with connect(first, second) as holder:
+                session = holder.client_id
+                self.assertTrue(holder.Lock("/lock", "holder").acquire(timeout=PATIENCE_S))
+                lock = rival.Lock("/lock", "rival")
+
+                cluster.members[0].kill()
+                holder.retry(holder.set, "/lock", b"written")
+                self.assertEqual(rival.retry(rival.get, "/lock")[0], b"written")
+
+                for member in cluster.running():
+                    member.kill()
+                for member in cluster.members:
+                    member.start()
+                self.assertEqual(holder.retry(holder.get, "/lock")[0], b"written")
+                self.assertEqual(holder.client_id, session)
+                self.assertEqual(rival.retry(lock.contenders), ["holder"])
+                events = []
+                rival.retry(rival.get_children, "/lock", events.append)
+            wait_for(lambda: events, "the rival hears of the holder's end", explain=cluster.logs)
+            self.assertTrue(lock.acquire(timeout=PATIENCE_S))
+            self.assertEqual(cluster.etcdctl_until_it_passes("get", "--prefix", "").stdout, "")
+            self.assertEqual(cluster.members[1].terminate(), 0)
+
+    def test_certificates_and_sasl_give_identities(self):
+        cluster = Cluster(size=1)
+        authority = Authority(cluster.folder / "tls")
+        authority.sign("server")
+        authority.sign("app", subject="/O=Example/CN=app")
+        authority.sign("other")
+        jaas = cluster.folder / "jaas.conf"
+        jaas.write_text('Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="secret"; };')
+        cluster.members[0].extra += [*authority.server_flags("server"), f"--zookeeper-jaas-file={jaas}"]
+        address = listen(cluster.members[0], "tls://")
+
+        def client(name, password=None):
+            sasl = password and {"mechanism": "DIGEST-MD5", "username": "ann", "password": password}
+            return connect(address, use_ssl=True, ca=authority.path("ca.pem"), certfile=authority.path(f"{name}.pem"),
+                           keyfile=authority.path(f"{name}.key"), sasl_options=sasl)
+
+        with cluster, client("app") as app, client("other") as other, client("other", "secret") as ann:
+            app.create("/a", b"x", [make_acl("x509", "CN=app,O=Example", all=True), make_acl("sasl", "ann", read=True)])
+            self.assertEqual((app.get("/a")[0], ann.get("/a")[0]), (b"x", b"x"))
+            self.assertRaises(NoAuthError, other.get, "/a")
+            self.assertRaises(NoAuthError, ann.set, "/a", b"y")
+
+
+if __name__ == "__main__":
+    unittest.main()
