@@ -44,6 +44,7 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside Debian's etcd or ZooKeeper, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
+  witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
   ci                 lint, and all tests with sanitizers
@@ -322,6 +323,12 @@ cmd_model() {
   exec build/release/tests/model/cairn-model "$@"
 }
 
+cmd_witness() {
+  packages etcd-client
+  build release cairn
+  exec python3 -B tests/integration/witness_faults.py "$@"
+}
+
 cmd_soak() {
   build debug files-soak
   exec build/debug/tests/soak/files-soak "$@"
@@ -329,7 +336,7 @@ cmd_soak() {
 
 cmd_mutations() {
   build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
-    mvcc_files_test replica_test member_test
+    mvcc_files_test replica_test witness_test member_test
   exec python3 tools/mutations.py "$@"
 }
 
@@ -404,7 +411,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | package | sim | model | soak | mutations | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
+  run | package | sim | model | soak | witness | mutations | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}

@@ -93,5 +93,5 @@ def read(binary: pathlib.Path) -> tuple[Command, list[Command]]:
     program = read_command(binary, "", "replicated key-value store that speaks the etcd v3 API")
     summaries = {item.term.split()[0]: first_clause(item.text) for item in program.blocks if isinstance(item, Item)}
     commands = {name: read_command(binary, name, summary) for name, summary in summaries.items()}
-    commands["config"].flags = commands["server"].flags
+    commands["config"].flags = commands["witness"].flags = commands["server"].flags
     return program, list(commands.values())

@@ -67,6 +67,7 @@ UNITS = {
     "witness-before-disk": script("witness"),
     "witness-forgets": script("witness"),
     "witness-leads": script("witness_never_leads"),
+    "witness-without-plea": ("src/witness/witness_test", "WitnessSimTest.NorByAWitnessThatHasLostItsLog"),
     "witness-without-hysteresis": script("witness_hysteresis"),
     "transfer-never-ends": script("transfer_fails"),
     "keepalive-counts-when-applied": ("src/lease/lease_test",

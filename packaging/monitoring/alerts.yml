@@ -98,6 +98,13 @@ groups:
           summary: "{{ $labels.instance }} is still damaged, or still may not vote."
           description: A repair needs the other members; see docs/repair.md.
 
+      - alert: CairnOneCopy
+        expr: rate(cairn_one_copy_seconds_total{job=~".*cairn.*"}[5m]) > 0.2
+        labels: {severity: warning}
+        annotations:
+          summary: "New writes of {{ $labels.job }} are only on {{ $labels.instance }}."
+          description: Bring back the other machine, or check its disk and network; see docs/witness.md.
+
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
         for: 10m

@@ -65,6 +65,7 @@ inline constexpr MutationInfo kMutations[] = {
     {"witness-without-hysteresis",
      "a voter that was left out is waited for again while it is slow"},
     {"witness-forgets", "a witness acknowledges an entry without writing its id"},
+    {"witness-without-plea", "a witness votes in a group that it may have forgotten"},
     // Durability.
     {"ack-before-fsync", "acknowledgements and votes are sent before their write is durable"},
     {"sync-skipped", "the log reports a write as durable without a sync"},

@@ -9,7 +9,7 @@ cairn_test(cli_test SOURCES command_line_test.cc DEPS cairn_cli cairn_env_posix)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 # The binary: build/PRESET/cairn.
 add_executable(cairn main.cc)
-target_link_libraries(cairn PRIVATE cairn_cli cairn_server cairn_env_posix cairn_flags)
+target_link_libraries(cairn PRIVATE cairn_cli cairn_server cairn_witness_process cairn_env_posix cairn_flags)
 # Sanitizers need their own allocator.
 if(NOT CAIRN_SANITIZE)
   target_link_libraries(cairn PRIVATE PkgConfig::JEMALLOC)
@@ -20,7 +20,7 @@ set_target_properties(cairn PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY
 # installed.
 add_executable(cairn-next main.cc)
 target_compile_definitions(cairn-next PRIVATE CAIRN_FORMAT_VERSION=4)
-target_link_libraries(cairn-next PRIVATE cairn_cli cairn_server cairn_env_posix cairn_flags)
+target_link_libraries(cairn-next PRIVATE cairn_cli cairn_server cairn_witness_process cairn_env_posix cairn_flags)
 if(NOT CAIRN_SANITIZE)
   target_link_libraries(cairn-next PRIVATE PkgConfig::JEMALLOC)
 endif()

@@ -33,6 +33,7 @@ constexpr std::string_view kUsage =
     "usage: cairn COMMAND\n"
     "\n"
     "  server [flags]   run a member of a cluster (flags, environment and file as for etcd)\n"
+    "  witness [flags]  run a member that only votes, so that two machines are enough\n"
     "  status [flags]   show the members of a running cluster, what is wrong and what to do\n"
     "  store VERB       create, list, move and remove named stores: separate etcds in a cluster\n"
     "  verify [flags]   read a stopped member's data and report damage (--data-dir, --wal-dir)\n"
@@ -61,6 +62,29 @@ constexpr std::string_view kServerUsage =
     "\n"
     "Exit status: 0 after a signal. 1 if the member cannot start. 2 if a setting is\n"
     "wrong. 3 if it is no longer a member of its cluster.\n";
+
+constexpr std::string_view kWitnessUsage =
+    "usage: cairn witness [flags]\n"
+    "\n"
+    "Runs a witness until SIGTERM or SIGINT: the third member beside two machines that run\n"
+    "`cairn server`. It votes, keeps no data, serves no clients and never leads. List it in\n"
+    "--initial-cluster, or add it with `etcdctl member add`. See docs/witness.md.\n"
+    "\n"
+    "It reads flags, environment and file like `cairn server`, and ignores the settings for data\n"
+    "and clients. Give it the same timeouts and peer TLS flags as the others, and these:\n"
+    "\n"
+    "  --name NAME      its name in --initial-cluster\n"
+    "  --data-dir DIR   where it keeps its votes\n"
+    "  --initial-cluster MEMBERS\n"
+    "                   all members, itself included\n"
+    "  --listen-peer-urls URLS\n"
+    "                   where it listens for the others\n"
+    "  --initial-advertise-peer-urls URLS\n"
+    "                   where the others reach it\n"
+    "  --listen-metrics-urls URLS\n"
+    "                   where it answers /health and /metrics\n"
+    "\n"
+    "Exit status: as for `cairn server`.\n";
 
 constexpr std::string_view kConfigUsage =
     "usage: cairn config [flags]\n"
@@ -127,6 +151,7 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "server") return PrintServerHelp();
   if (topic == "status") return Print(StatusUsage());
   if (topic == "store") return Print(StoreUsage());
+  if (topic == "witness") return Print(kWitnessUsage);
   if (topic == "config") return Print(kConfigUsage);
   if (topic == "verify") return Print(kVerifyUsage);
   if (topic == "recover") return Print(kRecoverUsage);
@@ -327,6 +352,19 @@ Result<Request> ReadServer(std::span<const std::string> flags, config::Environme
   return Request{Action::kServe, "", std::move(settings->config), {}};
 }
 
+Result<Request> ReadWitness(std::span<const std::string> flags, config::Environment environment,
+                            env::FileSystem& files, const membership::LookUp& look_up) {
+  const auto given = config::ReadFlags(flags, environment);
+  if (!given.ok()) return given.status();
+  if (given->help || given->version) return Print(given->help ? kWitnessUsage : kVersion);
+  auto settings = ReadSettings(*given, files, look_up);
+  if (!settings.ok()) return settings.status();
+  settings->config.witness = true;
+  // It has no clients, so it leaves their usual port to others.
+  if (!settings->values.Given("listen-client-urls")) settings->config.listen_client_urls.clear();
+  return Request{Action::kServe, "", std::move(settings->config), {}};
+}
+
 }  // namespace
 
 Result<Request> ReadCommandLine(std::span<const std::string> arguments,
@@ -349,6 +387,7 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
     return Request{command == "store" ? Action::kStore : Action::kStatus, "", {}, {}};
   }
+  if (command == "witness") return ReadWitness(rest.subspan(1), environment, files, look_up);
   if (command == "verify" || command == "recover") {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
     const bool recover = command == "recover";

@@ -43,6 +43,7 @@
 #include "src/server/server.h"
 #include "src/tls/network.h"
 #include "src/version/version.h"
+#include "src/witness/process/process.h"
 
 namespace cairn::cli {
 namespace {
@@ -117,7 +118,7 @@ class Life {
     for (const std::string& warning : config_.warnings) log::Warn(warning);
     config_.open_files = env::posix::RaiseOpenFileLimit();
     config_.memory_limit = env::posix::MemoryLimit();
-    if (config_.force_new_cluster) {
+    if (config_.force_new_cluster && !config_.witness) {
       if (Status s = ForceNewCluster(config_); !s.ok()) {
         log::SetSink(nullptr, log::Level::kWarn);
         return Complain("--force-new-cluster: " + s.message(), kCannotStart);
@@ -177,13 +178,15 @@ class Life {
   // A member without data first asks the others: who it is, or whether it has run before.
   void Begin() {
     if (Status s = OpenNetworks(); !s.ok()) return Fail(s);
-    const Result<bool> is_new = config::DataDir::IsNew(real_.env().files, config_);
+    const Result<bool> is_new =
+        (config_.witness ? witness::MustJoin : config::DataDir::IsNew)(real_.env().files, config_);
     if (!is_new.ok()) return Fail(is_new.status());
     if (!*is_new) return GoOn();
     auto probes = server::AnswerProbes(clients(), config_);
     if (!probes.ok()) return Fail(probes.status());
     probes_ = *std::move(probes);
-    if (!config_.initial_cluster_state_existing) {
+    // A witness takes no part in the beginning of a cluster, and joins it afterwards.
+    if (!config_.initial_cluster_state_existing && !config_.witness) {
       first_start_ =
           std::make_unique<server::FirstStart>(peers(), config_, [this](Result<bool> begun) {
             if (!begun.ok()) return Fail(begun.status());
@@ -237,7 +240,8 @@ class Life {
   }
 
   void StartServer() {
-    auto started = server::Server::Start(
+    const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
+    auto started = start(
         peers(), *client_network_, config_, names_,
         [this] {
           first_start_.reset();

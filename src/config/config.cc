@@ -230,7 +230,19 @@ void ReadTimes(Reader* reader, Config* config) {
   ReadWatchProgress(reader, config);
 }
 
+// A plain number means milliseconds, as for the other timeouts.
+std::optional<env::Duration> ReadWitnessAfter(Reader* reader) {
+  const std::string text = reader->Word("witness-after");
+  if (text == "never") return std::nullopt;
+  const std::optional<env::Duration> after = ParseDuration(ParseInteger(text) ? text + "ms" : text);
+  if (!after || *after <= env::Duration(0) || *after > env::seconds(24 * 3600)) {
+    reader->RefuseValue("witness-after", ": give a duration from 1ms to 24h, or the word never");
+  }
+  return after;
+}
+
 void ReadLeadership(Reader* reader, Config* config) {
+  config->witness_after = ReadWitnessAfter(reader);
   config->election_delay =
       env::milliseconds(reader->Integer("election-delay", 0, kMaxElectionTimeoutMs));
   config->leader_lease = reader->Bool("leader-lease");

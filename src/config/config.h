@@ -39,6 +39,7 @@ struct Config {
   version::Range speaks;      // what this program supports; not set by a flag
   uint64_t open_files = 0;    // the system's limit; 0: unknown. Not set by a flag
   uint64_t memory_limit = 0;  // the same, in bytes; 0: no limit
+  bool witness = false;       // the command is `cairn witness`
   std::string name;
   std::string data_dir;
   std::string wal_dir;  // `<data_dir>/member/wal` unless given

@@ -279,6 +279,11 @@ Status DataDir::LockAll(const std::string& data_dir, bool own_wal_dir) {
 }
 
 Status DataDir::RefuseForeignFiles(const std::string& data_dir) {
+  if (files_.Exists(data_dir + "/witness/identity")) {
+    return Refused("the data directory " + Quoted(data_dir) +
+                   " belongs to a witness; start that with `cairn witness`, or give this member an "
+                   "empty directory");
+  }
   for (const std::string_view name : {"/member/snap/db", "/member/snap", "/proxy"}) {
     if (!files_.Exists(data_dir + std::string(name))) continue;
     return Refused("the data directory " + Quoted(data_dir) + " holds data of etcd (" +

@@ -263,6 +263,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "slow requests are not logged"},
     {"watch-progress-notify-interval", kDuration, "10m", kClients,
      "a watch that requested it gets its present revision after this long without an event"},
+    {"witness-after", kText, "300ms", kElections,
+     "with a witness: how long writes wait for the second copy before one is enough; or never"},
     {"zookeeper-config-file", kPath, "", kZooKeeper,
      "an existing zoo.cfg; flags take precedence over its keys"},
     {"zookeeper-enforce-quota", kBool, "false", kZooKeeper, "hard limits of quotas refuse writes"},

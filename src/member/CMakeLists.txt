@@ -8,8 +8,8 @@ cairn_library(member_parts
 
 cairn_library(member
   SOURCES controller.cc failure_handler.cc group_member.cc host.cc leader_spread.cc local_groups.cc map_follower.cc
-    mover.cc store_admin.cc urgent_groups.cc
-  DEPS cairn_member_parts)
+    mover.cc store_admin.cc urgent_groups.cc witness_keeper.cc
+  DEPS cairn_member_parts cairn_witness)
 
 cairn_test(member_open_queue_test SOURCES open_queue_test.cc DEPS cairn_member)
 

@@ -11,6 +11,7 @@
 #include "src/member/local_groups.h"
 #include "src/member/lost_log.h"
 #include "src/member/urgent_groups.h"
+#include "src/member/witness_keeper.h"
 #include "src/membership/introduction.h"
 #include "src/transport/notice.h"
 
@@ -138,6 +139,12 @@ void Host::StartParts() {
         const uint64_t number = WireReader(payload.view()).Varint();
         kind == kLeadsFrame ? spread_->OnReport(from, number) : groups_->Hurry(GroupId(number));
       });
+  witnesses_ = std::make_unique<WitnessKeeper>(*parts_, options_, sender());
+  SetFrameHandler(witness::kGreetingFrame, witness::kGreetingFrame,
+                  [this](NodeId from, uint8_t, const SharedBytes& payload) {
+                    const auto greeting = witness::DecodeGreeting(payload.view());
+                    if (greeting) witnesses_->OnGreeting(from, *greeting);
+                  });
 }
 
 void Host::Restart() {

@@ -33,6 +33,7 @@ class Controller;
 class LeaderSpread;
 class LocalGroups;
 class UrgentGroups;
+class WitnessKeeper;
 
 class Host final : private transport::Receiver, private GroupObserver {
  public:
@@ -143,6 +144,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   std::unique_ptr<Controller> controller_;
   std::unique_ptr<LeaderSpread> spread_;
   std::unique_ptr<UrgentGroups> urgent_;
+  std::unique_ptr<WitnessKeeper> witnesses_;
   std::unique_ptr<Rehearsal> rehearsal_;  // null: there is no version to rehearse
 };
 

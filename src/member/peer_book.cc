@@ -7,11 +7,12 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/etcd/state/member_commands.h"
-#include "src/membership/url.h"
+#include "src/membership/addresses.h"
 
 namespace cairn::member {
 namespace {
 
+using membership::AddressesOf;
 using Stranger = transport::Receiver::Stranger;
 
 // Real members never produce more unknown peers at a time.
@@ -24,16 +25,6 @@ void AddNew(const std::vector<env::Address>& more, std::vector<env::Address>* to
   for (const env::Address& address : more) {
     if (std::ranges::find(*to, address) == to->end()) to->push_back(address);
   }
-}
-
-// URLs that cannot be parsed are skipped.
-std::vector<env::Address> AddressesOf(const std::vector<std::string>& urls) {
-  std::vector<env::Address> addresses;
-  for (const std::string& url : urls) {
-    auto parsed = membership::ParseUrl(url);
-    if (parsed.ok()) addresses.push_back(parsed->ToAddress());
-  }
-  return addresses;
 }
 
 }  // namespace

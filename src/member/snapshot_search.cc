@@ -35,6 +35,7 @@ void SnapshotSearch::AskNext() {
   peers.insert(status.conf.learners.begin(), status.conf.learners.end());
   peers.insert(strangers_.begin(), strangers_.end());
   peers.erase(status.id);
+  for (const NodeId witness : status.conf.witnesses) peers.erase(witness);
   // These lists may be old. The leader is a member that this one hears from, so it is asked every
   // other time.
   const size_t turn = need_->asked++;

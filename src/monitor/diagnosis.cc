@@ -92,6 +92,31 @@ void CheckLeader(const Report& report, Findings& found) {
   }
 }
 
+void CheckCopies(const Report& report, Findings& found) {
+  if (report.data_copies() == 1) {
+    found.push_back({Problem::WARNING, "one_copy",
+                     "New writes have only one copy. The other one is away or behind.",
+                     "Bring it back or let it catch up. Do not stop the leader meanwhile.",
+                     "docs/witness.md#one-copy"});
+  }
+  if (report.has_leader() || !report.has_majority()) return;
+  const Member* best = nullptr;
+  bool witness = false;
+  for (const Member& member : report.members()) {
+    if (IsAway(member) || !Votes(member)) continue;
+    witness = witness || member.role() == Member::WITNESS;
+    if (member.has_lag() && (best == nullptr || member.lag() < best->lag())) best = &member;
+  }
+  if (!witness || best == nullptr || best->lag() == 0) return;
+  found.push_back(
+      {Problem::CRITICAL, "copy_out_of_date",
+       best->name() + " is " + Counted(best->lag(), "entry", "entries") +
+           " behind what the witness knows.",
+       "If this lasts, bring back the member that ran last. Only if it is gone for good, "
+       "use cairn recover.",
+       "docs/witness.md#what-happens-when-something-fails"});
+}
+
 void CheckAlarms(const Report& report, Findings& found) {
   std::map<std::string, Names> by_type;
   for (const cairnpb::Alarm& alarm : report.alarms())
@@ -286,6 +311,7 @@ std::string Summary(const Report& report) {
   if (!report.has_leader() || report.stalled()) return "Writes and linearizable reads fail.";
   if (report.health() == Report::FAILING) return "An alarm stops writes.";
   if (report.voters() == 1) return "The cluster serves. It depends on its only voter.";
+  if (report.data_copies() == 1) return "The cluster serves, but has only one copy of new writes.";
   const uint32_t needed = report.voters() / 2 + 1;
   if (report.working_voters() <= needed) return "The cluster serves, but cannot spare a voter.";
   return "The cluster serves, and can spare " + Grouped(report.working_voters() - needed) +
@@ -297,6 +323,7 @@ std::string Summary(const Report& report) {
 void Diagnose(Report* report) {
   Findings found;
   CheckLeader(*report, found);
+  CheckCopies(*report, found);
   CheckAlarms(*report, found);
   for (const Member& member : report->members()) CheckMember(*report, member, found);
   CheckSpace(*report, found);

@@ -152,13 +152,14 @@ Member::State Survey::StateOf(const membership::Member& member) const {
   } else if (!contacts_.Find(id)->older) {
     return Member::CONNECTING;
   }
-  return IsBehind(id) ? Member::BEHIND : Member::OK;
+  return !member.is_witness && IsBehind(id) ? Member::BEHIND : Member::OK;
 }
 
 Member::Role Survey::RoleOf(const membership::Member& member) const {
   if (member.id == leader_) return Member::LEADER;
   if (member.is_learner) return Member::LEARNER;
   if (member.joining) return Member::JOINING;
+  if (member.is_witness) return Member::WITNESS;
   return leader_ != kNobody && MayVote(member.id) ? Member::FOLLOWER : Member::VOTER;
 }
 
@@ -192,11 +193,11 @@ Member Survey::Describe(const membership::Member& member) const {
   to.set_state(StateOf(member));
   for (const std::string& url : member.client_urls) to.add_client_urls(Printable(url));
   for (const std::string& url : member.peer_urls) to.add_peer_urls(Printable(url));
-  if (const auto lag = LagOf(member.id)) to.set_lag(*lag);
+  if (const auto lag = LagOf(member.id); lag && !member.is_witness) to.set_lag(*lag);
   if (const Vitals* latest = Latest(member.id)) to.set_version(latest->version());
   if (const Vitals* vitals = Fresh(member.id)) {
     to.set_reason(vitals->stopped().empty() ? vitals->damage() : vitals->stopped());
-    to.set_data_bytes(vitals->data_bytes());
+    if (!member.is_witness) to.set_data_bytes(vitals->data_bytes());
     if (vitals->quota_bytes() > 0) to.set_quota_bytes(vitals->quota_bytes());
     to.set_log_bytes(vitals->log_bytes());
     to.set_uptime_seconds(vitals->uptime_seconds());
@@ -217,6 +218,10 @@ cairnpb::Report Survey::Facts() const {
   report.set_working_voters(CountWorking(seen_.voters));
   report.set_has_majority(HasMajority());
   report.set_stalled(mark().term == earlier_.term && commit_index_ < earlier_.last_index);
+  for (const auto& [id, vitals] : fresh_) {
+    const bool fewer = !report.has_data_copies() || vitals->data_copies() < report.data_copies();
+    if (vitals->has_data_copies() && fewer) report.set_data_copies(vitals->data_copies());
+  }
   report.set_format_version(seen_.format_version);
   report.set_revision(seen_.revision);
   report.set_keys(seen_.keys);

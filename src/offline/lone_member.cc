@@ -21,6 +21,7 @@
 #include "src/replica/replica.h"
 #include "src/wal/recovery.h"
 #include "src/wal/wal.h"
+#include "src/witness/last_word.h"
 
 namespace cairn::offline {
 namespace {
@@ -280,6 +281,21 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
   return OkStatus();
 }
 
+// `end`: the last entry that will count.
+std::string WhatTheWitnessKnows(const LoneMemberPlan& plan, raft::EntryId end) {
+  if (std::ranges::none_of(plan.others, &membership::Member::is_witness)) return "";
+  if (!plan.witnessed || *plan.witnessed <= end) {
+    return "  The witness may know how many these are. Run this member beside it for ten seconds. "
+           "If "
+           "it lacks nothing, it is elected and needs no recovery. Otherwise repeat this "
+           "command.\n";
+  }
+  const LogIndex index = plan.witnessed->index;
+  return "  The witness knows of entry " + Text(*plan.witnessed) +
+         ". So this member lacks at least " +
+         std::to_string(index > end.index ? index - end.index : 1) + " of the entries.\n";
+}
+
 }  // namespace
 
 Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
@@ -296,6 +312,7 @@ Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
   if (!i.store.ok()) i.point.emplace();  // it is rebuilt from the log
   static_cast<LogPlan&>(plan) = PlanLog(i);
   if (Status s = PlanState(env, folder, std::move(peer_urls), &plan); !s.ok()) return s;
+  plan.witnessed = witness::ReadLastWord(env.files, folder.data_dir + "/member");
   plan.alone_already = plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves;
   return plan;
 }
@@ -333,6 +350,7 @@ std::string Describe(const LoneMemberPlan& plan) {
   out += "What may be lost: every write after entry " + number(plan.keep) + " that ";
   out += plan.others.empty() ? "was acknowledged.\n"
                              : "the other members acknowledged without this one.\n";
+  out += WhatTheWitnessKnows(plan, end);
   if (plan.log_anew) {
     out += std::string(i.log_readable ? "  The log ends before the state, or is another one"
                                       : "  The log cannot be read") +

@@ -34,7 +34,8 @@ struct LoneMemberPlan : LogPlan {
   std::vector<NodeId> removed;         // some of them: the cluster itself had removed these before
   std::vector<std::string> peer_urls;  // where members that are added later will look for it
   bool moves = false;  // new URLs were given: the folder may be a copy whose original still runs
-  bool alone_already = false;  // nothing to do
+  std::optional<raft::EntryId> witnessed;  // see src/witness/last_word.h
+  bool alone_already = false;              // nothing to do
 };
 
 // `peer_urls`: the member's new URLs; empty: they stay the same. Changes nothing (but see

@@ -157,6 +157,12 @@ std::string StoreFolder(const OfflineFolder& folder, GroupId group) {
 
 Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folder) {
   const std::string member = folder.data_dir + "/member";
+  if (files.Exists(folder.data_dir + "/witness/identity")) {
+    return Status(
+        StatusCode::kNotFound,
+        Quoted(folder.data_dir) +
+            " belongs to a witness, which has no data and repairs itself; use a member with data");
+  }
   // If the folder cannot be read, report that instead of claiming that it is empty.
   const Status looked = files.List(member).status();
   if (looked.code() == StatusCode::kNotFound ||

@@ -229,7 +229,7 @@ struct RawNode::Core {
   ElectionTimer election_timer;
   uint64_t clock = 0;  // see Clock
   VotePromise vote_promise;
-  // The last leader, if the connection to it broke and nothing was heard from it since.
+  // The last leader, if it fell silent or its connection broke, and it was not heard since.
   NodeId lost_leader;
   bool disk_stalled = false;
   Restriction restriction;

@@ -18,7 +18,10 @@ void RawNode::Core::OnTick() {
     ExpireForwardedReads(*f);
     RefuseOverdue(*f);
   }
-  if (election_timer.Tick() && Promotable()) OnCampaign();
+  if (!election_timer.Tick() || !Promotable()) return;
+  const bool long_silent = election_timer.elapsed() >= config.witness_after_ticks;
+  if (leader() != kNobody && long_silent) lost_leader = leader();
+  OnCampaign();
 }
 
 void RawNode::Core::OnLeaderTick(Leader& l) {

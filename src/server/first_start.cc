@@ -7,22 +7,12 @@
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/member/lost_log.h"
-#include "src/membership/url.h"
+#include "src/membership/addresses.h"
 
 namespace cairn::server {
 namespace {
 
 constexpr env::Duration kBetweenWarnings = env::seconds(60);
-
-std::vector<env::Address> Addresses(const membership::Member& member) {
-  std::vector<env::Address> addresses;
-  for (const std::string& url : member.peer_urls) {
-    if (auto parsed = membership::ParseUrl(url); parsed.ok()) {
-      addresses.push_back(parsed->ToAddress());
-    }
-  }
-  return addresses;
-}
 
 std::vector<std::string> OwnUrls(const config::Config& config) {
   std::vector<std::string> urls;
@@ -84,7 +74,8 @@ std::vector<env::Address> OtherPeers(const config::Config& config) {
   std::vector<env::Address> addresses;
   for (const membership::Member& m : config.initial_cluster) {
     if (m.name == config.name) continue;
-    for (env::Address& address : Addresses(m)) addresses.push_back(std::move(address));
+    for (env::Address& address : membership::AddressesOf(m.peer_urls))
+      addresses.push_back(std::move(address));
   }
   return addresses;
 }
@@ -99,7 +90,7 @@ FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
     Other& other = others_.emplace_back();
     other.id = m.id;
     other.name = m.name;
-    other.addresses = Addresses(m);
+    other.addresses = membership::AddressesOf(m.peer_urls);
   }
   const Status listens = others_.empty() ? OkStatus() : Listen();
   if (others_.empty() || !listens.ok()) {

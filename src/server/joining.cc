@@ -55,7 +55,9 @@ Result<config::Joined> FindSelf(const config::Config& config,
   // needed.
   const bool has_voted =
       first > 0 ? told.first_members.size() <= 2 : !self->is_learner && !self->joining;
-  if (!self->name.empty() || has_voted) {
+  // A witness can plead in every group, also in those that it does not remember.
+  const bool may_return = config.witness && self->is_witness;
+  if ((!self->name.empty() || has_voted) && !may_return) {
     return Refused("member " + log::Hex(self->id.value) + " of the cluster, with the peer URLs " +
                    Quoted(Join(own_urls, ",")) + ", has been started before" +
                    (self->name.empty() ? "" : ", as " + Quoted(self->name)) +
@@ -64,7 +66,7 @@ Result<config::Joined> FindSelf(const config::Config& config,
                    "return without the promises that it made to the others");
   }
   for (const membership::Member& listed : config.initial_cluster) {
-    if (listed.name == config.name ||
+    if (may_return || listed.name == config.name ||
         FindByUrls(told.members, listed.peer_urls, config.look_up) != nullptr) {
       continue;
     }

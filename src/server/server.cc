@@ -76,6 +76,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.replica.election_timeout = config.election_timeout;
   options.replica.pre_vote = config.pre_vote;
   options.replica.election_delay = config.election_delay;
+  options.replica.witness_after = config.witness_after;
   options.replica.leader_leases = config.leader_lease;
   options.replica.lease_drift_percent = config.leader_lease_drift_percent;
   options.replica.disk_stall_after =
@@ -419,13 +420,23 @@ Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& client
 }
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config) {
+  const auto trouble = [] {
+    return "this process is no member yet: it has no data, and waits for what others "
+           "of --initial-cluster answer; its log says who does not";
+  };
+  const auto metrics = [speaks = config.speaks] {
+    return etcd::MetricsPage(speaks, /*has_leader=*/false);
+  };
+  return AnswerProbes(env, config, {trouble, metrics});
+}
+
+Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,
+                                                   const etcd::Probes& probes) {
   http::Options options =
       ToHttpOptions(config, config::ShareDescriptors(config.open_files).metrics);
   options.http2 = false;
   auto server = http::Server::Create(env, options);
-  etcd::ServeProbes(*server, config.speaks,
-                    "this process is no member yet: it has no data, and waits for what others "
-                    "of --initial-cluster answer; its log says who does not");
+  etcd::ServeProbes(*server, probes);
   const auto& urls =
       config.listen_metrics_urls.empty() ? config.listen_client_urls : config.listen_metrics_urls;
   for (const membership::Url& url : urls) {

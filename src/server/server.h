@@ -7,6 +7,7 @@
 
 #include "src/config/config.h"
 #include "src/env/env.h"
+#include "src/etcd/api/probes.h"
 #include "src/http/server.h"
 #include "src/server/log_names.h"
 
@@ -43,5 +44,8 @@ class Server {
 // where a tool that only tests the connection would take it for a member. Its destruction frees the
 // addresses.
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config);
+// The same with other answers, for a witness.
+Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,
+                                                   const etcd::Probes& probes);
 
 }  // namespace cairn::server

@@ -7,6 +7,7 @@
 #include "src/etcd/api/quota.h"
 #include "src/etcd/api/version.h"
 #include "src/monitor/words.h"
+#include "src/server/data_copies.h"
 
 namespace cairn::server {
 namespace {
@@ -63,6 +64,7 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
   vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
   vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
   vitals.set_damage(DamageOf(group));
+  if (const auto copies = FewestCopies(source.host)) vitals.set_data_copies(*copies);
   vitals.set_pleading(group.pleading());
   *vitals.mutable_work() = WorkOf(source);
   return vitals;

@@ -6,6 +6,7 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/server/data_copies.h"
 #include "src/server/log_line.h"
 
 namespace cairn::server {
@@ -52,6 +53,7 @@ void TroubleLog::Look() {
   LookAtPeers(status);
   LookAtLeader(status);
   LookAtAlarms();
+  LookAtCopies();
   if (now < next_minute_) return;
   next_minute_ = now + kMinute;
   LookAtElections();
@@ -153,6 +155,25 @@ void TroubleLog::LookAtAlarms() {
     }
   }
   std::erase_if(alarms_, [&](const auto& known) { return !alarms.Stands(known.first); });
+}
+
+// A link that comes and goes is one trouble, so the end is told only after a while.
+void TroubleLog::LookAtCopies() {
+  const env::Duration patience = kPatienceInElectionTimeouts * options_.election_timeout;
+  const std::optional<uint32_t> copies = FewestCopies(host_);
+  if (copies == 1u) {
+    one_copy_seen_ = executor_.Now();
+    if (!one_copy_) one_copy_ = Begin({});
+    if (!TakeWarning(*one_copy_)) return;
+    log::Warn("new writes have only one copy: the other member with data is away or behind",
+              {{"since", one_copy_->since},
+               {"what-to-do", "bring it back, and do not stop this member; read docs/witness.md"}});
+  } else if (one_copy_ && executor_.Now() - one_copy_seen_ >= patience) {
+    if (copies)
+      log::Warn("writes have a second copy again",
+                {{"after-seconds", (one_copy_seen_ - one_copy_->began) / env::seconds(1)}});
+    one_copy_.reset();
+  }
 }
 
 void TroubleLog::LookAtElections() {

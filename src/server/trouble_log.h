@@ -51,6 +51,7 @@ class TroubleLog {
   void LookAtLeader(const raft::NodeStatus& status);
   void LookAtSelf();
   void LookAtAlarms();
+  void LookAtCopies();
   void LookAtElections();
   void LookAtSpace();
   void WarnOfNoLeader(const raft::ConfState& conf) const;
@@ -74,6 +75,8 @@ class TroubleLog {
   bool had_majority_ = true;  // at the last look
   std::optional<Trouble> not_serving_;
   std::map<alarm::Alarm, Trouble> alarms_;
+  std::optional<Trouble> one_copy_;
+  env::Time one_copy_seen_;  // the last time
   env::Time next_minute_;
   uint64_t leader_changes_ = 0;  // when this minute began
   bool restless_ = false;

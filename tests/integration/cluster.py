@@ -89,6 +89,7 @@ class Member:
         self.log = folder / f"{name}.log"
         self.client_scheme = self.peer_scheme = "http"
         self.ssl_context = None  # for https
+        self.command = COMMAND
         self.extra = []
         self.initial_cluster = ""
         self.election_ms = ELECTION_MS
@@ -118,7 +119,7 @@ class Member:
         """`descriptors`: the maximum number of open files; by default the same as for this process."""
         limit = [] if descriptors is None else ["prlimit", f"--nofile={descriptors}:{descriptors}"]
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*limit, *COMMAND, *self.flags()], stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen([*limit, *self.command, *self.flags()], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=True,
                                             env={"PATH": os.environ["PATH"], **self.environment})
 

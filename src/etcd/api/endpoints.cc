@@ -44,11 +44,12 @@ void ReplyVersion(version::Version agreed, http::HttpCall& call) {
 
 }  // namespace
 
-void ReplyHealth(const std::string& failure, http::HttpCall& call) {
+void ReplyHealth(const std::string& failure, http::HttpCall& call, std::string_view warning) {
   const bool healthy = failure.empty();
   call.Reply(healthy ? 200 : 503, kJson,
              std::string("{\"health\":\"") + (healthy ? "true" : "false") +
-                 "\",\"reason\":" + Quoted(failure) + "}");
+                 "\",\"reason\":" + Quoted(failure) +
+                 (warning.empty() ? "" : ",\"warning\":" + Quoted(warning)) + "}");
 }
 
 bool IsGet(const http::HttpRequest& request, http::HttpCall& call) {
@@ -151,7 +152,8 @@ void Endpoints::Health(const http::HttpRequest& request, http::HttpCall call) {
 
 void Endpoints::AnswerHealth(const std::string& failure, http::HttpCall& call) {
   ++(failure.empty() ? stats_.health_success : stats_.health_failures);
-  ReplyHealth(failure, call);
+  const bool one_copy = failure.empty() && replica_.stats().data_copies == 1u;
+  ReplyHealth(failure, call, one_copy ? "new writes have only one copy" : "");
 }
 
 // ---- /livez and /readyz ----
@@ -235,7 +237,7 @@ void Endpoints::MayVote(Outcome done) {
 
 // ---- Without a member ----
 
-void ServeProbes(http::Server& server, version::Range speaks, const std::string& why) {
+void ServeProbes(http::Server& server, const Probes& probes) {
   const auto serve = [&server](const char* path, http::HttpHandler handler) {
     server.HandleHttp(path, [handler = std::move(handler)](const http::HttpRequest& request,
                                                            http::HttpCall call) mutable {
@@ -247,22 +249,24 @@ void ServeProbes(http::Server& server, version::Range speaks, const std::string&
   server.HandleHttp("/version", [](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) ReplyVersion(version::kFirst, call);
   });
-  serve("/metrics", [speaks](const http::HttpRequest&, http::HttpCall call) {
-    ReplyMetrics(MetricsPage(speaks), call);
+  serve("/metrics", [probes](const http::HttpRequest&, http::HttpCall call) {
+    ReplyMetrics(probes.metrics(), call);
   });
-  serve("/health", [why](const http::HttpRequest& request, http::HttpCall call) {
+  serve("/health", [probes](const http::HttpRequest& request, http::HttpCall call) {
     // A serializable read would succeed and find nothing. etcd's users send it as a liveness check.
     const auto parameters = Parameters(request.query);
     const bool alive = std::ranges::count(parameters, std::pair<std::string_view, std::string_view>(
                                                           "serializable", "true")) > 0;
-    ReplyHealth(alive ? "" : why, call);
+    ReplyHealth(alive ? "" : probes.trouble(), call);
   });
   for (const char* path : {"/livez", "/livez/"}) {
     serve(path,
           [](const http::HttpRequest&, http::HttpCall call) { call.Reply(200, kText, "ok\n"); });
   }
   for (const char* path : {"/readyz", "/readyz/"}) {
-    serve(path, [why](const http::HttpRequest&, http::HttpCall call) {
+    serve(path, [probes](const http::HttpRequest&, http::HttpCall call) {
+      const std::string why = probes.trouble();
+      if (why.empty()) return call.Reply(200, kText, "ok\n");
       call.Reply(503, kText, "[-]started failed: " + why + "\n");
     });
   }

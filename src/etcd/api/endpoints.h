@@ -22,6 +22,7 @@
 #include "src/etcd/api/api_stats.h"
 #include "src/etcd/api/limits.h"
 #include "src/etcd/api/metrics.h"
+#include "src/etcd/api/probes.h"
 #include "src/etcd/api/this_member.h"
 #include "src/http/server.h"
 #include "src/mvcc/store.h"
@@ -86,11 +87,11 @@ class Endpoints {
 bool IsGet(const http::HttpRequest& request, http::HttpCall& call);
 
 // Answers /health. An empty `failure`: all is well.
-void ReplyHealth(const std::string& failure, http::HttpCall& call);
+void ReplyHealth(const std::string& failure, http::HttpCall& call, std::string_view warning = {});
 
-// Serves the same endpoints for a process that is not a member yet. They report that it is alive
-// but not ready, because of `why`. Any other request finds its connection closed, as if nothing
-// listened here, so that clients try another member.
-void ServeProbes(http::Server& server, version::Range speaks, const std::string& why);
+// Serves the same endpoints for a witness, or for a process that is not a member yet. It is always
+// alive. Any other request finds its connection closed, as if nothing listened here, so that
+// clients try another member.
+void ServeProbes(http::Server& server, const Probes& probes);
 
 }  // namespace cairn::etcd

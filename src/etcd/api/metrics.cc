@@ -43,6 +43,12 @@ void AddServer(const Parts& parts, const ThisMember& member, const Quota& quota,
   page->Gauge("etcd_server_is_leader", "1: this member leads", Number(member.leads()));
   page->Gauge("etcd_server_is_learner", "1: this member is a learner", Number(member.is_learner()));
   page->Gauge("cairn_raft_term", "The current term", Number(parts.replica.term().value));
+  if (replica.data_copies) {
+    page->Gauge("cairn_data_copies", "Copies of new writes that this member knows of",
+                *replica.data_copies);
+  }
+  page->Counter("cairn_one_copy_seconds_total", "Time as the leader with a witness and one copy",
+                std::chrono::duration<double>(replica.one_copy_time).count());
   page->Counter("etcd_server_leader_changes_seen_total", "Changes of the leader seen here",
                 Number(replica.leader_changes));
   page->Gauge("etcd_server_proposals_committed_total", "Index of the last entry committed",
@@ -283,10 +289,10 @@ std::string MetricsPage(const Parts& parts, const Monitored& monitored, const Th
   return page.Text();
 }
 
-std::string MetricsPage(version::Range speaks) {
+std::string MetricsPage(version::Range speaks, bool has_leader) {
   Page page;
   AddProgram(speaks, &page);
-  page.Gauge("etcd_server_has_leader", "1: a leader is known", 0);
+  page.Gauge("etcd_server_has_leader", "1: a leader is known", Number(has_leader));
   page.Gauge("etcd_server_is_leader", "1: this member leads", 0);
   AddProcess(&page);
   return page.Text();

@@ -42,7 +42,7 @@ struct Monitored {
 // the others.
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
                         const Quota& quota, const ApiStats& stats);
-// The page of a process that is not a member yet.
-std::string MetricsPage(version::Range speaks);
+// The page of a process without data.
+std::string MetricsPage(version::Range speaks, bool has_leader);
 
 }  // namespace cairn::etcd

@@ -17,7 +17,8 @@ class ProbesTest : public http::testing::ServerTest {
   ProbesTest() : ServerTest(Http1Alone()) {}
   void SetUp() override {
     ServerTest::SetUp();
-    ServeProbes(*server_, {}, "it waits");
+    ServeProbes(*server_, {.trouble = [] { return "it waits"; },
+                           .metrics = [] { return MetricsPage({}, /*has_leader=*/false); }});
   }
   static http::Options Http1Alone() {
     http::Options options;

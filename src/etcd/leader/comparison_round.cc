@@ -9,7 +9,7 @@ std::optional<uint64_t> ComparisonRound::Majority(
   std::map<uint64_t, size_t> counts;
   size_t voters = 0;
   for (const membership::Member& member : members) {
-    if (member.is_learner || member.joining) continue;
+    if (member.is_learner || member.joining || member.is_witness) continue;
     ++voters;
     if (const auto said = hashes_.find(member.id); said != hashes_.end()) ++counts[said->second];
   }
@@ -28,8 +28,9 @@ ComparisonRound::Verdict ComparisonRound::Judge(
 }
 
 bool ComparisonRound::Complete(const std::vector<membership::Member>& members) const {
-  return std::ranges::all_of(
-      members, [this](const membership::Member& member) { return hashes_.contains(member.id); });
+  return std::ranges::all_of(members, [this](const membership::Member& member) {
+    return member.is_witness || hashes_.contains(member.id);
+  });
 }
 
 bool ComparisonRound::Undecided(const std::vector<membership::Member>& members) const {

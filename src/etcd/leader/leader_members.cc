@@ -35,6 +35,10 @@ const raft::PeerStatus* Find(const raft::NodeStatus& status, NodeId id) {
   return at == status.peers.end() ? nullptr : &*at;
 }
 
+bool WitnessVotes(const raft::ConfState& conf) {
+  return std::ranges::find_first_of(conf.voters, conf.witnesses) != conf.voters.end();
+}
+
 }  // namespace
 
 LeaderMembers::LeaderMembers(env::Executor& executor, replica::Replica& replica,
@@ -63,6 +67,8 @@ Result<LeaderMembers::Changes> LeaderMembers::Judge(std::string_view command) co
       return JudgeRemove(body);
     case CommandKind::kMemberPromote:
       return JudgePromote(body);
+    case CommandKind::kMemberWitness:
+      return JudgeWitness(body);
     default:
       return Malformed();
   }
@@ -156,6 +162,16 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgePromote(std::string_view body
   return Changes{{raft::ConfChangeKind::kAddVoter, id}};
 }
 
+// A member with a name has run with data, and stores may count on its copies.
+Result<LeaderMembers::Changes> LeaderMembers::JudgeWitness(std::string_view body) const {
+  etcdserverpb::Member marked;
+  if (!Parse(body, &marked)) return Malformed();
+  const std::optional<Member> member = cluster_.Find(NodeId(marked.id()));
+  if (!member) return membership::MemberNotFound();
+  if (!member->name.empty()) return membership::MemberExists();
+  return Changes{{raft::ConfChangeKind::kAddWitness, member->id}};
+}
+
 // ---- What the leader does on its own ----
 
 void LeaderMembers::OnReplicaChanged() {
@@ -179,6 +195,7 @@ void LeaderMembers::OnTimer() {
   for (const NodeId id : status.conf.learners) {
     const raft::PeerStatus* peer = Find(status, id);
     if (peer == nullptr || !peer->caught_up || !IsReachable(status, id)) continue;
+    if (peer->witness && WitnessVotes(status.conf)) continue;  // it waits to replace that one
     const std::optional<Member> member = cluster_.Find(id);
     if (member && member->joining) return Promote(id);
   }

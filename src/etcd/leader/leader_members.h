@@ -61,6 +61,7 @@ class LeaderMembers {
   Result<Changes> JudgeAdd(std::string_view body) const;
   Result<Changes> JudgeRemove(std::string_view body) const;
   Result<Changes> JudgePromote(std::string_view body) const;
+  Result<Changes> JudgeWitness(std::string_view body) const;
   // The members that users see as voters.
   std::vector<membership::Member> Voters() const;
   bool IsReachable(const raft::NodeStatus& status, NodeId id) const;

@@ -50,6 +50,13 @@ std::string PromoteCommand(NodeId id) {
   return Encoded(CommandKind::kMemberPromote, request);
 }
 
+std::string WitnessCommand(NodeId id, const std::string& name) {
+  etcdserverpb::Member member;
+  member.set_id(id.value);
+  member.set_name(name);
+  return Encoded(CommandKind::kMemberWitness, member);
+}
+
 std::optional<membership::Member> AddedBy(std::string_view command) {
   if (command.empty() || CommandKind{static_cast<uint8_t>(command[0])} != CommandKind::kMemberAdd) {
     return std::nullopt;

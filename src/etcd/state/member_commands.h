@@ -18,6 +18,7 @@ std::string AddCommand(NodeId id, const std::vector<std::string>& peer_urls, boo
 std::string UpdateCommand(NodeId id, const std::vector<std::string>& peer_urls);
 std::string RemoveCommand(NodeId id);
 std::string PromoteCommand(NodeId id);
+std::string WitnessCommand(NodeId id, const std::string& name);
 
 // None if the command does not add a member.
 std::optional<membership::Member> AddedBy(std::string_view command);

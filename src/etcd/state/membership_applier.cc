@@ -63,13 +63,14 @@ Result<std::string> MembershipApplier::Apply(ApplyContext& context, CommandKind 
                                              std::string_view body) {
   switch (kind) {
     case CommandKind::kMemberAttributes:
-      return Publish(context, body);
+      return Publish(context, body, /*as_witness=*/false);
     case CommandKind::kMemberUpdate:
       return Update(context, body);
     case CommandKind::kMemberAdd:
     case CommandKind::kMemberRemove:
     case CommandKind::kMemberPromote:
     case CommandKind::kMemberRestore:
+    case CommandKind::kMemberWitness:
       break;
     default:
       return next_->Apply(context, kind, body);
@@ -86,17 +87,21 @@ Result<std::string> MembershipApplier::Apply(ApplyContext& context, CommandKind 
       return Remove(context, body);
     case CommandKind::kMemberPromote:
       return Promote(context, body);
+    case CommandKind::kMemberWitness:
+      return Publish(context, body, /*as_witness=*/true);
     default:
       return Restore(context, body);
   }
 }
 
-Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::string_view body,
+                                               bool as_witness) {
   etcdserverpb::Member published;
   if (!Parse(body, &published)) return Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(published.id()));
   if (!member) return membership::MemberNotFound();
   member->name = published.name();
+  member->is_witness = member->is_witness || as_witness;
   member->client_urls.assign(published.clienturls().begin(), published.clienturls().end());
   cluster_.Save(context.txn(), *member);
   return std::string();

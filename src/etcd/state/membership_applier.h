@@ -22,7 +22,7 @@ class MembershipApplier final : public CommandApplier {
                             std::string_view body) override;
 
  private:
-  Result<std::string> Publish(ApplyContext& context, std::string_view body);
+  Result<std::string> Publish(ApplyContext& context, std::string_view body, bool as_witness);
   Result<std::string> Update(ApplyContext& context, std::string_view body);
   Result<std::string> Add(ApplyContext& context, std::string_view body);
   Result<std::string> Remove(ApplyContext& context, std::string_view body);
