@@ -65,7 +65,9 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.store.window_bytes = memory.window;
   options.apply_answer_bytes = std::min(options.apply_answer_bytes, memory.answers);
   // Room for at least two of the largest requests.
-  const size_t commands = std::max(memory.commands, 2 * (config.max_request_bytes + kRequestSlack));
+  const size_t largest =
+      std::max<size_t>(config.max_request_bytes, config.zookeeper.options.max_frame_bytes);
+  const size_t commands = std::max(memory.commands, 2 * (largest + kRequestSlack));
   options.replica.max_pending_bytes = commands;
   raft::Config& raft = options.replica.raft;
   for (size_t* most :

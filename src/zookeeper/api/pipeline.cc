@@ -15,6 +15,8 @@ namespace {
 constexpr size_t kRequestsInATurn = 128;
 // A command takes no further request once it has reached one of these.
 constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
+// kazoo reports a timeout instead if the refusal comes before its start() has returned.
+constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
 constexpr size_t kSmallDataBytes = 16 << 10;
 constexpr env::Duration kMemoryPatience = env::seconds(5);
 
@@ -251,7 +253,10 @@ void Pipeline::Authenticate(const Request& request) {
     const std::string_view scheme = r.String(), credentials = r.String();
     if (!r.ok() || !authentication_.AddAuth(scheme, credentials)) return Refuse(Error::kAuthFailed);
   } else if (!authentication_.StepSasl(r.String(), service_.executor, JuteWriter(&answer_.body))) {
-    return Refuse(service_.options.require_sasl ? Error::kSaslRequired : Error::kAuthFailed);
+    const Error error = service_.options.require_sasl ? Error::kSaslRequired : Error::kAuthFailed;
+    service_.executor.Schedule(service_.executor.Now() + kWrongPasswordPause,
+                               Await<>([this, error] { Refuse(error); }));
+    return;
   }
   Reply(/*zxid=*/0);
 }

@@ -45,8 +45,9 @@ class SessionLease {
   }
 
   bool MaySend(env::Time now) const { return confirmed_ && now - since_ < timeout_ / 3; }
-  // The client or the leader has been silent for so long that the connection is of no use.
-  bool Lapsed(env::Time now) const { return now - since_ > timeout_ + LeaseMargin(timeout_); }
+  // The client or the leader has been silent for too long. Closing the connection now still warns a
+  // client that does not notice silence while it sends.
+  bool Lapsed(env::Time now) const { return now - since_ > timeout_; }
 
  private:
   const env::Duration timeout_;

@@ -53,6 +53,7 @@ TEST_F(Clients, AMemberThatIsCutOffFallsSilentBeforeALockGoes) {
     Cut(cut);
     ASSERT_FALSE(ping_while_locked(60));
     EXPECT_GT(world_.now() - holder.heard, env::seconds(4));
+    EXPECT_TRUE(holder.closed);
     world_.network().HealAll();
     world_.RunFor(env::seconds(5));
   }
