@@ -105,6 +105,21 @@ groups:
           summary: "New writes of {{ $labels.job }} are only on {{ $labels.instance }}."
           description: Bring back the other machine, or check its disk and network; see docs/witness.md.
 
+      - alert: CairnStoreWithoutLeader
+        expr: max by (job, store) (cairn_copy_has_leader{job=~".*cairn.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store {{ $labels.store }} of {{ $labels.job }} has no leader."
+          description: Bring back a majority of its copies; see docs/stores.md.
+
+      - alert: CairnStoreAlarm
+        expr: max by (job, store) (cairn_copy_alarms{job=~".*cairn.*"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An alarm stops writes to the store {{ $labels.store }} of {{ $labels.job }}."
+          description: Run cairn store status; see docs/stores.md.
+
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
         for: 10m

@@ -69,9 +69,9 @@ class EtcdApi {
         catch_up_(source()),
         freshness_(source(), catch_up_, limits_.serializable_max_staleness),
         methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
-                 freshness_, limits_.request_timeout, budgets_->held),
+                 freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader),
         quota_(parts_.executor, parts_.replica, parts_.store, parts_.applier, parts_.alarms,
-               parts_.self, limits_),
+               parts_.self, limits_, parts_.store_name),
         slices_(
             std::make_shared<frontend::SliceQueue>(parts_.executor, [this] { return Demand(); })),
         delete_limit_(parts_.store, failures_, limits_, slices_),

@@ -72,11 +72,12 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
   std::unique_ptr<http::LocalCall> local_;
 };
 
-IncomingCalls::IncomingCalls(env::Executor& executor, uint64_t id, SendFrame send,
+IncomingCalls::IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
                              const std::vector<std::string>& metadata, size_t most_bytes,
                              Destination& destination)
     : Link(executor, id, std::move(send)),
       executor_(executor),
+      from_(from),
       metadata_(metadata),
       most_bytes_(most_bytes),
       destination_(destination),
@@ -90,7 +91,7 @@ void IncomingCalls::OnRecord(Record record, uint64_t call, WireReader& body) {
   if (record == Record::kOpen) return Open(call, body);
   if (record == Record::kNote) {
     const GroupId group(body.Varint());
-    return destination_.OnNote(group, body.rest());
+    return destination_.OnNote(from_, group, body.rest());
   }
   const auto found = calls_.find(call);
   if (found == calls_.end()) return;

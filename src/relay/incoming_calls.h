@@ -20,7 +20,7 @@ class Destination {
   // Null: this member does not serve the group now. A call is never passed on a second time.
   virtual Result<std::unique_ptr<http::LocalCall>> Take(GroupId group, const http::CallInfo& info,
                                                         http::FollowingReceiver* receiver) = 0;
-  virtual void OnNote(GroupId group, std::string_view note) = 0;
+  virtual void OnNote(NodeId from, GroupId group, std::string_view note) = 0;
 
  protected:
   ~Destination() = default;
@@ -29,7 +29,7 @@ class Destination {
 class IncomingCalls final : public Link {
  public:
   // The references must outlive this object. `most_bytes`: of answers that wait to be sent.
-  IncomingCalls(env::Executor& executor, uint64_t id, SendFrame send,
+  IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
                 const std::vector<std::string>& metadata, size_t most_bytes,
                 Destination& destination);
   ~IncomingCalls() override;
@@ -44,6 +44,7 @@ class IncomingCalls final : public Link {
   void Open(uint64_t id, WireReader& body);
 
   env::Executor& executor_;
+  const NodeId from_;
   const std::vector<std::string>& metadata_;
   const size_t most_bytes_;
   Destination& destination_;

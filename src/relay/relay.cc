@@ -34,7 +34,7 @@ void Relay::OnFrame(NodeId from, uint8_t kind, std::string_view payload) {
   }
   // If this is not the first frame of a new link, that link breaks at once.
   const auto [link, is_new] =
-      incoming_.try_emplace({from, id}, executor_, id, SenderTo(from, kAnswersFrame),
+      incoming_.try_emplace({from, id}, executor_, from, id, SenderTo(from, kAnswersFrame),
                             options_.metadata, options_.connection_budget_bytes, destination_);
   if (is_new) TickLater();
   link->second.OnFrame(reader.rest());

@@ -115,7 +115,7 @@ struct Member final : transport::Sender, Guide, Destination {
   Started Take(GroupId, const http::CallInfo& info, http::FollowingReceiver* receiver) override {
     return site.serving() ? site.Take(info, receiver) : Started(nullptr);
   }
-  void OnNote(GroupId, std::string_view) override {}
+  void OnNote(NodeId, GroupId, std::string_view) override {}
 
   env::Executor& executor;
   std::deque<Member>& all;

@@ -5,7 +5,7 @@ cairn_library(first_start
 
 # The etcd APIs of a member's stores.
 cairn_library(etcd_front_end
-  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc
+  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc
   DEPS cairn_member cairn_etcd_api cairn_etcd_json cairn_relay)
 
 # ZooKeeper's protocol on a member.

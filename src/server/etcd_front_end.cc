@@ -89,7 +89,8 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
     around.options.limits.quota_backend_bytes = QuotaOf(id);
     around.options.front_page = {};
     around.copies = [this, &group] { return CopiesOf(group); };
-    around.leaving = [this, id] { router_.PassOnTokens(id); };
+    around.leaving = [this, id] { router_.OnLeaving(id); };
+    around.may_begin = [this, &group] { return router_.MayBegin(group); };
     return around;
   }
   around.monitored.wal = [this] { return host_.wal().stats(); };

@@ -18,6 +18,8 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
       login_(std::move(login)),
       replica_changed_(std::move(around.replica_changed)),
       leaving_(std::move(around.leaving)),
+      may_begin_(std::move(around.may_begin)),
+      election_timeout_(around.options.limits.election_timeout),
       site_(around.sites, named() ? group.name() : ""),
       api_(PartsOf(around), around.options, around.monitored),
       settle_(group.env().executor, [this] { Settle(); }) {
@@ -58,6 +60,7 @@ etcd::Parts StoreApi::PartsOf(const Surroundings& around) {
       .budgets = around.budgets,
       .store_name = named() ? group_.name() : "",
       .copies = around.copies,
+      .expects_leader = [this] { return named() && leader_due_ > group_.env().executor.Now(); },
   };
 }
 
@@ -70,11 +73,16 @@ void StoreApi::OnReplicaChanged() {
 
 void StoreApi::Review() {
   const replica::Replica& replica = group_.replica();
-  const bool served = std::exchange(
-      serves_, !named() || (!retired_ && !removed() && group_.serves() && replica.health().ok()));
+  const bool served = serves_;
+  const bool able = !retired_ && !removed() && group_.serves() && replica.health().ok();
+  serves_ = !named() || (able && (served || may_begin_()));
+  if (replica.leader() != kNobody) {
+    leader_due_ = env::Time::Never();
+  } else if (leader_due_ == env::Time::Never()) {
+    leader_due_ = group_.env().executor.Now() + election_timeout_;
+  }
   // Until the first leader is known, calls take the detour, which makes the other members hurry.
-  had_leader_ = had_leader_ || replica.leader() != kNobody;
-  site_.SetServing(serves_ && (had_leader_ || !named()));
+  site_.SetServing(serves_ && (leader_due_ || !named()));
   if (served && !serves_) leaving_();
   if (!serves_) settle_.Request();
 }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -28,6 +29,8 @@ class StoreApi {
     etcd::Monitored monitored;
     std::function<std::vector<membership::Member>()> copies = {};  // as in etcd::Parts
     std::function<void()> replica_changed = [] {};
+    // Asked before the copy of a named store begins to serve.
+    std::function<bool()> may_begin = [] { return true; };
     // The calls of a named store go to other members from now on.
     std::function<void()> leaving = [] {};
   };
@@ -65,9 +68,14 @@ class StoreApi {
   member::GroupMember& group_;
   const std::unique_ptr<auth::Login> login_;
   const std::function<void()> replica_changed_, leaving_;
+  const std::function<bool()> may_begin_;
+  const env::Duration election_timeout_;
   http::Site site_;
   etcd::EtcdApi api_;
-  bool serves_ = false, retired_ = false, had_leader_ = false;
+  bool serves_ = false, retired_ = false;
+  // Moves and the spreading of leaders hand leadership over, which clients should not notice. So a
+  // leader counts as missing only from this time on. Not set: none was known yet.
+  std::optional<env::Time> leader_due_;
   env::TurnTask settle_;
 };
 

@@ -65,6 +65,7 @@ StoreRouter::StoreRouter(env::Executor& executor, member::Host& host, http::Serv
       self_(self),
       patience_(patience),
       relay_(executor, host.sender(), http.options(), *this),
+      tokens_(executor, relay_, apis, self),
       detour_(executor, *this, {patience, http.options().connection_budget_bytes}),
       sites_(executor, http,
              {std::bind_front(&relay::Detour::Unary, &detour_),
@@ -101,12 +102,12 @@ StoreRouter::Started StoreRouter::Lead(const http::CallInfo& info, relay::Search
   Started here = Take(store->group, info, receiver);
   if (!here.ok() || *here != nullptr) return here;
   const bool opens = host_.StatusOf(store->group).stage == member::CopyStatus::Stage::kOpening;
-  if (opens && !store->moving()) return NotNow();
+  StoreApi* const api = Find(store->group);
+  if ((opens && !store->moving()) || (api != nullptr && api->serves())) return NotNow();
   search.member = Choose(*store, search.member);
   if (search.member != kNobody)
     return relay_.Start(search.member, store->group, info, search.streaming, receiver);
   // The only copy can at least say what is wrong with it.
-  StoreApi* const api = Find(store->group);
   if (api != nullptr && !api->group().damage().ok()) return api->site().Take(info, receiver);
   return NotNow();
 }
@@ -156,18 +157,9 @@ StoreRouter::Started StoreRouter::Take(GroupId group, const http::CallInfo& info
   return api->site().Take(info, receiver);
 }
 
-void StoreRouter::PassOnTokens(GroupId group) {
-  StoreApi* const api = Find(group);
-  const placement::StoreRecord* const store = host_.stores().Find(group);
-  if (api == nullptr || store == nullptr || api->login().tokens() == 0) return;
-  const std::string tokens = api->login().ExportTokens();
-  for (const NodeId member : store->holders) {
-    if (member != self_) relay_.SendNote(member, group, tokens);
-  }
-}
-
-void StoreRouter::OnNote(GroupId group, std::string_view note) {
-  if (StoreApi* const api = Find(group)) api->login().ImportTokens(note);
+// After a start, a copy takes over no calls from another one.
+bool StoreRouter::MayBegin(const member::GroupMember& group) {
+  return (!group.record().moving() && !chosen_.contains(group.id())) || tokens_.Fetched(group.id());
 }
 
 void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall call) {

@@ -11,6 +11,7 @@
 #include "src/relay/detour.h"
 #include "src/relay/relay.h"
 #include "src/server/store_api.h"
+#include "src/server/token_exchange.h"
 
 namespace cairn::server {
 
@@ -24,8 +25,9 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   ~StoreRouter();
 
   http::Sites& sites() { return sites_; }
-  // Tells the other copies which tokens are in use here.
-  void PassOnTokens(GroupId group);
+  // For StoreApi::Surroundings.
+  bool MayBegin(const member::GroupMember& group);
+  void OnLeaving(GroupId group) { tokens_.Tell(group); }
   void OnStoresChanged();
   // Whether other members wait for answers from this one.
   bool busy() const { return relay_.busy(); }
@@ -39,7 +41,9 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   Status Translate(const Status& error) const override { return etcd::ToEtcdError(error); }
   Started Take(GroupId group, const http::CallInfo& info,
                http::FollowingReceiver* receiver) override;
-  void OnNote(GroupId group, std::string_view note) override;
+  void OnNote(NodeId from, GroupId group, std::string_view note) override {
+    tokens_.OnNote(from, group, note);
+  }
 
   StoreApi* Find(GroupId group);
   Started Inquire(std::string_view name, relay::Search& search);
@@ -55,6 +59,7 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   // Calls keep going to the same member, which knows their tokens and never shows an older state.
   std::map<GroupId, NodeId> chosen_;
   relay::Relay relay_;
+  TokenExchange tokens_;
   relay::Detour detour_;
   http::Sites sites_;
 };

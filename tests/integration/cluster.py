@@ -358,6 +358,18 @@ class Cluster:
         return Lines(["etcdctl", f"--endpoints={endpoints}", *self.etcdctl_flags, *arguments],
                      {"PATH": os.environ["PATH"], "ETCDCTL_API": "3", **(environment or {})})
 
+    def cairn(self, *arguments):
+        """Runs a command of cairn against the running members."""
+        endpoints = ",".join(m.endpoint() for m in self.running())
+        return run_cairn(*arguments, f"--endpoints={endpoints}", "--command-timeout=60s")
+
+    def create_store(self, name):
+        """Tries again after any error, because the cluster may still be young."""
+        def exists():
+            result = self.cairn("store", "create", name)
+            return result.returncode == 0 or "exists" in result.stderr
+        wait_for(exists, f"the store {name} is created", explain=self.logs)
+
     def put(self, key, value, on=None):
         self.etcdctl("put", "--", key, value, on=on)
 

@@ -65,6 +65,8 @@ class Metrics(unittest.TestCase):
     def test_every_metric_and_label_of_the_alerts_and_the_board_exists(self):
         with Cluster() as cluster:
             member = cluster.members[0]
+            cluster.create_store("shop")
+            wait_for(lambda: "cairn_copy_keys" in member.get("/metrics")[1], "the store is open", explain=cluster.logs)
 
             def raised(alarm):
                 with contextlib.suppress(OSError):

@@ -68,6 +68,8 @@ class Page(unittest.TestCase):
             browser.wait_for_text("#events", "leads in term")
             self.assertEqual(browser.text("#members .key").splitlines(), [MARKUP, "m1", "m2"])
             self.check_charts()
+            cluster.create_store("shop")
+            browser.wait_for_text("#stores", "(leader)")
 
             m3.kill()
             browser.wait_for_text("#verdict", "Degraded")

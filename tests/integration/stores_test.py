@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import json
 import queue
+import re
 import shutil
 import threading
 import unittest
@@ -15,7 +16,7 @@ import urllib.request
 
 import needs
 from certificates import Authority
-from cluster import PATIENCE_S, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
+from cluster import CUT_EARLY, PATIENCE_S, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
 from contents import encoded
 
 needs.modules("python3-etcd3", "etcd3", "grpc")
@@ -35,9 +36,16 @@ class StoresCluster(Cluster):
                 door = self.doors[name, member] = Member(member.name, *free_ports(2), self.folder)
                 member.extra.append(f"--listen-store={name}={door.client_url()}")
 
-    def cairn(self, *arguments):
-        endpoints = ",".join(m.endpoint() for m in self.running())
-        return run_cairn(*arguments, f"--endpoints={endpoints}", "--command-timeout=60s")
+    def __enter__(self):
+        super().__enter__()
+        try:
+            for member in self.members:
+                wait_for(lambda m=member: json.loads(m.get("/status/report")[1]).get("format_version", 0) >= 3,
+                         "the members agree on a version with stores", explain=self.logs)
+        except BaseException:
+            self.end()
+            raise
+        return self
 
     def store(self, *arguments, status=0):
         result = self.cairn("store", *arguments)
@@ -264,6 +272,33 @@ class Stores(unittest.TestCase):
         self.assertEqual(waiting.result()[0], 200)
         self.assertEqual([json.loads(observer.readline())["result"]["kv"]["value"] for _ in range(2)],
                          [first["value"], second["value"]])
+
+
+class Snapshots(unittest.TestCase):
+    def test_connections_and_the_watches_of_a_named_store_outlive_a_snapshot(self):
+        with StoresCluster("a", extra=CUT_EARLY) as cluster, contextlib.ExitStack() as stack:
+            m1, m2, m3 = cluster.members
+            cluster.store("create", "a")
+            cluster.wait_state("a", "ok")
+            body = json.dumps({"create_request": {"key": encoded("k")}}).encode()
+            plain, named = (stack.enter_context(urllib.request.urlopen(on.client_url() + "/v3/watch", body, PATIENCE_S))
+                            for on in (m3, cluster.doors["a", m3]))
+            m3.pause()
+            wait_for(lambda: all(re.search(r"active_peers\S+ 0", m.get("/metrics")[1]) for m in (m1, m2)), "m3 is away")
+            for doors in ((m1, m2), (cluster.doors["a", m1], cluster.doors["a", m2])):
+                def cut(both=doors):
+                    for _ in range(50):
+                        ask(both[0], "/v3/kv/put", encode_json(key="other"))
+                    return all(door.metric("cairn_log_first_index") > 100 for door in both)
+                wait_for(cut, "the log is cut", explain=cluster.logs)
+                cluster.put_again("k", "meanwhile", on=doors[0])
+            m3.resume()
+            self.assertIn(b"server stopped", plain.read())
+            self.assertIn(encoded("meanwhile").encode(), named.readline() + named.readline())
+            wait_for(lambda: m3.log_text().count("a snapshot is put in use") >= 2, "snapshots", explain=cluster.logs)
+            cluster.wait_healthy()
+            wait_for(lambda: m3.status("/status/report") == 200, "the status is served again")
+            self.assertEqual(m3.log_text().count("cairn starts"), 1)
 
 
 class Users(unittest.TestCase):

@@ -165,7 +165,7 @@ void Login::ImportTokens(std::string_view bytes) {
                   .renewed_by_use = true};
     const env::Duration left(reader.Varint());
     if (!reader.ok()) return;
-    if (seen_.Find(token, now) != nullptr) continue;
+    if (seen_.LastsUntil(token, now + left)) continue;
     seen_.Forget(token);
     seen_.Add(token, std::move(claims), now).expires = now + left;
   }

@@ -45,6 +45,11 @@ class TokenCache {
   // Null: the token is unknown or must be read again. An entry is valid until the next call. Finding
   // one counts as a use.
   Entry* Find(std::string_view token, env::Time now);
+  // Whether the token is valid at this time without further use.
+  bool LastsUntil(std::string_view token, env::Time time) const {
+    const auto found = by_token_.find(token);
+    return found != by_token_.end() && found->second->expires >= time;
+  }
   // Returns whether the token was known, even if it must be read again.
   bool Forget(std::string_view token);
   // `token` must be unknown.

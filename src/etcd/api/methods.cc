@@ -32,7 +32,7 @@ Status Methods::Check(Needs needs, const http::CallInfo& info) const {
   if (const Status health = member_.health(); !health.ok()) [[unlikely]] {
     return health.code() == StatusCode::kDataLoss ? Corrupt(health) : Stopped(health);
   }
-  if (RequiresLeader(info) && !member_.has_leader()) return NoLeader();
+  if (RequiresLeader(info) && !member_.has_leader() && !expects_leader_()) return NoLeader();
   return OkStatus();
 }
 

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -43,7 +44,7 @@ class Methods {
   Methods(http::Routes& server, const env::Executor& executor, const ThisMember& member,
           const Callers& callers, Agreement& agreement, const frontend::CatchUp& catch_up,
           frontend::Freshness& freshness, env::Duration request_timeout,
-          std::shared_ptr<IndexBudget> budget)
+          std::shared_ptr<IndexBudget> budget, std::function<bool()> expects_leader)
       : server_(server),
         executor_(executor),
         member_(member),
@@ -52,7 +53,8 @@ class Methods {
         catch_up_(catch_up),
         freshness_(freshness),
         request_timeout_(request_timeout),
-        budget_(std::move(budget)) {}
+        budget_(std::move(budget)),
+        expects_leader_(std::move(expects_leader)) {}
   Methods(const Methods&) = delete;
   Methods& operator=(const Methods&) = delete;
 
@@ -157,6 +159,7 @@ class Methods {
   const env::Duration request_timeout_;
   // For requests that wait until this member has caught up.
   const std::shared_ptr<IndexBudget> budget_;
+  const std::function<bool()> expects_leader_;  // as in Parts
 };
 
 }  // namespace cairn::etcd

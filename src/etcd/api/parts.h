@@ -49,6 +49,8 @@ struct Parts {
   // Both are empty for the default store. A named one lists the members that have a copy of it.
   std::string store_name = {};
   std::function<std::vector<membership::Member>()> copies = {};
+  // While this is true, calls that require a leader wait for one instead of failing.
+  std::function<bool()> expects_leader = [] { return false; };
 };
 
 }  // namespace cairn::etcd

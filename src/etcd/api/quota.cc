@@ -26,13 +26,15 @@ uint64_t DataBytes(const mvcc::StoreStats& stats) {
 }
 
 Quota::Quota(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-             Applier& applier, const alarm::Alarms& alarms, NodeId self, const Limits& limits)
+             Applier& applier, const alarm::Alarms& alarms, NodeId self, const Limits& limits,
+             const std::string& store_name)
     : executor_(executor),
       replica_(replica),
       store_(store),
       applier_(applier),
       alarms_(alarms),
       self_(self),
+      store_name_(store_name.empty() ? "default" : store_name),
       request_timeout_(limits.request_timeout) {
   SetLimit(limits.quota_backend_bytes);
 }
@@ -123,7 +125,7 @@ void Quota::RaiseAlarm() {
   if (raising_ || alarms_.Stands({alarm::Type::kNoSpace, self_})) return;
   raising_ = true;
   log::Warn("the data exceeds the space quota; raising the NOSPACE alarm",
-            {{"bytes", bytes_}, {"quota-backend-bytes", limit_}});
+            {{"store", store_name_}, {"bytes", bytes_}, {"quota-backend-bytes", limit_}});
   etcdserverpb::AlarmRequest request;
   request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
   request.set_memberid(self_.value);

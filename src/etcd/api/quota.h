@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "src/alarm/alarms.h"
@@ -37,7 +38,8 @@ uint64_t DataBytes(const mvcc::StoreStats& stats);
 class Quota {
  public:
   Quota(env::Executor& executor, replica::Replica& replica, mvcc::Store& store, Applier& applier,
-        const alarm::Alarms& alarms, NodeId self, const Limits& limits);
+        const alarm::Alarms& alarms, NodeId self, const Limits& limits,
+        const std::string& store_name);
   Quota(const Quota&) = delete;
   Quota& operator=(const Quota&) = delete;
   ~Quota();
@@ -70,6 +72,7 @@ class Quota {
   Applier& applier_;
   const alarm::Alarms& alarms_;
   const NodeId self_;
+  const std::string store_name_;         // for the log
   const env::Duration request_timeout_;  // for the command that raises the alarm
   int64_t limit_ = -1;                   // negative: no limit
   // The size at the last measurement, plus the cost of all requests admitted since.
