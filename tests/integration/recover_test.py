@@ -115,7 +115,7 @@ class Recover(unittest.TestCase):
                 cluster.wait_healthy()
             cluster.wait_caught_up(2)
             others = cluster.members[1:]
-            # The member falls behind the start of the others' log. So it restarts itself with their snapshot.
+            # The member falls behind the start of the others' log. So it needs their snapshot.
             first.pause()
             leader = wait_for(lambda: next((m for m in others if m.leads()), None), "the others go on",
                               explain=cluster.logs)
@@ -132,8 +132,7 @@ class Recover(unittest.TestCase):
                 body = encode_json(key=f"k{i % 50}", value=str(i))
                 revision = wait_for(lambda b=body: put(leader, b), "a put is taken", explain=cluster.logs)
             first.resume()
-            wait_for(lambda: "opened anew" in first.log_text(), "it begins anew", explain=cluster.logs)
-            wait_for(lambda: first.log_text().count("cairn starts") >= 2, "its second life", explain=cluster.logs)
+            wait_for(lambda: "a snapshot is put in use" in first.log_text(), "the snapshot", explain=cluster.logs)
 
             def check():
                 cluster.wait_healthy()
@@ -143,11 +142,11 @@ class Recover(unittest.TestCase):
                 status = cluster.etcdctl("get", "k49", "-w", "json", on=first)
                 self.assertGreaterEqual(json.loads(status)["header"]["revision"], int(revision))
             check()
-            self.assertIn("--force-new-cluster is ignored", first.log_text())
             # A supervisor restarts the process with the same flags.
             first.kill()
             first.start()
             check()
+            self.assertIn("--force-new-cluster is ignored", first.log_text())
 
     def test_a_member_alone_that_lost_what_its_state_lacks(self):
         with Cluster(size=1) as cluster:
