@@ -73,10 +73,12 @@ Status Witness::Listen() {
 // ---- The other members ----
 
 void Witness::OnTimer() {
-  // Each greeting takes the leader one step towards admitting a new witness.
-  const bool admitted = voters_->status().noted != raft::EntryId();
+  // Each greeting takes the leader one step towards admitting a new witness. But an older program
+  // logs each one, so the haste must end.
+  const bool hasty = hasty_greetings_ > 0 && voters_->status().noted == raft::EntryId();
+  if (hasty) hasty_greetings_ -= 1;
   const replica::Options& timing = options_.replica;
-  const env::Duration pause = admitted ? timing.election_timeout : timing.heartbeat_interval;
+  const env::Duration pause = hasty ? timing.heartbeat_interval : timing.election_timeout;
   timer_ = env_.executor.Schedule(env_.executor.Now() + pause, [this] { OnTimer(); });
   const std::optional<Roster>& roster = voters_->roster();
   for (const transport::PeerStats& peer : transport_->stats()) {

@@ -69,6 +69,7 @@ class Witness final : private transport::Receiver {
   const Options options_;
   const uint64_t incarnation_;
   uint64_t roster_checksum_ = 0;
+  int hasty_greetings_ = 50;  // that are left
   Status stopped_;
   env::TimerId timer_;
   std::unique_ptr<transport::Transport> transport_;

@@ -78,6 +78,10 @@ class WitnessTest(unittest.TestCase):
             pair.leader().kill()
             pair.put_again("after", "1")
 
+    def test_the_values_of_witness_after(self):
+        for value, status in {"Never": 0, "1.5s": 0, "250": 0, "0": 2, "-1s": 2, "soon": 2}.items():
+            self.assertEqual(run_cairn("config", f"--witness-after={value}").returncode, status, value)
+
     def test_the_trial_runs(self):
         self.assertTrue(Trial(seed=1, election_ms=500, extra=[PATIENT]).run(faults=3).history.acknowledged)
 
