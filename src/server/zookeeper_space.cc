@@ -23,7 +23,7 @@ ZooKeeperSpace::ZooKeeperSpace(member::GroupMember& group, NodeId self, int64_t 
       self_(self),
       default_bytes_(default_bytes),
       quota_(executor_, group.replica(), group.store(), group.applier(), group.alarms(), self,
-             WithoutQuota()) {
+             WithoutQuota(), group.name()) {
   group.store().observers().removal.Add(this, [this] { quota_.OnRemoval(); });
   Look();
 }
