@@ -20,20 +20,21 @@ IDLE, RESTART, LOADED, NEIGHBOUR = "stores-idle", "stores-restart", "stores-load
 IDLE_STORES, LOADED_STORES = 100, 16
 FULL_LOAD = ["put", "--connections=64", "--streams=8"]
 LIGHT_LOAD = ["put", "--connections=3", "--streams=64", "--rate=200"]
+CREATORS = 8  # side by side
 MIB = 1 << 20
 
 
 def create(context: Context, cluster: Cluster, count: int) -> list[str]:
     """The names of new stores, each of which has taken a put."""
-    def create_one(name: str) -> None:
-        command = [context.system.command[0], "store", "create", name, f"--endpoints={cluster.endpoints()}"]
+    def create_some(some: Sequence[str]) -> None:
+        command = [context.system.command[0], "store", "create", *some, f"--endpoints={cluster.endpoints()}"]
         done = subprocess.run(command, capture_output=True, text=True, check=False, env={"PATH": os.environ["PATH"]})
         if done.returncode != 0:
-            raise ShapeFailed(f"cairn store create {name}: {done.stderr}")
+            raise ShapeFailed(f"cairn store create: {done.stderr}")
 
     names = [f"s{number}" for number in range(count)]
-    with concurrent.futures.ThreadPoolExecutor(32) as pool:
-        list(pool.map(create_one, names))
+    with concurrent.futures.ThreadPoolExecutor(CREATORS) as pool:
+        list(pool.map(create_some, [names[first::CREATORS] for first in range(min(count, CREATORS))]))
     put_into_each(context, cluster, names)
     return names
 
