@@ -42,6 +42,15 @@ TEST_F(WalGroupsTest, ATurnOfAllGroupsIsOneSync) {
   EXPECT_EQ(wal->stats().syncs, 1u);
 }
 
+TEST_F(WalGroupsTest, SeveralBusyGroupsSyncInEveryOtherTurn) {
+  for (uint64_t turn = 1; turn <= 9; ++turn) {
+    for (uint64_t group = 1; group <= 3; ++group) Append(group, {Entry(1, turn, "a")});
+    loop.Turn();
+  }
+  EXPECT_EQ(completed, 27);
+  EXPECT_EQ(wal->stats().syncs, 5u);
+}
+
 TEST_F(WalGroupsTest, ASmallWriteOvertakesTheQueueOfAnotherGroup) {
   for (uint64_t i = 1; i <= 10; ++i) Append(1, {Entry(1, i, std::string(5000, 'x'))});
   Append(1, {Entry(1, 11, "keeps its place")});

@@ -21,6 +21,15 @@ bool IsEmpty(const Write& write) {
   return !write.hard_state && !write.reset && write.entries.empty();
 }
 
+// One write beside those of one busy group makes no crowd.
+bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
+  size_t changes = 0;
+  for (size_t i = 1; i < batch.size(); ++i) {
+    if (batch[i].write.group != batch[i - 1].write.group) ++changes;
+  }
+  return changes >= 2;
+}
+
 }  // namespace
 
 WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
@@ -64,14 +73,27 @@ void WalImpl::OnTurnEnd() {
   phase_ = Phase::kReady;
   if (!failed_.ok()) return queue_.FailWaiting(failed_);
   if (queue_.WantsSync()) {
+    if (std::exchange(crowded_, false)) return Gather();
     StartRecord(/*may_inline=*/true);
   } else if (queue_.HasWaiting()) {
     idle_.Arm();
   }
 }
 
+// With several busy groups, every turn has something to write. So the record also takes the writes
+// of the next turn, which ends at once if nothing has arrived.
+void WalImpl::Gather() {
+  phase_ = Phase::kGathering;
+  env_.executor.Post([this, alive = std::weak_ptr(alive_)] {
+    if (alive.expired() || phase_ != Phase::kGathering) return;
+    phase_ = Phase::kReady;
+    turn_end_.Request();
+  });
+}
+
 void WalImpl::StartRecord(bool may_inline) {
   queue_.TakeBatch();
+  crowded_ = IsCrowded(queue_.batch());
   BuildRecord();
   if (EnsureRoom()) WriteRecord(may_inline);
 }

@@ -52,15 +52,17 @@ class WalImpl final : public Wal {
 
  private:
   enum class Phase {
-    kReady,     // the next record may begin
-    kYielding,  // it begins at the end of this turn, after other components have sent their data
+    kReady,      // the next record may begin
+    kYielding,   // it begins at the end of this turn, after other components have sent their data
+    kGathering,  // it begins at the end of the next turn
     kWaitsForSegment,  // its batch is taken, but there is no room for it
     kWriting,          // it is being written
   };
-  bool IsBusy() const { return phase_ == Phase::kWaitsForSegment || phase_ == Phase::kWriting; }
+  bool IsBusy() const { return phase_ != Phase::kReady && phase_ != Phase::kYielding; }
 
   // ---- One record, in the order of the steps ----
   void OnTurnEnd();
+  void Gather();
   void StartRecord(bool may_inline);
   void BuildRecord();
   bool Fits() const;
@@ -101,12 +103,14 @@ class WalImpl final : public Wal {
   std::map<GroupId, std::shared_ptr<const bool>> mending_;
 
   Phase phase_ = Phase::kReady;
-  Status failed_;  // the first error; nothing is written after it
+  bool crowded_ = false;  // the last record held the writes of several groups
+  Status failed_;         // the first error; nothing is written after it
   RecordBuilder builder_;
   Stats stats_;
   SyncObserver observer_;
   IdleTimer idle_;
   env::TurnTask turn_end_;
+  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>();  // for posted tasks
   // Declared last, so it is destroyed first: its work uses the rest.
   std::unique_ptr<env::Worker> checker_;
   std::unique_ptr<env::Worker> writer_;
