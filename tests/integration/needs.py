@@ -27,3 +27,8 @@ def modules(packages, *names):
 def program(package, name):
     if shutil.which(name) is None:
         sys.exit(f"{name} is missing. Install {package}, or run ./x deps")
+
+
+def file(package, path):
+    if not os.path.exists(path):
+        sys.exit(f"{path} is missing. Install {package}, or run ./x deps")
