@@ -17,8 +17,9 @@ from .processes import Cluster, Member, first_number, free_ports
 
 THEIRS, OURS = "zookeeper", "cairn"
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
-# Java compiles its code during the warm-up.
-DEFAULTS = {"warmup": 5.0, "systems": f"{THEIRS},{OURS}"}
+# Java compiles its code while it runs. So ZooKeeper gets this many more warm-ups for each kind of request.
+JAVA_WARMUPS = 12
+DEFAULTS = {"systems": f"{THEIRS},{OURS}"}
 COMMAND = ["java", "-Xmx1000m", "-cp", str(JAR), "org.apache.zookeeper.server.quorum.QuorumPeerMain"]
 VALUE = "--value-size=100"
 # Name: the generator's workload, and how many of the nodes it uses at most.
@@ -30,7 +31,7 @@ GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("
 
 
 def version() -> str:
-    return JAR.resolve().stem.replace("-", " ")
+    return report.first_line("dpkg-query", "--show", "--showformat=ZooKeeper ${Version}", "zookeeper")
 
 
 class Server(Member):
@@ -73,6 +74,7 @@ class Ensemble(Cluster):
 
 def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
     options = context.options
+    compiled = set()
     with Ensemble(context.system, options.disk, options.ports) as cluster:
         context.load(cluster, ["zk-set", "--connections=3", "--total=100", f"--preload={options.keys}",
                                f"--keys={options.keys}", VALUE], extra_s=options.preload_timeout)
@@ -84,9 +86,12 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
                 continue
             workload, most = LOADS[shape]
             keys = min(options.keys, most or options.keys)
+            arguments = [workload, "--connections=64", "--streams=8", f"--keys={keys}", VALUE]
             try:
-                yield shape, steady.measure_one(
-                    context, cluster, [workload, "--connections=64", "--streams=8", f"--keys={keys}", VALUE])
+                if context.system.name == THEIRS and workload not in compiled:
+                    compiled.add(workload)
+                    context.load(cluster, arguments, JAVA_WARMUPS * options.warmup)
+                yield shape, steady.measure_one(context, cluster, arguments)
             except ShapeFailed as failure:
                 yield shape, failure
 
