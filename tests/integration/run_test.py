@@ -27,7 +27,7 @@ STATUS = r"m1 \w+  m2 \w+  m3 \w+  [\d,]+ writes/s  term [1-9]\d*  commit \d+  l
 class Run(unittest.TestCase):
     def setUp(self):
         require_binaries()
-        for port in (2379, 2380, 22379, 22380, 32379, 32380):
+        for port in (2379, 2380, 22379, 22380, 32379, 32380, 2181, 22181, 32181):
             with socket.socket() as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 try:
@@ -52,10 +52,10 @@ class Run(unittest.TestCase):
         binary = os.path.relpath(BINARY, self.folder)
         return [sys.executable, str(SCRIPT), f"--binary={binary}", "--data=data", *options]
 
-    def start(self):
+    def start(self, *options):
         with open(self.output, "wb") as out:
-            self.runner = subprocess.Popen(self.command(), cwd=self.folder, stdin=subprocess.DEVNULL, stdout=out,
-                                           stderr=out, start_new_session=True)
+            self.runner = subprocess.Popen(self.command(*options), cwd=self.folder, stdin=subprocess.DEVNULL,
+                                           stdout=out, stderr=out, start_new_session=True)
 
     def run_beside(self, *options):
         """The output of a second `./x run` in another terminal."""
@@ -118,8 +118,12 @@ class Run(unittest.TestCase):
         self.assertEqual(told.returncode, 1)
         self.assertEqual(told.stdout, "No cluster runs in data/. ./x run starts all its members.\n")
 
-        self.start()
+        self.start("--zookeeper")
         self.wait_for_text(WELCOME)
+        self.assertIn("zkCli.sh -server 127.0.0.1:2181,127.0.0.1:22181,127.0.0.1:32181\n", self.text())
+        with socket.create_connection(("127.0.0.1", 32181), 60) as zookeeper:
+            zookeeper.sendall(b"ruok")
+            self.assertEqual(zookeeper.recv(4), b"imok")
         self.assertEqual(self.etcdctl("get", "--print-value-only", "greeting").strip(), "hello")
         self.stop()
         self.assertIn("stopped", self.text())
