@@ -173,7 +173,9 @@ class Import(unittest.TestCase):
 
             # No watch reports this.
             self.zk.set_acls("/grüß", [make_acl("ip", "127.0.0.0/8", all=True)])
+            follower.process.send_signal(signal.SIGSTOP)
             self.finish(0, "both trees are equal", "--auth", SUPER)
+            follower.process.send_signal(signal.SIGCONT)
             self.assertEqual(follower.wait_for_end(), 1)
             self.assertIn("another run", follower.lines[-1])
 

@@ -191,7 +191,9 @@ Status Copier::Write(const std::vector<Call>& calls) {
   const auto answers = target_.Ask(calls);
   if (!answers.ok()) return answers.status();
   for (size_t i = 0; i < calls.size(); ++i) {
-    const Error error = (*answers)[i].error;
+    Error error = (*answers)[i].error;
+    // An open import passes all ACLs, so this too means that it is no longer ours.
+    if (error == Error::kNoAuth) error = Error::kNotReadOnly;
     if (error == Error::kOk || error == Error::kNoNode || error == Error::kNotEmpty) continue;
     return target_.Refusal(error, "to change " + Quoted(JuteReader(calls[i].body).String()));
   }
