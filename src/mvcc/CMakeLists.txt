@@ -2,7 +2,7 @@ find_package(RocksDB REQUIRED)
 
 # The store, over any SortedFiles; simulation links this alone.
 cairn_library(mvcc
-  SOURCES applied_point.cc changes.cc checkpoint.cc codec.cc files_home.cc flush.cc flusher.cc hash_scan.cc hidden_versions.cc increment.cc
+  SOURCES applied_point.cc changes.cc checkpoint.cc codec.cc files_home.cc flush.cc flushed_values.cc flusher.cc hash_scan.cc hidden_versions.cc increment.cc
     key_counts.cc key_table.cc key_walk.cc latest_ahead.cc latest_family.cc latest_from_versions.cc latest_rebuild.cc lookahead.cc memory.cc memory_budget.cc owned_records.cc
     prefetch.cc range_counts.cc reader.cc reclaimer.cc record_journal.cc scan.cc sealer.cc sim_files.cc store.cc system_records.cc txn.cc
     value_cache.cc warm_up.cc window.cc
@@ -15,7 +15,7 @@ cairn_library(mvcc_rocksdb
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
 cairn_test(mvcc_test
-  SOURCES codec_test.cc files_home_test.cc flush_test.cc hidden_versions_test.cc key_counts_test.cc key_table_test.cc latest_ahead_test.cc latest_rebuild_test.cc long_entry_test.cc lookahead_test.cc reclaimer_test.cc record_journal_test.cc
+  SOURCES codec_test.cc files_home_test.cc flush_test.cc hidden_versions_test.cc key_counts_test.cc flushed_values_test.cc key_table_test.cc latest_ahead_test.cc latest_rebuild_test.cc long_entry_test.cc lookahead_test.cc reclaimer_test.cc record_journal_test.cc
     store_test.cc store_twin_test.cc value_cache_test.cc
   DEPS cairn_mvcc cairn_env_sim)
 cairn_test(mvcc_watch_test

@@ -24,8 +24,8 @@ class Flusher {
     // runs. Returns the bound for hidden versions: those that a compaction at it hides are left
     // out.
     virtual int64_t OnFlushBegins(SealedWindow& sealed) = 0;
-    // The window is in the files. It leaves sealed() when this returns.
-    virtual void OnFlushed(const SealedWindow& sealed) = 0;
+    // The window is in the files. It leaves sealed() when this returns, so the owner may take it.
+    virtual void OnFlushed(SealedWindow& sealed) = 0;
     // Runs after OnFlushed, when the next piece of work has begun. Also runs once with the error
     // that stopped the flusher.
     virtual void OnProgress(const Status& status) = 0;

@@ -178,7 +178,7 @@ bool KeyTable::MoveHand(int64_t files_revision) {
   const size_t line_in_segment = (line >> segment_bits_) * kLineStride;
   const size_t slot = (line_in_segment * kLineSlots + hand_ % kLineSlots) & segment.mask;
   KeyState* state = StateOf(segment.slots[slot]);
-  const bool may_go = state != nullptr && state->mod_main <= files_revision;
+  const bool may_go = state != nullptr && state->mod_main <= std::min(files_revision, kept_above_);
   if (may_go && !std::exchange(state->used, false)) {
     Erase(segment, slot);  // the hand stays, because another key may have moved here
   } else {
@@ -193,6 +193,7 @@ void KeyTable::Erase(Segment& segment, size_t slot) {
   KeyState* state = StateOf(slots[slot]);
   bytes_.Subtract(Cost(state->key_size));
   --size_;
+  CountLive(state->live(), false);
   --segment.size;
   ValueCache::Drop(state);
   FreeState(state);

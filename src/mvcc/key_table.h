@@ -51,6 +51,12 @@ class KeyTable {
   // Drops some such keys, for the sake of other tables. False: it met only keys that must stay.
   bool Shrink(int64_t files_revision);
 
+  // Keys whose newest version is above `revision` are not dropped, even if that is in the files.
+  void KeepAbove(int64_t revision) { kept_above_ = revision; }
+
+  // How many of its keys exist. Whoever changes KeyState::live() calls CountLive.
+  int64_t live() const { return live_; }
+  void CountLive(bool before, bool now) { live_ += (now ? 1 : 0) - (before ? 1 : 0); }
   size_t size() const { return size_; }
   // True if one more key of this size fits without dropping another.
   bool HasRoom(size_t key_size) const { return bytes_.all() + Cost(key_size) <= limit_bytes_; }
@@ -91,6 +97,8 @@ class KeyTable {
   int segment_bits_;
   std::vector<Segment> segments_;  // a power of two
   size_t size_ = 0;
+  int64_t live_ = 0;
+  int64_t kept_above_ = INT64_MAX;
   Tally bytes_;
   size_t hand_ = 0;  // how many slots eviction has looked at: see MoveHand
 };

@@ -22,6 +22,7 @@ KeyState* Memory::AddKey(std::string_view key, uint64_t hash, const LatestMeta& 
   // the window.
   if (table_.over_limit()) window_->Charge(KeyTable::Cost(key.size()));
   state->Set(latest);
+  table_.CountLive(false, state->live());
   return state;
 }
 

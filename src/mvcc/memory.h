@@ -71,6 +71,7 @@ class Memory {
   // Adds a key that the table lacks. `latest` is what the files know of it.
   KeyState* AddKey(std::string_view key, uint64_t hash, const LatestMeta& latest);
   void Append(KeyState* state, Revision revision, const VersionMeta& meta, std::string_view value) {
+    table_.CountLive(state->live(), meta.live());
     window_->Append(state, revision, meta, value);
   }
   void AppendRecord(RecordJournal::Kind kind, std::string_view key, std::string_view value) {

@@ -106,6 +106,7 @@ KeyState* Reader::Remember(std::string_view key, uint64_t hash, const LatestMeta
   if (view_->table->over_limit()) return nullptr;
   KeyState* state = view_->table->Insert(key, hash, view_->files_revision);
   state->Set(latest);
+  view_->table->CountLive(false, state->live());
   return state;
 }
 

@@ -10,6 +10,7 @@
 #include "src/base/mutation.h"
 #include "src/mvcc/applied_point.h"
 #include "src/mvcc/changes.h"
+#include "src/mvcc/flushed_values.h"
 #include "src/mvcc/flusher.h"
 #include "src/mvcc/hash_scan.h"
 #include "src/mvcc/latest_ahead.h"
@@ -137,6 +138,10 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   bool flushes_behind() const override { return flusher_.sealed().size() > 1; }
   bool expects() const override { return prefetch_.expects(); }
   void Expect(std::string_view key) override { prefetch_.Expect(key); }
+  void ExpectReadsBeforeWrites() override {
+    if (!flushed_values_) flushed_values_.emplace(executor_, memory_.view());
+    txn_.ExpectMissingKeys();
+  }
   StoreStats stats() const override;
   Result<uint64_t> Hash() override;
 
@@ -151,7 +156,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   bool GiveWay(MemoryBudget::Use use) override;
   // Flusher::Owner
   int64_t OnFlushBegins(SealedWindow& sealed) override;
-  void OnFlushed(const SealedWindow& sealed) override;
+  void OnFlushed(SealedWindow& sealed) override;
   void OnProgress(const Status& status) override { observers_.flush.Notify(status); }
   void OnReclaimed(const Status& status);
   void OnRebuilt(int64_t miscounted_keys);
@@ -163,6 +168,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   SystemRecords system_;
   std::optional<MemoryBudget> own_budget_;
   Memory memory_;
+  std::optional<FlushedValues> flushed_values_;
   RangeCounts counts_;
   Reader reader_;
   LatestAhead ahead_;
@@ -301,10 +307,11 @@ int64_t StoreImpl::OnFlushBegins(SealedWindow& sealed) {
   return removal_.LowestRead(sealed.point.compacted_revision);
 }
 
-void StoreImpl::OnFlushed(const SealedWindow& sealed) {
+void StoreImpl::OnFlushed(SealedWindow& sealed) {
   sealer_.OnFlushed();
   memory_.OnFlushed(sealed.point.revision);
   removal_.OnDurable(sealed.point.compacted_revision);
+  if (flushed_values_) flushed_values_->Take(std::move(sealed.window));
 }
 
 void StoreImpl::OnReclaimed(const Status& status) {

@@ -419,6 +419,10 @@ class Store {
   // True if what the files said of newest versions was wrong, or may have been, until it was
   // rebuilt. So the records of leases may name keys that the leases do not hold, and lack others.
   virtual bool was_rebuilt() const = 0;
+
+  // For an owner that reads each key before it writes it. Flushed values then stay in the cache, and
+  // a transaction does not search the files for a key while all live keys are in memory.
+  virtual void ExpectReadsBeforeWrites() = 0;
 };
 
 }  // namespace cairn::mvcc

@@ -25,8 +25,17 @@ constexpr size_t kFetchAtOnce = 32;
 
 Result<RangeSummary> Txn::Range(const RangeQuery& query, Visitor visit) {
   CheckOpen();
+  if (expects_missing_ && IsCertainlyMissing(query)) return RangeSummary{};
   return store_.reader.Range(query, store_.applied, revision(), store_.applied.keys() + made_keys_,
                              visit);
+}
+
+bool Txn::IsCertainlyMissing(const RangeQuery& query) const {
+  if (query.revision != 0 || !query.keys.range_end.empty()) return false;
+  const KeyTable& table = store_.memory.keys();
+  return store_.memory.view().latest == LatestState::kRight &&
+         table.live() == store_.applied.keys() + made_keys_ &&
+         table.Find(query.keys.key, table.Hash(query.keys.key)) == nullptr;
 }
 
 Status Txn::CheckRevision(int64_t revision) const {

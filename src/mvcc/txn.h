@@ -39,6 +39,8 @@ class Txn final : public WriteTxn {
     StoreObservers& observers;
   };
   explicit Txn(const Parts& store) : store_(store) {}
+  // See Store::ExpectReadsBeforeWrites.
+  void ExpectMissingKeys() { expects_missing_ = true; }
 
   Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) override;
   Status CheckRevision(int64_t revision) const override;
@@ -64,6 +66,8 @@ class Txn final : public WriteTxn {
     if (changes_ == 0) ++revisions_;
     return {revision(), changes_++};
   }
+  // True if the table has all live keys, and lacks the single key that the query asks for.
+  bool IsCertainlyMissing(const RangeQuery& query) const;
   // What is known of the key. Asks the files if the table lacks it, and adds an entry even if the
   // key does not exist.
   Result<KeyState*> StateForChange(std::string_view key, uint64_t hash);
@@ -98,6 +102,7 @@ class Txn final : public WriteTxn {
   int64_t changes_ = 0;    // in the present one
   int64_t made_keys_ = 0;  // keys created minus keys deleted
   bool creates_ = false;   // a key that did not exist
+  bool expects_missing_ = false;
   Status error_;
 };
 

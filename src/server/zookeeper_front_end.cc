@@ -1,5 +1,6 @@
 #include "src/server/zookeeper_front_end.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -16,6 +17,7 @@ namespace {
 // ZooKeeper's clients never read the past, and never ask for a compaction. Only a member that
 // catches up by an increment needs some history.
 constexpr env::Duration kZooKeeperHistory = env::seconds(60);
+constexpr size_t kZooKeeperEntryCacheBytes = 16 << 20;
 constexpr env::Duration kCreateRetry = env::milliseconds(100);
 constexpr env::Duration kCreatePatience = env::seconds(5);
 
@@ -137,6 +139,9 @@ void AddZooKeeperKind(member::HostOptions& options) {
   };
   kind.adjust = [](member::GroupOptions& group) {
     if (!group.auto_compaction.on()) group.auto_compaction.period = kZooKeeperHistory;
+    // The memory is of more use for values, because each write reads its node.
+    size_t& entries = group.replica.raft.max_cache_bytes;
+    entries = std::min(entries, kZooKeeperEntryCacheBytes);
   };
 }
 

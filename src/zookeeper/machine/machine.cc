@@ -64,6 +64,7 @@ Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor
                                                const alarm::Alarms& alarms) {
   std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
   if (Status s = machine->state_.Load(store); !s.ok()) return s;
+  store.ExpectReadsBeforeWrites();
   return machine;
 }
 
