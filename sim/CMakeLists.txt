@@ -4,8 +4,8 @@ find_package(fmt REQUIRED)
 add_subdirectory(checkers)
 
 cairn_library(sim
-  SOURCES administrator.cc client.cc cluster.cc coverage.cc leadership_trial.cc lossy_link.cc member_changes.cc
-    nemesis.cc options.cc run.cc transactions.cc users.cc users_run.cc watchers.cc
+  SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
+    member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
   DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_front_end cairn_proto fmt::fmt)
 
 add_executable(cairn-sim main.cc)

@@ -22,8 +22,12 @@ Found FromKeyValue(const mvccpb::KeyValue& kv) {
 
 }  // namespace
 
-Clients::Clients(env::sim::World& world, Cluster& cluster, const RunOptions& options)
-    : world_(world), cluster_(cluster), options_(options), random_(world.random().Fork()) {
+Clients::Clients(env::sim::World& world, Cluster& cluster, const RunOptions& options, GroupId group)
+    : world_(world),
+      cluster_(cluster),
+      options_(options),
+      group_(group),
+      random_(world.random().Fork()) {
   for (size_t i = 0; i < options.clients; ++i) {
     clients_.push_back(
         std::make_unique<Client>(Client{.number = i, .member = i % options.members}));
@@ -66,7 +70,7 @@ void Clients::Think(Client& client) {
 
 void Clients::Next(Client& client) {
   if (stopped_) return;
-  if (random_.Chance(0.1)) client.member = cluster_.AnyMember(random_);
+  if (random_.Chance(0.1)) client.member = cluster_.AnyMember(random_, group_);
   const size_t number = Invoke(client.lease == 0 ? Draw(client) : KeepAlive(client));
   Ask(client, number, [this, &client] { Think(client); });
 }
@@ -123,7 +127,7 @@ Operation Clients::Draw(Client& client) {
   }
   // Sometimes reads at one member what was written at another.
   const bool elsewhere = random_.Chance(0.4);
-  const size_t other = cluster_.AnyMember(random_);
+  const size_t other = cluster_.AnyMember(random_, group_);
   op.key = KeyName(random_.Below(options_.keys));
   const uint64_t dice = random_.Below(100);
   if (dice < 25) {
@@ -250,7 +254,7 @@ void Clients::Ask(Client& client, size_t number, absl::AnyInvocable<void()> then
   const Operation& op = history_.at(number);
   Process* process = cluster_.host(op.member).process();
   if (process == nullptr) {
-    client.member = cluster_.AnyMember(random_);
+    client.member = cluster_.AnyMember(random_, group_);
     world_.After(milliseconds(1), [settle] { settle({Outcome::kFailed, "connection refused"}); });
     return;
   }
@@ -265,7 +269,7 @@ void Clients::Ask(Client& client, size_t number, absl::AnyInvocable<void()> then
         if (now != nullptr && now->serial() == serial) settle(std::move(a));
       });
     };
-    member::GroupMember* member = cluster_.member(asked.member);
+    member::GroupMember* member = cluster_.member(asked.member, group_);
     if (member == nullptr) {
       answer({Outcome::kFailed, "not open yet"});
     } else {
@@ -413,7 +417,7 @@ void Clients::Record(Client& client, size_t number, Answer answer) {
   history_.Return(number, answer.outcome);
   if (answer.outcome != Outcome::kOk) {
     // Another member may work better.
-    if (random_.Chance(0.5)) client.member = cluster_.AnyMember(random_);
+    if (random_.Chance(0.5)) client.member = cluster_.AnyMember(random_, group_);
     return;
   }
   ++client.progress;

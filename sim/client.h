@@ -19,7 +19,8 @@ namespace cairn::sim {
 
 class Clients {
  public:
-  Clients(env::sim::World& world, Cluster& cluster, const RunOptions& options);
+  Clients(env::sim::World& world, Cluster& cluster, const RunOptions& options,
+          GroupId group = kFirstGroup);
 
   // Starts every client. They continue until Stop.
   void Start();
@@ -88,6 +89,7 @@ class Clients {
   env::sim::World& world_;
   Cluster& cluster_;
   const RunOptions& options_;
+  const GroupId group_;
   Random random_;
   History history_;
   std::vector<std::unique_ptr<Client>> clients_;

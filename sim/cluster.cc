@@ -3,11 +3,8 @@
 #include <algorithm>
 
 #include "sim/connection.h"
-#include "src/base/checksum.h"
 #include "src/member/lost_log.h"
 #include "src/membership/url.h"
-#include "src/raft/conf_change/conf_change.h"
-#include "src/replica/command_tag.h"
 
 namespace cairn::sim {
 
@@ -16,16 +13,7 @@ using env::sim::Host;
 using env::sim::Process;
 
 Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& violations)
-    : world_(world),
-      options_(options),
-      link_faults_(options.link),
-      violations_(violations),
-      listeners_{elections_,
-                 promises_,
-                 leader_commit_,
-                 impaired_,
-                 [this](NodeId id) { return NumberOf(id); },
-                 [this](size_t i) { return ImpairmentOf(i); }} {
+    : world_(world), options_(options), link_faults_(options.link), violations_(violations) {
   std::vector<NodeId> ids;
   for (size_t i = 0; i < options.members + options.spares; ++i) {
     membership::Member m;
@@ -37,15 +25,16 @@ Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& 
     }
     auto node = std::make_unique<Node>();
     node->host = &world.AddHost("m" + std::to_string(i));
+    node->cluster = this;
     node->id = m.id;
     node->hurt = AsksFirst(i);  // until it runs
     nodes_.push_back(std::move(node));
   }
   cluster_id_ = membership::MakeClusterId(ids);
-  raft::ConfState first;
-  first.voters = ids;
-  std::ranges::sort(first.voters);
-  configurations_.emplace(violations_, std::move(first));
+  placement::StoreRecord first = member::FirstRecord();
+  first.first.members = ids;
+  std::ranges::sort(first.first.members);
+  first_ = &ChecksOf(first);
   Random versions(options.seed ^ 0x7e25);
   if (options.rolling_upgrade && versions.Chance(0.5)) began_with_ = version::kFirst;
   for (const auto& node : nodes_) {
@@ -113,10 +102,11 @@ std::vector<size_t> Cluster::Voters() {
   return voters;
 }
 
-size_t Cluster::AnyMember(Random& random) const {
+size_t Cluster::AnyMember(Random& random, GroupId group) const {
   std::vector<size_t> in_use;
   for (size_t i = 0; i < size(); ++i) {
-    if (used(i) && !gone(i)) in_use.push_back(i);
+    if (group == kFirstGroup ? used(i) && !gone(i) : member(i, group) != nullptr)
+      in_use.push_back(i);
   }
   return in_use.empty() ? random.Below(options_.members) : in_use[random.Below(in_use.size())];
 }
@@ -156,7 +146,6 @@ void Cluster::CheckMembers() {
 void Cluster::Start(size_t i) {
   Node& node = *nodes_[i];
   ++node.life;
-  node.fresh = true;
   node.gone = false;
   node.host->Start([this, i](Process& process) { Open(i, process); });
 }
@@ -227,24 +216,28 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.speaks = Speaks(i);
   o.min_lease_checkpoint_period = options_.lease_checkpoint;
   o.interpose = [this, i, &process](transport::Sender& to) {
-    return std::make_unique<LossyLink>(process, to, link_faults_, i, listeners_);
+    return std::make_unique<LossyLink>(
+        process, to, link_faults_,
+        [this, i](GroupId group, const raft::Message& m) { checks(group).OnSent(i, m); });
   };
+  o.adjust = [](const placement::StoreRecord&, member::GroupOptions& named) {
+    named.replica.flush_entries = 16;  // they get few entries, and should need snapshots too
+    named.replica.least_cut_entries = std::min<uint64_t>(named.replica.least_cut_entries, 4);
+  };
+  if (extension_.adjust) extension_.adjust(i, o);
   return o;
 }
 
 void Cluster::Open(size_t i, Process& process) {
   Node& node = *nodes_[i];
-  process.OnDeath([this, i, &node] {
+  process.OnDeath([i, &node] {
     node.first_start.reset();
-    if (node.member != nullptr && node.member->comparison_stats().differences > 0) {
-      violations_.Report("comparison", "member " + std::to_string(i) +
-                                           " has another state than a majority of the members");
-    }
+    for (GroupChecks* group : std::exchange(node.open, {})) group->OnClosed(i);
+    node.attached.reset();
     node.member = nullptr;
     node.api.reset();
     node.http.reset();
     node.process.reset();
-    node.lost.clear();
   });
   if (!node.has_data && AsksFirst(i)) return AskOthers(i, process);
   if (!node.has_data && i >= options_.members) {
@@ -305,13 +298,9 @@ void Cluster::OpenMember(size_t i, Process& process) {
   auto opened = member::Host::Open(process.env(), OptionsOf(i, process));
   if (!opened.ok()) return Fail(i, process, opened.status());
   node.process = std::move(*opened);
-  node.member = &node.process->group();
   node.had_log = true;
-  if (node.member->replica().status().pleading) {
-    promises_.Forget(i);
-    node.doubtful = true;
-  }
-  ObserveRepair(node);
+  node.process->AddObserver(&node);
+  if (extension_.attach) node.attached = extension_.attach(i, process, *node.process);
   if (!options_.with_users) return;
   if (Status s = ServeUsers(i, process); !s.ok()) Fail(i, process, s);
 }
@@ -346,25 +335,6 @@ void Cluster::ObserveRepair(Node& node) {
   repairs_ += std::exchange(node.repairing, false) ? 1 : 0;
 }
 
-// The member may have learned of lost or recovered log data only during this turn. So this counts
-// only what was lost before the turn and still is.
-Impairment Cluster::ImpairmentOf(size_t i) const {
-  const Node& node = *nodes_[i];
-  Impairment now;
-  if (node.member == nullptr) return now;
-  now.state_lost = !node.member->damage().ok();
-  now.pleads = node.member->pleading() && node.member->replica().status().pleading;
-  if (node.lost.empty()) return now;
-  // Losses that the durable state covers forbid nothing.
-  const LogIndex held = now.state_lost ? LogIndex() : node.member->store().durable().index;
-  for (const raft::EntryId id : node.member->lost_entries()) {
-    if (id.index <= held || std::ranges::find(node.lost, id) == node.lost.end()) continue;
-    now.lost_from = id.index;
-    break;
-  }
-  return now;
-}
-
 bool Cluster::OthersWhole(size_t i) const {
   const NodeId id = nodes_[i]->id;
   return std::ranges::none_of(nodes_, [&](const auto& node) {
@@ -382,7 +352,7 @@ bool Cluster::LoseAll(size_t i) {
   Node& node = *nodes_[i];
   if (!AsksFirst(i) || !node.has_data || options_.members < 3) return false;
   for (size_t other = 0; other < options_.members; ++other) {
-    if (other != i && nodes_[other]->log.empty()) return false;
+    if (other != i && !first_->has_entries(other)) return false;
   }
   if (!node.host->disk().Lose("/data")) return false;
   node.has_data = node.had_log = node.alone = false;
@@ -391,192 +361,123 @@ bool Cluster::LoseAll(size_t i) {
 }
 
 bool Cluster::Stopped(size_t i) {
+  return std::ranges::any_of(nodes_[i]->open, [&](const GroupChecks* group) {
+    member::GroupMember& copy = *group->member(i);
+    return !copy.replica().stopped().ok() && !process(i)->StatusOf(copy.id()).closing;
+  });
+}
+
+void Cluster::SetHurt(size_t i) {
+  nodes_[i]->hurt = nodes_[i]->was_damaged = true;
+  nodes_[i]->map_version = 0;  // its catalog may be gone
+}
+
+bool Cluster::SpeakManyGroups() {
+  for (size_t i = 0; i < options_.members; ++i) {
+    if (!removed(i) && !Speaks(i).Contains(version::kManyGroups)) return false;
+  }
+  return true;
+}
+
+void Cluster::UpgradeAll() {
+  for (size_t i = 0; i < options_.members; ++i) {
+    if (Speaks(i).Contains(version::kManyGroups)) continue;
+    nodes_[i]->upgraded_in_life = nodes_[i]->life + 1;
+    host(i).Kill(CrashKind::kProcess);
+  }
+}
+
+// ---- Groups ----
+
+member::GroupMember* Cluster::member(size_t i, GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? nullptr : found->second.member(i);
+}
+
+GroupChecks& Cluster::ChecksOf(const placement::StoreRecord& store) {
+  if (groups_.contains(store.group)) return checks(store.group);
+  std::vector<NodeId> machines;
+  machines.reserve(size());
+  for (const auto& node : nodes_) machines.push_back(node->id);
+  const raft::ConfState first = placement::ConfOf(store.first);
+  return groups_.try_emplace(store.group, violations_, store.name, machines, first).first->second;
+}
+
+std::vector<Committed> Cluster::CommittedCommands(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? std::vector<Committed>() : found->second.CommittedCommands();
+}
+
+void Cluster::OnOpened(size_t i, member::GroupMember& group) {
   Node& node = *nodes_[i];
-  return node.member != nullptr && !node.member->replica().stopped().ok();
+  node.open.push_back(&ChecksOf(group.record()));
+  node.open.back()->OnOpened(i, group, node.process->wal());
+  // It may acknowledge what it has found before this turn ends.
+  node.open.back()->Observe(i, *node.host->observed());
+  if (group.id() != kFirstGroup) return;
+  node.member = &group;
+  node.members_version = 0;
+  ObserveRepair(node);
+}
+
+void Cluster::OnClosing(size_t i, member::GroupMember& group) {
+  Node& node = *nodes_[i];
+  GroupChecks& closing = checks(group.id());
+  const placement::StoreRecord* store = node.process->stores().Find(group.id());
+  if (store != nullptr && !store->HasCopyOn(node.id)) closing.OnMovedAway(i);
+  closing.OnClosed(i);
+  std::erase(node.open, &closing);
+  if (group.id() == kFirstGroup) node.member = nullptr;
+}
+
+void Cluster::MaybeReopen(size_t i) {
+  Reopening& reopening = *nodes_[i]->reopening;
+  member::GroupMember* group = member(i, reopening.group);
+  if (group == nullptr || host(i).process() == nullptr) return;
+  const raft::NodeStatus status = group->replica().status();
+  const bool busy = status.applied_index < status.last_index || group->wants_snapshot() ||
+                    group->store().stats().sealed_bytes > 0 || !group->whole();
+  if ((reopening.busy && !busy) || reopening.after-- > 0) return;
+  host(i).process()->Post([this, i, id = reopening.group] {
+    // After a failed sync, only a restart finds out what the disk holds.
+    if (!Stopped(i)) process(i)->Reopen(id);
+  });
+  nodes_[i]->reopening.reset();
+}
+
+void Cluster::CancelReopenings() {
+  for (const auto& node : nodes_) node->reopening.reset();
 }
 
 // ---- Observation ----
-
-std::optional<LogIndex> Cluster::Mirror(Node& node, const raft::NodeStatus& status) {
-  // While a process runs, committed entries do not change, which the member checks itself. After a
-  // restart everything is read again.
-  LogIndex next = status.first_index;
-  if (!node.fresh) {
-    const LogIndex settled = std::min(node.status.commit_index, status.stable_index);
-    next = std::max(next, std::min(settled, LogIndex(node.log.size())).Next());
-  }
-  const auto changed = [&](LogIndex at) { node.dirty_from = std::min(node.dirty_from, at); };
-  // The log no longer holds what a snapshot covers, but those entries were committed.
-  const std::vector<LogEntry>& committed = committed_.entries();
-  for (LogIndex at(1); at < status.first_index && node.fresh; at = at.Next()) {
-    CHECK(at.value <= committed.size(), "a snapshot of what nobody has committed");
-    const LogEntry& entry = committed[at.value - 1];
-    if (at.value <= node.log.size() && node.log[at.value - 1] == entry) continue;
-    changed(at);
-    if (at.value > node.log.size()) {
-      node.log.push_back(entry);
-    } else {
-      node.log[at.value - 1] = entry;
-    }
-  }
-  CHECK_LE(next.value, node.log.size() + 1);
-  while (next <= status.stable_index) {
-    auto entries = node.process->wal().Read(node.member->id(), next, status.stable_index, 1 << 20);
-    if (!entries.ok()) return std::nullopt;
-    for (const raft::Entry& e : *entries) {
-      CHECK_EQ(e.index, next);
-      if (e.type == raft::EntryType::kConfChange) {
-        const auto change = raft::conf_change::Decode(e.data);
-        CHECK(change.ok(), "a log holds a change of the members that cannot be read");
-        configurations_->OnEntry(e.id(), change->conf);
-      }
-      if (e.type == raft::EntryType::kNormal && replica::ReadTag(e.data.view()).has_value())
-        commands_.try_emplace(e.id(), replica::CommandOf(e.data.view()));
-      const LogEntry seen{e.id(), Checksum(e.data.view(), static_cast<uint64_t>(e.type))};
-      if (e.index.value > node.log.size()) {
-        changed(e.index);
-        node.log.push_back(seen);
-      } else if (LogEntry& known = node.log[e.index.value - 1]; known != seen) {
-        changed(e.index);
-        known = seen;
-      }
-      next = next.Next();
-    }
-  }
-  if (status.stable_index.value < node.log.size()) {
-    changed(status.stable_index.Next());
-    node.log.resize(status.stable_index.value);
-  }
-  return std::min(std::exchange(node.dirty_from, LogIndex(UINT64_MAX)),
-                  LogIndex(node.log.size() + 1));
-}
 
 void Cluster::Observe(Host& host) {
   const size_t i = host.index();
   if (i >= nodes_.size()) return;
   Node& node = *nodes_[i];
+  for (GroupChecks* group : node.open) group->Observe(i, *host.observed());
   if (node.member == nullptr) return;
-  CheckVersions(i);
   NoteRemoved(node);
   if (node.hurt || node.repairing) ObserveRepair(node);
-  node.lost = node.member->lost_entries();
-  node.has_lost = (node.has_lost && !node.fresh) || !node.lost.empty();
-  const raft::NodeStatus status = node.member->replica().status();
-  const uint64_t records = node.process->wal().stats().records;
-  const bool same = !node.fresh && records == node.records && status.term == node.status.term &&
-                    status.role == node.status.role && status.pleading == node.status.pleading &&
-                    status.stable_index == node.status.stable_index &&
-                    status.commit_index == node.status.commit_index &&
-                    status.applied_index == node.status.applied_index;
-  if (same) return;
-  Process& process = *host.observed();
-  process.SetInspecting(true);
-  const std::optional<LogIndex> changed_from = Mirror(node, status);
-  process.SetInspecting(false);
-  if (!changed_from.has_value()) {
-    // The member's disk failed, or it died in the middle of a write. It may have replaced entries
-    // that were not committed.
-    promises_.Doubt(i, std::min(status.commit_index, status.stable_index));
-    node.doubtful = true;
-    return;
+  if (node.reopening) MaybeReopen(i);
+  const uint64_t map_version = node.process->stores().version();
+  if (map_version < std::exchange(node.map_version, map_version)) {
+    violations_.Report("copies", "member " + std::to_string(i) + " has gone back to an older map");
   }
-  // Until a leader hears the plea, its knowledge of this member is from before the loss.
-  node.doubtful = status.pleading;
-  if (node.status.pleading && !status.pleading) elections_.Readmitted(i, status.term);
-  NodeView view;
-  view.node = i;
-  view.life = node.life;
-  view.restarted = node.fresh;
-  view.term = status.term;
-  view.role = status.role;
-  view.commit = std::min(status.commit_index, status.stable_index);
-  view.commit_waits = view.commit < status.commit_index;
-  view.applied = node.member->applier().applied();
-  view.changed_from = *changed_from;
-  view.first = status.first_index;
-  view.log = &node.log;
-  elections_.OnView(view);
-  append_only_.OnView(view);
-  leader_commit_.OnView(view);
-  matching_.OnView(view);
-  committed_.OnView(view);
-  committed_at_.resize(committed_.entries().size(), world_.now().since_start.count());
-  promises_.OnView(view);
-  CheckKnowledge(view, status);
-  configurations_->OnHeld(node.id, status.stable_index);
-  // A member that has lost its state or entries may not know the current members until it has them
-  // back and has restarted. It does not lead before that.
-  if (status.role == raft::Role::kLeader || (node.member->damage().ok() && !node.has_lost)) {
-    configurations_->OnView(view, status.conf_index, status.conf);
-  }
-  if (status.role == raft::Role::kLeader) CheckMajority(view, status);
-  node.fresh = false;
-  node.status = status;
-  node.records = records;
-  process.SetInspecting(true);
-  CheckState(i, node);
-  process.SetInspecting(false);
 }
 
 void Cluster::NoteRemoved(Node& node) {
   const membership::Cluster& cluster = node.member->cluster();
-  if (node.members_version == cluster.version() && !node.fresh) return;
+  if (node.members_version == cluster.version()) return;
   node.members_version = cluster.version();
   for (const auto& other : nodes_) {
     if (cluster.Removed(other->id)) removed_.insert(other->id);
   }
 }
 
-void Cluster::CheckKnowledge(const NodeView& view, const raft::NodeStatus& status) {
-  for (const raft::PeerStatus& peer : status.peers) {
-    const size_t at = listeners_.number(peer.id);
-    if (at >= nodes_.size() || at == view.node || nodes_[at]->doubtful) continue;
-    leader_knowledge_.OnMatch(view, at, peer.match, nodes_[at]->log, nodes_[at]->status.term);
-  }
-}
-
-void Cluster::CheckMajority(const NodeView& view, const raft::NodeStatus& status) {
-  LeaderCommit::Majority majority{.commit = status.commit_index,
-                                  .stable = status.stable_index,
-                                  .voters = {},
-                                  .outgoing = {},
-                                  .conf_index = status.conf_index};
-  for (const NodeId id : status.conf.voters) majority.voters.push_back(NumberOf(id));
-  for (const NodeId id : status.conf.voters_outgoing) majority.outgoing.push_back(NumberOf(id));
-  leader_commit_.OnMajority(view, std::move(majority));
-}
-
-// Hashing reads the whole store. So it is done only at every fourth index, which all members reach
-// at some time, and at indexes where another member was hashed.
-void Cluster::CheckState(size_t i, Node& node) {
-  const raft::EntryId applied = node.member->applier().applied();
-  if (applied.index == node.hashed) return;
-  const auto between = std::make_shared<bool>(false);
-  node.member->applier().BetweenEntries([between] { *between = true; });
-  if (!*between) return;
-  if (applied.index.value % 4 != 0 && !hashes_.Knows(applied.index)) return;
-  node.hashed = applied.index;
-  const auto hash = node.member->store().Hash();
-  if (!hash.ok()) return;
-  hashes_.OnState(i, applied, *hash ^ node.member->lessor().Hash(),
-                  node.member->store().revision());
-}
-
 version::Range Cluster::Speaks(size_t i) const {
   const bool upgraded = nodes_[i]->life >= nodes_[i]->upgraded_in_life;
   return {version::kFirst, upgraded ? version::kRehearsal : began_with_};
-}
-
-// No member may receive a format that it does not support.
-void Cluster::CheckVersions(size_t i) {
-  const replica::Replica& replica = member(i)->replica();
-  const std::string who = "member " + std::to_string(i);
-  if (replica.stats().frames_not_understood > 0)
-    violations_.Report("versions", who + " was sent a frame that it does not know");
-  if (!replica.health().ok() &&
-      replica.health().message().find("this program speaks") != std::string::npos) {
-    violations_.Report("versions", who + " stopped: " + replica.health().ToString());
-  }
 }
 
 version::Version Cluster::version() {
@@ -613,20 +514,14 @@ std::optional<size_t> Cluster::Leader() {
 }
 
 bool Cluster::CaughtUp() {
-  std::optional<LogIndex> applied;
   for (size_t i = 0; i < size(); ++i) {
     if (!IsMember(i)) {
       if (used(i) && !gone(i) && CanFindOut(i)) return false;
       continue;
     }
-    if (member(i) == nullptr) return false;
-    const raft::NodeStatus status = member(i)->replica().status();
-    if (status.applied_index != status.commit_index || status.last_index != status.commit_index)
-      return false;
-    if (applied.has_value() && *applied != status.applied_index) return false;
-    applied = status.applied_index;
+    if (!first_->CaughtUp(i)) return false;
   }
-  return applied.has_value() && applied->value == committed_.entries().size();
+  return true;
 }
 
 bool Cluster::NoSnapshots() {
@@ -634,16 +529,6 @@ bool Cluster::NoSnapshots() {
     if (IsMember(i) && (member(i) == nullptr || member(i)->wants_snapshot())) return false;
   }
   return true;
-}
-
-std::vector<Committed> Cluster::CommittedCommands() const {
-  std::vector<Committed> commands;
-  const std::vector<LogEntry>& entries = committed_.entries();
-  for (size_t i = 0; i < entries.size(); ++i) {
-    const auto it = commands_.find(entries[i].id);
-    if (it != commands_.end()) commands.push_back({it->first, it->second, committed_at_[i]});
-  }
-  return commands;
 }
 
 bool Cluster::NoLeases() {
@@ -662,16 +547,15 @@ std::string Cluster::Describe() {
       text += !used(i) ? "not added\n" : gone(i) ? "removed\n" : "down\n";
       continue;
     }
-    const raft::NodeStatus s = member(i)->replica().status();
-    static constexpr const char* kRoles[] = {"follower", "pre-candidate", "candidate", "leader"};
-    text +=
-        std::string(kRoles[static_cast<int>(s.role)]) + " term " + std::to_string(s.term.value) +
-        ", log " + std::to_string(s.first_index.value) + ".." + std::to_string(s.last_index.value) +
-        ", stable " + std::to_string(s.stable_index.value) + ", commit " +
-        std::to_string(s.commit_index.value) + ", applied " +
-        std::to_string(s.applied_index.value) + ", " + std::to_string(s.conf.voters.size()) +
-        " voters and " + std::to_string(s.conf.learners.size()) + " learners by entry " +
-        std::to_string(s.conf_index.value) + ", " + member(i)->replica().health().ToString() + "\n";
+    text += first_->Describe(i);
+    for (const auto& [group, store] : process(i)->stores().all()) {
+      if (!store.HasCopyOn(id(i))) continue;
+      text += "    store " + store.name + (store.moving() ? ", moving" : "") +
+              (store.wanted.Has(id(i)) ? ": " : " away: ") +
+              (member(i, group) != nullptr
+                   ? checks(group).Describe(i)
+                   : "closed, " + process(i)->StatusOf(group).failure.ToString() + "\n");
+    }
   }
   return text;
 }

@@ -1,8 +1,7 @@
-// Cluster: the members of a run, with the real product code, each on a simulated host. All checkers
-// of logs and states are attached. After each turn of a member, its state is compared with what
-// must hold.
+// Cluster: the members of a run, with the real product code, each on a simulated host. Each of their groups has GroupChecks attached.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -10,19 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/checkers/committed_log.h"
-#include "sim/checkers/configurations.h"
-#include "sim/checkers/election_safety.h"
-#include "sim/checkers/history.h"
-#include "sim/checkers/impaired.h"
-#include "sim/checkers/leader_append_only.h"
-#include "sim/checkers/leader_commit.h"
-#include "sim/checkers/leader_knowledge.h"
-#include "sim/checkers/log_matching.h"
-#include "sim/checkers/promises.h"
-#include "sim/checkers/reference.h"
-#include "sim/checkers/replica_hashes.h"
-#include "sim/checkers/violations.h"
+#include "sim/group_checks.h"
 #include "sim/lossy_link.h"
 #include "sim/options.h"
 #include "src/env/sim/process.h"
@@ -41,6 +28,14 @@ class Cluster {
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster();
 
+  // What a kind of run adds to each member. Both may be empty. Set it before the first start.
+  struct Extension {
+    std::function<void(size_t i, member::MemberOptions&)> adjust = {};
+    // The result is destroyed right before the Host.
+    std::function<std::shared_ptr<void>(size_t i, env::sim::Process&, member::Host&)> attach = {};
+  };
+  void SetExtension(Extension extension) { extension_ = std::move(extension); }
+
   // The number of machines, including those of members to be added and of removed members.
   size_t size() const { return nodes_.size(); }
   // It has been started at some time.
@@ -52,21 +47,40 @@ class Cluster {
   // Ends removed members that know no one left who could tell them of their removal.
   void EndWhoCannotKnow();
   NodeId id(size_t i) const { return nodes_[i]->id; }
+  size_t NumberOf(NodeId id) const;
   std::string url(size_t i) const;
   // According to the member that has applied most.
   bool IsMember(size_t i);
   // The voters, according to the member that has applied most.
   std::vector<size_t> Voters();
-  // Picks a machine in use. Prefers one whose member has not ended for good.
-  size_t AnyMember(Random& random) const;
+  // Picks a machine in use. Prefers one whose member has not ended for good, and has this group.
+  size_t AnyMember(Random& random, GroupId group = kFirstGroup) const;
   // Checks that the Raft configuration and the member records agree on all members.
   void CheckMembers();
   env::sim::Host& host(size_t i) { return *nodes_[i]->host; }
   // Null while the member is down or still opening.
+  member::Host* process(size_t i) { return nodes_[i]->process.get(); }
+  // Null also while that group is closed.
   member::GroupMember* member(size_t i) { return nodes_[i]->member; }
+  member::GroupMember* member(size_t i, GroupId group) const;
+  // The group must have been open on some member, or have been named to ChecksOf.
+  GroupChecks& checks(GroupId group) { return groups_.at(group); }
+  GroupChecks& ChecksOf(const placement::StoreRecord& store);
 
   // Starts a member that is down.
   void Start(size_t i);
+  // A group closes and opens again after this many turns and jobs of its process.
+  struct Reopening {
+    GroupId group;
+    uint64_t after = 0;
+    bool busy = false;  // only those count after which the group has work under way
+  };
+  void ReopenSoon(size_t i, Reopening reopening) { nodes_[i]->reopening = reopening; }
+  void CancelReopenings();
+  // Whether all members run a program that can have many groups.
+  bool SpeakManyGroups();
+  // Ends the members that do not. Their next start is with the newest program.
+  void UpgradeAll();
   // The member's disk failed, so it cannot continue and must be restarted.
   bool Stopped(size_t i);
   // The disk is known to be faulty. Until it is healed, it is not a violation if the member stops
@@ -75,7 +89,8 @@ class Cluster {
   bool disk_trouble(size_t i) const { return nodes_[i]->disk_trouble; }
 
   // The member is damaged until it is seen running with everything intact.
-  void SetHurt(size_t i) { nodes_[i]->hurt = true; }
+  void SetHurt(size_t i);
+  bool was_damaged(size_t i) const { return nodes_[i]->was_damaged; }
   // Whether the other members are intact and form a majority without this one. Otherwise the
   // cluster may not recover: see docs/damage.md.
   bool OthersWhole(size_t i) const;
@@ -93,7 +108,7 @@ class Cluster {
   // No member needs a snapshot.
   bool NoSnapshots();
   // The commands of the committed log, in order.
-  std::vector<Committed> CommittedCommands() const;
+  std::vector<Committed> CommittedCommands(GroupId group = kFirstGroup) const;
   // The revision of the member that has applied most. At least one must be running.
   int64_t revision() { return Furthest()->store().revision(); }
   // No member has a lease.
@@ -103,23 +118,30 @@ class Cluster {
 
   // The agreed version, according to the first running member.
   version::Version version();
-  const CommittedLog& committed() const { return committed_; }
-  const ElectionSafety& elections() const { return elections_; }
-  const ReplicaHashes& hashes() const { return hashes_; }
+  const CommittedLog& committed() const { return first_->committed(); }
+  const ElectionSafety& elections() const { return first_->elections(); }
+  const ReplicaHashes& hashes() const { return first_->hashes(); }
   std::string Describe();
 
  private:
-  struct Node {
+  struct Node final : member::GroupObserver {
+    void OnOpened(member::GroupMember& group) override { cluster->OnOpened(host->index(), group); }
+    void OnClosing(member::GroupMember& group) override {
+      cluster->OnClosing(host->index(), group);
+    }
+
+    Cluster* cluster = nullptr;
     env::sim::Host* host = nullptr;
     NodeId id;
     std::unique_ptr<server::FirstStart> first_start;  // while it asks the other members
     std::unique_ptr<member::Host> process;
-    member::GroupMember* member = nullptr;  // the process's
+    member::GroupMember* member = nullptr;  // the process's first group
+    std::vector<GroupChecks*> open;         // of all its groups
+    std::shared_ptr<void> attached;
     // What users call, in runs that have them.
     std::unique_ptr<http::Server> http;
     std::unique_ptr<server::EtcdFrontEnd> api;
     uint64_t life = 0;
-    bool fresh = false;  // not seen since its last start
     bool disk_trouble = false;
     // From this life on, it supports the next version.
     uint64_t upgraded_in_life = UINT64_MAX;
@@ -131,23 +153,14 @@ class Cluster {
     bool had_log = false;
     bool alone = false;  // as it recorded itself
     bool repairing = false;
-    // The entries whose data was lost, as known at the end of its last turn.
-    std::vector<raft::EntryId> lost;
-    bool has_lost = false;      // since its last start
-    bool doubtful = false;      // the log could not be read since `log` was updated
-    std::vector<LogEntry> log;  // the harness's copy of the log
-    // The first change of the copy that no view has shown yet.
-    LogIndex dirty_from{UINT64_MAX};
-    // The source of the last view. If it is unchanged, there is nothing to do.
-    raft::NodeStatus status;
-    uint64_t records = 0;
-    LogIndex hashed;
+    bool was_damaged = false;  // by the nemesis, at some time
+    std::optional<Reopening> reopening;
+    uint64_t map_version = 0;      // the newest that it has had
     uint64_t members_version = 0;  // the version of the records last checked
   };
 
   // The running member that has applied most. Null if none is running.
   member::GroupMember* Furthest();
-  size_t NumberOf(NodeId id) const;
   bool CanFindOut(size_t i);
   void Open(size_t i, env::sim::Process& process);
   bool AsksFirst(size_t i) const;
@@ -158,33 +171,19 @@ class Cluster {
   member::MemberOptions OptionsOf(size_t i, env::sim::Process& process);
   void Observe(env::sim::Host& host);
   void ObserveRepair(Node& node);
-  // Updates the copy of the log with what is durable. Nobody else may rely on the rest, and the log
-  // may not hold it yet. Returns the first index that changed, or nothing if the log cannot be
-  // read.
-  std::optional<LogIndex> Mirror(Node& node, const raft::NodeStatus& status);
-  void CheckState(size_t i, Node& node);
-  void CheckVersions(size_t i);
+  void OnOpened(size_t i, member::GroupMember& group);
+  void OnClosing(size_t i, member::GroupMember& group);
+  void MaybeReopen(size_t i);
   version::Range Speaks(size_t i) const;
   void NoteRemoved(Node& node);
-  void CheckKnowledge(const NodeView& view, const raft::NodeStatus& status);
-  void CheckMajority(const NodeView& view, const raft::NodeStatus& status);
-  Impairment ImpairmentOf(size_t i) const;
 
   env::sim::World& world_;
   const RunOptions& options_;
   LinkFaults link_faults_;
   Violations& violations_;
-  ElectionSafety elections_{violations_};
-  LeaderAppendOnly append_only_{violations_};
-  LeaderCommit leader_commit_{violations_};
-  LeaderKnowledge leader_knowledge_{violations_};
-  LogMatching matching_{violations_};
-  CommittedLog committed_{violations_};
-  Promises promises_{violations_};
-  ImpairedPromises impaired_{violations_};
-  std::optional<Configurations> configurations_;  // set once the initial members are known
-  ReplicaHashes hashes_{violations_};
-  Listeners listeners_;
+  Extension extension_;
+  std::map<GroupId, GroupChecks> groups_;
+  GroupChecks* first_ = nullptr;
   ClusterId cluster_id_;
   std::vector<membership::Member> members_;  // the initial ones
   std::set<NodeId> removed_;                 // as far as any member has applied the log
@@ -192,9 +191,6 @@ class Cluster {
   // The newest version that members support until they are upgraded.
   version::Version began_with_ = version::kManyGroups;
   size_t repairs_ = 0;
-  std::map<raft::EntryId, std::string> commands_;  // the commands of all entries seen in any log
-  // When each entry of committed_.entries() was first seen as committed.
-  std::vector<int64_t> committed_at_;
 };
 
 }  // namespace cairn::sim

@@ -21,6 +21,8 @@ void Coverage::Add(const RunResult& result) {
   for (size_t i = 0; i < kFaults; ++i) faults_[i] += result.faults_by_kind[i];
   for (size_t i = 0; i < kDamages; ++i) damages_[i] += result.damages[i];
   member_changes_ += result.member_changes;
+  reopened_ += result.stores.reopened;
+  lost_stores_ += result.stores.lost ? 1 : 0;
   repairs_ += result.repairs;
   const size_t damages = Of(result, Fault::kDamageStore) + Of(result, Fault::kDamageLog);
   members_and_damage_ += result.member_changes > 0 && damages > 0 ? 1 : 0;
@@ -50,6 +52,8 @@ std::vector<std::string> Coverage::Missing() const {
     }
     need(member_changes_, "the members never changed");
     need(repairs_, "nothing was ever repaired");
+    need(reopened_, "no group was ever closed on purpose");
+    need(lost_stores_ * kRunsForOneLoss <= runs_, "many runs in which a store lost its majority");
     need(idle_ * kRunsForOneIdle <= runs_,
          "many runs in which next to no request succeeded under faults");
     need(members_and_damage_, "changes of the members and damage never met in a run");

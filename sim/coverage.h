@@ -17,6 +17,8 @@ class Coverage {
   // be like that.
   static constexpr size_t kFewRequests = 5;
   static constexpr size_t kRunsForOneIdle = 100;
+  // One in this many runs may lose a store.
+  static constexpr size_t kRunsForOneLoss = 5;
   // Ranges with fewer runs need not cover everything.
   static constexpr size_t kRunsForTrials = 100;
   static constexpr size_t kRunsForFaults = 200;
@@ -34,6 +36,8 @@ class Coverage {
   std::array<size_t, kDamages> damages_{};
   size_t member_changes_ = 0;
   size_t repairs_ = 0;
+  size_t reopened_ = 0;
+  size_t lost_stores_ = 0;
   size_t members_and_damage_ = 0;  // runs that had both
   size_t runs_with_users_ = 0;     // which count for nothing else
   AccessCounts access_;

@@ -14,6 +14,7 @@ RunResult Whole(Trial trial) {
   result.damages.fill(1);
   result.member_changes = 1;
   result.repairs = 1;
+  result.stores.reopened = 1;
   result.succeeded_under_fire = Coverage::kFewRequests;
   result.trial = {trial, trial != Trial::kNone, {}};
   return result;

@@ -2,7 +2,6 @@
 
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "src/raft/codec.h"
 #include "src/replica/forward.h"
@@ -42,33 +41,7 @@ void LossyLink::Listen(const transport::Frame& frame) {
   for (const SharedBytes& piece : frame.body) bytes.append(piece.view());
   const auto decoded = raft::Decode(SharedBytes::Copy(bytes));
   CHECK(decoded.ok(), "a member sends what it cannot read: " + decoded.status().ToString());
-  const raft::Message& m = decoded->message;
-  if (std::holds_alternative<raft::RequestPreVote>(m.body) ||
-      std::holds_alternative<raft::RequestPreVoteReply>(m.body)) {
-    return;  // these mention a term that may never begin
-  }
-  // These promise nothing, so they may be sent before the term is durable.
-  if (std::holds_alternative<raft::ReadIndex>(m.body) ||
-      std::holds_alternative<raft::InstallSnapshotReply>(m.body)) {
-    return;
-  }
-  listeners_.promises.OnTermSent(self_, m.term);
-  if (std::holds_alternative<raft::RequestVote>(m.body)) {
-    listeners_.elections.OnVote(self_, m.term, self_);
-    listeners_.impaired.OnCampaign(self_, m.term, listeners_.impairment(self_));
-  } else if (const auto* vote = std::get_if<raft::RequestVoteReply>(&m.body); vote != nullptr) {
-    if (!vote->granted) return;
-    listeners_.elections.OnVote(self_, m.term, listeners_.number(m.to));
-    listeners_.impaired.OnVote(self_, m.term, listeners_.impairment(self_));
-  } else if (std::holds_alternative<raft::AppendEntries>(m.body) ||
-             std::holds_alternative<raft::Heartbeat>(m.body)) {
-    listeners_.elections.OnLeader(self_, m.term);
-  } else if (const auto* reply = std::get_if<raft::AppendEntriesReply>(&m.body); reply != nullptr) {
-    if (!reply->accepted) return;
-    listeners_.promises.OnMatchSent(self_, m.term, reply->match);
-    listeners_.commits.OnAcknowledged(self_, m.term, reply->match);
-    listeners_.impaired.OnMatchSent(self_, reply->match, listeners_.impairment(self_));
-  }
+  listener_(decoded->group, decoded->message);
 }
 
 }  // namespace cairn::sim

@@ -27,22 +27,11 @@ class LossyLinkTest : public ::testing::Test {
     return link_.Send(NodeId(2), transport::Channel::kBulk, std::move(frame));
   }
 
-  Violations violations_;
-  ElectionSafety elections_{violations_};
-  Promises promises_{violations_};
-  LeaderCommit commits_{violations_};
-  ImpairedPromises impaired_{violations_};
-  Listeners listeners_{elections_,
-                       promises_,
-                       commits_,
-                       impaired_,
-                       [](NodeId) -> size_t { return 0; },
-                       [](size_t) { return Impairment(); }};
   LinkFaults faults_;
   Counter counter_;
   env::sim::World world_{1};
   env::sim::Process& process_ = world_.AddHost("m").Start([](env::sim::Process&) {});
-  LossyLink link_{process_, counter_, faults_, 0, listeners_};
+  LossyLink link_{process_, counter_, faults_, [](GroupId, const raft::Message&) {}};
 };
 
 TEST_F(LossyLinkTest, DoublesWhatIsTaken) {

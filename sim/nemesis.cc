@@ -300,9 +300,10 @@ bool Nemesis::DamageStore() {
   if (!cluster_.OthersWhole(i)) return false;  // only data that another member has can be repaired
   cluster_.host(i).Kill(AnyCrash());
   env::sim::Disk& disk = cluster_.host(i).disk();
+  const std::string folder = random_.Chance(0.3) ? "/data/groups/" : "/data/store/";
   std::vector<std::string> paths;
   for (const std::string& path : disk.Paths()) {
-    if (path.starts_with("/data/store/")) paths.push_back(path);
+    if (path.starts_with(folder)) paths.push_back(path);
   }
   if (paths.empty()) return false;
   const std::string path = paths[random_.Below(paths.size())];
@@ -396,6 +397,7 @@ void Nemesis::Keep() {
 void Nemesis::Heal() {
   on_ = false;
   changes_.Stop();
+  cluster_.CancelReopenings();
   world_.network().HealAll();
   world_.network().options().spike_chance = 0;
   cluster_.link_faults() = {};

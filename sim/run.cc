@@ -14,6 +14,7 @@
 #include "sim/client.h"
 #include "sim/cluster.h"
 #include "sim/nemesis.h"
+#include "sim/stores.h"
 #include "sim/users_run.h"
 #include "sim/watchers.h"
 #include "src/base/log.h"
@@ -39,7 +40,8 @@ class Simulation {
         cluster_(world_, options, violations_),
         clients_(world_, cluster_, options),
         watchers_(world_, cluster_, options),
-        nemesis_(world_, cluster_, options) {}
+        nemesis_(world_, cluster_, options),
+        stores_(world_, cluster_, options) {}
 
   const env::sim::World& world() const { return world_; }
 
@@ -47,6 +49,7 @@ class Simulation {
     SafetyPhase();
     if (violations_.empty()) LivenessPhase();
     if (violations_.empty()) FinalChecks();
+    if (violations_.empty()) CheckStores();
     RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
     const History& history = clients_.history();
     result.requests = history.operations().size();
@@ -57,6 +60,7 @@ class Simulation {
     result.member_changes = nemesis_.member_changes();
     result.repairs = cluster_.repairs();
     result.trial = trial_;
+    result.stores = stores_.counts();
     for (const Operation& op : history.operations()) {
       result.transactions += op.kind == OpKind::kTxn && op.outcome == Outcome::kOk ? 1 : 0;
     }
@@ -64,13 +68,14 @@ class Simulation {
         "{:.1f} s, {} events, {} requests ({} ok, {} of them transactions, {} unknown), {} events "
         "watched, {} watches resumed, {} of {} leases expired, version {}, {} entries, {} leaders, "
         "{} changes of members, {} states "
-        "compared, {} repaired, {} trial{}; {}",
+        "compared, {} repaired, {} stores{}, {} moves, {} groups closed, {} trial{}; {}",
         Seconds(result.virtual_time), result.events, result.requests, result.succeeded,
         result.transactions, result.unknown, watchers_.events(), watchers_.resumed(),
         leases_expired_, Granted(), cluster_.version().value, result.entries, result.terms,
         nemesis_.member_changes(), cluster_.hashes().compared(), cluster_.repairs(),
-        TrialName(trial_.trial), trial_.held || trial_.trial == Trial::kNone ? "" : " (not held)",
-        nemesis_.Summary());
+        result.stores.made, result.stores.lost ? " (some lost)" : "", result.stores.moved,
+        result.stores.reopened, TrialName(trial_.trial),
+        trial_.held || trial_.trial == Trial::kNone ? "" : " (not held)", nemesis_.Summary());
     return result;
   }
 
@@ -93,65 +98,99 @@ class Simulation {
     // Waits for the first success before the nemesis starts, so that there is something to disturb.
     Until(options_.election * 4, [&] { return clients_.history().count(Outcome::kOk) > 0; });
     nemesis_.Start();
+    stores_.Start();
     Until(options_.safety_phase, [] { return false; });
     succeeded_under_fire_ = clients_.history().count(Outcome::kOk);
   }
 
+  // Pending work may have to time out first: a connection, a request, a few elections.
+  Duration Bound() const {
+    return options_.world.network.connect_timeout + options_.request_timeout +
+           options_.election * 20 + seconds(10);
+  }
+  void Stuck(const char* what) {
+    if (!violations_.empty()) return;
+    violations_.Report("liveness", fmt::format("{} within {:.1f} s after the faults ended", what,
+                                               Seconds(Bound())));
+  }
+
+  bool FinishStores() {
+    stores_finished_ = true;
+    return stores_.Finish([this](const char* what, absl::FunctionRef<bool()> done) {
+      // A move has many steps, and each may wait for a snapshot or an election.
+      if (!Until(2 * Bound(), done)) Stuck(what);
+      return violations_.empty();
+    });
+  }
+
   void LivenessPhase() {
+    stores_.Stop();
     nemesis_.Heal();
-    // Pending work may have to time out first: a connection, a request, a few elections.
-    const Duration bound = options_.world.network.connect_timeout + options_.request_timeout +
-                           options_.election * 20 + seconds(10);
-    const auto stuck = [&](const char* what) {
-      if (violations_.empty()) {
-        violations_.Report("liveness", fmt::format("{} within {:.1f} s after the faults ended",
-                                                   what, Seconds(bound)));
-      }
-    };
-    if (!Until(bound, [&] { return cluster_.Leader().has_value(); })) return stuck("no leader");
+    const Duration bound = Bound();
+    if (!Until(bound, [&] { return cluster_.Leader().has_value(); })) return Stuck("no leader");
     clients_.ResetProgress();
     if (!Until(bound, [&] { return clients_.AllMadeProgress(2); }))
-      return stuck("a client got no answers");
+      return Stuck("a client got no answers");
     trial_ = TryLeadership(
         world_, cluster_, options_, world_.random().Fork(),
         [this](Duration time, absl::FunctionRef<bool()> done) { return Until(time, done); });
     if (!trial_.failure.empty() && violations_.empty())
       violations_.Report("leadership", trial_.failure);
     clients_.Stop();
-    if (!Until(bound, [&] { return clients_.Idle(); })) return stuck("a request was not answered");
+    if (!Until(bound, [&] { return clients_.Idle(); })) return Stuck("a request was not answered");
+    if (cluster_.SpeakManyGroups() && !FinishStores()) return;
     // Nobody keeps leases alive any more, but a new leader may have restarted their time.
     if (!Until(bound + seconds(kLongestTtl), [&] { return cluster_.NoLeases(); }))
-      return stuck("a lease did not end");
+      return Stuck("a lease did not end");
     if (!Until(bound, [&] { return cluster_.AgreedOnVersion(); }))
-      return stuck("the members did not agree on their highest common version");
+      return Stuck("the members did not agree on their highest common version");
     if (!Until(bound, [&] { return cluster_.CaughtUp(); }))
-      return stuck("a member did not catch up");
+      return Stuck("a member did not catch up");
     if (!Until(bound, [&] { return cluster_.NoSnapshots(); }))
-      return stuck("a member that is up to date did not stop asking for a snapshot");
+      return Stuck("a member that is up to date did not stop asking for a snapshot");
     if (!clients_.ReadEverything(world_.now() + bound))
-      return stuck("the final reads did not succeed");
+      return Stuck("the final reads did not succeed");
     watchers_.Settle();
     // Members that rehearse a new version keep writing for a while.
     const auto given = [&] {
       return cluster_.CaughtUp() && watchers_.AllGiven(cluster_.revision());
     };
-    if (!Until(bound, given)) return stuck("a watch did not get all events");
+    if (!Until(bound, given)) return Stuck("a watch did not get all events");
     cluster_.CheckMembers();
+  }
+
+  // Returns how many leases have expired.
+  size_t CheckHistory(const Clients& clients, const std::vector<Committed>& log,
+                      const Reference& reference, Violations& violations) const {
+    const History& history = clients.history();
+    const std::map<size_t, int> applied = CheckTransactions(history, log, reference, violations);
+    CheckExactlyOnce(history, applied, violations);
+    CheckRevisions(history, violations);
+    CheckLinearizability(history, clients.keys(), violations);
+    const bool drift = options_.fault_on[static_cast<int>(Fault::kClockDrift)] ||
+                       trial_.trial == Trial::kClocksApart;
+    return CheckLeases(history, log, reference, drift ? options_.clock_drift_ppm_max() : 0,
+                       violations);
+  }
+
+  void CheckStores() {
+    // A cluster with old programs has had no stores so far.
+    if (!stores_finished_) {
+      cluster_.UpgradeAll();
+      if (!FinishStores()) return;
+    }
+    for (const auto& [group, clients] : stores_.clients()) {
+      const std::vector<Committed> log = cluster_.CommittedCommands(group);
+      CheckHistory(*clients, log, Reference(log), cluster_.checks(group).violations());
+    }
   }
 
   void FinalChecks() {
     const History& history = clients_.history();
     const std::vector<Committed> log = cluster_.CommittedCommands();
     const Reference reference(log);
-    const std::map<size_t, int> applied = CheckTransactions(history, log, reference, violations_);
+    leases_expired_ = CheckHistory(clients_, log, reference, violations_);
     CheckWatchStreams(watchers_.logs(), reference, true, violations_);
-    const bool drift = options_.fault_on[static_cast<int>(Fault::kClockDrift)] ||
-                       trial_.trial == Trial::kClocksApart;
-    leases_expired_ = CheckLeases(history, log, reference,
-                                  drift ? options_.clock_drift_ppm_max() : 0, violations_);
-    CheckExactlyOnce(history, applied, violations_);
-    CheckRevisions(history, violations_);
-    CheckLinearizability(history, clients_.keys(), violations_);
     // Vacuity: a run in which too little happened shows nothing. How many requests succeeded during
     // the faults is judged over many runs: see Coverage.
     if (const size_t succeeded = history.count(Outcome::kOk); succeeded < 5)
@@ -175,6 +214,8 @@ class Simulation {
   Clients clients_;
   Watchers watchers_;
   Nemesis nemesis_;
+  Stores stores_;
+  bool stores_finished_ = false;
   size_t succeeded_under_fire_ = 0;
   size_t leases_expired_ = 0;
   TrialOutcome trial_;

@@ -17,6 +17,13 @@ namespace cairn::sim {
 class Cluster;
 class Nemesis;
 
+// What happened to the named stores of a run.
+struct StoreCounts {
+  size_t made = 0, moved = 0;
+  size_t reopened = 0;  // groups, on purpose
+  bool lost = false;    // a store lost its majority, so it did not have to work again
+};
+
 struct RunResult {
   std::vector<Violation> violations;
   uint64_t hash = 0;
@@ -30,6 +37,7 @@ struct RunResult {
   size_t member_changes = 0;  // successful ones
   size_t repairs = 0;         // repairs of damage that was noticed
   TrialOutcome trial;
+  StoreCounts stores;
   bool with_users = false;
   AccessCounts access;  // in a run with users
   std::string summary;  // one line about what happened

@@ -25,15 +25,16 @@ class Watchers::Stream final : public mvcc::WatchReceiver,
   // ---- On the member's loop ----
   void Open(mvcc::WatchHub& hub) {
     hub_ = &hub;
+    life_ = GroupLife();
     id_ = hub.Open(this);
     for (const size_t watch : client_.watches) Create(watch);
   }
   void Refuse() { refused_ = true; }
   void Close() {
-    if (hub_ != nullptr) std::exchange(hub_, nullptr)->Close(id_);
+    if (open()) std::exchange(hub_, nullptr)->Close(id_);
   }
   void RequestProgress() {
-    if (hub_ != nullptr) hub_->RequestProgress(id_);
+    if (open()) hub_->RequestProgress(id_);
   }
 
   bool OnEvents(const mvcc::WatchEvents& given) override {
@@ -75,17 +76,20 @@ class Watchers::Stream final : public mvcc::WatchReceiver,
   bool refused() const { return refused_; }
   bool alive() const {
     const Process* now = watchers_.cluster_.host(member_).process();
-    return now != nullptr && now->serial() == serial_;
+    return now != nullptr && now->serial() == serial_ && (hub_ == nullptr || open());
   }
   // Runs `task` on the member's loop, if the stream still exists then.
   void OnLoop(absl::AnyInvocable<void()> task) {
     if (!alive()) return;
     process_.Post([self = weak_from_this(), task = std::move(task)]() mutable {
-      if (const auto stream = self.lock(); stream != nullptr && stream->hub_ != nullptr) task();
+      if (const auto stream = self.lock(); stream != nullptr && stream->open()) task();
     });
   }
 
  private:
+  uint64_t GroupLife() const { return watchers_.cluster_.checks(kFirstGroup).life(member_); }
+  // The hub ends with its group.
+  bool open() const { return hub_ != nullptr && life_ == GroupLife(); }
   Random& random() { return watchers_.random_; }
 
   void Create(size_t watch) {
@@ -123,8 +127,7 @@ class Watchers::Stream final : public mvcc::WatchReceiver,
     process_.Schedule(process_.Now() + milliseconds(random().Below(300)),
                       [self = weak_from_this()] {
                         const auto stream = self.lock();
-                        if (stream != nullptr && stream->hub_ != nullptr)
-                          stream->hub_->Resume(stream->id_);
+                        if (stream != nullptr && stream->open()) stream->hub_->Resume(stream->id_);
                       });
     return true;
   }
@@ -155,6 +158,7 @@ class Watchers::Stream final : public mvcc::WatchReceiver,
   const uint64_t serial_;
   bool refused_ = false;           // the member does not accept it
   mvcc::WatchHub* hub_ = nullptr;  // null before Open and after Close
+  uint64_t life_ = 0;              // of the hub's group
   mvcc::WatchStreamId id_;
   std::map<int64_t, size_t> ids_;  // the hub's id -> position in logs_
 };

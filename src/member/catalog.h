@@ -15,7 +15,7 @@ struct Catalog {
   placement::StoreMap map;
   // These copies neither vote nor acknowledge until their leaders have readmitted them.
   std::set<GroupId> pleading;
-  // The member has lost data, so it may have had copies of groups that `map` does not know.
+  // The member is new or has lost data. It may have had copies of groups that `map` does not know.
   bool doubtful = false;
 
   // The member has lost its promises, in all groups.

@@ -126,6 +126,7 @@ TEST_F(ComparisonTest, MembersWithTheSameStateGoOn) {
         members_, [](const auto& m) { return m != nullptr && m->comparison_stats().hashes >= 3; });
   }));
   EXPECT_EQ(lives_, (std::array<int, kMembers>{1, 1, 1}));
+  EXPECT_EQ(closings(0) + closings(1) + closings(2), 0);
   EXPECT_FALSE(Corrupt());
 }
 

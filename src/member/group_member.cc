@@ -174,8 +174,9 @@ void GroupMember::StartClusterDuties() {
   env::Executor& executor = scope_;
   const NodeId self = host_.options.self;
   const env::Duration election_timeout = options_.replica.election_timeout;
-  version_keeper_ = std::make_unique<etcd::VersionKeeper>(executor, *replica_, versions(),
-                                                          cluster(), self, election_timeout);
+  version_keeper_ = std::make_unique<etcd::VersionKeeper>(
+      executor, *replica_, versions(), cluster(), self, election_timeout,
+      [this] { return !pleading_ && !host_.map.doubtful(); });
   etcd::LeaderMembersOptions members;
   members.may_remove = [this](NodeId member) {
     return placement::CheckStoresSurvive(placement::MapRecords(store()).Read(), cluster(), member);

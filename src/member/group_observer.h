@@ -32,7 +32,8 @@ class GroupObserver {
 struct CopyStatus {
   enum class Stage : uint8_t { kNone, kOpening, kOpen, kFailed };
   Stage stage = Stage::kNone;
-  Status failure = {};  // kFailed: why it could not be opened; it is tried again
+  Status failure = {};   // kFailed: why it could not be opened; it is tried again
+  bool closing = false;  // kOpen: its replica has ended, and it will close in a moment
 };
 
 }  // namespace cairn::member

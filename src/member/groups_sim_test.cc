@@ -40,7 +40,6 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
       o.speaks.highest = version::kManyGroups;
       o.had_log = had_log_;
       o.restart = [this] { ++restarts_; };
-      o.reopens_first_group = true;
       o.membership.healthy_after = {};
       o.replica.ticks_per_heartbeat = 2;
       o.replica.flush_entries = 5;

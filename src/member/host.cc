@@ -184,10 +184,7 @@ CopyStatus Host::StatusOf(GroupId id) const { return groups_->StatusOf(id); }
 void Host::Hurry(GroupId id) { urgent_->Add(id); }
 void Host::HandOverStores(env::Task done) { spread_->HandOverAll(std::move(done)); }
 
-void Host::Reopen(GroupId id) {
-  if (id == kFirstGroup && !options_.reopens_first_group) return parts_->restart();
-  groups_->Reopen(id);
-}
+void Host::Reopen(GroupId id) { groups_->Reopen(id); }
 
 void Host::AddObserver(GroupObserver* observer) {
   observers_.push_back(observer);

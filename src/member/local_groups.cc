@@ -89,8 +89,11 @@ std::vector<GroupMember*> LocalGroups::OpenGroups() const {
 }
 
 CopyStatus LocalGroups::StatusOf(GroupId id) const {
-  if (Find(id) != nullptr) return {CopyStatus::Stage::kOpen};
   const auto found = copies_.find(id);
+  if (Find(id) != nullptr) {
+    return {.stage = CopyStatus::Stage::kOpen,
+            .closing = found->second.stage == Stage::kClosing && !halted_};
+  }
   if (found == copies_.end() || Wanted(id) == nullptr) return {};
   const Status& failure = found->second.failure;
   return {failure.ok() ? CopyStatus::Stage::kOpening : CopyStatus::Stage::kFailed, failure};

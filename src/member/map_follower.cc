@@ -24,29 +24,22 @@ MapFollower::MapFollower(env::Env env, const MemberOptions& options,
 Status MapFollower::Load(const MemberLog& log) {
   bool whole = true;
   auto read = ReadCatalog(files_, folder_, &whole);
-  bool lost = read.status().code() == StatusCode::kDataLoss;
-  if (read.ok()) {
-    catalog_ = *std::move(read);
-    // What was read may only be in the page cache. So may the names of the groups' folders.
-    if (Status s = files_.SyncDirectory(folder_); !s.ok()) return s;
-  } else if (read.status().code() == StatusCode::kNotFound) {
-    const auto found = FindGroupFolders(files_, folder_);
-    if (!found.ok()) return found.status();
-    const std::vector<GroupId> logged = log.wal().Groups();
-    lost = !found->groups.empty() || (!logged.empty() && logged.back() > kFirstGroup);
-  } else if (!lost) {
-    return read.status();
-  }
-  if (lost) {
+  const StatusCode code = read.status().code();
+  if (code == StatusCode::kDataLoss) {
     log::Error("the catalog of stores is lost; they open once the cluster has confirmed its map",
                {{"error", read.status()}});
   }
-  if (lost || log.pleading()) {
-    catalog_.Doubt(options_.self);
-  } else if (whole) {
+  // A new member has none either. It gets no store before it has written one: see VersionKeeper.
+  if (code == StatusCode::kDataLoss || code == StatusCode::kNotFound) {
+    catalog_.doubtful = options_.speaks.Contains(version::kManyGroups);
     return OkStatus();
   }
-  return WriteCatalog(files_, folder_, catalog_);
+  if (!read.ok()) return read.status();
+  catalog_ = *std::move(read);
+  if (log.pleading()) catalog_.Doubt(options_.self);
+  if (log.pleading() || !whole) return WriteCatalog(files_, folder_, catalog_);
+  // What was read may only be in the page cache. So may the names of the groups' folders.
+  return files_.SyncDirectory(folder_);
 }
 
 void MapFollower::Follow(GroupMember* first) {
@@ -68,12 +61,16 @@ uint64_t MapFollower::AppliedVersion() const {
 
 void MapFollower::Confirm() {
   if (first() == nullptr) return;  // it is opened again if it can be repaired
-  const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
-  first_->replica().ReadIndex(deadline, [this](const Status& read) {
-    confirmed_ = read.ok();
-    if (confirmed_) return write_.Request();
-    first_->env().executor.Schedule(executor_.Now() + options_.replica.heartbeat_interval,
+  const auto again = [this] {
+    first_->env().executor.Schedule(executor_.Now() + options_.replica.heartbeat_interval / 2,
                                     [this] { Confirm(); });
+  };
+  // A read that waits for an election would count as slow in the metrics.
+  if (first_->replica().leader() == kNobody) return again();
+  const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
+  first_->replica().ReadIndex(deadline, [this, again](const Status& read) {
+    confirmed_ = read.ok();
+    confirmed_ ? write_.Request() : again();
   });
 }
 

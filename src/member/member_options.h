@@ -68,8 +68,6 @@ struct HostOptions {
   // The whole member must be closed and opened again. The shared log is damaged, or the first group
   // could not be opened again. Runs at most once.
   std::function<void()> restart = [] {};
-  // False: the caller does not observe the first group, so the member restarts instead.
-  bool reopens_first_group = false;
   // This member was removed. It has stopped, and must not start again. Runs at most once, in its
   // own turn.
   std::function<void()> removed = [] {};

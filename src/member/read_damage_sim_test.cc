@@ -19,11 +19,16 @@ constexpr char kMark[] = "/data/store/damaged";
 
 class ReadDamageSimTest : public ::testing::Test, public TrioBase {
  protected:
-  ReadDamageSimTest() : TrioBase(1) {}
+  ReadDamageSimTest() : TrioBase(1) {
+    on_closing_ = [this](size_t i) {
+      errors_[i] = write_errors_[i] = OkStatus();
+      marked_at_closing_ = Marked();
+    };
+  }
   ~ReadDamageSimTest() override { End(); }
 
   void Begin(size_t i) {
-    TrioBase::Start(i, [this, i](MemberOptions& o, env::sim::Process& process) {
+    TrioBase::Start(i, [this, i](MemberOptions& o, env::sim::Process&) {
       o.files.open = [this, i](
                          env::FileSystem& files,
                          const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
@@ -34,10 +39,7 @@ class ReadDamageSimTest : public ::testing::Test, public TrioBase {
       };
       o.replica.flush_entries = 20;
       o.store.key_table_bytes = 4 * 96;
-      o.restart = [this, i, &process] {
-        ++restarts_[i];
-        process.Crash(env::sim::CrashKind::kProcess);
-      };
+      o.restart = [] { ADD_FAILURE() << "only the group should close"; };
     });
     world_.RunFor(env::Duration(0));
     ASSERT_TRUE(opened_[i].ok()) << opened_[i];
@@ -70,18 +72,15 @@ class ReadDamageSimTest : public ::testing::Test, public TrioBase {
     }
     return false;
   }
-  // After the restart it is like the others.
+  // After its group has opened again, it is like the others.
   void ExpectWholeAgain() {
-    ASSERT_TRUE(Until([&] { return members_[2] == nullptr; })) << "it does not begin anew";
-    EXPECT_EQ(restarts_[2], 1);
-    errors_[2] = OkStatus();
-    ASSERT_NO_FATAL_FAILURE(Begin(2));
+    ASSERT_TRUE(Until([&] { return closings(2) == 1; })) << "it does not begin anew";
     EXPECT_TRUE(members_[2]->damage().ok()) << "its log holds everything: it needs nobody";
     EXPECT_TRUE(Equal());
   }
 
   std::array<Status, kMembers> errors_, write_errors_;
-  std::array<int, kMembers> restarts_{};
+  bool marked_at_closing_ = false;
 };
 
 TEST_F(ReadDamageSimTest, DamageThatAnEntryMeetsIsRepaired) {
@@ -98,8 +97,8 @@ TEST_F(ReadDamageSimTest, DamageIsNotedForTheNextLife) {
   errors_[2] = Status(StatusCode::kDataLoss, "a block is damaged");
   EXPECT_FALSE(Marked());
   ASSERT_TRUE(Put(0, "k5"));
-  ASSERT_TRUE(Until([&] { return members_[2] == nullptr; }));
-  EXPECT_TRUE(Marked());
+  ASSERT_TRUE(Until([&] { return closings(2) == 1; }));
+  EXPECT_TRUE(marked_at_closing_);
 }
 
 TEST_F(ReadDamageSimTest, WhatPassesIsTriedAgainInANewLife) {
@@ -108,9 +107,9 @@ TEST_F(ReadDamageSimTest, WhatPassesIsTriedAgainInANewLife) {
   ASSERT_TRUE(Put(0, "k5"));
   ASSERT_TRUE(Until([&] { return !members_[2]->replica().stopped().ok(); }));
   world_.RunFor(seconds(1));
-  EXPECT_EQ(restarts_[2], 0) << "it takes its time";
+  EXPECT_EQ(closings(2), 0) << "it takes its time";
   ASSERT_NO_FATAL_FAILURE(ExpectWholeAgain());
-  EXPECT_FALSE(Marked());
+  EXPECT_FALSE(marked_at_closing_);
   EXPECT_TRUE(Put(2, "after"));
 }
 
@@ -119,10 +118,7 @@ TEST_F(ReadDamageSimTest, AFlushThatLacksDescriptorsIsTriedAgainInANewLife) {
   ASSERT_NO_FATAL_FAILURE(FillAndForget());
   write_errors_[2] = Status(StatusCode::kResourceExhausted, "Too many open files");
   for (int n = 0; n < 40; ++n) ASSERT_TRUE(Put(0, "k" + std::to_string(n)));
-  ASSERT_TRUE(Until([&] { return members_[2] == nullptr; })) << "it does not begin anew";
-  write_errors_[2] = OkStatus();
-  ASSERT_NO_FATAL_FAILURE(Begin(2));
-  EXPECT_TRUE(Equal());
+  ASSERT_NO_FATAL_FAILURE(ExpectWholeAgain());
   EXPECT_TRUE(Put(2, "after"));
 }
 
@@ -138,7 +134,7 @@ TEST_F(ReadDamageSimTest, DamageThatAClientMeetsIsRepaired) {
   tell(StatusCode::kResourceExhausted);
   ASSERT_TRUE(members_[2] != nullptr && members_[2]->replica().stopped().ok());
   tell(StatusCode::kDataLoss);
-  EXPECT_TRUE(Marked());
+  EXPECT_TRUE(marked_at_closing_);
   ASSERT_NO_FATAL_FAILURE(ExpectWholeAgain());
 }
 

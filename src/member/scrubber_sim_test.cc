@@ -108,8 +108,7 @@ TEST_F(ScrubberTest, AMemberAloneRebuildsAWrongIndexOfNewestVersions) {
   }
   Kill(0);
   ASSERT_NO_FATAL_FAILURE(Start(0, 1));  // reads the files again
-  ASSERT_TRUE(Until([&] { return members_[0] == nullptr; })) << "the difference is found";
-  ASSERT_NO_FATAL_FAILURE(Start(0, 1));
+  ASSERT_TRUE(Until([&] { return closings(0) == 1; })) << "the difference is found";
   EXPECT_TRUE(members_[0]->store().was_rebuilt());
   ASSERT_TRUE(Until([&] { return Leads(0) && processes_[0]->scrub_stats().rounds > 2; }));
   std::string entry;

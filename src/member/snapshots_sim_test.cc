@@ -31,6 +31,7 @@ class SnapshotTrio : private TrioBase {
           for (const log::Field& field : fields) lines.back() += " " + field.value;
         },
         log::Level::kInfo);
+    on_closing_ = [this](size_t i) { reopened.push_back(i); };
     for (size_t i = 0; i < kMembers; ++i) Begin(i);
   }
   ~SnapshotTrio() { End(); }
@@ -57,10 +58,10 @@ class SnapshotTrio : private TrioBase {
                          env::FileSystem& files,
                          const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
         if (no_room_[i]) return Status(StatusCode::kResourceExhausted, "no space is left");
-        if (folder == kFetched) hosts_[i]->process()->Spend(check_takes);
+        if (folder == kFetched && reopened.empty()) hosts_[i]->process()->Spend(check_takes);
         return SimFilesKind().open(files, folder);
       };
-      o.restart = [this, i] { reopened.push_back(i); };
+      o.restart = [] { ADD_FAILURE() << "only the group should close"; };
     });
     world_.RunFor(env::Duration(0));
     EXPECT_TRUE(opened_[i].ok()) << opened_[i];
@@ -410,13 +411,13 @@ TEST(SnapshotsSimTest, AMemberWithMostOfTheStateGetsAnIncrement) {
   ASSERT_NO_FATAL_FAILURE(trio.ExpectLevelInTheNextLife(2));
 }
 
-// The log begins after the new files only once the restarted member has opened them. Here they are
+// The log begins after the new files only once the group has opened them. Here they are
 // lost before that.
 TEST(SnapshotsSimTest, AFetchedStateThatIsLostBeforeTheLogKnowsOfItIsFetchedAgain) {
   SnapshotTrio trio;
   ASSERT_NO_FATAL_FAILURE(trio.LeaveBehind());
   trio.Heal();
-  ASSERT_TRUE(trio.Reopened());
+  ASSERT_TRUE(trio.Until([&] { return trio.Logged("a snapshot is put in use"); }));
   trio.Kill(2);
   ASSERT_TRUE(trio.LoseFilesOfSet(2, 2));
   trio.reopened.clear();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/member/group_member.h"
 #include "src/placement/planner.h"
@@ -41,6 +42,16 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
     if (map_.map().all().size() >= kMaxStores && map_.map().Find(store.name) == nullptr) {
       return Status(StatusCode::kResourceExhausted,
                     "a cluster can have at most " + std::to_string(kMaxStores) + " named stores");
+    }
+    GroupMember& group = *map_.first();
+    for (const NodeId id : store.where.members) {
+      // Its copy would plead, and a new group may have no majority without it.
+      if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
+          !group.versions().Of(id)) {
+        return Status(
+            StatusCode::kUnavailable,
+            "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
+      }
     }
     const placement::Placement first = Place(store.where, {});
     return MapCommand(placement::Create{store.name, store.kind, first, CopiesOf(store.where, first),

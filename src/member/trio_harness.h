@@ -81,6 +81,7 @@ class TrioBase {
       if (!host.ok()) return;
       processes_[i] = std::move(*host);
       followers_[i].first = &members_[i];
+      followers_[i].tell = [this, i] { on_closing_(i); };
       processes_[i]->AddObserver(&followers_[i]);
     });
   }
@@ -146,6 +147,8 @@ class TrioBase {
   std::array<GroupMember*, kMembers> members_ = {};        // their first groups
   std::array<Status, kMembers> opened_;
 
+  // Runs when a member's first group closes, right before it opens again.
+  std::function<void(size_t)> on_closing_ = [](size_t) {};
   // How often a member's first group has closed in a living process.
   int closings(size_t i) const { return followers_[i].closings; }
 
@@ -158,8 +161,10 @@ class TrioBase {
       if (group.id() != kFirstGroup) return;
       *first = nullptr;
       ++closings;
+      tell();
     }
     GroupMember** first = nullptr;
+    std::function<void()> tell;
     int closings = 0;
   };
   std::array<Follower, kMembers> followers_;

@@ -237,7 +237,6 @@ Status ServerImpl::OpenMember() {
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
-  options.reopens_first_group = true;
   files_ = options.files;
   options.removed = [this] { OnRemoved(); };
   options.note_log = [this](uint64_t log_id) { return dir_->NoteLog(log_id); };

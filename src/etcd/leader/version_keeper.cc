@@ -1,5 +1,6 @@
 #include "src/etcd/leader/version_keeper.h"
 
+#include <utility>
 #include <vector>
 
 #include "src/base/log.h"
@@ -16,13 +17,14 @@ constexpr int kPatienceInIntervals = 5;
 
 VersionKeeper::VersionKeeper(env::Executor& executor, replica::Replica& replica,
                              const version::Versions& versions, const membership::Cluster& cluster,
-                             NodeId self, env::Duration interval)
+                             NodeId self, env::Duration interval, std::function<bool()> ready)
     : executor_(executor),
       replica_(replica),
       versions_(versions),
       cluster_(cluster),
       self_(self),
-      interval_(interval) {
+      interval_(interval),
+      ready_(std::move(ready)) {
   Wait();
 }
 
@@ -54,7 +56,7 @@ std::string VersionKeeper::NextCommand() const {
   std::string command;
   // A member that is not in the list yet cannot publish anything.
   if (versions_.Of(self_) != versions_.speaks()) {
-    if (cluster_.Find(self_).has_value()) {
+    if (cluster_.Find(self_).has_value() && ready_()) {
       EncodeCommand(CommandKind::kMemberVersion,
                     version::EncodePublished({self_, versions_.speaks()}), &command);
     }

@@ -4,6 +4,7 @@
 // Use on the executor's thread only.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "src/base/status.h"
@@ -19,9 +20,11 @@ class VersionKeeper {
  public:
   // Checks every `interval` whether there is something to do. All arguments must outlive the
   // keeper. After its destruction, the loop must not run completions of the replica any more.
+  //
+  // A member that has published its versions may be given new stores. So the keeper waits until the member is `ready` to begin one without a plea.
   VersionKeeper(env::Executor& executor, replica::Replica& replica,
                 const version::Versions& versions, const membership::Cluster& cluster, NodeId self,
-                env::Duration interval);
+                env::Duration interval, std::function<bool()> ready);
   ~VersionKeeper();
   VersionKeeper(const VersionKeeper&) = delete;
   VersionKeeper& operator=(const VersionKeeper&) = delete;
@@ -38,6 +41,7 @@ class VersionKeeper {
   const membership::Cluster& cluster_;
   const NodeId self_;
   const env::Duration interval_;
+  const std::function<bool()> ready_;
   bool under_way_ = false;
   env::TimerId timer_;
 };
