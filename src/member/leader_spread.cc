@@ -53,7 +53,11 @@ void LeaderSpread::Report(size_t leads) {
   for (const NodeId peer : peers) SendNumbers(sender_, peer, kLeadsFrame, {leads});
 }
 
-void LeaderSpread::Give(const std::vector<GroupMember*>& led) {
+void LeaderSpread::Give(std::vector<GroupMember*> led) {
+  // Clients notice a hand-over, so the stores that have had the fewest leaders go first.
+  std::ranges::sort(led, {}, [](GroupMember* group) {
+    return std::pair(group->replica().term().value, group->id().value);
+  });
   const auto rest = [this](int timeouts) {
     rest_until_ = host_.env.executor.Now() + timeouts * settings_.election_timeout;
   };

@@ -31,7 +31,7 @@ class LeaderSpread {
  private:
   std::vector<GroupMember*> Led() const;
   void Report(size_t leads);
-  void Give(const std::vector<GroupMember*>& led);
+  void Give(std::vector<GroupMember*> led);
 
   const HostParts& host_;
   LocalGroups& groups_;

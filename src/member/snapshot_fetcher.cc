@@ -160,8 +160,8 @@ void SnapshotFetcher::PutInUse() {
         {{"error", s}});
     return;
   }
-  log::Warn("a snapshot is put in use; the member is opened anew",
-            {{"index", last.index}, {"term", last.term}});
+  log::Warn("a snapshot is put in use; the store is opened anew",
+            {{"group", member_.group.value}, {"index", last.index}, {"term", last.term}});
   SetTimer(env::Duration(0), [this] { member_.reopen(); });
 }
 
