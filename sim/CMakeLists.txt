@@ -8,8 +8,10 @@ cairn_library(sim
     member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
   DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_front_end cairn_proto fmt::fmt)
 
+add_subdirectory(zookeeper)
+
 add_executable(cairn-sim main.cc)
-target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_flags CLI11::CLI11)
+target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_sim_zookeeper cairn_flags CLI11::CLI11)
 
 cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
 

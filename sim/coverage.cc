@@ -10,6 +10,11 @@ size_t Of(const RunResult& result, Fault fault) {
 }  // namespace
 
 void Coverage::Add(const RunResult& result) {
+  if (!result.zookeeper.empty()) {
+    ++runs_with_zookeeper_;
+    for (const auto& [name, count] : result.zookeeper) zookeeper_[name] += count;
+    return;
+  }
   if (result.with_users) {
     ++runs_with_users_;
     access_ += result.access;
@@ -65,6 +70,9 @@ std::vector<std::string> Coverage::Missing() const {
     need(access_.wrong_passwords, "no password was ever wrong");
     need(access_.events, "no watch ever showed an event");
     need(access_.ended_watches, "no watch ever ended with its permission");
+  }
+  if (runs_with_zookeeper_ >= kRunsForZooKeeper) {
+    for (const auto& [name, count] : zookeeper_) need(count, "there were no " + std::string(name));
   }
   return missing;
 }

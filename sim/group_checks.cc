@@ -134,8 +134,11 @@ std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& 
         configurations_.OnEntry(e.id(), change->conf);
         confs_.try_emplace(e.id(), change->conf);
       }
-      if (e.type == raft::EntryType::kNormal && replica::ReadTag(e.data.view()).has_value())
-        commands_.try_emplace(e.id(), replica::CommandOf(e.data.view()));
+      if (e.type == raft::EntryType::kNormal && replica::ReadTag(e.data.view()).has_value()) {
+        const auto [command, is_new] =
+            commands_.try_emplace(e.id(), replica::CommandOf(e.data.view()));
+        if (is_new && command_observer_) command_observer_(command->second);
+      }
       const LogEntry seen{e.id(), Checksum(e.data.view(), static_cast<uint64_t>(e.type))};
       if (e.index.value > copy.log.size()) {
         changed(e.index);

@@ -42,6 +42,10 @@ class GroupChecks {
   void OnSent(size_t i, const raft::Message& m);
   void Observe(size_t i, env::sim::Process& process);
 
+  // Gets each command when its entry is first seen in any log. May be null.
+  using CommandObserver = std::function<void(std::string_view command)>;
+  void SetCommandObserver(CommandObserver observer) { command_observer_ = std::move(observer); }
+
   // Null unless the copy is open.
   member::GroupMember* member(size_t i) const { return copies_[i].member; }
   // How often it has been opened.
@@ -105,6 +109,7 @@ class GroupChecks {
   ReplicaHashes hashes_{violations_};
   Configurations configurations_;
   std::vector<Copy> copies_;
+  CommandObserver command_observer_;
   // Of all entries seen in any log.
   std::map<raft::EntryId, std::string> commands_;
   std::map<raft::EntryId, raft::ConfState> confs_;

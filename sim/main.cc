@@ -14,6 +14,7 @@
 
 #include "sim/coverage.h"
 #include "sim/run.h"
+#include "sim/zookeeper/run.h"
 #include "src/base/mutation.h"
 #include "src/base/mutation_list.h"
 
@@ -42,23 +43,26 @@ struct Arguments {
   uint64_t twice_every = 0;
   bool stop = false;  // at the first failed seed
   Overrides overrides;
-  std::string extra;  // what a replay needs besides the seed and --users
+  std::string extra;  // what a replay needs besides the seed and the kind of run
 };
 
 // Returns 0 if all checks passed.
 int RunSeed(uint64_t seed, const Arguments& arguments, Coverage* coverage) {
-  const std::string replay =
-      fmt::format("./x sim --seed {}{}{}", seed, arguments.overrides.with_users ? " --users" : "",
-                  arguments.extra);
+  const std::string replay = fmt::format("./x sim --seed {}{}{}", seed,
+                                         arguments.overrides.with_users       ? " --users"
+                                         : arguments.overrides.with_zookeeper ? " --zookeeper"
+                                                                              : "",
+                                         arguments.extra);
   replay.copy(replay_line, sizeof replay_line - 1);
   replay_line[std::min(replay.size(), sizeof replay_line - 1)] = '\0';
   const RunOptions options = DrawOptions(seed, arguments.overrides);
   if (!arguments.quiet) fmt::print("seed {}: {}\n", seed, options.ToString());
   std::fflush(stdout);
-  RunResult result = Run(options, arguments.verbose);
+  const auto run = options.with_zookeeper ? RunZooKeeper : Run;
+  RunResult result = run(options, arguments.verbose);
   coverage->Add(result);
   if (arguments.twice_every > 0 && seed % arguments.twice_every == 0) {
-    const RunResult again = Run(options, false);
+    const RunResult again = run(options, false);
     if (again.hash != result.hash)
       result.violations.push_back({"determinism", "the same seed gave a different run"});
   }
@@ -111,6 +115,9 @@ void AddOptions(CLI::App& app, Arguments& to) {
   app.add_option("--only", to.only, "inject only this kind of fault");
   app.add_flag("--users", to.overrides.with_users,
                "whole servers with users, changing permissions and expiring tokens");
+  app.add_flag("--zookeeper", to.overrides.with_zookeeper,
+               "ZooKeeper's clients, with sessions, watches and recipes")
+      ->excludes("--users");
   app.add_option("--twice-every", to.twice_every,
                  "run every Nth seed twice and compare the hashes");
   app.add_option("--mutation", to.mutation,

@@ -117,6 +117,11 @@ struct RunOptions {
   env::Duration token_life = env::seconds(300);
   env::Duration change_gap_max = env::milliseconds(100);  // between two changes of permissions
 
+  // The clients speak ZooKeeper's protocol (zookeeper/run.h).
+  bool with_zookeeper = false;
+  bool linearizable_reads = true;
+  env::Duration session_timeout = env::seconds(4);
+
   // The limit for how many millionths a clock may run faster or slower. With it, no two clocks
   // differ by more than the leases' allowed drift.
   int64_t clock_drift_ppm_max() const;
@@ -126,6 +131,7 @@ struct RunOptions {
 
 struct Overrides {
   bool with_users = false;
+  bool with_zookeeper = false;
   std::optional<size_t> members;
   std::optional<size_t> clients;
   std::optional<env::Duration> safety_phase;

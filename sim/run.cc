@@ -233,21 +233,13 @@ void PrintLog(const env::sim::World& world) {
       log::Level::kDebug);
 }
 
-template <class AnyRun>
-RunResult RunWithLog(const RunOptions& options, bool log) {
-  AnyRun simulation(options);
-  if (log) {
-    PrintLog(simulation.world());
-  } else {
-    log::SetSink([](log::Level, std::string_view, std::span<const log::Field>) {},
-                 log::Level::kError);
-  }
-  RunResult result = simulation.Go();
-  log::SetSink(nullptr, log::Level::kWarn);
-  return result;
-}
-
 }  // namespace
+
+void SetLogOfRun(const env::sim::World& world, bool log) {
+  if (log) return PrintLog(world);
+  log::SetSink([](log::Level, std::string_view, std::span<const log::Field>) {},
+               log::Level::kError);
+}
 
 RunResult ResultOf(const env::sim::World& world, Cluster& cluster, const Nemesis& nemesis,
                    const Violations& violations) {

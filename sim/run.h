@@ -10,6 +10,8 @@
 #include "sim/checkers/violations.h"
 #include "sim/leadership_trial.h"
 #include "sim/options.h"
+#include "sim/zookeeper/counts.h"
+#include "src/base/log.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::sim {
@@ -39,9 +41,10 @@ struct RunResult {
   TrialOutcome trial;
   StoreCounts stores;
   bool with_users = false;
-  AccessCounts access;  // in a run with users
-  std::string summary;  // one line about what happened
-  std::string members;  // their final state, if something went wrong
+  AccessCounts access;   // in a run with users
+  zk::Counts zookeeper;  // empty unless the run has such clients
+  std::string summary;   // one line about what happened
+  std::string members;   // their final state, if something went wrong
 };
 
 // What all kinds of runs report at their end. Call this after the last check.
@@ -50,5 +53,16 @@ RunResult ResultOf(const env::sim::World& world, Cluster& cluster, const Nemesis
 
 // `log`: also prints the members' log lines to stderr, with the virtual time and the member.
 RunResult Run(const RunOptions& options, bool log);
+
+// For the kinds of run.
+void SetLogOfRun(const env::sim::World& world, bool log);
+template <class AnyRun>
+RunResult RunWithLog(const RunOptions& options, bool log) {
+  AnyRun simulation(options);
+  SetLogOfRun(simulation.world(), log);
+  RunResult result = simulation.Go();
+  log::SetSink(nullptr, log::Level::kWarn);
+  return result;
+}
 
 }  // namespace cairn::sim

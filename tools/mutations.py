@@ -135,6 +135,8 @@ class Search:
         command = [args.binary, "--mutation", self.name, "--seeds", f"{first}..{last}", "--quiet", "--stop"]
         if self.name in WITH_USERS:
             command.append("--users")
+        if self.name.startswith("zk-"):
+            command.append("--zookeeper")
         done = subprocess.run(command, capture_output=True, text=True, errors="replace")
         if done.returncode == 0:
             return None

@@ -1,0 +1,11 @@
+cairn_library(sim_zookeeper_checkers
+  SOURCES check_answers.cc check_events.cc check_recipes.cc check_sessions.cc dialogue.cc model.cc replay.cc
+  DEPS cairn_sim_checkers cairn_zookeeper_machine absl::strings fmt::fmt)
+cairn_test(sim_zookeeper_test SOURCES checkers_test.cc DEPS cairn_sim_zookeeper_checkers cairn_zookeeper_client)
+
+cairn_library(sim_zookeeper
+  SOURCES clients.cc explorers.cc program.cc recipes.cc run.cc tap.cc
+  DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_front_end)
+
+add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 10)
+set_tests_properties(sim_zookeeper_seeds PROPERTIES TIMEOUT 600 LABELS sim)

@@ -1,0 +1,172 @@
+#include "sim/zookeeper/run.h"
+
+#include "sim/cluster.h"
+#include "sim/nemesis.h"
+#include "sim/zookeeper/checkers.h"
+#include "sim/zookeeper/clients.h"
+#include "src/server/zookeeper_front_end.h"
+
+namespace cairn::sim {
+namespace zk {
+namespace {
+
+class ZooKeeperRun {
+ public:
+  explicit ZooKeeperRun(const RunOptions& options)
+      : options_(options), world_(options.seed, options.world) {
+    cluster_.SetExtension(
+        {.adjust = [](size_t, member::MemberOptions& member) { server::AddZooKeeperKind(member); },
+         .attach = std::bind_front(&ZooKeeperRun::Serve, this)});
+  }
+
+  const env::sim::World& world() const { return world_; }
+
+  RunResult Go() {
+    if (Start() && FaultsPhase() && ProgressPhase()) CheckSeparation();
+    clients_.KillAll();
+    if (group_ != kFirstGroup) CheckHistory();
+    RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
+    result.zookeeper = counts_;
+    result.summary =
+        fmt::format("{} s, {} events", result.virtual_time / env::seconds(1), result.events);
+    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
+    result.summary += "; " + nemesis_.Summary();
+    return result;
+  }
+
+ private:
+  struct Served {
+    Tap tap;
+    std::unique_ptr<server::ZooKeeperFrontEnd> front_end{};
+  };
+
+  std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
+    server::ZooKeeperFrontEndOptions settings{.self = cluster_.id(i), .listen = {AddressOf(i)}};
+    settings.options.min_session_timeout = options_.session_timeout;
+    settings.options.linearizable_reads = options_.linearizable_reads;
+    settings.options.sweep_interval = env::milliseconds(300);
+    auto served = std::make_shared<Served>(Served{{process, transcripts_}});
+    auto made = server::ZooKeeperFrontEnd::Make({process, process.env().files, served->tap}, host,
+                                                settings);
+    if (process.alive()) served->front_end = *std::move(made);
+    return served;
+  }
+
+  bool Until(env::Duration bound, absl::FunctionRef<bool()> done) {
+    const auto over = [&] { return !violations_.empty() || done(); };
+    return world_.RunUntil(world_.now() + bound, over) && violations_.empty();
+  }
+  // Returns false.
+  bool Stalls(const std::string& what) {
+    if (violations_.empty()) violations_.Report("liveness", what);
+    return false;
+  }
+  env::Duration Patience() const {
+    return 10 * options_.session_timeout + 40 * options_.election + env::seconds(20);
+  }
+
+  bool AllCopies(absl::FunctionRef<bool(member::GroupMember&)> holds) {
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = cluster_.member(i, group_);
+      if (copy == nullptr || !holds(*copy)) return false;
+    }
+    return true;
+  }
+
+  bool Start() {
+    for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+    const auto made = [this] {
+      if (cluster_.member(0) != nullptr) group_ = cluster_.process(0)->OpenGroups().back()->id();
+      return group_ != kFirstGroup && AllCopies(&member::GroupMember::serves);
+    };
+    return Until(Patience(), made) || Stalls("the store is not made");
+  }
+
+  bool FaultsPhase() {
+    if (options_.AnyFault()) {
+      cluster_.checks(group_).SetCommandObserver(std::bind_front(&ZooKeeperRun::OnCommand, this));
+    }
+    clients_.StartWithFaults();
+    nemesis_.Start();
+    Until(options_.safety_phase, [] { return false; });
+    cluster_.checks(group_).SetCommandObserver(nullptr);
+    return violations_.empty();
+  }
+
+  // The end of a session has reached a log. Its leader dies before, while or after it is applied.
+  void OnCommand(std::string_view command) {
+    if (!EndsSession(command) || !world_.random().Chance(0.3)) return;
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = cluster_.member(i, group_);
+      env::sim::Process* process = cluster_.host(i).process();
+      if (process == nullptr || copy == nullptr ||
+          copy->replica().status().role != raft::Role::kLeader)
+        continue;
+      process->CrashAtTask(world_.random().Between(1, 20), env::sim::CrashKind::kPower);
+      ++counts_["dying leaders"];
+    }
+  }
+
+  bool ProgressPhase() {
+    nemesis_.Heal();
+    clients_.Heal();
+    const auto working = [this] { return clients_.Stuck().empty(); };
+    if (!Until(Patience(), working)) return Stalls(clients_.Stuck() + " makes no progress");
+    if (!Until(Patience(), [this] { return AllCopies(&member::GroupMember::serves); })) {
+      return Stalls("a copy of the store does not serve");
+    }
+    clients_.KillAll();
+    const auto ended = [this] {
+      return AllCopies([](auto& copy) { return copy.lessor().count() == 0; });
+    };
+    // Leases are whole seconds, and the leader may still change.
+    if (!Until(2 * options_.session_timeout + 4 * options_.election + env::seconds(3), ended)) {
+      return Stalls("an abandoned session does not end");
+    }
+    clients_.StartSurveyors();
+    return Until(Patience(), working) || Stalls(clients_.Stuck() + " cannot read the tree");
+  }
+
+  void CheckSeparation() {
+    if (cluster_.revision() != 1) violations_.Report("separation", "etcd's keys have changed");
+  }
+
+  void CheckHistory() {
+    Replay replay(counts_, violations_);
+    for (const Committed& entry : cluster_.CommittedCommands(group_)) replay.Apply(entry);
+    const std::vector<Dialogue> dialogues = Decode(transcripts_, violations_);
+    for (const Dialogue& dialogue : dialogues) {
+      CheckSession(dialogue, replay, violations_);
+      CheckAnswers(dialogue, replay, violations_);
+      CheckEvents(dialogue, replay.model(), violations_);
+      counts_["requests"] += dialogue.exchanges.size();
+      counts_["watch events"] += dialogue.events.size();
+    }
+    CheckFreshness(dialogues, options_.linearizable_reads, violations_);
+    const Ledger& ledger = clients_.ledger();
+    CheckRecipes(ledger, dialogues, replay.model(), violations_);
+    counts_["locks"] = std::ranges::count(ledger.holds, kLock, &Ledger::Hold::what);
+    counts_["elections"] = std::ranges::count(ledger.holds, kElection, &Ledger::Hold::what);
+    counts_["passed barriers"] = ledger.passages.size();
+    counts_["taken items"] = ledger.taken.size();
+  }
+
+  const RunOptions& options_;
+  Counts counts_{{"dying leaders", 0}};
+  Violations violations_;
+  std::deque<Transcript> transcripts_;
+  env::sim::World world_;
+  Cluster cluster_{world_, options_, violations_};
+  Nemesis nemesis_{world_, cluster_, options_};
+  Clients clients_{world_, options_};
+  GroupId group_ = kFirstGroup;  // that of the store, once it is made
+};
+
+}  // namespace
+}  // namespace zk
+
+RunResult RunZooKeeper(const RunOptions& options, bool log) {
+  return RunWithLog<zk::ZooKeeperRun>(options, log);
+}
+
+}  // namespace cairn::sim

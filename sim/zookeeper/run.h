@@ -1,0 +1,11 @@
+// One simulated run with ZooKeeper's clients (docs/zookeeper-simulation.md).
+#pragma once
+
+#include "sim/run.h"
+
+namespace cairn::sim {
+
+// Like Run.
+RunResult RunZooKeeper(const RunOptions& options, bool log);
+
+}  // namespace cairn::sim
