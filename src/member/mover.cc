@@ -102,7 +102,10 @@ void Mover::Lead(const raft::NodeStatus& status) {
 
 bool Mover::IsUpToDate(const raft::NodeStatus& status, NodeId id) const {
   const auto peer = std::ranges::find(status.peers, id, &raft::PeerStatus::id);
-  return peer != status.peers.end() && peer->recent_active && peer->caught_up && host_.Reaches(id);
+  if (peer == status.peers.end() || !host_.Reaches(id)) return false;
+  // The leader may remember a member that has just come back as caught up, with its deleted copy.
+  const bool heard = !Among(status.conf.learners, id) || peer->match >= status.conf_index;
+  return heard && peer->recent_active && peer->caught_up;
 }
 
 std::optional<ConfChange> Mover::NextChange(const raft::NodeStatus& status) const {

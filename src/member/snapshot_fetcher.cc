@@ -162,7 +162,7 @@ void SnapshotFetcher::PutInUse() {
   }
   log::Warn("a snapshot is put in use; the store is opened anew",
             {{"group", member_.group.value}, {"index", last.index}, {"term", last.term}});
-  SetTimer(env::Duration(0), [this] { member_.reopen(); });
+  member_.reopen();
 }
 
 // ---- Failing ----

@@ -24,7 +24,7 @@ struct SnapshotMember {
   raft::ConfState first_conf;  // of the group, before any change
   SnapshotLink& link;
   env::Worker& worker;
-  // The files in use have changed under the group: it must be opened again.
+  // The files in use have changed under the group: it closes in a later turn, and opens again.
   std::function<void()> reopen;
   // A copy of the files in use is damaged, so the files themselves may be, too.
   std::function<void()> check_store;
