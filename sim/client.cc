@@ -70,6 +70,7 @@ void Clients::Think(Client& client) {
 
 void Clients::Next(Client& client) {
   if (stopped_) return;
+  if (resting_ && client.lease == 0) return Think(client);
   if (random_.Chance(0.1)) client.member = cluster_.AnyMember(random_, group_);
   const size_t number = Invoke(client.lease == 0 ? Draw(client) : KeepAlive(client));
   Ask(client, number, [this, &client] { Think(client); });

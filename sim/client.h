@@ -26,6 +26,8 @@ class Clients {
   void Start();
   // Sends no new requests.
   void Stop() { stopped_ = true; }
+  // While this is on, only leases are kept alive.
+  void SetResting(bool on) { resting_ = on; }
   bool Idle() const { return busy_ == 0; }
   // Reads every key at every member, one after another. Returns false if a read did not succeed by
   // `deadline`.
@@ -102,6 +104,7 @@ class Clients {
   size_t busy_ = 0;  // the number of clients that wait for an answer
   uint64_t last_request_ = 0;
   bool stopped_ = false;
+  bool resting_ = false;
 };
 
 }  // namespace cairn::sim

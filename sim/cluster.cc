@@ -222,6 +222,9 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   };
   o.adjust = [](const placement::StoreRecord&, member::GroupOptions& named) {
     named.replica.flush_entries = 16;  // they get few entries, and should need snapshots too
+    // The limit counts the first group's writes too. With less, no fetch would end in time.
+    named.replica.max_log_behind_bytes = 4 << 20;
+    named.replica.least_log_behind_bytes = 0;
     named.replica.least_cut_entries = std::min<uint64_t>(named.replica.least_cut_entries, 4);
   };
   if (extension_.adjust) extension_.adjust(i, o);
@@ -425,6 +428,7 @@ void Cluster::OnClosing(size_t i, member::GroupMember& group) {
   GroupChecks& closing = checks(group.id());
   const placement::StoreRecord* store = node.process->stores().Find(group.id());
   if (store != nullptr && !store->HasCopyOn(node.id)) closing.OnMovedAway(i);
+  closing.CheckWritesEnded(i);
   closing.OnClosed(i);
   std::erase(node.open, &closing);
   if (group.id() == kFirstGroup) node.member = nullptr;
@@ -440,7 +444,9 @@ void Cluster::MaybeReopen(size_t i) {
   if ((reopening.busy && !busy) || reopening.after-- > 0) return;
   host(i).process()->Post([this, i, id = reopening.group] {
     // After a failed sync, only a restart finds out what the disk holds.
-    if (!Stopped(i)) process(i)->Reopen(id);
+    if (Stopped(i)) return;
+    checks(id).OnReopening(i);
+    process(i)->Reopen(id);
   });
   nodes_[i]->reopening.reset();
 }
@@ -504,11 +510,11 @@ std::optional<size_t> Cluster::Leader() {
   Term highest;
   for (size_t i = 0; i < size(); ++i) {
     if (member(i) == nullptr || !member(i)->replica().health().ok()) continue;
-    const raft::NodeStatus status = member(i)->replica().status();
-    if (status.term < highest) continue;
-    if (status.term > highest) leader.reset();
-    highest = status.term;
-    if (status.role == raft::Role::kLeader) leader = i;
+    const Term term = member(i)->replica().term();
+    if (term < highest) continue;
+    if (term > highest) leader.reset();
+    highest = term;
+    if (member(i)->replica().leader() == id(i)) leader = i;
   }
   return leader;
 }
@@ -533,8 +539,8 @@ bool Cluster::NoSnapshots() {
 
 bool Cluster::NoLeases() {
   for (size_t i = 0; i < size(); ++i) {
-    if (!IsMember(i)) continue;
-    if (member(i) == nullptr || member(i)->lessor().count() > 0) return false;
+    const bool none = member(i) != nullptr && member(i)->lessor().count() == 0;
+    if (!none && IsMember(i)) return false;
   }
   return true;
 }

@@ -30,10 +30,24 @@ void GroupChecks::OnOpened(size_t i, member::GroupMember& member, wal::Wal& wal)
   copy.member = &member;
   copy.wal = &wal;
   copy.life += 1;
+  copy.syncs_needed = 0;
   copy.fresh = true;
   if (!member.replica().status().pleading) return;
   promises_.Forget(i);
   copy.doubtful = true;
+}
+
+void GroupChecks::OnReopening(size_t i) {
+  Copy& copy = copies_[i];
+  if (copy.member == nullptr || !copy.member->replica().stopped().ok()) return;
+  const LogIndex written = copy.wal->Recovered(copy.member->id()).log.last;
+  if (written <= copy.member->replica().status().stable_index) return;
+  copy.syncs_needed = copy.wal->stats().syncs + 1;
+}
+
+void GroupChecks::CheckWritesEnded(size_t i) {
+  if (copies_[i].wal->stats().syncs >= copies_[i].syncs_needed) return;
+  violations_.Report("copies", "member " + std::to_string(i) + " closes before its log is durable");
 }
 
 void GroupChecks::OnClosed(size_t i) {
@@ -42,6 +56,7 @@ void GroupChecks::OnClosed(size_t i) {
     violations_.Report("comparison", "member " + std::to_string(i) +
                                          " has another state than a majority of the members");
   }
+  if (copy.member != nullptr) CheckVersions(i);
   copy.member = nullptr;
   copy.lost.clear();
 }
@@ -161,17 +176,19 @@ std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& 
 void GroupChecks::Observe(size_t i, env::sim::Process& process) {
   Copy& copy = copies_[i];
   if (copy.member == nullptr) return;
-  CheckVersions(i);
   copy.lost = copy.member->lost_entries();
   copy.has_lost = (copy.has_lost && !copy.fresh) || !copy.lost.empty();
   const raft::NodeStatus status = copy.member->replica().status();
   const uint64_t records = copy.wal->stats().records;
-  const bool same = !copy.fresh && records == copy.records && status.term == copy.status.term &&
+  // Records of other groups change nothing in a log that is all committed.
+  const bool written = records != copy.records && status.commit_index < status.last_index;
+  const bool same = !copy.fresh && !written && status.term == copy.status.term &&
                     status.role == copy.status.role && status.pleading == copy.status.pleading &&
                     status.stable_index == copy.status.stable_index &&
                     status.commit_index == copy.status.commit_index &&
                     status.applied_index == copy.status.applied_index;
   if (same) return;
+  CheckVersions(i);
   process.SetInspecting(true);
   const std::optional<LogIndex> changed_from = Mirror(copy, status);
   process.SetInspecting(false);

@@ -34,6 +34,9 @@ class GroupChecks {
   GroupChecks& operator=(const GroupChecks&) = delete;
 
   void OnOpened(size_t i, member::GroupMember& member, wal::Wal& wal);
+  // The copy is told to close. When it does, the writes that are under way now must be durable.
+  void OnReopening(size_t i);
+  void CheckWritesEnded(size_t i);
   // Also when its process has died.
   void OnClosed(size_t i);
   // The member is about to delete its copy, although the store goes on.
@@ -81,6 +84,7 @@ class GroupChecks {
     raft::NodeStatus status;
     uint64_t records = 0;
     LogIndex hashed;
+    uint64_t syncs_needed = 0;  // of the log, before it may close
   };
 
   size_t NumberOf(NodeId id) const;

@@ -128,6 +128,9 @@ class Simulation {
     nemesis_.Heal();
     const Duration bound = Bound();
     if (!Until(bound, [&] { return cluster_.Leader().has_value(); })) return Stuck("no leader");
+    clients_.SetResting(true);
+    if (cluster_.SpeakManyGroups() && !FinishStores()) return;
+    clients_.SetResting(false);
     clients_.ResetProgress();
     if (!Until(bound, [&] { return clients_.AllMadeProgress(2); }))
       return Stuck("a client got no answers");
@@ -138,7 +141,6 @@ class Simulation {
       violations_.Report("leadership", trial_.failure);
     clients_.Stop();
     if (!Until(bound, [&] { return clients_.Idle(); })) return Stuck("a request was not answered");
-    if (cluster_.SpeakManyGroups() && !FinishStores()) return;
     // Nobody keeps leases alive any more, but a new leader may have restarted their time.
     if (!Until(bound + seconds(kLongestTtl), [&] { return cluster_.NoLeases(); }))
       return Stuck("a lease did not end");

@@ -17,7 +17,9 @@ Stores::Stores(env::sim::World& world, Cluster& cluster, const RunOptions& optio
 
 void Stores::Start() {
   on_ = true;
-  Strike();
+  // Stores make a run dearer, so most runs have them only for the last third of the faults.
+  const env::Duration wait = options_.safety_phase * (random_.Chance(0.2) ? 0 : 2) / 3;
+  world_.After(wait, [this] { Strike(); });
 }
 
 void Stores::Strike() {
@@ -30,7 +32,7 @@ void Stores::Strike() {
   const StoreRecord& store =
       std::next(all.begin(), static_cast<ptrdiff_t>(random_.Below(all.size())))->second;
   const uint64_t dice = random_.Below(100);
-  if (dice < 12) return all.size() == 1 && random_.Chance(0.6) ? Create() : Remove(store);
+  if (dice < 12) return all.size() == 1 && random_.Chance(0.4) ? Create() : Remove(store);
   if (dice < 20) return Reopen(kFirstGroup);
   if (dice < 40) return Reopen(store.group);
   if (!store.moving() || random_.Chance(0.3)) Move(store);
