@@ -191,7 +191,7 @@ class Import(unittest.TestCase):
         self.finish(1, "its import is finished", "--auth", SUPER)
 
     def test_a_source_without_recursive_watches(self):
-        self.start_cairn()
+        self.start_cairn(f"--zookeeper-super-digest={SUPER_DIGEST}")
         with Relay(self.port, old=True) as relay, session(self.target) as cairn:
             with self.follow(relay.address) as follower:
                 follower.wait_for_line("no recursive watches")

@@ -166,22 +166,38 @@ TEST_F(Nodes, AnImportKeepsStatsAndShutsOthersOut) {
   const Stat parent{11, 12, 13, 14, 5, -3, 2, 0, 1, 1, 19},
       child{19, 19, 1, 1, 0, 0, 0, 0, 0, 0, 19};
   const Call first{Op::kImportNode, Jute("/q", "x", Open(), parent)};
-  EXPECT_EQ(importer.Try(first), kNoAuth);
-  importer.Do({{Op::kImportBegin, Jute(zxid - 9)},
-               first,
-               {Op::kImportNode, Jute("/q/c", "", Acl{{kMayAll, "custom", "id"}}, child)}});
+  EXPECT_EQ(importer.Try(first), kNotReadOnly);
+  importer.Do(
+      {{Op::kImportBegin, Jute(zxid - 9)},
+       first,
+       {Op::kImportNode, Jute("/q/c", "", Acl{{kMayAll, "custom", "id"}, Open()[0]}, child)}});
   EXPECT_EQ(importer.StatOf("/q"), parent);
   EXPECT_EQ(importer.StatOf("/q/c"), child);
-  EXPECT_EQ(importer.Try({Op::kSetAcl, Jute("/zookeeper/config", Open(), -1)}), kBadArguments);
   EXPECT_EQ(other.Try(Create("/b")), kNotReadOnly);
-  EXPECT_EQ(other.Try({Op::kImportEnd, Jute(zxid)}), kNoAuth);
-  importer.Do({{Op::kImportEnd, Jute(zxid)}});
-  EXPECT_EQ(importer.Try(Get("/q/c")), kNoAuth);
+  EXPECT_EQ(other.Try({Op::kImportEnd, Jute(zxid)}), kNotReadOnly);
+  importer.Do({{Op::kImportEnd, Jute(zxid)}, {Op::kImportEnd, Jute(2 * zxid)}});
+  EXPECT_LT(FactsOf(0).zxid, 2 * zxid);
   EXPECT_EQ(other.Try({Op::kImportBegin, Jute(zxid)}), kNotEmpty);
   const Call next = Create("/q/", "", CreateMode::kPersistentSequential);
   EXPECT_EQ(other.Ask(next).text(), "/q/2147483647");
   EXPECT_EQ(other.Ask(next).text(), "/q/-2147483648");
   EXPECT_GT(other.StatOf("/q").pzxid, zxid);
+}
+
+TEST_F(Nodes, TakingAnImportOverGivesNoPermissions) {
+  RawClient &owner = Begin(), &other = Connect(1);
+  const Call begin{Op::kImportBegin, Jute(int64_t{1})};
+  const auto node = [](const char* path) {
+    const Acl acl{{kMayAll, "digest", "super:D/InIHSb7yEEbrWz8b9l71RjZJU="}};  // a plain user here
+    return Call{Op::kImportNode, Jute(path, "secret", acl, Stat())};
+  };
+  owner.Do({Digest("super:test"), begin, node("/a"), node("/a/b"), node("/a")});
+  other.Do({begin});
+  for (const Call& call : {Get("/a"), Children("/a"), Set("/a", ""), Delete("/a/b"), node("/a"),
+                           node("/a/c"), node("/zookeeper/config")}) {
+    EXPECT_EQ(other.Try(call), kNoAuth) << call.body;
+  }
+  EXPECT_EQ(owner.Try(node("/a")), kNotReadOnly);
 }
 
 TEST_F(Nodes, ReconfigChangesTheMembers) {

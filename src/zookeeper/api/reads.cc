@@ -101,7 +101,7 @@ ReadProgress Dispatch(const ReadContext& context, const Request& request, JuteRe
 }  // namespace
 
 bool ReadContext::Allows(std::string_view acl, int32_t permissions) const {
-  return Permits(acl, caller, permissions) || machine.importer() == session;
+  return Permits(acl, caller, permissions);
 }
 
 bool IsRead(Op op) {

@@ -29,11 +29,10 @@ bool IsWrite(Op op) {
   }
 }
 
-RequestsJob::RequestsJob(State& state, RequestsCommand& command, Terms terms)
+RequestsJob::RequestsJob(State& state, const RequestsCommand& command, Terms terms)
     : Job(state),
       command_(command),
       terms_(terms),
-      super_(command.caller.super),
       author_{command.caller, command.session, command.time_ms, command.ttl_nodes,
               command.enforce_quota},
       frames_(command.frames) {
@@ -65,7 +64,6 @@ void RequestsJob::BeginRequest() {
   xid_ = request.xid;
   body_ = JuteReader(request.body);
   result_.clear();
-  command_.caller.super = super_ || imports();
   state_.tree.BeginRequest();
   if (request.op == Op::kCloseSession) {
     stage_ = Stage::kClosing;
@@ -90,9 +88,7 @@ void RequestsJob::DoSingle(Op op) {
 }
 
 Error RequestsJob::Do(const Operation& operation) {
-  if (operation.op == Op::kImportNode && !imports()) return Error::kNoAuth;
-  // Its ACL guards the members of the cluster, and an importer passes all ACLs.
-  if (imports() && operation.path == kConfigPath) return Error::kBadArguments;
+  if (operation.op == Op::kImportNode && !imports()) return Error::kNotReadOnly;
   if (terms_.no_space && operation.op != Op::kDelete && operation.op != Op::kCheck) {
     return Error::kSystemError;
   }
@@ -148,10 +144,12 @@ Error RequestsJob::DoImportControl(Op op) {
   if (!body_.ok()) return Error::kMarshalling;
   if (zxid < 0 || zxid > kMaxImportedZxid) return Error::kBadArguments;
   if (!imports()) {
+    // A client repeats the end if its reply was lost.
+    if (op == Op::kImportEnd) return numbers.importer == 0 ? Error::kOk : Error::kNotReadOnly;
     const bool allowed = command_.only_super_imports
-                             ? super_
+                             ? command_.caller.super
                              : state_.tree.Allows(kRootPath, command_.caller, kMayAdminister);
-    if (op == Op::kImportEnd || !allowed) return Error::kNoAuth;
+    if (!allowed) return Error::kNoAuth;
     const bool in_use = numbers.importer == 0 && numbers.tree.nodes > std::ssize(kFirstPaths);
     if (in_use) return Error::kNotEmpty;
   }

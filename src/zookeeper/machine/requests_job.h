@@ -10,7 +10,7 @@
 
 namespace cairn::zookeeper {
 
-// Whether such a request belongs into a RequestsCommand.
+// Whether such a request belongs in a RequestsCommand.
 bool IsWrite(Op op);
 
 class RequestsJob final : public Job {
@@ -20,7 +20,7 @@ class RequestsJob final : public Job {
     bool no_space = false;  // the alarm stands
   };
   // `command` must outlive the job. Its connection must own the session.
-  RequestsJob(State& state, RequestsCommand& command, Terms terms);
+  RequestsJob(State& state, const RequestsCommand& command, Terms terms);
 
  private:
   enum class Stage : uint8_t { kNext, kMulti, kWriting, kClosing };
@@ -43,9 +43,8 @@ class RequestsJob final : public Job {
   void Answer(Error error);
   bool imports() const { return state_.numbers.importer == command_.session; }
 
-  RequestsCommand& command_;
+  const RequestsCommand& command_;
   const Terms terms_;
-  const bool super_;  // by its own right, not as an importer
   const Author author_;
   JuteReader frames_;
   Stage stage_ = Stage::kNext;

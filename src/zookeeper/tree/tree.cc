@@ -100,7 +100,7 @@ Error Tree::Do(const Operation& operation, const Author& author) {
     case Op::kCheck:
       return Open(operation, author, kMayRead);
     case Op::kImportNode:
-      return Import(operation);
+      return MayImport(operation.path, author.caller) ? Import(operation) : Error::kNoAuth;
     default:
       return Error::kUnimplemented;
   }
@@ -108,6 +108,12 @@ Error Tree::Do(const Operation& operation, const Author& author) {
 
 bool Tree::Allows(std::string_view path, const Caller& caller, int32_t permission) {
   return Permits(draft_.Load(path).acl(), caller, permission);
+}
+
+// An administrator of a node could give itself all other permissions.
+bool Tree::MayImport(std::string_view path, const Caller& caller) {
+  return draft_.Load(path).exists() ? Allows(path, caller, kMayAdminister)
+                                    : Allows(ParentOf(path), caller, kMayCreate);
 }
 
 bool Tree::Settle(std::string_view acl, const Caller& caller) {

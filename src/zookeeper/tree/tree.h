@@ -79,6 +79,7 @@ class Tree {
   Error Import(const Operation& operation);
   // Makes the operation's node the subject, and checks the permission and the version.
   Error Open(const Operation& operation, const Author& author, int32_t permission);
+  bool MayImport(std::string_view path, const Caller& caller);
   bool Settle(std::string_view acl, const Caller& caller);
   void Remove(Entry& entry, Entry& parent);
   void MarkWritten(Entry& entry, int64_t time_ms);
