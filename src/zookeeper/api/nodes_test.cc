@@ -35,6 +35,19 @@ TEST_F(Nodes, EachWriteOfABatchHasItsOwnZxid) {
   EXPECT_EQ(FactsOf(0).nodes, 9u);
 }
 
+TEST_F(Nodes, ABatchThatRewritesMuchTakesSeveralEntries) {
+  RawClient& c = Begin();
+  c.Do({Create("/a", std::string(500'000, 'x'))});
+  const int64_t before = store(0).revision();
+  std::vector<Call> calls(19, {Op::kSetAcl, Jute("/a", Open(), kAnyVersion)});
+  calls.back() = {Op::kCloseSession};
+  c.Send(calls);
+  ASSERT_TRUE(Until([&] { return store(0).revision() > before; }));
+  EXPECT_LT(store(0).revision() - before, std::ssize(calls));
+  for (size_t i = 0; i < calls.size(); ++i) EXPECT_EQ(c.Next().error, kOk);
+  EXPECT_EQ(Connect(1).StatOf("/a").aversion, 18);
+}
+
 TEST_F(Nodes, RefusalsChangeNothing) {
   RawClient& c = Begin();
   c.Do({Create("/a"), Create("/a/e", "", CreateMode::kEphemeral), Create("/\u00e4\u4e16")});

@@ -165,8 +165,10 @@ void Pipeline::OnWritten(const Result<std::string>& replies) {
   if (!replies.ok()) return connection_.Close();
   connection_.output().append(*replies);
   connection_.facts().last_zxid = service_.copy.machine.zxid();
-  connection_.Answered(writing_);
-  if (closing_) connection_.Finish();
+  size_t answered = 0;  // the others go into the next command
+  for (JuteReader r(*replies); !r.rest().empty(); r.String()) ++answered;
+  connection_.Answered(answered);
+  if (closing_ && answered == writing_) connection_.Finish();
 }
 
 // ---- Reads ----

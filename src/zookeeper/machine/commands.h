@@ -36,7 +36,8 @@ struct SessionCommand {
   int32_t timeout_ms = 0;
 };
 
-// Writes of one connection. The reply is the frames for its client.
+// Writes of one connection. The reply is the frames for its client. If it answers only the first
+// requests, the others have not been carried out.
 struct RequestsCommand {
   int64_t session = 0;
   uint64_t owner = 0;

@@ -10,6 +10,9 @@ namespace {
 
 // Leaves room for all later revisions.
 constexpr int64_t kMaxImportedZxid = int64_t{1} << 62;
+// A small request can rewrite a large node, and nothing is flushed within an entry. So no request
+// begins after this many bytes. It is part of the format.
+constexpr uint64_t kMaxWrittenBytes = 8 << 20;
 
 }  // namespace
 
@@ -56,7 +59,8 @@ bool RequestsJob::Step() {
       Answer(Error::kOk);
       return false;
   }
-  return stage_ != Stage::kNext || !frames_.rest().empty();
+  if (stage_ != Stage::kNext) return true;
+  return !frames_.rest().empty() && state_.tree.txn().totals().put_bytes < kMaxWrittenBytes;
 }
 
 void RequestsJob::BeginRequest() {
