@@ -1,10 +1,10 @@
 # Connections, sessions, reads and watches.
 cairn_library(zookeeper_api
-  SOURCES announcer.cc authentication.cc connection.cc front_end.cc inbox.cc long_reads.cc pipeline.cc reads.cc
-    reconfig.cc service.cc session.cc sweeper.cc watch_table.cc
+  SOURCES announcer.cc authentication.cc child_lists.cc connection.cc front_end.cc inbox.cc long_reads.cc
+    pipeline.cc reads.cc reconfig.cc service.cc session.cc sweeper.cc watch_table.cc
   DEPS cairn_zookeeper_machine cairn_frontend cairn_auth_credentials cairn_membership absl::btree)
 
 # These also cover the tree and the state machine.
 cairn_test(zookeeper_api_test
-  SOURCES nodes_test.cc session_test.cc watch_table_test.cc
+  SOURCES child_lists_test.cc nodes_test.cc session_test.cc watch_table_test.cc
   DEPS cairn_zookeeper_front_end cairn_env_sim cairn_proto)

@@ -32,28 +32,33 @@ class Walk {
 
 class Listing final : public LongRead {
  public:
-  Listing(mvcc::Store& store, const KeySpan& keys, int64_t revision, uint32_t count,
-          std::optional<Stat> stat)
-      : name_at_(keys.from.size()), stat_(stat) {
-    if (count == 0) return;
-    walk_.emplace(store,
-                  mvcc::RangeQuery{.keys = keys.range(), .revision = revision, .keys_only = true});
-  }
+  Listing(const ReadContext& context, const KeySpan& keys, int64_t revision,
+          ChildLists::Ticket ticket, std::optional<Stat> stat)
+      : lists_(context.children),
+        ticket_(std::move(ticket)),
+        name_at_(keys.from.size()),
+        stat_(stat),
+        walk_(context.machine.store(),
+              {.keys = keys.range(), .revision = revision, .keys_only = true}) {}
 
   bool Step(ReadAnswer& answer) override {
     JuteWriter w(&answer.body);
     if (!count_at_) count_at_ = w.Reserve();
     const auto add = [&](const mvcc::KeyValue& child) { w.String(child.key.substr(name_at_)); };
-    if (walk_ && walk_->Step(answer, add)) return true;
-    if (walk_) w.Fill(*count_at_, static_cast<size_t>(walk_->count()));
+    if (walk_.Step(answer, add)) return true;
+    if (!answer.failure.ok()) return false;
+    w.Fill(*count_at_, static_cast<size_t>(walk_.count()));
+    lists_.Fill(ticket_, std::string_view(answer.body).substr(*count_at_));
     if (stat_) Write(w, *stat_);
     return false;
   }
 
  private:
+  ChildLists& lists_;
+  const ChildLists::Ticket ticket_;
   const size_t name_at_;
   const std::optional<Stat> stat_;
-  std::optional<Walk> walk_;
+  Walk walk_;
   std::optional<size_t> count_at_;
 };
 
@@ -180,8 +185,8 @@ class ManyReads final : public ItemRead {
     } else if (op == Op::kGetData) {
       Write(w, node.ToStat());
     } else {
-      listing_ = std::make_unique<Listing>(context_.machine.store(), ChildKeys(path), revision_,
-                                           node.counters.children, std::nullopt);
+      listing_ = ListChildren(context_, path, revision_, node.counters.children, std::nullopt, w);
+      spent_ += answer.body.size() - begin;
     }
   }
 
@@ -244,8 +249,18 @@ std::string_view ReadPath(JuteReader& r) {
 }
 
 std::unique_ptr<LongRead> ListChildren(const ReadContext& context, std::string_view path,
-                                       uint32_t count, std::optional<Stat> stat) {
-  return std::make_unique<Listing>(context.machine.store(), ChildKeys(path), 0, count, stat);
+                                       int64_t revision, uint32_t count, std::optional<Stat> stat,
+                                       JuteWriter to) {
+  const bool newest = revision == context.machine.store().revision();
+  if (count == 0) {
+    to.Count(0);
+  } else if (!newest || !context.children.MaybeWrite(path, to)) {
+    ChildLists::Ticket ticket =
+        newest ? context.children.Expect(path, count) : ChildLists::Ticket();
+    return std::make_unique<Listing>(context, ChildKeys(path), revision, std::move(ticket), stat);
+  }
+  if (stat) Write(to, *stat);
+  return nullptr;
 }
 
 std::unique_ptr<LongRead> CountDescendants(const ReadContext& context, std::string_view path) {

@@ -12,9 +12,10 @@ namespace cairn::zookeeper {
 // Reads a path, as reads do: the empty one is the root.
 std::string_view ReadPath(JuteReader& r);
 
-// Writes the names, and then the Stat if there is one.
+// Writes the `count` names, and then the Stat if there is one. Null: all of that is in `to` already.
 std::unique_ptr<LongRead> ListChildren(const ReadContext& context, std::string_view path,
-                                       uint32_t count, std::optional<Stat> stat);
+                                       int64_t revision, uint32_t count, std::optional<Stat> stat,
+                                       JuteWriter to);
 std::unique_ptr<LongRead> CountDescendants(const ReadContext& context, std::string_view path);
 std::unique_ptr<LongRead> ListEphemerals(const ReadContext& context, std::string_view prefix);
 std::unique_ptr<LongRead> ReadMany(const ReadContext& context, const Request& request);

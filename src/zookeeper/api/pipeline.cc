@@ -32,7 +32,8 @@ Pipeline::Pipeline(Service& service, Connection& connection)
       fresh_frames_(connection.inbox().received()) {}
 
 ReadContext Pipeline::context() {
-  return {service_.copy.machine, service_.reader, watches_, authentication_.caller(), session()};
+  return {service_.copy.machine,    service_.reader, service_.children, watches_,
+          authentication_.caller(), session()};
 }
 
 size_t Pipeline::bytes() const {

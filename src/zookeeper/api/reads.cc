@@ -8,6 +8,8 @@
 namespace cairn::zookeeper {
 namespace {
 
+constexpr size_t kUsualNameBytes = 64;
+
 // The requests that read one node first.
 ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerms terms,
                       ReadAnswer& answer) {
@@ -32,8 +34,11 @@ ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerm
     answer.failure = context.reader.failure();
     return {};
   }
-  if (too_large) return {.too_large = true};
   const bool lists = op == Op::kGetChildren || op == Op::kGetChildren2;
+  if (lists && answer.error == Error::kOk) {
+    too_large = node.counters.children * kUsualNameBytes > terms.max_data_bytes;
+  }
+  if (too_large) return {.too_large = true};
   const bool awaits_creation = op == Op::kExists && answer.error == Error::kNoNode;
   if (watch && (answer.error == Error::kOk || awaits_creation)) {
     context.watches.Add(lists ? WatchKind::kChildren : WatchKind::kData, path);
@@ -42,7 +47,8 @@ ReadProgress ReadNode(const ReadContext& context, Op op, JuteReader& r, ReadTerm
   if (op == Op::kGetAllChildrenNumber) return {.rest = CountDescendants(context, path)};
   if (lists) {
     const auto stat = op == Op::kGetChildren2 ? std::optional(node.ToStat()) : std::nullopt;
-    return {.rest = ListChildren(context, path, node.counters.children, stat)};
+    return {.rest = ListChildren(context, path, context.machine.store().revision(),
+                                 node.counters.children, stat, w)};
   }
   Write(w, node.ToStat());
   return {};

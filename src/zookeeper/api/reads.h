@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "src/zookeeper/api/child_lists.h"
 #include "src/zookeeper/api/watch_table.h"
 #include "src/zookeeper/machine/machine.h"
 #include "src/zookeeper/tree/reader.h"
@@ -16,6 +17,7 @@ namespace cairn::zookeeper {
 struct ReadContext {
   const Machine& machine;
   Reader& reader;
+  ChildLists& children;
   WatchTable::Set& watches;
   const Caller& caller;
   int64_t session;
@@ -40,8 +42,8 @@ class LongRead {
 };
 
 struct ReadTerms {
-  bool may_wait = false;  // for the disk
-  size_t max_data_bytes = SIZE_MAX;
+  bool may_wait = false;             // for the disk
+  size_t max_data_bytes = SIZE_MAX;  // also for the names of children, by an estimate
 };
 
 struct ReadProgress {

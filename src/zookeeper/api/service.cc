@@ -57,6 +57,7 @@ void Service::OnSessionMoved(const SessionMove& move) {
 }
 
 void Service::OnChanges(const Changes& changes) {
+  for (size_t i = 0; i < changes.size() && !children.empty(); ++i) children.Follow(changes[i]);
   for (size_t i = 0; i < changes.size() && !watches.empty(); ++i) watches.Fire(changes[i]);
 }
 

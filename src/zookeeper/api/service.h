@@ -11,6 +11,7 @@
 #include "src/env/log_limit.h"
 #include "src/frontend/sliced_work.h"
 #include "src/zookeeper/api/announcer.h"
+#include "src/zookeeper/api/child_lists.h"
 #include "src/zookeeper/api/front_end.h"
 #include "src/zookeeper/api/reconfig.h"
 #include "src/zookeeper/api/sweeper.h"
@@ -55,6 +56,7 @@ class Service final : private MachineObserver {
   const Copy copy;
   const std::shared_ptr<frontend::SliceQueue> slices;
   Reader reader;
+  ChildLists children{ChildLists::Limits()};
   WatchTable watches;
   Reconfig reconfig;
   bool draining = false;  // no more requests begin
