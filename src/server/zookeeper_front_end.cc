@@ -138,7 +138,7 @@ void AddZooKeeperKind(member::HostOptions& options) {
     return std::unique_ptr<etcd::KindApplier>(*std::move(machine));
   };
   kind.adjust = [](member::GroupOptions& group) {
-    if (!group.auto_compaction.on()) group.auto_compaction.period = kZooKeeperHistory;
+    group.auto_compaction = {.period = kZooKeeperHistory};
     // The memory is of more use for values, because each write reads its node.
     size_t& entries = group.replica.raft.max_cache_bytes;
     entries = std::min(entries, kZooKeeperEntryCacheBytes);

@@ -3,6 +3,7 @@
 
 import contextlib
 import logging
+import socket
 import unittest
 
 import needs
@@ -86,6 +87,28 @@ class ZooKeeper(unittest.TestCase):
             self.assertEqual((app.get("/a")[0], ann.get("/a")[0]), (b"x", b"x"))
             self.assertRaises(NoAuthError, other.get, "/a")
             self.assertRaises(NoAuthError, ann.set, "/a", b"y")
+
+    def test_a_single_member_does_not_send_remote_clients_to_their_own_loopback(self):
+        cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"])
+        address = listen(cluster.members[0])
+        with cluster, connect(address) as client:
+            wait_for(lambda: client.get("/zookeeper/config")[0], "the member has its line")
+            self.assertIn(b":participant\n", client.get("/zookeeper/config")[0])
+
+    def test_a_long_answer_to_a_word_survives_the_end_of_the_input(self):
+        cluster = Cluster(size=1, extra=["--zookeeper-words=wchc"])
+        address = listen(cluster.members[0])
+        with cluster, connect(address) as client, socket.socket() as tool:
+            path = "/" + "x" * 500_000
+            client.exists(path, lambda _: None)
+            tool.settimeout(PATIENCE_S)
+            tool.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1000)  # small buffers, as on a real network
+            tool.connect(("127.0.0.1", int(address.split(":")[1])))
+            tool.sendall(b"wchc\n")
+            tool.shutdown(socket.SHUT_WR)
+            client.sync("/")
+            with tool.makefile() as answer:
+                self.assertGreater(len(answer.read()), len(path))
 
 
 if __name__ == "__main__":

@@ -51,7 +51,9 @@ void Connection::OnUnframed() {
     return Close();
   }
   output_ = all_.handlers_.word(word);
-  Flush();  // now, because tools such as nc end their side right behind the word
+  // Tools such as nc end their side right behind the word. Reading that would close the stream.
+  reading_ = false;
+  stream_->SetReading(false);
   Finish();
 }
 
@@ -148,7 +150,7 @@ void Connection::OnTurnEnd() {
   const bool short_of_memory = all_.bytes_ > all_.options_.memory_bytes / 2;
   const bool wanted =
       inbox_.frames().size() < (short_of_memory ? kLeastWaitingBytes : kWaitingRequestBytes);
-  if (std::exchange(reading_, wanted) != wanted) stream_->SetReading(wanted);
+  if (open() && std::exchange(reading_, wanted) != wanted) stream_->SetReading(wanted);
   Account();
 }
 

@@ -222,6 +222,7 @@ class EnsembleTest : public ::testing::Test, protected member::TrioBase {
       server::AddZooKeeperKind(options);
       options.speaks.highest = version::kManyGroups;
       options.replica.ticks_per_heartbeat = 2;
+      options.auto_compaction.period = env::seconds(8 * 3600);  // for etcd's stores only
       options.wal.segment_bytes = 1 << 20;
       options.apply_slice_keys = size_t{1} << (4 * i);
       process.OnDeath([this, i] {
