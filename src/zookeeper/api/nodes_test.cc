@@ -35,6 +35,24 @@ TEST_F(Nodes, EachWriteOfABatchHasItsOwnZxid) {
   EXPECT_EQ(FactsOf(0).nodes, 9u);
 }
 
+TEST_F(Nodes, ABatchWritesTheCountersOfAParentOnce) {
+  RawClient& c = Begin();
+  c.Do({Create("/a"), Create("/a/0")});
+  const int64_t z = FactsOf(0).zxid;
+  const uint64_t puts = group(0).applier().stats().operations.puts;
+  const Call refused = Multi({Create("/a/3"), Create("/a")});
+  c.Do({Create("/a/1"), Create("/a/2"), refused});
+  EXPECT_EQ(group(0).applier().stats().operations.puts - puts, 3u);
+  EXPECT_EQ(FactsOf(0).zxid, z + 2);
+
+  const Call only_counters = Multi({Create("/a/t"), Delete("/a/t")});
+  c.Do({Delete("/a/0"), only_counters, only_counters});
+  EXPECT_EQ(FactsOf(0).zxid, z + 5);
+  EXPECT_EQ(c.StatOf("/a").cversion, 8);
+  c.Do({Delete("/a/1"), Delete("/a/2"), Delete("/a"), Create("/a"), Create("/a/0")});
+  EXPECT_EQ(c.StatOf("/a").cversion, 1);
+}
+
 TEST_F(Nodes, ABatchThatRewritesMuchTakesSeveralEntries) {
   RawClient& c = Begin();
   c.Do({Create("/a", std::string(500'000, 'x'))});

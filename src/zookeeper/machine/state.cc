@@ -27,7 +27,8 @@ Status State::Load(const mvcc::Store& store) {
 void State::SaveEnsemble() { tree.txn().raw().SetSystem(kEnsembleRecord, Encode(ensemble)); }
 
 void State::EndEntry(etcd::ApplyContext& context) {
-  const RecordTxn& txn = tree.txn();
+  RecordTxn& txn = tree.txn();
+  txn.WriteDeferred();
   if (!txn.failure().ok()) {
     context.store_failure = txn.failure();
     return;

@@ -107,8 +107,8 @@ void Draft::WriteEntry(const Entry& entry) {
   if (!entry.exists_ && entry.stored_.node) txn_.Delete(NodeKey(entry.path_, &key_));
 
   if (node.counted && entry.changed_.counters) {
-    txn_.Put(CountersKey(entry.path_, &key_), entry.stored_.counters,
-             Encode(node.counters, &value_));
+    txn_.PutDeferred(CountersKey(entry.path_, &key_), entry.stored_.counters,
+                     Encode(node.counters, &value_));
   }
   if (!node.counted && entry.stored_.counters) txn_.Delete(CountersKey(entry.path_, &key_));
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "src/base/status.h"
@@ -26,6 +27,11 @@ class RecordTxn {
     totals_ = {};
   }
   mvcc::WriteTxn& raw() { return *txn_; }
+  // The changes between these two take one revision, if there are any.
+  void BeginRevision() { revision_ = Revision::kUnused; }
+  void EndRevision() {
+    if (revision_ == Revision::kOwed) WriteDeferred();
+  }
 
   // Calls `visit` with the record, if there is one. Its views are valid during the visit.
   template <class Record, class Visit>
@@ -33,28 +39,26 @@ class RecordTxn {
     if (!failure_.ok()) return false;
     bool found = false;
     AddWork(key.size());
-    const auto read = txn_->Range({.keys = {key, {}}}, [&](const mvcc::KeyValue& stored) {
+    const auto take = [&](const mvcc::KeyValue& stored) {
       totals_.work += stored.value.size() / kBytesForAUnit;
       Record record;
       found = Decode(stored, &record);
       if (!found) return Note(DamagedRecord());
       visit(record);
-    });
-    if (!read.ok()) Note(read.status());
+    };
+    if (key == deferred_key_) {
+      take({.key = key, .value = deferred_value_});
+    } else if (const auto read = txn_->Range({.keys = {key, {}}}, take); !read.ok()) {
+      Note(read.status());
+    }
     return found;
   }
-  void Put(std::string_view key, bool exists, std::string_view value, int64_t lease = 0) {
-    if (!failure_.ok()) return;
-    AddWork(key.size() + value.size());
-    ++totals_.puts;
-    totals_.put_bytes += key.size() + value.size();
-    Note(exists ? txn_->Put(key, value, lease) : txn_->Add(key, value, lease));
-  }
-  void Delete(std::string_view key) {
-    if (!failure_.ok()) return;
-    AddWork(key.size());
-    Note(txn_->DeleteRange({key, {}}).status());
-  }
+  void Put(std::string_view key, bool exists, std::string_view value, int64_t lease = 0);
+  void Delete(std::string_view key);
+  // As Put, but several changes of one key in a row make only one version. Nobody reads the revisions
+  // within an entry. Call WriteDeferred before the entry ends.
+  void PutDeferred(std::string_view key, bool exists, std::string_view value);
+  void WriteDeferred();
 
   void AddWork(size_t bytes) { totals_.work += 1 + bytes / kBytesForAUnit; }
   const Totals& totals() const { return totals_; }
@@ -65,8 +69,15 @@ class RecordTxn {
 
  private:
   static constexpr size_t kBytesForAUnit = 512;
+  // kOwed: its only change so far is deferred.
+  enum class Revision : uint8_t { kUnused, kOwed, kTaken };
+
+  void BeginChange(std::string_view key);
+  void Write(std::string_view key, bool exists, std::string_view value, int64_t lease);
 
   mvcc::WriteTxn* txn_ = nullptr;
+  Revision revision_ = Revision::kUnused;
+  std::string deferred_key_, deferred_value_;  // the key is empty, or exists in the store
   Totals totals_;
   Status failure_;
 };

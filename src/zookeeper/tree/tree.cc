@@ -57,7 +57,7 @@ void AppendSequence(int32_t number, std::string* to) {
 }  // namespace
 
 void Tree::BeginRequest() {
-  if (!MUTATION("zk-batch-shares-revision")) txn_.raw().BeginRevision();
+  if (!MUTATION("zk-batch-shares-revision")) txn_.BeginRevision();
   zxid_ = last_zxid() + 1;
   settled_ = changes_.size();
   acl_bytes_ = 0;
@@ -84,6 +84,7 @@ bool Tree::WriteSome() {
       return true;
     }
   }
+  txn_.EndRevision();
   return false;
 }
 
