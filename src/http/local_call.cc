@@ -97,6 +97,14 @@ size_t LocalSession::Send(CallRef, std::string message) {
   return receiver_->OnMessage(std::move(message));
 }
 
+bool LocalSession::TrySend(CallRef ref, std::span<const std::string_view> pieces,
+                           size_t max_unsent) {
+  size_t size = 0;
+  for (const std::string_view piece : pieces) size += piece.size();
+  if (!done_ && follower_ != nullptr && !follower_->HasRoomFor(size)) return false;
+  return Session::TrySend(ref, pieces, max_unsent);
+}
+
 void LocalSession::Finish(CallRef, const Status& status) {
   if (std::exchange(done_, true)) return;
   Count(status.code());

@@ -39,6 +39,7 @@ class LocalSession final : public Session, public LocalCall {
 
   void Reply(CallRef ref, std::string message, bool wrote) override;
   size_t Send(CallRef ref, std::string message) override;
+  bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) override;
   void Finish(CallRef ref, const Status& status) override;
   size_t UnsentBytes(CallRef ref) const override;
   bool Cancelled(CallRef ref) const override;

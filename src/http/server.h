@@ -201,6 +201,8 @@ class FollowingReceiver : public LocalReceiver {
  public:
   // Comes instead of OnDone, and the same rule holds.
   virtual void OnSuspended(Suspended suspended) = 0;
+  // False makes StreamCall::TrySend fail: other calls hold the memory for answers.
+  virtual bool HasRoomFor(size_t /*bytes*/) const { return true; }
 };
 
 class LocalCall {

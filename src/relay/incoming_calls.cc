@@ -18,7 +18,7 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
   void OnRecord(Record record, WireReader& body) {
     if (ended_) return;
     if (record == Record::kRequest) {
-      ++taken_;
+      if (taken_++ == 0) link_.unconfirmed_.push_back(id_);
       local_->Send(body.rest());
     } else if (record == Record::kHalfClose) {
       local_->HalfClose();
@@ -27,12 +27,21 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
       if (unread_ == 0) local_->Drained();
     }
   }
+  void ConfirmRequests() {
+    if (taken_ > 0) Write(Record::kTaken, {});
+  }
 
  private:
+  static constexpr size_t kShortAnswer = 1 << 10;  // not much longer than an error
+
   size_t OnMessage(std::string message) override { return Pass(Record::kAnswer, message); }
   void OnBegin(uint64_t size) override { Write(Record::kSize, VarintOf(size)); }
   size_t OnPiece(std::string piece) override { return Pass(Record::kPiece, piece); }
   size_t unsent_bytes() const override { return unread_; }
+  // Messages that can wait leave most of the room to those that cannot.
+  bool HasRoomFor(size_t bytes) const override {
+    return bytes <= kShortAnswer || link_.backlog() <= link_.most_bytes_ / 8;
+  }
   void OnDone(const Status& status) override {
     End(Record::kDone, static_cast<char>(status.code()) + status.message());
   }
@@ -45,8 +54,7 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
   }
 
   size_t Pass(Record record, std::string_view bytes) {
-    constexpr size_t kShortAnswer = 1 << 10;  // not much longer than the error
-    if (bytes.size() > kShortAnswer && link_.written() - link_.sent() > link_.most_bytes_) {
+    if (bytes.size() > kShortAnswer && link_.backlog() > link_.most_bytes_) {
       OnDone({StatusCode::kUnavailable,
               "cairn: too many answers wait to be passed on; ask a member that has a copy of this "
               "store"});
@@ -86,6 +94,13 @@ IncomingCalls::IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, 
       }) {}
 
 IncomingCalls::~IncomingCalls() = default;
+
+void IncomingCalls::ConfirmRequests() {
+  for (const uint64_t call : std::exchange(unconfirmed_, {})) {
+    if (const auto found = calls_.find(call); found != calls_.end())
+      found->second->ConfirmRequests();
+  }
+}
 
 void IncomingCalls::OnRecord(Record record, uint64_t call, WireReader& body) {
   if (record == Record::kOpen) return Open(call, body);

@@ -34,7 +34,10 @@ class IncomingCalls final : public Link {
                 Destination& destination);
   ~IncomingCalls() override;
 
-  bool busy() const { return !broken() && (!calls_.empty() || sent() < written()); }
+  bool busy() const { return !broken() && (!calls_.empty() || backlog() > 0); }
+  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
+  // Call this now and then for the requests that have none.
+  void ConfirmRequests();
 
  private:
   class Call;
@@ -48,7 +51,8 @@ class IncomingCalls final : public Link {
   const std::vector<std::string>& metadata_;
   const size_t most_bytes_;
   Destination& destination_;
-  std::vector<uint64_t> ended_;  // they are destroyed at the end of the turn
+  std::vector<uint64_t> unconfirmed_;  // calls that may owe a confirmation
+  std::vector<uint64_t> ended_;        // they are destroyed at the end of the turn
   env::TurnTask sweep_;
   std::map<uint64_t, std::unique_ptr<Call>> calls_;
 };

@@ -8,6 +8,9 @@ namespace {
 
 constexpr size_t kFrameBytes = 256 << 10;
 constexpr size_t kWindowBytes = 8 * kFrameBytes;
+// Frames are refused for a moment while Raft fills the queue, or while the other member has
+// connected to this one but not the other way round.
+constexpr int kMostRefusedTicks = 3;
 
 }  // namespace
 
@@ -37,24 +40,27 @@ void Link::Append(std::string_view bytes) {
 
 void Link::Flush() {
   while (!out_.empty() && sent_ - confirmed_ < kWindowBytes) {
-    const std::string bytes = std::move(out_.front());
+    if (!Send(out_.front())) {
+      if (!HasCallsToLose()) Break();  // those that wait can go to another member
+      return;
+    }
     out_.pop_front();
-    Send(bytes);
   }
   if (received_ - told_ >= kFrameBytes) Send({});
 }
 
-void Link::Send(std::string_view bytes) {
-  if (broken_) return;
+bool Link::Send(std::string_view bytes) {
+  if (broken_) return false;
   std::string frame;
   WireWriter writer(&frame);
   writer.U64(id_);
   writer.Varint(sent_);
   writer.Varint(received_);
   writer.Bytes(bytes);
-  if (!send_(std::move(frame))) return Break();
+  if (!send_(std::move(frame))) return false;
   sent_ += bytes.size();
   told_ = received_;
+  return true;
 }
 
 void Link::OnFrame(std::string_view frame) {
@@ -83,8 +89,9 @@ void Link::OnFrame(std::string_view frame) {
 }
 
 void Link::Tick() {
-  if (++silent_ticks_ >= kMostSilentTicks) Break();
-  Send({});
+  Flush();
+  refused_ticks_ = Send({}) ? 0 : refused_ticks_ + 1;
+  if (++silent_ticks_ >= kMostSilentTicks || refused_ticks_ >= kMostRefusedTicks) Break();
 }
 
 void Link::Break() {

@@ -31,13 +31,14 @@ enum class Record : uint8_t {
   kDone = 19,
   kSuspended = 20,
   kDeclined = 21,
+  kTaken = 22,
 };
 
 // The base of the two ends.
 class Link {
  public:
   static constexpr env::Duration kTick = env::milliseconds(250);
-  // False: the frame was dropped.
+  // False: the frame was refused, and has not left this process.
   using SendFrame = std::function<bool(std::string frame)>;
 
   Link(env::Executor& executor, uint64_t id, SendFrame send);
@@ -62,17 +63,20 @@ class Link {
   // Positions in the sequence of all records. What lies beyond sent() has not left this process.
   uint64_t written() const { return written_; }
   uint64_t sent() const { return sent_; }
+  uint64_t backlog() const { return written_ - sent_; }
 
   // Neither runs within Write.
   virtual void OnRecord(Record record, uint64_t call, WireReader& body) = 0;
   virtual void OnBroken() = 0;
+  // Whether a break might make a call fail.
+  virtual bool HasCallsToLose() const { return true; }
 
  private:
   static constexpr int kMostSilentTicks = 20;
 
   void Append(std::string_view bytes);
   void Flush();
-  void Send(std::string_view bytes);
+  bool Send(std::string_view bytes);
 
   const uint64_t id_;
   const SendFrame send_;
@@ -80,7 +84,7 @@ class Link {
   std::string in_;               // an incomplete record
   uint64_t written_ = 0, sent_ = 0, confirmed_ = 0;
   uint64_t received_ = 0, told_ = 0;  // the other end knows of told_
-  int silent_ticks_ = 0;
+  int silent_ticks_ = 0, refused_ticks_ = 0;
   bool broken_ = false;
   env::TurnTask flush_;
 };

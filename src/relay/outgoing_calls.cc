@@ -23,12 +23,9 @@ class OutgoingCalls::Call final : public http::LocalCall {
   bool streaming() const override { return streaming_; }
   void Send(std::string_view message) override {
     if (link_ == nullptr) return;
-    if (std::max<uint64_t>(link_->kept_bytes_, link_->written() - link_->sent()) >
-        link_->most_bytes_) {
+    if (const Status room = link_->CheckRoom(); !room.ok()) {
       Cancel();
-      return receiver_->OnDone(
-          {StatusCode::kResourceExhausted,
-           "cairn: too many requests wait for the member that has this store"});
+      return receiver_->OnDone(room);
     }
     link_->kept_bytes_ += Cost(untaken_.emplace_back(message));
     link_->Write(Record::kRequest, id_, message);
@@ -61,8 +58,9 @@ class OutgoingCalls::Call final : public http::LocalCall {
       GiveBack(std::move(suspended));
     }
   }
+  bool was_sent() const { return link_->sent() > position_; }
   void OnBroken() {
-    if (link_->sent() <= position_) return GiveBack({std::move(resumed_), {}});
+    if (!was_sent()) return GiveBack({std::move(resumed_), {}});
     Leave();
     receiver_->OnDone(
         Status::OutcomeUnknown({StatusCode::kUnavailable, Reason::kConnectionLost,
@@ -109,10 +107,19 @@ OutgoingCalls::~OutgoingCalls() {
   while (!calls_.empty()) calls_.begin()->second->Leave();
 }
 
-std::unique_ptr<http::LocalCall> OutgoingCalls::Start(GroupId group, const http::CallInfo& info,
-                                                      bool streaming,
-                                                      http::FollowingReceiver* receiver) {
-  auto call = std::make_unique<Call>(*this, streaming, info.resumed, receiver);
+Status OutgoingCalls::CheckRoom() const {
+  if (kept_bytes_ <= most_bytes_ && backlog() <= most_bytes_) return OkStatus();
+  return {StatusCode::kResourceExhausted,
+          "cairn: too many requests wait for the member that has this store"};
+}
+
+Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,
+                                                              const http::CallInfo& info,
+                                                              bool streaming,
+                                                              http::FollowingReceiver* receiver) {
+  if (Status s = CheckRoom(); !s.ok()) return s;
+  std::unique_ptr<http::LocalCall> call =
+      std::make_unique<Call>(*this, streaming, info.resumed, receiver);
   std::string body;
   WireWriter writer(&body);
   writer.Varint(group.value);
@@ -134,6 +141,10 @@ std::unique_ptr<http::LocalCall> OutgoingCalls::Start(GroupId group, const http:
 void OutgoingCalls::OnRecord(Record record, uint64_t call, WireReader& body) {
   if (const auto found = calls_.find(call); found != calls_.end())
     found->second->OnRecord(record, body);
+}
+
+bool OutgoingCalls::HasCallsToLose() const {
+  return !calls_.empty() && calls_.begin()->second->was_sent();
 }
 
 void OutgoingCalls::OnBroken() {

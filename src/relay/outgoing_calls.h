@@ -27,8 +27,8 @@ class OutgoingCalls final : public Link {
   ~OutgoingCalls() override;
 
   // As in Relay. The link must not be broken.
-  std::unique_ptr<http::LocalCall> Start(GroupId group, const http::CallInfo& info, bool streaming,
-                                         http::FollowingReceiver* receiver);
+  Result<std::unique_ptr<http::LocalCall>> Start(GroupId group, const http::CallInfo& info,
+                                                 bool streaming, http::FollowingReceiver* receiver);
   void SendNote(GroupId group, std::string_view note) {
     Write(Record::kNote, 0, VarintOf(group.value), note);
   }
@@ -42,6 +42,8 @@ class OutgoingCalls final : public Link {
 
   void OnRecord(Record record, uint64_t call, WireReader& body) override;
   void OnBroken() override;
+  bool HasCallsToLose() const override;
+  Status CheckRoom() const;
 
   env::Executor& executor_;
   const std::vector<std::string>& metadata_;

@@ -55,7 +55,10 @@ void Relay::Tick() {
     if (outgoing.link->TakeIdle()) outgoing.link->Break();
     outgoing.link->Tick();
   }
-  for (auto& [key, link] : incoming_) link.Tick();
+  for (auto& [key, link] : incoming_) {
+    link.ConfirmRequests();
+    link.Tick();
+  }
   std::erase_if(outgoing_, [](const auto& each) { return each.second.link->broken(); });
   std::erase_if(incoming_, [](const auto& each) { return each.second.over(); });
   if (!outgoing_.empty() || !incoming_.empty()) TickLater();

@@ -34,9 +34,10 @@ class Relay {
 
   // Like http::Site::Take, on another member. A call that this member cannot send, or that the other
   // does not take, comes back as suspended. If the link breaks later, it ends with
-  // Reason::kConnectionLost.
-  std::unique_ptr<http::LocalCall> Start(NodeId member, GroupId group, const http::CallInfo& info,
-                                         bool streaming, http::FollowingReceiver* receiver) {
+  // Reason::kConnectionLost. ResourceExhausted: too much waits for that member already.
+  Result<std::unique_ptr<http::LocalCall>> Start(NodeId member, GroupId group,
+                                                 const http::CallInfo& info, bool streaming,
+                                                 http::FollowingReceiver* receiver) {
     return LinkTo(member).Start(group, info, streaming, receiver);
   }
   // For Destination::OnNote. It arrives before later calls, or is lost.

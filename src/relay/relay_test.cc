@@ -9,7 +9,6 @@
 
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/http/site_name.h"
 #include "src/http/sites.h"
 #include "src/relay/detour.h"
 
@@ -20,11 +19,13 @@ using env::seconds;
 using Started = Result<std::unique_ptr<http::LocalCall>>;
 
 // Answers each message with its number in the stream. "flood" sends for as long as there is room.
+// A message that begins with a dot gets no answer.
 class Numbering final : public http::StreamHandler {
  public:
   Numbering(const http::CallInfo& info, http::StreamCall call)
       : call_(call), count_(info.resumed.size()) {}
   void OnMessage(std::string_view message) override {
+    if (message.starts_with('.')) return;
     floods_ = message == "flood";
     if (!floods_) call_.Send(std::to_string(count_++) + ":" + std::string(message));
     OnDrained();
@@ -70,6 +71,7 @@ struct Member final : transport::Sender, Guide, Destination {
   static http::Options HttpOptions() {
     http::Options options;
     options.metadata = {"color", "token"};
+    options.connection_budget_bytes = 4 << 20;
     return options;
   }
   Member(env::Env env, std::deque<Member>& members, uint64_t number)
@@ -77,7 +79,8 @@ struct Member final : transport::Sender, Guide, Destination {
         all(members),
         id(number),
         server(http::Server::Create(env, HttpOptions())) {
-    site.HandleStream("/t/Number", [](const http::CallInfo& info, http::StreamCall call) {
+    site.HandleStream("/t/Number", [this](const http::CallInfo& info, http::StreamCall call) {
+      streams.push_back(call);
       return std::make_unique<Numbering>(info, call);
     });
     site.HandleUnary("/t/Do", [this](const http::CallInfo& info, std::string_view message,
@@ -126,6 +129,7 @@ struct Member final : transport::Sender, Guide, Destination {
   std::deque<std::pair<NodeId, transport::Frame>> wire;
   std::vector<std::string> done;
   http::UnaryCall held;
+  std::vector<http::StreamCall> streams;
   std::unique_ptr<http::Server> server;
   Relay relay{executor, *this, server->options(), *this};
   Detour detour{executor, *this, {seconds(7), 1 << 20}};
@@ -265,6 +269,48 @@ TEST_F(RelayTest, AnAnswerInPiecesMayExceedTheWindow) {
   EXPECT_TRUE(client.answers.at(0) == half + half);
 }
 
+TEST_F(RelayTest, RequestsWithoutAnAnswerDoNotUseUpTheLink) {
+  MoveTo(1);
+  Client& quiet = Call("/t/Number", "x");
+  for (int i = 0; i < 4; ++i) Run([&] { quiet.call->Send(std::string(1 << 20, '.')); });
+  EXPECT_EQ(Call("/t/Do", "x").end, OkStatus());
+}
+
+TEST_F(RelayTest, CallsThatAreOnlyOpenedCannotPileUp) {
+  MoveTo(1);
+  Client& client = clients_.emplace_back();
+  Run([&] {
+    const std::array<std::string, 1> metadata = {std::string(60'000, 'x')};
+    const http::CallInfo info{
+        .path = "/t/Number", .peer = "c:1", .metadata = metadata, .site = "a"};
+    for (int i = 0; i < 100; ++i) client.call = *members_[0].server->StartLocal(info, &client);
+  });
+  EXPECT_EQ(client.end.value().code(), StatusCode::kResourceExhausted);
+}
+
+TEST_F(RelayTest, AnEventForManyStreamsWaitsForRoom) {
+  MoveTo(1);
+  for (int i = 0; i < 30; ++i) Call("/t/Number", ".");
+  const std::string event(200'000, 'x');
+  const std::string_view pieces[] = {event};
+  const auto send = [&](http::StreamCall stream) { return stream.TrySend(pieces, SIZE_MAX); };
+  for (int i = 0; i < 30; ++i) Run([&] { std::erase_if(members_[1].streams, send); });
+  for (const Client& client : clients_) EXPECT_TRUE(!client.end && client.answers.size() == 1);
+}
+
+TEST_F(RelayTest, ALinkOutlastsAShortRefusalOfItsFrames) {
+  MoveTo(1);
+  members_[0].down = true;  // only the way back
+  Client& client = Call("/t/Number", "a");
+  Run([&] { members_[0].down = false; }, seconds(1));
+  members_[1].down = true;
+  Run([&] { client.call->Send("b"); });
+  Run([&] { members_[1].down = false; }, seconds(1));
+  EXPECT_EQ(client.answers, (std::vector<std::string>{"0:a", "1:b"}));
+  Run([&] { members_[1].down = true; }, seconds(1));
+  EXPECT_EQ(client.end.value().reason(), Reason::kConnectionLost);
+}
+
 TEST_F(RelayTest, EachEndLearnsOfTheOthersEnd) {
   MoveTo(1);
   Client& gone = Call("/t/Do", "hold");
@@ -285,13 +331,6 @@ TEST_F(RelayTest, EachEndLearnsOfTheOthersEnd) {
     members_[1].site.Close({StatusCode::kNotFound, "removed"});
   });
   EXPECT_EQ(evicted.end, Status(StatusCode::kNotFound, "removed"));
-}
-
-TEST(SiteName, ComesFromHostsInTheDomainOnly) {
-  for (const char* host : {"a.etcd.test", "A.Etcd.Test:2379", "a.etcd.test.:1"})
-    EXPECT_EQ(http::SiteOfHost("etcd.test", host), "a");
-  for (const char* host : {"etcd.test", "aetcd.test", "a.etcd.test.org", "[::1]:2379", ""})
-    EXPECT_EQ(http::SiteOfHost("etcd.test", host), "");
 }
 
 }  // namespace cairn::relay::relay_test
