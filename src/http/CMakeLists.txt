@@ -3,5 +3,5 @@ cairn_library(http SOURCES admission.cc client.cc client_hpack.cc connection.cc 
   timing_wheel.cc
   DEPS cairn_env absl::flat_hash_map absl::strings PkgConfig::NGHTTP2)
 cairn_test(http_test SOURCES client_certificate_test.cc client_test.cc grpc_test.cc http1_test.cc idle_test.cc local_call_test.cc
-  malformed_test.cc pieces_test.cc
-  server_test.cc timing_wheel_test.cc DEPS cairn_http cairn_tls cairn_env_posix cairn_env_sim)
+  malformed_test.cc pieces_test.cc server_test.cc site_name_test.cc
+  timing_wheel_test.cc DEPS cairn_http cairn_tls cairn_env_posix cairn_env_sim)

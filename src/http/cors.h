@@ -10,7 +10,7 @@
 namespace cairn::http {
 
 inline constexpr std::string_view kCorsMethods = "POST, GET, OPTIONS, PUT, DELETE";
-inline constexpr std::string_view kCorsHeaders = "accept, content-type, authorization";
+inline constexpr std::string_view kCorsHeaders = "accept, content-type, authorization, cairn-store";
 
 // The value of Access-Control-Allow-Origin for a page from `origin`. Empty: send no such header.
 inline std::string_view AllowedOrigin(const Options& options, std::string_view origin) {

@@ -178,6 +178,10 @@ bool Http2Session::RecordKnownHeader(Http2Stream& stream, std::string_view name,
       if (name != "te") return false;
       if (value != "trailers" && !EqualsIgnoringCase(value, "trailers")) stream.malformed = true;
       return true;
+    case 4:  // proxies for HTTP/1.1 may send this instead of :authority
+      if (name != "host") return false;
+      RecordSite(stream, SiteOfHost(server_.options.site_domain, value));
+      return true;
     case 6:
       if (name != "origin") return false;
       if (server_.options.cors_origins.empty()) return true;

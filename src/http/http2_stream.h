@@ -80,8 +80,8 @@ struct Http2Stream final : TimingWheel::Timer {
   Method* method = nullptr;
   HttpRoute* http_route = nullptr;
   std::string path, verb, origin, site;
-  // The values of Options::metadata. The strings keep their memory for the next call. There are none
-  // until a call has brought metadata.
+  // The values of Options::metadata, or none. A unary call passes the strings on when its handler
+  // returns, so that the next call uses their memory (ServerContext::spare_metadata).
   std::vector<std::string> metadata;
   bool grpc_content_type = false;
   bool bad_encoding = false;
