@@ -73,7 +73,7 @@ std::unique_ptr<Login> Logins::For(const Directory& directory, const std::string
     tokens = std::make_unique<SimpleTokens>(executor_, options_.token_life);
   }
   return std::make_unique<Login>(executor_, directory, options_, std::move(tokens), passwords_,
-                                 realm);
+                                 realm, throttle_);
 }
 
 Result<std::unique_ptr<Login>> Login::Make(const env::Env& env, const Directory& directory,
@@ -85,11 +85,12 @@ Result<std::unique_ptr<Login>> Login::Make(const env::Env& env, const Directory&
 
 Login::Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
              std::unique_ptr<Tokens> tokens, std::shared_ptr<Passwords> passwords,
-             std::string realm)
+             std::string realm, std::shared_ptr<TokenThrottle> throttle)
     : executor_(executor),
       directory_(directory),
       tokens_(std::move(tokens)),
       seen_(options.most_tokens),
+      throttle_(std::move(throttle)),
       generation_(directory.generation()),
       secret_(directory.token_secret()),
       realm_(std::move(realm)),
@@ -194,9 +195,10 @@ Result<Login::CallerPtr> Login::Verify(std::string_view token, std::string_view 
 Result<Claims> Login::Read(std::string_view token, std::string_view connection) {
   const bool known = seen_.Forget(token);
   const env::Time began = executor_.NowExact();
-  suspected_until_.resize(kPlaces);
-  env::Time& suspected_until = suspected_until_[Checksum(connection) % kPlaces];
-  if (!known && began < next_unknown_ && began < suspected_until) {
+  env::Time& next_unknown = throttle_->next_unknown;
+  env::Time& suspected_until =
+      throttle_->suspected_until[Checksum(connection) % TokenThrottle::kPlaces];
+  if (!known && began < next_unknown && began < suspected_until) {
     return Status(StatusCode::kUnavailable, Reason::kOther,
                   "too many invalid tokens, try again later");
   }
@@ -204,8 +206,8 @@ Result<Claims> Login::Read(std::string_view token, std::string_view connection) 
   if (claims) return *std::move(claims);
   if (!known) {
     const env::Duration pause = kPauseTimes * (executor_.NowExact() - began);
-    next_unknown_ = std::max(next_unknown_, began - kMostCredit) + pause;
-    suspected_until = began + kPlaces * pause;
+    next_unknown = std::max(next_unknown, began - kMostCredit) + pause;
+    suspected_until = began + TokenThrottle::kPlaces * pause;
   }
   return InvalidToken();
 }

@@ -30,6 +30,16 @@
 
 namespace cairn::auth {
 
+// Limits the time that the loop spends on invalid tokens, for all stores together.
+struct TokenThrottle {
+  // Unknown tokens are refused until then, unless their connection has sent no invalid one lately.
+  env::Time next_unknown;
+  // Until when a connection counts as one that has. Its name chooses the place, so a few
+  // connections share one.
+  static constexpr int kPlaces = 4096;
+  std::vector<env::Time> suspected_until = std::vector<env::Time>(kPlaces);
+};
+
 class Login {
  public:
   using LoggedIn = absl::AnyInvocable<void(Result<std::string> token)>;
@@ -42,7 +52,8 @@ class Login {
   // With another kind of tokens than the options say. For the rest see Logins.
   Login(env::Executor& executor, const Directory& directory, const LoginOptions& options,
         std::unique_ptr<Tokens> tokens, std::shared_ptr<Passwords> passwords = nullptr,
-        std::string realm = {});
+        std::string realm = {},
+        std::shared_ptr<TokenThrottle> throttle = std::make_shared<TokenThrottle>());
   // May wait for one hash. No `done` runs afterwards.
   ~Login() = default;
 
@@ -88,20 +99,16 @@ class Login {
   const Directory& directory_;
   const std::unique_ptr<Tokens> tokens_;
   TokenCache seen_;
-  // Unknown tokens are refused until then, unless their connection has sent no invalid one lately.
-  env::Time next_unknown_;
-  // Until when a connection counts as one that has. Its name chooses the place, so a few connections
-  // share one.
-  static constexpr int kPlaces = 4096;
-  std::vector<env::Time> suspected_until_;  // empty until a token comes
-  uint64_t generation_;                     // of the directory, when `secret_` was taken from it
+  const std::shared_ptr<TokenThrottle> throttle_;
+  uint64_t generation_;  // of the directory, when `secret_` was taken from it
   std::string secret_;
   const std::string realm_;
   const std::shared_ptr<Passwords> passwords_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-// Makes a Login for each store of a process. They share the keys and the thread for passwords.
+// Makes a Login for each store of a process. They share the keys, the throttle and the thread for
+// passwords.
 class Logins {
  public:
   // Like Login::Make.
@@ -115,6 +122,7 @@ class Logins {
   env::Executor& executor_;
   const LoginOptions options_;
   const std::shared_ptr<Passwords> passwords_;
+  const std::shared_ptr<TokenThrottle> throttle_ = std::make_shared<TokenThrottle>();
   std::optional<SigningKey> key_;  // for JSON web tokens
 };
 

@@ -263,6 +263,21 @@ TEST_F(LoginTest, AFloodOfInvalidTokensKeepsNobodyElseOut) {
   EXPECT_LT(spent, std::chrono::milliseconds(1100));
 }
 
+TEST_F(LoginTest, InvalidTokensGetNoMoreTimeByAskingManyStores) {
+  env::sim::Process& process = *h_.host().process();
+  const auto throttle = std::make_shared<TokenThrottle>();
+  int checked = 0;
+  process.Post([&] {
+    for (int store = 0; store < 100; ++store) {
+      Login login(process, *directory_, {}, std::make_unique<SlowTokens>(process), nullptr,
+                  std::to_string(store), throttle);
+      if (login.Verify("bad", kClient).status().code() == StatusCode::kUnauthenticated) ++checked;
+    }
+  });
+  Wait(env::seconds(1));
+  EXPECT_TRUE(checked > 0 && checked < 20) << checked;
+}
+
 // Many logins of one user must not end the tokens of others. Their age since the last use is only
 // known to the cache.
 TEST_F(LoginTest, ManyTokensOfOneUserDoNotEndThoseOfOthers) {
