@@ -14,6 +14,8 @@ namespace {
 
 // Every member rewrites its catalog for each change of the map.
 constexpr size_t kMaxStores = 4096;
+// For a planned front end. Once a user has a name, it can no longer be reserved.
+constexpr std::string_view kFilesStore = "files";
 
 uint32_t CopiesOf(const Where& where, const placement::Placement& chosen) {
   return where.members.empty() ? where.copies : static_cast<uint32_t>(chosen.members.size());
@@ -33,7 +35,8 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
     if (store.kind != placement::kEtcdKind && !options_.kinds.contains(store.kind)) {
       return Invalid("there is no kind of store called " + Quoted(store.kind));
     }
-    if (store.name != store.kind && options_.kinds.contains(store.name)) {
+    const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;
+    if (reserved && store.name != store.kind) {
       return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
     }
     if (store.seed != 0 && store.where.members != std::vector{options_.self}) {
