@@ -27,7 +27,8 @@ MIB = 1 << 20
 def create(context: Context, cluster: Cluster, count: int) -> list[str]:
     """The names of new stores, each of which has taken a put."""
     def create_some(some: Sequence[str]) -> None:
-        command = [context.system.command[0], "store", "create", *some, f"--endpoints={cluster.endpoints()}"]
+        command = [context.system.command[0], "store", "create", *some, "--no-wait",
+                   f"--endpoints={cluster.endpoints()}"]
         done = subprocess.run(command, capture_output=True, text=True, check=False, env={"PATH": os.environ["PATH"]})
         if done.returncode != 0:
             raise ShapeFailed(f"cairn store create: {done.stderr}")

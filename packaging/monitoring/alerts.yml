@@ -120,6 +120,24 @@ groups:
           summary: "An alarm stops writes to the store {{ $labels.store }} of {{ $labels.job }}."
           description: Run cairn store status; see docs/stores.md.
 
+      - alert: CairnStoreNearlyFull
+        expr: |
+          max by (job, store) (cairn_copy_data_bytes{job=~".*cairn.*"}
+          / (cairn_copy_quota_bytes{job=~".*cairn.*"} > 0)) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store {{ $labels.store }} uses {{ $value | humanizePercentage }} of its space quota."
+          description: Delete keys and compact, or run cairn store quota; see docs/stores.md.
+
+      - alert: CairnCopyStuck
+        expr: cairn_copy_serves{job=~".*cairn.*"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy of the store {{ $labels.store }} on {{ $labels.instance }} still does not serve."
+          description: Run cairn store status; see docs/stores.md.
+
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
         for: 10m

@@ -30,6 +30,18 @@ void Show(const std::string& text) {
   std::fflush(stdout);
 }
 
+bool IsWell(const Store& store) {
+  return store.state() == Store::OK || store.state() == Store::MOVING;
+}
+
+// Whether it is not well yet, and nothing is known that would keep it so.
+bool IsStarting(const Store& store) {
+  const auto broken = [](const Store::Copy& copy) {
+    return copy.state() == Store::Copy::DOWN || copy.state() == Store::Copy::FAILED;
+  };
+  return !IsWell(store) && store.alarms().empty() && std::ranges::none_of(store.copies(), broken);
+}
+
 class StoreCommand {
  public:
   StoreCommand(env::posix::RealEnv& real, client::Dialer& dialer, const StoreFlags& flags)
@@ -62,6 +74,7 @@ class StoreCommand {
     for (const std::string& name : flags_.names) {
       if (Status s = Change(name); !s.ok()) return s;
     }
+    if (flags_.wait && (flags_.verb == "create" || flags_.verb == "move")) AwaitReports();
     return 0;
   }
 
@@ -71,10 +84,7 @@ class StoreCommand {
     for (const Store& store : list.stores())
       screens.push_back(flags_.json ? monitor::ToJson(store) + "\n" : monitor::StoreScreen(store));
     Show(Join(screens, flags_.json ? "" : "\n"));
-    const auto well = [](const Store& s) {
-      return s.state() == Store::OK || s.state() == Store::MOVING;
-    };
-    return std::ranges::all_of(list.stores(), well) ? 0 : 3;
+    return std::ranges::all_of(list.stores(), IsWell) ? 0 : 3;
   }
 
   Status Change(const std::string& name) {
@@ -117,7 +127,7 @@ class StoreCommand {
       const Result<size_t> read = (*file)->ReadAt(piece.offset(), data);
       if (!read.ok()) return read.status();
       data.resize(*read);
-      if (Status s = Call<cairnpb::StoreChanged>("Upload", piece).status(); !s.ok()) return s;
+      if (Status s = Call<cairnpb::UploadResponse>("Upload", piece).status(); !s.ok()) return s;
     } while (!data.empty());
     return OkStatus();
   }
@@ -135,9 +145,34 @@ class StoreCommand {
         std::fprintf(stderr, "%sThe move goes on, also if you end this command.\n\n",
                      monitor::StoreScreen(list->stores(0)).c_str());
       }
-      const env::Time next = loop_.Now() + kBetweenLooks;
-      while (loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
+      Pause();
     }
+  }
+
+  // Members report their copies once a second. Until then, a following `status` would see trouble.
+  // The change is made in any case, so nothing here is an error.
+  void AwaitReports() {
+    const env::Time until = loop_.Now() + dialer_.options().command_timeout;
+    const auto named = [this](const Store& s) {
+      return std::ranges::count(flags_.names, s.name()) > 0;
+    };
+    const auto awaited = [&](const Store& s) { return named(s) && IsStarting(s); };
+    Result<StoreList> list = List("");
+    while (list.ok() && loop_.Now() < until && std::ranges::any_of(list->stores(), awaited)) {
+      Pause();
+      list = List("");
+    }
+    if (!list.ok()) return;
+    for (const Store& store : list->stores()) {
+      if (!named(store) || IsWell(store)) continue;
+      std::fprintf(stderr, "cairn: this store needs attention:\n%s",
+                   monitor::StoreScreen(store).c_str());
+    }
+  }
+
+  void Pause() {
+    const env::Time next = loop_.Now() + kBetweenLooks;
+    while (loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
   }
 
   // Also finds the member that further calls go to. Changes are sent only once.
@@ -217,7 +252,7 @@ std::string StoreUsage() {
          "  --members NAMES    create, move: the members that keep a copy, with commas\n"
          "  --copies N         create, move: let the cluster choose N members, or all;\n"
          "                     default for create: 3\n"
-         "  --no-wait          create, move: do not wait until the data is copied\n"
+         "  --no-wait          create, move: do not wait until all copies work\n"
          "  --quota SIZE       create: room for data, such as 500MB or 8GiB; also none,\n"
          "                     and default for the members' --quota-backend-bytes\n"
          "  --from FILE        create: begin with a backup from `etcdctl snapshot save`\n"

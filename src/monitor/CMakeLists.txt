@@ -13,4 +13,4 @@ cairn_library(monitor
   DEPS cairn_base cairn_proto absl::strings)
 target_sources(cairn_monitor PRIVATE ${embedded})
 
-cairn_test(monitor_test SOURCES monitor_test.cc DEPS cairn_monitor)
+cairn_test(monitor_test SOURCES monitor_test.cc stores_test.cc DEPS cairn_monitor)

@@ -23,9 +23,9 @@ class StoreSurvey {
     for (const NodeId id : record_.wanted) AddCopy(id, Store::Copy::FOLLOWER);
     for (const NodeId id : record_.leaving) AddCopy(id, Store::Copy::LEAVING);
     if (record_.witness != kNobody) AddCopy(record_.witness, Store::Copy::WITNESS);
-    if (leader_ != nullptr) {
-      leader_->set_state(Store::Copy::LEADER);
-      to_.set_leader(leader_->member());
+    if (Store::Copy* const leader = FindLeader()) {
+      leader->set_state(Store::Copy::LEADER);
+      to_.set_leader(leader->member());
     }
     if (newest_ != nullptr) {
       to_.set_revision(newest_->revision());
@@ -53,21 +53,34 @@ class StoreSurvey {
     if (told == nullptr) return copy.set_state(stays ? Store::Copy::OPENING : role);
     copy.set_reason(told->failure());
     if (!told->failure().empty()) return copy.set_state(Store::Copy::FAILED);
-    copy.set_state(stays && !told->votes() ? Store::Copy::JOINING : role);
+    copy.set_state(stays && !told->ready() ? Store::Copy::JOINING : role);
     copy.set_applied_index(told->applied_index());
     copy.set_data_bytes(told->data_bytes());
     *copy.mutable_client_urls() = told->client_urls();
     if (newest_ == nullptr || told->applied_index() > newest_->applied_index()) newest_ = told;
-    if (told->leads_term() <= term_) return;
-    term_ = told->leads_term();
-    leader_ = &copy;
+    working_[id] = {told, &copy};
+  }
+
+  // The vitals of a new leader may be from before its election, so those of its followers count.
+  Store::Copy* FindLeader() const {
+    Store::Copy* found = nullptr;
+    uint64_t term = 0;
+    for (const auto& [id, each] : working_) {
+      const auto named = working_.find(NodeId(each.told->leader()));
+      if (named == working_.end() || each.told->term() <= term) continue;
+      const bool knows_better = named->second.told->term() >= each.told->term();
+      if (named->first != id && knows_better) continue;
+      found = named->second.shown;
+      term = each.told->term();
+    }
+    return found;
   }
 
   Store::State State() const {
     const auto has = [this](Store::Copy::State state) {
       return std::ranges::count(to_.copies(), state, &Store::Copy::state) > 0;
     };
-    if (leader_ == nullptr) return Store::NO_LEADER;
+    if (!to_.has_leader()) return Store::NO_LEADER;
     if (!to_.alarms().empty()) return Store::ALARM;
     if (has(Store::Copy::DOWN) || has(Store::Copy::FAILED)) return Store::DEGRADED;
     if (record_.moving) return Store::MOVING;
@@ -78,8 +91,11 @@ class StoreSurvey {
   const std::map<NodeId, Holder>& members_;
   Store& to_;
   const Told* newest_ = nullptr;
-  Store::Copy* leader_ = nullptr;
-  uint64_t term_ = 0;  // the leader's
+  struct Working {
+    const Told* told;
+    Store::Copy* shown;
+  };
+  std::map<NodeId, Working> working_;
 };
 
 }  // namespace

@@ -75,6 +75,11 @@ int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
                                                      : options_.api.limits.quota_backend_bytes;
 }
 
+bool EtcdFrontEnd::CatchesUp(GroupId group) const {
+  const auto found = apis_.find(group);
+  return found != apis_.end() && !found->second.caught_up();
+}
+
 StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) {
   const GroupId id = group.id();
   StoreApi::Surroundings around{.host = host_,
@@ -161,16 +166,15 @@ void EtcdFrontEnd::ServeEndpoints(http::Server& server) {
 void EtcdFrontEnd::Stop(env::Time deadline, env::Task done) {
   constexpr env::Duration kLookAgain = env::milliseconds(5);
   for (auto& [id, api] : apis_) api.Retire();
-  // This may run within a handler.
-  stop_timer_ = env_.executor.Schedule(env_.executor.Now() + kLookAgain,
-                                       [this, deadline, then = std::move(done)]() mutable {
-                                         for (auto& [id, api] : apis_) api.HandOver();
-                                         if (router_.busy() && env_.executor.Now() < deadline)
-                                           return Stop(deadline, std::move(then));
-                                         for (auto& [id, api] : apis_) api.services().EndStreams();
-                                         router_.EndStreams(etcd::EtcdError(Reason::kStopped));
-                                         then();
-                                       });
+  auto look = [this, deadline, then = std::move(done)]() mutable {
+    for (auto& [id, api] : apis_) api.HandOver();
+    if (router_.busy() && env_.executor.Now() < deadline) return Stop(deadline, std::move(then));
+    for (auto& [id, api] : apis_) api.services().EndStreams();
+    router_.EndStreams(etcd::EtcdError(Reason::kStopped));
+    then();
+  };
+  // Not now, because the caller may be a handler.
+  stop_timer_ = env_.executor.Schedule(env_.executor.Now() + kLookAgain, std::move(look));
 }
 
 }  // namespace cairn::server

@@ -56,6 +56,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
   const DurationHistogram& syncs() const { return syncs_; }
   // Negative: no limit.
   int64_t QuotaOf(GroupId group) const;
+  // Whether this copy still lacks writes from before it was opened.
+  bool CatchesUp(GroupId group) const;
 
   // Serves /health, /metrics and similar endpoints on another server too.
   void ServeEndpoints(http::Server& server);

@@ -150,7 +150,8 @@ class ServerImpl final : public Server {
 
   Status Start();
   void Stop(env::Task done) override {
-    if (zookeeper_ == nullptr) return HandOverAndStop(std::move(done));
+    // Without the first group, nothing may run any more: see HandOverAndStop.
+    if (zookeeper_ == nullptr || api_->first() == nullptr) return HandOverAndStop(std::move(done));
     zookeeper_->Shutdown(kShutdownGrace, [this, then = std::move(done)]() mutable {
       HandOverAndStop(std::move(then));
     });

@@ -118,7 +118,7 @@ class FrontEnd final : public StatusFrontEnd {
 
   void TickLater() {
     timer_ = executor_.Schedule(executor_.Now() + Monitor::kTick, [this] {
-      monitor_.Tick();
+      if (etcd_.first() != nullptr) monitor_.Tick();
       TickLater();
     });
   }
@@ -135,8 +135,7 @@ class FrontEnd final : public StatusFrontEnd {
       return {StatusCode::kUnavailable,
               "this member has no data yet, and needs a leader; wait, or ask another member"};
     }
-    if (group.directory().enabled() || etcd_.first()->services().catch_up().done())
-      return OkStatus();
+    if (group.directory().enabled() || etcd_.first()->caught_up()) return OkStatus();
     const Status stopped = group.replica().stopped();
     return {StatusCode::kUnavailable,
             stopped.ok()

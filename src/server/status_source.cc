@@ -70,11 +70,13 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
   return vitals;
 }
 
-void DescribeCopy(member::GroupMember& group, NodeId self, cairnpb::Vitals::Copy* copy) {
+void DescribeCopy(const StatusSource& source, member::GroupMember& group,
+                  cairnpb::Vitals::Copy* copy) {
   const replica::Replica& replica = group.replica();
   const mvcc::StoreStats store = group.store().stats();
-  if (replica.leader() == self) copy->set_leads_term(replica.term().value);
-  copy->set_votes(group.serves() && !group.pleading());
+  copy->set_term(replica.term().value);
+  copy->set_leader(replica.leader().value);
+  copy->set_ready(group.serves() && !source.etcd.CatchesUp(group.id()));
   copy->set_failure(monitor::Printable(replica.health().message()));
   copy->set_applied_index(group.store().applied().index.value);
   copy->set_revision(store.revision);
@@ -105,7 +107,7 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     copy->set_group(id.value);
     copy->set_failure(monitor::Printable(failure.message()));
     copy->set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(id), 0));
-    if (group != nullptr) DescribeCopy(*group, seen->self, copy);
+    if (group != nullptr) DescribeCopy(source, *group, copy);
     if (record.kind != placement::kEtcdKind) continue;
     for (const std::string& url : config::ClientUrlsOf(source.config, record.name))
       copy->add_client_urls(monitor::Printable(url));

@@ -77,12 +77,13 @@ void StoreApi::Review() {
   const bool able = !retired_ && !removed() && group_.serves() && replica.health().ok();
   serves_ = !named() || (able && (served || may_begin_()));
   if (replica.leader() != kNobody) {
+    had_leader_ = true;
     leader_due_ = env::Time::Never();
   } else if (leader_due_ == env::Time::Never()) {
     leader_due_ = group_.env().executor.Now() + election_timeout_;
   }
   // Until the first leader is known, calls take the detour, which makes the other members hurry.
-  site_.SetServing(serves_ && (leader_due_ || !named()));
+  site_.SetServing(serves_ && (had_leader_ || !named()));
   if (served && !serves_) leaving_();
   if (!serves_) settle_.Request();
 }

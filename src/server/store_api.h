@@ -4,7 +4,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -45,6 +44,7 @@ class StoreApi {
   etcd::EtcdApi& services() { return api_; }
   auth::Login& login() { return *login_; }
   http::Site& site() { return site_; }
+  bool caught_up() const { return api_.catch_up().done(); }
 
   // Whether new calls should come to this copy. The default store has one on each member, so it
   // always takes them, if only to say what is wrong.
@@ -72,10 +72,10 @@ class StoreApi {
   const env::Duration election_timeout_;
   http::Site site_;
   etcd::EtcdApi api_;
-  bool serves_ = false, retired_ = false;
-  // Moves and the spreading of leaders hand leadership over, which clients should not notice. So a
-  // leader counts as missing only from this time on. Not set: none was known yet.
-  std::optional<env::Time> leader_due_;
+  bool serves_ = false, retired_ = false, had_leader_ = false;
+  // Clients should notice neither the first election nor a handover, as in a move. So a leader
+  // counts as missing only from this time on.
+  env::Time leader_due_ = env::Time::Never();
   env::TurnTask settle_;
 };
 

@@ -105,11 +105,8 @@ StoreRouter::Started StoreRouter::Lead(const http::CallInfo& info, relay::Search
   StoreApi* const api = Find(store->group);
   if ((opens && !store->moving()) || (api != nullptr && api->serves())) return NotNow();
   search.member = Choose(*store, search.member);
-  if (search.member != kNobody)
-    return relay_.Start(search.member, store->group, info, search.streaming, receiver);
-  // The only copy can at least say what is wrong with it.
-  if (api != nullptr && !api->group().damage().ok()) return api->site().Take(info, receiver);
-  return NotNow();
+  if (search.member == kNobody) return NotNow();
+  return relay_.Start(search.member, store->group, info, search.streaming, receiver);
 }
 
 // This member may not have heard of a new store yet.
@@ -151,10 +148,17 @@ StoreRouter::Started StoreRouter::Take(GroupId group, const http::CallInfo& info
                          ? api->serves() && !api->site().serving()
                          : host_.StatusOf(group).stage == member::CopyStatus::Stage::kOpening;
   if (waits) host_.Hurry(group);
-  if (api == nullptr || !api->serves()) return NotNow();
+  if (api == nullptr) return NotNow();
+  if (!api->serves())
+    return IsLastResort(api->group()) ? api->site().Take(info, receiver) : NotNow();
   // An old state might not know the caller, or what that user may read.
-  if (!info.resumed.empty() && !api->services().catch_up().done()) return NotNow();
+  if (!info.resumed.empty() && !api->caught_up()) return NotNow();
   return api->site().Take(info, receiver);
+}
+
+// Nobody can repair or readmit the only copy. It can still say what is wrong, or give a backup.
+bool StoreRouter::IsLastResort(member::GroupMember& group) const {
+  return (!group.damage().ok() || group.pleading()) && group.record().holders == std::vector{self_};
 }
 
 // After a start, a copy takes over no calls from another one.

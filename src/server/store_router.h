@@ -46,6 +46,7 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   }
 
   StoreApi* Find(GroupId group);
+  bool IsLastResort(member::GroupMember& group) const;
   Started Inquire(std::string_view name, relay::Search& search);
   NodeId Choose(const placement::StoreRecord& store, NodeId failed);
   void ServeHttp(const http::HttpRequest& request, http::HttpCall call);

@@ -1,6 +1,7 @@
 #include "src/server/stores_service.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -55,22 +56,20 @@ class Service final : public StoresService {
 
   void List(const StoreRequest& request, env::Time deadline, UnaryCall call) {
     host_.admin().Refresh(std::min(deadline, executor_.Now() + kListPatience),
-                          [this, name = request.name(), call](const Status& fresh) mutable {
-                            cairnpb::Report report = status_.Look();
-                            cairnpb::StoreList list;
-                            for (cairnpb::Store& store : *report.mutable_stores()) {
-                              if (name.empty() || store.name() == name)
-                                list.add_stores()->Swap(&store);
-                            }
-                            if (!name.empty() && list.stores().empty())
-                              return call.Fail(fresh.ok() ? NoSuchStore(name) : fresh);
-                            std::sort(list.mutable_stores()->pointer_begin(),
-                                      list.mutable_stores()->pointer_end(),
-                                      [](const cairnpb::Store* a, const cairnpb::Store* b) {
-                                        return a->name() < b->name();
-                                      });
-                            call.Reply(list.SerializeAsString());
-                          });
+                          std::bind_front(&Service::AnswerList, this, request.name(), call));
+  }
+
+  void AnswerList(const std::string& name, UnaryCall call, const Status& fresh) {
+    cairnpb::Report report = status_.Look();
+    cairnpb::StoreList list;
+    for (cairnpb::Store& store : *report.mutable_stores()) {
+      if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
+    }
+    if (!name.empty() && list.stores().empty())
+      return call.Fail(fresh.ok() ? NoSuchStore(name) : fresh);
+    std::sort(list.mutable_stores()->pointer_begin(), list.mutable_stores()->pointer_end(),
+              [](const auto* a, const auto* b) { return a->name() < b->name(); });
+    call.Reply(list.SerializeAsString());
   }
 
   void Create(const StoreRequest& request, env::Time deadline, UnaryCall call) {
@@ -90,7 +89,8 @@ class Service final : public StoresService {
     }
     const member::NewStore store{
         .name = request.name(), .where = *where, .quota_bytes = request.quota_bytes()};
-    if (request.upload() == 0) return host_.admin().Create(store, deadline, AnswerTo(call));
+    if (request.upload() == 0)
+      return host_.admin().Create(store, deadline, AnswerTo(call, "a store is created"));
     seeder_.Build(request.upload(), {!request.skip_hash_check(), request.bump_revision()},
                   [this, store, call](const Result<uint64_t>& seed) mutable {
                     if (!seed.ok()) return call.Fail(seed.status());
@@ -108,12 +108,12 @@ class Service final : public StoresService {
         [this, seed, where, call](const Result<StoreRecord>& made) mutable {
           if (!made.ok()) {
             if (!made.status().outcome_unknown()) seeder_.Remove(seed);
-            return AnswerTo(call)(made);
+            return Refuse(call, made.status());
           }
           host_.admin().Move(
               made->name, where, Deadline(),
               [this, call](const Result<StoreRecord>& moved) mutable {
-                if (moved.ok()) return AnswerTo(call)(moved);
+                if (moved.ok()) return AnswerTo(call, "a store is restored")(moved);
                 call.Fail(
                     {StatusCode::kAborted,
                      "the store is restored, but has only one copy; run `cairn store move`: " +
@@ -123,17 +123,18 @@ class Service final : public StoresService {
   }
 
   void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    host_.admin().Remove(request.name(), deadline, AnswerTo(call));
+    host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
   }
 
   void Move(const StoreRequest& request, env::Time deadline, UnaryCall call) {
     const Result<member::Where> where = WhereOf(request);
     if (!where.ok()) return call.Fail(where.status());
-    host_.admin().Move(request.name(), *where, deadline, AnswerTo(call));
+    host_.admin().Move(request.name(), *where, deadline, AnswerTo(call, "a store begins to move"));
   }
 
   void SetQuota(const StoreRequest& request, env::Time deadline, UnaryCall call) {
-    host_.admin().SetQuota(request.name(), request.quota_bytes(), deadline, AnswerTo(call));
+    host_.admin().SetQuota(request.name(), request.quota_bytes(), deadline,
+                           AnswerTo(call, "a store has a new quota"));
   }
 
   void Upload(const cairnpb::UploadRequest& request, env::Time, UnaryCall call) {
@@ -161,13 +162,16 @@ class Service final : public StoresService {
     return where;
   }
 
-  member::StoreAdmin::Done AnswerTo(UnaryCall call) {
-    return [this, call](const Result<StoreRecord>& store) mutable {
-      const Status status = store.status();
-      if (status.outcome_unknown())
-        return call.Fail(
-            {status.code(), status.message() + "; it may still be done, see `cairn store ls`"});
-      if (!status.ok()) return call.Fail(status);
+  static void Refuse(UnaryCall call, const Status& why) {
+    if (!why.outcome_unknown()) return call.Fail(why);
+    call.Fail({why.code(), why.message() + "; it may still be done, see `cairn store ls`"});
+  }
+
+  // `event` is for the log.
+  member::StoreAdmin::Done AnswerTo(UnaryCall call, const char* event) {
+    return [this, call, event](const Result<StoreRecord>& store) mutable {
+      if (!store.ok()) return Refuse(call, store.status());
+      log::Info(event, {{"store", store->name}, {"group", store->group.value}});
       cairnpb::StoreChanged answer;
       for (const NodeId id : store->wanted.members) {
         const auto member = host_.group().cluster().Find(id);

@@ -39,7 +39,7 @@ void TokenExchange::Look() {
 
 void TokenExchange::Advance(StoreApi& api, Fetch& fetch) {
   // An old state may not know that there are users, or may have another secret.
-  if (!api.services().catch_up().done()) return;
+  if (!api.caught_up()) return;
   if (!fetch.until) {
     fetch.until = executor_.Now() + kTokensPatience;
     for (const NodeId member : api.group().record().holders) {

@@ -366,7 +366,7 @@ class Cluster:
     def create_store(self, name):
         """Tries again after any error, because the cluster may still be young."""
         def exists():
-            result = self.cairn("store", "create", name)
+            result = self.cairn("store", "create", name, "--no-wait")
             return result.returncode == 0 or "exists" in result.stderr
         wait_for(exists, f"the store {name} is created", explain=self.logs)
 

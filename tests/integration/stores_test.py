@@ -53,6 +53,10 @@ class StoresCluster(Cluster):
             raise AssertionError(f"{result}\n{self.logs()}")
         return result.stdout + result.stderr
 
+    def create(self, *arguments):
+        """Calls for a new store wait by themselves."""
+        return self.store("create", *arguments, "--no-wait")
+
     def wait_state(self, name, state):
         def reached():
             store = json.loads(self.cairn("store", "status", name, "--json").stdout or "{}")
@@ -78,6 +82,10 @@ def ask(member, path, body=None, **headers):
 
 def read(member, **headers):
     return ask(member, "/v3/kv/range", encode_json(key="k"), **headers)
+
+
+def cluster_id(door):
+    return json.loads(read(door)[1])["header"]["cluster_id"]
 
 
 def token_of(door, password):
@@ -153,7 +161,7 @@ class Stores(unittest.TestCase):
 
     def test_a_client_chooses_by_port_host_or_metadata(self):
         cluster = self.cluster
-        self.assertEqual(cluster.store("create", "shop", "--members=m1,m2"), "created shop on m1 and m2\n")
+        self.assertEqual(cluster.create("shop", "--members=m1,m2"), "created shop on m1 and m2\n")
         cluster.put("k", "of shop", on=cluster.doors["shop", self.m3])
         cluster.put("k", "of default")
         for member in (self.m1, self.m3):
@@ -187,6 +195,7 @@ class Stores(unittest.TestCase):
                                    ("create ok --quota=much", 2, "is no quota"), ("move ok", 2, "needs --members"),
                                    ("ls --yes", 2, "has no flag"), ("rm default --yes", 2, "always there"),
                                    ("create ok --members=m9", 1, "no member"),
+                                   ("create zookeeper", 1, "reserved"), ("create files", 1, "reserved"),
                                    (f"create ok --from={__file__}", 1, "the file"), ("status ok", 1, "no store")):
             self.assertIn(text, self.cluster.store(*line.split(), status=status))
         for flag in ("--listen-store=http://127.0.0.1:1", "--listen-store=a=https://127.0.0.1:1", "--store-domain=a:1"):
@@ -195,7 +204,7 @@ class Stores(unittest.TestCase):
 
     def test_a_full_store_stops_no_other(self):
         cluster, door = self.cluster, self.cluster.doors["small", self.m1]
-        cluster.store("create", "small", "--quota=50KiB")
+        cluster.create("small", "--quota=50KiB")
         self.assertIn("space exceeded", cluster.etcdctl("put", "k", "x" * 60_000, on=door, check=False).stderr)
         cluster.put("other", "x" * 60_000)
         self.assertEqual(cluster.wait_state("small", "alarm")["quota_bytes"], 51_200)
@@ -208,7 +217,7 @@ class Stores(unittest.TestCase):
 
     def test_a_backup_becomes_another_store(self):
         cluster, backup = self.cluster, self.cluster.folder / "saved.db"
-        cluster.store("create", "saved", "--members=m2")
+        cluster.create("saved", "--members=m2")
         door = cluster.doors["saved", self.m1]
         for key in "abc":
             cluster.etcdctl("put", key, text_in=key * 1_000_000, on=door)
@@ -224,18 +233,20 @@ class Stores(unittest.TestCase):
 
     def test_a_removed_store_ends_its_calls_and_its_name_begins_anew(self):
         cluster, door = self.cluster, self.cluster.doors["gone", self.m1]
-        cluster.store("create", "gone", "--members=m1")
+        cluster.create("gone", "--members=m1")
         cluster.put("k", "old", on=door)
         folder = self.m1.data_dir / f"member/groups/{cluster.wait_state('gone', 'ok')['id']}"
         self.assertIn("Nothing was changed", cluster.store("rm", "gone", status=1))
         self.assertTrue(folder.exists())
         watches = [self.stream(cluster.doors["gone", m], "/v3/watch", {"create_request": {"key": encoded("k")}})
                    for m in (self.m1, self.m2)]
+        ids = {cluster_id(self.m1), cluster_id(door)}
         cluster.store("rm", "gone", "--yes")
-        cluster.store("create", "gone")
+        cluster.create("gone")
         for watch in watches:
             self.assertIn(b"there is no store", watch.read())
         self.assertEqual(cluster.get("k", on=door), "")
+        self.assertEqual(len(ids | {cluster_id(door), cluster_id(cluster.doors["gone", self.m2])}), 3)
         wait_for(lambda: not folder.exists(), "its files are deleted")
 
     def stream(self, door, path, request):
@@ -244,7 +255,7 @@ class Stores(unittest.TestCase):
 
     def test_no_client_notices_a_move(self):
         cluster, door = self.cluster, self.cluster.doors["busy", self.m1]
-        cluster.store("create", "busy", "--members=m1")
+        cluster.create("busy", "--members=m1")
         loads = [self.enterContext(Load(m, [("cairn-store", "busy")])) for m in cluster.members]
         first, second = ({"name": encoded("vote"), "lease": load.lease, "value": encoded(load.key.decode())}
                          for load in loads[:2])
@@ -278,7 +289,7 @@ class Snapshots(unittest.TestCase):
     def test_connections_and_the_watches_of_a_named_store_outlive_a_snapshot(self):
         with StoresCluster("a", extra=CUT_EARLY) as cluster, contextlib.ExitStack() as stack:
             m1, m2, m3 = cluster.members
-            cluster.store("create", "a")
+            cluster.create("a")
             cluster.wait_state("a", "ok")
             body = json.dumps({"create_request": {"key": encoded("k")}}).encode()
             plain, named = (stack.enter_context(urllib.request.urlopen(on.client_url() + "/v3/watch", body, PATIENCE_S))
@@ -292,6 +303,7 @@ class Snapshots(unittest.TestCase):
                     return all(door.metric("cairn_log_first_index") > 100 for door in both)
                 wait_for(cut, "the log is cut", explain=cluster.logs)
                 cluster.put_again("k", "meanwhile", on=doors[0])
+            self.assertIn("needs attention", cluster.store("create", "b", "--members=m3"))
             m3.resume()
             self.assertIn(b"server stopped", plain.read())
             self.assertIn(encoded("meanwhile").encode(), named.readline() + named.readline())
@@ -315,7 +327,7 @@ class Users(unittest.TestCase):
         for member in cluster.members:
             member.extra.append(f"--auth-token=jwt,sign-method=HS256,priv-key={cluster.folder}/key,ttl=1h")
         with cluster:
-            cluster.store("create", "a", "b", "--members=m2")
+            cluster.create("a", "b", "--members=m2")
             doors = {"a": cluster.doors["a", m1], "b": cluster.doors["b", m2], "default": m2}
             for name, door in doors.items():
                 cluster.enable_users(door, name)
@@ -334,11 +346,26 @@ class Users(unittest.TestCase):
 
 
 class Recovery(unittest.TestCase):
+    def test_an_only_copy_that_must_plead_still_gives_a_backup(self):
+        with StoresCluster("a", size=2) as cluster:
+            m1, m2 = cluster.members
+            door, backup = cluster.doors["a", m1], cluster.folder / "a.db"
+            cluster.create("a", "--members=m2")
+            for value in ("first", "second"):  # the second write makes the commit of the first durable
+                cluster.put("k", value, on=door)
+            self.assertEqual(m2.terminate(), 0)
+            (m2.data_dir / "member/groups/catalog").unlink()
+            m2.start()
+            cluster.wait_healthy()
+            wait_for(lambda: cluster.etcdctl("get", "k", "--consistency=s", on=door, check=False).stdout, "it answers")
+            cluster.etcdctl("snapshot", "save", str(backup), on=door)
+            self.assertIn("1 key", run_cairn("restore", str(backup), f"--data-dir={cluster.folder}/own").stdout)
+
     def test_a_survivor_keeps_its_stores_and_names_the_lost_ones(self):
         with StoresCluster(["kept", "hurt"], size=2) as cluster:
             m1, m2 = cluster.members
-            cluster.store("create", "kept", "hurt")
-            cluster.store("create", "elsewhere", "--members=m2")
+            cluster.create("kept", "hurt")
+            cluster.create("elsewhere", "--members=m2")
             for name in ("kept", "hurt"):
                 cluster.put("k", name, on=cluster.doors[name, m1])
             hurt = m1.data_dir / f"member/groups/{cluster.wait_state('hurt', 'ok')['id']}"
