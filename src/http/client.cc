@@ -114,7 +114,7 @@ RequestHeaderEncoder MakeEncoder(const ClientOptions& options, const env::Stream
   fields.insert(fields.end(), options.metadata.begin(), options.metadata.end());
   std::string authority = options.authority.empty() ? stream.PeerName() : options.authority;
   if (authority.starts_with("unix:")) authority = "localhost";  // a path is not a valid authority
-  return RequestHeaderEncoder(std::move(authority), std::move(fields));
+  return RequestHeaderEncoder(std::move(authority), fields);
 }
 
 }  // namespace

@@ -27,8 +27,8 @@ Fields InflateAll(nghttp2_hd_inflater* inflater, std::string_view block) {
     p += n;
     left -= static_cast<size_t>(n);
     if ((flags & NGHTTP2_HD_INFLATE_EMIT) != 0) {
-      fields.push_back({std::string(reinterpret_cast<char*>(nv.name), nv.namelen),
-                        std::string(reinterpret_cast<char*>(nv.value), nv.valuelen)});
+      fields.emplace_back(std::string(reinterpret_cast<char*>(nv.name), nv.namelen),
+                          std::string(reinterpret_cast<char*>(nv.value), nv.valuelen));
     }
     if ((flags & NGHTTP2_HD_INFLATE_FINAL) != 0) {
       nghttp2_hd_inflate_end_headers(inflater);
@@ -45,6 +45,7 @@ TEST(RequestHeaderEncoder, BlocksInflateToTheirFields) {
     ASSERT_EQ(nghttp2_hd_inflate_new(&inflater), 0);
     RequestHeaderEncoder encoder("host:1", {{"te", "trailers"}, {"token", std::string(300, 't')}});
     std::vector<uint32_t> paths;
+    paths.reserve(100);
     for (int i = 0; i < 100; ++i)
       paths.push_back(encoder.AddPath("/service/Method" + std::to_string(i)));
     Random random(limit);
@@ -60,7 +61,7 @@ TEST(RequestHeaderEncoder, BlocksInflateToTheirFields) {
       Fields expected = {{":method", "POST"},      {":scheme", "http"},
                          {":authority", "host:1"}, {":path", "/service/Method" + std::to_string(n)},
                          {"te", "trailers"},       {"token", std::string(300, 't')}};
-      if (!timeout.empty()) expected.push_back({"grpc-timeout", "5S"});
+      if (!timeout.empty()) expected.emplace_back("grpc-timeout", "5S");
       ASSERT_EQ(InflateAll(inflater, block), expected) << "limit " << limit << " round " << i;
     }
     std::string again;
@@ -82,12 +83,12 @@ TEST(ResponseHeaderDecoder, KnownBlocksFollowTheTable) {
     const bool trailers = random.Chance(0.5);
     const int status = static_cast<int>(random.Below(17));
     if (!trailers) {
-      fields.push_back({":status", "200"});
-      fields.push_back({"content-type", "application/grpc"});
+      fields.emplace_back(":status", "200");
+      fields.emplace_back("content-type", "application/grpc");
     } else {
-      fields.push_back({"grpc-status", std::to_string(status)});
+      fields.emplace_back("grpc-status", std::to_string(status));
       if (random.Chance(0.3))
-        fields.push_back({"grpc-message", "m" + std::to_string(random.Below(200))});
+        fields.emplace_back("grpc-message", "m" + std::to_string(random.Below(200)));
     }
     std::vector<nghttp2_nv> nv;
     for (auto& [name, value] : fields) {
@@ -166,7 +167,7 @@ class ClientTest : public ::testing::Test {
   }
   static std::string End(uint32_t stream, std::string code = "0", std::string message = "") {
     Fields fields = {{"grpc-status", std::move(code)}};
-    if (!message.empty()) fields.push_back({"grpc-message", std::move(message)});
+    if (!message.empty()) fields.emplace_back("grpc-message", std::move(message));
     return Headers(stream, fields, true);
   }
   // Starts a call and waits until the server has received all of it.

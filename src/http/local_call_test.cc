@@ -28,8 +28,8 @@ struct Receiver final : LocalReceiver {
 
 struct Maker final : AnswerMaker {
   explicit Maker(std::vector<std::string>* to) : events(to) {}
-  ~Maker() override { events->push_back("maker destroyed"); }
-  void OnDrained() override { events->push_back("maker drained"); }
+  ~Maker() override { events->emplace_back("maker destroyed"); }
+  void OnDrained() override { events->emplace_back("maker drained"); }
   std::vector<std::string>* events;
 };
 

@@ -193,7 +193,8 @@ TEST_F(MalformedTest, TrailersOfRequests) {
 TEST_F(MalformedTest, HeadersTooLarge) {
   auto raw = Raw();
   Fields fields = GrpcFields("/t.T/Echo");
-  for (int i = 0; i < 80; ++i) fields.push_back({"x-" + std::to_string(i), std::string(1000, 'y')});
+  for (int i = 0; i < 80; ++i)
+    fields.emplace_back("x-" + std::to_string(i), std::string(1000, 'y'));
   const std::string block = Block(fields);
   std::string bytes = Frame(kHeaders, 0, 1, std::string_view(block).substr(0, 16'000));
   for (size_t at = 16'000; at < block.size(); at += 16'000) {

@@ -14,8 +14,8 @@ using ::testing::IsEmpty;
 
 struct Maker final : AnswerMaker {
   explicit Maker(std::vector<std::string>* to) : events(to) {}
-  ~Maker() override { events->push_back("destroyed"); }
-  void OnDrained() override { events->push_back("drained"); }
+  ~Maker() override { events->emplace_back("destroyed"); }
+  void OnDrained() override { events->emplace_back("drained"); }
   std::vector<std::string>* events;
 };
 

@@ -147,11 +147,11 @@ class ServerTest : public ::testing::Test {
 
   struct Recording final : StreamHandler {
     Recording(std::vector<std::string>* to, StreamCall c) : events(to), call(c) {}
-    ~Recording() override { events->push_back("destroyed"); }
+    ~Recording() override { events->emplace_back("destroyed"); }
     void OnMessage(std::string_view m) override { events->push_back("message " + std::string(m)); }
-    void OnHalfClose() override { events->push_back("half-close"); }
-    void OnCancelled() override { events->push_back("cancelled"); }
-    void OnDrained() override { events->push_back("drained"); }
+    void OnHalfClose() override { events->emplace_back("half-close"); }
+    void OnCancelled() override { events->emplace_back("cancelled"); }
+    void OnDrained() override { events->emplace_back("drained"); }
     std::vector<std::string>* events;
     StreamCall call;
   };
