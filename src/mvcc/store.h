@@ -243,6 +243,10 @@ class WriteTxn {
   // Ends the transaction. From then on, the entry counts as applied. Call it exactly once.
   virtual void Commit() = 0;
 
+  // A hint: these few keys are read next. It loads their memory into the processor's cache in
+  // parallel. It never asks the files.
+  virtual void Prefetch(std::span<const std::string> keys) = 0;
+
  protected:
   ~WriteTxn() = default;
 };

@@ -38,6 +38,26 @@ bool Txn::IsCertainlyMissing(const RangeQuery& query) const {
          table.Find(query.keys.key, table.Hash(query.keys.key)) == nullptr;
 }
 
+void Txn::Prefetch(std::span<const std::string> keys) {
+  const KeyTable& table = store_.memory.keys();
+  std::array<uint64_t, kFetchAtOnce> hashes;
+  const size_t n = std::min(keys.size(), hashes.size());
+  for (size_t i = 0; i < n; ++i) hashes[i] = table.Hash(keys[i]);
+  for (size_t i = 0; i < n; ++i) table.PrefetchSlot(hashes[i]);
+  for (size_t i = 0; i < n; ++i) table.PrefetchState(hashes[i]);
+  for (size_t i = 0; i < n; ++i) {
+    const KeyState* state = table.Find(keys[i], hashes[i]);
+    if (state == nullptr) continue;
+    if (state->has_copy) {
+      __builtin_prefetch(state->copy);
+      __builtin_prefetch(state->copy + 1);  // its value
+    } else if (state->mod_main > store_.memory.view().files_revision) {
+      __builtin_prefetch(&state->newest->main);
+      __builtin_prefetch(reinterpret_cast<const char*>(state->newest + 1) + sizeof(VersionMeta));
+    }
+  }
+}
+
 Status Txn::CheckRevision(int64_t revision) const {
   CheckOpen();
   return store_.applied.Resolve(revision, this->revision()).status();

@@ -59,6 +59,7 @@ class Txn final : public WriteTxn {
   Status Compact(int64_t revision) override;
   void RemoveHidden() override;
   void Commit() override;
+  void Prefetch(std::span<const std::string> keys) override;
 
  private:
   void CheckOpen() const { CHECK(store_.applied.open()); }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 
 #include "src/zookeeper/tree/path.h"
 
@@ -63,7 +64,22 @@ bool RequestsJob::Step() {
   return !frames_.rest().empty() && state_.tree.txn().totals().put_bytes < kMaxWrittenBytes;
 }
 
+// Reading a node of a large tree misses the processor's cache three times in a row.
+void RequestsJob::PrefetchNodes() {
+  constexpr size_t kLongestPath = 1024;
+  auto& keys = state_.next_keys;
+  JuteReader ahead = frames_;
+  do {
+    // Not every request begins with a path, but a wrong key does no harm.
+    const std::string_view path = JuteReader(ReadRequest(ahead.String()).body).String();
+    NodeKey(path.substr(0, kLongestPath), &keys[prefetched_++]);
+  } while (prefetched_ < keys.size() && !ahead.rest().empty());
+  if (prefetched_ > 1) state_.tree.txn().raw().Prefetch(std::span(keys).first(prefetched_));
+}
+
 void RequestsJob::BeginRequest() {
+  if (prefetched_ == 0) PrefetchNodes();
+  --prefetched_;
   const Request request = ReadRequest(frames_.String());
   xid_ = request.xid;
   body_ = JuteReader(request.body);

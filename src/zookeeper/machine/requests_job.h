@@ -32,6 +32,7 @@ class RequestsJob final : public Job {
 
   bool Step() override;
   void BeginRequest();
+  void PrefetchNodes();
   void DoSingle(Op op);
   void DoNextOfMulti();
   void FailMulti();
@@ -47,6 +48,7 @@ class RequestsJob final : public Job {
   const Terms terms_;
   const Author author_;
   JuteReader frames_;
+  size_t prefetched_ = 0;  // how many of those frames
   Stage stage_ = Stage::kNext;
   // Of the present request:
   int32_t xid_ = 0;

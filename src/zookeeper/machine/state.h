@@ -2,6 +2,7 @@
 // steps.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 
@@ -34,6 +35,7 @@ class State {
   Ensemble ensemble;
   Tree tree;
   Sessions sessions;
+  std::array<std::string, 16> next_keys;  // a member only to avoid allocations
 
  private:
   Numbers saved_;
