@@ -20,7 +20,8 @@ std::optional<membership::Url> ZooKeeperMembers::OwnPeerUrl() {
 std::string ZooKeeperMembers::OwnAddress() {
   const std::optional<membership::Url> url = OwnPeerUrl();
   if (!url) return "";
-  // Curator replaces a wildcard by the host for peers. On another machine, it would then call itself.
+  // Curator replaces a wildcard by the host for peers. On another machine, it would then call
+  // itself.
   const bool wildcard = advertise_.starts_with("0.0.0.0:") || advertise_.starts_with("[::]:");
   const bool loopback =
       url->host == "localhost" || url->host == "::1" || url->host.starts_with("127.");

@@ -1,5 +1,5 @@
-// ChildLists: a cache with the names of the children of recently listed nodes. It follows each entry,
-// so a list is always as of the last whole one.
+// ChildLists: a cache with the names of the children of recently listed nodes. It follows each
+// entry, so a list is always as of the last whole one.
 //
 // Locks and queues list a parent whose children come and go. A scan of the store would step over
 // every child that was deleted since the last flush.

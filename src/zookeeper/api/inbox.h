@@ -1,4 +1,5 @@
-// Inbox: the bytes that a client has sent, as a queue of frames. A frame stays until it is answered.
+// Inbox: the bytes that a client has sent, as a queue of frames. A frame stays until it is
+// answered.
 #pragma once
 
 #include <cstdint>

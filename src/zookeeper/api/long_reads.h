@@ -12,7 +12,8 @@ namespace cairn::zookeeper {
 // Reads a path, as reads do: the empty one is the root.
 std::string_view ReadPath(JuteReader& r);
 
-// Writes the `count` names, and then the Stat if there is one. Null: all of that is in `to` already.
+// Writes the `count` names, and then the Stat if there is one. Null: all of that is in `to`
+// already.
 std::unique_ptr<LongRead> ListChildren(const ReadContext& context, std::string_view path,
                                        int64_t revision, uint32_t count, std::optional<Stat> stat,
                                        JuteWriter to);

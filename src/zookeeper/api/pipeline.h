@@ -5,8 +5,8 @@
 // leader that began after it arrived. One round serves all reads that have arrived, and a command
 // counts as a round too.
 //
-// If a command fails, the connection is closed without an answer. Clients call that connection loss,
-// and know that the outcome is open.
+// If a command fails, the connection is closed without an answer. Clients call that connection
+// loss, and know that the outcome is open.
 #pragma once
 
 #include <cstdint>

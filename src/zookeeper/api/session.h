@@ -1,8 +1,8 @@
 // Session: one connection's hold on a session. It answers the ConnectRequest, and then keeps the
 // session alive for as long as the client is heard.
 //
-// Opening and attaching are commands. So a member that merely lags never says "expired". It also has
-// applied all that the client can have seen elsewhere before it serves a request.
+// Opening and attaching are commands. So a member that merely lags never says "expired". It also
+// has applied all that the client can have seen elsewhere before it serves a request.
 #pragma once
 
 #include <cstdint>

@@ -15,7 +15,8 @@
 
 namespace cairn::zookeeper {
 
-// A lease lasts at least this much longer than its session's timeout (api/session_lease.h says why).
+// A lease lasts at least this much longer than its session's timeout (api/session_lease.h says
+// why).
 inline env::Duration LeaseMargin(env::Duration timeout) {
   return std::min<env::Duration>(timeout / 6, env::seconds(1));
 }

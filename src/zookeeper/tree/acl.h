@@ -1,4 +1,5 @@
-// Access control lists. Each is the bytes of a vector<ACL>. A stored one is empty if it is kOpenAcl.
+// Access control lists. Each is the bytes of a vector<ACL>. A stored one is empty if it is
+// kOpenAcl.
 #pragma once
 
 #include <cstdint>

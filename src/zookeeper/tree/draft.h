@@ -1,6 +1,6 @@
 // Draft: the nodes that one request has looked at, as it would leave them. The store cannot take a
-// change back, and the operations of a multi build on each other. So they change the draft, which is
-// written only when all of them have passed.
+// change back, and the operations of a multi build on each other. So they change the draft, which
+// is written only when all of them have passed.
 //
 // It copies no data, and reuses its entries. A plain request therefore allocates nothing.
 #pragma once

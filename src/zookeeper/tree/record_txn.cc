@@ -26,7 +26,8 @@ void RecordTxn::PutDeferred(std::string_view key, bool exists, std::string_view 
   if (revision_ == Revision::kUnused) revision_ = Revision::kOwed;
 }
 
-// Unless a revision is owed, this joins the last one that was taken. So a refused request takes none.
+// Unless a revision is owed, this joins the last one that was taken. So a refused request takes
+// none.
 void RecordTxn::WriteDeferred() {
   if (deferred_key_.empty()) return;
   if (revision_ == Revision::kOwed) {

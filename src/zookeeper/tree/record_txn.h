@@ -55,8 +55,8 @@ class RecordTxn {
   }
   void Put(std::string_view key, bool exists, std::string_view value, int64_t lease = 0);
   void Delete(std::string_view key);
-  // As Put, but several changes of one key in a row make only one version. Nobody reads the revisions
-  // within an entry. Call WriteDeferred before the entry ends.
+  // As Put, but several changes of one key in a row make only one version. Nobody reads the
+  // revisions within an entry. Call WriteDeferred before the entry ends.
   void PutDeferred(std::string_view key, bool exists, std::string_view value);
   void WriteDeferred();
 
