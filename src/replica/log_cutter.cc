@@ -8,6 +8,11 @@
 
 namespace cairn::replica {
 
+void LogCutter::Hold(std::optional<LogIndex> index) {
+  held_at_ = index;
+  written_before_hold_ = wal_.stats().bytes_written;
+}
+
 void LogCutter::Cut() {
   const LogIndex old = HoldingBack();
   if (std::max(flushed_, machine_.durable().index) < std::min(old, machine_.applied().index)) {
@@ -54,17 +59,26 @@ void LogCutter::CutAt(raft::EntryId upto) {
   last_cut_ = std::max(last_cut_, upto.index);
 }
 
-// Below this, a snapshot is cheaper for a member that lacks the entries.
+// Below this, a snapshot is cheaper for a member that lacks the entries. The writes of other groups
+// count too, because these entries keep them on the disk.
 LogIndex LogCutter::KeptForOthers(const raft::NodeStatus& status) const {
   return NewestFrom(status,
                     std::min(options_.max_log_behind_bytes,
-                             std::max(options_.least_log_behind_bytes, machine_.snapshot_bytes())));
+                             std::max(options_.least_log_behind_bytes, machine_.snapshot_bytes())),
+                    wal_.ReachOf(options_.group).bytes);
 }
 
 // A member that fetches slowly, or starts over again and again, must not fill this one's disk.
+// Other groups may write much more meanwhile, or a busy one would spoil every fetch of this one.
 void LogCutter::LimitHold(const raft::NodeStatus& status) {
+  if (!held_at_) return;
+  constexpr uint64_t kLogsAheadForOthers = 16;
   const uint64_t most = std::max(options_.max_log_behind_bytes, 2 * machine_.snapshot_bytes());
-  if (!held_at_ || *held_at_ >= NewestFrom(status, most)) return;
+  const uint64_t of_all = std::min(wal_.ReachOf(options_.group).bytes,
+                                   wal_.stats().bytes_written - written_before_hold_);
+  const bool all_fit =
+      of_all <= most || (of_all - most) / kLogsAheadForOthers <= options_.max_log_ahead_bytes;
+  if (all_fit && *held_at_ >= NewestFrom(status, most, wal_.RetainedBytes(options_.group))) return;
   log::Warn(
       "the log is no longer kept for a member that fetches a snapshot: it has grown too large",
       {{"index", *held_at_},
@@ -73,10 +87,10 @@ void LogCutter::LimitHold(const raft::NodeStatus& status) {
   held_at_.reset();
 }
 
-// The index after which the log takes at most `bytes`, assuming that all entries have the same
-// size.
-LogIndex LogCutter::NewestFrom(const raft::NodeStatus& status, uint64_t bytes) const {
-  const uint64_t retained = wal_.ReachOf(options_.group).bytes;
+// The index after which a log of `retained` bytes takes at most `bytes`, assuming that all entries
+// have the same size.
+LogIndex LogCutter::NewestFrom(const raft::NodeStatus& status, uint64_t bytes,
+                               uint64_t retained) const {
   if (retained <= bytes) return LogIndex(0);
   const double part = static_cast<double>(bytes) / static_cast<double>(retained);
   const auto entries = static_cast<double>(status.last_index.value - last_cut_.value);

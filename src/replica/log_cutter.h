@@ -21,7 +21,7 @@ class LogCutter {
       : options_(options), node_(node), wal_(wal), machine_(machine), last_cut_(base) {}
 
   // As Replica::HoldLog.
-  void Hold(std::optional<LogIndex> index) { held_at_ = index; }
+  void Hold(std::optional<LogIndex> index);
   // Cuts what nobody needs. Called periodically.
   void Cut();
   // Cuts the entries up to `index`, even if other members may need them. The state machine must
@@ -32,7 +32,7 @@ class LogCutter {
   LogIndex HoldingBack() const;
   void LimitHold(const raft::NodeStatus& status);
   LogIndex KeptForOthers(const raft::NodeStatus& status) const;
-  LogIndex NewestFrom(const raft::NodeStatus& status, uint64_t bytes) const;
+  LogIndex NewestFrom(const raft::NodeStatus& status, uint64_t bytes, uint64_t retained) const;
   void CutAt(raft::EntryId upto);
 
   const Options& options_;
@@ -42,6 +42,7 @@ class LogCutter {
   LogIndex last_cut_;
   LogIndex flushed_;  // the applied index at the last flush that this object asked for
   std::optional<LogIndex> held_at_;
+  uint64_t written_before_hold_ = 0;  // bytes, by all groups
 };
 
 }  // namespace cairn::replica

@@ -436,6 +436,27 @@ TEST_F(ReplicaTest, ALogThatIsHeldIsCutAllTheSameOnceAnotherSnapshotIsCheaper) {
   EXPECT_GT(replica->status().first_index, LogIndex(100));
 }
 
+TEST_F(ReplicaTest, AnotherGroupMayWriteMuchMoreWhileALogIsHeld) {
+  Options how;
+  how.max_log_behind_bytes = how.max_log_ahead_bytes = 100 << 10;
+  how.least_cut_entries = 1;
+  machine.snapshot_size = 0;
+  Start({NodeId(1)}, {}, how);
+  replica->HoldLog(LogIndex(1));
+  for (int i = 0; i < 70; ++i) Propose(std::string(1 << 10, 'x'));  // too much to be carried
+  loop.Settle();
+  machine.StartAt(machine.applied());
+  uint64_t last = 0;
+  const auto another_writes_1m = [&] {
+    for (int i = 0; i < 128; ++i) Put(2, {Entry(1, ++last, std::string(8 << 10, 'y'))});
+    loop.Pass(env::seconds(2));
+  };
+  another_writes_1m();
+  EXPECT_EQ(replica->status().first_index, LogIndex(2));
+  another_writes_1m();
+  EXPECT_GT(replica->status().first_index, LogIndex(70)) << "the disk must not fill up";
+}
+
 TEST_F(ReplicaTest, AFailedDiskStopsTheReplicaAndAnswersEveryone) {
   Start({NodeId(1)});
   disk->on_change = [](std::string_view kind, const std::string&) {
