@@ -123,7 +123,20 @@ std::optional<ConfChange> Mover::NextChange(const raft::NodeStatus& status) cons
   }
   if (!AllWantedVote(record_, conf)) return std::nullopt;
   if (const auto removal = NextRemoval(status)) return removal;
-  return replica::NextWitnessChange(status, record_.wanted.witness);
+  const auto change = replica::NextWitnessChange(status, record_.wanted.witness);
+  if (!change || change->kind != ConfChangeKind::kRemove) return change;
+  // A working witness goes last, because a leaving member may be dead without anybody knowing yet.
+  const bool others_leave = conf.voters.size() > record_.wanted.members.size() + 1;
+  if (others_leave && IsUpToDate(status, change->node)) return std::nullopt;
+  return CanSpare(status, change->node) ? change : std::nullopt;
+}
+
+// A removal counts as soon as it is in the log, and only a majority of the rest can commit it.
+bool Mover::CanSpare(const raft::NodeStatus& status, NodeId id) const {
+  std::vector<NodeId> rest = status.conf.voters;
+  std::erase(rest, id);
+  const auto works = [&](NodeId other) { return IsUpToDate(status, other); };
+  return 2 * std::ranges::count_if(rest, works) > std::ssize(rest);
 }
 
 std::optional<ConfChange> Mover::NextRemoval(const raft::NodeStatus& status) const {
@@ -135,11 +148,7 @@ std::optional<ConfChange> Mover::NextRemoval(const raft::NodeStatus& status) con
     if (!Among(voters, id) || Among(status.conf.witnesses, id)) continue;
     if (id == self_ || record_.wanted.Has(id)) continue;
     if (peer.recent_active && !leaving_.drained.contains(id) && !waited) continue;
-    const auto working = std::ranges::count_if(
-        voters, [&](NodeId other) { return other != id && IsUpToDate(status, other); });
-    if (2 * static_cast<size_t>(working) > voters.size() - 1) {
-      return ConfChange{ConfChangeKind::kRemove, id};
-    }
+    if (CanSpare(status, id)) return ConfChange{ConfChangeKind::kRemove, id};
   }
   return std::nullopt;
 }

@@ -1,5 +1,5 @@
-// Mover: brings the configuration of a named store's group to what the map wants. Each copy has one,
-// which is idle unless the store is moving. docs/groups.md says why the steps are safe.
+// Mover: brings the configuration of a named store's group to what the map wants. Each copy has
+// one, which is idle unless the store is moving. docs/groups.md says why the steps are safe.
 //
 //   who            step
 //   a new copy     announces itself in the map
@@ -42,6 +42,7 @@ class Mover {
   std::optional<raft::ConfChange> NextChange(const raft::NodeStatus& status) const;
   std::optional<raft::ConfChange> NextRemoval(const raft::NodeStatus& status) const;
   bool IsUpToDate(const raft::NodeStatus& status, NodeId id) const;
+  bool CanSpare(const raft::NodeStatus& status, NodeId id) const;
   bool Arrived(const raft::NodeStatus& status) const;
   void HandOver(const raft::NodeStatus& status);
   void EndMove();

@@ -97,6 +97,20 @@ TEST_F(WitnessSimTest, StoresBeginAndEndWhileAMachineIsDown) {
   }
 }
 
+TEST_F(WitnessSimTest, AStoreMovesOffAMachineThatHasJustFallenSilent) {
+  const GroupId group = CreateStore(0, "second");
+  ASSERT_TRUE(BecomesWhole());
+  const size_t stays = *Leader(group);
+  hosts_[stays]->process()->Post([&] {
+    processes_[stays]->admin().Move("second", {{first_[stays].id}}, env::Time::Never(),
+                                    [](const auto&) {});
+  });
+  ASSERT_TRUE(Until([&] { return Copy(stays, group)->record().moving(); }));
+  Cut(1 - stays);
+  EXPECT_TRUE(Until([&] { return !Copy(stays, group)->record().moving(); }));
+  EXPECT_TRUE(Writes(seconds(5)));
+}
+
 TEST_F(WitnessSimTest, ARemovedWitnessStopsAndLeavesAllStores) {
   const GroupId group = CreateStore(0, "second");
   ASSERT_TRUE(BecomesWhole());
