@@ -11,8 +11,6 @@ cairn_library(member
     mover.cc store_admin.cc urgent_groups.cc witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
-cairn_test(member_open_queue_test SOURCES open_queue_test.cc DEPS cairn_member)
-
 # The files of a real member.
 cairn_library(member_rocksdb
   SOURCES rocksdb_files_kind.cc
@@ -24,4 +22,6 @@ cairn_test(member_test
     snapshots_sim_test.cc versions_sim_test.cc
   DEPS cairn_member cairn_proto cairn_env_posix cairn_env_sim)
 
-cairn_test(member_groups_test SOURCES catalog_test.cc groups_sim_test.cc DEPS cairn_member cairn_proto cairn_env_sim)
+cairn_test(member_groups_test
+  SOURCES catalog_test.cc groups_sim_test.cc open_queue_test.cc
+  DEPS cairn_member cairn_proto cairn_env_sim)

@@ -39,9 +39,11 @@ GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, G
 Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
                                                        placement::StoreRecord record,
                                                        GroupOptions options, GroupFiles files) {
+  const bool only_copy =
+      record.group == kFirstGroup ? host.alone : record.holders == std::vector{host.options.self};
   std::unique_ptr<GroupMember> member(new GroupMember(host, std::move(record), std::move(options)));
   auto state = GroupState::Open(member->env_, member->record_, host.options, member->options_,
-                                host.log.wal(), std::move(files));
+                                host.log.wal(), std::move(files), only_copy);
   if (!state.ok()) return state.status();
   member->state_ = *std::move(state);
   const version::Version agreed = member->versions().agreed();
@@ -179,7 +181,8 @@ void GroupMember::StartClusterDuties() {
       [this] { return !pleading_ && !host_.map.doubtful(); });
   etcd::LeaderMembersOptions members;
   members.may_remove = [this](NodeId member) {
-    return placement::CheckStoresSurvive(placement::MapRecords(store()).Read(), cluster(), member);
+    return placement::CheckStoresSurvive(placement::MapRecords(store()).Read(), cluster(), member,
+                                         [this](NodeId other) { return host_.Reaches(other); });
   };
   members.strict_reconfig_check = options_.membership.strict_reconfig_check;
   members.healthy_after = options_.membership.healthy_after;

@@ -1,6 +1,6 @@
 // GroupScope: the executor and the sender of one open group. They pass everything on to those of
-// the process. After Close, no task or timer that went through the scope runs any more. So the parts
-// of a group can be destroyed at any point, as if their process had died.
+// the process. After Close, no task or timer that went through the scope runs any more. So the
+// parts of a group can be destroyed at any point, as if their process had died.
 //
 // The other ways into a group end with their owners: a destroyed Worker drops its completions, and
 // so does Wal::Close.

@@ -54,16 +54,16 @@ class Opener {
         log_base_(log.Recovered(record.group).log.base),
         log_lost_entries_(!log.Lost(record.group).empty()) {}
 
-  Opened Open(GroupFiles files) {
+  Opened Open(GroupFiles files, bool only_copy) {
     Opened state = FromFiles(std::move(files));
-    return state.status().code() == StatusCode::kDataLoss ? Repair(state.status())
+    return state.status().code() == StatusCode::kDataLoss ? Repair(state.status(), only_copy)
                                                           : std::move(state);
   }
 
  private:
   Status Load(GroupState& state) const;
   Opened FromFiles(GroupFiles found);
-  Opened Repair(const Status& why);
+  Opened Repair(const Status& why, bool only_copy);
   Opened Empty(const Status& damage);
 
   const env::Env env_;
@@ -111,7 +111,7 @@ Opened Opener::FromFiles(GroupFiles found) {
   return state;
 }
 
-Opened Opener::Repair(const Status& why) {
+Opened Opener::Repair(const Status& why, bool only_copy) {
   if (!home_) {
     auto home = mvcc::FilesHome::OpenUnknown(env_.files, options_.store_folder, why.message());
     if (!home.ok()) return home.status();
@@ -127,11 +127,13 @@ Opened Opener::Repair(const Status& why) {
     if (Status s = home_->StartOver(); !s.ok()) return s;
     return FromFiles(GroupFiles::Open(env_.files, options_));
   }
-  if (record_.group == kFirstGroup ? host_.alone : record_.holders == std::vector{host_.self}) {
+  if (only_copy) {
+    // An old data directory would take back this member's promises in all other groups.
+    const char* const advice = record_.group == kFirstGroup
+                                   ? "restore the data directory from a copy"
+                                   : "remove the store, and create it from a backup";
     return Status(StatusCode::kDataLoss,
-                  why.message() +
-                      "; there is no other member to fetch the state from: restore the data "
-                      "directory from a copy");
+                  why.message() + "; there is no other member to fetch the state from: " + advice);
   }
   log::Error(
       "the state is damaged; this member fetches it from another one, and serves nobody until then",
@@ -187,8 +189,9 @@ GroupFiles GroupFiles::Open(env::FileSystem& system, const GroupOptions& options
 }
 
 Opened GroupState::Open(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
-                        const GroupOptions& options, const wal::Wal& log, GroupFiles files) {
-  return Opener(env, record, host, options, log).Open(std::move(files));
+                        const GroupOptions& options, const wal::Wal& log, GroupFiles files,
+                        bool only_copy) {
+  return Opener(env, record, host, options, log).Open(std::move(files), only_copy);
 }
 
 }  // namespace cairn::member

@@ -35,13 +35,13 @@ struct GroupFiles {
 };
 
 struct GroupState {
-  // `log` is this process's open log. DataLoss: the state is damaged, and this member cannot repair
-  // it.
+  // `log` is this process's open log. `only_copy`: no other member could send the state. DataLoss:
+  // the state is damaged, and this member cannot repair it.
   static Result<std::unique_ptr<GroupState>> Open(env::Env env,
                                                   const placement::StoreRecord& record,
                                                   const HostOptions& host,
                                                   const GroupOptions& options, const wal::Wal& log,
-                                                  GroupFiles files);
+                                                  GroupFiles files, bool only_copy);
   GroupState(env::Env env, GroupId id, const HostOptions& host, const GroupOptions& options,
              mvcc::FilesHome where, std::unique_ptr<mvcc::Store> opened,
              mvcc::SortedFiles* its_files);

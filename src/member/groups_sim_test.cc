@@ -39,6 +39,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     Start(i, [this](MemberOptions& o, env::sim::Process&) {
       o.speaks.highest = version::kManyGroups;
       o.had_log = had_log_;
+      o.alone = began_alone_;
       o.restart = [this] { ++restarts_; };
       o.membership.healthy_after = {};
       o.replica.ticks_per_heartbeat = 2;
@@ -124,6 +125,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   }
 
   bool had_log_ = false;
+  bool began_alone_ = false;
   bool open_calls_ = false;
   int restarts_ = 0;
   int closed_ = 0;
@@ -200,6 +202,31 @@ TEST_F(Groups, DamageClosesOnlyItsGroup) {
     EXPECT_TRUE(!ran && other_ran);
     EXPECT_TRUE(Gets(1, damaged, 20));
   }
+}
+
+TEST_F(Groups, DamageDoesNotRestartAMemberThatWasAloneAtItsStart) {
+  Kill(1);
+  began_alone_ = true;
+  Run(1);
+  ASSERT_TRUE(Put(1, "default", 20).ok());
+  world_.RunFor(seconds(3));
+  const int before = closed_;
+  hosts_[1]->process()->Post([&] {
+    members_[1]->failures().OnFailure({StatusCode::kDataLoss, "a bad block"});
+  });
+  EXPECT_TRUE(Until([&] { return closed_ == before + 2; }) && Gets(1, "default", 20));
+}
+
+TEST_F(Groups, AnOnlyCopyThatIsDamagedSaysWhatToDo) {
+  ASSERT_TRUE(Create({.name = "a", .where = On({1})}).ok() && Put(1, "a", 20).ok());
+  world_.RunFor(seconds(3));
+  const GroupId id = Record("a").group;
+  hosts_[1]->process()->Post([&] {
+    Copy(1, "a")->failures().OnFailure({StatusCode::kDataLoss, "a bad block"});
+  });
+  ASSERT_TRUE(Until([&] { return !processes_[1]->StatusOf(id).failure.ok(); }));
+  EXPECT_TRUE(processes_[1]->StatusOf(id).failure.message().ends_with("create it from a backup"));
+  EXPECT_TRUE(Remove("a").ok() && Deletes(1, id) && Put(1, "default").ok());
 }
 
 TEST_F(Groups, ALostLogOrCatalogMeansAPleaInEveryGroup) {

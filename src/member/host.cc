@@ -75,6 +75,7 @@ HostParts Host::Parts() {
   return {.loop = env_.executor,
           .env = {scope_, env_.files, env_.network},
           .options = options_,
+          .alone = options_.alone,
           .log = *log_,
           .map = *map_,
           .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
@@ -262,8 +263,9 @@ void Host::NoteWhetherAlone() {
   if (!group().whole() || !group().replica().stopped().ok()) return;
   const raft::ConfState conf = group().replica().status().conf;
   const auto another = [this](NodeId voter) { return voter != options_.self; };
-  options_.note_alone(std::ranges::none_of(conf.voters, another) &&
-                      std::ranges::none_of(conf.voters_outgoing, another));
+  parts_->alone = std::ranges::none_of(conf.voters, another) &&
+                  std::ranges::none_of(conf.voters_outgoing, another);
+  options_.note_alone(parts_->alone);
 }
 
 void Host::OnRemoved(const std::string& how) {
@@ -311,8 +313,9 @@ void Host::OnSoughtByAnotherCluster(NodeId node) {
 // ---- Messages and events for the groups ----
 
 void Host::SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) {
-  for (int kind = first; kind <= last; ++kind)
+  for (int kind = first; kind <= last; ++kind) {
     frame_handlers_[static_cast<uint8_t>(kind)] = handler;
+  }
 }
 
 void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {

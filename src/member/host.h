@@ -1,5 +1,6 @@
 // Host: the parts that a process has once, whatever its groups: the log, the transport, the
-// addresses of its peers and the scrubber. It passes each frame to its group. The first group holds the default store, the cluster's members and the map of the other stores (docs/groups.md).
+// addresses of its peers and the scrubber. It passes each frame to its group. The first group holds
+// the default store, the cluster's members and the map of the other stores (docs/groups.md).
 //
 // The process makes one Host on the real world, and the simulator makes several on simulated ones.
 // So simulations run the code that ships.

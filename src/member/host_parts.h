@@ -15,6 +15,7 @@ struct HostParts {
   env::Executor& loop;  // the process's own, for the scopes of groups
   env::Env env;         // its tasks and timers end with the Host
   const HostOptions& options;
+  bool alone = false;  // like HostOptions::alone, but kept up to date
   MemberLog& log;
   MapFollower& map;
   etcd::ConnectedSince connected_since;

@@ -22,23 +22,15 @@ void OpenQueue::Hurry(GroupId group, Asker asker) {
   waiting_.insert(std::move(job));
 }
 
-void OpenQueue::Cancel(GroupId group) {
-  if (const auto rank = ranks_.extract(group)) waiting_.erase(rank.mapped());
-  for (Lane& lane : lanes_) {
-    if (lane.opens == group) lane = {};
-  }
-  Start();
-}
-
 void OpenQueue::Start() {
   for (Lane& lane : lanes_) {
-    if (lane.opens || waiting_.empty()) continue;
+    if (lane.busy || waiting_.empty()) continue;
     Job job = std::move(waiting_.extract(waiting_.begin()).mapped());
     ranks_.erase(job.group);
     if (lane.worker == nullptr) lane.worker = executor_.NewWorker("open", env::Priority::kOrdinary);
-    lane.opens = job.group;
+    lane.busy = true;
     lane.worker->Run(std::move(job.work), [this, &lane, done = std::move(job.done)]() mutable {
-      lane.opens.reset();
+      lane.busy = false;
       Start();
       done();
     });

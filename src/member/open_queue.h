@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "src/base/types.h"
@@ -24,8 +23,6 @@ class OpenQueue {
   void Add(GroupId group, env::Task work, env::Task done);
   // Does nothing unless the group's job still waits.
   void Hurry(GroupId group, Asker asker);
-  // Drops the group's job, if there is one, with its `done`. Waits for `work` if that runs.
-  void Cancel(GroupId group);
 
  private:
   // Opening mostly waits for the disk's syncs, which the file system joins.
@@ -39,7 +36,7 @@ class OpenQueue {
   };
   struct Lane {
     std::unique_ptr<env::Worker> worker;
-    std::optional<GroupId> opens;
+    bool busy = false;
   };
   void Start();
 

@@ -19,12 +19,9 @@ TEST(OpenQueueTest, GroupsThatSomebodyWaitsForGoFirst) {
   }
   queue.Hurry(GroupId(10), OpenQueue::Asker::kClient);
   for (const uint64_t id : {8u, 9u, 10u, 8u}) queue.Hurry(GroupId(id), OpenQueue::Asker::kPeer);
-  queue.Cancel(GroupId(6));
-  // Only the first lane works, so 2 to 4 stay in theirs.
-  for (int i = 0; i < 6 && loop.Work("open"); ++i) loop.Turn();
-  queue.Cancel(GroupId(3));
+  // The first lane works while it has a job, so 2 to 4 wait in theirs.
   while (loop.Work("open")) loop.Turn();
-  EXPECT_EQ(opened, (std::vector<uint64_t>{1, 10, 9, 8, 5, 7, 2, 4}));
+  EXPECT_EQ(opened, (std::vector<uint64_t>{1, 10, 9, 8, 5, 6, 7, 2, 3, 4}));
 }
 
 }  // namespace

@@ -22,11 +22,11 @@ class MapRecords {
   // Returns the store's record as the command left it. After an error nothing has changed.
   Result<StoreRecord> Apply(const MapCommand& command, const membership::Cluster& cluster,
                             mvcc::WriteTxn& txn) const;
-  // Writes one record as the map's next version.
-  void Save(const StoreRecord& record, mvcc::WriteTxn& txn) const;
 
  private:
   StoreMap ReadHead() const;  // a map without its stores
+  // Writes one record as the map's next version.
+  void Save(const StoreRecord& record, mvcc::WriteTxn& txn) const;
   void Erase(const StoreRecord& record, mvcc::WriteTxn& txn) const;
   void CountChange(GroupId group, mvcc::WriteTxn& txn) const;
   Result<StoreRecord> After(const Create& create, const membership::Cluster& cluster) const;

@@ -8,6 +8,21 @@
 #include "src/base/quoted.h"
 
 namespace cairn::placement {
+namespace {
+
+bool KeepsMajority(const StoreRecord& store, const std::function<bool(NodeId)>& is_out) {
+  auto out = static_cast<size_t>(std::ranges::count_if(store.holders, is_out));
+  if (store.wanted.witness != kNobody && is_out(store.wanted.witness)) out += 1;
+  return 2 * out < (store.moving() ? store.least_voters : store.wanted.voters());
+}
+
+Status NeededBy(const StoreRecord& store, const std::string& what_to_do) {
+  return {StatusCode::kFailedPrecondition, "cairn: the store " + Quoted(store.name) +
+                                               " needs this member for its majority; " +
+                                               what_to_do};
+}
+
+}  // namespace
 
 Planner::Planner(const StoreMap& map, const membership::Cluster& cluster,
                  const version::Versions& versions, const std::function<bool(NodeId)>& reachable,
@@ -51,17 +66,21 @@ Placement Planner::Exactly(std::vector<NodeId> members) const {
   return placement;
 }
 
-Status CheckStoresSurvive(const StoreMap& map, const membership::Cluster& cluster, NodeId removed) {
+Status CheckStoresSurvive(const StoreMap& map, const membership::Cluster& cluster, NodeId removed,
+                          const std::function<bool(NodeId)>& reachable) {
   const auto is_gone = [&](NodeId id) { return id == removed || cluster.Removed(id); };
+  const auto is_gone_or_down = [&](NodeId id) { return is_gone(id) || !reachable(id); };
   for (const auto& [group, store] : map.all()) {
     if (!store.IsHolder(removed) && store.wanted.witness != removed) continue;
-    const auto gone = static_cast<size_t>(std::ranges::count_if(store.holders, is_gone)) +
-                      (is_gone(store.wanted.witness) ? 1 : 0);
-    if (2 * gone < (store.moving() ? store.least_voters : store.wanted.voters())) continue;
-    return {StatusCode::kFailedPrecondition,
-            "cairn: the store " + Quoted(store.name) + " needs this member for its majority; " +
-                (store.moving() ? "wait until its move has ended"
-                                : "move it away first (cairn store move), or remove it")};
+    if (!KeepsMajority(store, is_gone)) {
+      return NeededBy(store, store.moving() && !store.wanted.Has(removed)
+                                 ? "wait until its move has ended"
+                                 : "move it away first (cairn store move), or remove it");
+    }
+    // A store already does without a member that is down.
+    if (reachable(removed) && !KeepsMajority(store, is_gone_or_down)) {
+      return NeededBy(store, "first start or remove its members that are down");
+    }
   }
   return OkStatus();
 }

@@ -39,7 +39,9 @@ class Planner {
   NodeId witness_;
 };
 
-// A removed member stops for good. FailedPrecondition if a store might have no majority then.
-Status CheckStoresSurvive(const StoreMap& map, const membership::Cluster& cluster, NodeId removed);
+// A removed member stops for good. FailedPrecondition if a store might have no majority then, or
+// none before a member that is down comes back.
+Status CheckStoresSurvive(const StoreMap& map, const membership::Cluster& cluster, NodeId removed,
+                          const std::function<bool(NodeId)>& reachable);
 
 }  // namespace cairn::placement

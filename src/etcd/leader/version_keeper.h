@@ -21,7 +21,8 @@ class VersionKeeper {
   // Checks every `interval` whether there is something to do. All arguments must outlive the
   // keeper. After its destruction, the loop must not run completions of the replica any more.
   //
-  // A member that has published its versions may be given new stores. So the keeper waits until the member is `ready` to begin one without a plea.
+  // A member that has published its versions may be given new stores. So the keeper waits until the
+  // member is `ready` to begin one without a plea.
   VersionKeeper(env::Executor& executor, replica::Replica& replica,
                 const version::Versions& versions, const membership::Cluster& cluster, NodeId self,
                 env::Duration interval, std::function<bool()> ready);

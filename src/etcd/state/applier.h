@@ -149,7 +149,7 @@ class Applier final : public replica::StateMachine {
   static constexpr size_t kSliceKeys = 256;
 
   // Everything passed here must outlive the applier. `lessor` must be loaded. `self` goes into the
-  // headers of answers. Only the first group has commands for members, versions and the map of stores.
+  // headers of answers. Only the first group has commands for members, versions and the map.
   Applier(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
           auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
           NodeId self, size_t slice_keys = kSliceKeys, GroupId group = kFirstGroup);

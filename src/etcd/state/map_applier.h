@@ -1,5 +1,5 @@
-// MapApplier: applies the changes of the map of stores, in the first group. The reply is the store's
-// record.
+// MapApplier: applies the changes of the map of stores, in the first group. The reply is the
+// store's record.
 #pragma once
 
 #include <functional>
