@@ -8,6 +8,10 @@ cairn_library(sim
     member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
   DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_front_end cairn_proto fmt::fmt)
 
+# A seed can be replayed, so the sanitizer need not record the whole stack of every allocation.
+# Nor need it give back memory that the next seed takes again.
+set(sim_environment ASAN_OPTIONS=malloc_context_size=2:allocator_release_to_os_interval_ms=-1)
+
 add_subdirectory(zookeeper)
 
 add_executable(cairn-sim main.cc)
@@ -23,6 +27,5 @@ set_tests_properties(sim_200_seeds PROPERTIES TIMEOUT 1800 LABELS sim COST 1000)
 add_test(NAME sim_60_seeds_with_users COMMAND cairn-sim --users --seeds 1..60 --quiet --twice-every 10)
 set_tests_properties(sim_60_seeds_with_users PROPERTIES TIMEOUT 600 LABELS sim)
 
-# A seed can be replayed, so the sanitizer need not record the whole stack of every allocation.
 get_property(simulations DIRECTORY PROPERTY TESTS)
-set_tests_properties(${simulations} PROPERTIES ENVIRONMENT ASAN_OPTIONS=malloc_context_size=2)
+set_tests_properties(${simulations} PROPERTIES ENVIRONMENT ${sim_environment})

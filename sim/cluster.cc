@@ -169,7 +169,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
                   .patience = env::seconds(10)};
   o.store_folder = "/data/store";
   o.files = member::SimFilesKind();
-  o.restart = [&process] { process.Crash(CrashKind::kProcess); };
+  o.restart = [this, i, &process] { Restart(i, process); };
   o.removed = [this, i, &process] {
     if (!removed_.contains(id(i))) {
       violations_.Report("members", "member " + std::to_string(i) +
@@ -222,8 +222,6 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   };
   o.adjust = [](const placement::StoreRecord&, member::GroupOptions& named) {
     named.replica.flush_entries = 16;  // they get few entries, and should need snapshots too
-    // The limit counts the first group's writes too. With less, no fetch would end in time.
-    named.replica.max_log_behind_bytes = 4 << 20;
     named.replica.least_log_behind_bytes = 0;
     named.replica.least_cut_entries = std::min<uint64_t>(named.replica.least_cut_entries, 4);
   };
@@ -257,6 +255,14 @@ void Cluster::Fail(size_t i, Process& process, const Status& why) {
   if (process.alive() && !nodes_[i]->disk_trouble) {
     violations_.Report("recovery",
                        "member " + std::to_string(i) + " does not open: " + why.ToString());
+  }
+  process.Crash(CrashKind::kProcess);
+}
+
+// Snapshots, moves and removals concern only their groups.
+void Cluster::Restart(size_t i, Process& process) {
+  if (process.alive() && !nodes_[i]->was_damaged && !nodes_[i]->disk_trouble) {
+    violations_.Report("copies", "member " + std::to_string(i) + " restarts with a sound disk");
   }
   process.Crash(CrashKind::kProcess);
 }

@@ -1,4 +1,5 @@
-// Cluster: the members of a run, with the real product code, each on a simulated host. Each of their groups has GroupChecks attached.
+// Cluster: the members of a run, with the real product code, each on a simulated host. Each of
+// their groups has GroupChecks attached.
 #pragma once
 
 #include <functional>
@@ -168,6 +169,7 @@ class Cluster {
   void OpenMember(size_t i, env::sim::Process& process);
   Status ServeUsers(size_t i, env::sim::Process& process);
   void Fail(size_t i, env::sim::Process& process, const Status& why);
+  void Restart(size_t i, env::sim::Process& process);
   member::MemberOptions OptionsOf(size_t i, env::sim::Process& process);
   void Observe(env::sim::Host& host);
   void ObserveRepair(Node& node);

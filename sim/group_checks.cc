@@ -116,11 +116,14 @@ Impairment GroupChecks::ImpairmentOf(size_t i) const {
 }
 
 std::optional<LogIndex> GroupChecks::Mirror(Copy& copy, const raft::NodeStatus& status) {
-  // While a process runs, committed entries do not change, which the member checks itself. After a
-  // restart everything is read again.
+  // While a process runs, committed entries do not change, which the member checks itself. The
+  // others change only with a new record. After a restart everything is read again.
   LogIndex next = status.first_index;
   if (!copy.fresh) {
-    const LogIndex settled = std::min(copy.status.commit_index, status.stable_index);
+    LogIndex settled = status.stable_index;
+    if (copy.doubtful || copy.wal->stats().records != copy.records) {
+      settled = std::min(settled, copy.status.commit_index);
+    }
     next = std::max(next, std::min(settled, LogIndex(copy.log.size())).Next());
   }
   const auto changed = [&](LogIndex at) { copy.dirty_from = std::min(copy.dirty_from, at); };
@@ -178,7 +181,7 @@ void GroupChecks::Observe(size_t i, env::sim::Process& process) {
   if (copy.member == nullptr) return;
   copy.lost = copy.member->lost_entries();
   copy.has_lost = (copy.has_lost && !copy.fresh) || !copy.lost.empty();
-  const raft::NodeStatus status = copy.member->replica().status();
+  raft::NodeStatus status = copy.member->replica().status();
   const uint64_t records = copy.wal->stats().records;
   // Records of other groups change nothing in a log that is all committed.
   const bool written = records != copy.records && status.commit_index < status.last_index;
@@ -230,7 +233,7 @@ void GroupChecks::Observe(size_t i, env::sim::Process& process) {
   }
   if (status.role == raft::Role::kLeader) CheckMajority(view, status);
   copy.fresh = false;
-  copy.status = status;
+  copy.status = std::move(status);
   copy.records = records;
   process.SetInspecting(true);
   CheckState(i, copy);
@@ -261,10 +264,10 @@ void GroupChecks::CheckMajority(const NodeView& view, const raft::NodeStatus& st
 void GroupChecks::CheckState(size_t i, Copy& copy) {
   const raft::EntryId applied = copy.member->applier().applied();
   if (applied.index == copy.hashed) return;
+  if (applied.index.value % 4 != 0 && !hashes_.Knows(applied.index)) return;
   const auto between = std::make_shared<bool>(false);
   copy.member->applier().BetweenEntries([between] { *between = true; });
   if (!*between) return;
-  if (applied.index.value % 4 != 0 && !hashes_.Knows(applied.index)) return;
   copy.hashed = applied.index;
   const auto hash = copy.member->store().Hash();
   if (!hash.ok()) return;

@@ -1,5 +1,5 @@
-// GroupChecks: all checkers of logs and states, attached to the copies of one group. After each turn
-// of a member, its copy is compared with what must hold.
+// GroupChecks: all checkers of logs and states, attached to the copies of one group. After each
+// turn of a member, its copy is compared with what must hold.
 #pragma once
 
 #include <map>

@@ -5,8 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/etcd/state/member_commands.h"
 
 namespace cairn::sim {
 
@@ -62,6 +61,11 @@ bool AllFollow(Cluster& cluster) {
     if (status.stable_index + 50 < leading.commit_index) return false;
   }
   return true;
+}
+
+bool StaysTooSmall(Cluster& cluster) {
+  const std::optional<size_t> leader = cluster.Leader();
+  return leader && cluster.Voters().size() < 3 && !MembersChange(*cluster.member(*leader));
 }
 
 // Enough for a failed attempt and for split elections.
@@ -153,14 +157,6 @@ TrialOutcome DriftApart(env::sim::World& world, Cluster& cluster, const RunOptio
   return outcome;
 }
 
-std::string RemoveCommand(NodeId id) {
-  etcdserverpb::MemberRemoveRequest request;
-  request.set_id(id.value);
-  std::string command;
-  etcd::EncodeCommand(etcd::CommandKind::kMemberRemove, request.SerializeAsString(), &command);
-  return command;
-}
-
 // A voter is to be removed while half of the other voters are cut off. With the voter there is
 // still a majority; without it there is none.
 TrialOutcome RemoveInVain(env::sim::World& world, Cluster& cluster, const RunOptions& options,
@@ -179,7 +175,7 @@ TrialOutcome RemoveInVain(env::sim::World& world, Cluster& cluster, const RunOpt
     cut_off();
     until(env::Duration(random.Below(options.election.count())), [] { return false; });
   }
-  const std::string command = RemoveCommand(cluster.id(others.front()));
+  const std::string command = etcd::RemoveCommand(cluster.id(others.front()));
   const auto answer = std::make_shared<std::optional<Status>>();
   env::sim::Process* process = cluster.host(leader).process();
   const env::Time deadline = process->Now() + options.request_timeout;
@@ -214,7 +210,8 @@ TrialOutcome TryLeadership(env::sim::World& world, Cluster& cluster, const RunOp
   if (trial == Trial::kNone) return outcome;
   const env::Duration soon = Soon(options);
   // If a member is still busy with the effects of the faults, the trial is skipped.
-  if (!until(soon, [&] { return AllFollow(cluster); })) return outcome;
+  const auto decided = [&] { return AllFollow(cluster) || StaysTooSmall(cluster); };
+  if (!until(soon, decided) || !AllFollow(cluster)) return outcome;
   const std::optional<size_t> leader = cluster.Leader();
   if (trial == Trial::kSuccessorIsCutOff) {
     const size_t to = Successor(cluster, *leader, random);
@@ -232,10 +229,12 @@ TrialOutcome TryLeadership(env::sim::World& world, Cluster& cluster, const RunOp
   env::sim::Host& host = cluster.host(*leader);
   const auto another = [&] { return AnotherLeads(cluster, *leader); };
   if (trial == Trial::kDiskHangs) {
-    host.disk().faults().hangs_until = world.now() + soon;
+    const env::Time end = world.now() + soon;
+    host.disk().faults().hangs_until = end;
     const bool ok = until(soon, another);
     host.disk().faults() = {};
-    if (ok) until(soon, [] { return false; });  // operations that already hang finish first
+    if (ok)
+      until(end - world.now(), [] { return false; });  // operations that already hang finish first
     if (!ok) outcome.failure = "a leader whose disk hangs goes on leading";
     return outcome;
   }

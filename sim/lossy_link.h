@@ -1,6 +1,6 @@
-// LossyLink: sits between a member's replicas and its transport. It loses, duplicates, delays and so
-// reorders whole frames, which streams alone never do. It also shows the checkers what the member
-// promises to others.
+// LossyLink: sits between a member's replicas and its transport. It loses, duplicates, delays and
+// so reorders whole frames, which streams alone never do. It also shows the checkers what the
+// member promises to others.
 #pragma once
 
 #include <functional>

@@ -91,6 +91,11 @@ class Simulation {
     return world_.RunUntil(world_.now() + bound, over) && violations_.empty();
   }
 
+  // For a lasting condition that costs more than an event: it is not checked after each one.
+  bool Eventually(Duration bound, absl::FunctionRef<bool()> done) {
+    return Until(bound, [&] { return world_.events() % 16 == 0 && done(); });
+  }
+
   void SafetyPhase() {
     for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
     clients_.Start();
@@ -142,13 +147,13 @@ class Simulation {
     clients_.Stop();
     if (!Until(bound, [&] { return clients_.Idle(); })) return Stuck("a request was not answered");
     // Nobody keeps leases alive any more, but a new leader may have restarted their time.
-    if (!Until(bound + seconds(kLongestTtl), [&] { return cluster_.NoLeases(); }))
+    if (!Eventually(bound + seconds(kLongestTtl), [&] { return cluster_.NoLeases(); }))
       return Stuck("a lease did not end");
-    if (!Until(bound, [&] { return cluster_.AgreedOnVersion(); }))
+    if (!Eventually(bound, [&] { return cluster_.AgreedOnVersion(); }))
       return Stuck("the members did not agree on their highest common version");
-    if (!Until(bound, [&] { return cluster_.CaughtUp(); }))
+    if (!Eventually(bound, [&] { return cluster_.CaughtUp(); }))
       return Stuck("a member did not catch up");
-    if (!Until(bound, [&] { return cluster_.NoSnapshots(); }))
+    if (!Eventually(bound, [&] { return cluster_.NoSnapshots(); }))
       return Stuck("a member that is up to date did not stop asking for a snapshot");
     if (!clients_.ReadEverything(world_.now() + bound))
       return Stuck("the final reads did not succeed");
@@ -157,7 +162,7 @@ class Simulation {
     const auto given = [&] {
       return cluster_.CaughtUp() && watchers_.AllGiven(cluster_.revision());
     };
-    if (!Until(bound, given)) return Stuck("a watch did not get all events");
+    if (!Eventually(bound, given)) return Stuck("a watch did not get all events");
     cluster_.CheckMembers();
   }
 

@@ -9,3 +9,4 @@ cairn_library(sim_zookeeper
 
 add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 10)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES TIMEOUT 600 LABELS sim)
+set_tests_properties(sim_zookeeper_seeds PROPERTIES ENVIRONMENT ${sim_environment})

@@ -79,6 +79,7 @@ NodeStatus RawNode::Core::status() const {
     s.uncommitted_bytes = l->uncommitted_bytes;
     s.lease_valid = LeaseHolds(*l);
     if (l->transfer.has_value()) s.transfer_to = l->transfer->to;
+    s.peers.reserve(l->tracker.all().size());
     for (const tracker::Progress& p : l->tracker.all()) {
       const bool self = p.id == config.id;
       s.peers.push_back({p.id, p.match, self ? log.last_index().Next() : p.next,

@@ -178,9 +178,11 @@ void Process::RunTurn() {
   inbox_.clear();
   // Like the real loop: a late loop first handles what arrived meanwhile and then its timers,
   // however long they have been due.
-  std::stable_partition(batch.begin(), batch.end(),
-                        [](const Item& item) { return item.timer == UINT32_MAX; });
-  for (size_t i = 0; i < batch.size() && alive_; ++i) RunItem(batch[i]);
+  for (const bool timers : {false, true}) {
+    for (Item& item : batch) {
+      if (alive_ && (item.timer != UINT32_MAX) == timers) RunItem(item);
+    }
+  }
   for (next_turn_end_ = 0; next_turn_end_ < turn_end_.size() && alive_; ++next_turn_end_) {
     CHECK_LT(next_turn_end_, kMaxTasksInTurn);
     Task task = std::move(turn_end_[next_turn_end_]);
@@ -195,6 +197,7 @@ void Process::RunTurn() {
   if (w.observer_) w.observer_(host_);
   if (alive_ && (!inbox_.empty() || !turn_end_.empty())) WantTurn();
   batch.clear();
+  if (inbox_.empty()) inbox_.swap(batch);  // the next turn reuses the memory
 }
 
 void Process::Pause() { paused_ = true; }
