@@ -107,7 +107,9 @@ class RocksDbFiles final : public SortedFiles {
 
 RocksDbFiles::~RocksDbFiles() {
   if (database_.db == nullptr) return;
-  rocksdb::CancelAllBackgroundWork(database_.db.get(), /*wait=*/true);
+  // Waiting here would include merges that are queued behind those of other stores. Close drops
+  // them, and waits only for the running ones.
+  rocksdb::CancelAllBackgroundWork(database_.db.get(), /*wait=*/false);
   for (rocksdb::ColumnFamilyHandle* handle : database_.handles) {
     database_->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
   }

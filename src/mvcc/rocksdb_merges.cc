@@ -93,10 +93,10 @@ void RocksDbMerges::WaitUntilCaughtUp() {
     lock.unlock();
     const bool behind = OverlappingFiles() > static_cast<uint64_t>(options_.max_overlapping_files);
     lock.lock();
-    if (!behind) return;
+    if (!behind || stopped_) return;
     speed_.Hurry();
-    if (!listener_->changed.wait_until(lock, until,
-                                       [&] { return listener_->completed != completed; })) {
+    if (!listener_->changed.wait_until(
+            lock, until, [&] { return stopped_ || listener_->completed != completed; })) {
       return;
     }
   }
@@ -230,12 +230,15 @@ Status RocksDbMerges::MergeWhole(Family family, uint64_t bytes) {
 }
 
 void RocksDbMerges::Stop() {
-  std::lock_guard lock(listener_->mutex);
+  std::unique_lock lock(listener_->mutex);
   stopped_ = true;
   // A merge notices only between its writes, each of which may wait for the limit. And another
   // merge may have begun just before ours, which RocksDB then waits for.
   speed_.Hurry();
   listener_->changed.notify_all();
+  lock.unlock();
+  // Ours may be queued behind the merges of other stores, and would notice nothing until they end.
+  database_->DisableManualCompaction();
 }
 
 }  // namespace cairn::mvcc

@@ -43,7 +43,7 @@ class RocksDbMerges {
 
   // For batches, before they are ingested. Both give up after two seconds.
   //
-  // Waits while merges are so late that a read must ask too many files.
+  // Waits while merges are so late that a read must ask too many files. Stop ends the wait.
   void WaitUntilCaughtUp();
   // Waits until readers see all levels that have files.
   void WaitForReaders();

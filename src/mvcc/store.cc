@@ -72,7 +72,10 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
                         .observers = observers_}) {
     memory_.budget().Add(this);
   }
-  ~StoreImpl() override { memory_.budget().Remove(this); }
+  ~StoreImpl() override {
+    files_->StopReclaiming();  // the loop waits for a running flush, which must not wait for merges
+    memory_.budget().Remove(this);
+  }
 
   // Called once, before anything else. `latest` is what the files say of that family. If it is to
   // be rebuilt, `rebuild` is the same files, else null.
