@@ -31,14 +31,15 @@ enum class Kind : uint8_t {
   kReadmission = 16,
   kNoteEntry = 17,
 };
-static_assert(std::variant_size_v<MessageBody> == 16, "a new message needs a kind");
+static_assert(std::variant_size_v<MessageBody> == 15, "a new message needs a kind");
 
 // The first 13 messages have kinds 1 to 13, in the order of MessageBody. The others were added
 // later or are variants of these.
 uint8_t KindOf(const MessageBody& body) {
   if (std::holds_alternative<Plea>(body)) return static_cast<uint8_t>(Kind::kPlea);
   if (std::holds_alternative<Readmission>(body)) return static_cast<uint8_t>(Kind::kReadmission);
-  if (std::holds_alternative<NoteEntry>(body)) return static_cast<uint8_t>(Kind::kNoteEntry);
+  const auto* append = std::get_if<AppendEntries>(&body);
+  if (append != nullptr && append->note) return static_cast<uint8_t>(Kind::kNoteEntry);
   const auto* vote = std::get_if<RequestVote>(&body);
   const Kind kind = vote != nullptr && vote->by_transfer ? Kind::kRequestVoteByTransfer
                                                          : static_cast<Kind>(body.index() + 1);
@@ -108,6 +109,11 @@ class BodyEncoder {
   void operator()(const RequestVoteReply& r) { w_.U8(r.granted); }
   void operator()(const AppendEntries& a) {
     PutEntryId(w_, a.prev);
+    if (a.note) {
+      w_.Varint(a.round);
+      w_.Varint(a.readmits);
+      return;
+    }
     w_.Varint(a.commit.value);
     w_.Varint(a.round);
     w_.Varint(a.entries.size());
@@ -161,11 +167,6 @@ class BodyEncoder {
   void operator()(const Readmission& r) {
     w_.U64(r.number);
     w_.Varint(r.index.value);
-  }
-  void operator()(const NoteEntry& n) {
-    w_.Varint(n.index.value);
-    w_.Varint(n.round);
-    w_.Varint(n.plea);
   }
 
  private:
@@ -294,7 +295,12 @@ std::optional<MessageBody> ReadSmall(Kind kind, WireReader& r, bool* bad) {
       return readmission;
     }
     case Kind::kNoteEntry:
-      return NoteEntry{.index = LogIndex(r.Varint()), .round = r.Varint(), .plea = r.Varint()};
+      return AppendEntries{.prev = ReadEntryId(r),
+                           .entries = {},
+                           .commit = {},
+                           .round = r.Varint(),
+                           .note = true,
+                           .readmits = r.Varint()};
     case Kind::kRequestVoteReply:
       return RequestVoteReply{.granted = ReadBool(r, bad)};
     case Kind::kAppendEntries:

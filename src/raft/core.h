@@ -158,7 +158,7 @@ struct RawNode::Core {
   void SendNote(const Leader& l, tracker::Progress& p, LogIndex index);
   uint32_t DataCopies() const;
   bool FitsThisNode(const MessageBody& body) const;
-  void OnNoteEntry(const Message& m, const NoteEntry& n);
+  void OnNote(const Message& m, const AppendEntries& a);
 
   // ---- read_lease.cc ----
   bool leases() const { return config.vote_promise > 0; }

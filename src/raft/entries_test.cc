@@ -11,6 +11,7 @@ namespace {
 
 std::vector<Entry> Make(uint64_t first, size_t count) {
   std::vector<Entry> entries;
+  entries.reserve(count);
   for (size_t i = 0; i < count; ++i) {
     entries.push_back({Term(1), LogIndex(first + i), EntryType::kNormal, SharedBytes::Copy("d")});
   }

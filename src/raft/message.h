@@ -32,6 +32,10 @@ struct AppendEntries {
   Entries entries;     // empty for a probe
   LogIndex commit;     // the leader's commit index
   uint64_t round = 0;  // see Heartbeat
+  // A note goes to a witness, and has no entries and no commit index. `prev` is of the message's
+  // term, and the witness takes it as the end of its own log.
+  bool note = false;
+  uint64_t readmits = 0;  // not 0: the note is also the Readmission for this plea
 };
 
 // Accepted: the log up to `match` equals the leader's and is durable here.
@@ -104,18 +108,11 @@ struct Readmission {
   LogIndex index;
 };
 
-// What a witness gets instead of entries. The leader's entry at `index` is of the message's term,
-// and the witness notes it as the end of its own log. It answers with an AppendEntriesReply.
-struct NoteEntry {
-  LogIndex index;
-  uint64_t round = 0;  // see Heartbeat
-  uint64_t plea = 0;   // not 0: this is also the Readmission for that plea
-};
-
+// Programs may visit all of these, so the list never grows. New messages are variants of these.
 using MessageBody =
     std::variant<RequestPreVote, RequestPreVoteReply, RequestVote, RequestVoteReply, AppendEntries,
                  AppendEntriesReply, Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply,
-                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, Plea, Readmission, NoteEntry>;
+                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, Plea, Readmission>;
 
 struct Message {
   NodeId from;

@@ -132,9 +132,10 @@ struct ReadRequest {
 // Start an election now, without waiting for the timeout.
 struct Campaign {};
 
-// Transfers leadership to `to`, which must be a voter with data. kNobody selects the voter with the most
-// complete log. The transfer ends within an election timeout, by success or by giving up. Meanwhile
-// proposals are refused. Ignored unless this node leads and no other transfer is in progress.
+// Transfers leadership to `to`, which must be a voter with data. kNobody selects the voter with the
+// most complete log. The transfer ends within an election timeout, by success or by giving up.
+// Meanwhile proposals are refused. Ignored unless this node leads and no other transfer is in
+// progress.
 struct TransferLeadership {
   NodeId to;
 };

@@ -26,6 +26,7 @@ bool ValidId(EntryId id) {
 
 bool Valid(const Message& m, const AppendEntries& a) {
   if (!ValidId(a.prev) || a.commit.value >= kAbsurd) return false;
+  if (a.note) return a.prev.term == m.term && a.entries.empty();
   EntryId before = a.prev;
   for (const Entry& e : a.entries) {
     if (e.index != before.index.Next() || e.term < before.term || e.term.value == 0) return false;
@@ -62,10 +63,6 @@ bool Valid(const Message&, const Heartbeat& h) {
 bool Valid(const Message&, const Plea& p) { return p.match.value < kAbsurd; }
 bool Valid(const Message&, const Readmission& r) {
   return r.index.value > 0 && r.index.value < kAbsurd;
-}
-
-bool Valid(const Message&, const NoteEntry& n) {
-  return n.index.value > 0 && n.index.value < kAbsurd;
 }
 
 template <class Body>
@@ -135,7 +132,7 @@ void RawNode::Core::OnMessage(Message& m) {
                  [](const RequestPreVoteReply&) {},  // handled above
                  [&](const RequestVote& r) { OnRequestVote(m, r); },
                  [&](const RequestVoteReply& r) { OnRequestVoteReply(m, r); },
-                 [&](AppendEntries& a) { OnAppendEntries(m, a); },
+                 [&](AppendEntries& a) { a.note ? OnNote(m, a) : OnAppendEntries(m, a); },
                  [&](const AppendEntriesReply& r) { OnAppendEntriesReply(m, r); },
                  [&](const Heartbeat& h) { OnHeartbeat(m, h); },
                  [&](const HeartbeatReply& r) { OnHeartbeatReply(m, r); },
@@ -146,7 +143,6 @@ void RawNode::Core::OnMessage(Message& m) {
                  [&](const InstallSnapshotReply& r) { OnInstallSnapshotReply(m, r); },
                  [&](const Plea& p) { OnPlea(m, p); },
                  [&](const Readmission& r) { OnReadmission(m, r); },
-                 [&](const NoteEntry& n) { OnNoteEntry(m, n); },
              },
              m.body);
 }

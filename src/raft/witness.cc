@@ -63,7 +63,12 @@ void RawNode::Core::SendNote(const Leader& l, Progress& p, LogIndex index) {
   CHECK_GE(index, l.term_start);
   p.verify = false;
   p.sent = std::max(p.sent, index);
-  Send(p.id, NoteEntry{.index = index, .round = l.round, .plea = p.plea});
+  Send(p.id, AppendEntries{.prev = {term, index},
+                           .entries = {},
+                           .commit = {},
+                           .round = l.round,
+                           .note = true,
+                           .readmits = p.plea});
 }
 
 uint32_t RawNode::Core::DataCopies() const {
@@ -91,26 +96,25 @@ uint32_t RawNode::Core::DataCopies() const {
 // A leader may not know yet that this node is a witness, or be wrong about it. No answer may then
 // make it believe in data that is not there.
 bool RawNode::Core::FitsThisNode(const MessageBody& body) const {
-  if (!config.witness) return !std::holds_alternative<NoteEntry>(body);
-  return !std::holds_alternative<AppendEntries>(body) &&
-         !std::holds_alternative<InstallSnapshot>(body) &&
-         !std::holds_alternative<Readmission>(body);
+  if (const auto* a = std::get_if<AppendEntries>(&body)) return a->note == config.witness;
+  return !config.witness || (!std::holds_alternative<InstallSnapshot>(body) &&
+                             !std::holds_alternative<Readmission>(body));
 }
 
 // A pleading witness notes nothing but its readmission, which thereby becomes a single write.
-void RawNode::Core::OnNoteEntry(const Message& m, const NoteEntry& n) {
+void RawNode::Core::OnNote(const Message& m, const AppendEntries& a) {
   Follower& f = FollowLeader(m.from);
-  if (plea != 0 && n.plea != plea) return;
-  if (const EntryId id{m.term, n.index}; id > noted) {
-    noted = id;
-    if (!MUTATION("witness-forgets")) log_reset = id;
+  if (plea != 0 && a.readmits != plea) return;
+  if (a.prev > noted) {
+    noted = a.prev;
+    if (!MUTATION("witness-forgets")) log_reset = noted;
     writes.TermOrVoteChanged();  // answers wait for this write
   }
-  f.verified = std::max(f.verified, n.index);
-  f.ack_round = std::max(f.ack_round, n.round);
+  f.verified = std::max(f.verified, a.prev.index);
+  f.ack_round = std::max(f.ack_round, a.round);
   f.ack_due = true;
   if (plea == 0) return;
-  f.readmitted_at = n.index;
+  f.readmitted_at = a.prev.index;
   MaybeReadmit();
 }
 

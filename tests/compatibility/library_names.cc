@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -30,6 +31,15 @@ namespace replica = cairn::replica;
 
 constexpr NodeId kSelf(1);
 constexpr NodeId kOther(2);
+
+// A program with its own encoding visits each of these, and would not compile with one more.
+static_assert(std::is_same_v<
+              raft::MessageBody,
+              std::variant<raft::RequestPreVote, raft::RequestPreVoteReply, raft::RequestVote,
+                           raft::RequestVoteReply, raft::AppendEntries, raft::AppendEntriesReply,
+                           raft::Heartbeat, raft::HeartbeatReply, raft::ReadIndex,
+                           raft::ReadIndexReply, raft::TimeoutNow, raft::InstallSnapshot,
+                           raft::InstallSnapshotReply, raft::Plea, raft::Readmission>>);
 
 raft::Config MakeConfig() {
   raft::Config config;

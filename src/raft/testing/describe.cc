@@ -28,13 +28,14 @@ struct BodyDescriber {
   }
   void operator()(const Plea& p) { os << "Plea " << p.number << " match " << p.match; }
   void operator()(const Readmission& r) { os << "Readmission " << r.number << " at " << r.index; }
-  void operator()(const NoteEntry& n) {
-    os << "NoteEntry " << n.index;
-    if (n.round > 1) os << " round " << n.round;
-    if (n.plea != 0) os << " readmits " << n.plea;
+  void Note(const AppendEntries& a) {
+    os << "NoteEntry " << a.prev.index;
+    if (a.round > 1) os << " round " << a.round;
+    if (a.readmits != 0) os << " readmits " << a.readmits;
   }
   void operator()(const RequestVoteReply& r) { os << "RequestVoteReply " << Granted(r.granted); }
   void operator()(const AppendEntries& a) {
+    if (a.note) return Note(a);
     os << "AppendEntries prev " << Describe(a.prev) << " [";
     // Shortens long batches in the middle.
     const size_t n = a.entries.size();

@@ -69,7 +69,7 @@ struct Progress {
   void BeginRound(LogIndex end, uint64_t now);
   void UpdateCaughtUp(LogIndex last, uint64_t now, uint32_t election_ticks);
 
-  // A witness gets no entries and is always in Replicate. Its `sent` and `match` count NoteEntry.
+  // A witness gets no entries and is always in Replicate. Its `sent` and `match` count notes.
   bool witness = false;
   void SetWitness(bool is_witness);
   Pace pace;  // of a voter with data, while there is a witness
