@@ -76,12 +76,14 @@ class TransportImpl final : public Transport, private Incoming::Owner {
 
   std::vector<PeerStats> stats() const override {
     std::vector<PeerStats> all;
+    all.reserve(peers_.size());
     for (const auto& [id, peer] : peers_) all.push_back(peer->stats());
     return all;
   }
 
   std::vector<env::Address> BoundTo() const override {
     std::vector<env::Address> all;
+    all.reserve(listeners_.size());
     for (const auto& listener : listeners_) all.push_back(listener->BoundTo());
     return all;
   }
@@ -112,7 +114,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     if (answer.verdict != Verdict::kAccepted) {
       from.Refuse(answer);
       from.Close();
-      LogRefusal(from, hello, answer);
+      if (hello.channel != kIntroductionChannel) LogRefusal(from, hello, answer);
       Bury(std::move(incoming));
       return false;
     }
@@ -153,6 +155,9 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       return refuse(Verdict::kNoCommonVersion,
                     "this member speaks peer format versions " + Range({}) + ", the other " +
                         Range(hello.versions) + ": upgrade the older one");
+    }
+    if (hello.channel == kIntroductionChannel) {
+      return refuse(Verdict::kMalformed, "only a member with data says who is in the cluster");
     }
     if (hello.channel >= kChannels) {
       return refuse(Verdict::kMalformed, "the hello is too short or names an unknown channel");
@@ -253,6 +258,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       // Iterates over a copy: when a peer stops answering, the receiver is told and may add or
       // remove peers.
       std::vector<NodeId> ids;
+      ids.reserve(peers_.size());
       for (const auto& [id, peer] : peers_) ids.push_back(id);
       for (const NodeId id : ids) {
         if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second->OnPingTime();

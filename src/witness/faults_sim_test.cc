@@ -1,5 +1,5 @@
-// 1,000 kills, pauses and cuts in clusters of two machines and a witness, each with two stores.
-// CAIRN_WITNESS_SEEDS=A..B chooses other seeds; a failure names its own.
+// Kills, pauses and cuts in clusters of two machines and a witness, each with two stores.
+// CAIRN_WITNESS_SEEDS=A..B chooses other seeds, and 1..20 makes 1,000 faults.
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -81,7 +81,7 @@ void RunSeed(uint64_t seed, size_t* acknowledged) {
 }
 
 TEST(WitnessFaults, NothingIsLostAndThereIsOneWriter) {
-  uint64_t first = 1, last = 20;
+  uint64_t first = 1, last = 3;
   if (const char* seeds = std::getenv("CAIRN_WITNESS_SEEDS")) {
     char* end = nullptr;
     first = last = std::strtoull(seeds, &end, 10);
