@@ -113,10 +113,13 @@ void KeyTable::PrefetchState(uint64_t hash) const {
   }
 }
 
-KeyState* KeyTable::Insert(std::string_view key, uint64_t hash, int64_t files_revision) {
+KeyState* KeyTable::Insert(std::string_view key, uint64_t hash, int64_t files_revision,
+                           const LatestMeta& latest) {
   for (int step = 0; step < kEvictSteps && !HasRoom(key.size()); ++step) MoveHand(files_revision);
   if (size_ == kSegmentKeys << segment_bits_ && segment_bits_ < SegmentBits(limit_bytes_)) Spread();
   KeyState* state = NewState(key, hash);
+  state->Set(latest);
+  CountLive(false, state->live());
   Add(TagOf(hash) | reinterpret_cast<uint64_t>(state));
   ++size_;
   bytes_.Add(Cost(key.size()));

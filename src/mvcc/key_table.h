@@ -45,16 +45,18 @@ class KeyTable {
     __builtin_prefetch(&segment.slots[HomeSlot(segment, static_cast<uint32_t>(hash))]);
   }
   void PrefetchState(uint64_t hash) const;
-  // Adds a key that is not here. This may first drop keys whose newest version is at or below
-  // `files_revision`. A KeyState keeps its address as long as the table holds it.
-  KeyState* Insert(std::string_view key, uint64_t hash, int64_t files_revision);
+  // Adds a key that is not here, with what the files know of it. This may first drop keys whose
+  // newest version is at or below `files_revision`. A KeyState keeps its address as long as the
+  // table holds it.
+  KeyState* Insert(std::string_view key, uint64_t hash, int64_t files_revision,
+                   const LatestMeta& latest = {});
   // Drops some such keys, for the sake of other tables. False: it met only keys that must stay.
   bool Shrink(int64_t files_revision);
 
   // Keys whose newest version is above `revision` are not dropped, even if that is in the files.
   void KeepAbove(int64_t revision) { kept_above_ = revision; }
 
-  // How many of its keys exist. Whoever changes KeyState::live() calls CountLive.
+  // How many of its keys exist. Call CountLive for each new version.
   int64_t live() const { return live_; }
   void CountLive(bool before, bool now) { live_ += (now ? 1 : 0) - (before ? 1 : 0); }
   size_t size() const { return size_; }

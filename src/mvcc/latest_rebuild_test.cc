@@ -32,7 +32,7 @@ class LatestRebuildTest : public ::testing::Test {
   }
   // Leaves the files as an earlier release does: without the mark, and with these entries of
   // `latest`. Keys without a value lose their entry.
-  void Spoil(std::map<std::string, std::string> latest) {
+  void Spoil(const std::map<std::string, std::string>& latest) {
     const auto files = Files();
     const auto batch = files->NewBatch();
     batch->Delete(Family::kSystem, kLatestMarkKey);

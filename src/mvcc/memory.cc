@@ -17,12 +17,10 @@ void Memory::Start(int64_t revision, LatestState latest) {
 }
 
 KeyState* Memory::AddKey(std::string_view key, uint64_t hash, const LatestMeta& latest) {
-  KeyState* state = table_.Insert(key, hash, view_.files_revision);
+  KeyState* state = table_.Insert(key, hash, view_.files_revision, latest);
   // Beyond its limit, the table holds keys only because they are in windows. So they count towards
   // the window.
   if (table_.over_limit()) window_->Charge(KeyTable::Cost(key.size()));
-  state->Set(latest);
-  table_.CountLive(false, state->live());
   return state;
 }
 

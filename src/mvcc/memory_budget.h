@@ -1,5 +1,5 @@
-// MemoryBudget: the memory that all stores of a process have together. A store that is alone may use
-// all of it. When it runs short, the store that has most gives way:
+// MemoryBudget: the memory that all stores of a process have together. A store that is alone may
+// use all of it. When it runs short, the store that has most gives way:
 //
 // - Key tables and value caches stop growing at their common limit. The budget keeps a little room
 //   below it, by shrinking the largest. So the smaller ones can still grow.

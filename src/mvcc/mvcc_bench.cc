@@ -262,8 +262,8 @@ class Bench {
       return cpu.flush + cpu.compaction + cpu.other;
     };
     double before = -1;
-    for (double now = background(); now > before + 0.01; now = background()) {
-      before = now;
+    while (background() > before + 0.01) {
+      before = background();
       for (int i = 0; i < 60; ++i) env_.loop().RunTurn(env::milliseconds(100));
     }
     std::printf("settled after %.0f s\n",

@@ -104,10 +104,7 @@ Result<LatestMeta> Reader::FindLatestInFiles(std::string_view key) {
 
 KeyState* Reader::Remember(std::string_view key, uint64_t hash, const LatestMeta& latest) {
   if (view_->table->over_limit()) return nullptr;
-  KeyState* state = view_->table->Insert(key, hash, view_->files_revision);
-  state->Set(latest);
-  view_->table->CountLive(false, state->live());
-  return state;
+  return view_->table->Insert(key, hash, view_->files_revision, latest);
 }
 
 Status Reader::LoadNewest(KeyState* state, std::string_view* value) {

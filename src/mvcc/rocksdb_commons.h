@@ -1,5 +1,5 @@
-// RocksDbCommons: what the databases of a process have together. Their threads are those of RocksDB's
-// default environment. Internal to the files on RocksDB; any thread may use it.
+// RocksDbCommons: what the databases of a process have together. Their threads are those of
+// RocksDB's default environment. Internal to the files on RocksDB; any thread may use it.
 #pragma once
 
 #include <rocksdb/cache.h>

@@ -60,8 +60,8 @@ class HiddenVersionsFilter final : public rocksdb::CompactionFilter {
   mutable int dropped_ = 0;  // one after another
 };
 
-// Puts RocksDB's warnings into our log. Its own file would cost each store a descriptor and a list of
-// all options. Errors that matter also reach us as a status.
+// Puts RocksDB's warnings into our log. Its own file would cost each store a descriptor and a list
+// of all options. Errors that matter also reach us as a status.
 class DebugLines final : public rocksdb::Logger {
  public:
   DebugLines() : Logger(rocksdb::InfoLogLevel::WARN_LEVEL) {}

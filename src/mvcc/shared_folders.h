@@ -1,4 +1,5 @@
-// RocksDB keeps its folder open once for each family, and a few times more. One descriptor is enough.
+// RocksDB keeps its folder open once for each family, and a few times more. One descriptor is
+// enough.
 #pragma once
 
 #include <rocksdb/file_system.h>

@@ -424,8 +424,8 @@ class Store {
   // rebuilt. So the records of leases may name keys that the leases do not hold, and lack others.
   virtual bool was_rebuilt() const = 0;
 
-  // For an owner that reads each key before it writes it. Flushed values then stay in the cache, and
-  // a transaction does not search the files for a key while all live keys are in memory.
+  // For an owner that reads each key before it writes it. Flushed values then stay in the cache,
+  // and a transaction does not search the files for a key while all live keys are in memory.
   virtual void ExpectReadsBeforeWrites() = 0;
 };
 

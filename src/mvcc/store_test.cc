@@ -25,6 +25,7 @@ RangeQuery Between(std::string_view key, std::string_view end, int64_t revision 
 }
 std::vector<std::string> Keys(const RangeAnswer& answer) {
   std::vector<std::string> keys;
+  keys.reserve(answer.kvs.size());
   for (const auto& kv : answer.kvs) keys.push_back(kv.key);
   return keys;
 }
@@ -792,11 +793,11 @@ TEST(StoreTest, ACheckpointThatCannotBeMadeSaysWhy) {
   h.Put("a", "1");
   h.host().disk().faults().write_error = 1;
   Status why;
-  h.store().Checkpoint("/data/copy", "conf", [&](auto result) { why = result.status(); });
+  h.store().Checkpoint("/data/copy", "conf", [&](const auto& result) { why = result.status(); });
   ASSERT_TRUE(h.world().RunUntil(h.world().now() + env::seconds(10), [&] { return !why.ok(); }));
   EXPECT_EQ(h.flush_status().code(), why.code());
   Status again;
-  h.store().Checkpoint("/data/copy", "conf", [&](auto result) { again = result.status(); });
+  h.store().Checkpoint("/data/copy", "conf", [&](const auto& result) { again = result.status(); });
   EXPECT_TRUE(again.ok()) << "`done` never runs within the call";
   ASSERT_TRUE(h.world().RunUntil(h.world().now() + env::seconds(10), [&] { return !again.ok(); }));
 }

@@ -23,7 +23,8 @@ class NeverWait {
   bool failed() const;
 };
 
-// Respects NeverWait in the files that it opens for random reads. At most `descriptors` of them stay open. The others are opened for each read, so they must keep their names.
+// Respects NeverWait in the files that it opens for random reads. At most `descriptors` of them
+// stay open. The others are opened for each read, so they must keep their names.
 std::shared_ptr<rocksdb::FileSystem> NewUnwaitingFileSystem(int descriptors = INT_MAX);
 
 }  // namespace cairn::mvcc

@@ -47,8 +47,7 @@ bool WarmUp::AddKeys() {
     const auto latest = DecodeLatest(cursor->value());
     if (!latest.has_value()) return false;  // reads of this key return the error
     if (const uint64_t hash = view_.table->Hash(key); view_.table->Find(key, hash) == nullptr) {
-      view_.table->Insert(key, hash, view_.files_revision)->Set(*latest);
-      view_.table->CountLive(false, latest->meta.live());
+      view_.table->Insert(key, hash, view_.files_revision, *latest);
     }
     if (n == kKeysInSlice || (n % 32 == 0 && executor_.NowExact() - began > kSlice)) {
       from_ = std::string(key) + '\0';

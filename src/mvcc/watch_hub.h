@@ -154,8 +154,8 @@ class WatchHub {
   // The watch must exist.
   WatchWish WishOf(WatchStreamId stream, int64_t id);
   // For moving a stream to the hub of another member. Calls `visit` for each watch, with the first
-  // revision that it has not been given as its start. nullopt: that is not known now, because events
-  // are being handed out.
+  // revision that it has not been given as its start. nullopt: that is not known now, because
+  // events are being handed out.
   struct SavedStream {
     int64_t next_id;
     bool progress_wanted;

@@ -158,7 +158,8 @@ uint64_t WriteSectionBytes(const Write& write);
 uint64_t WriteSectionBytes(bool has_hard_state, bool resets, size_t entries);
 
 // The sections of a meta whose checksum is right. DataLoss: the contents are still invalid.
-// Unimplemented: a section type of a later version. If `only` is set, the sections of other groups are left out.
+// Unimplemented: a section type of a later version. If `only` is set, the sections of other groups
+// are left out.
 Result<std::vector<Section>> DecodeSections(const RecordHead& head, std::string_view meta,
                                             std::optional<GroupId> only = {});
 

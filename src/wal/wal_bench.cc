@@ -100,6 +100,7 @@ void Measure(const std::string& directory, const Shape& shape) {
   double cpu = 0;
   for (int round = 0; round < shape.rounds && wal->stats().bytes_written < stop_bytes; ++round) {
     std::vector<raft::Entry> batch;
+    batch.reserve(shape.batch);
     for (size_t i = 0; i < shape.batch; ++i) {
       batch.push_back({Term(1), LogIndex(++index), raft::EntryType::kNormal,
                        arena.Copy(std::string(150, static_cast<char>('a' + i % 26)))});

@@ -345,7 +345,7 @@ class LeavingTest : public BadBlockTest {
     options.segment_bytes = kMinSegmentBytes;
     options.go_on_without_data = true;
     Open();
-    for (uint64_t i = 1; wal->stats().segments < 3; ++i) PutNext();
+    while (wal->stats().segments < 3) PutNext();
     PutNext();
   }
   void PutNext() {

@@ -145,7 +145,6 @@ TEST_F(WalDamageTest, AnySetOfTheTailsSectorsIsCutOrFinished) {
 TEST_F(WalDamageTest, ATornRecordOfWhichNothingIsLostIsFinished) {
   uint64_t from = 0, to = 0;
   BuildTail(&from, &to);
-  std::string fill(kSectorBytes, '\0');
   const std::string untouched = before->Contents().at(kFirst);
   // The record's last sector holds only the copy of the heads.
   disk->Overwrite(kFirst, to - kSectorBytes, untouched.substr(to - kSectorBytes, kSectorBytes));
@@ -310,7 +309,6 @@ TEST_F(WalDamageTest, AFlippedBitInAnyByteOfTheLogIsReported) {
   BuildTail(&from, &to);
   wal.reset();
   const auto original = disk->Clone();
-  std::string what;
   int reported = 0;
   for (uint64_t at = 0; at < to + 600; ++at) {
     const int bit = static_cast<int>(at % 8);

@@ -1,6 +1,7 @@
 // Compares the log with a simple model in the simulator. It makes random writes, cuts and reads,
-// and closes and ends groups, while the process is killed and the power fails at any moment. Everything acknowledged must be
-// there. Everything there must have been written, in order and without gaps.
+// and closes and ends groups, while the process is killed and the power fails at any moment.
+// Everything acknowledged must be there. Everything there must have been written, in order and
+// without gaps.
 #include <gtest/gtest.h>
 
 #include <algorithm>

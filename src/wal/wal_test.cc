@@ -309,7 +309,6 @@ TEST_F(WalTest, WhatTheWorkerWritesIsKeptWhenAnotherStepFails) {
                ? Status(StatusCode::kInternal, "Input/output error")
                : OkStatus();
   };
-  std::string under_way;
   do {
     append();
     loop.Turn();

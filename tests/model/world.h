@@ -2,8 +2,8 @@
 // the actions that are possible next, and returns the world after an action. Worlds share equal
 // parts, so a step only copies one node.
 //
-// Elections start, and leaders run out of patience, when the explorer says so. Messages may arrive in any order or
-// not at all. The options limit how many may arrive twice.
+// Elections start, and leaders run out of patience, when the explorer says so. Messages may arrive
+// in any order or not at all. The options limit how many may arrive twice.
 #pragma once
 
 #include <deque>
