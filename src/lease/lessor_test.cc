@@ -365,6 +365,7 @@ TEST_F(LessorTest, DoesAsItsTwinOverRestarts) {
     }
     EXPECT_EQ(lessor->key_count(), held);
     std::vector<std::string> keys;
+    keys.reserve(twin.keys.size());
     for (const auto& [name, lease] : twin.keys) keys.push_back(name + "@" + std::to_string(lease));
     EXPECT_EQ(AllKeys(), keys);
   }

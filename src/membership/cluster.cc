@@ -70,6 +70,7 @@ bool Cluster::Removed(NodeId id) const {
 
 std::vector<Member> Cluster::FirstMembers() const {
   std::vector<Member> members;
+  members.reserve(first_.size());
   for (const auto& [id, member] : first_) members.push_back(member);
   return members;
 }

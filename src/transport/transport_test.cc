@@ -410,7 +410,7 @@ TEST_F(TransportTest, UnknownChannelIsRefused) {
   StartAlone();
   Raw raw;
   DialRaw(raw);
-  raw.Send(EncodeHello(GoodHello(2)));
+  raw.Send(EncodeHello(GoodHello(3)));
   ASSERT_TRUE(TurnUntil(loop(), [&] { return raw.closed; }));
   Answer answer;
   ASSERT_TRUE(raw.ReadAnswer(&answer));
