@@ -6,7 +6,6 @@
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
-#include <boost/nowide/utf/convert.hpp>
 #include <set>
 #include <string>
 #include <utility>
@@ -14,52 +13,15 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/config/flags.h"
+#include "src/config/plain_text.h"
 #include "src/config/values.h"
 
 namespace cairn::config {
 namespace {
 
-std::string FromUtf16(std::string_view text, bool big_endian) {
-  std::u16string units;
-  for (size_t i = 0; i + 1 < text.size(); i += 2) {
-    const auto first = static_cast<uint8_t>(text[i]), second = static_cast<uint8_t>(text[i + 1]);
-    units += static_cast<char16_t>(big_endian ? first << 8 | second : second << 8 | first);
-  }
-  return boost::nowide::utf::convert_string<char>(units.data(), units.data() + units.size());
-}
-
-// Converts to UTF-8 without a byte-order mark, with plain line feeds. Text copied from web pages
-// may have no-break spaces around keys and values; they become plain blanks.
-std::string Plain(std::string_view text) {
-  constexpr std::string_view kMark = "\xef\xbb\xbf";
-  std::string utf8(text);
-  // Without a mark, UTF-16 is recognised by the zero byte in each ASCII character.
-  const bool wide = text.size() >= 2 && text.size() % 2 == 0;
-  if (wide && (text.starts_with("\xff\xfe") || (text[0] != '\0' && text[1] == '\0'))) {
-    utf8 = FromUtf16(text, /*big_endian=*/false);
-  } else if (wide && (text.starts_with("\xfe\xff") || (text[0] == '\0' && text[1] != '\0'))) {
-    utf8 = FromUtf16(text, /*big_endian=*/true);
-  }
-  if (utf8.starts_with(kMark)) utf8.erase(0, kMark.size());
-  std::string plain;
-  for (size_t i = 0; i < utf8.size(); ++i) {
-    const bool within =
-        !plain.empty() && std::string_view(" \n:,-").find(plain.back()) == std::string_view::npos;
-    if (utf8.compare(i, 2, "\xc2\xa0") == 0 && !within) {
-      plain += ' ';
-      ++i;
-    } else if (utf8[i] != '\r') {
-      plain += utf8[i];
-    } else if (utf8.substr(i + 1, 1) != "\n") {
-      plain += '\n';
-    }
-  }
-  return plain;
-}
-
 class FileReader {
  public:
-  FileReader(std::string_view text, std::string_view path) : text_(Plain(text)), path_(path) {}
+  FileReader(std::string_view text, std::string_view path) : text_(PlainText(text)), path_(path) {}
 
   Status Read(FlagValues* values) {
     values_ = values;

@@ -8,6 +8,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/config/plain_text.h"
 #include "src/config/zookeeper_flags.h"
 
 namespace cairn::config {
@@ -45,7 +46,7 @@ Status ReadSaslUsers(const FlagValues& values, TextOfFile read, ZooKeeperConfig*
   if (path.empty()) return OkStatus();
   const Result<std::string> text = read(path);
   if (!text.ok()) return Invalid(values.Shown(kFlag) + ": " + text.status().message());
-  const std::vector<std::string> tokens = JaasTokens(*text);
+  const std::vector<std::string> tokens = JaasTokens(PlainText(*text));
   const auto word = [&](size_t i) { return tokens[i].substr(tokens[i].starts_with('"') ? 1 : 0); };
   std::string section;
   for (size_t i = 1; i + 1 < tokens.size(); ++i) {

@@ -1,16 +1,14 @@
 #include "src/config/properties.h"
 
 #include <absl/strings/escaping.h>
-#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 
 #include "src/base/text.h"
+#include "src/config/plain_text.h"
 
 namespace cairn::config {
 namespace {
-
-constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
 // Removes from `text` everything up to the first of `ends` that is not escaped, and returns it.
 std::string TakeUnescaped(std::string_view& text, std::string_view ends) {
@@ -37,8 +35,7 @@ bool IsContinued(std::string_view line) {
 }  // namespace
 
 std::vector<Property> ReadProperties(std::string_view text) {
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  const std::string normal = absl::StrReplaceAll(std::string(text), {{"\r\n", "\n"}, {"\r", "\n"}});
+  const std::string normal = PlainText(text);
   const std::vector<std::string_view> lines = Split(normal, '\n');
   std::vector<Property> properties;
   for (size_t i = 0; i < lines.size(); ++i) {

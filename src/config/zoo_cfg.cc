@@ -1,6 +1,7 @@
 #include "src/config/zoo_cfg.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 
 #include <algorithm>
 #include <array>
@@ -9,6 +10,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/config/plain_text.h"
 #include "src/config/properties.h"
 #include "src/config/values.h"
 
@@ -30,6 +32,20 @@ constexpr auto kZooCfgFlags = std::to_array<std::pair<std::string_view, std::str
     {"tickTime", "zookeeper-tick-time"},
     {"znode.container.checkIntervalMs", "zookeeper-sweep-interval"},
 });
+
+struct LessIgnoringCase {
+  bool operator()(const std::string& a, const std::string& b) const {
+    return absl::AsciiStrToLower(a) < absl::AsciiStrToLower(b);
+  }
+};
+
+// People put comments behind values, and quotes around them.
+std::string_view BareValue(std::string_view value) {
+  value = Trim(value.substr(0, std::min(value.find(" #"), value.find("\t#"))));
+  const bool quoted =
+      value.size() > 1 && value.find_first_of("\"'") == 0 && value.back() == value[0];
+  return quoted ? value.substr(1, value.size() - 2) : value;
+}
 
 // Takes the keys one by one, and keeps the first error. The keys that remain have no effect.
 class ZooCfg {
@@ -62,11 +78,10 @@ class ZooCfg {
     const Result<std::string> text = read_(file.value);
     if (!text.ok()) return Refuse(file, ": " + text.status().message());
     for (Property& property : ReadProperties(*text)) {
-      // People copy the names of system properties, and put comments behind values.
+      // People copy the names of system properties.
       constexpr std::string_view kSystem = "zookeeper.";
       if (property.key.starts_with(kSystem)) property.key.erase(0, kSystem.size());
-      std::string_view value = property.value;
-      value = Trim(value.substr(0, std::min(value.find(" #"), value.find("\t#"))));
+      const std::string_view value = BareValue(property.value);
       keys_[property.key] = {
           std::string(value),
           file.value + ", line " + std::to_string(property.line) + ": " + property.key};
@@ -81,9 +96,14 @@ class ZooCfg {
   std::string TakeOr(std::string_view key, const std::string& fallback) {
     return Take(key).value_or(Setting{fallback, ""}).value;
   }
-  std::optional<Setting> TakeIfOn(std::string_view key) {
+  std::optional<Setting> TakeIf(std::string_view key, bool value) {
     const auto setting = Take(key);
-    return setting && ParseBool(setting->value) == true ? setting : std::nullopt;
+    return setting && IsOn(*setting) == value ? setting : std::nullopt;
+  }
+  bool IsOn(const Setting& setting) {
+    const std::optional<bool> on = ParseBool(setting.value);
+    if (!on) Refuse(setting, "=" + Quoted(setting.value) + " is not true or false");
+    return on.value_or(false);
   }
 
   void Refuse(const Setting& setting, const std::string& what) {
@@ -100,25 +120,38 @@ class ZooCfg {
       if (*ms == -1) return;  // the default
       setting.value = std::to_string(*ms) + "ms";
     }
+    if (name == "zookeeper-max-connections-per-address" && setting.value == "-1")
+      setting.value = "0";
     status_ = values_.Set(flag, setting.shown, setting.value);
   }
 
   void ReadAccess() {
-    if (const auto skip = TakeIfOn("skipACL")) {
+    if (const auto skip = TakeIf("skipACL", true)) {
       Refuse(*skip, " cannot be used, because ACLs always count; remove it");
     }
-    if (const auto enforce = TakeIfOn("enforce.auth.enabled")) {
+    if (const auto enforce = TakeIf("enforce.auth.enabled", true)) {
       if (TakeOr("enforce.auth.schemes", "") != "sasl") {
         Refuse(*enforce, " works only with enforce.auth.schemes=sasl");
       }
       Set("zookeeper-require-sasl", *enforce);
+    }
+    // Many files have this key, but ZooKeeper ignores it. Either guess would surprise somebody.
+    const auto scheme = Take("requireClientAuthScheme");
+    if (scheme && !keys_.contains("sessionRequireClientSASLAuth") &&
+        !values_.Given("zookeeper-require-sasl")) {
+      Refuse(*scheme,
+             " keeps no client out of ZooKeeper; say what you want with "
+             "--zookeeper-require-sasl=true or =false");
+    }
+    if (const auto digests = TakeIf("DigestAuthenticationProvider.enabled", false)) {
+      Refuse(*digests, " cannot be used, because logins with digests always work; remove it");
     }
     const auto algorithm = Take("DigestAuthenticationProvider.digestAlg");
     if (algorithm && algorithm->value != "SHA1" && algorithm->value != "SHA-1") {
       Refuse(*algorithm, " cannot be used: digests are always made with SHA1");
     }
     std::erase_if(keys_, [this](const auto& entry) {
-      const bool provider = entry.first.starts_with("authProvider.");
+      const bool provider = absl::StartsWithIgnoreCase(entry.first, "authProvider.");
       if (provider) CheckProvider(entry.second);
       return provider;
     });
@@ -141,8 +174,10 @@ class ZooCfg {
   std::optional<Setting> OwnClientAddress() {
     if (const auto folder = keys_.find("dataDir"); folder != keys_.end()) {
       const std::string path = folder->second.value + "/myid";
-      if (const auto id = read_(path); id.ok())
-        Set("zookeeper-server-id", {std::string(Trim(*id)), path});
+      const Result<std::string> text = read_(path);
+      // A server by itself needs no number. Debian's package has a sentence there.
+      if (const auto id = text.ok() ? ParsePadded(Trim(PlainText(*text))) : std::nullopt)
+        Set("zookeeper-server-id", {std::to_string(*id), path});
     }
     const auto line = keys_.find("server." + std::string(values_.Get("zookeeper-server-id")));
     if (line == keys_.end()) return std::nullopt;
@@ -185,10 +220,14 @@ class ZooCfg {
   // Unlike ZooKeeper's, it is off unless the file mentions it.
   void ReadAdminServer() {
     const std::optional<Setting> enable = Take("admin.enableServer");
-    if (enable && ParseBool(enable->value) != true) return;
+    if (enable && !IsOn(*enable)) return;
     const std::optional<Setting> port = Take("admin.serverPort");
     if (!enable && !port) return;
-    const std::string scheme = TakeIfOn("admin.forceHttps") ? "https://" : "http://";
+    const std::string scheme = TakeIf("admin.forceHttps", true) ? "https://" : "http://";
+    const auto certificates = TakeIf("admin.needClientAuth", true);
+    if (certificates && scheme == "https://" && values_.Get("trusted-ca-file").empty()) {
+      Refuse(*certificates, " needs --trusted-ca-file, because Java's key stores are not read");
+    }
     Set("listen-zookeeper-admin-urls",
         {scheme + TakeHost("admin.serverAddress") + (port ? port->value : "8080"),
          port ? port->shown : enable->shown});
@@ -200,13 +239,15 @@ class ZooCfg {
     std::vector<std::string> members;
     std::string shown;
     for (const auto& [key, setting] : keys_) {
-      if ((key == "dataDir" || key == "dataLogDir") && !values_.Given("data-dir")) {
+      const bool folder =
+          absl::EqualsIgnoreCase(key, "dataDir") || absl::EqualsIgnoreCase(key, "dataLogDir");
+      if (folder && !values_.Given("data-dir")) {
         values_.doubts.push_back(
             setting.shown +
             " holds ZooKeeper's files, which are not read; give another folder as "
             "--data-dir. `cairn import-zookeeper` copies the nodes");
       }
-      if (!key.starts_with("server.")) continue;
+      if (!absl::StartsWithIgnoreCase(key, "server.")) continue;
       const std::string& line = setting.value;
       const std::string host = line.substr(0, line.find(':', line[0] == '[' ? line.find(']') : 0));
       members.push_back("m" + key.substr(key.find('.') + 1) + "=http://" + host + ":2380");
@@ -221,7 +262,7 @@ class ZooCfg {
 
   TextOfFile read_;
   FlagValues& values_;
-  std::map<std::string, Setting> keys_;  // no value is empty
+  std::map<std::string, Setting, LessIgnoringCase> keys_;  // no value is empty
   Status status_;
 };
 

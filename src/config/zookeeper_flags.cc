@@ -24,7 +24,6 @@ void ReadZooKeeperUrls(const FlagValues& values, Reader& reader, Config* config)
   to.admin_urls = reader.ReadOptionalUrls(kAdminFlag);
   for (const auto& [flag, urls] :
        {std::pair(kListenFlag, to.listen_urls), std::pair(kAdminFlag, to.admin_urls)}) {
-    CheckListenUrls(flag, urls, &reader);
     if (std::ranges::any_of(urls, &membership::Url::tls) && !config->client_tls.CanListen()) {
       reader.Refuse(flag, " asks for TLS, which needs --cert-file and --key-file");
     }

@@ -82,6 +82,25 @@ TEST(ZooCfg, IsReadAsPeopleWriteIt) {
   EXPECT_TRUE(config.doubts.empty());
 }
 
+TEST(ZooCfg, MayHaveQuotesOtherCapitalsAndUtf16) {
+  std::string wide = "\xFF\xFE";
+  for (const char c : std::string("ClientPort=\"7\"\r\nmaxclientcnxns='-1'\r\n")) wide += {c, '\0'};
+  const Config config = *Make({}, {{"zoo.cfg", wide}});
+  EXPECT_EQ(Addresses(config.zookeeper.listen_urls), "0.0.0.0:7");
+  EXPECT_EQ(config.zookeeper.options.max_connections_per_address, 0u);
+}
+
+TEST(ZooCfg, MayNameTheHostToListenOn) {
+  const Files files{{"zoo.cfg", "dataDir=/z\nserver.1=zk1:2888:3888;zk1:2181"},
+                    {"/z/myid", "01\r\n"}};
+  EXPECT_EQ(Addresses(Make({}, files)->zookeeper.listen_urls), "zk1:2181");
+}
+
+TEST(ZooCfg, ASingleServerNeedsNoNumberInMyid) {
+  const Files files{{"zoo.cfg", "dataDir=/z\nclientPort=1"}, {"/z/myid", "put a number here\n"}};
+  EXPECT_EQ(Make({}, files)->zookeeper.options.server_id, 0);
+}
+
 TEST(ZooCfg, AnEnsembleNeedsFlagsForItsFolderAndItsMembers) {
   const Files files{{"zoo.cfg", "dataDir=/z\ndynamicConfigFile=more"},
                     {"more", "server.1=[::2]:2888:3888;2181\nserver.2=b:2888:3888:observer;2182"},
@@ -100,13 +119,21 @@ TEST(ZooCfg, ProtectionIsNeverDroppedSilently) {
   for (const std::string line :
        {"skipACL=yes", "secureClientPort=2", "authProvider.1=com.example.Own", "tickTime=2s",
         "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-        "enforce.auth.enabled=true", "sessionRequireClientSASLAuth=true"}) {
+        "enforce.auth.enabled=true", "enforce.auth.enabled=ture", "requireClientAuthScheme=sasl",
+        "DigestAuthenticationProvider.enabled=false",
+        "admin.needClientAuth=true\nadmin.forceHttps=true\nadmin.serverPort=2",
+        "sessionRequireClientSASLAuth=true"}) {
     ExpectIn(Make({"--auto-tls"}, {{"zoo.cfg", "clientPort=1\n" + line}}).status().message(),
              "zoo.cfg, line 2: " + line.substr(0, line.find('=')));
   }
   const Files open{{"zoo.cfg", "clientPort=1\nsecureClientPort=2\nssl.clientAuth=none"}};
   EXPECT_EQ(Addresses(Make({"--auto-tls"}, open)->zookeeper.listen_urls),
             "0.0.0.0:1 tls:0.0.0.0:2");
+}
+
+TEST(Jaas, MayBeginWithAByteOrderMark) {
+  const Files files{{"j", "\xEF\xBB\xBFServer { Module required user_a=b; };"}};
+  EXPECT_EQ(Make({"--zookeeper-jaas-file=j"}, files)->zookeeper.options.sasl_users.at("a"), "b");
 }
 
 TEST(Jaas, UsersComeFromTheSectionServer) {
