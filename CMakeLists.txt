@@ -71,7 +71,7 @@ set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt sr
   src/zookeeper/tree src/zookeeper/machine src/zookeeper/api
   src/witness src/witness/process
   src/member src/config src/offline src/server src/client src/migration src/cli)
-list(APPEND folders src/zookeeper/admin src/zookeeper/client src/zookeeper/import)
+list(APPEND folders src/zookeeper/admin src/zookeeper/backup src/zookeeper/client src/zookeeper/import)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()

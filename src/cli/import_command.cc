@@ -15,6 +15,7 @@ namespace {
 
 struct ImportFlags {
   zookeeper::ImportOptions options;
+  std::string snapshot;
   tls::Settings tls;
 
   static Status AddServers(std::string_view list, std::vector<env::Address>* to) {
@@ -42,6 +43,8 @@ struct ImportFlags {
       const std::optional<bool> on = config::ParseBool(value);
       if (!on) return Invalid("--finish is true or false");
       options.finish = *on;
+    } else if (name == "snapshot") {
+      snapshot = value;
     } else if (name == "cacert") {
       tls.ca_file = value;
     } else if (name == "cert") {
@@ -71,7 +74,10 @@ struct ImportFlags {
       if (!flag.value && ++i < arguments.size()) flag.value = arguments[i];
       if (Status s = Set(flag.name, flag.value.value_or("")); !s.ok()) return s;
     }
-    if (words.size() != 1 || SplitList(words[0]).empty()) {
+    if (!snapshot.empty() && !words.empty()) {
+      return Invalid("give either ZooKeeper's servers or --snapshot");
+    }
+    if (snapshot.empty() && (words.size() != 1 || SplitList(words[0]).empty())) {
       return Invalid("give ZooKeeper's servers as one word, such as zk1:2181,zk2:2181");
     }
     if (options.target.servers.empty()) {
@@ -80,7 +86,7 @@ struct ImportFlags {
     if (tls.client_cert_file.empty() != tls.client_key_file.empty()) {
       return Invalid("--cert and --key go together; give both or none");
     }
-    return AddServers(words[0], &options.source.servers);
+    return words.empty() ? OkStatus() : AddServers(words[0], &options.source.servers);
   }
 };
 
@@ -88,6 +94,7 @@ struct ImportFlags {
 
 std::string_view ImportUsage() {
   return "usage: cairn import-zookeeper SOURCE --to TARGET [flags]\n"
+         "       cairn import-zookeeper --snapshot FILE --to TARGET [flags]\n"
          "\n"
          "Copies all nodes of a running ZooKeeper into a running Cairn, and follows their "
          "changes.\n"
@@ -101,6 +108,7 @@ std::string_view ImportUsage() {
          "  --finish           compare both trees until they are equal, and then let clients "
          "write\n"
          "                     to Cairn; stop ZooKeeper's writers first\n"
+         "  --snapshot FILE    restore this backup, and finish; see docs/zookeeper-backup.md\n"
          "  --auth USER:PASSWORD\n"
          "                     a digest user for both sides, best the super user; may be "
          "repeated;\n"
@@ -122,8 +130,10 @@ Status RunImport(std::span<const std::string> arguments, std::span<const std::st
   const auto network = tls::Wrap(real.env(), flags.tls);
   if (!network.ok()) return client::WithClientFlags(network.status());
   const auto turn = [&real](env::Duration longest) { real.loop().RunTurn(longest); };
+  const env::Env env{real.loop(), real.env().files, **network};
   return client::WithClientFlags(
-      zookeeper::Import({real.loop(), real.env().files, **network}, turn, flags.options));
+      flags.snapshot.empty() ? zookeeper::Import(env, turn, flags.options)
+                             : zookeeper::ImportSnapshot(env, turn, flags.snapshot, flags.options));
 }
 
 }  // namespace cairn::cli

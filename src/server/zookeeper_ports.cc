@@ -51,8 +51,7 @@ Status ZooKeeperPorts::ServePages(const env::Env& env, const config::ZooKeeperCo
   http::Options options = clients;
   options.max_connections = std::min(kMostConnections, clients.max_connections / 2);
   clients.max_connections -= options.max_connections;
-  pages_ = http::Server::Create(env, options);
-  zookeeper::ServeAdminPages(*pages_, admin_, front_end_->facts());
+  pages_ = zookeeper::AdminServer::Create(env, options, admin_, front_end_->facts());
   for (const membership::Url& url : config.admin_urls) {
     const auto bound = pages_->Listen(url.ToAddress());
     if (!bound.ok()) return bound.status();

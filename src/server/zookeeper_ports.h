@@ -9,7 +9,7 @@
 #include "src/config/zookeeper_flags.h"
 #include "src/http/server.h"
 #include "src/server/zookeeper_front_end.h"
-#include "src/zookeeper/admin/admin.h"
+#include "src/zookeeper/admin/admin_server.h"
 
 namespace cairn::server {
 
@@ -30,7 +30,7 @@ class ZooKeeperPorts {
 
   zookeeper::Admin admin_;
   std::unique_ptr<ZooKeeperFrontEnd> front_end_;
-  std::unique_ptr<http::Server> pages_;  // null without --listen-zookeeper-admin-urls
+  std::unique_ptr<zookeeper::AdminServer> pages_;  // null without --listen-zookeeper-admin-urls
 };
 
 }  // namespace cairn::server

@@ -103,7 +103,8 @@ class Clients(unittest.TestCase):
         self.assertEqual(self.word("ruok"), "imok")
         self.assertIn("\nzk_server_state\tstandalone\n", self.word("mntr"))
         self.assertIn("not in the whitelist", self.word("dump"))
-        pages = {name: self.page(f"/commands/{name}") for name in self.page("/commands")["commands"]}
+        names = set(self.page("/commands")["commands"]) - {"snapshot", "restore", "shed_connections"}
+        pages = {name: self.page(f"/commands/{name}") for name in names}
         self.assertEqual({page["error"] for page in pages.values()}, {None})
         self.assertEqual(pages["configuration"]["min_session_timeout"], 60000)
         self.assertGreaterEqual(pages["server_stats"]["node_count"], 4)

@@ -2,7 +2,6 @@
 """`cairn import-zookeeper`, from Debian's ZooKeeper. kazoo compares both trees independently."""
 
 import contextlib
-import logging
 import pathlib
 import random
 import select
@@ -15,46 +14,14 @@ import threading
 import unittest
 
 import needs
-from cluster import BINARY, PATIENCE_S, Cluster, Lines, free_ports, run_cairn, wait_for
+from cluster import BINARY, Cluster, Lines, free_ports, run_cairn, wait_for
 
-JAR = "/usr/share/java/zookeeper.jar"
 needs.program("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh")
 needs.modules("python3-kazoo", "kazoo")
 
 from kazoo import exceptions
-from kazoo.client import KazooClient
-from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
-
-SUPER = "super:secret"
-SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
-logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-
-
-@contextlib.contextmanager
-def session(address):
-    client = KazooClient(address, timeout=PATIENCE_S, auth_data=[("digest", SUPER)],
-                         connection_retry={"max_tries": -1, "max_delay": 0.2})
-    client.start(PATIENCE_S)
-    try:
-        yield client
-    finally:
-        client.stop()
-        client.close()
-
-
-def tree(client):
-    """All that an import keeps, by path."""
-    nodes, paths = {}, ["/"]
-    while paths:
-        asked = [(p, client.get_async(p), client.get_acls_async(p), client.get_children_async(p)) for p in paths]
-        paths = []
-        for path, node, acl, children in asked:
-            data, stat = node.get()
-            paths += [f"{path.rstrip('/')}/{name}" for name in children.get()]
-            if not stat.ephemeralOwner and path != "/zookeeper/config":
-                childless = stat._replace(cversion=stat.cversion + stat.numChildren, numChildren=0)
-                nodes[path] = (data, acl.get()[0], childless)
-    return nodes
+from kazoo.security import make_acl, make_digest_acl
+from znodes import SUPER, SUPER_DIGEST, real_zookeeper, session, tree
 
 
 def churn(client, count):
@@ -97,35 +64,21 @@ class Import(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.port, = free_ports(1)
+        cls.port = cls.enterClassContext(real_zookeeper(folder))
         cls.source = f"127.0.0.1:{cls.port}"
-        (folder / "zoo.cfg").write_text(f"""tickTime=10000
-            dataDir={folder}
-            clientPortAddress=127.0.0.1
-            clientPort={cls.port}
-            admin.enableServer=false
-            forceSync=no
-            DigestAuthenticationProvider.superDigest={SUPER_DIGEST}""")
-        cls.enterClassContext(Lines(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", JAR,
-                                     "org.apache.zookeeper.server.ZooKeeperServerMain", folder / "zoo.cfg"], None))
-        wait_for(cls.source_serves, "ZooKeeper serves")
         cls.zk = zk = cls.enterClassContext(session(cls.source))
-        for path, data in {"/null": None, "/grüß": b"\0\xff", "/large": b"x" * 900_000, "/many": b"", "/churn": b"",
+        for path, data in {"/null": None, "/grüß": b"\0\xff", "/many": b"", "/churn": b"",
                            "/zookeeper/quota/null/zookeeper_limits": b"count=5,bytes=-1",
                            "/zookeeper/quota/null/zookeeper_stats": b"count=0,bytes=0"}.items():
             zk.create(path, data, makepath=True)
         for i in range(600):
             zk.create_async("/many/n", b"%d" % i, sequence=True, ephemeral=i % 100 == 0)
+        for i in range(6):  # more than one batch
+            zk.create(f"/large{i}", b"%d" % i * 900_000)
         zk.delete("/many/n0000000599")
         zk.set("/", b"root")
         zk.create("/private", acl=[make_digest_acl("bob", "pw", all=True), make_acl("world", "anyone", read=True)])
         zk.create("/private/inner", acl=[make_digest_acl("ann", "pw", all=True)])
-
-    @classmethod
-    def source_serves(cls):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", cls.port), 1) as connection:
-            connection.sendall(b"srvr")
-            return b"Zookeeper version" in connection.recv(100)
 
     def start_cairn(self, *flags):
         self.target = f"127.0.0.1:{free_ports(1)[0]}"
@@ -203,6 +156,7 @@ class Import(unittest.TestCase):
     def test_mistakes_are_explained(self):
         self.start_cairn()
         self.finish(1, 'the source refuses to show "/private": a permission is missing')
+        self.finish(1, 'the target refuses to change "/private/inner": a permission is missing', "--auth", SUPER)
         self.finish(1, "the source does not answer", "--timeout=200ms", source=f"127.0.0.1:{free_ports(1)[0]}")
         self.finish(2, "HOST:PORT", source=f"{self.source}/chroot")
         self.target = self.source

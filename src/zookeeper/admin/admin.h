@@ -10,10 +10,6 @@
 #include "src/zookeeper/api/facts.h"
 #include "src/zookeeper/api/options.h"
 
-namespace cairn::http {
-class Server;
-}
-
 namespace cairn::zookeeper {
 
 // What the process knows besides the front end's facts.
@@ -30,9 +26,10 @@ struct AdminPage {
   int status = 200;
   std::string json;
 };
-// `name` is what follows "/commands/". An empty one lists the pages.
+// The pages that need nothing but the facts. `name` is what follows "/commands/". An empty one lists
+// all pages.
 AdminPage MakeAdminPage(std::string_view name, const Admin& admin, Facts& facts);
-// `admin` and `facts` must outlive the server.
-void ServeAdminPages(http::Server& server, const Admin& admin, Facts& facts);
+// Most pages have several names. An unknown name is returned as it is.
+std::string_view MainPageName(std::string_view name);
 
 }  // namespace cairn::zookeeper

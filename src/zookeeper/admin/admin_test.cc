@@ -20,6 +20,8 @@ class AdminTest : public ::testing::Test, public Facts {
   void VisitEphemerals(PathVisitor visit) const override { visit(255, "/e"); }
   void ResetServerTraffic() override { server_.traffic = {}; }
   void ResetConnectionTraffic() override {}
+  size_t ShedConnections(size_t) override { return 0; }
+  void ObserveService(std::function<void(Service*)>) override {}
 
   std::string Word(std::string_view word) { return AnswerWord(word, admin_, *this); }
   std::string Page(std::string_view name) { return MakeAdminPage(name, admin_, *this).json; }

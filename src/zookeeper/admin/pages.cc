@@ -1,36 +1,12 @@
 #include <array>
 
 #include "src/base/text.h"
-#include "src/http/server.h"
-#include "src/zookeeper/admin/figures.h"
+#include "src/zookeeper/admin/json.h"
 
 namespace cairn::zookeeper::figures {
 namespace {
 
 std::string DecimalId(int64_t id) { return std::to_string(id); }
-
-log::Field Json(std::string_view key, const std::string& json) {
-  log::Field field(key, json);
-  field.raw = true;
-  return field;
-}
-
-// One field a line, and blanks around the colon, because health checks search ZooKeeper's text.
-std::string Object(const Fields& fields) {
-  std::string text;
-  for (const log::Field& f : fields) {
-    text += (text.empty() ? "\n  " : ",\n  ") + Quoted(f.key) + " : ";
-    for (const char c : f.raw ? f.value : Quoted(f.value)) {
-      text += c;
-      if (c == '\n') text += "  ";
-    }
-  }
-  return "{" + text + (text.empty() ? " }" : "\n}");
-}
-
-std::string Array(const std::vector<std::string>& items) {
-  return items.empty() ? "[ ]" : "[ " + Join(items, ", ") + " ]";
-}
 
 Fields Concatenated(Fields a, const Fields& b) {
   a.insert(a.end(), b.begin(), b.end());
@@ -182,7 +158,7 @@ Fields Reset(const Question& q) {
 
 struct Page {
   std::string_view names;           // the main one is first
-  Fields (*make)(const Question&);  // null: only ZooKeeper has it
+  Fields (*make)(const Question&);  // null: AdminServer answers it
   bool always = false;              // also while the member does not serve
 };
 
@@ -218,21 +194,15 @@ constexpr auto kPages = std::to_array<Page>({
     {"zabstate", ZabState, true},
 });
 
-AdminPage Failure(int status, std::string_view name, std::string_view why) {
-  return {status, Object({{"command", name}, {"error", why}})};
-}
-
 AdminPage Answer(std::string_view name, const Question& q) {
   std::vector<std::string> served;
   for (const Page& page : kPages) {
     const std::vector<std::string_view> names = Split(page.names, ' ');
-    if (page.make != nullptr) served.push_back(Quoted(names[0]));
-    if (std::ranges::count(names, name) == 0) continue;
-    if (page.make == nullptr) return Failure(501, name, "Cairn does not have this command");
+    served.push_back(Quoted(names[0]));
+    if (page.make == nullptr || std::ranges::count(names, name) == 0) continue;
     // With ZooKeeper's status. Otherwise liveness probes would end members that wait for a leader.
     if (!q.server.serving && !page.always) return Failure(200, name, kNotServing);
-    return {200,
-            Object(Concatenated(page.make(q), {{"command", names[0]}, Json("error", "null")}))};
+    return Success(names[0], page.make(q));
   }
   if (name.empty()) return {200, Object({Json("commands", Array(served))})};
   return Failure(404, name, "Unknown command: " + std::string(name));
@@ -247,14 +217,12 @@ AdminPage MakeAdminPage(std::string_view name, const Admin& admin, Facts& facts)
   return figures::Answer(name, {admin, facts});
 }
 
-void ServeAdminPages(http::Server& server, const Admin& admin, Facts& facts) {
-  for (const std::string_view prefix : {"/commands", "/commands/"}) {
-    server.HandleHttp(
-        std::string(prefix), [&, prefix](const http::HttpRequest& request, http::HttpCall call) {
-          const AdminPage page = MakeAdminPage(request.path.substr(prefix.size()), admin, facts);
-          call.Reply(page.status, "application/json", page.json + "\n");
-        });
+std::string_view MainPageName(std::string_view name) {
+  for (const figures::Page& page : figures::kPages) {
+    const std::vector<std::string_view> names = Split(page.names, ' ');
+    if (std::ranges::count(names, name) > 0) return names[0];
   }
+  return name;
 }
 
 }  // namespace cairn::zookeeper

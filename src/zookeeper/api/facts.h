@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,8 @@
 #include "src/zookeeper/wire/protocol.h"
 
 namespace cairn::zookeeper {
+
+class Service;
 
 // Counts since the start, or since the last reset.
 struct Traffic {
@@ -76,6 +79,11 @@ class Facts {
 
   virtual void ResetServerTraffic() = 0;
   virtual void ResetConnectionTraffic() = 0;
+  // Closes this share of the connections that have a session, rounded up. Returns their number.
+  virtual size_t ShedConnections(size_t percentage) = 0;
+  // For work on the store itself. The observer gets the service now and whenever the store opens. It
+  // gets null before the store closes. There is only one observer.
+  virtual void ObserveService(std::function<void(Service*)> observer) = 0;
 
  protected:
   ~Facts() = default;

@@ -37,10 +37,12 @@ class FrontEndImpl final : public FrontEnd {
     CHECK(service_ == nullptr, "one copy at a time");
     service_ =
         std::make_unique<Service>(env_.executor, options_, std::move(copy), connections_.traffic());
+    if (observer_) observer_(service_.get());
   }
 
   void Detach() override {
     connections_.EndConversations();
+    if (observer_) observer_(nullptr);
     service_.reset();
   }
 
@@ -103,6 +105,24 @@ class FrontEndImpl final : public FrontEnd {
     });
   }
 
+  size_t ShedConnections(size_t percentage) override {
+    size_t seen = 0, shed = 0;
+    connections_.Visit([&](Connection& connection) {
+      if (!connection.open() || connection.facts().session == 0) return true;
+      if (++seen * percentage > shed * 100) {
+        connection.Close();
+        ++shed;
+      }
+      return true;
+    });
+    return shed;
+  }
+
+  void ObserveService(std::function<void(Service*)> observer) override {
+    observer_ = std::move(observer);
+    if (observer_) observer_(service_.get());
+  }
+
  private:
   std::shared_ptr<Conversation> Converse(Connection& connection) {
     if (service_ == nullptr || !service_->serving()) return nullptr;
@@ -132,6 +152,7 @@ class FrontEndImpl final : public FrontEnd {
   const AnswerWord words_;
   const env::Time began_;
   std::unique_ptr<Service> service_;  // null without a copy; outlives the connections
+  std::function<void(Service*)> observer_;
   Connections connections_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   env::TimerId drain_timer_;

@@ -39,6 +39,7 @@ void Sweeper::OnTick() {
     sightings_.pop_front();
   }
   if (now < next_round_ || scan_ != nullptr || proposing_ || !copy_.replica.health().ok()) return;
+  if (copy_.machine.importer() != 0) return;  // a container may still lack its children
   next_round_ = now + interval_;
   // A scan of the newest revision cannot be refused.
   scan_ = copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
@@ -84,7 +85,7 @@ bool Sweeper::IsDue(const Node& node) const {
   const auto seen = std::ranges::lower_bound(sightings_, node.mzxid, {}, &Sighting::zxid);
   const auto needed = std::min<env::Duration>(env::milliseconds(node.ttl_ms), kLongestSighting);
   return seen != sightings_.end() && executor_.Now() - seen->time >= needed &&
-         UnixMillis(executor_) - node.mtime > node.ttl_ms;
+         node.mtime < UnixMillis(executor_) - node.ttl_ms;
 }
 
 }  // namespace cairn::zookeeper

@@ -58,6 +58,7 @@ Call Exists(std::string_view path, bool watch) { return Make(Op::kExists, path, 
 Call GetData(std::string_view path, bool watch) { return Make(Op::kGetData, path, watch); }
 Call GetChildren(std::string_view path, bool watch) { return Make(Op::kGetChildren2, path, watch); }
 Call GetAcl(std::string_view path) { return Make(Op::kGetAcl, path); }
+Call CountDescendants(std::string_view path) { return Make(Op::kGetAllChildrenNumber, path); }
 Call Sync() { return Make(Op::kSync, Data("/")); }
 
 Call AddWatch(std::string_view path, bool recursive) {

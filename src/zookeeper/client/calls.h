@@ -31,6 +31,7 @@ Call GetData(std::string_view path, bool watch = false);
 // The reply has the names, and then the Stat.
 Call GetChildren(std::string_view path, bool watch = false);
 Call GetAcl(std::string_view path);
+Call CountDescendants(std::string_view path);
 Call Sync();
 Call AddWatch(std::string_view path, bool recursive);
 

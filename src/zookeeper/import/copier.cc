@@ -4,14 +4,10 @@
 #include <tuple>
 
 #include "src/base/quoted.h"
+#include "src/zookeeper/tree/path.h"
 
 namespace cairn::zookeeper::importing {
 namespace {
-
-// Two requests for each stay below the 1,000 at which ZooKeeper slows all its clients down.
-constexpr size_t kBatchNodes = 256;
-// Each cluster has its own.
-constexpr std::string_view kMembersNode = "/zookeeper/config";
 
 // A reader without the permission ADMIN gets "user:x". A copy of that would lock the user out.
 bool HasHiddenDigest(std::string_view acl) {
@@ -27,42 +23,55 @@ void AddChildren(const std::string& parent, const std::vector<std::string>& name
                  const std::vector<std::string>& except, std::vector<std::string>* to) {
   for (const std::string& name : names) {
     std::string path = (parent == "/" ? "" : parent) + "/" + name;
-    if (path != kMembersNode && !std::ranges::binary_search(except, name))
+    if (path != kConfigPath && !std::ranges::binary_search(except, name))
       to->push_back(std::move(path));
   }
 }
 
 }  // namespace
 
-std::string ParentOf(const std::string& path) {
-  return path.substr(0, std::max<size_t>(1, path.rfind('/')));
+Result<Copier::Nodes> Copier::ReadAcls(Side& side, std::span<const std::string> paths) {
+  std::vector<Call> calls(paths.size());
+  std::ranges::transform(paths, calls.begin(), call::GetAcl);
+  const auto answers = side.Ask(calls);
+  if (!answers.ok()) return answers.status();
+  Nodes nodes;
+  for (size_t i = 0, bytes = 0; i < paths.size() && bytes < kBatchBytes; ++i) {
+    std::optional<Node>& node = nodes.emplace_back();
+    Error error = (*answers)[i].error;
+    if (error == Error::kNoNode) continue;
+    JuteReader reader((*answers)[i].body);
+    node.emplace().acl = ReadAcl(reader);
+    bytes += static_cast<uint32_t>(ReadStat(reader).data_length);
+    if (error == Error::kOk && !reader.ok()) error = Error::kMarshalling;
+    if (HasHiddenDigest(node->acl)) error = Error::kNoAuth;
+    if (error != Error::kOk) return side.Refusal(error, "to show " + Quoted(paths[i]));
+  }
+  return nodes;
 }
 
 Result<Copier::Nodes> Copier::Read(Side& side, std::span<const std::string> paths,
                                    bool with_children) {
+  Result<Nodes> nodes = ReadAcls(side, paths);
+  if (!nodes.ok()) return nodes;
+  paths = paths.first(nodes->size());
   std::vector<Call> calls;
-  for (const std::string& path : paths) {
-    calls.push_back(call::GetData(path));
-    calls.push_back(call::GetAcl(path));
-  }
+  for (const std::string& path : paths) calls.push_back(call::GetData(path));
   const auto answers = side.Ask(calls);
   if (!answers.ok()) return answers.status();
-  Nodes nodes(paths.size());
   for (size_t i = 0; i < paths.size(); ++i) {
-    const Answer &data = (*answers)[2 * i], &acl = (*answers)[2 * i + 1];
-    Error error = data.error != Error::kOk ? data.error : acl.error;
-    if (error == Error::kNoNode) continue;
-    JuteReader data_reader(data.body), acl_reader(acl.body);
-    Node& node = nodes[i].emplace();
-    node.data = data_reader.Buffer();
-    node.stat = ReadStat(data_reader);
-    node.acl = ReadAcl(acl_reader);
-    if (error == Error::kOk && !(data_reader.ok() && acl_reader.ok())) error = Error::kMarshalling;
-    if (HasHiddenDigest(node.acl)) error = Error::kNoAuth;
+    std::optional<Node>& node = (*nodes)[i];
+    Error error = (*answers)[i].error;
+    if (error == Error::kNoNode) node.reset();
+    if (!node) continue;
+    JuteReader reader((*answers)[i].body);
+    node->data = reader.Buffer();
+    node->stat = ReadStat(reader);
+    if (error == Error::kOk && !reader.ok()) error = Error::kMarshalling;
     if (error != Error::kOk) return side.Refusal(error, "to show " + Quoted(paths[i]));
   }
   if (!with_children) return nodes;
-  if (Status s = ReadChildren(side, paths, nodes); !s.ok()) return s;
+  if (Status s = ReadChildren(side, paths, *nodes); !s.ok()) return s;
   return nodes;
 }
 
@@ -113,13 +122,15 @@ Result<Copier::Counts> Copier::CopyTree(absl::FunctionRef<void(const Counts&)> p
 Status Copier::CompareBatch(bool in_target, Counts& counts) {
   // Depth first, which keeps the lists short.
   Paths& from = in_target ? in_target_ : only_in_source_;
-  const Paths paths(from.end() - std::min(from.size(), kBatchNodes), from.end());
-  from.resize(from.size() - paths.size());
+  Paths paths(from.rbegin(), from.rbegin() + std::min(from.size(), kBatchNodes));
   Result<Nodes> originals = Read(source_, paths, /*with_children=*/true);
   if (!originals.ok()) return originals.status();
+  paths.resize(originals->size());
   const Result<Nodes> copies =
       in_target ? Read(target_, paths, /*with_children=*/true) : Nodes(paths.size());
   if (!copies.ok()) return copies.status();
+  paths.resize(copies->size());
+  from.resize(from.size() - paths.size());
   std::vector<Call> writes;
   for (size_t i = 0; i < paths.size(); ++i) {
     std::optional<Node>& original = (*originals)[i];
@@ -146,18 +157,19 @@ Status Copier::CompareBatch(bool in_target, Counts& counts) {
 
 Status Copier::CopyNodes(const std::set<std::string>& paths) {
   Paths parents_first(paths.begin(), paths.end());
-  std::erase(parents_first, kMembersNode);
+  std::erase(parents_first, kConfigPath);
   if (Status s = CopyEach(parents_first); !s.ok()) return s;
   return DeleteSurplus();
 }
 
 Status Copier::CopyEach(const Paths& paths) {
-  for (size_t at = 0; at < paths.size(); at += kBatchNodes) {
+  for (size_t at = 0; at < paths.size();) {
     const auto batch = std::span(paths).subspan(at, std::min(kBatchNodes, paths.size() - at));
     const Result<Nodes> nodes = Read(source_, batch, /*with_children=*/false);
     if (!nodes.ok()) return nodes.status();
+    at += nodes->size();
     std::vector<Call> writes;
-    for (size_t i = 0; i < batch.size(); ++i) {
+    for (size_t i = 0; i < nodes->size(); ++i) {
       if (const auto& node = (*nodes)[i]; node && node->stat.ephemeral_owner == 0) {
         writes.push_back(call::ImportNode(batch[i], node->data, node->acl, node->stat));
       } else {
@@ -178,7 +190,7 @@ Status Copier::DeleteSurplus() {
       const std::string path = std::move(surplus_.extract(--surplus_.end()).value());
       calls.push_back(call::Delete(path));
       parents.erase(path);
-      parents.insert(ParentOf(path));
+      parents.emplace(ParentOf(path));
     }
     if (Status s = Write(calls); !s.ok()) return s;
   }
@@ -191,9 +203,7 @@ Status Copier::Write(const std::vector<Call>& calls) {
   const auto answers = target_.Ask(calls);
   if (!answers.ok()) return answers.status();
   for (size_t i = 0; i < calls.size(); ++i) {
-    Error error = (*answers)[i].error;
-    // An open import passes all ACLs, so this too means that it is no longer ours.
-    if (error == Error::kNoAuth) error = Error::kNotReadOnly;
+    const Error error = (*answers)[i].error;
     if (error == Error::kOk || error == Error::kNoNode || error == Error::kNotEmpty) continue;
     return target_.Refusal(error, "to change " + Quoted(JuteReader(calls[i].body).String()));
   }

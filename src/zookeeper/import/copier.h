@@ -16,9 +16,6 @@
 
 namespace cairn::zookeeper::importing {
 
-// The root is its own parent.
-std::string ParentOf(const std::string& path);
-
 class Copier {
  public:
   struct Counts {
@@ -45,6 +42,8 @@ class Copier {
   using Nodes = std::vector<std::optional<Node>>;
   using Paths = std::vector<std::string>;
 
+  // These two stop at about kBatchBytes of data. So they may return only the first nodes.
+  static Result<Nodes> ReadAcls(Side& side, std::span<const std::string> paths);
   static Result<Nodes> Read(Side& side, std::span<const std::string> paths, bool with_children);
   static Status ReadChildren(Side& side, std::span<const std::string> paths, Nodes& nodes);
   static bool Equal(const std::string& path, const Node& a, const Node& b);

@@ -5,6 +5,8 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/zookeeper/import/copier.h"
+#include "src/zookeeper/import/target.h"
+#include "src/zookeeper/tree/path.h"
 
 namespace cairn::zookeeper {
 namespace importing {
@@ -12,9 +14,6 @@ namespace {
 
 constexpr int kMostComparisons = 4;
 constexpr env::Duration kReportEvery = env::seconds(1);
-// A server turns away clients that have seen a higher zxid than its own. Until all have switched, the
-// source goes on counting: the upper half of its zxid rises with each election.
-constexpr int64_t kSpareElections = 1024;
 
 class Importer {
  public:
@@ -23,7 +22,8 @@ class Importer {
         turn_(turn),
         options_(options),
         source_("the source", env, turn, SourceOptions(), [this] { return WatchSource(); }),
-        target_("the target", env, turn, options.target, [this] { return ClaimTarget(); }) {}
+        target_("the target", env, turn, options.target,
+                [this] { return BeginImport(target_, source_.last_zxid()); }) {}
 
   Status Follow() {
     for (std::string said;;) {
@@ -67,7 +67,7 @@ class Importer {
       missed_ |= changed_.size() >= options_.max_changed_paths;
       if (missed_) return;
       changed_.insert(path);
-      if (type != EventType::kDataChanged) changed_.insert(ParentOf(path));
+      if (type != EventType::kDataChanged) changed_.emplace(ParentOf(path));
     };
     return options;
   }
@@ -81,22 +81,6 @@ class Importer {
     watching_ = false;
     return OkStatus();
   }
-
-  Status ClaimTarget() {
-    const Result<Error> error = target_.Ask(call::ImportBegin(ZxidAboveSource()));
-    if (!error.ok() || *error == Error::kOk) return error.status();
-    if (*error == Error::kUnimplemented) {
-      return {StatusCode::kFailedPrecondition,
-              "--to is not Cairn; give the --listen-zookeeper-urls of its members"};
-    }
-    if (*error == Error::kNotEmpty) {
-      return {StatusCode::kFailedPrecondition,
-              "the target has nodes of its own, or its import is finished; nothing was changed"};
-    }
-    return target_.Refusal(*error, "the import");
-  }
-
-  int64_t ZxidAboveSource() const { return ((source_.last_zxid() >> 32) + kSpareElections) << 32; }
 
   // Afterwards the events of all earlier changes have arrived, and reads show these changes.
   Status Sync() {
@@ -120,9 +104,7 @@ class Importer {
   }
 
   Status End(const Copier::Counts& counts) {
-    const Result<Error> error = target_.Ask(call::ImportEnd(ZxidAboveSource()));
-    if (!error.ok()) return error.status();
-    if (*error != Error::kOk) return target_.Refusal(*error, "to finish");
+    if (Status s = EndImport(target_, source_.last_zxid()); !s.ok()) return s;
     options_.say("both trees are equal: " + std::to_string(counts.nodes) + " nodes, without " +
                  std::to_string(counts.ephemerals) +
                  " ephemeral ones. Clients can switch to Cairn now");

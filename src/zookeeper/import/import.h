@@ -22,5 +22,8 @@ struct ImportOptions {
 
 // Errors say what to do.
 Status Import(const env::Env& env, const importing::RunTurn& turn, const ImportOptions& options);
+// Copies the nodes of a snapshot file instead, and always finishes. A damaged file changes nothing.
+Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const std::string& path,
+                      const ImportOptions& options);
 
 }  // namespace cairn::zookeeper

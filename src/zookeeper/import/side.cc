@@ -63,7 +63,11 @@ Status Side::Unanswered(const Call& call) const {
 
 Status Side::Refusal(Error error, std::string_view what) const {
   std::string why = "error " + std::to_string(static_cast<int32_t>(error));
-  if (error == Error::kNoAuth) why = "a permission is missing; give the super user as --auth";
+  if (error == Error::kNoAuth) {
+    why =
+        "a permission is missing; give ZooKeeper's super user as --auth, and to Cairn as "
+        "--zookeeper-super-digest";
+  }
   if (error == Error::kNotReadOnly) why = "another run has taken the import over, or finished it";
   if (error == Error::kSystemError) why = "it may be out of space; see its log";
   return {StatusCode::kFailedPrecondition, name_ + " refuses " + std::string(what) + ": " + why};

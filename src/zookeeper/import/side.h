@@ -14,6 +14,10 @@ namespace cairn::zookeeper::importing {
 // Runs one turn of the loop, and waits at most this long for something to happen.
 using RunTurn = std::function<void(env::Duration)>;
 
+// The limits for one call of Side::Ask. ZooKeeper slows all its clients down at 1,000 open requests,
+// and it keeps all replies in memory until they are read.
+inline constexpr size_t kBatchNodes = 512, kBatchBytes = 4 << 20;
+
 struct Answer {
   Error error = Error::kOk;
   std::string body;

@@ -8,11 +8,11 @@
 #include "src/base/mutation.h"
 #include "src/zookeeper/tree/acl.h"
 #include "src/zookeeper/tree/path.h"
+#include "src/zookeeper/wire/stored_owner.h"
 
 namespace cairn::zookeeper {
 namespace {
 
-constexpr int64_t kMaxTtlMs = (int64_t{1} << 40) - 1;
 // A small multi may name many nodes with large ACLs. This limits its memory.
 constexpr size_t kMaxDraftBytes = 32 << 20;
 
@@ -227,12 +227,16 @@ Error Tree::Import(const Operation& operation) {
   const bool is_new = !entry.exists();
   const Node old = entry.node();
   const Stat& stat = operation.stat;
+  const std::optional<int64_t> ttl_ms = TtlOfOwner(stat.ephemeral_owner);
+  if (ttl_ms && std::ranges::count(kFirstPaths, operation.path) > 0) return Error::kBadArguments;
   entry.Create({.czxid = stat.czxid,
                 .mzxid = stat.mzxid,
                 .ctime = stat.ctime,
                 .mtime = stat.mtime,
                 .version = static_cast<uint32_t>(stat.version),
-                .aversion = static_cast<uint32_t>(stat.aversion)},
+                .aversion = static_cast<uint32_t>(stat.aversion),
+                .swept = ttl_ms.has_value(),
+                .ttl_ms = ttl_ms.value_or(0)},
                operation.acl == kOpenAcl ? std::string_view() : operation.acl);
   entry.SetData(operation.data);
   const uint32_t created =

@@ -1,0 +1,34 @@
+#include "src/zookeeper/import/target.h"
+
+namespace cairn::zookeeper::importing {
+namespace {
+
+// A server turns away clients that have seen a higher zxid than its own. Until all have switched, the
+// source goes on counting: the upper half of its zxid rises with each election.
+int64_t ZxidAbove(int64_t zxid) {
+  constexpr int64_t kSpareElections = 1024;
+  return ((zxid >> 32) + kSpareElections) << 32;
+}
+
+}  // namespace
+
+Status BeginImport(Side& target, int64_t source_zxid) {
+  const Result<Error> error = target.Ask(call::ImportBegin(ZxidAbove(source_zxid)));
+  if (!error.ok() || *error == Error::kOk) return error.status();
+  if (*error == Error::kUnimplemented) {
+    return {StatusCode::kFailedPrecondition,
+            "--to is not Cairn; give the --listen-zookeeper-urls of its members"};
+  }
+  if (*error == Error::kNotEmpty) {
+    return {StatusCode::kFailedPrecondition,
+            "the target has nodes of its own, or its import is finished; nothing was changed"};
+  }
+  return target.Refusal(*error, "the import");
+}
+
+Status EndImport(Side& target, int64_t source_zxid) {
+  const Result<Error> error = target.Ask(call::ImportEnd(ZxidAbove(source_zxid)));
+  return !error.ok() || *error == Error::kOk ? error.status() : target.Refusal(*error, "to finish");
+}
+
+}  // namespace cairn::zookeeper::importing

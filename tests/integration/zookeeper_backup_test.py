@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+"""Backups of ZooKeeper's tree, and the other admin pages that do more than show figures."""
+
+import http.client
+import json
+import random
+import struct
+import unittest
+import urllib.error
+import urllib.request
+
+import needs
+from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+
+needs.program("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh")
+needs.modules("python3-kazoo", "kazoo")
+
+from kazoo.protocol.serialization import Create
+from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl
+from znodes import SUPER, SUPER_DIGEST, real_zookeeper, session, tree
+
+CONTAINER, WITH_TTL = 4, 5
+
+
+class CreateWithTtl(Create):
+    type = 21
+
+    def serialize(self):
+        return super().serialize() + struct.pack(">q", 1)
+
+
+def send(client, request):
+    """For the kinds of nodes that kazoo does not know."""
+    result = client.handler.async_result()
+    client._call(request, result)
+    result.get(timeout=PATIENCE_S)
+
+
+class Backup(unittest.TestCase):
+    def start(self, *flags):
+        self.address, self.admin = (f"127.0.0.1:{port}" for port in free_ports(2))
+        self.cluster = self.enterContext(Cluster(size=1, extra=[
+            f"--listen-zookeeper-urls={self.address}", f"--listen-zookeeper-admin-urls=http://{self.admin}",
+            f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s", *flags]))
+
+    def open(self, name, body=None, user=SUPER):
+        headers = {"Authorization": f"digest {user}"} if user else {}
+        request = urllib.request.Request(f"http://{self.admin}/commands/{name}", body, headers)
+        try:
+            return self.enterContext(urllib.request.urlopen(request, timeout=PATIENCE_S))
+        except urllib.error.HTTPError as refusal:
+            return self.enterContext(refusal)
+
+    def page(self, *arguments):
+        return json.load(self.open(*arguments))
+
+    def restore(self, content, status, text):
+        file = self.cluster.folder / "backup"
+        file.write_bytes(content)
+        done = run_cairn("import-zookeeper", f"--snapshot={file}", f"--to={self.address}", f"--auth={SUPER}",
+                         "--timeout=3m")
+        self.assertIn(text, done.stdout + done.stderr)
+        self.assertEqual(done.returncode, status)
+
+    def remove_store(self):
+        done = self.cluster.cairn("store", "rm", "zookeeper", "--yes")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        wait_for(lambda: self.page("srvr").get("node_count") == 4, "an empty store serves", explain=self.cluster.logs)
+
+    def test_a_backup_shows_one_moment_and_is_restored(self):
+        self.start()
+        with session(self.address) as client:
+            # More than the sockets hold, so that the member has to wait for the reader.
+            for i in range(24):
+                client.create(f"/large{i}", random.randbytes(1_000_000))
+            client.create("/z/late/child", b"old", makepath=True)
+            before = tree(client)
+            slow = self.open("snapshot")
+            self.assertEqual(self.open("snap").status, 429)
+            client.delete("/z/late/child")
+            client.create("/z/late/new")
+            backup, last_zxid = slow.read(), client.last_zxid
+
+        self.open("snapshot").close()
+        unread = wait_for(lambda: (answer := self.open("snapshot")).status == 200 and answer, "the page is free again")
+        self.restore(backup, 1, "has nodes of its own")
+        self.remove_store()
+        self.assertRaises(http.client.IncompleteRead, unread.read)
+
+        self.restore(backup[:-100], 1, "its end is missing")
+        self.restore(backup.replace(b"\0\0\0\3old", b"\0\0\0\3odd"), 1, "its checksum is wrong")
+        self.restore(b'{"error": "no"}', 1, "is not a snapshot")
+        self.assertEqual(self.page("srvr")["node_count"], 4)
+        self.restore(backup, 0, "restored 31 nodes")
+        with session(self.address) as client:
+            self.assertTrue(tree(client) == before)
+            self.assertGreater(client.set("/z", b"").mzxid, last_zxid)
+
+    def test_zookeeper_reads_our_file_and_we_read_its_own(self):
+        self.start("--zookeeper-sweep-interval=1h")
+        with session(self.address) as client:
+            send(client, Create("/container", None, OPEN_ACL_UNSAFE, CONTAINER))
+            send(client, CreateWithTtl("/ttl", b"", OPEN_ACL_UNSAFE, WITH_TTL))
+            for path in ("/container/child", "/ttl/child", "/grüß", "/grüß-b", "/grüß/b"):
+                client.create(path, b"\0\xff", [make_digest_acl(path[1], "pw", all=True)])
+            client.set("/", b"root")
+            for i in range(600):
+                client.create_async("/grüß/b/n", sequence=True, ephemeral=i % 100 == 99)
+            before = tree(client)
+            backup = self.open("snapshot?streaming=true").read()
+
+        file = self.cluster.folder / "zookeeper/version-2" / f"snapshot.{self.page('lsnp')['zxid']}"
+        file.parent.mkdir(parents=True)
+        file.write_bytes(backup)
+        with real_zookeeper(file.parent.parent) as port, session(f"127.0.0.1:{port}") as client:
+            self.assertEqual(tree(client), before)
+        self.assertNotEqual(file.read_bytes(), backup, "ZooKeeper writes the file anew when it starts")
+
+        self.start("--zookeeper-sweep-interval=10ms")
+        self.restore(file.read_bytes(), 0, "restored")
+        with session(self.address) as client:
+            self.assertEqual(tree(client), before)
+            self.assertEqual(client.create("/grüß/b/n", sequence=True), "/grüß/b/n0000000600")
+            client.delete("/container/child")
+            client.delete("/ttl/child")
+            wait_for(lambda: not client.exists("/container") and not client.exists("/ttl"), "both are swept")
+
+    def test_hashes_and_shedding(self):
+        self.start()
+        with session(self.address) as client, session(self.address) as other:
+            first, = self.page("hash")["digests"]
+            client.create("/a")
+            self.assertNotEqual(self.page("hash")["digests"][0]["digest"], first["digest"])
+            self.assertEqual(self.page(f"hash?zxid={first['zxid']:#x}")["digests"], [first])
+
+            half = b'{"percentage": 50}'
+            for status, request in [(401, ("snap", None, None)), (403, ("snapshot", None, "super:wrong")),
+                                    (401, ("shed", half, None)), (405, ("shed",)), (400, ("shed", b"50")),
+                                    (400, ("shed", b'{"percentage": 101}')), (400, ("hash?zxid=x",)),
+                                    (404, ("hash?zxid=1000",)), (501, ("restore", b""))]:
+                self.assertEqual(self.open(*request).status, status, request)
+            states = []
+            for each in (client, other):
+                each.add_listener(lambda state: states.append(state))
+            self.assertEqual(self.page("shed_connections", half)["connections_shed"], 1)
+            wait_for(lambda: states == ["SUSPENDED", "CONNECTED"], "one client goes on with its session")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
