@@ -7,6 +7,6 @@ cairn_library(sim_zookeeper
   SOURCES clients.cc explorers.cc program.cc recipes.cc run.cc tap.cc
   DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_front_end)
 
-add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 10)
+add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 8)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES TIMEOUT 600 LABELS sim)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES ENVIRONMENT ${sim_environment})
