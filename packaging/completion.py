@@ -46,11 +46,12 @@ def bash(commands: list[Command]) -> str:
 
     cases = [case("'help help'", [command.name for command in commands], files=False)]
     for command in commands:
+        flags = [f"--{flag.name}" for flag in command.flags]
         if command.verbs():
-            cases.append(case(f"'{command.name} {command.name}'", command.verbs(), files=False))
+            cases.append(case(f"'{command.name} {command.name}'", command.verbs() + flags, files=False))
         cases += [case(f"'{command.name} --{flag.name}'", flag.choices, flag.takes_path)
                   for flag in command.flags if flag.takes_value]
-        cases.append(case(f"'{command.name} '*", [f"--{flag.name}" for flag in command.flags], command.takes_file()))
+        cases.append(case(f"'{command.name} '*", flags, command.takes_file()))
     return BASH % "\n".join(cases)
 
 
