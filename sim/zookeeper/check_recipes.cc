@@ -5,8 +5,8 @@
 namespace cairn::sim::zk {
 namespace {
 
-// No server can warn a program that is paused, or whose bytes are held up. So its belief counts only
-// for as long as it would have lasted otherwise.
+// No server can warn a program that is paused, or whose bytes are held up. So its belief counts
+// only for as long as it would have lasted otherwise.
 std::vector<Ledger::Hold> JustifiedHolds(const Ledger& ledger,
                                          std::span<const Dialogue> dialogues) {
   std::vector<Ledger::Hold> holds;

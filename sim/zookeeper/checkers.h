@@ -14,8 +14,8 @@ void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& vi
 // A read shows everything that any client was told before the read arrived. Without `linearizable`,
 // only a sync must.
 void CheckFreshness(std::span<const Dialogue> dialogues, bool linearizable, Violations& violations);
-// A connection gets exactly the events of its watches: after the reply that set the watch, and before
-// any reply that shows the change.
+// A connection gets exactly the events of its watches: after the reply that set the watch, and
+// before any reply that shows the change.
 void CheckEvents(const Dialogue& dialogue, const Model& model, Violations& violations);
 // A session does not expire while its client may trust it, and is not called expired before it has.
 void CheckSession(const Dialogue& dialogue, const Replay& replay, Violations& violations);

@@ -14,7 +14,8 @@ inline constexpr std::string_view kLock = "/lock", kElection = "/election", kBar
                                   kQueue = "/queue";
 
 struct Ledger {
-  // A program acts as the holder of the lock, as the leader, or as the one who keeps the barrier up.
+  // A program acts as the holder of the lock, as the leader, or as the one who keeps the barrier
+  // up.
   struct Hold {
     std::string_view what;
     int64_t session;

@@ -7,8 +7,8 @@
 
 namespace cairn::config {
 
-// Replaces --zookeeper-config-file, if it is given, by the flags that the file stands for. Flags that
-// are given stay as they are. A key is refused if ignoring it would admit other clients than
+// Replaces --zookeeper-config-file, if it is given, by the flags that the file stands for. Flags
+// that are given stay as they are. A key is refused if ignoring it would admit other clients than
 // ZooKeeper does. InvalidArgument names the file and the line.
 Status AddZooCfg(TextOfFile read, FlagValues* values);
 

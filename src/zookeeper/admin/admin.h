@@ -26,8 +26,8 @@ struct AdminPage {
   int status = 200;
   std::string json;
 };
-// The pages that need nothing but the facts. `name` is what follows "/commands/". An empty one lists
-// all pages.
+// The pages that need nothing but the facts. `name` is what follows "/commands/". An empty one
+// lists all pages.
 AdminPage MakeAdminPage(std::string_view name, const Admin& admin, Facts& facts);
 // Most pages have several names. An unknown name is returned as it is.
 std::string_view MainPageName(std::string_view name);

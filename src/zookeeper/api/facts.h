@@ -81,8 +81,8 @@ class Facts {
   virtual void ResetConnectionTraffic() = 0;
   // Closes this share of the connections that have a session, rounded up. Returns their number.
   virtual size_t ShedConnections(size_t percentage) = 0;
-  // For work on the store itself. The observer gets the service now and whenever the store opens. It
-  // gets null before the store closes. There is only one observer.
+  // For work on the store itself. The observer gets the service now and whenever the store opens.
+  // It gets null before the store closes. There is only one observer.
   virtual void ObserveService(std::function<void(Service*)> observer) = 0;
 
  protected:

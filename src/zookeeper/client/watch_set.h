@@ -1,5 +1,5 @@
-// WatchSet: the watches that a session has. A server forgets them with the connection, so the client
-// sets them again on the next one.
+// WatchSet: the watches that a session has. A server forgets them with the connection, so the
+// client sets them again on the next one.
 #pragma once
 
 #include <array>
@@ -18,7 +18,8 @@ class WatchSet {
   // Notes the watch that such a call has left, if it has left one.
   void Answered(const Call& call, Error error);
   void Fired(EventType type, const std::string& path);
-  // The call that sets all watches again, for a client that has seen `zxid`. They must fit into one frame.
+  // The call that sets all watches again, for a client that has seen `zxid`. They must fit into one
+  // frame.
   std::optional<Call> Renewal(int64_t zxid) const;
 
  private:

@@ -1,8 +1,8 @@
 // Copier: makes nodes of the target equal to those of the source, many at a time.
 //
-// The source may change meanwhile. Then the target may lack the parent of a node that is written, or
-// have children below one that is deleted. Such a write is skipped. The caller hears of the change
-// that caused it, and copies these nodes again.
+// The source may change meanwhile. Then the target may lack the parent of a node that is written,
+// or have children below one that is deleted. Such a write is skipped. The caller hears of the
+// change that caused it, and copies these nodes again.
 #pragma once
 
 #include <absl/functional/function_ref.h>

@@ -14,8 +14,8 @@ namespace cairn::zookeeper::importing {
 // Runs one turn of the loop, and waits at most this long for something to happen.
 using RunTurn = std::function<void(env::Duration)>;
 
-// The limits for one call of Side::Ask. ZooKeeper slows all its clients down at 1,000 open requests,
-// and it keeps all replies in memory until they are read.
+// The limits for one call of Side::Ask. ZooKeeper slows all its clients down at 1,000 open
+// requests, and it keeps all replies in memory until they are read.
 inline constexpr size_t kBatchNodes = 512, kBatchBytes = 4 << 20;
 
 struct Answer {
@@ -30,8 +30,8 @@ class Side {
        std::function<Status()> greet);
 
   // Sends all calls at once. It repeats those that a lost connection has left unanswered, so they
-  // must be idempotent. Unavailable: no call was answered for a session timeout. Do not use the side
-  // after an error.
+  // must be idempotent. Unavailable: no call was answered for a session timeout. Do not use the
+  // side after an error.
   Result<std::vector<Answer>> Ask(std::span<const Call> calls);
   Result<Error> Ask(const Call& call);
 
