@@ -221,7 +221,7 @@ void ReadAsBefore(std::string_view text, FlagValues* values) {
       if (!item.second.IsScalar() || item.second.Scalar().empty()) continue;
       values->before.insert_or_assign(item.first.Scalar(), item.second.Scalar());
     }
-  } catch (const YAML::Exception&) {
+  } catch (const YAML::Exception&) {  // NOLINT(bugprone-empty-catch)
     // Version 0.1.0 did not start with such a file.
   }
 }

@@ -66,6 +66,7 @@ class ZooCfg {
     ReadAdminServer();
     NeedOwnPlaces();
     std::vector<std::string> rest;
+    rest.reserve(keys_.size());
     for (const auto& [key, setting] : keys_) rest.push_back(key);
     if (!rest.empty()) {
       values_.warnings.push_back(file.value + ": these keys have no effect: " + Join(rest, ", "));
