@@ -18,6 +18,7 @@ import json
 import pathlib
 import shlex
 import shutil
+import signal
 import sys
 import time
 from typing import Sequence
@@ -231,4 +232,6 @@ def main(arguments: Sequence[str]) -> int:
 
 
 if __name__ == "__main__":
+    # Like Ctrl-C, so that the members are stopped too.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     sys.exit(main(sys.argv[1:]))

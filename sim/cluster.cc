@@ -196,6 +196,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
     Random own(options_.seed ^ (nodes_[i]->life << 8 | i));
     o.replica.leader_leases = own.Chance(0.7);
   }
+  o.replica.busy_rate = options_.seed % 4 == 1 ? 1000 : 0;  // so low that these loads reach it
   o.replica.lease_drift_percent = options_.lease_drift_percent;
   if (options_.with_users) o.replica.refusal = etcd::ToEtcdError;
   o.replica.disk_stall_after =

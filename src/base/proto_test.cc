@@ -73,13 +73,12 @@ TEST(ProtoReader, MalformedBytesEndItForGood) {
       std::string("\x00", 1),                              // field 0
       "\x08",                                              // a key without a value
       "\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",  // a varint of eleven bytes
-      "\x12\x05"
-      "abc",                       // longer than the message
-      "\x12\xff\xff\xff\xff\x0f",  // four gigabytes
-      "\x0c",                      // the end of a group that never started
-      "\x0b\x08\x01",              // a group without an end
-      "\x0b\x14",                  // the end of another group
-      "\x0e",                      // type 6 does not exist
+      "\x12\x05xyz",                                       // longer than the message
+      "\x12\xff\xff\xff\xff\x0f",                          // four gigabytes
+      "\x0c",                                              // the end of a group that never started
+      "\x0b\x08\x01",                                      // a group without an end
+      "\x0b\x14",                                          // the end of another group
+      "\x0e",                                              // type 6 does not exist
       "\x0d"
       "123",  // a truncated fixed32
       "\x09"

@@ -228,6 +228,7 @@ void ReadTimes(Reader* reader, Config* config) {
     config->grpc_keepalive_timeout = keepalive_timeout;
   }
   ReadWatchProgress(reader, config);
+  config->busy_store_rate = reader->Integer("busy-store-rate", 0, 1'000'000'000);
 }
 
 // A plain number means milliseconds, as for the other timeouts.

@@ -49,6 +49,7 @@ struct Config {
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
   std::vector<StoreUrl> listen_stores;
   std::string store_domain;  // in lower case; may be empty
+  uint64_t busy_store_rate = 0;
   std::vector<membership::Url> advertise_peer_urls;
   std::vector<membership::Url> advertise_client_urls;
 

@@ -19,6 +19,7 @@
 #include "src/replica/log_room.h"
 #include "src/replica/neighbours.h"
 #include "src/replica/options.h"
+#include "src/replica/pace.h"
 #include "src/replica/pending_commands.h"
 #include "src/replica/turns.h"
 #include "src/transport/transport.h"
@@ -31,7 +32,7 @@ class ClientCommands {
 
   ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                  raft::RawNode& node, transport::Sender& sender, ConfProposer& confs, LogRoom& room,
-                 Neighbour& neighbour, Turns& turns);
+                 Pace& pace, Neighbour& neighbour, Turns& turns);
 
   // ---- From the client ----
 
@@ -95,6 +96,7 @@ class ClientCommands {
   raft::RawNode& node_;
   ConfProposer& confs_;
   LogRoom& room_;
+  Pace& pace_;
   Neighbour& neighbour_;
   Turns& turns_;
 

@@ -55,14 +55,20 @@ void ForwardedCommands::OnConfForward(NodeId from, const ConfForward& forward) {
 // being transferred. Soon either another member leads, and the sender sends them there, or this one
 // stays leader.
 bool ForwardedCommands::Take(Held command) {
-  if (held_.empty() && !room_.full() && node_.transfer_to() == kNobody) {
-    const auto id = node_.Propose(command.data);
+  if (held_.empty() && !room_.full() && node_.transfer_to() == kNobody && pace_.Allows()) {
+    const auto id = Propose(command.data);
     if (id.status().code() != StatusCode::kResourceExhausted) return id.ok();
   }
   if (held_bytes_ + command.data.size() > options_.raft.max_uncommitted_bytes) return false;
   held_bytes_ += command.data.size();
   held_.push_back(std::move(command));
   return true;
+}
+
+Result<raft::EntryId> ForwardedCommands::Propose(const SharedBytes& data) {
+  auto id = node_.Propose(data);
+  if (id.ok()) pace_.Spend(WeightOf(data.size()));
+  return id;
 }
 
 bool ForwardedCommands::Submit() {
@@ -81,7 +87,8 @@ bool ForwardedCommands::Submit() {
   bool any = false;
   for (; !held_.empty() && !room_.full(); held_.pop_front()) {
     const Held& command = held_.front();
-    const auto id = node_.Propose(command.data);
+    if (!pace_.Allows()) return any;
+    const auto id = Propose(command.data);
     if (id.status().code() == StatusCode::kResourceExhausted) {
       room_.FoundFull();
       return any;

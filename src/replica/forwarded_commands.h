@@ -11,6 +11,7 @@
 #include "src/replica/forward.h"
 #include "src/replica/log_room.h"
 #include "src/replica/options.h"
+#include "src/replica/pace.h"
 #include "src/replica/received_forwards.h"
 #include "src/replica/turns.h"
 #include "src/transport/transport.h"
@@ -20,13 +21,15 @@ namespace cairn::replica {
 class ForwardedCommands {
  public:
   ForwardedCommands(const Options& options, size_t max_entry_bytes, raft::RawNode& node,
-                    transport::Sender& sender, ConfProposer& confs, LogRoom& room, Turns& turns)
+                    transport::Sender& sender, ConfProposer& confs, LogRoom& room, Pace& pace,
+                    Turns& turns)
       : options_(options),
         max_entry_bytes_(max_entry_bytes),
         node_(node),
         sender_(sender),
         confs_(confs),
         room_(room),
+        pace_(pace),
         turns_(turns) {}
 
   // Both ignore commands that were sent to the leader of another term.
@@ -48,6 +51,7 @@ class ForwardedCommands {
   bool Leads(Term term) const;
   void BeginTerm(Term term);
   bool Take(Held command);
+  Result<raft::EntryId> Propose(const SharedBytes& data);
   void Refuse(NodeId to, const ForwardRefused& refused);
 
   const Options& options_;
@@ -56,11 +60,12 @@ class ForwardedCommands {
   transport::Sender& sender_;
   ConfProposer& confs_;
   LogRoom& room_;
+  Pace& pace_;
   Turns& turns_;
 
   Term term_;  // of received_ and held_
   ReceivedForwards received_;
-  // Commands that arrived while leadership was being transferred, or while the log was full.
+  // Commands that wait for a transfer of leadership, for room in the log, or for their slice.
   Ring<Held> held_;
   size_t held_bytes_ = 0;
 };

@@ -70,6 +70,7 @@ void ReplicaImpl::ReadIndex(env::Time deadline, ReadDone done) {
   if (Status refusal = Refusal(); !refusal.ok()) {
     return turns_.Answer(std::move(done), std::move(refusal));
   }
+  neighbour_.NoteRead();
   reads_.Add(deadline, std::move(done));
 }
 

@@ -10,6 +10,7 @@
 
 #include "src/raft/raw_node.h"
 #include "src/replica/options.h"
+#include "src/replica/pace.h"
 #include "src/replica/pending_reads.h"
 #include "src/replica/read_lease_clock.h"
 #include "src/replica/state_machine.h"
@@ -20,11 +21,12 @@ namespace cairn::replica {
 class LinearizableReads {
  public:
   LinearizableReads(const Options& options, uint64_t first_id, raft::RawNode& node,
-                    ReadLeaseClock& clock, const StateMachine& machine, Turns& turns)
+                    ReadLeaseClock& clock, const StateMachine& machine, Pace& pace, Turns& turns)
       : options_(options),
         node_(node),
         clock_(clock),
         machine_(machine),
+        pace_(pace),
         turns_(turns),
         pending_(first_id) {}
 
@@ -58,6 +60,7 @@ class LinearizableReads {
   raft::RawNode& node_;
   ReadLeaseClock& clock_;
   const StateMachine& machine_;
+  Pace& pace_;
   Turns& turns_;
   PendingReads pending_;
   std::optional<env::Time> serve_until_;  // for this turn; set once a read was served

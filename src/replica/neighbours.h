@@ -1,11 +1,13 @@
 // Neighbours: the replicas of one process. They tick at the same moments, so their heartbeats leave
-// in one write to each peer. And their limits for memory count for all of them together.
+// in one write to each peer. Their limits for memory count for all of them together. And a busy one
+// slows down while a quiet one is in use (docs/sharing.md).
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
-#include <utility>
 
 #include "src/base/tally.h"
 #include "src/base/types.h"
@@ -20,6 +22,13 @@ class Neighbours {
  private:
   friend class Neighbour;
 
+  struct Load {
+    GroupId group;
+    uint64_t rate = 0;
+    env::Time until;
+  };
+  void NoteRate(GroupId group, uint64_t rate, env::Time now);
+
   const env::Time first_tick_;
   size_t replicas_ = 0;
   size_t pending_bytes_ = 0;
@@ -27,13 +36,16 @@ class Neighbours {
   GroupId last_writer_;
   // Until then the last writer counts as busy, and so does the group that wrote before it.
   env::Time last_busy_until_, other_busy_until_;
+  // The two groups in use that have the fewest requests a second, so one is always another's.
+  std::array<Load, 2> quietest_;
 };
 
 // One replica among them.
 class Neighbour {
  public:
   // `all` outlives it. Null: there are no others.
-  Neighbour(Neighbours* all, env::Time now) : all_(all != nullptr ? *all : own_.emplace(now)) {
+  Neighbour(Neighbours* all, GroupId group, env::Time now)
+      : all_(all != nullptr ? *all : own_.emplace(now)), group_(group), period_{now} {
     counted_.Set(1);
   }
 
@@ -52,19 +64,15 @@ class Neighbour {
     return share;
   }
 
-  void NoteWrite(GroupId group, env::Time now) {
-    if (std::exchange(all_.last_writer_, group) != group)
-      all_.other_busy_until_ = all_.last_busy_until_;
-    all_.last_busy_until_ = now + kBusyAfterWrite;
-  }
+  void NoteRead() { ++period_.weight; }
+  // The group has appended entries of this weight (pace.h).
+  void NoteWrite(uint64_t weight, env::Time now);
   // Whether another group has appended entries lately.
-  bool OthersWrite(GroupId group, env::Time now) const {
-    return now < (all_.last_writer_ == group ? all_.other_busy_until_ : all_.last_busy_until_);
-  }
+  bool OthersWrite(env::Time now) const;
+  // How many requests a second the group may take. nullopt: no quieter group is in use.
+  std::optional<uint64_t> RateLimit(uint64_t busy_rate, env::Time now) const;
 
  private:
-  static constexpr env::Duration kBusyAfterWrite = env::seconds(1);
-
   // Half of what the others leave. So however many are busy, a quiet one still finds room.
   size_t ShareOf(const Tally& used, size_t limit) const {
     return alone() ? limit : (limit - std::min(limit, used.all() - used.own())) / 2;
@@ -72,6 +80,13 @@ class Neighbour {
 
   std::optional<Neighbours> own_;
   Neighbours& all_;
+  const GroupId group_;
+  // What the group has done since its rate was last computed.
+  struct Period {
+    env::Time began;
+    uint64_t writes = 0;
+    uint64_t weight = 0;  // of writes and reads
+  } period_;
   Tally counted_{&all_.replicas_};
   Tally cached_{&all_.cached_bytes_};
 };

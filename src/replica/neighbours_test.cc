@@ -6,6 +6,8 @@
 #include <deque>
 #include <set>
 
+#include "src/replica/command_tag.h"
+#include "src/replica/forward.h"
 #include "src/replica/frames_harness.h"
 #include "src/replica/machine_harness.h"
 #include "src/wal/testing/wal_fixture.h"
@@ -165,6 +167,97 @@ TEST_F(NeighboursTest, AGroupThatHoldsAnOldSegmentFlushesOnceAndCuts) {
   quiet.machine.BecomeDurable();
   loop.Pass(seconds(1));
   EXPECT_EQ(wal->stats().segments, 1u);
+}
+
+class PaceTest : public NeighboursTest {
+ protected:
+  PaceTest() {
+    settings.busy_rate = 1000;
+    Add();
+    Add();
+  }
+  Group& busy() { return groups[0]; }
+  // For half a second, the other group gets so many writes every 50 ms. Returns how many entries the busy one has applied meanwhile.
+  double AppliedBeside(int writes) {
+    const LogIndex before = busy().machine.applied().index;
+    for (int i = 0; i < 10; ++i) {
+      for (int n = 0; n < writes; ++n) Propose(groups[1], 1);
+      loop.Pass(milliseconds(50));
+    }
+    return static_cast<double>(busy().machine.applied().index - before);
+  }
+  void Flood(int writes, size_t bytes = 1) {
+    for (int i = 0; i < writes; ++i) Propose(busy(), bytes);
+  }
+};
+
+TEST_F(PaceTest, ABusyGroupSlowsDownOnlyWhileAQuietOneIsInUse) {
+  Flood(3000);
+  EXPECT_EQ(AppliedBeside(1), 3000);
+  EXPECT_EQ(busy().replica->stats().paced_time, seconds(0));
+  Flood(3000);
+  EXPECT_NEAR(AppliedBeside(1), 500, 20);
+  EXPECT_GT(busy().replica->stats().paced_time, milliseconds(400));
+  EXPECT_EQ(groups[1].replica->stats().paced_time, seconds(0));
+  loop.Pass(seconds(1));
+  EXPECT_EQ(busy().replica->stats().proposals_pending, 0u);
+}
+
+TEST_F(PaceTest, TheQuietestGroupSlowsDownAsSoonAsItIsBusy) {
+  for (int i = 0; i < 10; ++i) {
+    Flood(1);
+    for (int n = 0; n < 5; ++n) Propose(groups[1], 1);
+    loop.Pass(milliseconds(50));
+  }
+  Flood(1000);
+  EXPECT_NEAR(AppliedBeside(5), 500, 20);
+}
+
+TEST_F(PaceTest, ReadsAndRareWritesSlowNobodyDown) {
+  for (int i = 0; i < 5; ++i) {
+    AppliedBeside(0);
+    for (int n = 0; n < 50; ++n)
+      groups[1].replica->ReadIndex(env::Time::Never(), [](const Status&) {});
+    Propose(groups[1], 1);
+  }
+  Flood(1000);
+  EXPECT_EQ(AppliedBeside(0), 1000);
+}
+
+TEST_F(PaceTest, AGroupMayBeFourTimesAsBusyAsTheQuietest) {
+  AppliedBeside(50);
+  Flood(3000);
+  EXPECT_NEAR(AppliedBeside(50), 2000, 50);
+}
+
+TEST_F(PaceTest, LargeCommandsCountByTheirSize) {
+  AppliedBeside(1);
+  Flood(100, 9 * 512);
+  EXPECT_NEAR(AppliedBeside(1), 50, 2);
+}
+
+TEST_F(PaceTest, ForwardedCommandsGetHalfOfTheRate) {
+  AppliedBeside(1);
+  Flood(1000);
+  BytesArena arena;
+  Forward forward{kFirstGroup, busy().replica->term(), 7, 1, {}};
+  for (uint64_t i = 1; i <= 1000; ++i) forward.commands.push_back(TagCommand(arena, {7, i}, "x"));
+  busy().replica->OnFrame(kOther, static_cast<uint8_t>(FrameKind::kForward),
+                          PayloadOf(EncodeForward(forward)));
+  EXPECT_NEAR(AppliedBeside(1), 500, 20);
+  EXPECT_NEAR(static_cast<double>(busy().replica->stats().proposals_pending), 750, 20);
+}
+
+TEST_F(PaceTest, ReadsSlowDownTooButNotForLong) {
+  AppliedBeside(1);
+  int answered = 0;
+  for (int i = 0; i < 900; ++i) {
+    busy().replica->ReadIndex(env::Time::Never(), [&](const Status& s) { answered += s.ok(); });
+  }
+  loop.Pass(milliseconds(90));
+  EXPECT_NEAR(answered, 90, 5);
+  loop.Pass(milliseconds(20));
+  EXPECT_EQ(answered, 900);
 }
 
 }  // namespace

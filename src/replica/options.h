@@ -62,6 +62,9 @@ struct Settings {
   // If set, the replica shares its limits and its time with the others of this process. It outlives
   // the replica.
   Neighbours* neighbours = nullptr;
+  // While a much quieter neighbour is in use, the replica appends at most this many commands a
+  // second, and answers as many reads. 0: no limit.
+  uint64_t busy_rate = 0;
 };
 
 struct Options : Settings {

@@ -40,7 +40,7 @@ bool PendingReads::Confirmed(raft::ReadId id, LogIndex index) {
   for (Read& read : in_round_) {
     if (read.confirmed) read.deadline = read.confirmed(index);
   }
-  confirmed_.push_back(Confirmation{index, std::move(in_round_)});
+  confirmed_.push_back(Confirmation{index, round_began_, std::move(in_round_)});
   in_round_.clear();
   return true;
 }

@@ -45,6 +45,10 @@ class PendingReads {
   bool DropIfOlder(env::Time now, env::Duration patience);
   // Removes the next read that may be served at `applied`, in order of arrival.
   std::optional<Read> TakeServable(LogIndex applied);
+  // Whether the round of the next confirmed read began before `time`.
+  bool WaitsSince(env::Time time) const {
+    return !confirmed_.empty() && confirmed_[0].asked_at < time;
+  }
   // Removes the reads whose deadline is not later than `now`.
   std::vector<Read> TakeExpired(env::Time now);
   std::vector<Read> TakeAll();
@@ -54,6 +58,7 @@ class PendingReads {
  private:
   struct Confirmation {
     LogIndex index;
+    env::Time asked_at;
     std::vector<Read> reads;
   };
 

@@ -24,7 +24,7 @@ constexpr uint64_t kHeartbeatsBetweenQuestions = 5;
 constexpr int kHeartbeatsToDoze = 5;
 // While other groups write too, a leader has at most this much uncommitted. Their entries would
 // wait behind it, in the log and in the connections. Its further commands wait in its own queue.
-constexpr size_t kSliceBytes = 1 << 20;
+constexpr size_t kUncommittedBesideOthers = 1 << 20;
 
 }  // namespace
 
@@ -35,9 +35,7 @@ void ReplicaImpl::RunTurn() {
   // peer.
   clock_.Tell();
   if (commands_.count() > 0) Wake();
-  const size_t most = options_.raft.max_uncommitted_bytes;
-  const bool crowded = neighbour_.OthersWrite(options_.group, executor_.Now());
-  node_.LimitUncommitted(crowded ? std::min(most, kSliceBytes) : most);
+  YieldToNeighbours();
   room_.Share([this] { return commands_.Submit(); }, [this] { return forwarded_.Submit(); });
   SubmitQueries();
   reads_.Submit();
@@ -51,6 +49,16 @@ void ReplicaImpl::RunTurn() {
     HandleReady(node_.TakeReady());
   }
   if (turns_.running() && node_.HasReady()) turns_.RequestLater();
+}
+
+void ReplicaImpl::YieldToNeighbours() {
+  const env::Time now = executor_.Now();
+  const size_t most = options_.raft.max_uncommitted_bytes;
+  node_.LimitUncommitted(neighbour_.OthersWrite(now) ? std::min(most, kUncommittedBesideOthers)
+                                                     : most);
+  const std::optional<uint64_t> rate = neighbour_.RateLimit(options_.busy_rate, now);
+  write_pace_.Limit(rate);
+  read_pace_.Limit(rate);
 }
 
 void ReplicaImpl::HandleReady(raft::Ready ready) {
@@ -119,12 +127,14 @@ void ReplicaImpl::SendAll(std::vector<raft::Message>& messages) {
 
 void ReplicaImpl::Write(raft::Persist persist) {
   if (MUTATION("ack-before-fsync")) SendAll(persist.messages);
+  uint64_t weight = 0;
   for (const raft::Entry& entry : persist.entries) {
+    weight += WeightOf(entry.data.size());
     if (entry.type == raft::EntryType::kNormal && ReadTag(entry.data.view())) {
       machine_.Expect(CommandOf(entry.data.view()));
     }
   }
-  if (!persist.entries.empty()) neighbour_.NoteWrite(options_.group, executor_.Now());
+  if (weight > 0) neighbour_.NoteWrite(weight, executor_.Now());
   wal::Write write{options_.group, persist.hard_state,
                    std::vector<raft::Entry>(persist.entries.begin(), persist.entries.end()),
                    persist.must_sync, persist.reset};
@@ -272,6 +282,7 @@ Stats ReplicaImpl::stats() const {
   stats.slow_applies = apply_queue_.slow();
   stats.slow_reads = reads_.slow();
   stats.reads_failed = reads_.failed();
+  stats.paced_time = write_pace_.held() + read_pace_.held();
   const raft::NodeStatus status = node_.status();
   if (!status.conf.witnesses.empty()) stats.data_copies = status.data_copies;
   stats.one_copy_time = status.one_copy_ticks * ticks_.length();

@@ -52,6 +52,7 @@ struct Stats {
   uint64_t heartbeat_send_failures = 0;
   uint64_t slow_applies = 0, slow_reads = 0, reads_failed = 0;
   uint64_t frames_not_understood = 0;
+  env::Duration paced_time{0};  // writes or reads were held back for a quieter group
   // In a group with a witness: see raft::NodeStatus.
   std::optional<uint32_t> data_copies = {};
   env::Duration one_copy_time{0};

@@ -108,6 +108,7 @@ TEST_F(ResendTest, OnlyTheAffectedFrameIsSentAgain) {
   }
   // All commands arrive.
   std::vector<raft::Entry> entries;
+  entries.reserve(in_order.size());
   for (size_t i = 0; i < in_order.size(); ++i) {
     entries.push_back({Term(2), LogIndex(i + 2), raft::EntryType::kNormal, in_order[i]});
   }

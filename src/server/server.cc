@@ -79,6 +79,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.replica.pre_vote = config.pre_vote;
   options.replica.election_delay = config.election_delay;
   options.replica.witness_after = config.witness_after;
+  options.replica.busy_rate = config.busy_store_rate;
   options.replica.leader_leases = config.leader_lease;
   options.replica.lease_drift_percent = config.leader_lease_drift_percent;
   options.replica.disk_stall_after =
