@@ -36,6 +36,7 @@ Clients::Clients(env::sim::World& world, Cluster& cluster, const RunOptions& opt
 
 std::vector<std::string> Clients::keys() const {
   std::vector<std::string> keys;
+  keys.reserve(options_.keys);
   for (size_t i = 0; i < options_.keys; ++i) keys.push_back(KeyName(i));
   return keys;
 }

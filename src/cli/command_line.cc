@@ -210,6 +210,7 @@ Status CheckBeginning(const FlagValues& given, const FlagValues& file, const std
 // Without a resolver, assume that a name may refer to any of the given hosts.
 membership::LookUp AnyHost(const config::Config& config) {
   std::vector<std::string> hosts;
+  hosts.reserve(config.advertise_peer_urls.size());
   for (const membership::Url& url : config.advertise_peer_urls) hosts.push_back(url.host);
   for (const membership::Member& member : config.initial_cluster) {
     for (const std::string& text : member.peer_urls) {
@@ -288,9 +289,7 @@ Result<std::vector<std::string>> ReadPeerUrls(const std::string& value) {
   if (!values.ok()) return values.status();
   auto config = config::MakeConfig(*values);
   if (!config.ok()) return config.status();
-  std::vector<std::string> urls;
-  for (const membership::Url& url : config->advertise_peer_urls) urls.push_back(url.text);
-  return urls;
+  return TextsOf(config->advertise_peer_urls);
 }
 
 // Accepts --name=value and --name value, with one dash or two, like the server.

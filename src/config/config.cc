@@ -80,12 +80,6 @@ void ReadStoreDomain(Reader* reader, Config* config) {
   }
 }
 
-std::vector<std::string> Texts(const Urls& urls) {
-  std::vector<std::string> texts;
-  for (const membership::Url& url : urls) texts.push_back(url.text);
-  return texts;
-}
-
 using UrlsByName = std::map<std::string, Urls, std::less<>>;
 
 // Parses "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380". A name may appear several times, once
@@ -120,13 +114,13 @@ Result<UrlsByName> ParseInitialCluster(std::string_view text, bool existing) {
 
 // Checks that `members` has this member, with the peer URLs that it advertises. Errors as above.
 Status CheckOwnEntry(const UrlsByName& members, const Config& config) {
-  const std::vector<std::string> advertised = Texts(config.advertise_peer_urls);
+  const std::vector<std::string> advertised = TextsOf(config.advertise_peer_urls);
   const auto own = members.find(config.name);
   if (own == members.end()) {
     return Invalid(" does not name this member: add " +
                    Quoted(config.name + "=" + Join(advertised, ",")) + " or correct --name");
   }
-  const std::vector<std::string> listed = Texts(own->second);
+  const std::vector<std::string> listed = TextsOf(own->second);
   if (membership::SamePlaces(listed, advertised, config.look_up)) return OkStatus();
   return Invalid(" has " + Quoted(Join(listed, ",")) + " for " + Quoted(config.name) +
                  " but --initial-advertise-peer-urls has " + Quoted(Join(advertised, ",")) +
@@ -149,7 +143,7 @@ UrlsByName ListMembers(const FlagValues& values, Reader* first_start, Config* co
 void ComputeIds(const UrlsByName& members, Config* config) {
   std::vector<NodeId> ids;
   for (const auto& [name, urls] : members) {
-    std::vector<std::string> texts = Texts(urls);
+    std::vector<std::string> texts = TextsOf(urls);
     const NodeId id = membership::MemberId(texts, config->initial_cluster_token);
     if (name == config->name) config->self = id;
     ids.push_back(id);

@@ -22,13 +22,6 @@ Result<Config> Make(const Strings& arguments) {
   return MakeConfig(*values);
 }
 
-std::vector<std::string> TextsOf(const std::vector<membership::Url>& urls) {
-  std::vector<std::string> texts;
-  texts.reserve(urls.size());
-  for (const membership::Url& url : urls) texts.push_back(url.text);
-  return texts;
-}
-
 Config Good(const Strings& arguments) {
   auto config = Make(arguments);
   EXPECT_TRUE(config.ok()) << config.status();

@@ -70,10 +70,10 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   }
   StoreAdmin& admin() { return processes_[0]->admin(); }
   Status Create(const NewStore& store) {
-    return Await(0, [&](env::Time by, auto done) { admin().Create(store, by, done); });
+    return Await(0, [&](env::Time by, const auto& done) { admin().Create(store, by, done); });
   }
   Status Remove(const std::string& name) {
-    return Await(0, [&](env::Time by, auto done) { admin().Remove(name, by, done); });
+    return Await(0, [&](env::Time by, const auto& done) { admin().Remove(name, by, done); });
   }
   Where On(std::initializer_list<size_t> members) {
     Where where;
@@ -81,7 +81,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     return where;
   }
   Status BeginMove(const std::string& name, const Where& where) {
-    return Await(0, [&](env::Time by, auto done) { admin().Move(name, where, by, done); });
+    return Await(0, [&](env::Time by, const auto& done) { admin().Move(name, where, by, done); });
   }
   bool Move(const std::string& name, const Where& where) {
     return BeginMove(name, where).ok() && Until([&] { return !Record(name).moving(); });
@@ -99,7 +99,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     if (!Until([&] { return Serves(i, name); })) return {StatusCode::kUnknown, "does not serve"};
     Status status;
     for (; times > 0 && status.ok(); --times) {
-      status = Await(i, [&](env::Time by, auto done) {
+      status = Await(i, [&](env::Time by, const auto& done) {
         Copy(i, name)->replica().Propose(Command(CommandKind::kPut, PutOf("k")), by, done);
       });
     }

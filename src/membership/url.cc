@@ -175,6 +175,13 @@ Result<Url> ParseUrl(std::string_view given) {
   return url;
 }
 
+std::vector<std::string> TextsOf(const std::vector<Url>& urls) {
+  std::vector<std::string> texts;
+  texts.reserve(urls.size());
+  for (const Url& url : urls) texts.push_back(url.text);
+  return texts;
+}
+
 std::vector<std::string> Places(const std::vector<std::string>& urls) {
   std::vector<std::string> texts;
   for (const Place& place : PlacesOf(urls)) texts.push_back(place.rest + " " + place.host);

@@ -32,6 +32,7 @@ struct Url {
 
 // InvalidArgument: the message names the URL and says what is wrong with it.
 Result<Url> ParseUrl(std::string_view given);
+std::vector<std::string> TextsOf(const std::vector<Url>& urls);
 
 // The places that the URLs lead to, sorted and without duplicates. Different spellings of one place
 // give the same text: capitals, forms of an IPv6 address, localhost and 127.0.0.1. Text that is not

@@ -199,6 +199,7 @@ TEST_F(RestoreTest, AllMembersGetEverythingAndGoOn) {
     });
   }));
   std::vector<uint64_t> hashes;
+  hashes.reserve(members_.size());
   for (member::GroupMember* member : members_) hashes.push_back(*member->store().Hash());
   EXPECT_EQ(hashes, std::vector(size_, hashes.front()));
 

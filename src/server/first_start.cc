@@ -14,12 +14,6 @@ namespace {
 
 constexpr env::Duration kBetweenWarnings = env::seconds(60);
 
-std::vector<std::string> OwnUrls(const config::Config& config) {
-  std::vector<std::string> urls;
-  for (const membership::Url& url : config.advertise_peer_urls) urls.push_back(url.text);
-  return urls;
-}
-
 // There are two possible causes. This member was added to that cluster, and its state flag was
 // forgotten. Or the cluster was recovered, and this machine has the old flags. Starting would
 // create a second, empty cluster behind the same addresses. With enough members it would even
@@ -32,8 +26,8 @@ Status IsOfAnotherCluster(const config::Config& config, ClusterId other, bool li
               " already, not to the new cluster " + log::Hex(config.cluster.value) +
               " that the flags describe. To join it, " +
               (listed ? ""
-                      : "add this member (etcdctl member add " + config.name +
-                            " --peer-urls=" + Join(OwnUrls(config), ",") + ") and ") +
+                      : "add this member (etcdctl member add " + config.name + " --peer-urls=" +
+                            Join(TextsOf(config.advertise_peer_urls), ",") + ") and ") +
               "give --initial-cluster-state=existing; to begin a new cluster, correct "
               "--initial-cluster and --initial-cluster-token, or stop that member"};
 }
@@ -42,7 +36,7 @@ Status HasRunBefore(const config::Config& config, const std::string& how) {
   return {StatusCode::kFailedPrecondition,
           "member " + Quoted(config.name) + " (id " + log::Hex(config.self.value) + ") " + how +
               ", but there is no data of it in " + Quoted(config.data_dir) + ": " +
-              member::HowToAddAnew(config.self, config.name, OwnUrls(config))};
+              member::HowToAddAnew(config.self, config.name, TextsOf(config.advertise_peer_urls))};
 }
 
 }  // namespace
@@ -114,7 +108,7 @@ Status FirstStart::Listen() {
   options.cluster = config_.cluster;
   options.self = config_.self;
   options.self_name = config_.name;
-  options.self_urls = OwnUrls(config_);
+  options.self_urls = TextsOf(config_.advertise_peer_urls);
   options.formats = {config_.speaks.lowest.value, config_.speaks.highest.value};
   options.introduction = [this] { return OwnIntroduction(); };
   for (const membership::Url& url : config_.listen_peer_urls) {

@@ -20,13 +20,6 @@ constexpr env::Duration kBetweenRounds = env::seconds(10);
 
 Status Refused(std::string why) { return {StatusCode::kFailedPrecondition, std::move(why)}; }
 
-std::vector<std::string> Texts(const std::vector<membership::Url>& urls) {
-  std::vector<std::string> texts;
-  texts.reserve(urls.size());
-  for (const membership::Url& url : urls) texts.push_back(url.text);
-  return texts;
-}
-
 const membership::Member* FindByUrls(const std::vector<membership::Member>& members,
                                      const std::vector<std::string>& urls,
                                      const membership::LookUp& look_up) {
@@ -43,7 +36,7 @@ const membership::Member* FindByUrls(const std::vector<membership::Member>& memb
 
 Result<config::Joined> FindSelf(const config::Config& config,
                                 const membership::Introduction& told) {
-  const std::vector<std::string> own_urls = Texts(config.advertise_peer_urls);
+  const std::vector<std::string> own_urls = TextsOf(config.advertise_peer_urls);
   const membership::Member* self = FindByUrls(told.members, own_urls, config.look_up);
   if (self == nullptr) {
     return Refused("the cluster has no member with the peer URLs " + Quoted(Join(own_urls, ",")) +
@@ -156,7 +149,7 @@ Status BelongsElsewhere(const config::Config& config, const config::Identity& id
 std::string HowToJoinInstead(const config::Config& config, const config::Identity& identity) {
   return "Nothing was ever written here. To join that cluster, see that this member is added there "
          "(etcdctl member add " +
-         identity.name + " --peer-urls=" + Join(Texts(config.advertise_peer_urls), ",") +
+         identity.name + " --peer-urls=" + Join(TextsOf(config.advertise_peer_urls), ",") +
          "), and start it with an empty directory; to go on with this one, leave out "
          "--initial-cluster";
 }

@@ -93,11 +93,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.name = dir.identity().name;
   // The other member passes this error on to its client unchanged.
   options.replica.refusal = etcd::ToEtcdError;
-  if (config.advertise_peer_urls_given) {
-    for (const membership::Url& url : config.advertise_peer_urls) {
-      options.self_urls.push_back(url.text);
-    }
-  }
+  if (config.advertise_peer_urls_given) options.self_urls = TextsOf(config.advertise_peer_urls);
   if (config.initial_cluster_given) options.listed = config.initial_cluster;
   options.membership.strict_reconfig_check = config.strict_reconfig_check;
   options.membership.max_learners = config.max_learners;
@@ -326,8 +322,7 @@ void ServerImpl::LogTroubles() {
 // Tells the cluster this member's name and client URLs. Success is also the first proof of a leader
 // and a majority, so tools that wait for the member watch for the log lines below.
 void ServerImpl::Publish() {
-  std::vector<std::string> urls;
-  for (const membership::Url& url : config_.advertise_client_urls) urls.push_back(url.text);
+  const std::vector<std::string> urls = TextsOf(config_.advertise_client_urls);
   const env::Time deadline = env_.executor.Now() + limits_.request_timeout;
   host_->group().replica().Propose(
       etcd::PublishCommand(dir_->identity().self, dir_->identity().name, urls), deadline,

@@ -134,7 +134,7 @@ class Pair : public member::TrioBase {
       options.restart = [&process] { process.Crash(env::sim::CrashKind::kProcess); };
       options.removed = [this] { witness_removed_ = true; };
       auto opened = Witness::Open(process.env(), std::move(options));
-      if (opened.ok()) witness_ = *std::move(opened);
+      if (opened.ok()) witness_ = std::move(*opened);
       EXPECT_TRUE(witness_ != nullptr || !process.alive()) << opened.status();
     });
   }

@@ -89,7 +89,7 @@ TEST_F(RangeJobTest, OtherWorkGoesOnBetweenTheSlices) {
     explicit Receiver(std::vector<std::string>* to) : order(to) {}
     void OnReply(uint64_t, const Status& status, std::string_view message) override {
       EXPECT_TRUE(status.ok()) << status;
-      order->push_back(message.size() > 1'000'000 ? "list" : "put");
+      order->emplace_back(message.size() > 1'000'000 ? "list" : "put");
       if (message.size() > 1'000'000) list = message;
     }
     std::vector<std::string>* order;

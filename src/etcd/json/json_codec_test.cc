@@ -176,9 +176,8 @@ TEST(Base64, BothAlphabetsPaddedOrNot) {
     EXPECT_TRUE(AppendFromBase64(form, &back)) << form;
     EXPECT_EQ(back, bytes) << form;
   }
-  for (const char* wrong : {"A", "AAAAA", "AB=", "AB===", "A=BC", "A B=", "bar", "YWJjZB",
-                            "AA=="
-                            "AA"}) {
+  for (const char* wrong :
+       {"A", "AAAAA", "AB=", "AB===", "A=BC", "A B=", "bar", "YWJjZB", "AA==AA"}) {
     std::string back;
     EXPECT_FALSE(AppendFromBase64(wrong, &back)) << wrong;
   }

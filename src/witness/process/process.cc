@@ -32,9 +32,7 @@ Options ToOptions(const config::Config& config, const Directory& directory) {
   for (const membership::Url& url : config.listen_peer_urls) {
     options.listen.push_back(url.ToAddress());
   }
-  for (const membership::Url& url : config.advertise_peer_urls) {
-    if (config.advertise_peer_urls_given) options.self_urls.push_back(url.text);
-  }
+  if (config.advertise_peer_urls_given) options.self_urls = TextsOf(config.advertise_peer_urls);
   options.highest_version = config.speaks.highest;
   options.log_folder = directory.log_folder();
   return options;
