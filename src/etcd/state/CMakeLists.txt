@@ -1,7 +1,8 @@
 # The state machine: what etcd's commands do, as a function of the log alone.
 cairn_library(etcd_state
   SOURCES alarm_applier.cc answer.cc applier.cc auth_applier.cc expected_keys.cc guard.cc guard_applier.cc
-    kv_applier.cc late_txn.cc lease_applier.cc member_commands.cc membership_applier.cc midway_scan.cc range_answer.cc requests.cc txn.cc txn_answer.cc
+    kv_applier.cc late_txn.cc lease_applier.cc member_commands.cc membership_applier.cc midway_scan.cc
+    range_answer.cc range_by_key.cc range_sorted.cc requests.cc txn.cc txn_answer.cc
     txn_decision.cc txn_run.cc version_applier.cc watch_event.cc
   DEPS cairn_alarm cairn_auth cairn_lease cairn_membership cairn_version cairn_placement cairn_replica cairn_mvcc cairn_proto cairn_base)
 

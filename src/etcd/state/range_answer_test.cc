@@ -144,6 +144,20 @@ TEST_F(RangeAnswerTest, IsWhatOneGoGives) {
   }
 }
 
+TEST_F(RangeAnswerTest, ReverseKeyOrderCrossesBlocks) {
+  for (int i = 0; i < 100; ++i) {
+    apply_.harness().Put("k" + std::to_string(i), std::string(8'000, 'v'));
+  }
+  RangeRequest request;
+  request.key = "k";
+  request.range_end = "l";
+  request.sort_order = SortOrder::kDescend;
+  const std::string expected = Oracle(request);
+  EXPECT_TRUE(Whole(*Open(request)) == expected);
+  EXPECT_TRUE(Streamed(*Open(request)) == expected);
+  EXPECT_EQ(budget_->used, 0u);
+}
+
 TEST_F(RangeAnswerTest, StaysAtItsRevision) {
   for (int i = 0; i < 200; ++i) {
     apply_.harness().Put("k" + std::to_string(i), std::string(50, 'v'));

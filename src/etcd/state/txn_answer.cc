@@ -258,7 +258,7 @@ Status TxnAnswer::BeginRange(const RangeRequest& range) {
   const auto pinned = pinned_.find(range.revision);
   range_ =
       RangeAnswer::OpenOn(pinned == pinned_.end() ? current : pinned->second, current->revision(),
-                          store_, executor_, range, kInnerHeader, RangeLimits(), budget_);
+                          executor_, range, kInnerHeader, RangeLimits(), budget_);
   range_sized_ = false;
   ++ranges_;
   return OkStatus();
