@@ -130,12 +130,11 @@ bool Http2Session::TrySend(CallRef ref, std::span<const std::string_view> pieces
     stream->tell_drained = true;
     return false;
   }
-  if (queued_bytes_ == 0) answer_progress_ = server_.env.executor.Now();
-  queued_bytes_ += size;
+  backlog_.OnQueued(size);
   char prefix[kGrpcPrefixBytes];
   WriteGrpcPrefix(prefix, static_cast<uint32_t>(size - kGrpcPrefixBytes));
   stream->out.Append({prefix, sizeof prefix}, pieces, size);
-  sent_since_ping_ = true;
+  ping_strikes_.Clear();
   ++stream->method->stats.messages_sent;
   if (!stream->headers_sent) {
     SubmitGrpcHeaders(*stream);
@@ -192,7 +191,7 @@ void Http2Session::OnDeadline(Http2Stream& stream) {
 }
 
 bool Http2Session::TakeBudget(size_t size) {
-  return connection_.TryChargeAnswer(size, /*alone=*/queued_bytes_ == 0);
+  return connection_.TryChargeAnswer(size, /*alone=*/backlog_.bytes() == 0);
 }
 
 bool Http2Session::Queue(Http2Stream& stream, std::string message, bool raw) {
@@ -203,17 +202,16 @@ bool Http2Session::Queue(Http2Stream& stream, std::string message, bool raw) {
 }
 
 void Http2Session::Enqueue(Http2Stream& stream, std::string message, bool raw) {
-  if (queued_bytes_ == 0) answer_progress_ = server_.env.executor.Now();
-  queued_bytes_ += message.size() + (raw ? 0 : kGrpcPrefixBytes);
+  backlog_.OnQueued(message.size() + (raw ? 0 : kGrpcPrefixBytes));
   stream.out.Push(std::move(message), raw);
   stream.tell_drained = stream.handler != nullptr || stream.maker != nullptr;
-  sent_since_ping_ = true;
+  ping_strikes_.Clear();
 }
 
 void Http2Session::DropQueue(Http2Stream& stream) {
   const size_t bytes = stream.out.bytes();
   connection_.Release(bytes);
-  queued_bytes_ -= bytes;
+  backlog_.OnDropped(bytes);
   stream.out.Clear();
   // There may be room again: Fill then returns the credit.
   if (withheld_bytes_ > 0) connection_.MarkDirty();
@@ -249,7 +247,7 @@ void Http2Session::EndAnswer(Http2Stream& stream, const Status& status) {
   stream.Disarm();
   stream.status = status.code();
   if (!status.ok()) stream.status_message = EncodeGrpcMessage(status.message());
-  sent_since_ping_ = true;
+  ping_strikes_.Clear();
   CountHandled(stream, status.code());
   if (stream.headers_sent) {
     Resume(stream);
@@ -348,7 +346,7 @@ void Http2Session::HttpBreak(CallRef ref) {
 void Http2Session::SubmitHttpHeaders(Http2Stream& stream, int status, std::string_view type,
                                      int64_t length, bool body_follows) {
   stream.headers_sent = true;
-  sent_since_ping_ = true;
+  ping_strikes_.Clear();
   const std::string status_text = std::to_string(status);
   const std::string length_text = std::to_string(length);
   std::array<nghttp2_nv, 7> fields;

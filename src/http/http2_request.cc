@@ -1,76 +1,19 @@
 // The part of Http2Session that reads requests.
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <utility>
 
 #include "src/base/check.h"
 #include "src/http/grpc.h"
+#include "src/http/http2_headers.h"
 #include "src/http/http2_session.h"
-#include "src/http/site_name.h"
 
 namespace cairn::http {
 namespace {
 
 // The memory for a stream without data: nghttp2's state and ours.
 constexpr size_t kStreamCharge = 1024;
-// The default of gRPC's servers for a connection without streams.
-constexpr env::Duration kPingMinTimeIdle = env::seconds(7200);
-constexpr int kMaxPingStrikes = 2;
 // For a request whose length is unknown.
 constexpr size_t kWideWindow = 1 << 20;
-
-// Bits of Http2Stream::pseudo_headers.
-enum : uint8_t { kMethod = 1, kScheme = 2, kPath = 4, kAuthority = 8 };
-
-// The bytes allowed in a field's name and value (RFC 9113, section 8.2.1; RFC 9110, section 5.6.2).
-constexpr std::array<bool, 256> kNameBytes = [] {
-  std::array<bool, 256> allowed{};
-  for (const char c : std::string_view("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz")) {
-    allowed[static_cast<uint8_t>(c)] = true;
-  }
-  return allowed;
-}();
-
-bool IsFieldName(std::string_view name) {
-  bool allowed = !name.empty();
-  for (const char c : name) allowed = allowed && kNameBytes[static_cast<uint8_t>(c)];
-  return allowed;
-}
-
-uint8_t IsControl(char c) {
-  const auto byte = static_cast<uint8_t>(c);
-  return static_cast<uint8_t>((byte < 0x20 && byte != '\t') || byte == 0x7f);
-}
-
-// Every call of a user brings a token. The compiler makes vector instructions of the inner loop.
-bool IsFieldValue(std::string_view value) {
-  constexpr size_t kBlock = 16;
-  std::array<uint8_t, kBlock> controls{};
-  for (; value.size() >= kBlock; value.remove_prefix(kBlock)) {
-    for (size_t i = 0; i < kBlock; ++i) controls[i] |= IsControl(value[i]);
-  }
-  return controls == std::array<uint8_t, kBlock>{} && std::ranges::none_of(value, IsControl);
-}
-
-bool ParseContentLength(std::string_view text, int64_t* length) {
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, *length);
-  return error == std::errc() && at == end && *length >= 0;
-}
-
-bool EqualsIgnoringCase(std::string_view text, std::string_view lower) {
-  return std::equal(text.begin(), text.end(), lower.begin(), lower.end(),
-                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
-}
-
-void RecordSite(Http2Stream& stream, std::string_view name) {
-  const Status named = NameSite(name, &stream.site);
-  if (named.ok()) return;
-  // OnRequestHeaders sends this answer.
-  stream.status = named.code();
-  stream.status_message = named.message();
-}
 
 }  // namespace
 
@@ -84,29 +27,20 @@ void Http2Session::OpenStream(int32_t stream_id) {
   std::unique_ptr<Http2Stream> stream = server_.http2->NewStream();
   stream->session = this;
   stream->id = stream_id;
-  stream->started = last_receive_;
+  stream->started = keepalive_.last_receive();
   if (!connection_.site().empty()) stream->site = connection_.site();
-  if (free_indexes_.empty()) {
-    stream->index = static_cast<uint32_t>(streams_.size());
-    streams_.emplace_back();
-  } else {
-    stream->index = free_indexes_.back();
-    free_indexes_.pop_back();
-  }
-  header_stream_ = stream.get();
+  header_block_.stream = stream.get();
   nghttp2_session_set_stream_user_data(session_, stream_id, stream.get());
-  streams_[stream->index] = std::move(stream);
-  ++live_streams_;
+  streams_.Add(std::move(stream));
   ++server_.stats.streams;
 }
 
 void Http2Session::CloseStream(Http2Stream& stream) {
   if (view_stream_ == &stream) view_stream_ = nullptr;
-  if (header_stream_ == &stream) header_stream_ = nullptr;
+  if (header_block_.stream == &stream) header_block_.stream = nullptr;
   DropInput(stream);
   DropQueue(stream);
   connection_.Release(kStreamCharge + stream.header_charge);
-  --live_streams_;
   --server_.stats.streams;
   nghttp2_session_set_stream_user_data(session_, stream.id, nullptr);
   if (stream.grpc() && !stream.answered) {
@@ -114,145 +48,11 @@ void Http2Session::CloseStream(Http2Stream& stream) {
     stream.cancel_due = true;
   }
   // Remove it from the table first, so that calls by its handler do nothing.
-  std::unique_ptr<Http2Stream> owned = std::move(streams_[stream.index]);
-  free_indexes_.push_back(stream.index);
+  std::unique_ptr<Http2Stream> owned = streams_.Remove(stream.index);
   owned->Disarm();
   if (owned->handler != nullptr && owned->cancel_due) owned->handler->OnCancelled();
   server_.http2->Recycle(std::move(owned));
-  if (live_streams_ == 0) {
-    if (streams_.size() > 256) {
-      std::vector<std::unique_ptr<Http2Stream>>().swap(streams_);
-      std::vector<uint32_t>().swap(free_indexes_);
-    }
-    if (draining_) connection_.MarkDirty();
-  }
-}
-
-void Http2Session::RecordHeader(Http2Stream& stream, std::string_view name,
-                                std::string_view value) {
-  stream.header_bytes +=
-      name.size() + value.size() + 32;  // counted as for SETTINGS_MAX_HEADER_LIST_SIZE
-  if (stream.header_bytes > server_.options.max_header_bytes) {
-    stream.header_too_large = true;
-    return;
-  }
-  if (name.starts_with(':')) return RecordPseudoHeader(stream, name, value);
-  stream.fields_begun = true;
-  if (!RecordKnownHeader(stream, name, value) && !RecordMetadata(stream, name, value) &&
-      !IsFieldName(name)) {
-    stream.malformed = true;
-  }
-}
-
-bool Http2Session::RecordMetadata(Http2Stream& stream, std::string_view name,
-                                  std::string_view value) {
-  const std::vector<std::string>& names = server_.options.metadata;
-  for (size_t i = 0; i < names.size(); ++i) {
-    if (names[i] != name) continue;
-    if (!IsFieldValue(value)) stream.malformed = true;
-    if (stream.metadata.empty()) stream.metadata.swap(server_.spare_metadata);
-    stream.metadata.resize(names.size());
-    std::string& kept = stream.metadata[i];
-    if (kept.empty()) {
-      kept = value;
-    } else if (!value.empty() && value != kept) {
-      // Known before the request is complete: OnRequestHeaders sends this answer.
-      stream.status = StatusCode::kInvalidArgument;
-      stream.status_message = "the field " + names[i] + " is repeated with different values";
-    }
-    return true;
-  }
-  if (name.empty() || name != server_.options.site_field) return false;
-  if (!IsFieldValue(value)) stream.malformed = true;
-  RecordSite(stream, value);
-  return true;
-}
-
-// Known names need no check of each byte, and neither do values that are compared with a fixed set.
-// A field that nobody reads can do no harm. So the check costs a gRPC call almost nothing.
-bool Http2Session::RecordKnownHeader(Http2Stream& stream, std::string_view name,
-                                     std::string_view value) {
-  const auto forbidden = [&] { return stream.malformed = true; };
-  switch (name.size()) {
-    case 2:
-      if (name != "te") return false;
-      if (value != "trailers" && !EqualsIgnoringCase(value, "trailers")) stream.malformed = true;
-      return true;
-    case 4:  // proxies for HTTP/1.1 may send this instead of :authority
-      if (name != "host") return false;
-      RecordSite(stream, SiteOfHost(server_.options.site_domain, value));
-      return true;
-    case 6:
-      if (name != "origin") return false;
-      if (server_.options.cors_origins.empty()) return true;
-      if (!IsFieldValue(value)) stream.malformed = true;
-      stream.origin = value;
-      return true;
-    case 7:
-      return name == "upgrade" && forbidden();
-    case 10:
-      if (name == "user-agent") return true;
-      return (name == "connection" || name == "keep-alive") && forbidden();
-    case 12:
-      if (name == "content-type") {
-        stream.grpc_content_type = IsGrpcContentType(value);
-      } else if (name == "grpc-timeout") {
-        const std::optional<env::Duration> timeout = ParseGrpcTimeout(value);
-        stream.has_timeout = timeout.has_value();
-        stream.bad_timeout = !timeout.has_value();
-        if (timeout.has_value()) stream.timeout = *timeout;
-      } else {
-        return false;
-      }
-      return true;
-    case 13:
-      if (name != "grpc-encoding") return false;
-      stream.bad_encoding = value != "identity";
-      return true;
-    case 14:
-      if (name != "content-length") return false;
-      if (stream.content_length >= 0 || !ParseContentLength(value, &stream.content_length)) {
-        stream.malformed = true;
-      }
-      return true;
-    case 16:
-      return name == "proxy-connection" && forbidden();
-    case 17:
-      return name == "transfer-encoding" && forbidden();
-    case 20:
-      return name == "grpc-accept-encoding";
-    default:
-      return false;
-  }
-}
-
-void Http2Session::RecordPseudoHeader(Http2Stream& stream, std::string_view name,
-                                      std::string_view value) {
-  uint8_t bit = 0;
-  bool valid = true;
-  if (name == ":path") {
-    bit = kPath;
-    stream.method = server_.router.FindMethod(value);
-    if (stream.method == nullptr) {
-      valid = IsFieldValue(value) && (value.starts_with('/') || value == "*");
-      stream.path = value;
-    }
-  } else if (name == ":method") {
-    bit = kMethod;
-    if (value != "POST") {
-      valid = !value.empty() && IsFieldValue(value);
-      stream.verb = value;
-    }
-  } else if (name == ":scheme") {
-    bit = kScheme;
-  } else if (name == ":authority") {
-    bit = kAuthority;
-    const std::string& domain = server_.options.site_domain;
-    if (!domain.empty()) RecordSite(stream, SiteOfHost(domain, value));
-  }
-  const bool once = bit != 0 && (stream.pseudo_headers & bit) == 0;
-  if (!once || !valid || stream.fields_begun) stream.malformed = true;
-  stream.pseudo_headers |= bit;
+  if (drain_ != Drain::kNone && streams_.empty()) connection_.MarkDirty();
 }
 
 void Http2Session::CheckTrailer(int32_t stream_id, std::string_view name) {
@@ -272,9 +72,7 @@ void Http2Session::RejectMalformed(Http2Stream& stream) {
 }
 
 void Http2Session::OnRequestHeaders(Http2Stream& stream) {
-  constexpr uint8_t kNeeded = kMethod | kScheme | kPath;
-  if (stream.malformed ||
-      (!stream.header_too_large && (stream.pseudo_headers & kNeeded) != kNeeded)) {
+  if (HeadersMalformed(stream)) {
     stream.method = nullptr;
     RejectMalformed(stream);
     return;
@@ -351,7 +149,7 @@ void Http2Session::StartGrpc(Http2Stream& stream) {
       FailCall(stream, Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
       return;
     }
-    server_.call_timers.Arm(stream, last_receive_ + stream.timeout);
+    server_.call_timers.Arm(stream, keepalive_.last_receive() + stream.timeout);
   }
   if (method->stream) {
     std::unique_ptr<StreamHandler> handler =
@@ -372,7 +170,7 @@ CallInfo Http2Session::InfoOf(const Http2Stream& stream) const {
   info.common_name = connection_.common_name();
   info.site = stream.site;
   info.metadata = MetadataOf(stream);
-  if (stream.has_timeout) info.deadline = last_receive_ + stream.timeout;
+  if (stream.has_timeout) info.deadline = keepalive_.last_receive() + stream.timeout;
   return info;
 }
 
@@ -436,7 +234,7 @@ bool Http2Session::Keep(Http2Stream& stream, std::string_view bytes) {
   if (stream.kind != Http2Stream::Kind::kStreaming && stream.awaited_room == 0) {
     nghttp2_session_consume_stream(session_, stream.id, bytes.size());
   }
-  stream.in_progress_since = last_receive_;
+  stream.in_progress_since = keepalive_.last_receive();
   if (stream.kind == Http2Stream::Kind::kHttp) HandOnBody(stream);
   if (stream.kind == Http2Stream::Kind::kUnary && size >= kGrpcPrefixBytes) {
     const GrpcPrefix prefix = ReadGrpcPrefix(stream.in.data());
@@ -710,32 +508,10 @@ void Http2Session::FailHttp(Http2Stream& stream, int status, std::string_view te
   SimpleHttpAnswer(stream, status, text);
 }
 
-// gRPC's keep-alive policy: a ping that comes too early is a strike. Data sent to the client clears
-// the strikes.
-void Http2Session::OnPing() {
-  const env::Time now = last_receive_;
-  const bool first = !std::exchange(client_pinged_, true);
-  const env::Time earliest =
-      last_client_ping_ +
-      (live_streams_ > 0 ? server_.options.keepalive_min_time : kPingMinTimeIdle);
-  last_client_ping_ = now;
-  if (std::exchange(sent_since_ping_, false) || first) {
-    ping_strikes_ = 0;
-    return;
-  }
-  if (now >= earliest) return;
-  if (++ping_strikes_ <= kMaxPingStrikes) return;
-  constexpr std::string_view kReason = "too_many_pings";  // grpc clients look for this text
-  Submit(nghttp2_submit_goaway(
-      session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
-      NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const uint8_t*>(kReason.data()), kReason.size()));
-  failed_ = true;
-}
-
 void Http2Session::FailStalledUploads(env::Time now) {
   uploads_seen_ = now;
-  for (size_t i = 0; i < streams_.size(); ++i) {
-    Http2Stream* stream = streams_[i].get();
+  for (size_t i = 0; i < streams_.end_index(); ++i) {
+    Http2Stream* stream = streams_.At(i);
     if (stream == nullptr || stream->in.empty() || stream->answered || stream->remote_closed ||
         stream->awaited_room > 0 ||
         stream->in_progress_since + server_.options.idle_request_timeout > now) {
@@ -754,7 +530,7 @@ void Http2Session::FailStalledUploads(env::Time now) {
 // nghttp2 combines these: it sends a WINDOW_UPDATE when half of the window is used.
 void Http2Session::Credit(size_t bytes) {
   withheld_bytes_ += bytes;
-  if (queued_bytes_ > server_.options.connection_budget_bytes / 2) return;
+  if (backlog_.bytes() > server_.options.connection_budget_bytes / 2) return;
   nghttp2_session_consume_connection(session_, std::exchange(withheld_bytes_, 0));
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/http/http2_headers.h"
 
 namespace cairn::http {
 namespace {
@@ -14,8 +15,6 @@ constexpr int32_t kConnectionWindow = 4 << 20;
 // A client that resets streams faster than this is attacking (CVE-2023-44487).
 constexpr uint64_t kResetBurst = 10'000;
 constexpr uint64_t kResetsPerSecond = 1'000;
-// When memory is nearly used up, a client that reads nothing for this long is disconnected.
-constexpr env::Duration kPatienceWhenFull = env::seconds(10);
 // The time between the first and the final GOAWAY, unless the client answers our ping earlier.
 constexpr env::Duration kDrainNotice = env::seconds(1);
 
@@ -69,7 +68,8 @@ std::unique_ptr<Session> NewHttp2Session(Connection& connection) {
 Http2Session::Http2Session(Connection& connection)
     : connection_(connection),
       server_(connection.server()),
-      last_receive_(server_.env.executor.Now()) {
+      backlog_(server_),
+      keepalive_(server_.env.executor.Now()) {
   CHECK_EQ(nghttp2_session_server_new2(&session_, server_.http2->callbacks(), this,
                                        server_.http2->option()),
            0);
@@ -93,8 +93,7 @@ void Http2Session::Submit(int result) {
 }
 
 bool Http2Session::OnData(std::string_view bytes) {
-  last_receive_ = server_.env.executor.Now();
-  ping_sent_ = env::Time::Never();
+  keepalive_.OnReceive(server_.env.executor.Now());
   const ssize_t taken = nghttp2_session_mem_recv(
       session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
   CommitView();
@@ -129,12 +128,12 @@ void Http2Session::Fill(std::string& out, size_t limit) {
 bool Http2Session::finished() const {
   if (failed_) return true;
   if (nghttp2_session_want_write(session_) != 0) return false;
-  return nghttp2_session_want_read(session_) == 0 || (final_goaway_sent_ && live_streams_ == 0);
+  return nghttp2_session_want_read(session_) == 0 || (drain_ == Drain::kFinal && streams_.empty());
 }
 
 void Http2Session::OnConnectionClosed() {
-  for (size_t i = 0; i < streams_.size(); ++i) {
-    if (streams_[i] != nullptr) CloseStream(*streams_[i]);
+  for (size_t i = 0; i < streams_.end_index(); ++i) {
+    if (Http2Stream* stream = streams_.At(i)) CloseStream(*stream);
   }
 }
 
@@ -142,59 +141,58 @@ void Http2Session::WantFlush() { connection_.MarkDirty(); }
 
 env::Time Http2Session::NextTimer() const {
   const Options& options = server_.options;
-  env::Time next = ping_sent_ == env::Time::Never() ? last_receive_ + options.keepalive_interval
-                                                    : ping_sent_ + options.keepalive_timeout;
-  if (header_block_since_ != env::Time::Never()) {
-    next = std::min(next, header_block_since_ + options.idle_request_timeout);
+  env::Time next = std::min(keepalive_.NextTimer(options), backlog_.NextTimer());
+  if (header_block_.since != env::Time::Never()) {
+    next = std::min(next, header_block_.since + options.idle_request_timeout);
   }
   if (partial_streams_ > 0) {
-    next = std::min(next, std::max(last_receive_, uploads_seen_) + options.idle_request_timeout);
+    next = std::min(
+        next, std::max(keepalive_.last_receive(), uploads_seen_) + options.idle_request_timeout);
   }
-  if (queued_bytes_ > 0) {
-    next = std::min(next, std::max(answer_progress_, answer_seen_) + kPatienceWhenFull);
-  }
-  if (draining_ && !final_goaway_sent_) next = std::min(next, drain_started_ + kDrainNotice);
+  if (drain_ == Drain::kAnnounced) next = std::min(next, drain_started_ + kDrainNotice);
   return next;
 }
 
 bool Http2Session::OnTimer() {
   const Options& options = server_.options;
   const env::Time now = server_.env.executor.Now();
-  if (header_block_since_ != env::Time::Never() &&
-      header_block_since_ + options.idle_request_timeout <= now) {
+  if (header_block_.since != env::Time::Never() &&
+      header_block_.since + options.idle_request_timeout <= now) {
     return false;
   }
-  if (ping_sent_ != env::Time::Never()) {
-    if (ping_sent_ + options.keepalive_timeout <= now) return false;
-  } else if (last_receive_ + options.keepalive_interval <= now) {
-    ping_sent_ = now;
+  const Keepalive::Action action = keepalive_.OnTimer(options, now);
+  if (action == Keepalive::Action::kClose) return false;
+  if (action == Keepalive::Action::kPing) {
     Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
   }
   if (partial_streams_ > 0) FailStalledUploads(now);
-  if (queued_bytes_ > 0 && answer_progress_ + kPatienceWhenFull <= now) {
-    // A client that opens no window may just be slow. Disconnect it only if others need the memory.
-    const bool long_ago = answer_progress_ + options.stalled_write_timeout <= now;
-    if (server_.Full() || (long_ago && server_.UnderPressure())) return false;
-    answer_seen_ = now;
-  }
-  if (draining_ && drain_started_ + kDrainNotice <= now) SendFinalGoaway();
+  if (!backlog_.OnTimer(now)) return false;
+  if (drain_ == Drain::kAnnounced && drain_started_ + kDrainNotice <= now) SendFinalGoaway();
   return true;
+}
+
+void Http2Session::OnPing() {
+  if (ping_strikes_.OnPing(server_.options, keepalive_.last_receive(), !streams_.empty())) return;
+  constexpr std::string_view kReason = "too_many_pings";  // grpc clients look for this text
+  Submit(nghttp2_submit_goaway(
+      session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
+      NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const uint8_t*>(kReason.data()), kReason.size()));
+  failed_ = true;
 }
 
 // The first GOAWAY forbids nothing yet, so requests already on their way are still served. The
 // second one follows when the client has answered our ping. It names the last request that counts
 // (RFC 9113, section 6.8).
 void Http2Session::StartDrain() {
-  if (draining_) return;
-  draining_ = true;
+  if (drain_ != Drain::kNone) return;
+  drain_ = Drain::kAnnounced;
   drain_started_ = server_.env.executor.Now();
   nghttp2_submit_shutdown_notice(session_);
   Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
 }
 
 void Http2Session::SendFinalGoaway() {
-  if (final_goaway_sent_) return;
-  final_goaway_sent_ = true;
+  drain_ = Drain::kFinal;
   Submit(nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
                                nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
                                nullptr, 0));
@@ -202,13 +200,12 @@ void Http2Session::SendFinalGoaway() {
 
 int Http2Session::OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* self) {
   auto* session = static_cast<Http2Session*>(self);
-  session->header_stream_ = nullptr;
-  session->header_block_since_ = session->last_receive_;
-  session->header_block_stream_ = frame->hd.stream_id;
+  session->header_block_ = {.stream_id = frame->hd.stream_id,
+                            .since = session->keepalive_.last_receive()};
   // After the final GOAWAY, the client sends later requests to another server. That includes those
   // already on their way here, which nghttp2 accepts until the GOAWAY is sent.
   if (frame->headers.cat == NGHTTP2_HCAT_REQUEST && !session->failed_ &&
-      !session->final_goaway_sent_) {
+      session->drain_ != Drain::kFinal) {
     session->OpenStream(frame->hd.stream_id);
   }
   return 0;
@@ -218,8 +215,9 @@ int Http2Session::OnHeader(nghttp2_session*, const nghttp2_frame* frame, const u
                            size_t name_size, const uint8_t* value, size_t value_size, uint8_t,
                            void* self) {
   auto* session = static_cast<Http2Session*>(self);
-  if (session->header_stream_ != nullptr) {
-    session->RecordHeader(*session->header_stream_, View(name, name_size), View(value, value_size));
+  if (session->header_block_.stream != nullptr) {
+    RecordHeader(session->server_, *session->header_block_.stream, View(name, name_size),
+                 View(value, value_size));
   } else {
     session->CheckTrailer(frame->hd.stream_id, View(name, name_size));
   }
@@ -230,8 +228,8 @@ int Http2Session::OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* se
   auto* session = static_cast<Http2Session*>(self);
   switch (frame->hd.type) {
     case NGHTTP2_HEADERS: {
-      session->header_block_since_ = env::Time::Never();
-      Http2Stream* stream = std::exchange(session->header_stream_, nullptr);
+      session->header_block_.since = env::Time::Never();
+      Http2Stream* stream = std::exchange(session->header_block_.stream, nullptr);
       if (stream != nullptr) {
         session->OnRequestHeaders(*stream);
       } else {
@@ -255,7 +253,7 @@ int Http2Session::OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* se
     case NGHTTP2_PING:
       if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
         session->OnPing();
-      } else if (session->draining_) {
+      } else if (session->drain_ == Drain::kAnnounced) {
         session->SendFinalGoaway();
       }
       break;
@@ -281,7 +279,9 @@ int Http2Session::OnStreamClose(nghttp2_session*, int32_t stream_id, uint32_t, v
   Http2Stream* stream = session->StreamOf(stream_id);
   if (stream != nullptr) session->CloseStream(*stream);
   // If nghttp2 rejects a header block, it ends here and not in OnFrame.
-  if (stream_id == session->header_block_stream_) session->header_block_since_ = env::Time::Never();
+  if (stream_id == session->header_block_.stream_id) {
+    session->header_block_.since = env::Time::Never();
+  }
   return 0;
 }
 
@@ -315,11 +315,10 @@ int Http2Session::SendAnswer(nghttp2_session*, nghttp2_frame*, const uint8_t* fr
   session->out_->append(View(frame_header, kFrameHeaderBytes));
   stream->out.Take(size, *session->out_);
   session->connection_.Release(size);
-  session->queued_bytes_ -= size;
-  session->answer_progress_ = session->server_.env.executor.Now();
+  session->backlog_.OnSent(size);
   // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip
   // during a long answer, to measure the connection.
-  session->sent_since_ping_ = true;
+  session->ping_strikes_.Clear();
   if (stream->out.bytes() == 0 && stream->tell_drained && !stream->answered) {
     stream->tell_drained = false;
     session->drained_.push_back(session->RefOf(*stream));

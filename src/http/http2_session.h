@@ -14,6 +14,8 @@
 #include <vector>
 
 #include "src/http/connection.h"
+#include "src/http/http2_backlog.h"
+#include "src/http/http2_pings.h"
 #include "src/http/http2_stream.h"
 #include "src/http/session.h"
 
@@ -85,6 +87,18 @@ class Http2Session final : public Session {
  private:
   friend class Http2Shared;
 
+  enum class Drain : uint8_t {
+    kNone,
+    kAnnounced,  // by the first GOAWAY; new requests are still served
+    kFinal,      // the second GOAWAY has named the last request
+  };
+  // The header block that is being read.
+  struct HeaderBlock {
+    int32_t stream_id = 0;
+    env::Time since = env::Time::Never();  // Never: the block has ended
+    Http2Stream* stream = nullptr;         // null for trailers and for a refused request
+  };
+
   // ---- nghttp2's callbacks (http2_session.cc).
   static int OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* self);
   static int OnHeader(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name,
@@ -105,19 +119,13 @@ class Http2Session final : public Session {
   }
   // Null when the call is over.
   Http2Stream* Find(CallRef ref) const {
-    if (ref.index() >= streams_.size()) return nullptr;
-    Http2Stream* stream = streams_[ref.index()].get();
+    Http2Stream* stream = streams_.At(ref.index());
     return stream != nullptr && stream->id == ref.stream() ? stream : nullptr;
   }
   CallRef RefOf(const Http2Stream& stream) const { return slot_.Ref(stream.index, stream.id); }
 
   // ---- Requests (http2_request.cc).
   void OpenStream(int32_t stream_id);
-  void RecordHeader(Http2Stream& stream, std::string_view name, std::string_view value);
-  bool RecordKnownHeader(Http2Stream& stream, std::string_view name, std::string_view value);
-  // Keeps a field that Options::metadata names. Returns false for any other.
-  bool RecordMetadata(Http2Stream& stream, std::string_view name, std::string_view value);
-  void RecordPseudoHeader(Http2Stream& stream, std::string_view name, std::string_view value);
   void CheckTrailer(int32_t stream_id, std::string_view name);
   // Ends a stream whose request is malformed (RFC 9113, section 8.1.1).
   void RejectMalformed(Http2Stream& stream);
@@ -150,7 +158,6 @@ class Http2Session final : public Session {
   CallInfo InfoOf(const Http2Stream& stream) const;
   // Returns an error if the message prefix is invalid.
   Status CheckPrefix(GrpcPrefix prefix) const;
-  void OnPing();
   void FailStalledUploads(env::Time now);
   void Credit(size_t bytes);
 
@@ -184,45 +191,32 @@ class Http2Session final : public Session {
   void CloseStream(Http2Stream& stream);
 
   void Submit(int result);
+  void OnPing();
   void SendFinalGoaway();
 
   Connection& connection_;
   ServerContext& server_;
   nghttp2_session* session_ = nullptr;
+  bool failed_ = false;
+  StreamTable streams_;
 
-  std::vector<std::unique_ptr<Http2Stream>> streams_;  // by index
-  std::vector<uint32_t> free_indexes_;
-  size_t live_streams_ = 0;
-
-  Http2Stream* header_stream_ = nullptr;  // the stream whose header block is being read
+  HeaderBlock header_block_;
   // An incomplete DATA frame, or the only frame of a request. Its bytes are still in the receive
   // buffer.
   Http2Stream* view_stream_ = nullptr;
   std::string_view view_;
+  size_t partial_streams_ = 0;  // streams with part of a message in `in`
+  env::Time uploads_seen_;      // when stalled uploads were last looked for
 
   std::string* out_ = nullptr;  // during Fill
   size_t fill_limit_ = 0;
   std::vector<CallRef> drained_;
-  size_t queued_bytes_ = 0;    // of all answers
-  env::Time answer_progress_;  // when data was last sent, or when the first was queued
-  env::Time answer_seen_;      // when they were last found to have waited too long
-  env::Time uploads_seen_;     // when stalled uploads were last looked for
+  AnswerBacklog backlog_;
   size_t withheld_bytes_ = 0;  // window not returned yet, because too many answers are unsent
 
-  bool failed_ = false;
-  env::Time header_block_since_ = env::Time::Never();  // start of an incomplete header block
-  int32_t header_block_stream_ = 0;
-  size_t partial_streams_ = 0;  // streams with part of a message in `in`
-
-  env::Time last_receive_;
-  env::Time ping_sent_ = env::Time::Never();  // our unanswered ping
-  env::Time last_client_ping_;
-  bool client_pinged_ = false;
-  bool sent_since_ping_ = true;
-  int ping_strikes_ = 0;
-
-  bool draining_ = false;
-  bool final_goaway_sent_ = false;
+  Keepalive keepalive_;
+  PingStrikes ping_strikes_;
+  Drain drain_ = Drain::kNone;
   env::Time drain_started_;
 };
 

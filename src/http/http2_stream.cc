@@ -116,4 +116,24 @@ void Http2Stream::Reset() {
   ClearString(status_message);
 }
 
+void StreamTable::Add(std::unique_ptr<Http2Stream> stream) {
+  auto index = static_cast<uint32_t>(slots_.size());
+  if (free_.empty()) {
+    slots_.emplace_back();
+  } else {
+    index = free_.back();
+    free_.pop_back();
+  }
+  stream->index = index;
+  slots_[index] = std::move(stream);
+}
+
+std::unique_ptr<Http2Stream> StreamTable::Remove(uint32_t index) {
+  constexpr size_t kKeptSlots = 256;
+  std::unique_ptr<Http2Stream> stream = std::move(slots_[index]);
+  free_.push_back(index);
+  if (empty() && slots_.size() > kKeptSlots) *this = StreamTable();
+  return stream;
+}
+
 }  // namespace cairn::http

@@ -112,4 +112,24 @@ struct Http2Stream final : TimingWheel::Timer {
   std::string status_message;  // percent-encoded
 };
 
+// Owns the open streams of one connection. An index is used again after its stream has closed.
+class StreamTable {
+ public:
+  // Sets the stream's index.
+  void Add(std::unique_ptr<Http2Stream> stream);
+  std::unique_ptr<Http2Stream> Remove(uint32_t index);
+
+  // Null if no stream has this index.
+  Http2Stream* At(size_t index) const {
+    return index < slots_.size() ? slots_[index].get() : nullptr;
+  }
+  // All indexes are below this.
+  size_t end_index() const { return slots_.size(); }
+  bool empty() const { return free_.size() == slots_.size(); }
+
+ private:
+  std::vector<std::unique_ptr<Http2Stream>> slots_;
+  std::vector<uint32_t> free_;
+};
+
 }  // namespace cairn::http
