@@ -12,6 +12,47 @@ using env::sim::CrashKind;
 using env::sim::Host;
 using env::sim::Process;
 
+namespace {
+
+// For member `i` in one of its lives.
+replica::Settings ReplicaSettingsOf(const RunOptions& run, size_t i, uint64_t life) {
+  replica::Settings o;
+  o.heartbeat_interval = run.heartbeat;
+  o.election_timeout = run.election;
+  o.pre_vote = run.pre_vote;
+  o.check_quorum = run.check_quorum;
+  o.leader_leases = run.leader_leases;
+  if (run.leases_differ) {
+    Random own(run.seed ^ (life << 8 | i));
+    o.leader_leases = own.Chance(0.7);
+  }
+  o.busy_rate = run.seed % 4 == 1 ? 1000 : 0;  // so low that these loads reach it
+  o.lease_drift_percent = run.lease_drift_percent;
+  if (run.with_users) o.refusal = etcd::ToEtcdError;
+  o.disk_stall_after = std::min<env::Duration>(o.disk_stall_after, run.election / 2);
+  o.max_log_ahead_bytes = run.max_log_ahead_bytes;
+  o.least_cut_entries = run.least_cut_entries;
+  o.max_log_behind_bytes = run.max_log_behind_bytes;
+  o.least_log_behind_bytes = run.segment_bytes;
+  o.raft.max_append_bytes = run.max_append_bytes;
+  o.raft.max_inflight_messages = run.max_inflight_messages;
+  o.raft.max_cache_bytes = run.max_cache_bytes;
+  o.raft.max_uncommitted_bytes = run.max_uncommitted_bytes;
+  return o;
+}
+
+member::SnapshotOptions SnapshotOptionsOf(const RunOptions& run) {
+  member::SnapshotOptions o;
+  o.fetch.piece_bytes = run.snapshot_piece_bytes;
+  o.fetch.window_bytes = 4 * run.snapshot_piece_bytes;
+  o.fetch.patience = run.heartbeat;
+  o.offer_for = 10 * run.election;
+  o.ask_again = run.election;
+  return o;
+}
+
+}  // namespace
+
 Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& violations)
     : world_(world), options_(options), link_faults_(options.link), violations_(violations) {
   std::vector<NodeId> ids;
@@ -187,33 +228,8 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.store.window_bytes = options_.window_bytes;
   o.watch.many_watches = 2;  // so that the few watches count as many
   o.apply_slice_keys = options_.apply_slice_keys;
-  o.replica.heartbeat_interval = options_.heartbeat;
-  o.replica.election_timeout = options_.election;
-  o.replica.pre_vote = options_.pre_vote;
-  o.replica.check_quorum = options_.check_quorum;
-  o.replica.leader_leases = options_.leader_leases;
-  if (options_.leases_differ) {
-    Random own(options_.seed ^ (nodes_[i]->life << 8 | i));
-    o.replica.leader_leases = own.Chance(0.7);
-  }
-  o.replica.busy_rate = options_.seed % 4 == 1 ? 1000 : 0;  // so low that these loads reach it
-  o.replica.lease_drift_percent = options_.lease_drift_percent;
-  if (options_.with_users) o.replica.refusal = etcd::ToEtcdError;
-  o.replica.disk_stall_after =
-      std::min<env::Duration>(o.replica.disk_stall_after, options_.election / 2);
-  o.replica.max_log_ahead_bytes = options_.max_log_ahead_bytes;
-  o.replica.least_cut_entries = options_.least_cut_entries;
-  o.replica.max_log_behind_bytes = options_.max_log_behind_bytes;
-  o.replica.least_log_behind_bytes = options_.segment_bytes;
-  o.snapshots.fetch.piece_bytes = options_.snapshot_piece_bytes;
-  o.snapshots.fetch.window_bytes = 4 * options_.snapshot_piece_bytes;
-  o.snapshots.fetch.patience = options_.heartbeat;
-  o.snapshots.offer_for = 10 * options_.election;
-  o.snapshots.ask_again = options_.election;
-  o.replica.raft.max_append_bytes = options_.max_append_bytes;
-  o.replica.raft.max_inflight_messages = options_.max_inflight_messages;
-  o.replica.raft.max_cache_bytes = options_.max_cache_bytes;
-  o.replica.raft.max_uncommitted_bytes = options_.max_uncommitted_bytes;
+  o.replica = ReplicaSettingsOf(options_, i, nodes_[i]->life);
+  o.snapshots = SnapshotOptionsOf(options_);
   o.speaks = Speaks(i);
   o.min_lease_checkpoint_period = options_.lease_checkpoint;
   o.interpose = [this, i, &process](transport::Sender& to) {
