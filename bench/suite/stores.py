@@ -15,7 +15,7 @@ from .loading import Figures
 from .processes import START_TIMEOUT_S, Cluster
 from .shapes import Group, Plan
 
-DEFAULTS = {"systems": "cairn", "rounds": 5, "seconds": 3.0, "warmup": 0.5, "keys": 160_000}
+DEFAULTS = {"systems": "cairn", "rounds": 9, "seconds": 3.0, "warmup": 0.5, "keys": 160_000}
 IDLE, RESTART, LOADED, NEIGHBOUR = "stores-idle", "stores-restart", "stores-loaded", "stores-neighbour"
 IDLE_STORES, LOADED_STORES = 100, 16
 FULL_LOAD = ["put", "--connections=64", "--streams=8"]
@@ -93,6 +93,7 @@ def full_load(context: Context, cluster: Cluster, names: Sequence[str]) -> tuple
         return statistics.mean(m.metric("etcd_disk_wal_fsync_duration_seconds_count") or 0 for m in cluster.members)
 
     arguments = [*FULL_LOAD, flag(names), f"--keys={max(1, context.options.keys // len(names))}"]
+    cluster.settle()  # also until the stores of the last load no longer count as quiet neighbours
     context.load(cluster, arguments, context.options.warmup)
     before = syncs()
     figures = context.load(cluster, arguments)
@@ -137,7 +138,7 @@ SHAPES = {IDLE: measure_idle, RESTART: measure_restart, LOADED: measure_loaded, 
 
 
 def seconds_of(options: argparse.Namespace, _: Sequence[str]) -> float:
-    return float(10 + 2 * options.rounds * (options.seconds + options.warmup))
+    return float(10 + 2 * options.rounds * (options.seconds + options.warmup + 2))
 
 
 def chosen(text: str) -> Plan:

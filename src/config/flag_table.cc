@@ -53,7 +53,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"bcrypt-cost", kInteger, "10", kUsers,
      "cost of the hashes of new passwords; one more doubles the time of a login"},
     {"bootstrap-defrag-threshold-megabytes", kInteger, "0", kNoEffect, kNoDefrag},
-    {"busy-store-rate", kInteger, "15000", kClients,
+    {"busy-store-rate", kInteger, "5000", kClients,
      "small writes, and reads, a second for a store while a much quieter one writes; 0: no limit"},
     {"cert-file", kPath, "", kClientTls,
      "certificate for clients that use https://, in PEM format"},

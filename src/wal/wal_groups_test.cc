@@ -42,13 +42,23 @@ TEST_F(WalGroupsTest, ATurnOfAllGroupsIsOneSync) {
   EXPECT_EQ(wal->stats().syncs, 1u);
 }
 
-TEST_F(WalGroupsTest, SeveralBusyGroupsSyncInEveryOtherTurn) {
-  for (uint64_t turn = 1; turn <= 9; ++turn) {
-    for (uint64_t group = 1; group <= 3; ++group) Append(group, {Entry(1, turn, "a")});
+TEST_F(WalGroupsTest, OnlyAfterManyWritesOfSeveralGroupsTheLogWaitsForMore) {
+  uint64_t index = 0;
+  const auto turn = [&](int entries) {
+    for (int i = 0; i < entries; ++i) {
+      ++index;
+      for (uint64_t group = 1; group <= 3; ++group) Append(group, {Entry(1, index, "a")});
+    }
     loop.Turn();
-  }
-  EXPECT_EQ(completed, 27);
-  EXPECT_EQ(wal->stats().syncs, 5u);
+    return wal->stats().syncs;
+  };
+  EXPECT_EQ(turn(1), 1u);
+  EXPECT_EQ(turn(11), 2u);
+  EXPECT_EQ(turn(1), 2u);
+  EXPECT_EQ(turn(1), 2u);
+  loop.Pass(env::milliseconds(1));
+  EXPECT_EQ(wal->stats().syncs, 3u);
+  EXPECT_EQ(completed, 42);
 }
 
 TEST_F(WalGroupsTest, ASmallWriteOvertakesTheQueueOfAnotherGroup) {

@@ -16,6 +16,9 @@ namespace {
 constexpr env::Duration kIdle = env::milliseconds(50);
 // A sync slower than this is worth two thread hops.
 constexpr env::Duration kSlowSync = env::milliseconds(5);
+// After a record with this many entries of several groups, the next one waits this long.
+constexpr size_t kCrowdEntries = 32;
+constexpr env::Duration kGather = env::milliseconds(1);
 
 bool IsEmpty(const Write& write) {
   return !write.hard_state && !write.reset && write.entries.empty();
@@ -23,11 +26,12 @@ bool IsEmpty(const Write& write) {
 
 // One write beside those of one busy group makes no crowd.
 bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
-  size_t changes = 0;
-  for (size_t i = 1; i < batch.size(); ++i) {
-    if (batch[i].write.group != batch[i - 1].write.group) ++changes;
+  size_t changes = 0, entries = 0;
+  for (size_t i = 0; i < batch.size(); ++i) {
+    entries += batch[i].write.entries.size();
+    if (i > 0 && batch[i].write.group != batch[i - 1].write.group) ++changes;
   }
-  return changes >= 2;
+  return changes >= 2 && entries >= kCrowdEntries;
 }
 
 }  // namespace
@@ -52,6 +56,8 @@ WalImpl::WalImpl(env::Env env, Options options, RecoveredLog found,
       writer_(env.executor.NewWorker("wal-write", env::Priority::kOrdinary)) {
   if (!found.last_is_mark) idle_.Arm();
 }
+
+WalImpl::~WalImpl() { env_.executor.Cancel(gathered_); }
 
 // ---- One record, in the order of the steps ----
 
@@ -80,12 +86,11 @@ void WalImpl::OnTurnEnd() {
   }
 }
 
-// With several busy groups, every turn has something to write. So the record also takes the writes
-// of the next turn, which ends at once if nothing has arrived.
+// With several busy groups, every turn has something to write. So the record waits for more.
 void WalImpl::Gather() {
   phase_ = Phase::kGathering;
-  env_.executor.Post([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired() || phase_ != Phase::kGathering) return;
+  gathered_ = env_.executor.Schedule(env_.executor.NowExact() + kGather, [this] {
+    if (phase_ != Phase::kGathering) return;
     phase_ = Phase::kReady;
     turn_end_.Request();
   });

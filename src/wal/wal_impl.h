@@ -30,6 +30,7 @@ class WalImpl final : public Wal {
   // `active` is open for writing, and so is `next` when a segment is prepared.
   WalImpl(env::Env env, Options options, RecoveredLog found, std::unique_ptr<env::File> active,
           std::unique_ptr<env::File> next);
+  ~WalImpl() override;
 
   std::vector<GroupId> Groups() const override { return groups_.Ids(); }
   size_t max_groups() const override;
@@ -54,7 +55,7 @@ class WalImpl final : public Wal {
   enum class Phase {
     kReady,      // the next record may begin
     kYielding,   // it begins at the end of this turn, after other components have sent their data
-    kGathering,  // it begins at the end of the next turn
+    kGathering,  // it waits a moment for the writes of other busy groups
     kWaitsForSegment,  // its batch is taken, but there is no room for it
     kWriting,          // it is being written
   };
@@ -103,14 +104,14 @@ class WalImpl final : public Wal {
   std::map<GroupId, std::shared_ptr<const bool>> mending_;
 
   Phase phase_ = Phase::kReady;
-  bool crowded_ = false;  // the last record held the writes of several groups
+  bool crowded_ = false;  // the last record held many writes of several groups
   Status failed_;         // the first error; nothing is written after it
   RecordBuilder builder_;
   Stats stats_;
   SyncObserver observer_;
   IdleTimer idle_;
   env::TurnTask turn_end_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>();  // for posted tasks
+  env::TimerId gathered_;
   // Declared last, so it is destroyed first: its work uses the rest.
   std::unique_ptr<env::Worker> checker_;
   std::unique_ptr<env::Worker> writer_;
