@@ -70,6 +70,7 @@ set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt sr
   src/etcd/state src/etcd/leader src/etcd/backup src/etcd/api src/etcd/json src/monitor src/relay
   src/zookeeper/tree src/zookeeper/machine src/zookeeper/api
   src/witness src/witness/process
+  src/etcd/wiring src/zookeeper/wiring
   src/member src/config src/offline src/server src/client src/migration src/cli)
 list(APPEND folders src/zookeeper/admin src/zookeeper/backup src/zookeeper/client src/zookeeper/import)
 # Another project's tests are its own.

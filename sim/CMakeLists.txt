@@ -6,7 +6,7 @@ add_subdirectory(checkers)
 cairn_library(sim
   SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
     member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
-  DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_front_end cairn_proto fmt::fmt)
+  DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_wiring cairn_proto fmt::fmt)
 
 # A seed can be replayed, so the sanitizer need not record the whole stack of every allocation.
 # Nor need it give back memory that the next seed takes again.

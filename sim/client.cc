@@ -4,7 +4,7 @@
 
 #include "sim/checkers/operation_tag.h"
 #include "sim/transactions.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/etcd/state/txn_answer.h"
 #include "src/lease/query.h"
 
@@ -180,32 +180,32 @@ void Clients::DrawLeaseOrCompact(uint64_t dice, Operation* op) {
 }
 
 void Clients::MakeRequest(Operation* op) {
-  const auto encode = [&](etcd::CommandKind kind, const auto& message) {
-    etcd::EncodeCommand(kind, message.SerializeAsString(), &op->request);
+  const auto encode = [&](command::Kind kind, const auto& message) {
+    command::Encode(kind, message.SerializeAsString(), &op->request);
   };
   if (op->kind == OpKind::kCompact) {
     etcdserverpb::CompactionRequest compact;
     compact.set_revision(op->at);
-    encode(etcd::CommandKind::kCompact, compact);
+    encode(command::Kind::kCompact, compact);
   } else if (op->kind == OpKind::kGrant) {
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_id(op->lease);
     grant.set_ttl(op->ttl);
-    encode(etcd::CommandKind::kLeaseGrant, grant);
+    encode(command::Kind::kLeaseGrant, grant);
   } else if (op->kind == OpKind::kRevoke) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(op->lease);
-    encode(etcd::CommandKind::kLeaseRevoke, revoke);
+    encode(command::Kind::kLeaseRevoke, revoke);
   } else if (op->kind == OpKind::kPut) {
     etcdserverpb::PutRequest put;
     put.set_lease(op->lease);
     put.set_key(op->key);
     put.set_value(PaddedValue(random_, op->argument, options_.value_bytes_max));
-    encode(etcd::CommandKind::kPut, put);
+    encode(command::Kind::kPut, put);
   } else if (op->kind == OpKind::kDelete) {
     etcdserverpb::DeleteRangeRequest erase;
     erase.set_key(op->key);
-    encode(etcd::CommandKind::kDeleteRange, erase);
+    encode(command::Kind::kDeleteRange, erase);
   } else {
     etcdserverpb::TxnRequest txn;
     if (op->kind == OpKind::kSwap) {
@@ -215,7 +215,7 @@ void Clients::MakeRequest(Operation* op) {
                     &last_value_);
       op->may = MayDo(txn, options_.keys);
     }
-    encode(etcd::CommandKind::kTxn, txn);
+    encode(command::Kind::kTxn, txn);
   }
 }
 
@@ -301,7 +301,7 @@ void Clients::AskMember(Process& process, member::GroupMember& member, const Ope
   if (op.writes()) {
     Propose(process, member, op, std::move(answer));
   } else if (op.kind == OpKind::kKeepAlive) {
-    const std::string query = lease::Encode({lease::QueryKind::kKeepAlive, op.lease});
+    const std::string query = lease::Encode({command::QueryKind::kKeepAlive, op.lease});
     member.replica().AskLeader(query, process.Now() + options_.request_timeout,
                                [answer = std::move(answer)](Result<std::string> reply) mutable {
                                  if (!reply.ok())

@@ -163,7 +163,7 @@ void Cluster::EndWhoCannotKnow() {
 void Cluster::CheckMembers() {
   for (size_t i = 0; i < size(); ++i) {
     if (member(i) == nullptr || !IsMember(i)) continue;
-    if (member(i)->alarms().Stands(alarm::Type::kCorrupt)) {
+    if (member(i)->alarms().IsRaised(alarm::Type::kCorrupt)) {
       violations_.Report("comparison", "no majority of the members has the same state");
     }
     const raft::ConfState conf = member(i)->replica().status().conf;
@@ -336,14 +336,14 @@ Status Cluster::ServeUsers(size_t i, Process& process) {
   http::Options http;
   http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
   node.http = http::Server::Create(process.env(), http);
-  server::EtcdFrontEndOptions options{
+  etcd::EtcdFrontEndOptions options{
       .self = node.id,
       .speaks = Speaks(i),
       .login = {.token_life = options_.token_life, .bcrypt_cost = auth::kLeastBcryptCost},
       .api = {}};
   options.api.limits.election_timeout = options_.election;
   options.api.limits.request_timeout = etcd::Limits::RequestTimeout(options_.election);
-  auto api = server::EtcdFrontEnd::Make(process.env(), *node.process, *node.http, options);
+  auto api = etcd::EtcdFrontEnd::Make(process.env(), *node.process, *node.http, options);
   if (!api.ok()) return api.status();
   node.api = *std::move(api);
   return node.http->Listen({Connection::ClientAddress(i)}).status();

@@ -15,9 +15,9 @@
 #include "sim/options.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
-#include "src/server/etcd_front_end.h"
 #include "src/server/first_start.h"
 
 namespace cairn::sim {
@@ -141,7 +141,7 @@ class Cluster {
     std::shared_ptr<void> attached;
     // What users call, in runs that have them.
     std::unique_ptr<http::Server> http;
-    std::unique_ptr<server::EtcdFrontEnd> api;
+    std::unique_ptr<etcd::EtcdFrontEnd> api;
     uint64_t life = 0;
     bool disk_trouble = false;
     // From this life on, it supports the next version.

@@ -4,18 +4,17 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::sim {
 
 using env::sim::Process;
-using etcd::CommandKind;
 
 namespace {
 
-std::string Command(CommandKind kind, const google::protobuf::Message& message) {
+std::string Command(command::Kind kind, const google::protobuf::Message& message) {
   std::string command;
-  etcd::EncodeCommand(kind, message.SerializeAsString(), &command);
+  command::Encode(kind, message.SerializeAsString(), &command);
   return command;
 }
 
@@ -58,10 +57,10 @@ std::string MemberChanges::Add() {
     if (member.islearner() && random_.Chance(0.5)) {
       etcdserverpb::MemberPromoteRequest request;
       request.set_id(member.id());
-      impatient_ = Command(CommandKind::kMemberPromote, request);
+      impatient_ = Command(command::Kind::kMemberPromote, request);
       ask_at_ = world_.now() + env::milliseconds(10) + env::Duration(random_.Below(400'000'000));
     }
-    return Command(CommandKind::kMemberAdd, member);
+    return Command(command::Kind::kMemberAdd, member);
   }
   return {};
 }
@@ -78,7 +77,7 @@ std::string MemberChanges::RemoveOrPromote(member::GroupMember& asked) {
   if (members[chosen].is_learner && random_.Chance(0.8)) {
     etcdserverpb::MemberPromoteRequest request;
     request.set_id(members[chosen].id.value);
-    return Command(CommandKind::kMemberPromote, request);
+    return Command(command::Kind::kMemberPromote, request);
   }
   NodeId id = members[chosen].id;
   const NodeId leader = asked.replica().leader();
@@ -87,7 +86,7 @@ std::string MemberChanges::RemoveOrPromote(member::GroupMember& asked) {
   to_go_.insert(id);
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(id.value);
-  return Command(CommandKind::kMemberRemove, request);
+  return Command(command::Kind::kMemberRemove, request);
 }
 
 // A member that has lost its log needs a majority without itself, which two voters cannot provide.
@@ -127,7 +126,7 @@ void MemberChanges::Publish(size_t i) {
     etcdserverpb::Member attributes;
     attributes.set_id(cluster_.id(i).value);
     attributes.set_name("m" + std::to_string(i));
-    member->replica().Propose(Command(CommandKind::kMemberAttributes, attributes),
+    member->replica().Propose(Command(command::Kind::kMemberAttributes, attributes),
                               process->Now() + options_.request_timeout,
                               [](const Result<std::string>&) {});
   });

@@ -26,8 +26,9 @@ LAYERS = [
     ["src/replica"],
     ["src/node"],
     ["src/library"],
-    ["src/mvcc"],
-    ["src/lease", "src/auth", "src/alarm", "src/membership", "src/version"],
+    ["src/mvcc", "src/command"],
+    ["src/lease", "src/auth", "src/alarm", "src/membership"],
+    ["src/version"],
     ["src/placement"],
     ["src/witness"],
     ["src/http"],
@@ -40,6 +41,7 @@ LAYERS = [
     ["src/zookeeper"],
     ["src/member"],
     ["src/config"],
+    ["src/etcd/wiring", "src/zookeeper/wiring"],
     ["src/offline"],
     ["src/server"],
     ["src/witness/process"],
@@ -75,7 +77,7 @@ SYSTEM_HEADERS = re.compile(
 # Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
 SYSTEM_ALLOWED = {
     "src/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
-    "src/etcd/api/process_stats.cc": ({"dirent.h", "sys/resource.h", "unistd.h", "fstream"},
+    "src/frontend/process_stats.cc": ({"dirent.h", "sys/resource.h", "unistd.h", "fstream"},
                                       "what the process uses, for metrics; no decision depends on it"),
     "src/cli/main.cc": ({"sys/resource.h", "unistd.h", "csignal"},
                         "the process itself: limit of open files, environment, names of signals"),

@@ -29,8 +29,8 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
+#include "src/command/command.h"
 #include "src/env/posix/real_env.h"
-#include "src/etcd/state/command.h"
 #include "src/member/host.h"
 #include "src/mvcc/rocksdb_files.h"
 
@@ -201,9 +201,9 @@ class Trace {
   std::thread thread_;
 };
 
-std::string Command(etcd::CommandKind kind, const std::string& message) {
+std::string Command(command::Kind kind, const std::string& message) {
   std::string command;
-  etcd::EncodeCommand(kind, message, &command);
+  command::Encode(kind, message, &command);
   return command;
 }
 
@@ -267,7 +267,7 @@ class Writers {
     etcdserverpb::PutRequest put;
     put.set_key("bench/" + std::to_string(++number_ % 100'000));
     put.set_value(std::string(128, 'v'));
-    node_.member().replica().Propose(Command(etcd::CommandKind::kPut, put.SerializeAsString()),
+    node_.member().replica().Propose(Command(command::Kind::kPut, put.SerializeAsString()),
                                      node_.loop().Now() + env::seconds(30),
                                      [this, due](Result<std::string> reply) {
                                        CHECK(reply.ok(), reply.status().ToString());
@@ -310,7 +310,7 @@ class Granter {
     etcdserverpb::LeaseGrantRequest request;
     request.set_id(id);
     request.set_ttl(ttl);
-    Ask(etcd::CommandKind::kLeaseGrant, request.SerializeAsString(), [this, id] { PutKey(id, 0); });
+    Ask(command::Kind::kLeaseGrant, request.SerializeAsString(), [this, id] { PutKey(id, 0); });
   }
   void PutKey(int64_t id, int key) {
     if (key == options_.keys) {
@@ -321,9 +321,9 @@ class Granter {
     put.set_key("leased/" + std::to_string(id) + "/" + std::to_string(key));
     put.set_value("v");
     put.set_lease(id);
-    Ask(etcd::CommandKind::kPut, put.SerializeAsString(), [this, id, key] { PutKey(id, key + 1); });
+    Ask(command::Kind::kPut, put.SerializeAsString(), [this, id, key] { PutKey(id, key + 1); });
   }
-  void Ask(etcd::CommandKind kind, const std::string& message, std::function<void()> then) {
+  void Ask(command::Kind kind, const std::string& message, std::function<void()> then) {
     node_.member().replica().Propose(Command(kind, message), node_.loop().Now() + env::seconds(60),
                                      [then = std::move(then)](Result<std::string> reply) {
                                        CHECK(reply.ok(), reply.status().ToString());

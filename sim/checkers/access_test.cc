@@ -25,10 +25,10 @@ class AccessTest : public ::testing::Test {
     AddUser("ann");  // 4
     etcdserverpb::AuthRoleAddRequest role;
     role.set_name("a-keys");
-    Commit(etcd::CommandKind::kRoleAdd, role);
+    Commit(command::Kind::kRoleAdd, role);
     Grant(authpb::Permission::READWRITE);
     GrantRole("ann", "a-keys");
-    log_.push_back({{}, std::string(1, static_cast<char>(etcd::CommandKind::kAuthEnable)), Next()});
+    log_.push_back({{}, std::string(1, static_cast<char>(command::Kind::kAuthEnable)), Next()});
     calls_.push_back({.kind = Kind::kLogin,
                       .user = "ann",
                       .password = "ann1",
@@ -40,7 +40,7 @@ class AccessTest : public ::testing::Test {
   int64_t Next() const { return static_cast<int64_t>(log_.size()) * 10; }
 
   template <class Request>
-  void Commit(etcd::CommandKind kind, const Request& request, const std::string& user = "root",
+  void Commit(command::Kind kind, const Request& request, const std::string& user = "root",
               uint64_t since = 2) {
     Committed entry{{}, {}, Next()};
     etcd::EncodeCommand(etcd::Guard{.user = user, .user_since = since}, kind,
@@ -55,18 +55,18 @@ class AccessTest : public ::testing::Test {
     etcdserverpb::AuthUserAddRequest request;
     request.set_name(name);
     request.set_hashedpassword(Hash(name + "1"));
-    Commit(etcd::CommandKind::kUserAdd, request);
+    Commit(command::Kind::kUserAdd, request);
   }
   void DeleteUser(const std::string& name) {
     etcdserverpb::AuthUserDeleteRequest request;
     request.set_name(name);
-    Commit(etcd::CommandKind::kUserDelete, request);
+    Commit(command::Kind::kUserDelete, request);
   }
   void GrantRole(const std::string& user, const std::string& role) {
     etcdserverpb::AuthUserGrantRoleRequest request;
     request.set_user(user);
     request.set_role(role);
-    Commit(etcd::CommandKind::kUserGrantRole, request);
+    Commit(command::Kind::kUserGrantRole, request);
   }
   void Grant(authpb::Permission::Type type) {
     etcdserverpb::AuthRoleGrantPermissionRequest request;
@@ -74,20 +74,20 @@ class AccessTest : public ::testing::Test {
     request.mutable_perm()->set_permtype(type);
     request.mutable_perm()->set_key("a");
     request.mutable_perm()->set_range_end("b");
-    Commit(etcd::CommandKind::kRoleGrantPermission, request);
+    Commit(command::Kind::kRoleGrantPermission, request);
   }
   void Revoke() {
     etcdserverpb::AuthRoleRevokePermissionRequest request;
     request.set_role("a-keys");
     request.set_key("a");
     request.set_range_end("b");
-    Commit(etcd::CommandKind::kRoleRevokePermission, request);
+    Commit(command::Kind::kRoleRevokePermission, request);
   }
   void Put(const std::string& value, const std::string& user, uint64_t since) {
     etcdserverpb::PutRequest request;
     request.set_key("a1");
     request.set_value(value);
-    Commit(etcd::CommandKind::kPut, request, user, since);
+    Commit(command::Kind::kPut, request, user, since);
   }
 
   // A call of ann that was made and answered after the last entry.

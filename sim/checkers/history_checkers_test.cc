@@ -10,7 +10,7 @@
 #include "sim/checkers/revisions.h"
 #include "sim/checkers/transactions.h"
 #include "src/base/random.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::sim::history_checkers_test {
 namespace {
@@ -202,10 +202,10 @@ TEST(ExactlyOnceTest, LostRefusedAndDoubled) {
 class TransactionsTest : public ::testing::Test {
  protected:
   // Sends the request. Commit puts its command into the log.
-  size_t Ask(etcd::CommandKind kind, const google::protobuf::Message& message) {
+  size_t Ask(command::Kind kind, const google::protobuf::Message& message) {
     Operation op;
-    op.kind = kind == etcd::CommandKind::kPut ? OpKind::kPut : OpKind::kTxn;
-    etcd::EncodeCommand(kind, message.SerializeAsString(), &op.request);
+    op.kind = kind == command::Kind::kPut ? OpKind::kPut : OpKind::kTxn;
+    command::Encode(kind, message.SerializeAsString(), &op.request);
     const size_t number = history_.Invoke(op);
     TagOperation(number, &history_.at(number).request);
     return number;
@@ -214,7 +214,7 @@ class TransactionsTest : public ::testing::Test {
     etcdserverpb::PutRequest put;
     put.set_key(key);
     put.set_value(ValueText(value));
-    return Ask(etcd::CommandKind::kPut, put);
+    return Ask(command::Kind::kPut, put);
   }
   void Commit(size_t number) {
     log_.push_back({{Term(1), LogIndex(log_.size() + 1)}, history_.at(number).request, 0});
@@ -304,8 +304,8 @@ TEST_F(TransactionsTest, SkewOverTwoKeysIsFound) {
     response.add_responses()->mutable_response_put()->mutable_header()->set_revision(revision);
     return response;
   };
-  const size_t one = Ask(etcd::CommandKind::kTxn, txn("a", "b", 1));
-  const size_t two = Ask(etcd::CommandKind::kTxn, txn("b", "a", 2));
+  const size_t one = Ask(command::Kind::kTxn, txn("a", "b", 1));
+  const size_t two = Ask(command::Kind::kTxn, txn("b", "a", 2));
   Commit(one);
   Return(one, reply(2));
   EXPECT_TRUE(Holds());
@@ -318,7 +318,7 @@ TEST_F(TransactionsTest, RefusalsAreTheModels) {
   etcdserverpb::PutRequest put;
   put.set_key("a");
   put.set_ignore_value(true);
-  const size_t a = Ask(etcd::CommandKind::kPut, put);
+  const size_t a = Ask(command::Kind::kPut, put);
   Commit(a);
   history_.at(a).error = "InvalidArgument: key not found";
   history_.Return(a, Outcome::kFailed);

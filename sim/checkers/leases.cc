@@ -17,7 +17,7 @@ size_t CheckLeases(const History& history, const std::vector<Committed>& log,
   size_t expired = 0;
   for (size_t i = 0; i < log.size(); ++i) {
     if (log[i].command.empty() ||
-        static_cast<etcd::CommandKind>(log[i].command[0]) != etcd::CommandKind::kLeaseExpire) {
+        static_cast<command::Kind>(log[i].command[0]) != command::Kind::kLeaseExpire) {
       continue;
     }
     for (const int64_t lease : reference.ended(i)) {

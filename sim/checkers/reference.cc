@@ -8,8 +8,6 @@
 namespace cairn::sim {
 namespace {
 
-using etcd::CommandKind;
-
 void Strip(etcdserverpb::ResponseHeader* header) {
   const int64_t revision = header->revision();
   header->Clear();
@@ -45,23 +43,23 @@ Result<std::string> Answer(Result<Response> response) {
 
 }  // namespace
 
-std::string ComparableAnswer(CommandKind kind, const std::string& reply) {
+std::string ComparableAnswer(command::Kind kind, const std::string& reply) {
   const auto parse = [&](auto response) {
     CHECK(response.ParseFromString(reply), "a client accepted a malformed answer");
     return Canonical(std::move(response));
   };
   switch (kind) {
-    case CommandKind::kPut:
+    case command::Kind::kPut:
       return parse(etcdserverpb::PutResponse());
-    case CommandKind::kDeleteRange:
+    case command::Kind::kDeleteRange:
       return parse(etcdserverpb::DeleteRangeResponse());
-    case CommandKind::kTxn:
+    case command::Kind::kTxn:
       return parse(etcdserverpb::TxnResponse());
-    case CommandKind::kCompact:
+    case command::Kind::kCompact:
       return parse(etcdserverpb::CompactionResponse());
-    case CommandKind::kLeaseGrant:
+    case command::Kind::kLeaseGrant:
       return parse(etcdserverpb::LeaseGrantResponse());
-    case CommandKind::kLeaseRevoke:
+    case command::Kind::kLeaseRevoke:
       return parse(etcdserverpb::LeaseRevokeResponse());
     default:
       return reply;
@@ -82,21 +80,21 @@ Result<std::string> Reference::Do(const Committed& entry) {
           "a command in the log that cannot be parsed");
     return request;
   };
-  switch (static_cast<CommandKind>(entry.command[0])) {
-    case CommandKind::kPut:
+  switch (static_cast<command::Kind>(entry.command[0])) {
+    case command::Kind::kPut:
       return Answer(model_.Put(parse(etcdserverpb::PutRequest())));
-    case CommandKind::kRehearsal: {
+    case command::Kind::kRehearsal: {
       etcdserverpb::PutRequest put;
       CHECK(put.ParseFromString(entry.command.substr(2)));
       return Answer(model_.Put(put));
     }
-    case CommandKind::kDeleteRange:
+    case command::Kind::kDeleteRange:
       return Canonical(model_.DeleteRange(parse(etcdserverpb::DeleteRangeRequest())));
-    case CommandKind::kTxn:
+    case command::Kind::kTxn:
       return Answer(model_.Txn(parse(etcdserverpb::TxnRequest())));
-    case CommandKind::kCompact:
+    case command::Kind::kCompact:
       return Answer(model_.Compact(parse(etcdserverpb::CompactionRequest())));
-    case CommandKind::kLeaseGrant: {
+    case command::Kind::kLeaseGrant: {
       const auto request = parse(etcdserverpb::LeaseGrantRequest());
       if (!model_.GrantLease(request.id())) {
         return Status(StatusCode::kFailedPrecondition, "lease already exists");
@@ -108,7 +106,7 @@ Result<std::string> Reference::Do(const Committed& entry) {
       response.set_ttl(request.ttl());
       return Canonical(response);
     }
-    case CommandKind::kLeaseRevoke: {
+    case command::Kind::kLeaseRevoke: {
       const auto request = parse(etcdserverpb::LeaseRevokeRequest());
       if (!model_.HasLease(request.id())) {
         return Status(StatusCode::kNotFound, "requested lease not found");
@@ -118,7 +116,7 @@ Result<std::string> Reference::Do(const Committed& entry) {
       response.mutable_header()->set_revision(model_.revision());
       return Canonical(response);
     }
-    case CommandKind::kLeaseExpire: {
+    case command::Kind::kLeaseExpire: {
       const auto expire = lease::DecodeExpire(body);
       CHECK(expire.has_value());
       // A leader's decision is valid only in its own term.

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/etcd/state/model.h"
 #include "src/raft/types.h"
 
@@ -24,7 +24,7 @@ struct Committed {
 
 // A command's answer in a comparable form. Of the header it keeps only the revision, because the
 // other fields depend on the member.
-std::string ComparableAnswer(etcd::CommandKind kind, const std::string& reply);
+std::string ComparableAnswer(command::Kind kind, const std::string& reply);
 
 class Reference {
  public:

@@ -13,9 +13,9 @@ namespace {
 // Builds a committed log entry by entry.
 class LogMaker {
  public:
-  void Add(etcd::CommandKind kind, std::string_view body, int64_t seen_at = 0) {
+  void Add(command::Kind kind, std::string_view body, int64_t seen_at = 0) {
     Committed entry{{Term(2), LogIndex(log.size() + 1)}, {}, seen_at};
-    etcd::EncodeCommand(kind, body, &entry.command);
+    command::Encode(kind, body, &entry.command);
     log.push_back(std::move(entry));
   }
   void Put(const std::string& key, const std::string& value, int64_t lease = 0) {
@@ -23,7 +23,7 @@ class LogMaker {
     put.set_key(key);
     put.set_value(value);
     put.set_lease(lease);
-    Add(etcd::CommandKind::kPut, put.SerializeAsString());
+    Add(command::Kind::kPut, put.SerializeAsString());
   }
   void PutBoth(const std::string& a, const std::string& b, const std::string& value) {
     etcdserverpb::TxnRequest txn;
@@ -32,27 +32,27 @@ class LogMaker {
       put->set_key(key);
       put->set_value(value);
     }
-    Add(etcd::CommandKind::kTxn, txn.SerializeAsString());
+    Add(command::Kind::kTxn, txn.SerializeAsString());
   }
   void Delete(const std::string& key) {
     etcdserverpb::DeleteRangeRequest erase;
     erase.set_key(key);
-    Add(etcd::CommandKind::kDeleteRange, erase.SerializeAsString());
+    Add(command::Kind::kDeleteRange, erase.SerializeAsString());
   }
   void Compact(int64_t revision) {
     etcdserverpb::CompactionRequest compact;
     compact.set_revision(revision);
-    Add(etcd::CommandKind::kCompact, compact.SerializeAsString());
+    Add(command::Kind::kCompact, compact.SerializeAsString());
   }
   void Grant(int64_t id, int64_t ttl) {
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_id(id);
     grant.set_ttl(ttl);
-    Add(etcd::CommandKind::kLeaseGrant, grant.SerializeAsString());
+    Add(command::Kind::kLeaseGrant, grant.SerializeAsString());
   }
   void Expire(int64_t id, int64_t seen_at, Term term = Term(2)) {
-    Add(etcd::CommandKind::kLeaseExpire,
-        lease::Encode(lease::Expire{term, log.back().id.index, {id}}), seen_at);
+    Add(command::Kind::kLeaseExpire, lease::Encode(lease::Expire{term, log.back().id.index, {id}}),
+        seen_at);
   }
 
   std::vector<Committed> log;

@@ -48,7 +48,7 @@ void Checker::CheckAnswer(size_t place, const Committed& entry) {
   if (right.ok()) ++applied_[*number];
   if (places_[*number] == kNowhere) places_[*number] = place;
   if (op.outcome == Outcome::kOk) {
-    const auto kind = static_cast<etcd::CommandKind>(entry.command[0]);
+    const auto kind = static_cast<command::Kind>(entry.command[0]);
     if (!right.ok()) {
       Report("should have been refused with " + right.status().ToString() + ": " + op.ToString());
     } else if (const std::string told = ComparableAnswer(kind, op.reply); told != *right) {

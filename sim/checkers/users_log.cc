@@ -7,8 +7,6 @@
 
 namespace cairn::sim {
 
-using etcd::CommandKind;
-
 namespace {
 
 constexpr char kRoot[] = "root";
@@ -83,22 +81,22 @@ const UsersLog::Put* UsersLog::FindPut(const std::string& value) const {
 
 void UsersLog::Apply(const std::string& command) {
   if (command.empty()) return;
-  const auto kind = static_cast<CommandKind>(command[0]);
+  const auto kind = static_cast<command::Kind>(command[0]);
   const std::string body = command.substr(1);
-  if (kind != CommandKind::kGuarded) return Do(kind, body, "", 0);
+  if (kind != command::Kind::kGuarded) return Do(kind, body, "", 0);
   const auto guarded = etcd::DecodeGuarded(body);
   CHECK(guarded.has_value(), "a member has committed a guard that cannot be read");
   Do(guarded->kind, std::string(guarded->body), std::string(guarded->guard.user),
      guarded->guard.user_since);
 }
 
-void UsersLog::Do(CommandKind kind, const std::string& body, const std::string& user,
+void UsersLog::Do(command::Kind kind, const std::string& body, const std::string& user,
                   uint64_t since) {
-  if (kind == CommandKind::kPut) return DoPut(body, user, since);
-  if (kind < CommandKind::kAuthEnable || kind > CommandKind::kRoleRevokePermission) return;
+  if (kind == command::Kind::kPut) return DoPut(body, user, since);
+  if (kind < command::Kind::kAuthEnable || kind > command::Kind::kRoleRevokePermission) return;
   if (!states_.back().MayAdminister(user, since)) return;
   UsersState next = states_.back();
-  if (kind == CommandKind::kAuthEnable) {
+  if (kind == command::Kind::kAuthEnable) {
     next.enabled = true;
   } else if (ChangeUser(kind, body, &next) || ChangeRole(kind, body, &next)) {
     ++next.revision;
@@ -116,19 +114,19 @@ void UsersLog::DoPut(const std::string& body, const std::string& user, uint64_t 
   puts_.emplace(request.value(), std::move(put));
 }
 
-bool UsersLog::ChangeUser(CommandKind kind, const std::string& body, UsersState* state) const {
+bool UsersLog::ChangeUser(command::Kind kind, const std::string& body, UsersState* state) const {
   auto& users = state->users;
-  if (kind == CommandKind::kUserAdd) {
+  if (kind == command::Kind::kUserAdd) {
     const auto request = Parse<etcdserverpb::AuthUserAddRequest>(body);
     return users
         .try_emplace(request.name(),
                      UsersState::User{state->revision + 1, request.hashedpassword(), {}})
         .second;
   }
-  if (kind == CommandKind::kUserDelete) {
+  if (kind == command::Kind::kUserDelete) {
     return users.erase(Parse<etcdserverpb::AuthUserDeleteRequest>(body).name()) > 0;
   }
-  if (kind == CommandKind::kUserChangePassword) {
+  if (kind == command::Kind::kUserChangePassword) {
     const auto request = Parse<etcdserverpb::AuthUserChangePasswordRequest>(body);
     const auto user = users.find(request.name());
     if (user == users.end()) return false;
@@ -136,13 +134,13 @@ bool UsersLog::ChangeUser(CommandKind kind, const std::string& body, UsersState*
     user->second.password_hash = request.hashedpassword();
     return true;
   }
-  if (kind == CommandKind::kUserGrantRole) {
+  if (kind == command::Kind::kUserGrantRole) {
     const auto request = Parse<etcdserverpb::AuthUserGrantRoleRequest>(body);
     const auto user = users.find(request.user());
     const bool known = request.role() == kRoot || state->roles.contains(request.role());
     return user != users.end() && known && user->second.roles.insert(request.role()).second;
   }
-  if (kind == CommandKind::kUserRevokeRole) {
+  if (kind == command::Kind::kUserRevokeRole) {
     const auto request = Parse<etcdserverpb::AuthUserRevokeRoleRequest>(body);
     const auto user = users.find(request.name());
     return user != users.end() && user->second.roles.erase(request.role()) > 0;
@@ -150,17 +148,17 @@ bool UsersLog::ChangeUser(CommandKind kind, const std::string& body, UsersState*
   return false;
 }
 
-bool UsersLog::ChangeRole(CommandKind kind, const std::string& body, UsersState* state) const {
+bool UsersLog::ChangeRole(command::Kind kind, const std::string& body, UsersState* state) const {
   auto& roles = state->roles;
-  if (kind == CommandKind::kRoleAdd) {
+  if (kind == command::Kind::kRoleAdd) {
     return roles.try_emplace(Parse<etcdserverpb::AuthRoleAddRequest>(body).name()).second;
   }
-  if (kind == CommandKind::kRoleDelete) {
+  if (kind == command::Kind::kRoleDelete) {
     const std::string name = Parse<etcdserverpb::AuthRoleDeleteRequest>(body).role();
     for (auto& [user, has] : state->users) has.roles.erase(name);
     return roles.erase(name) > 0;
   }
-  if (kind == CommandKind::kRoleGrantPermission) {
+  if (kind == command::Kind::kRoleGrantPermission) {
     const auto request = Parse<etcdserverpb::AuthRoleGrantPermissionRequest>(body);
     const auto role = roles.find(request.name());
     if (role == roles.end()) return false;
@@ -168,7 +166,7 @@ bool UsersLog::ChangeRole(CommandKind kind, const std::string& body, UsersState*
     role->second[{granted.key(), EndOf(granted.key(), granted.range_end())}] = granted.permtype();
     return true;
   }
-  if (kind == CommandKind::kRoleRevokePermission) {
+  if (kind == command::Kind::kRoleRevokePermission) {
     const auto request = Parse<etcdserverpb::AuthRoleRevokePermissionRequest>(body);
     const auto role = roles.find(request.role());
     return role != roles.end() &&

@@ -14,7 +14,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "sim/checkers/reference.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::sim {
 
@@ -68,11 +68,11 @@ class UsersLog {
 
  private:
   void Apply(const std::string& command);
-  void Do(etcd::CommandKind kind, const std::string& body, const std::string& user, uint64_t since);
+  void Do(command::Kind kind, const std::string& body, const std::string& user, uint64_t since);
   void DoPut(const std::string& body, const std::string& user, uint64_t since);
   // Each returns whether it has changed anything.
-  bool ChangeUser(etcd::CommandKind kind, const std::string& body, UsersState* state) const;
-  bool ChangeRole(etcd::CommandKind kind, const std::string& body, UsersState* state) const;
+  bool ChangeUser(command::Kind kind, const std::string& body, UsersState* state) const;
+  bool ChangeRole(command::Kind kind, const std::string& body, UsersState* state) const;
 
   std::vector<UsersState> states_{1};
   std::vector<size_t> state_of_{0};

@@ -5,7 +5,7 @@ cairn_test(sim_zookeeper_test SOURCES checkers_test.cc DEPS cairn_sim_zookeeper_
 
 cairn_library(sim_zookeeper
   SOURCES clients.cc explorers.cc program.cc recipes.cc run.cc tap.cc
-  DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_front_end)
+  DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_wiring)
 
 add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 8)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES TIMEOUT 600 LABELS sim)

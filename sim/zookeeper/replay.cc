@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/lease/entries.h"
 #include "src/zookeeper/machine/commands.h"
 
@@ -20,7 +20,7 @@ Command Decoded(std::string_view body) {
 
 bool EndsSession(std::string_view command) {
   if (!command.starts_with(static_cast<char>(zookeeper::CommandKind::kRequests))) {
-    return command.starts_with(static_cast<char>(etcd::CommandKind::kLeaseExpire));
+    return command.starts_with(static_cast<char>(command::Kind::kLeaseExpire));
   }
   JuteReader frames(Decoded<zookeeper::RequestsCommand>(command.substr(1)).frames);
   while (!frames.rest().empty()) {
@@ -38,7 +38,7 @@ void Replay::Apply(const Committed& entry) {
   if (entry.command.empty()) return;
   const auto kind = static_cast<uint8_t>(entry.command[0]);
   const std::string_view body = std::string_view(entry.command).substr(1);
-  if (etcd::CommandKind{kind} == etcd::CommandKind::kLeaseExpire) return Expire(entry, body);
+  if (command::Kind{kind} == command::Kind::kLeaseExpire) return Expire(entry, body);
   switch (zookeeper::CommandKind{kind}) {
     case kStart:
       if (!std::exchange(started_, true)) model_.ChangeNothing();

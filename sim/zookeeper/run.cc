@@ -4,7 +4,7 @@
 #include "sim/nemesis.h"
 #include "sim/zookeeper/checkers.h"
 #include "sim/zookeeper/clients.h"
-#include "src/server/zookeeper_front_end.h"
+#include "src/zookeeper/wiring/hosted_front_end.h"
 
 namespace cairn::sim {
 namespace zk {
@@ -15,7 +15,7 @@ class ZooKeeperRun {
   explicit ZooKeeperRun(const RunOptions& options)
       : options_(options), world_(options.seed, options.world) {
     cluster_.SetExtension(
-        {.adjust = [](size_t, member::MemberOptions& member) { server::AddZooKeeperKind(member); },
+        {.adjust = [](size_t, member::MemberOptions& member) { zookeeper::AddStoreKind(member); },
          .attach = std::bind_front(&ZooKeeperRun::Serve, this)});
   }
 
@@ -37,16 +37,16 @@ class ZooKeeperRun {
  private:
   struct Served {
     Tap tap;
-    std::unique_ptr<server::ZooKeeperFrontEnd> front_end{};
+    std::unique_ptr<zookeeper::HostedFrontEnd> front_end{};
   };
 
   std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
-    server::ZooKeeperFrontEndOptions settings{.self = cluster_.id(i), .listen = {AddressOf(i)}};
+    zookeeper::HostedFrontEndOptions settings{.self = cluster_.id(i), .listen = {AddressOf(i)}};
     settings.options.min_session_timeout = options_.session_timeout;
     settings.options.linearizable_reads = options_.linearizable_reads;
     settings.options.sweep_interval = env::milliseconds(300);
     auto served = std::make_shared<Served>(Served{{process, transcripts_}});
-    auto made = server::ZooKeeperFrontEnd::Make({process, process.env().files, served->tap}, host,
+    auto made = zookeeper::HostedFrontEnd::Make({process, process.env().files, served->tap}, host,
                                                 settings);
     if (process.alive()) served->front_end = *std::move(made);
     return served;

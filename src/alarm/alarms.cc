@@ -68,10 +68,10 @@ Alarm DecodeRecord(std::string_view key, std::string_view value) {
 }
 
 Alarms::Alarms(const mvcc::Store& store) : store_(store) {
-  for (const Alarm& alarm : Get(Type::kNone)) ++standing_[alarm.type];
+  for (const Alarm& alarm : Get(Type::kNone)) ++raised_[alarm.type];
 }
 
-bool Alarms::Stands(const Alarm& alarm) const {
+bool Alarms::IsRaised(const Alarm& alarm) const {
   return store_.System(RecordKey(alarm)).has_value();
 }
 
@@ -86,17 +86,17 @@ std::vector<Alarm> Alarms::Get(Type type) const {
 
 void Alarms::Activate(mvcc::WriteTxn& txn, const Alarm& alarm) {
   CHECK(alarm.type != Type::kNone);
-  if (Stands(alarm)) return;
+  if (IsRaised(alarm)) return;
   txn.SetSystem(RecordKey(alarm), kVersion);
-  ++standing_[alarm.type];
+  ++raised_[alarm.type];
 }
 
 void Alarms::Deactivate(mvcc::WriteTxn& txn, const Alarm& alarm) {
-  if (!Stands(alarm)) return;
+  if (!IsRaised(alarm)) return;
   txn.EraseSystem(RecordKey(alarm));
-  const auto standing = standing_.find(alarm.type);
-  CHECK(standing != standing_.end());
-  if (--standing->second == 0) standing_.erase(standing);
+  const auto raised = raised_.find(alarm.type);
+  CHECK(raised != raised_.end());
+  if (--raised->second == 0) raised_.erase(raised);
 }
 
 }  // namespace cairn::alarm

@@ -44,8 +44,8 @@ class Alarms {
   explicit Alarms(const mvcc::Store& store);
 
   // Whether any member has this alarm. Cheap, because every write asks.
-  bool Stands(Type type) const { return standing_.contains(type); }
-  bool Stands(const Alarm& alarm) const;
+  bool IsRaised(Type type) const { return raised_.contains(type); }
+  bool IsRaised(const Alarm& alarm) const;
   // Sorted by type, then member. kNone: all types.
   std::vector<Alarm> Get(Type type) const;
 
@@ -58,7 +58,7 @@ class Alarms {
   const mvcc::Store& store_;
   // The number of members with an alarm of each type. Derived from the store's records, so that a
   // write need not search them.
-  std::map<Type, int> standing_;
+  std::map<Type, int> raised_;
 };
 
 }  // namespace cairn::alarm

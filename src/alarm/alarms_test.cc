@@ -32,19 +32,19 @@ constexpr Alarm kCorrupt1{Type::kCorrupt, NodeId(1)};
 
 TEST_F(AlarmsTest, StandUntilTheLastMembersIsGone) {
   Alarms alarms(h_.store());
-  EXPECT_FALSE(alarms.Stands(Type::kNoSpace));
+  EXPECT_FALSE(alarms.IsRaised(Type::kNoSpace));
   for (const Alarm& alarm : {kCorrupt1, kFull2, kFull1, kFull1}) Activate(alarms, alarm);
   EXPECT_THAT(alarms.Get(Type::kNone), ElementsAre(kFull1, kFull2, kCorrupt1));
   EXPECT_THAT(alarms.Get(Type::kNoSpace), ElementsAre(kFull1, kFull2));
   for (int i = 0; i < 2; ++i) {
     Deactivate(alarms, kFull1);
-    EXPECT_TRUE(alarms.Stands(Type::kNoSpace));
-    EXPECT_FALSE(alarms.Stands(kFull1));
+    EXPECT_TRUE(alarms.IsRaised(Type::kNoSpace));
+    EXPECT_FALSE(alarms.IsRaised(kFull1));
   }
   Deactivate(alarms, kFull2);
-  EXPECT_FALSE(alarms.Stands(Type::kNoSpace));
+  EXPECT_FALSE(alarms.IsRaised(Type::kNoSpace));
   EXPECT_THAT(alarms.Get(Type::kNoSpace), IsEmpty());
-  EXPECT_TRUE(alarms.Stands(kCorrupt1));
+  EXPECT_TRUE(alarms.IsRaised(kCorrupt1));
 }
 
 TEST_F(AlarmsTest, OutliveTheProcess) {
@@ -57,9 +57,9 @@ TEST_F(AlarmsTest, OutliveTheProcess) {
   h_.Restart();
   Alarms alarms(h_.store());
   EXPECT_THAT(alarms.Get(Type::kNone), ElementsAre(kFull1, kCorrupt1));
-  EXPECT_TRUE(alarms.Stands(Type::kNoSpace));
+  EXPECT_TRUE(alarms.IsRaised(Type::kNoSpace));
   Deactivate(alarms, kFull1);
-  EXPECT_FALSE(alarms.Stands(Type::kNoSpace));
+  EXPECT_FALSE(alarms.IsRaised(Type::kNoSpace));
 }
 
 TEST_F(AlarmsTest, AnyNumberMayBeRaised) {

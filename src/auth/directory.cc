@@ -160,7 +160,7 @@ void Directory::SaveState(mvcc::WriteTxn& txn) const {
 void Directory::Changed(mvcc::WriteTxn& txn) {
   ++revision_;
   ++generation_;
-  if (observer_) observer_();
+  observers_.Notify();
   SaveState(txn);
 }
 
@@ -177,7 +177,7 @@ Status Directory::Enable(mvcc::WriteTxn& txn, std::string_view secret) {
   enabled_ = true;
   token_secret_ = secret;
   ++generation_;
-  if (observer_) observer_();
+  observers_.Notify();
   SaveState(txn);
   return OkStatus();
 }

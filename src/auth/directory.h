@@ -23,6 +23,7 @@
 
 #include "src/auth/intervals.h"
 #include "src/base/status.h"
+#include "src/mvcc/observer_list.h"
 #include "src/mvcc/store.h"
 
 namespace cairn::auth {
@@ -92,8 +93,8 @@ class Directory {
   // Signs the tokens of all members: kSecretBytes random bytes, new each time that authentication
   // is switched on. Empty at first, also after a restore. Must never get into a log or an answer.
   const std::string& token_secret() const { return token_secret_; }
-  // `observer` runs after each change, within the entry that makes it.
-  void SetObserver(std::function<void()> observer) { observer_ = std::move(observer); }
+  // They run after each change, within the entry that makes it.
+  mvcc::ObserverList<>& observers() { return observers_; }
 
   // Sorted by name, as etcd lists them.
   using Users = std::map<std::string, User, std::less<>>;
@@ -173,11 +174,11 @@ class Directory {
   template <class Allows>
   Status May(const Caller& caller, Allows allows) const;
 
-  // The next revision. Call it after each change, because it runs the observer.
+  // The next revision. Call it after each change, because it runs the observers.
   void Changed(mvcc::WriteTxn& txn);
   void SaveState(mvcc::WriteTxn& txn) const;
 
-  std::function<void()> observer_;
+  mvcc::ObserverList<> observers_;
   bool enabled_ = false;
   uint64_t revision_ = 1;
   uint64_t generation_ = 1;

@@ -235,7 +235,7 @@ TEST_F(DirectoryTest, TheObserverSeesTheChange) {
   EnableWithRoot();
   Caller caller{"u", 0};
   Reason seen = Reason::kNone;
-  d().SetObserver([&] { seen = d().CheckCaller(caller).reason(); });
+  d().observers().Add(this, [&] { seen = d().CheckCaller(caller).reason(); });
   ASSERT_EQ(AddUser("u", "old"), Reason::kNone);
   EXPECT_EQ(seen, Reason::kNone);
   caller.since = d().FindUser("u")->since;
@@ -244,7 +244,7 @@ TEST_F(DirectoryTest, TheObserverSeesTheChange) {
   EXPECT_EQ(seen, Reason::kInvalidAuthToken);
   EXPECT_EQ(d().CheckCaller(caller).reason(), Reason::kInvalidAuthToken);
   EXPECT_EQ(d().FindUser("u")->since, d().revision());
-  d().SetObserver(nullptr);
+  d().observers().Remove(this);
 }
 
 TEST_F(DirectoryTest, TheRoleRootHasOnePermissionForEverything) {

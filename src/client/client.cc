@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/proto.h"
+#include "src/etcd/api/errors.h"
 #include "src/http/client.h"
 
 namespace cairn::client {
@@ -20,8 +21,8 @@ std::string HostOf(const membership::Url& endpoint) {
 // authentication on since the login.
 bool RefusesToken(const Status& status) {
   return status.code() == StatusCode::kUnauthenticated ||
-         status.message() == "etcdserver: revision of auth store is old" ||
-         status.message() == "etcdserver: user name is empty";
+         etcd::IsEtcdError(status, Reason::kOldAuthRevision) ||
+         etcd::IsEtcdError(status, Reason::kUserEmpty);
 }
 
 }  // namespace
@@ -174,7 +175,7 @@ void Client::LogIn(OnDone next) {
 void Client::OnLoggedIn(const Result<std::string>& answer) {
   Status status = answer.status();
   // As with etcdctl, a user does no harm while authentication is off.
-  if (status.message() == "etcdserver: authentication is not enabled") status = OkStatus();
+  if (etcd::IsEtcdError(status, Reason::kAuthNotEnabled)) status = OkStatus();
   if (status.ok()) token_ = "";
   if (answer.ok()) {
     for (ProtoReader reader(*answer); reader.Next();) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <string>
@@ -15,6 +16,7 @@
 #include "src/etcd/api/agreement.h"
 #include "src/etcd/api/api_stats.h"
 #include "src/etcd/api/auth_service.h"
+#include "src/etcd/api/backup_service.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/cluster_service.h"
 #include "src/etcd/api/delete_limit.h"
@@ -33,14 +35,14 @@
 #include "src/etcd/api/methods.h"
 #include "src/etcd/api/metrics.h"
 #include "src/etcd/api/parts.h"
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/read_failures.h"
 #include "src/etcd/api/root_method.h"
-#include "src/etcd/api/snapshot_service.h"
 #include "src/etcd/api/this_member.h"
 #include "src/etcd/api/watch_service.h"
+#include "src/etcd/state/alarm_applier.h"
 #include "src/frontend/catch_up.h"
 #include "src/frontend/freshness.h"
+#include "src/frontend/quota.h"
 #include "src/frontend/sliced_work.h"
 #include "src/http/server.h"
 
@@ -70,8 +72,7 @@ class EtcdApi {
         freshness_(source(), catch_up_, limits_.serializable_max_staleness),
         methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
                  freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader),
-        quota_(parts_.executor, parts_.replica, parts_.store, parts_.applier, parts_.alarms,
-               parts_.self, limits_, parts_.store_name),
+        quota_(quota_parts(), limits_.quota_backend_bytes),
         slices_(
             std::make_shared<frontend::SliceQueue>(parts_.executor, [this] { return Demand(); })),
         delete_limit_(parts_.store, failures_, limits_, slices_),
@@ -88,8 +89,8 @@ class EtcdApi {
                  parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
                      parts_.alarms, parts_.versions, member_, quota_, hashes_),
-        snapshots_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
-                   limits_.reader_patience, parts_.backup),
+        backups_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
+                 limits_.reader_patience, parts_.backup),
         watch_(methods_, callers_, parts_.executor, parts_.store, parts_.watch_hub, member_,
                failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_,
                *budgets_),
@@ -102,7 +103,7 @@ class EtcdApi {
                    member_, monitored_, limits_, stats_, [this] { return Metrics(); }) {
     CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),
           "the server does not give the metadata that the services read");
-    parts_.directory.SetObserver([this] { watch_.OnPermissionsChanged(); });
+    parts_.directory.observers().Add(this, [this] { watch_.OnPermissionsChanged(); });
     // Large writes must leave room for small ones, as much as the largest write needs. They also
     // wait for flushes, because an overloaded store would stop all writes and linearizable reads.
     parts_.server.SetGatekeeper([this](std::string_view, size_t bytes) {
@@ -116,13 +117,13 @@ class EtcdApi {
   EtcdApi(const EtcdApi&) = delete;
   EtcdApi& operator=(const EtcdApi&) = delete;
   ~EtcdApi() {
-    parts_.directory.SetObserver(nullptr);
+    parts_.directory.observers().Remove(this);
     slices_->Close();
   }
 
   const Callers& callers() const { return callers_; }
   const frontend::CatchUp& catch_up() const { return catch_up_; }
-  Quota& quota() { return quota_; }
+  frontend::Quota& quota() { return quota_; }
   const ApiStats& stats() const { return stats_; }
   const std::shared_ptr<frontend::SliceQueue>& slices() const { return slices_; }
   // Whether work for a lock goes on, perhaps after the end of its call.
@@ -166,6 +167,17 @@ class EtcdApi {
   frontend::Source source() const {
     return {parts_.executor, parts_.replica, parts_.applier, limits_.election_timeout};
   }
+  frontend::Quota::Parts quota_parts() const {
+    return {.executor = parts_.executor,
+            .replica = parts_.replica,
+            .store = parts_.store,
+            .alarms = parts_.alarms,
+            .self = parts_.self,
+            .store_name = parts_.store_name.empty() ? "default" : parts_.store_name,
+            .encode_alarm = EncodeActivation,
+            .alarm_timeout = limits_.request_timeout,
+            .tell_of_growth = std::bind_front(&Applier::TellOfGrowth, &parts_.applier)};
+  }
   InnerCalls inner_calls() const { return {parts_.executor, parts_.server, callers_}; }
   // A counter of the other work on the loop: requests from clients and entries from the log.
   uint64_t Demand() const {
@@ -189,7 +201,7 @@ class EtcdApi {
   frontend::CatchUp catch_up_;
   frontend::Freshness freshness_;
   Methods methods_;
-  Quota quota_;
+  frontend::Quota quota_;
   const std::shared_ptr<frontend::SliceQueue> slices_;
   DeleteLimit delete_limit_;
   HashQueue hashes_;
@@ -199,7 +211,7 @@ class EtcdApi {
   AuthService auth_;
   ClusterService cluster_;
   MaintenanceService maintenance_;
-  SnapshotService snapshots_;
+  BackupService backups_;
   WatchService watch_;
   LockClaims claims_;
   LockService lock_;

@@ -1,7 +1,7 @@
 # What front ends share.
 cairn_library(frontend
-  SOURCES catch_up.cc freshness.cc sliced_work.cc
-  DEPS cairn_replica cairn_env cairn_base)
+  SOURCES catch_up.cc freshness.cc process_stats.cc quota.cc sliced_work.cc
+  DEPS cairn_alarm cairn_mvcc cairn_replica cairn_env cairn_base)
 
 cairn_test(frontend_test
   SOURCES sliced_work_test.cc

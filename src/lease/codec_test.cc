@@ -33,7 +33,8 @@ TEST(LeaseEntries, AsTheDocumentSays) {
             std::string("\x05\x09\x08\x07\x06\x05\x04\x03\x02\x01", 10));
   EXPECT_EQ(Encode(Checkpoint{Term(5), LogIndex(9), {{1, 300}}}),
             std::string("\x05\x09\x01\0\0\0\0\0\0\0\xac\x02", 12));
-  EXPECT_EQ(Encode(Query{QueryKind::kTimeToLive, 2}), std::string("\x02\x02\0\0\0\0\0\0\0", 9));
+  EXPECT_EQ(Encode(Query{command::QueryKind::kTimeToLive, 2}),
+            std::string("\x02\x02\0\0\0\0\0\0\0", 9));
 }
 
 TEST(LeaseEntries, ShortOnesAreRefused) {
@@ -49,8 +50,8 @@ TEST(LeaseEntries, ShortOnesAreRefused) {
 }
 
 TEST(LeaseQuery, ComeBackAsTheyWent) {
-  for (const Query& sent :
-       {Query{}, Query{QueryKind::kKeepAlive, -3}, Query{QueryKind::kTimeToLive, 4}}) {
+  for (const Query& sent : {Query{}, Query{command::QueryKind::kKeepAlive, -3},
+                            Query{command::QueryKind::kTimeToLive, 4}}) {
     const auto got = DecodeQuery(Encode(sent));
     ASSERT_TRUE(got.has_value());
     EXPECT_EQ(got->kind, sent.kind);

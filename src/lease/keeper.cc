@@ -382,11 +382,12 @@ void Keeper::Handle(Term term, std::string_view query, Answer answer) {
   }
   if (term_ != term) Begin(term);
   switch (asked->kind) {
-    case QueryKind::kNothing:
+    case command::QueryKind::kComparison:  // DecodeQuery refuses it
+    case command::QueryKind::kNothing:
       return answer(std::string());
-    case QueryKind::kKeepAlive:
+    case command::QueryKind::kKeepAlive:
       return KeepAlive(asked->id, std::move(answer));
-    case QueryKind::kTimeToLive:
+    case command::QueryKind::kTimeToLive:
       return answer(Encode(LookUp(asked->id)));
   }
 }
@@ -394,7 +395,7 @@ void Keeper::Handle(Term term, std::string_view query, Answer answer) {
 void Keeper::OnDelayedQuery(Term term, std::string_view query) {
   if (term_ != term) return;  // the keeper has not started, so no lease ends
   const std::optional<Query> asked = DecodeQuery(query);
-  if (!asked.has_value() || asked->kind != QueryKind::kKeepAlive) return;
+  if (!asked.has_value() || asked->kind != command::QueryKind::kKeepAlive) return;
   Timer* timer = Find(asked->id);
   if (timer == nullptr || timer->ending || MUTATION("keepalive-counts-when-applied")) return;
   timer->ends = TimeAfter(executor_.NowExact(), lessor_.Find(asked->id)->ttl);

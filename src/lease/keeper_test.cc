@@ -95,14 +95,14 @@ class KeeperTest : public ::testing::Test, public KeeperLog {
     keeper->Handle(term, Encode(Query{}), [](const Result<std::string>&) {});
   }
   void KeepAlive(int64_t id) {
-    keeper->Handle(term, Encode(Query{QueryKind::kKeepAlive, id}),
+    keeper->Handle(term, Encode(Query{command::QueryKind::kKeepAlive, id}),
                    [this](Result<std::string> answer) {
                      answers.push_back(answer.ok() ? *DecodeKeepAliveAnswer(*answer) : -1);
                    });
   }
   TimeToLive LookUp(int64_t id) {
     TimeToLive found;
-    keeper->Handle(term, Encode(Query{QueryKind::kTimeToLive, id}),
+    keeper->Handle(term, Encode(Query{command::QueryKind::kTimeToLive, id}),
                    [&](Result<std::string> answer) { found = *DecodeTimeToLive(*answer); });
     return found;
   }
@@ -184,7 +184,7 @@ TEST_F(KeeperTest, TimeBeginsAnewWhenTheLeaderIsConfirmedNotWhenItCanAnswer) {
   Grant(2, 3);
   Lead(1);
   Grant(1, 3);
-  const std::string keep = Encode(Query{QueryKind::kKeepAlive, 1});
+  const std::string keep = Encode(Query{command::QueryKind::kKeepAlive, 1});
   for (int i = 0; i < 10; ++i) {
     Pass(seconds(1));
     keeper->OnDelayedQuery(term, keep);
@@ -193,8 +193,8 @@ TEST_F(KeeperTest, TimeBeginsAnewWhenTheLeaderIsConfirmedNotWhenItCanAnswer) {
   EXPECT_FALSE(Alive(2));
   EXPECT_THAT(answers, IsEmpty());
   keeper->OnDelayedQuery(Term(2), keep);  // the keeper does not keep time in this term
-  keeper->OnDelayedQuery(term, Encode(Query{QueryKind::kTimeToLive, 1}));
-  keeper->OnDelayedQuery(term, Encode(Query{QueryKind::kKeepAlive, 99}));
+  keeper->OnDelayedQuery(term, Encode(Query{command::QueryKind::kTimeToLive, 1}));
+  keeper->OnDelayedQuery(term, Encode(Query{command::QueryKind::kKeepAlive, 99}));
   keeper->OnDelayedQuery(term, "nonsense");
   EXPECT_ENDS_AFTER(GoneAfter(1), 3000);
 }
@@ -205,7 +205,7 @@ TEST_F(KeeperTest, ALeaseWhoseEndIsProposedIsNotGivenBackByAQuestionThatWaits) {
   Grant(1, 2);
   Pass(seconds(3));
   ASSERT_THAT(log, SizeIs(1));
-  keeper->OnDelayedQuery(term, Encode(Query{QueryKind::kKeepAlive, 1}));
+  keeper->OnDelayedQuery(term, Encode(Query{command::QueryKind::kKeepAlive, 1}));
   KeepAlive(1);
   EXPECT_THAT(answers, IsEmpty());
   Commit();
@@ -604,7 +604,7 @@ class KeptPromisesTest : public KeeperTest {
     auto at = promised.begin();
     std::advance(at, random.Below(promised.size()));
     keeper->Handle(
-        term, Encode(Query{QueryKind::kKeepAlive, at->first}),
+        term, Encode(Query{command::QueryKind::kKeepAlive, at->first}),
         [this, id = at->first, sent = harness.world().now()](Result<std::string> answer) {
           const auto found = promised.find(id);
           const int64_t ttl = *DecodeKeepAliveAnswer(*answer);

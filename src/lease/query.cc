@@ -8,7 +8,7 @@ std::string Encode(const Query& query) {
   std::string bytes;
   WireWriter w(&bytes);
   w.U8(static_cast<uint8_t>(query.kind));
-  if (query.kind == QueryKind::kNothing) return bytes;
+  if (query.kind == command::QueryKind::kNothing) return bytes;
   w.U64(static_cast<uint64_t>(query.id));
   return bytes;
 }
@@ -16,9 +16,9 @@ std::string Encode(const Query& query) {
 std::optional<Query> DecodeQuery(std::string_view bytes) {
   WireReader r(bytes);
   Query query;
-  query.kind = static_cast<QueryKind>(r.U8());
-  if (query.kind > QueryKind::kTimeToLive) return std::nullopt;
-  if (query.kind != QueryKind::kNothing) query.id = static_cast<int64_t>(r.U64());
+  query.kind = static_cast<command::QueryKind>(r.U8());
+  if (query.kind > command::QueryKind::kTimeToLive) return std::nullopt;
+  if (query.kind != command::QueryKind::kNothing) query.id = static_cast<int64_t>(r.U64());
   if (!r.done()) return std::nullopt;
   return query;
 }

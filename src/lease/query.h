@@ -7,16 +7,12 @@
 #include <string>
 #include <string_view>
 
+#include "src/command/query_kind.h"
+
 namespace cairn::lease {
 
-enum class QueryKind : uint8_t {
-  kNothing = 0,    // answered with nothing; tells a new leader that it is confirmed
-  kKeepAlive = 1,  // restart the lease's time
-  kTimeToLive = 2,
-};
-
 struct Query {
-  QueryKind kind = QueryKind::kNothing;
+  command::QueryKind kind = command::QueryKind::kNothing;
   int64_t id = 0;
 };
 

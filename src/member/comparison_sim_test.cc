@@ -63,7 +63,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
   }
   Status Put(const std::string& key) {
     EXPECT_TRUE(Until([this] { return Leader().has_value(); }));
-    const Outcome outcome = Propose(*Leader(), etcd::CommandKind::kPut, PutOf(key, "right"));
+    const Outcome outcome = Propose(*Leader(), command::Kind::kPut, PutOf(key, "right"));
     EXPECT_TRUE(Until([&] { return outcome->has_value(); }));
     return outcome->value_or(OkStatus());
   }
@@ -98,7 +98,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
   }
   bool Corrupt() {
     const auto leader = Leader();
-    return leader && members_[*leader]->alarms().Stands(alarm::Type::kCorrupt);
+    return leader && members_[*leader]->alarms().IsRaised(alarm::Type::kCorrupt);
   }
   void Begin() {
     for (size_t i = 0; i < kMembers; ++i) Start(i);

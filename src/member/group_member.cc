@@ -176,7 +176,7 @@ void GroupMember::StartClusterDuties() {
   env::Executor& executor = scope_;
   const NodeId self = host_.options.self;
   const env::Duration election_timeout = options_.replica.election_timeout;
-  version_keeper_ = std::make_unique<etcd::VersionKeeper>(
+  version_keeper_ = std::make_unique<version::VersionKeeper>(
       executor, *replica_, versions(), cluster(), self, election_timeout,
       [this] { return !pleading_ && !host_.map.doubtful(); });
   etcd::LeaderMembersOptions members;
@@ -213,7 +213,7 @@ void GroupMember::Observe() {
     if (leader_members_) leader_members_->OnReplicaChanged();
     UpdateServes();
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
-    if (replica_observer_) replica_observer_();
+    replica_observers_.Notify();
   });
   replica_->SetConfObserver([this] { OnConfChanged(); });
   applier().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });

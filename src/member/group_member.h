@@ -14,7 +14,6 @@
 #include "src/etcd/leader/leader_members.h"
 #include "src/etcd/leader/lease_duties.h"
 #include "src/etcd/leader/state_comparison.h"
-#include "src/etcd/leader/version_keeper.h"
 #include "src/member/failure_handler.h"
 #include "src/member/group_scope.h"
 #include "src/member/group_state.h"
@@ -22,8 +21,10 @@
 #include "src/member/member_options.h"
 #include "src/member/mover.h"
 #include "src/member/snapshots.h"
+#include "src/mvcc/observer_list.h"
 #include "src/replica/replica.h"
 #include "src/transport/transport.h"
+#include "src/version/version_keeper.h"
 
 namespace cairn::member {
 
@@ -65,10 +66,8 @@ class GroupMember final {
   const lease::Keeper& keeper() const { return leases_->keeper(); }
   FailureHandler& failures() { return *failures_; }
 
-  // Like Replica::SetObserver, which this class uses itself.
-  void SetReplicaObserver(std::function<void()> observer) {
-    replica_observer_ = std::move(observer);
-  }
+  // They hear what Replica::SetObserver tells: a new leader, or a stopped replica.
+  mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
@@ -117,7 +116,7 @@ class GroupMember final {
   transport::Sender* sender_ = nullptr;  // the process's
   bool pleading_ = false;
   bool serves_ = false;
-  std::function<void()> replica_observer_;
+  mvcc::ObserverList<> replica_observers_;
   // Declared in order of creation; each uses only those above it.
   GroupScope scope_;
   const env::Env env_;
@@ -126,11 +125,11 @@ class GroupMember final {
   std::unique_ptr<FailureHandler> failures_;
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<etcd::LeaseDuties> leases_;
-  std::unique_ptr<etcd::StateComparison> comparison_;    // null while the state is damaged
-  std::unique_ptr<etcd::AutoCompactor> auto_compactor_;  // null unless the options ask for it
-  std::unique_ptr<etcd::VersionKeeper> version_keeper_;  // only in the first group
-  std::unique_ptr<etcd::LeaderMembers> leader_members_;  // only in the first group
-  std::unique_ptr<Mover> mover_;                         // only in the others
+  std::unique_ptr<etcd::StateComparison> comparison_;       // null while the state is damaged
+  std::unique_ptr<etcd::AutoCompactor> auto_compactor_;     // null unless the options ask for it
+  std::unique_ptr<version::VersionKeeper> version_keeper_;  // only in the first group
+  std::unique_ptr<etcd::LeaderMembers> leader_members_;     // only in the first group
+  std::unique_ptr<Mover> mover_;                            // only in the others
 };
 
 }  // namespace cairn::member

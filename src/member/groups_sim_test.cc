@@ -11,14 +11,13 @@ namespace cairn::member::groups_sim_test {
 using env::milliseconds;
 using env::seconds;
 using env::sim::CrashKind;
-using etcd::CommandKind;
 using placement::StoreRecord;
 
 // Refuses puts, and leaves the rest to the common part.
 class NoPuts final : public etcd::KindApplier {
-  Result<std::string> Apply(etcd::ApplyContext& context, CommandKind kind, std::string_view body,
+  Result<std::string> Apply(etcd::ApplyContext& context, command::Kind kind, std::string_view body,
                             etcd::CommandApplier& common) override {
-    if (kind == CommandKind::kPut) return Status(StatusCode::kPermissionDenied, "no puts");
+    if (kind == command::Kind::kPut) return Status(StatusCode::kPermissionDenied, "no puts");
     return common.Apply(context, kind, body);
   }
 };
@@ -100,7 +99,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     Status status;
     for (; times > 0 && status.ok(); --times) {
       status = Await(i, [&](env::Time by, const auto& done) {
-        Copy(i, name)->replica().Propose(Command(CommandKind::kPut, PutOf("k")), by, done);
+        Copy(i, name)->replica().Propose(Command(command::Kind::kPut, PutOf("k")), by, done);
       });
     }
     return status;
@@ -276,15 +275,15 @@ TEST_F(Groups, AMemberLeavesOnlyIfAllStoresKeepAMajority) {
     etcdserverpb::Member published;
     published.set_id(first_[i].id.value);
     published.set_name("m" + std::to_string(i));
-    ASSERT_TRUE(ProposeAndWait(0, CommandKind::kMemberAttributes, published).ok());
+    ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberAttributes, published).ok());
   }
   ASSERT_TRUE(Create({"a"}).ok() && Create({.name = "pair", .where = On({1, 2})}).ok());
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(first_[2].id.value);
-  const Status refused = ProposeAndWait(0, CommandKind::kMemberRemove, removal);
+  const Status refused = ProposeAndWait(0, command::Kind::kMemberRemove, removal);
   EXPECT_NE(refused.message().find("\"pair\" needs this member"), std::string::npos);
   ASSERT_TRUE(Move("pair", On({0, 1})));
-  ASSERT_TRUE(ProposeAndWait(0, CommandKind::kMemberRemove, removal).ok());
+  ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberRemove, removal).ok());
   EXPECT_TRUE(Until([&] { return Record("a").holders.size() == 2; }));
   EXPECT_TRUE(Put(0, "a").ok() && Put(0, "pair").ok());
 }

@@ -20,7 +20,6 @@ using env::Duration;
 using env::milliseconds;
 using env::seconds;
 using env::sim::CrashKind;
-using etcd::CommandKind;
 
 class GrownTest : public ::testing::Test, public TrioBase {
  protected:
@@ -58,11 +57,11 @@ class GrownTest : public ::testing::Test, public TrioBase {
     ASSERT_TRUE(opened_[i].ok()) << opened_[i];
   }
 
-  bool Done(size_t i, CommandKind kind, const google::protobuf::Message& request) {
+  bool Done(size_t i, command::Kind kind, const google::protobuf::Message& request) {
     return ProposeAndWait(i, kind, request).ok();
   }
   // Makes one change at a time, and waits for a leader first.
-  bool Change(CommandKind kind, const google::protobuf::Message& message) {
+  bool Change(command::Kind kind, const google::protobuf::Message& message) {
     for (int tries = 0; tries < 100; ++tries) {
       if (Done(0, kind, message)) return true;
       world_.RunFor(milliseconds(100));
@@ -84,11 +83,11 @@ class GrownTest : public ::testing::Test, public TrioBase {
   Outcome AskToRemove(size_t by, size_t i) {
     etcdserverpb::MemberRemoveRequest remove;
     remove.set_id(first_[i].id.value);
-    return Propose(by, CommandKind::kMemberRemove, remove);
+    return Propose(by, command::Kind::kMemberRemove, remove);
   }
   void Put(size_t i, int times, const std::string& value = "") {
     for (int n = 0; n < times; ++n) {
-      ASSERT_TRUE(Done(i, CommandKind::kPut, PutOf("k" + std::to_string(n), value)));
+      ASSERT_TRUE(Done(i, command::Kind::kPut, PutOf("k" + std::to_string(n), value)));
     }
   }
   void Join() {
@@ -97,7 +96,7 @@ class GrownTest : public ::testing::Test, public TrioBase {
       etcdserverpb::Member member;
       member.set_id(first_[i].id.value);
       member.add_peerurls(first_[i].peer_urls.front());
-      ASSERT_TRUE(Change(CommandKind::kMemberAdd, member));
+      ASSERT_TRUE(Change(command::Kind::kMemberAdd, member));
       Start(i);
       ASSERT_TRUE(
           Until([&] { return members_[0]->replica().status().conf.voters.size() == i + 1; }));
@@ -238,11 +237,11 @@ TEST_F(GrownTest, MembersThatAllHaveMovedAreFoundWhereTheCommandLineNamesThem) {
     etcdserverpb::Member named;
     named.set_id(now[i].id.value);
     named.set_name(now[i].name);
-    ASSERT_TRUE(Done(0, CommandKind::kMemberAttributes, named));
+    ASSERT_TRUE(Done(0, command::Kind::kMemberAttributes, named));
     etcdserverpb::MemberUpdateRequest old_place;
     old_place.set_id(now[i].id.value);
     old_place.add_peerurls("http://where." + now[i].name + ".was:2380");
-    ASSERT_TRUE(Done(0, CommandKind::kMemberUpdate, old_place));
+    ASSERT_TRUE(Done(0, command::Kind::kMemberUpdate, old_place));
   }
   for (size_t i = 0; i < kMembers; ++i) ASSERT_NO_FATAL_FAILURE(PutUntilFlushed(i));
   const auto begin = [&] {
@@ -418,7 +417,7 @@ TEST_F(GrownTest, ALostStoreIsMadeGoodByWhomItHasForgotten) {
   ASSERT_NO_FATAL_FAILURE(Grow());
   etcdserverpb::MemberRemoveRequest remove;
   remove.set_id(first_[0].id.value);
-  ASSERT_TRUE(Change(CommandKind::kMemberRemove, remove));
+  ASSERT_TRUE(Change(command::Kind::kMemberRemove, remove));
   const auto leads = [&](size_t i) {
     return members_[i] != nullptr && members_[i]->replica().status().role == raft::Role::kLeader;
   };
@@ -430,7 +429,7 @@ TEST_F(GrownTest, ALostStoreIsMadeGoodByWhomItHasForgotten) {
            members_[other]->store().applied() == members_[first]->store().applied();
   }));
   Kill(other);
-  EXPECT_FALSE(Done(first, CommandKind::kPut, PutOf("kept by one alone")));
+  EXPECT_FALSE(Done(first, command::Kind::kPut, PutOf("kept by one alone")));
   Kill(first);
   ASSERT_TRUE(hosts_[first]->disk().Lose("/data/store"));
   Start(first);
@@ -498,7 +497,7 @@ TEST_F(GrownTest, ANewClusterIgnoresOldMembersThatComeLater) {
   etcdserverpb::Member member;
   member.set_id(first_[2].id.value);
   member.add_peerurls(first_[2].peer_urls.front());
-  ASSERT_TRUE(Change(CommandKind::kMemberAdd, member));
+  ASSERT_TRUE(Change(command::Kind::kMemberAdd, member));
   Start(2);
   const auto both = [&] { return members_[0]->replica().status().conf.voters.size() == 2; };
   ASSERT_TRUE(Until(both));
@@ -517,7 +516,7 @@ TEST_F(GrownTest, TheLastMemberTellsTheRemovedOnesAndGoesOn) {
   for (const size_t i : {2, 1}) {
     etcdserverpb::MemberRemoveRequest remove;
     remove.set_id(first_[i].id.value);
-    ASSERT_TRUE(Change(CommandKind::kMemberRemove, remove));
+    ASSERT_TRUE(Change(command::Kind::kMemberRemove, remove));
   }
   KillAll();
   Start(0);
@@ -533,7 +532,7 @@ TEST_F(GrownTest, TheLastMemberDoesNotWaitForOthers) {
   for (const size_t i : {1, 2}) {
     etcdserverpb::MemberRemoveRequest remove;
     remove.set_id(first_[i].id.value);
-    ASSERT_TRUE(Change(CommandKind::kMemberRemove, remove));
+    ASSERT_TRUE(Change(command::Kind::kMemberRemove, remove));
   }
   ASSERT_TRUE(Until([&] { return members_[0]->replica().status().conf.voters.size() == 1; }));
   Kill(0);

@@ -135,7 +135,7 @@ class Trio : private TrioBase {
 
   // A put at `i`. True: it was acknowledged within `bound`.
   bool Put(size_t i, Duration bound) {
-    return ProposeAndWait(i, etcd::CommandKind::kPut, PutOf("one"), bound).ok();
+    return ProposeAndWait(i, command::Kind::kPut, PutOf("one"), bound).ok();
   }
   // A linearizable read of the store's revision at `i`. nullopt: it was not served in time.
   std::optional<int64_t> Read(size_t i, Duration bound) {
@@ -167,7 +167,7 @@ class Trio : private TrioBase {
     if (!loading_) return;
     if (members_[i] == nullptr) return;  // its clients stop with it
     const std::string command =
-        Command(etcd::CommandKind::kPut, PutOf("k" + std::to_string(++writes_)));
+        Command(command::Kind::kPut, PutOf("k" + std::to_string(++writes_)));
     ++open_;
     const Time began = world_.now();
     At(i, [=, this, epoch = epoch_](GroupMember& m) {

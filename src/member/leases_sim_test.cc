@@ -64,7 +64,7 @@ class LeaseWorld : private TrioBase {
     etcdserverpb::LeaseGrantRequest request;
     request.set_id(++last_id_);
     request.set_ttl(ttl);
-    const std::string command = Command(etcd::CommandKind::kLeaseGrant, request);
+    const std::string command = Command(command::Kind::kLeaseGrant, request);
     const Time sent = world_.now();
     AtMember(random_.Below(kMembers), [=, this, id = last_id_](GroupMember& member, Time deadline) {
       member.replica().Propose(command, deadline, [=, this](const Result<std::string>& reply) {
@@ -75,7 +75,7 @@ class LeaseWorld : private TrioBase {
   void PutUnder(int64_t id) {
     auto put = PutOf("of-" + std::to_string(id) + "-" + std::to_string(random_.Below(3)));
     put.set_lease(id);
-    const std::string command = Command(etcd::CommandKind::kPut, put);
+    const std::string command = Command(command::Kind::kPut, put);
     AtMember(random_.Below(kMembers), [=](GroupMember& member, Time deadline) {
       member.replica().Propose(command, deadline, [](const Result<std::string>&) {});
     });
@@ -84,7 +84,7 @@ class LeaseWorld : private TrioBase {
     const Time sent = world_.now();
     AtMember(random_.Below(kMembers), [=, this](GroupMember& member, Time deadline) {
       member.replica().AskLeader(
-          lease::Encode({lease::QueryKind::kKeepAlive, id}), deadline,
+          lease::Encode({command::QueryKind::kKeepAlive, id}), deadline,
           [=, this](Result<std::string> answer) {
             if (!answer.ok()) return;
             const int64_t ttl = *lease::DecodeKeepAliveAnswer(*answer);

@@ -50,7 +50,7 @@ class Lone : public TrioBase {
   void Kill() { TrioBase::Kill(0); }
   Status Put(const std::string& key) {
     // Entry data makes up most of the log.
-    return ProposeAndWait(0, etcd::CommandKind::kPut, PutOf(key, std::string(3000, 'v')));
+    return ProposeAndWait(0, command::Kind::kPut, PutOf(key, std::string(3000, 'v')));
   }
   GroupMember* member() { return members_[0]; }
   const Status& opened() const { return opened_[0]; }

@@ -170,7 +170,7 @@ void MapFollower::Propose(const placement::MapCommand& command, env::Time deadli
     return executor_.Post([done = std::move(done), refusal]() mutable { done(refusal); });
   }
   std::string bytes;
-  etcd::EncodeCommand(etcd::CommandKind::kStoreMap, placement::EncodeMapCommand(command), &bytes);
+  command::Encode(command::Kind::kStoreMap, placement::EncodeMapCommand(command), &bytes);
   auto applied = [this, deadline,
                   done = std::move(done)](const Result<std::string>& reply) mutable {
     if (!reply.ok()) return done(reply.status());

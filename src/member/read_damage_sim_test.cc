@@ -45,7 +45,7 @@ class ReadDamageSimTest : public ::testing::Test, public TrioBase {
     ASSERT_TRUE(opened_[i].ok()) << opened_[i];
   }
   bool Put(size_t i, const std::string& key) {
-    return ProposeAndWait(i, etcd::CommandKind::kPut, PutOf(key)).ok();
+    return ProposeAndWait(i, command::Kind::kPut, PutOf(key)).ok();
   }
   bool Equal() {
     return Until([&] {

@@ -44,8 +44,7 @@ class ScrubberTest : public ::testing::Test, public TrioBase {
   }
   void Put(size_t i, int from, int to) {
     for (int n = from; n < to; ++n) {
-      const Status outcome =
-          ProposeAndWait(i, etcd::CommandKind::kPut, PutOf("k" + std::to_string(n)));
+      const Status outcome = ProposeAndWait(i, command::Kind::kPut, PutOf("k" + std::to_string(n)));
       ASSERT_TRUE(outcome.ok()) << outcome;
     }
   }

@@ -149,19 +149,19 @@ class SnapshotTrio : private TrioBase {
     return false;
   }
   bool Put(size_t at, const std::string& key) {
-    return Done(at, etcd::CommandKind::kPut, PutOf(key, std::string(500, 'v')));
+    return Done(at, command::Kind::kPut, PutOf(key, std::string(500, 'v')));
   }
   bool Delete(size_t at, const std::string& key) {
     etcdserverpb::DeleteRangeRequest request;
     request.set_key(key);
-    return Done(at, etcd::CommandKind::kDeleteRange, request);
+    return Done(at, command::Kind::kDeleteRange, request);
   }
   bool Compact(size_t at, int64_t revision) {
     etcdserverpb::CompactionRequest request;
     request.set_revision(revision);
-    return Done(at, etcd::CommandKind::kCompact, request);
+    return Done(at, command::Kind::kCompact, request);
   }
-  bool Done(size_t at, etcd::CommandKind kind, const google::protobuf::Message& request) {
+  bool Done(size_t at, command::Kind kind, const google::protobuf::Message& request) {
     return ProposeAndWait(at, kind, request).ok();
   }
   uint64_t Hash(size_t i) {

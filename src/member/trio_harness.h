@@ -14,10 +14,10 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
+#include "src/command/command.h"
 #include "src/env/sim/network.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/etcd/state/command.h"
 #include "src/member/host.h"
 #include "src/membership/member.h"
 
@@ -104,14 +104,14 @@ class TrioBase {
   }
   bool Until(absl::FunctionRef<bool()> done) { return Until(env::seconds(60), done); }
 
-  static std::string Command(etcd::CommandKind kind, const google::protobuf::Message& request) {
+  static std::string Command(command::Kind kind, const google::protobuf::Message& request) {
     std::string command;
-    etcd::EncodeCommand(kind, request.SerializeAsString(), &command);
+    command::Encode(kind, request.SerializeAsString(), &command);
     return command;
   }
   // Proposes a command at a running member. The outcome is empty until the member answers.
   using Outcome = std::shared_ptr<const std::optional<Status>>;
-  Outcome Propose(size_t i, etcd::CommandKind kind, const google::protobuf::Message& request,
+  Outcome Propose(size_t i, command::Kind kind, const google::protobuf::Message& request,
                   env::Duration patience = env::seconds(5)) {
     const auto outcome = std::make_shared<std::optional<Status>>();
     hosts_[i]->process()->Post([=, this, command = Command(kind, request)] {
@@ -119,14 +119,14 @@ class TrioBase {
       replica::Replica& replica = members_[i]->replica();
       const env::Time deadline = hosts_[i]->process()->Now() + patience;
       const auto done = [outcome](const Result<std::string>& r) { *outcome = r.status(); };
-      if (kind == etcd::CommandKind::kMemberAdd || kind == etcd::CommandKind::kMemberRemove) {
+      if (kind == command::Kind::kMemberAdd || kind == command::Kind::kMemberRemove) {
         return replica.ProposeConfChange(command, deadline, done);
       }
       replica.Propose(command, deadline, done);
     });
     return outcome;
   }
-  Status ProposeAndWait(size_t i, etcd::CommandKind kind, const google::protobuf::Message& request,
+  Status ProposeAndWait(size_t i, command::Kind kind, const google::protobuf::Message& request,
                         env::Duration patience = env::seconds(5)) {
     const Outcome outcome = Propose(i, kind, request, patience);
     Until(patience + env::seconds(1), [&] { return outcome->has_value(); });

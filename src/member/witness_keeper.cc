@@ -4,7 +4,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/log.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/etcd/state/member_commands.h"
 #include "src/member/group_member.h"
 #include "src/witness/last_word.h"
@@ -41,8 +41,8 @@ void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
     return first.replica().ProposeConfChange(command, Deadline(), done);
   }
   if (first.versions().Of(member.id) != greeting.speaks) {
-    etcd::EncodeCommand(etcd::CommandKind::kMemberVersion,
-                        version::EncodePublished({member.id, greeting.speaks}), &command);
+    command::Encode(command::Kind::kMemberVersion,
+                    version::EncodePublished({member.id, greeting.speaks}), &command);
   } else if (member.is_witness && member.name != greeting.name) {
     command = etcd::PublishCommand(member.id, greeting.name, {});
   } else {

@@ -130,9 +130,9 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
   if (plan.moves) beginning.Do(etcd::UpdateCommand(self, plan.peer_urls));
   if (plan.stores.catalog.map.version() > 0) {
     std::string command;
-    etcd::EncodeCommand(etcd::CommandKind::kStoreMap,
-                        placement::EncodeMapCommand(placement::Replace{plan.stores.catalog.map}),
-                        &command);
+    command::Encode(command::Kind::kStoreMap,
+                    placement::EncodeMapCommand(placement::Replace{plan.stores.catalog.map}),
+                    &command);
     beginning.Do(command);
   }
   return beginning.Take();

@@ -38,7 +38,7 @@ class LoneMemberTest : public ::testing::Test, public FolderMembers {
   static std::string Marker(int n) { return "marker " + std::to_string(n) + ";"; }
   bool Put(size_t i, int n) {
     const auto put = PutOf("k" + std::to_string(n), Marker(n));
-    return ProposeAndWait(i, etcd::CommandKind::kPut, put).ok();
+    return ProposeAndWait(i, command::Kind::kPut, put).ok();
   }
   // Whether all running members have applied what the leader has.
   bool Level(size_t leader) {
@@ -351,7 +351,7 @@ TEST_F(SurvivorTest, WhoWasRemovedBeforeIsNotListedAgain) {
   etcdserverpb::MemberRemoveRequest remove;
   remove.set_id(first_[removed].id.value);
   ASSERT_TRUE(Put(leader, 1));
-  const Status outcome = ProposeAndWait(leader, etcd::CommandKind::kMemberRemove, remove);
+  const Status outcome = ProposeAndWait(leader, command::Kind::kMemberRemove, remove);
   ASSERT_TRUE(outcome.ok()) << outcome;
   for (size_t i = 0; i < size_; ++i) Kill(i);
   ASSERT_TRUE(Plan(leader).ok());
@@ -441,7 +441,7 @@ TEST_F(LoneMemberTest, ALearnerThatSurvivesIsAMemberThatTakesWrites) {
   learner.set_id(first_[1].id.value);
   learner.add_peerurls(first_[1].peer_urls.front());
   learner.set_islearner(true);
-  const Status added = ProposeAndWait(0, etcd::CommandKind::kMemberAdd, learner);
+  const Status added = ProposeAndWait(0, command::Kind::kMemberAdd, learner);
   ASSERT_TRUE(added.ok()) << added;
   Begin(1);
   for (int n = 0; n < 100; ++n) ASSERT_TRUE(Put(0, n));

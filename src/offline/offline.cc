@@ -5,8 +5,8 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/command/command.h"
 #include "src/config/memory.h"
-#include "src/etcd/state/command.h"
 #include "src/member/group_folders.h"
 #include "src/member/log_folder.h"
 #include "src/member/lost_log.h"
@@ -135,9 +135,9 @@ bool SaysOnlyWhoRuns(const raft::Entry& entry) {
   if (!replica::ReadTag(entry.data.view())) return false;
   const std::string_view command = replica::CommandOf(entry.data.view());
   if (command.empty()) return false;
-  const auto kind = static_cast<etcd::CommandKind>(command.front());
-  return kind == etcd::CommandKind::kMemberAttributes ||
-         kind == etcd::CommandKind::kMemberVersion || kind == etcd::CommandKind::kClusterVersion;
+  const auto kind = static_cast<command::Kind>(command.front());
+  return kind == command::Kind::kMemberAttributes || kind == command::Kind::kMemberVersion ||
+         kind == command::Kind::kClusterVersion;
 }
 
 }  // namespace

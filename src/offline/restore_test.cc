@@ -177,7 +177,7 @@ class RestoreTest : public ::testing::Test, public FolderMembers {
   Status PutKey(size_t leader, const std::string& key, int64_t lease = 0) {
     etcdserverpb::PutRequest put = PutOf(key, "new");
     put.set_lease(lease);
-    return ProposeAndWait(leader, etcd::CommandKind::kPut, put);
+    return ProposeAndWait(leader, command::Kind::kPut, put);
   }
   const mvcc::Store& StoreOf(size_t i) { return members_[i]->store(); }
 
@@ -254,7 +254,7 @@ TEST_F(LoneRestoreTest, UsersRolesAndAlarmsAreBack) {
   EXPECT_EQ(directory.FindUser("ann")->roles, (std::vector<std::string>{"app", "reader"}));
   EXPECT_TRUE(directory.MayWrite({"ann"}, {"/a/1", ""}).ok());
   EXPECT_FALSE(directory.MayWrite({"ann"}, {"/b", ""}).ok());
-  EXPECT_TRUE(alarm::Alarms(StoreOf(0)).Stands({alarm::Type::kNoSpace, NodeId(5)}));
+  EXPECT_TRUE(alarm::Alarms(StoreOf(0)).IsRaised({alarm::Type::kNoSpace, NodeId(5)}));
   EXPECT_GE(version::Versions(StoreOf(0), {version::kFirst, version::kGuardedCommands}).agreed(),
             version::kGuardedCommands);
 }

@@ -3,20 +3,10 @@ cairn_library(first_start
   SOURCES first_start.cc joining.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
-# The etcd APIs of a member's stores.
-cairn_library(etcd_front_end
-  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc
-  DEPS cairn_member cairn_etcd_api cairn_etcd_json cairn_relay)
-
-# ZooKeeper's protocol on a member.
-cairn_library(zookeeper_front_end
-  SOURCES zookeeper_front_end.cc zookeeper_members.cc zookeeper_space.cc
-  DEPS cairn_member cairn_zookeeper_api cairn_etcd_api)
-
 # What `cairn status`, `cairn store` and the status page ask.
 cairn_library(status_front_end
   SOURCES status_access.cc status_front_end.cc status_source.cc stores_service.cc
-  DEPS cairn_etcd_front_end cairn_monitor cairn_offline)
+  DEPS cairn_etcd_wiring cairn_monitor cairn_offline)
 
 # The log of the process.
 cairn_library(server_log
@@ -25,9 +15,9 @@ cairn_library(server_log
 
 # The process: a member with its front ends.
 cairn_library(server
-  SOURCES server.cc zookeeper_ports.cc
+  SOURCES server.cc
   DEPS cairn_first_start cairn_status_front_end cairn_offline cairn_config cairn_http cairn_member_rocksdb
-    cairn_server_log cairn_zookeeper_admin cairn_zookeeper_front_end)
+    cairn_server_log cairn_zookeeper_ports)
 
 cairn_test(server_test
   SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc log_sink_test.cc trouble_log_sim_test.cc

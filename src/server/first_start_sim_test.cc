@@ -94,7 +94,7 @@ class Beginners : private member::TrioBase {
   member::GroupMember* member(size_t i) { return members_[i]; }
 
   bool Put(size_t i) {
-    const Outcome outcome = Propose(i, etcd::CommandKind::kPut, PutOf("one"), seconds(3));
+    const Outcome outcome = Propose(i, command::Kind::kPut, PutOf("one"), seconds(3));
     return Until(seconds(4), [&] { return outcome->has_value(); }) && (*outcome)->ok();
   }
 

@@ -11,15 +11,15 @@
 #include "src/config/memory.h"
 #include "src/etcd/api/version.h"
 #include "src/etcd/state/member_commands.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
 #include "src/member/group_folders.h"
 #include "src/member/host.h"
 #include "src/monitor/page_files.h"
-#include "src/server/etcd_front_end.h"
 #include "src/server/status_front_end.h"
 #include "src/server/stores_service.h"
 #include "src/server/trouble_log.h"
-#include "src/server/zookeeper_ports.h"
+#include "src/zookeeper/wiring/ports.h"
 
 namespace cairn::server {
 namespace {
@@ -106,7 +106,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
         std::min(options.comparison.ask_every, config.corrupt_check_time);
   }
   options.speaks = config.speaks;
-  AddZooKeeperKind(options);
+  zookeeper::AddStoreKind(options);
   return options;
 }
 
@@ -120,7 +120,7 @@ http::Options ToHttpOptions(const config::Config& config, size_t max_connections
   options.max_concurrent_streams = config.max_concurrent_streams;
   options.cors_origins = config.cors_origins;
   options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-  options.site_field = kStoreField;
+  options.site_field = etcd::kStoreField;
   options.site_domain = config.store_domain;
   options.keepalive_min_time = config.grpc_keepalive_min_time;
   options.keepalive_interval = config.grpc_keepalive_interval;
@@ -177,10 +177,10 @@ class ServerImpl final : public Server {
   env::Task ready_;
   std::unique_ptr<config::DataDir> dir_;
   std::unique_ptr<member::Host> host_;
-  std::unique_ptr<ZooKeeperPorts> zookeeper_;  // null without --listen-zookeeper-urls
+  std::unique_ptr<zookeeper::Ports> zookeeper_;  // null without --listen-zookeeper-urls
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
-  std::unique_ptr<EtcdFrontEnd> api_;
+  std::unique_ptr<etcd::EtcdFrontEnd> api_;
   std::unique_ptr<StatusFrontEnd> status_;
   std::unique_ptr<StoresService> stores_;
   member::FilesKind files_;
@@ -200,7 +200,8 @@ Status ServerImpl::Start() {
       ToHttpOptions(config_, config::ShareDescriptors(config_.open_files).clients);
   options.allowed_hosts = config_.allowed_hosts;  // etcd too checks them on these addresses alone
   if (!config_.zookeeper.listen_urls.empty()) {
-    auto ports = ZooKeeperPorts::Open(client_env_, *host_, dir_->identity().self, config_, options);
+    auto ports =
+        zookeeper::Ports::Open(client_env_, *host_, dir_->identity().self, config_, options);
     if (!ports.ok()) return ports.status();
     zookeeper_ = *std::move(ports);
   }
@@ -215,7 +216,7 @@ Status ServerImpl::Start() {
                                {"cluster-id", dir_->identity().cluster},
                                {"applied-index", host_->group().store().applied().index}});
   // Also after a snapshot or a repair, so that the log says when the member serves again.
-  api_->ExtendFirst([this](StoreApi&) {
+  api_->ExtendFirst([this](etcd::StoreApi&) {
     if (stopping_) return;
     LogTroubles();
     // Scheduled in its own turn: this one began before the files were read, so a deadline counted
@@ -266,14 +267,14 @@ Status ServerImpl::RegisterServices() {
     return member == dir_->identity().self ? config::ClientUrlsOf(config_, store.name)
                                            : status_->ClientUrls(member, store.group);
   };
-  auto api =
-      EtcdFrontEnd::Make(env_, *host_, *http_,
-                         {.self = dir_->identity().self,
-                          .speaks = config_.speaks,
-                          .login = config_.login,
-                          .api = {.limits = limits_, .front_page = monitor::PageFile("index.html")},
-                          .json_gateway = config_.json_gateway,
-                          .client_urls = client_urls});
+  auto api = etcd::EtcdFrontEnd::Make(
+      env_, *host_, *http_,
+      {.self = dir_->identity().self,
+       .speaks = config_.speaks,
+       .login = config_.login,
+       .api = {.limits = limits_, .front_page = monitor::PageFile("index.html")},
+       .json_gateway = config_.json_gateway,
+       .client_urls = client_urls});
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
   status_ =
@@ -312,7 +313,7 @@ void ServerImpl::LogTroubles() {
   if (config_.initial_cluster_given) options.listed = config_.initial_cluster;
   if (limits_.quota_backend_bytes > 0) {
     options.quota_used = [this] {
-      return static_cast<double>(etcd::DataBytes(host_->group().store().stats())) /
+      return static_cast<double>(frontend::DataBytes(host_->group().store().stats())) /
              static_cast<double>(limits_.quota_backend_bytes);
     };
   }

@@ -71,8 +71,8 @@ StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
 
 class FrontEnd final : public StatusFrontEnd {
  public:
-  FrontEnd(env::Executor& executor, member::Host& host, EtcdFrontEnd& etcd, http::Server& http,
-           const std::string& name, const config::Config& config)
+  FrontEnd(env::Executor& executor, member::Host& host, etcd::EtcdFrontEnd& etcd,
+           http::Server& http, const std::string& name, const config::Config& config)
       : executor_(executor),
         host_(host),
         etcd_(etcd),
@@ -87,15 +87,15 @@ class FrontEnd final : public StatusFrontEnd {
       if (kind == transport::kVitalsNotice) monitor_.OnVitals(from, payload, executor_.Now());
     });
     // A leader may come and go between two ticks.
-    etcd.SetReplicaObserver([this] { look_.Request(); });
-    etcd.ExtendFirst([this](StoreApi& api) { Serve(api); });
+    etcd.replica_observers().Add(this, [this] { look_.Request(); });
+    etcd.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
     look_.Request();
     TickLater();
   }
   ~FrontEnd() override {
     executor_.Cancel(timer_);
     host_.SetNoticeObserver(nullptr);
-    etcd_.SetReplicaObserver(nullptr);
+    etcd_.replica_observers().Remove(this);
   }
 
   cairnpb::Report Look() override { return monitor_.Look(); }
@@ -143,7 +143,7 @@ class FrontEnd final : public StatusFrontEnd {
                 : "this member has stopped: " + etcd::ToEtcdError(stopped).message()};
   }
 
-  void Serve(StoreApi& api) {
+  void Serve(etcd::StoreApi& api) {
     access_.emplace(executor_, api.group().directory(), api.login(), api.services().callers(),
                     [this] { return KnowsUsers(); });
     http::Routes& http = api.site();
@@ -215,7 +215,7 @@ class FrontEnd final : public StatusFrontEnd {
 
   env::Executor& executor_;
   member::Host& host_;
-  EtcdFrontEnd& etcd_;
+  etcd::EtcdFrontEnd& etcd_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
   env::TurnTask look_;
@@ -225,7 +225,7 @@ class FrontEnd final : public StatusFrontEnd {
 }  // namespace
 
 std::unique_ptr<StatusFrontEnd> StatusFrontEnd::Make(env::Executor& executor, member::Host& host,
-                                                     EtcdFrontEnd& etcd, http::Server& http,
+                                                     etcd::EtcdFrontEnd& etcd, http::Server& http,
                                                      const std::string& name,
                                                      const config::Config& config) {
   return std::make_unique<FrontEnd>(executor, host, etcd, http, name, config);

@@ -8,9 +8,9 @@
 
 #include "src/config/config.h"
 #include "src/env/executor.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
-#include "src/server/etcd_front_end.h"
 
 namespace cairnpb {
 class Report;
@@ -23,7 +23,7 @@ class StatusFrontEnd {
   // Registers its routes with the default store. The references must outlive the result. `name` is
   // the member's.
   static std::unique_ptr<StatusFrontEnd> Make(env::Executor& executor, member::Host& host,
-                                              EtcdFrontEnd& etcd, http::Server& http,
+                                              etcd::EtcdFrontEnd& etcd, http::Server& http,
                                               const std::string& name,
                                               const config::Config& config);
   virtual ~StatusFrontEnd() = default;

@@ -4,8 +4,8 @@
 #include <array>
 #include <string_view>
 
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/version.h"
+#include "src/frontend/quota.h"
 #include "src/monitor/words.h"
 #include "src/server/data_copies.h"
 
@@ -59,7 +59,7 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
     follower->set_id(peer.id.value);
     follower->set_match_index(peer.match.value);
   }
-  vitals.set_data_bytes(etcd::DataBytes(store));
+  vitals.set_data_bytes(frontend::DataBytes(store));
   vitals.set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(kFirstGroup), 0));
   vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
   vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
@@ -81,7 +81,7 @@ void DescribeCopy(const StatusSource& source, member::GroupMember& group,
   copy->set_applied_index(group.store().applied().index.value);
   copy->set_revision(store.revision);
   copy->set_keys(store.keys);
-  copy->set_data_bytes(etcd::DataBytes(store));
+  copy->set_data_bytes(frontend::DataBytes(store));
   for (const alarm::Alarm& alarm : group.alarms().Get(alarm::Type::kNone)) {
     const std::string name = alarm::Name(alarm.type);
     if (std::ranges::count(copy->alarms(), name) == 0) copy->add_alarms(name);

@@ -5,10 +5,10 @@
 
 #include "src/config/config.h"
 #include "src/env/executor.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
 #include "src/monitor/observation.h"
-#include "src/server/etcd_front_end.h"
 
 namespace cairn::server {
 
@@ -16,7 +16,7 @@ struct StatusSource {
   const env::Executor& executor;
   member::Host& host;
   const http::Server& http;
-  const EtcdFrontEnd& etcd;
+  const etcd::EtcdFrontEnd& etcd;
   const config::Config& config;
   std::string name;
   env::Time began;

@@ -24,14 +24,14 @@ constexpr env::Duration kListPatience = env::seconds(2);
 
 class Service final : public StoresService {
  public:
-  Service(env::Env env, member::Host& host, EtcdFrontEnd& etcd, StatusFrontEnd& status,
+  Service(env::Env env, member::Host& host, etcd::EtcdFrontEnd& etcd, StatusFrontEnd& status,
           const Options& options)
       : executor_(env.executor),
         host_(host),
         status_(status),
         options_(options),
         seeder_(env, options.groups_folder, options.files) {
-    etcd.ExtendFirst([this](StoreApi& api) {
+    etcd.ExtendFirst([this](etcd::StoreApi& api) {
       Handle(api, "List", &Service::List, /*reads=*/true);
       Handle(api, "Create", &Service::Create);
       Handle(api, "Remove", &Service::Remove);
@@ -43,7 +43,7 @@ class Service final : public StoresService {
 
  private:
   template <class Request>
-  void Handle(StoreApi& api, const std::string& method,
+  void Handle(etcd::StoreApi& api, const std::string& method,
               void (Service::*handler)(const Request&, env::Time, UnaryCall), bool reads = false) {
     api.services().HandleForRoot(
         "/cairnpb.Stores/" + method, reads,
@@ -66,7 +66,7 @@ class Service final : public StoresService {
       if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
     }
     if (!name.empty() && list.stores().empty())
-      return call.Fail(fresh.ok() ? NoSuchStore(name) : fresh);
+      return call.Fail(fresh.ok() ? etcd::NoSuchStore(name) : fresh);
     std::sort(list.mutable_stores()->pointer_begin(), list.mutable_stores()->pointer_end(),
               [](const auto* a, const auto* b) { return a->name() < b->name(); });
     call.Reply(list.SerializeAsString());
@@ -193,7 +193,7 @@ class Service final : public StoresService {
 }  // namespace
 
 std::unique_ptr<StoresService> StoresService::Make(env::Env env, member::Host& host,
-                                                   EtcdFrontEnd& etcd, StatusFrontEnd& status,
+                                                   etcd::EtcdFrontEnd& etcd, StatusFrontEnd& status,
                                                    const Options& options) {
   return std::make_unique<Service>(env, host, etcd, status, options);
 }

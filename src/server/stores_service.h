@@ -5,8 +5,8 @@
 #include <string>
 
 #include "src/env/env.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 #include "src/member/host.h"
-#include "src/server/etcd_front_end.h"
 #include "src/server/status_front_end.h"
 
 namespace cairn::server {
@@ -21,8 +21,9 @@ class StoresService {
   };
   // Registers its methods with the default store. The references must outlive the result, and the loop
   // must not run in between.
-  static std::unique_ptr<StoresService> Make(env::Env env, member::Host& host, EtcdFrontEnd& etcd,
-                                             StatusFrontEnd& status, const Options& options);
+  static std::unique_ptr<StoresService> Make(env::Env env, member::Host& host,
+                                             etcd::EtcdFrontEnd& etcd, StatusFrontEnd& status,
+                                             const Options& options);
   virtual ~StoresService() = default;
 };
 

@@ -143,18 +143,18 @@ void TroubleLog::LookAtSelf() {
 void TroubleLog::LookAtAlarms() {
   const alarm::Alarms& alarms = host_.group().alarms();
   for (const alarm::Type type : {alarm::Type::kNoSpace, alarm::Type::kCorrupt}) {
-    if (!alarms.Stands(type)) continue;
+    if (!alarms.IsRaised(type)) continue;
     for (const alarm::Alarm& alarm : alarms.Get(type)) alarms_.try_emplace(alarm, Begin({}));
   }
   for (auto& [alarm, trouble] : alarms_) {
-    if (!alarms.Stands(alarm)) {
+    if (!alarms.IsRaised(alarm)) {
       log::Warn("the alarm " + alarm::Name(alarm.type) + " is off again",
                 {{"raised-for", alarm.member}, {"after-seconds", SecondsOf(trouble)}});
     } else if (TakeWarning(trouble)) {
       WarnOfAlarm(alarm, trouble.since);
     }
   }
-  std::erase_if(alarms_, [&](const auto& known) { return !alarms.Stands(known.first); });
+  std::erase_if(alarms_, [&](const auto& known) { return !alarms.IsRaised(known.first); });
 }
 
 // A link that comes and goes is one trouble, so the end is told only after a while.

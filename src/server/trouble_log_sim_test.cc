@@ -60,7 +60,7 @@ class TroubleLogTest : public ::testing::Test, public member::TrioBase {
     request.set_action(action);
     request.set_memberid(first_[2].id.value);
     request.set_alarm(etcdserverpb::NOSPACE);
-    ASSERT_TRUE(ProposeAndWait(2, etcd::CommandKind::kAlarm, request).ok());
+    ASSERT_TRUE(ProposeAndWait(2, command::Kind::kAlarm, request).ok());
   }
 
   std::string Named(size_t i) const {

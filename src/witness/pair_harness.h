@@ -184,7 +184,7 @@ class Pair : public member::TrioBase {
     const uint64_t key = ++last_key_;
     const env::Time deadline = process.Now() + env::seconds(3);
     copy.replica().Propose(
-        Command(etcd::CommandKind::kPut, PutOf(std::to_string(key))), deadline,
+        Command(command::Kind::kPut, PutOf(std::to_string(key))), deadline,
         [this, group = copy.id(), key, known, &process](const Result<std::string>& answer) {
           if (!answer.ok() || !process.alive() || !histories_.contains(group)) return;
           etcdserverpb::PutResponse response;

@@ -47,7 +47,7 @@ TEST_F(WitnessSimTest, TheOtherMachineCommitsSoonAfterTheLeaderIsKilled) {
     const size_t leader = *Leader();
     Kill(leader);
     const auto patience = env::milliseconds(400);
-    EXPECT_TRUE(ProposeAndWait(1 - leader, etcd::CommandKind::kPut, PutOf("k"), patience).ok());
+    EXPECT_TRUE(ProposeAndWait(1 - leader, command::Kind::kPut, PutOf("k"), patience).ok());
     EXPECT_EQ(Copy(1 - leader, kFirstGroup)->replica().stats().data_copies, 1u);
     Heal();
     ASSERT_TRUE(BecomesWhole());
@@ -116,7 +116,7 @@ TEST_F(WitnessSimTest, ARemovedWitnessStopsAndLeavesAllStores) {
   ASSERT_TRUE(BecomesWhole());
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(first_[kWitness].id.value);
-  ASSERT_TRUE(ProposeAndWait(0, etcd::CommandKind::kMemberRemove, removal).ok());
+  ASSERT_TRUE(ProposeAndWait(0, command::Kind::kMemberRemove, removal).ok());
   EXPECT_TRUE(Until([&] { return witness_removed(); }));
   EXPECT_TRUE(Until([&] { return Copy(0, group)->replica().status().conf.witnesses.empty(); }));
   EXPECT_TRUE(Writes(seconds(5)));

@@ -39,19 +39,19 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
   methods.HandleUnary("/etcdserverpb.Auth/RoleGet", this, &AuthService::RoleGet);
   methods.HandleUnary("/etcdserverpb.Auth/RoleList", this, &AuthService::RoleList);
   methods.HandleUnary("/etcdserverpb.Auth/UserDelete", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kUserDelete>);
+                      &AuthService::ChangeAsAsked<command::Kind::kUserDelete>);
   methods.HandleUnary("/etcdserverpb.Auth/UserGrantRole", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kUserGrantRole>);
+                      &AuthService::ChangeAsAsked<command::Kind::kUserGrantRole>);
   methods.HandleUnary("/etcdserverpb.Auth/UserRevokeRole", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kUserRevokeRole>);
+                      &AuthService::ChangeAsAsked<command::Kind::kUserRevokeRole>);
   methods.HandleUnary("/etcdserverpb.Auth/RoleAdd", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kRoleAdd>);
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleAdd>);
   methods.HandleUnary("/etcdserverpb.Auth/RoleDelete", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kRoleDelete>);
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleDelete>);
   methods.HandleUnary("/etcdserverpb.Auth/RoleGrantPermission", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kRoleGrantPermission>);
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleGrantPermission>);
   methods.HandleUnary("/etcdserverpb.Auth/RoleRevokePermission", this,
-                      &AuthService::ChangeAsAsked<CommandKind::kRoleRevokePermission>);
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleRevokePermission>);
 }
 
 // ---- Authentication
@@ -66,7 +66,7 @@ void AuthService::Authenticate(const http::CallInfo& info, std::string_view mess
         .caller = std::make_shared<const auth::Caller>(auth::Caller{std::string(auth::kRoot)})};
     std::string command;
     ProposeCommand(
-        replica_, CommandKind::kAuthEnable, as_root, deadline, DrawSecret() + kOnlyIfEnabled,
+        replica_, command::Kind::kAuthEnable, as_root, deadline, DrawSecret() + kOnlyIfEnabled,
         &command,
         [this, request = std::string(bytes), held](const Result<std::string>& set) mutable {
           if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
@@ -110,11 +110,11 @@ void AuthService::AuthStatus(const http::CallInfo& info, std::string_view messag
 }
 
 void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
-  ChangeAsAsked<CommandKind::kAuthEnable>(info, DrawSecret(), std::move(call));
+  ChangeAsAsked<command::Kind::kAuthEnable>(info, DrawSecret(), std::move(call));
 }
 
 void AuthService::AuthDisable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
-  ChangeAsAsked<CommandKind::kAuthDisable>(info, {}, std::move(call));
+  ChangeAsAsked<command::Kind::kAuthDisable>(info, {}, std::move(call));
 }
 
 // ---- Changes of users and roles
@@ -130,7 +130,7 @@ void AuthService::ProposeChange(Change change, http::UnaryCall call) {
                    });
 }
 
-template <CommandKind kind>
+template <command::Kind kind>
 void AuthService::ChangeAsAsked(const http::CallInfo& info, std::string_view message,
                                 http::UnaryCall call) {
   Result<Conditions> conditions = callers_.ConditionsOf(info);
@@ -139,7 +139,7 @@ void AuthService::ChangeAsAsked(const http::CallInfo& info, std::string_view mes
                 std::move(call));
 }
 
-template <CommandKind kind, class Request>
+template <command::Kind kind, class Request>
 void AuthService::ChangeHashed(const http::CallInfo& info, std::string_view message,
                                http::UnaryCall call) {
   Result<Conditions> conditions = callers_.ConditionsOf(info);
@@ -172,17 +172,18 @@ void AuthService::UserAdd(const http::CallInfo& info, std::string_view message,
   if (request.options().no_password()) {
     request.clear_password();
     request.clear_hashedpassword();
-    return ChangeAsAsked<CommandKind::kUserAdd>(info, request.SerializeAsString(), std::move(call));
+    return ChangeAsAsked<command::Kind::kUserAdd>(info, request.SerializeAsString(),
+                                                  std::move(call));
   }
-  ChangeHashed<CommandKind::kUserAdd, etcdserverpb::AuthUserAddRequest>(info, message,
-                                                                        std::move(call));
+  ChangeHashed<command::Kind::kUserAdd, etcdserverpb::AuthUserAddRequest>(info, message,
+                                                                          std::move(call));
 }
 
 void AuthService::UserChangePassword(const http::CallInfo& info, std::string_view message,
                                      http::UnaryCall call) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
-  ChangeHashed<CommandKind::kUserChangePassword, etcdserverpb::AuthUserChangePasswordRequest>(
+  ChangeHashed<command::Kind::kUserChangePassword, etcdserverpb::AuthUserChangePasswordRequest>(
       info, message, std::move(call));
 }
 

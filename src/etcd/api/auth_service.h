@@ -9,12 +9,12 @@
 
 #include "src/auth/directory.h"
 #include "src/auth/login/login.h"
+#include "src/command/command.h"
 #include "src/env/executor.h"
 #include "src/etcd/api/agreement.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/methods.h"
 #include "src/etcd/api/this_member.h"
-#include "src/etcd/state/command.h"
 #include "src/http/server.h"
 #include "src/mvcc/store.h"
 #include "src/replica/replica.h"
@@ -49,7 +49,7 @@ class AuthService {
   std::string DrawSecret();
 
   struct Change {
-    CommandKind kind;
+    command::Kind kind;
     Conditions conditions;
     env::Time deadline;
     std::string message;
@@ -57,10 +57,10 @@ class AuthService {
   // Proposes a change once all members know such changes.
   void ProposeChange(Change change, http::UnaryCall call);
   // For methods whose message is the command.
-  template <CommandKind kind>
+  template <command::Kind kind>
   void ChangeAsAsked(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   // Proposes the request with the hash of its password, if the caller has the role root.
-  template <CommandKind kind, class Request>
+  template <command::Kind kind, class Request>
   void ChangeHashed(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   // Runs `work` with the caller and the request, once this member has caught up.
   template <class Request, class Work>

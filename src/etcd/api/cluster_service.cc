@@ -62,11 +62,11 @@ void ClusterService::MemberAdd(const http::CallInfo& info, std::string_view mess
   member.set_id(membership::MemberId(*urls, "", now).value);
   for (const std::string& url : *urls) member.add_peerurls(url);
   member.set_islearner(request.islearner());
-  Change(info, CommandKind::kMemberAdd, member.SerializeAsString(), std::move(call));
+  Change(info, command::Kind::kMemberAdd, member.SerializeAsString(), std::move(call));
 }
 
-void ClusterService::Change(const http::CallInfo& info, CommandKind kind, std::string_view message,
-                            http::UnaryCall call) {
+void ClusterService::Change(const http::CallInfo& info, command::Kind kind,
+                            std::string_view message, http::UnaryCall call) {
   if (copies_) {
     return call.Fail({StatusCode::kPermissionDenied,
                       "cairn: members can only be changed through the default store; `cairn store "
@@ -84,7 +84,7 @@ void ClusterService::Change(const http::CallInfo& info, CommandKind kind, std::s
                           if (Status s = callers_.MayAdminister(caller); !s.ok())
                             return held.Fail(s);
                           // New addresses do not change the Raft configuration.
-                          if (kind == CommandKind::kMemberUpdate) {
+                          if (kind == command::Kind::kMemberUpdate) {
                             return Propose(replica_, kind, {.caller = caller}, deadline, bytes,
                                            held);
                           }
@@ -96,7 +96,7 @@ void ClusterService::MemberRemove(const http::CallInfo& info, std::string_view m
                                   http::UnaryCall call) {
   etcdserverpb::MemberRemoveRequest request;
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
-  Change(info, CommandKind::kMemberRemove, message, std::move(call));
+  Change(info, command::Kind::kMemberRemove, message, std::move(call));
 }
 
 void ClusterService::MemberUpdate(const http::CallInfo& info, std::string_view message,
@@ -105,14 +105,14 @@ void ClusterService::MemberUpdate(const http::CallInfo& info, std::string_view m
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
   const auto urls = ReadUrls(request.peerurls());
   if (!urls.ok()) return call.Fail(urls.status());
-  Change(info, CommandKind::kMemberUpdate, message, std::move(call));
+  Change(info, command::Kind::kMemberUpdate, message, std::move(call));
 }
 
 void ClusterService::MemberPromote(const http::CallInfo& info, std::string_view message,
                                    http::UnaryCall call) {
   etcdserverpb::MemberPromoteRequest request;
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
-  Change(info, CommandKind::kMemberPromote, message, std::move(call));
+  Change(info, command::Kind::kMemberPromote, message, std::move(call));
 }
 
 void ClusterService::MemberList(const http::CallInfo& info, std::string_view message,

@@ -6,11 +6,11 @@
 #include <string_view>
 #include <vector>
 
+#include "src/command/command.h"
 #include "src/env/executor.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/methods.h"
 #include "src/etcd/api/this_member.h"
-#include "src/etcd/state/command.h"
 #include "src/http/server.h"
 #include "src/membership/cluster.h"
 #include "src/replica/replica.h"
@@ -36,7 +36,7 @@ class ClusterService {
   void MemberPromote(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   // Proposes a change of the configuration, if the caller has the role root. Such a change can no
   // longer be refused when it is applied, so this asks first.
-  void Change(const http::CallInfo& info, CommandKind kind, std::string_view message,
+  void Change(const http::CallInfo& info, command::Kind kind, std::string_view message,
               http::UnaryCall call);
   void MemberList(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AnswerMemberList(const CallerPtr& caller, http::UnaryCall& call);

@@ -60,7 +60,7 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
  public:
   CountJob(mvcc::Store& store, const ReadFailures& failures, int64_t max_deleted,
            int64_t max_compared, std::shared_ptr<frontend::SliceQueue> slices,
-           DeleteLimit::Work work, CommandKind kind, std::unique_ptr<HeldRequest> request,
+           DeleteLimit::Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
            http::UnaryCall call, DeleteLimit::GoOn go_on)
       : frontend::SlicedWork(std::move(slices)),
         store_(store),
@@ -72,7 +72,7 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
         go_on_(std::move(go_on)) {
     constexpr std::string_view kParsed = "the same bytes were parsed before";
     const std::string_view bytes = request_->bytes();
-    if (kind == CommandKind::kDeleteRange) {
+    if (kind == command::Kind::kDeleteRange) {
       DeleteRangeRequest erase;
       CHECK(Parse(bytes, &erase), kParsed);
       ranges_.push_back({erase.key, erase.range_end});
@@ -184,7 +184,7 @@ DeleteLimit::Work DeleteLimit::ToCount(const TxnRequest& request) {
   return work;
 }
 
-void DeleteLimit::Count(Work work, CommandKind kind, std::unique_ptr<HeldRequest> request,
+void DeleteLimit::Count(Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
                         http::UnaryCall& call, GoOn go_on) {
   auto job = std::make_unique<CountJob>(store_, failures_, max_deleted_, max_compared_, slices_,
                                         work, kind, std::move(request), call, std::move(go_on));

@@ -15,11 +15,11 @@
 #include <memory>
 #include <string_view>
 
+#include "src/command/command.h"
 #include "src/env/env.h"
 #include "src/etcd/api/limits.h"
 #include "src/etcd/api/range_job.h"
 #include "src/etcd/api/read_failures.h"
-#include "src/etcd/state/command.h"
 #include "src/etcd/state/requests.h"
 #include "src/frontend/sliced_work.h"
 #include "src/http/server.h"
@@ -53,7 +53,7 @@ class DeleteLimit {
   Work ToCount(const TxnRequest& request);
   // Counts the keys of `request`, a command of `kind`, then runs `go_on` with its bytes. If there
   // are too many, it fails the call instead. It does nothing if the call has ended by then.
-  void Count(Work work, CommandKind kind, std::unique_ptr<HeldRequest> request,
+  void Count(Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
              http::UnaryCall& call, GoOn go_on);
 
  private:

@@ -219,7 +219,7 @@ void Endpoints::LinearizableRead(Outcome done) {
 }
 
 void Endpoints::DataCorruption(Outcome done) {
-  if (alarms_.Stands(alarm::Type::kCorrupt)) {
+  if (alarms_.IsRaised(alarm::Type::kCorrupt)) {
     return done(Status(StatusCode::kDataLoss, "alarm activated: CORRUPT"));
   }
   const Status health = member_.health();

@@ -114,6 +114,10 @@ Status ToEtcdError(const Status& why) {
   return why.outcome_unknown() ? Status::OutcomeUnknown(std::move(told)) : told;
 }
 
+bool IsEtcdError(const Status& answer, Reason reason) {
+  return answer.message() == EtcdError(reason).message();
+}
+
 Status NoLeader() { return EtcdError(Reason::kNoLeader); }
 
 Status Stopped(const Status& why) {

@@ -14,6 +14,9 @@ Status EtcdError(Reason reason);
 // without a reason is returned unchanged.
 Status ToEtcdError(const Status& why);
 
+// For clients: whether a server has answered with etcd's text for `reason`.
+bool IsEtcdError(const Status& answer, Reason reason);
+
 Status NoLeader();
 // For a member that has stopped and serves no more requests.
 Status Stopped(const Status& why);

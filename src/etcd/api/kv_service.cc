@@ -114,9 +114,9 @@ class KvService::TxnJob final : public SlicedAnswer {
   BudgetShare share_;
 };
 
-KvService::KvService(Methods& methods, replica::Replica& replica, Applier& applier, Quota& quota,
-                     DeleteLimit& delete_limit, frontend::Freshness& freshness, RangeJobs jobs,
-                     const Limits& limits)
+KvService::KvService(Methods& methods, replica::Replica& replica, Applier& applier,
+                     frontend::Quota& quota, DeleteLimit& delete_limit,
+                     frontend::Freshness& freshness, RangeJobs jobs, const Limits& limits)
     : methods_(methods),
       replica_(replica),
       applier_(applier),
@@ -217,8 +217,8 @@ void KvService::Put(const http::CallInfo& info, std::string_view message, http::
     similar.key = request.key;
     if (Status s = callers_.MayDo(conditions->caller, similar); !s.ok()) return call.Fail(s);
   }
-  if (!quota_.Admit(etcd::SpaceCost(request), call)) return;
-  Propose(CommandKind::kPut, *conditions, methods_.Deadline(info), message, std::move(call));
+  if (!Admit(quota_, SpaceCost(request), call)) return;
+  Propose(command::Kind::kPut, *conditions, methods_.Deadline(info), message, std::move(call));
 }
 
 void KvService::DeleteRange(const http::CallInfo& info, std::string_view message,
@@ -228,7 +228,7 @@ void KvService::DeleteRange(const http::CallInfo& info, std::string_view message
   Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
   const DeleteLimit::Work work = ToCount(request, conditions->caller);
-  ProposeCounted(work, CommandKind::kDeleteRange, *std::move(conditions), methods_.Deadline(info),
+  ProposeCounted(work, command::Kind::kDeleteRange, *std::move(conditions), methods_.Deadline(info),
                  message, std::move(call));
 }
 
@@ -240,10 +240,10 @@ void KvService::Txn(const http::CallInfo& info, std::string_view message, http::
   if (!IsReadOnly(request) || !info.metadata[kFence].empty()) {
     Result<Conditions> conditions = callers_.ConditionsOf(info);
     if (!conditions.ok()) return call.Fail(conditions.status());
-    if (!quota_.Admit(etcd::SpaceCost(request), call)) return;
+    if (!Admit(quota_, SpaceCost(request), call)) return;
     const DeleteLimit::Work work = ToCount(request, conditions->caller);
-    return ProposeCounted(work, CommandKind::kTxn, *std::move(conditions), methods_.Deadline(info),
-                          message, std::move(call));
+    return ProposeCounted(work, command::Kind::kTxn, *std::move(conditions),
+                          methods_.Deadline(info), message, std::move(call));
   }
   const Result<CallerPtr> caller = callers_.Of(info);
   if (!caller.ok()) return call.Fail(caller.status());
@@ -312,7 +312,7 @@ void KvService::FetchAndAnswerTxn(std::string_view message, const CallerPtr& cal
     AnswerTxn(request, fetching->held->bytes(), caller, fetching->call, /*fetched=*/true);
   };
   std::set<std::string_view> keys;
-  VisitExpectedKeys(CommandKind::kTxn, message, [&](std::string_view key) { keys.insert(key); });
+  VisitExpectedKeys(command::Kind::kTxn, message, [&](std::string_view key) { keys.insert(key); });
   for (const std::string_view key : keys) {
     const bool taken = store_.Fetch(key, [alive = std::weak_ptr(alive_), fetching, answer] {
       if (--fetching->left == 0 && !alive.expired()) answer();
@@ -336,8 +336,8 @@ void KvService::Compact(const http::CallInfo& info, std::string_view message,
        revision = request.revision,
        physical = request.physical](std::string_view bytes, http::UnaryCall& held) {
         if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
-        if (!physical) return Propose(CommandKind::kCompact, conditions, deadline, bytes, held);
-        ProposeCommand(replica_, CommandKind::kCompact, conditions, deadline, bytes, &command_,
+        if (!physical) return Propose(command::Kind::kCompact, conditions, deadline, bytes, held);
+        ProposeCommand(replica_, command::Kind::kCompact, conditions, deadline, bytes, &command_,
                        [this, revision, call = held](Result<std::string> reply) mutable {
                          if (!reply.ok()) return call.Fail(ToEtcdError(reply.status()));
                          AwaitRemoval(revision, *std::move(reply), std::move(call));
@@ -379,7 +379,7 @@ DeleteLimit::Work KvService::ToCount(const Request& request, const CallerPtr& ca
   return work.empty() || callers_.MayDo(caller, request).ok() ? work : DeleteLimit::Work();
 }
 
-void KvService::ProposeCounted(DeleteLimit::Work work, CommandKind kind, Conditions conditions,
+void KvService::ProposeCounted(DeleteLimit::Work work, command::Kind kind, Conditions conditions,
                                env::Time deadline, std::string_view message, http::UnaryCall call) {
   if (work.empty()) [[likely]]
     return Propose(kind, conditions, deadline, message, std::move(call));
@@ -392,7 +392,7 @@ void KvService::ProposeCounted(DeleteLimit::Work work, CommandKind kind, Conditi
       });
 }
 
-void KvService::Propose(CommandKind kind, const Conditions& conditions, env::Time deadline,
+void KvService::Propose(command::Kind kind, const Conditions& conditions, env::Time deadline,
                         std::string_view message, http::UnaryCall call) {
   if (message.size() > max_request_bytes_) {
     return call.Fail(EtcdError(Reason::kRequestTooLarge));

@@ -12,21 +12,21 @@
 #include <string_view>
 #include <vector>
 
+#include "src/command/command.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/delete_limit.h"
 #include "src/etcd/api/limits.h"
 #include "src/etcd/api/methods.h"
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/range_job.h"
 #include "src/etcd/api/read_failures.h"
 #include "src/etcd/api/this_member.h"
 #include "src/etcd/state/applier.h"
-#include "src/etcd/state/command.h"
 #include "src/etcd/state/operations.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn_answer.h"
 #include "src/etcd/state/view.h"
 #include "src/frontend/freshness.h"
+#include "src/frontend/quota.h"
 #include "src/http/server.h"
 #include "src/mvcc/store.h"
 #include "src/replica/replica.h"
@@ -37,7 +37,7 @@ class KvService {
  public:
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
-  KvService(Methods& methods, replica::Replica& replica, Applier& applier, Quota& quota,
+  KvService(Methods& methods, replica::Replica& replica, Applier& applier, frontend::Quota& quota,
             DeleteLimit& delete_limit, frontend::Freshness& freshness, RangeJobs jobs,
             const Limits& limits);
   KvService(const KvService&) = delete;
@@ -64,14 +64,14 @@ class KvService {
   void Compact(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AwaitRemoval(int64_t revision, std::string answer, http::UnaryCall call);
 
-  void Propose(CommandKind kind, const Conditions& conditions, env::Time deadline,
+  void Propose(command::Kind kind, const Conditions& conditions, env::Time deadline,
                std::string_view message, http::UnaryCall call);
   // Reads the ranges of the call's transaction, which has just been applied.
   void AnswerLate(http::UnaryCall& call);
   template <class Request>
   DeleteLimit::Work ToCount(const Request& request, const CallerPtr& caller);
   // Proposes the command after DeleteLimit has counted its keys.
-  void ProposeCounted(DeleteLimit::Work work, CommandKind kind, Conditions conditions,
+  void ProposeCounted(DeleteLimit::Work work, command::Kind kind, Conditions conditions,
                       env::Time deadline, std::string_view message, http::UnaryCall call);
   // kNever: answers only if that needs no disk read. Otherwise the key is fetched first.
   void AnswerRange(const RangeRequest& request, const CallerPtr& caller, http::UnaryCall& call,
@@ -86,7 +86,7 @@ class KvService {
   const Methods& methods_;
   replica::Replica& replica_;
   Applier& applier_;
-  Quota& quota_;
+  frontend::Quota& quota_;
   DeleteLimit& delete_limit_;
   frontend::Freshness& freshness_;
   const RangeJobs jobs_;

@@ -9,6 +9,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/proto.h"
+#include "src/command/command.h"
 #include "src/etcd/api/errors.h"
 #include "src/etcd/api/message.h"
 #include "src/etcd/api/metadata.h"
@@ -16,7 +17,6 @@
 #include "src/etcd/api/sliced_answer.h"
 #include "src/etcd/api/stream_caller.h"
 #include "src/etcd/state/answer.h"
-#include "src/etcd/state/command.h"
 #include "src/etcd/state/space_cost.h"
 #include "src/lease/expiry_order.h"
 #include "src/lease/query.h"
@@ -118,7 +118,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
     // later revision.
     std::string header;
     AppendHeader(service().member_.header(), service().store_.revision(), &header);
-    service().replica_.AskLeader(lease::Encode({lease::QueryKind::kKeepAlive, id}), Deadline(),
+    service().replica_.AskLeader(lease::Encode({command::QueryKind::kKeepAlive, id}), Deadline(),
                                  [state = state_, id, header = std::move(header)](
                                      const Result<std::string>& answer) mutable {
                                    state->OnAnswer(id, std::move(header), answer);
@@ -241,7 +241,7 @@ class LeaseService::KeysJob final : public SlicedAnswer {
 LeaseService::LeaseService(Methods& methods, const Callers& callers, replica::Replica& replica,
                            const mvcc::Store& store, const lease::Lessor& lessor,
                            const lease::Keeper& keeper, Applier& applier, const ThisMember& member,
-                           Quota& quota, std::shared_ptr<frontend::SliceQueue> slices,
+                           frontend::Quota& quota, std::shared_ptr<frontend::SliceQueue> slices,
                            const Limits& limits)
     : methods_(methods),
       callers_(callers),
@@ -282,13 +282,13 @@ void LeaseService::Grant(const http::CallInfo& info, std::string_view message,
   if (request.ttl() > lease::kMaxTtl) return call.Fail(EtcdError(Reason::kTtlTooLarge));
   const Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
-  if (!quota_.Admit(kLeaseGrantCost, call)) return;
+  if (!Admit(quota_, kLeaseGrantCost, call)) return;
   // Members may choose differently, so the values are fixed here and stored in the entry.
   while (request.id() == 0) {
     request.set_id(static_cast<int64_t>(executor_.random().Next() >> 1));
   }
   request.set_ttl(std::max(request.ttl(), limits_.min_lease_ttl));
-  Propose(replica_, CommandKind::kLeaseGrant, *conditions, methods_.Deadline(info),
+  Propose(replica_, command::Kind::kLeaseGrant, *conditions, methods_.Deadline(info),
           request.SerializeAsString(), std::move(call));
 }
 
@@ -298,7 +298,7 @@ void LeaseService::Revoke(const http::CallInfo& info, std::string_view message,
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
   const Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
-  Propose(replica_, CommandKind::kLeaseRevoke, *conditions, methods_.Deadline(info), message,
+  Propose(replica_, command::Kind::kLeaseRevoke, *conditions, methods_.Deadline(info), message,
           std::move(call));
 }
 
@@ -310,7 +310,7 @@ void LeaseService::TimeToLive(const http::CallInfo& info, std::string_view messa
   if (!caller.ok()) return call.Fail(caller.status());
   const env::Time deadline = methods_.Deadline(info);
   replica_.AskLeader(
-      lease::Encode({lease::QueryKind::kTimeToLive, request.id()}), deadline,
+      lease::Encode({command::QueryKind::kTimeToLive, request.id()}), deadline,
       [this, id = request.id(), keys = request.keys(), caller = *caller, deadline,
        call](Result<std::string> answer) mutable {
         if (call.cancelled()) return;

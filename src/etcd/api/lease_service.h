@@ -20,9 +20,9 @@
 #include "src/etcd/api/limits.h"
 #include "src/etcd/api/methods.h"
 #include "src/etcd/api/open_streams.h"
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/this_member.h"
 #include "src/etcd/state/applier.h"
+#include "src/frontend/quota.h"
 #include "src/frontend/sliced_work.h"
 #include "src/http/server.h"
 #include "src/lease/keeper.h"
@@ -39,7 +39,7 @@ class LeaseService {
   // replica.
   LeaseService(Methods& methods, const Callers& callers, replica::Replica& replica,
                const mvcc::Store& store, const lease::Lessor& lessor, const lease::Keeper& keeper,
-               Applier& applier, const ThisMember& member, Quota& quota,
+               Applier& applier, const ThisMember& member, frontend::Quota& quota,
                std::shared_ptr<frontend::SliceQueue> slices, const Limits& limits);
   LeaseService(const LeaseService&) = delete;
   LeaseService& operator=(const LeaseService&) = delete;
@@ -75,7 +75,7 @@ class LeaseService {
   const lease::Keeper& keeper_;
   Applier& applier_;
   const ThisMember& member_;
-  Quota& quota_;
+  frontend::Quota& quota_;
   const std::shared_ptr<frontend::SliceQueue> slices_;
   env::Executor& executor_;
   const Limits& limits_;

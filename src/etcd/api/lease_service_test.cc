@@ -317,7 +317,7 @@ class LongEntriesTest : public LeaseServiceTest {
     etcdserverpb::DeleteRangeRequest erase;
     erase.set_key("a");
     erase.set_range_end("b");
-    etcd::EncodeCommand(CommandKind::kDeleteRange, erase.SerializeAsString(), &command_);
+    command::Encode(command::Kind::kDeleteRange, erase.SerializeAsString(), &command_);
     GrantMany(1, 4);
   }
   // Fills the range and deletes the first part of it.

@@ -290,12 +290,12 @@ class FencedWriteTest : public LockServiceTest {
     const version::Range speaks{version::kFirst, version::kGuardedCommands};
     std::string command;
     for (const NodeId member : {kSelf, kOther}) {
-      EncodeCommand(CommandKind::kMemberVersion, version::EncodePublished({member, speaks}),
-                    &command);
+      command::Encode(command::Kind::kMemberVersion, version::EncodePublished({member, speaks}),
+                      &command);
       Apply(command);
     }
-    EncodeCommand(CommandKind::kClusterVersion, version::EncodeAgreed(version::kGuardedCommands),
-                  &command);
+    command::Encode(command::Kind::kClusterVersion,
+                    version::EncodeAgreed(version::kGuardedCommands), &command);
     Apply(command);
   }
   void Apply(const std::string& command) {

@@ -37,7 +37,7 @@ MaintenanceService::MaintenanceService(Methods& methods, const Callers& callers,
                                        const membership::Cluster& cluster,
                                        const alarm::Alarms& alarms,
                                        const version::Versions& versions, const ThisMember& member,
-                                       const Quota& quota, HashQueue& hashes)
+                                       const frontend::Quota& quota, HashQueue& hashes)
     : methods_(methods),
       callers_(callers),
       replica_(replica),
@@ -105,8 +105,8 @@ void MaintenanceService::AnswerStatus(http::UnaryCall& call) {
   response.mutable_header()->set_revision(store.revision);
   response.mutable_header()->set_raft_term(node.term.value);
   response.set_version(std::string(kServerVersion));
-  response.set_dbsize(static_cast<int64_t>(DataBytes(store)));
-  response.set_dbsizeinuse(static_cast<int64_t>(DataBytes(store)));
+  response.set_dbsize(static_cast<int64_t>(frontend::DataBytes(store)));
+  response.set_dbsizeinuse(static_cast<int64_t>(frontend::DataBytes(store)));
   response.set_dbsizequota(quota_.limit());
   response.set_storageversion(std::string(ClusterApiVersion(versions_.agreed())));
   response.mutable_downgradeinfo();
@@ -140,7 +140,7 @@ void MaintenanceService::Alarm(const http::CallInfo& info, std::string_view mess
           [this, conditions = *std::move(conditions), deadline = methods_.Deadline(info)](
               std::string_view bytes, http::UnaryCall& held) {
             if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
-            Propose(replica_, CommandKind::kAlarm, conditions, deadline, bytes, held);
+            Propose(replica_, command::Kind::kAlarm, conditions, deadline, bytes, held);
           });
     }
     case etcdserverpb::AlarmRequest::GET:

@@ -8,8 +8,8 @@
 #include "src/etcd/api/defragmentation.h"
 #include "src/etcd/api/hash_queue.h"
 #include "src/etcd/api/methods.h"
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/this_member.h"
+#include "src/frontend/quota.h"
 #include "src/http/server.h"
 #include "src/membership/cluster.h"
 #include "src/mvcc/store.h"
@@ -23,7 +23,7 @@ class MaintenanceService {
   MaintenanceService(Methods& methods, const Callers& callers, replica::Replica& replica,
                      mvcc::Store& store, const membership::Cluster& cluster,
                      const alarm::Alarms& alarms, const version::Versions& versions,
-                     const ThisMember& member, const Quota& quota, HashQueue& hashes);
+                     const ThisMember& member, const frontend::Quota& quota, HashQueue& hashes);
   MaintenanceService(const MaintenanceService&) = delete;
   MaintenanceService& operator=(const MaintenanceService&) = delete;
 
@@ -59,7 +59,7 @@ class MaintenanceService {
   const alarm::Alarms& alarms_;
   const version::Versions& versions_;
   const ThisMember& member_;
-  const Quota& quota_;
+  const frontend::Quota& quota_;
   HashQueue& hashes_;
   Defragmentation defragmentation_;
 };

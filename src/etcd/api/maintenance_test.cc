@@ -167,9 +167,9 @@ TEST_F(CompactTest, DefragmentGivesBackWhatACompactionHides) {
   EXPECT_EQ(h_.store().removed_revision(), 0) << "too little for a merge by itself";
   EXPECT_EQ(*h_.CallBytes(kDefragment, ""), "");
   EXPECT_EQ(h_.store().removed_revision(), 30);
-  const uint64_t size = DataBytes(h_.store().stats());
+  const uint64_t size = frontend::DataBytes(h_.store().stats());
   h_.world().RunFor(env::seconds(30));
-  EXPECT_EQ(DataBytes(h_.store().stats()), size) << "clients compare it before and after";
+  EXPECT_EQ(frontend::DataBytes(h_.store().stats()), size) << "clients compare it before and after";
 }
 
 TEST_F(CompactTest, AMemberThatStopsAnswersThoseWhoWait) {
@@ -276,7 +276,7 @@ class QuotaTest : public MaintenanceTest {
     ASSERT_TRUE(
         h_.Call<etcdserverpb::CompactionResponse>("/etcdserverpb.KV/Compact", request).ok());
   }
-  uint64_t Bytes() { return DataBytes(h_.store().stats()); }
+  uint64_t Bytes() { return frontend::DataBytes(h_.store().stats()); }
   // Puts `keys` keys of 500 bytes in one turn. They arrive through the log, as if other members had
   // accepted them.
   void PutElsewhere(int keys) {
@@ -286,7 +286,7 @@ class QuotaTest : public MaintenanceTest {
         put.set_key("elsewhere" + std::to_string(put_elsewhere_++));
         put.set_value(std::string(500, 'v'));
         std::string command;
-        etcd::EncodeCommand(CommandKind::kPut, put.SerializeAsString(), &command);
+        command::Encode(command::Kind::kPut, put.SerializeAsString(), &command);
         h_.replica().Propose(command, env::Time::Never(), [](const Result<std::string>&) {});
       }
     });
@@ -313,7 +313,7 @@ TEST_F(QuotaTest, BeyondItWritesAreRefusedUntilDisarmed) {
   while (Put("k" + std::to_string(puts), 5000).ok()) ++puts;
   EXPECT_GT(puts, 20);
   EXPECT_LT(puts, 60);
-  EXPECT_LT(DataBytes(h_.store().stats()), static_cast<uint64_t>(kQuota));
+  EXPECT_LT(frontend::DataBytes(h_.store().stats()), static_cast<uint64_t>(kQuota));
   const int proposals = h_.replica().proposals;
   EXPECT_EQ(Put("k", 5000), kNoSpace);
   EXPECT_EQ(h_.replica().proposals, proposals) << "the alarm stands: nothing to raise";

@@ -7,8 +7,8 @@
 
 #include "src/base/log.h"
 #include "src/etcd/api/metrics_text.h"
-#include "src/etcd/api/process_stats.h"
 #include "src/etcd/api/version.h"
+#include "src/frontend/process_stats.h"
 
 namespace cairn::etcd {
 namespace {
@@ -36,7 +36,7 @@ void AddProgram(version::Range speaks, Page* page) {
               {{"server_version", std::string(kServerVersion)}});
 }
 
-void AddServer(const Parts& parts, const ThisMember& member, const Quota& quota,
+void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quota& quota,
                const ApiStats& stats, Page* page) {
   const replica::Stats replica = parts.replica.stats();
   page->Gauge("etcd_server_has_leader", "1: a leader is known", Number(member.has_leader()));
@@ -140,10 +140,11 @@ void AddStore(const Parts& parts, const ApiStats& stats, Page* page) {
     page->Counter(prefix + "txn_total", "Requests of more than one operation",
                   Number(operations.txns));
     page->Gauge(prefix + "db_total_size_in_bytes", "Size of the data, on disk and not flushed yet",
-                Number(DataBytes(store)));
+                Number(frontend::DataBytes(store)));
   }
   page->Gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
-              "Size of the data: its files have no unused space", Number(DataBytes(store)));
+              "Size of the data: its files have no unused space",
+              Number(frontend::DataBytes(store)));
   const mvcc::WatchStats watch = parts.watch_hub.stats();
   page->Gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams", Number(watch.streams));
   page->Gauge("etcd_debugging_mvcc_watcher_total", "Watches", Number(watch.watches));
@@ -260,7 +261,7 @@ void AddGrpc(const std::vector<http::MethodStats>& methods, Page* page) {
 }
 
 void AddProcess(Page* page) {
-  const ProcessStats stats = ReadProcessStats();
+  const frontend::ProcessStats stats = frontend::ReadProcessStats();
   page->Counter("process_cpu_seconds_total", "CPU time used", stats.cpu_seconds);
   page->Gauge("process_max_fds", "Maximum number of open files", Number(stats.max_fds));
   page->Gauge("process_open_fds", "Open files", Number(stats.open_fds));
@@ -277,7 +278,7 @@ void AddProcess(Page* page) {
 }  // namespace
 
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
-                        const Quota& quota, const ApiStats& stats) {
+                        const frontend::Quota& quota, const ApiStats& stats) {
   Page page;
   AddProgram(monitored.speaks, &page);
   AddServer(parts, member, quota, stats, &page);

@@ -11,8 +11,8 @@
 #include "src/etcd/api/api_stats.h"
 #include "src/etcd/api/metrics_text.h"
 #include "src/etcd/api/parts.h"
-#include "src/etcd/api/quota.h"
 #include "src/etcd/api/this_member.h"
+#include "src/frontend/quota.h"
 #include "src/transport/transport.h"
 #include "src/version/version.h"
 #include "src/wal/wal.h"
@@ -41,7 +41,7 @@ struct Monitored {
 // The whole page in the Prometheus text format. A named store shows nothing that it shares with
 // the others.
 std::string MetricsPage(const Parts& parts, const Monitored& monitored, const ThisMember& member,
-                        const Quota& quota, const ApiStats& stats);
+                        const frontend::Quota& quota, const ApiStats& stats);
 // The page of a process without data.
 std::string MetricsPage(version::Range speaks, bool has_leader);
 

@@ -20,7 +20,7 @@ auto AnswerTo(http::UnaryCall call) {
 
 }  // namespace
 
-void ProposeCommand(replica::Replica& replica, CommandKind kind, const Conditions& conditions,
+void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
                     env::Time deadline, std::string_view message, std::string* buffer,
                     replica::Replica::ProposeDone done) {
   EncodeCommand(conditions.guard(), kind, message, buffer);
@@ -34,17 +34,24 @@ void ProposeCommand(replica::Replica& replica, CommandKind kind, const Condition
       });
 }
 
-void Propose(replica::Replica& replica, CommandKind kind, const Conditions& conditions,
+void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
              env::Time deadline, std::string_view message, http::UnaryCall call) {
   std::string command;
   ProposeCommand(replica, kind, conditions, deadline, message, &command, AnswerTo(std::move(call)));
 }
 
-void ProposeConfChange(replica::Replica& replica, CommandKind kind, env::Time deadline,
+void ProposeConfChange(replica::Replica& replica, command::Kind kind, env::Time deadline,
                        std::string_view message, http::UnaryCall call) {
   std::string command;
-  EncodeCommand(kind, message, &command);
+  command::Encode(kind, message, &command);
   replica.ProposeConfChange(command, deadline, AnswerTo(std::move(call)));
+}
+
+bool Admit(frontend::Quota& quota, uint64_t cost, http::UnaryCall& call) {
+  if (quota.Admit(cost)) return true;
+  quota.Refuse(
+      [refused = std::move(call)]() mutable { refused.Fail(EtcdError(Reason::kNoSpace)); });
+  return false;
 }
 
 }  // namespace cairn::etcd

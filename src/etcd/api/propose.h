@@ -4,23 +4,28 @@
 #include <string>
 #include <string_view>
 
+#include "src/command/command.h"
 #include "src/env/time.h"
 #include "src/etcd/api/callers.h"
-#include "src/etcd/state/command.h"
+#include "src/frontend/quota.h"
 #include "src/http/server.h"
 #include "src/replica/replica.h"
 
 namespace cairn::etcd {
 
 // Proposes a command. `buffer` is for its bytes: a caller that reuses it avoids allocations.
-void ProposeCommand(replica::Replica& replica, CommandKind kind, const Conditions& conditions,
+void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
                     env::Time deadline, std::string_view message, std::string* buffer,
                     replica::Replica::ProposeDone done);
 // Proposes a command and answers the call with the result.
-void Propose(replica::Replica& replica, CommandKind kind, const Conditions& conditions,
+void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
              env::Time deadline, std::string_view message, http::UnaryCall call);
 // The same for a change of the members, which cannot have conditions (guard.h).
-void ProposeConfChange(replica::Replica& replica, CommandKind kind, env::Time deadline,
+void ProposeConfChange(replica::Replica& replica, command::Kind kind, env::Time deadline,
                        std::string_view message, http::UnaryCall call);
+
+// Whether a request that adds `cost` bytes (src/etcd/state/space_cost.h) may be proposed. If not,
+// this takes over the call and fails it once the alarm is raised.
+bool Admit(frontend::Quota& quota, uint64_t cost, http::UnaryCall& call);
 
 }  // namespace cairn::etcd

@@ -9,7 +9,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/etcd/api/api_harness.h"
-#include "src/etcd/api/process_stats.h"
+#include "src/frontend/process_stats.h"
 
 namespace cairn::etcd::watch_service_test {
 namespace {
@@ -566,7 +566,7 @@ TEST_F(SmallLimitsTest, FragmentsOfClientsThatDoNotReadTakeNoMemory) {
   }
   h_.world().RunFor(env::milliseconds(100));
   h_.PauseClients();
-  const uint64_t resident = ReadProcessStats().resident_bytes;
+  const uint64_t resident = frontend::ReadProcessStats().resident_bytes;
   std::vector<std::pair<std::string, std::string>> puts;
   puts.reserve(kEvents);
   for (int i = 0; i < kEvents; ++i) puts.emplace_back("a" + std::to_string(1000 + i), large);
@@ -582,7 +582,7 @@ TEST_F(SmallLimitsTest, FragmentsOfClientsThatDoNotReadTakeNoMemory) {
   });
   h_.world().RunFor(env::seconds(1));
   EXPECT_LT(h_.http_stats().budget_used, uint64_t{kStreams} * (5 << 19));
-  EXPECT_LT(ReadProcessStats().resident_bytes, resident + (200 << 20));
+  EXPECT_LT(frontend::ReadProcessStats().resident_bytes, resident + (200 << 20));
   EXPECT_EQ(h_.watch_hub().stats().behind, 0u);  // the hub has delivered everything
   h_.ResumeClients();
   h_.world().RunFor(env::seconds(30));

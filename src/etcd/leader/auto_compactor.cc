@@ -7,7 +7,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/check.h"
 #include "src/base/log.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 namespace {
@@ -80,7 +80,7 @@ void AutoCompactor::Compact(int64_t revision) {
   etcdserverpb::CompactionRequest request;
   request.set_revision(revision);
   std::string command;
-  EncodeCommand(CommandKind::kCompact, request.SerializeAsString(), &command);
+  command::Encode(command::Kind::kCompact, request.SerializeAsString(), &command);
   replica_.Propose(command, executor_.Now() + kPatience,
                    [this, revision](const Result<std::string>& reply) {
                      OnCompacted(revision, reply.ok() ? OkStatus() : reply.status());

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/mvcc/store_harness.h"
 #include "src/replica/replica_harness.h"
 
@@ -28,7 +28,7 @@ class ProposalLog final : public replica::IdleReplica {
   std::vector<int64_t> revisions;  // of the compactions proposed
 
   void Propose(std::string_view command, env::Time, ProposeDone done) override {
-    ASSERT_EQ(CommandKind{static_cast<uint8_t>(command[0])}, CommandKind::kCompact);
+    ASSERT_EQ(command::Kind{static_cast<uint8_t>(command[0])}, command::Kind::kCompact);
     etcdserverpb::CompactionRequest request;
     ASSERT_TRUE(request.ParseFromString(std::string(command.substr(1))));
     EXPECT_FALSE(request.physical());

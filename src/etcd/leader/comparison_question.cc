@@ -1,12 +1,12 @@
 #include "src/etcd/leader/comparison_question.h"
 
 #include "src/base/wire.h"
+#include "src/command/query_kind.h"
 
 namespace cairn::etcd {
 namespace {
 
-// Lower kinds are questions about leases (lease/query.h).
-constexpr uint8_t kKind = 3;
+constexpr auto kKind = static_cast<uint8_t>(command::QueryKind::kComparison);
 
 void Append(const ComparedState& state, WireWriter* to) {
   to->Varint(static_cast<uint64_t>(state.revision));

@@ -6,7 +6,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/etcd/state/member_commands.h"
 #include "src/etcd/state/membership_applier.h"
 #include "src/membership/errors.h"
@@ -58,19 +58,19 @@ LeaderMembers::~LeaderMembers() { executor_.Cancel(timer_); }
 // ---- Whether a change is allowed ----
 
 Result<LeaderMembers::Changes> LeaderMembers::Judge(std::string_view command) const {
-  if (command.empty()) return Malformed();
+  if (command.empty()) return command::Malformed();
   const std::string_view body = command.substr(1);
-  switch (CommandKind{static_cast<uint8_t>(command[0])}) {
-    case CommandKind::kMemberAdd:
+  switch (command::Kind{static_cast<uint8_t>(command[0])}) {
+    case command::Kind::kMemberAdd:
       return JudgeAdd(body);
-    case CommandKind::kMemberRemove:
+    case command::Kind::kMemberRemove:
       return JudgeRemove(body);
-    case CommandKind::kMemberPromote:
+    case command::Kind::kMemberPromote:
       return JudgePromote(body);
-    case CommandKind::kMemberWitness:
+    case command::Kind::kMemberWitness:
       return JudgeWitness(body);
     default:
-      return Malformed();
+      return command::Malformed();
   }
 }
 
@@ -98,7 +98,7 @@ size_t LeaderMembers::CountHealthy(const raft::NodeStatus& status,
 
 Result<LeaderMembers::Changes> LeaderMembers::JudgeAdd(std::string_view body) const {
   etcdserverpb::Member added;
-  if (!Parse(body, &added)) return Malformed();
+  if (!Parse(body, &added)) return command::Malformed();
   const NodeId id(added.id());
   if (id == kNobody || cluster_.Find(id) || cluster_.Removed(id)) {
     return membership::MemberExists();
@@ -124,7 +124,7 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeAdd(std::string_view body) co
 
 Result<LeaderMembers::Changes> LeaderMembers::JudgeRemove(std::string_view body) const {
   etcdserverpb::MemberRemoveRequest request;
-  if (!Parse(body, &request)) return Malformed();
+  if (!Parse(body, &request)) return command::Malformed();
   const NodeId id(request.id());
   const std::optional<Member> member = cluster_.Find(id);
   if (!member) return membership::MemberNotFound();
@@ -146,7 +146,7 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgeRemove(std::string_view body)
 
 Result<LeaderMembers::Changes> LeaderMembers::JudgePromote(std::string_view body) const {
   etcdserverpb::MemberPromoteRequest request;
-  if (!Parse(body, &request)) return Malformed();
+  if (!Parse(body, &request)) return command::Malformed();
   const NodeId id(request.id());
   const std::optional<Member> member = cluster_.Find(id);
   if (!member) return membership::MemberNotFound();
@@ -165,7 +165,7 @@ Result<LeaderMembers::Changes> LeaderMembers::JudgePromote(std::string_view body
 // A member with a name has run with data, and stores may count on its copies.
 Result<LeaderMembers::Changes> LeaderMembers::JudgeWitness(std::string_view body) const {
   etcdserverpb::Member marked;
-  if (!Parse(body, &marked)) return Malformed();
+  if (!Parse(body, &marked)) return command::Malformed();
   const std::optional<Member> member = cluster_.Find(NodeId(marked.id()));
   if (!member) return membership::MemberNotFound();
   if (!member->name.empty()) return membership::MemberExists();
@@ -230,20 +230,21 @@ std::optional<LeaderMembers::Undoing> LeaderMembers::UndoingOf(
     const replica::UnappliedConf& conf) const {
   const std::string_view command = conf.command.view();
   if (command.empty()) return std::nullopt;
-  const CommandKind kind{static_cast<uint8_t>(command[0])};
-  if (kind == CommandKind::kMemberRemove && raft::conf_change::IsJoint(conf.conf)) {
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
+  if (kind == command::Kind::kMemberRemove && raft::conf_change::IsJoint(conf.conf)) {
     etcdserverpb::MemberRemoveRequest request;
     if (!Parse(command.substr(1), &request)) return std::nullopt;
     return Undoing{NodeId(request.id()), {}};
   }
   etcdserverpb::MemberPromoteRequest request;
-  if (kind != CommandKind::kMemberPromote || !Parse(command.substr(1), &request)) {
+  if (kind != command::Kind::kMemberPromote || !Parse(command.substr(1), &request)) {
     return std::nullopt;
   }
   const std::optional<Member> before = cluster_.Find(NodeId(request.id()));
   if (!before) return std::nullopt;
   Undoing undoing{before->id, {}};
-  EncodeCommand(CommandKind::kMemberRestore, membership::EncodeMember(*before), &undoing.command);
+  command::Encode(command::Kind::kMemberRestore, membership::EncodeMember(*before),
+                  &undoing.command);
   return undoing;
 }
 

@@ -73,9 +73,9 @@ class LeaderMembersTest : public ::testing::Test {
   env::Executor& executor() { return *apply_.harness().host().process(); }
   void RunFor(int ms) { apply_.harness().world().RunFor(env::milliseconds(ms)); }
 
-  static std::string Command(CommandKind kind, const google::protobuf::Message& message) {
+  static std::string Command(command::Kind kind, const google::protobuf::Message& message) {
     std::string command;
-    EncodeCommand(kind, message.SerializeAsString(), &command);
+    command::Encode(kind, message.SerializeAsString(), &command);
     return command;
   }
   static std::string AddCommand(NodeId id, const std::string& url, bool learner = false) {
@@ -83,17 +83,17 @@ class LeaderMembersTest : public ::testing::Test {
     member.set_id(id.value);
     if (!url.empty()) member.add_peerurls(url);
     member.set_islearner(learner);
-    return Command(CommandKind::kMemberAdd, member);
+    return Command(command::Kind::kMemberAdd, member);
   }
   static std::string RemoveCommand(NodeId id) {
     etcdserverpb::MemberRemoveRequest request;
     request.set_id(id.value);
-    return Command(CommandKind::kMemberRemove, request);
+    return Command(command::Kind::kMemberRemove, request);
   }
   static std::string PromoteCommand(NodeId id) {
     etcdserverpb::MemberPromoteRequest request;
     request.set_id(id.value);
-    return Command(CommandKind::kMemberPromote, request);
+    return Command(command::Kind::kMemberPromote, request);
   }
   static std::string Url(NodeId id) { return "http://m" + std::to_string(id.value) + ":2380"; }
 
@@ -111,7 +111,7 @@ class LeaderMembersTest : public ::testing::Test {
     etcdserverpb::Member attributes;
     attributes.set_id(id.value);
     attributes.set_name("started");
-    ASSERT_TRUE(apply_.ApplyBytes(Command(CommandKind::kMemberAttributes, attributes)).ok());
+    ASSERT_TRUE(apply_.ApplyBytes(Command(command::Kind::kMemberAttributes, attributes)).ok());
   }
   raft::PeerStatus& Live(NodeId id, bool live = true) {
     auto at = std::ranges::find(replica_.node.peers, id, &raft::PeerStatus::id);
@@ -367,13 +367,13 @@ TEST_F(LeaderMembersTest, PeerUrlsAreUpdatedUnlessAnotherHasThem) {
   request.set_id(2);
   request.add_peerurls("http://b:1");
   request.add_peerurls("http://a:1");
-  ASSERT_TRUE(apply_.ApplyBytes(Command(CommandKind::kMemberUpdate, request)).ok());
+  ASSERT_TRUE(apply_.ApplyBytes(Command(command::Kind::kMemberUpdate, request)).ok());
   EXPECT_THAT(apply_.cluster().Find(kTwo)->peer_urls, ElementsAre("http://a:1", "http://b:1"));
   request.set_peerurls(0, "http://localhost:2380");  // belongs to the first member
-  EXPECT_EQ(apply_.ApplyBytes(Command(CommandKind::kMemberUpdate, request)).status(),
+  EXPECT_EQ(apply_.ApplyBytes(Command(command::Kind::kMemberUpdate, request)).status(),
             membership::PeerUrlsExist());
   request.set_id(77);
-  EXPECT_EQ(apply_.ApplyBytes(Command(CommandKind::kMemberUpdate, request)).status(),
+  EXPECT_EQ(apply_.ApplyBytes(Command(command::Kind::kMemberUpdate, request)).status(),
             membership::MemberNotFound());
 }
 

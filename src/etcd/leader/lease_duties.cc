@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 
@@ -30,9 +30,9 @@ lease::KeeperLog::Progress LeaseDuties::progress() const {
 
 void LeaseDuties::Propose(lease::EntryKind kind, const std::string& body, env::Time deadline,
                           Done done) {
-  EncodeCommand(
-      kind == lease::EntryKind::kExpire ? CommandKind::kLeaseExpire : CommandKind::kLeaseCheckpoint,
-      body, &command_);
+  command::Encode(kind == lease::EntryKind::kExpire ? command::Kind::kLeaseExpire
+                                                    : command::Kind::kLeaseCheckpoint,
+                  body, &command_);
   replica_.Propose(
       command_, deadline,
       [done = std::move(done)](const Result<std::string>& reply) mutable { done(reply.status()); });

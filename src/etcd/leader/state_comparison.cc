@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/command/command.h"
 #include "src/etcd/state/alarm_applier.h"
-#include "src/etcd/state/command.h"
 
 namespace cairn::etcd {
 namespace {
@@ -184,7 +184,8 @@ void StateComparison::RaiseCorrupt() {
         "writes. Find the member that is right, remove the others' data, disarm the alarm",
         {{"member", member}, {"revision", round_->state().revision}, {"hash", log::Hex(hash)}});
     std::string command;
-    EncodeCommand(CommandKind::kAlarm, EncodeActivation({alarm::Type::kCorrupt, member}), &command);
+    command::Encode(command::Kind::kAlarm, EncodeActivation({alarm::Type::kCorrupt, member}),
+                    &command);
     replica_.Propose(command, executor_.Now() + kAlarmPatience, [](const Result<std::string>& r) {
       if (!r.ok()) log::Warn("the alarm CORRUPT could not be raised", {{"error", r.status()}});
     });

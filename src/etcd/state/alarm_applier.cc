@@ -11,12 +11,12 @@ namespace cairn::etcd {
 namespace {
 
 // A transaction that cannot be parsed adds no data: the next applier refuses it.
-bool AddsData(CommandKind kind, std::string_view body) {
+bool AddsData(command::Kind kind, std::string_view body) {
   switch (kind) {
-    case CommandKind::kPut:
-    case CommandKind::kLeaseGrant:
+    case command::Kind::kPut:
+    case command::Kind::kLeaseGrant:
       return true;
-    case CommandKind::kTxn: {
+    case command::Kind::kTxn: {
       TxnRequest txn;
       return Parse(body, kNoOperationLimit, &txn) == ParseOutcome::kOk && SpaceCost(txn) > 0;
     }
@@ -25,15 +25,15 @@ bool AddsData(CommandKind kind, std::string_view body) {
   }
 }
 
-bool TouchesData(CommandKind kind) {
+bool TouchesData(command::Kind kind) {
   switch (kind) {
-    case CommandKind::kPut:
-    case CommandKind::kDeleteRange:
-    case CommandKind::kTxn:
-    case CommandKind::kCompact:
-    case CommandKind::kLeaseGrant:
-    case CommandKind::kLeaseRevoke:
-    case CommandKind::kLeaseExpire:
+    case command::Kind::kPut:
+    case command::Kind::kDeleteRange:
+    case command::Kind::kTxn:
+    case command::Kind::kCompact:
+    case command::Kind::kLeaseGrant:
+    case command::Kind::kLeaseRevoke:
+    case command::Kind::kLeaseExpire:
       return true;
     default:
       return false;
@@ -57,11 +57,11 @@ std::string EncodeAlarmRequest(etcdserverpb::AlarmRequest::AlarmAction action,
 
 }  // namespace
 
-Result<std::string> AlarmApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> AlarmApplier::Apply(ApplyContext& context, command::Kind kind,
                                         std::string_view body) {
-  if (kind == CommandKind::kAlarm) return ApplyAlarm(context, body);
-  if (alarms_.Stands(alarm::Type::kCorrupt) && TouchesData(kind)) return CorruptCluster();
-  if (alarms_.Stands(alarm::Type::kNoSpace) && AddsData(kind, body)) return NoSpace();
+  if (kind == command::Kind::kAlarm) return ApplyAlarm(context, body);
+  if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return CorruptCluster();
+  if (alarms_.IsRaised(alarm::Type::kNoSpace) && AddsData(kind, body)) return NoSpace();
   return next_->Apply(context, kind, body);
 }
 
@@ -79,7 +79,8 @@ Result<std::string> AlarmApplier::ApplyAlarm(ApplyContext& context, std::string_
       alarm.type != alarm::Type::kNone) {
     alarms_.Activate(context.txn(), alarm);
     answered.push_back(alarm);
-  } else if (request.action() == etcdserverpb::AlarmRequest::DEACTIVATE && alarms_.Stands(alarm)) {
+  } else if (request.action() == etcdserverpb::AlarmRequest::DEACTIVATE &&
+             alarms_.IsRaised(alarm)) {
     alarms_.Deactivate(context.txn(), alarm);
     answered.push_back(alarm);
   }

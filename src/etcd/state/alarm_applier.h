@@ -16,7 +16,7 @@ class AlarmApplier final : public CommandApplier {
  public:
   AlarmApplier(alarm::Alarms& alarms, std::unique_ptr<CommandApplier> next)
       : alarms_(alarms), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

@@ -51,7 +51,7 @@ class AlarmApplierTest : public ::testing::Test {
     request.set_action(action);
     request.set_alarm(type);
     request.set_memberid(member);
-    return h_.Apply<AlarmResponse>(CommandKind::kAlarm, request);
+    return h_.Apply<AlarmResponse>(command::Kind::kAlarm, request);
   }
   ApplyHarness h_;
 };
@@ -88,7 +88,7 @@ TEST_F(AlarmApplierTest, ACorruptClusterChangesNothing) {
   EXPECT_EQ(h_.Txn(TxnsWithPuts()[0]).status(), kCorruptAnswer);
   etcdserverpb::CompactionRequest compact;
   compact.set_revision(revision);
-  EXPECT_EQ(h_.Apply<etcdserverpb::CompactionResponse>(CommandKind::kCompact, compact).status(),
+  EXPECT_EQ(h_.Apply<etcdserverpb::CompactionResponse>(command::Kind::kCompact, compact).status(),
             kCorruptAnswer);
   EXPECT_EQ(h_.store().revision(), revision);
   ASSERT_TRUE(Alarm(AlarmRequest::DEACTIVATE, etcdserverpb::CORRUPT).ok());
@@ -118,7 +118,7 @@ TEST_F(AlarmApplierTest, AnswersAsEtcd) {
 
 TEST_F(AlarmApplierTest, WhatCannotBeUnderstoodChangesNothing) {
   std::string command;
-  EncodeCommand(CommandKind::kAlarm, "\xff", &command);
+  command::Encode(command::Kind::kAlarm, "\xff", &command);
   EXPECT_EQ(h_.ApplyBytes(command).status().code(), StatusCode::kInvalidArgument);
   const auto unknown = Alarm(AlarmRequest::AlarmAction(9), etcdserverpb::NOSPACE);
   ASSERT_TRUE(unknown.ok());

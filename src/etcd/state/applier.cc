@@ -23,7 +23,7 @@ namespace {
 // The end of the chain, for kinds that no applier knows.
 class UnknownApplier final : public CommandApplier {
  public:
-  Result<std::string> Apply(ApplyContext&, CommandKind, std::string_view) override {
+  Result<std::string> Apply(ApplyContext&, command::Kind, std::string_view) override {
     return Status(StatusCode::kUnimplemented, Reason::kOther, "unknown kind of command");
   }
 };
@@ -64,7 +64,7 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
   if (command.empty()) [[unlikely]] {
     return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
   }
-  const CommandKind kind{static_cast<uint8_t>(command[0])};
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
   if (kind_ != nullptr) return End(kind_->Apply(*context_, kind, command.substr(1), *chain_));
   return End(chain_->Apply(*context_, kind, command.substr(1)));
 }
@@ -82,10 +82,10 @@ Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& 
   WireWriter writer(&record);
   raft::conf_change::PutConfState(writer, conf);
   if (!MUTATION("conf-not-durable")) context_->txn().SetSystem(replica::kConfRecord, record);
-  Reply reply =
-      End(command.empty() ? Result<std::string>(std::string())
-                          : chain_->Apply(*context_, CommandKind{static_cast<uint8_t>(command[0])},
-                                          command.substr(1)));
+  Reply reply = End(command.empty()
+                        ? Result<std::string>(std::string())
+                        : chain_->Apply(*context_, command::Kind{static_cast<uint8_t>(command[0])},
+                                        command.substr(1)));
   CHECK(reply.has_value(), "what changes the members is done in one go");
   return *std::move(reply);
 }
@@ -152,7 +152,7 @@ void Applier::Skip(raft::EntryId id) {
 
 void Applier::Expect(std::string_view command) {
   if (command.empty() || !store_.expects()) return;
-  const CommandKind kind{static_cast<uint8_t>(command[0])};
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
   if (kind_ != nullptr) return kind_->Expect(kind, command.substr(1));
   VisitExpectedKeys(kind, command.substr(1), [this](std::string_view key) { store_.Expect(key); });
 }

@@ -24,9 +24,9 @@
 #include "src/auth/directory.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/command/command.h"
 #include "src/env/executor.h"
 #include "src/etcd/state/answer.h"
-#include "src/etcd/state/command.h"
 #include "src/etcd/state/late_txn.h"
 #include "src/etcd/state/operations.h"
 #include "src/etcd/state/space_cost.h"
@@ -122,7 +122,7 @@ class CommandApplier {
   // Applies the command, or passes it on. After an error the command has changed nothing. The
   // exception is an error with outcome_unknown(): the command was applied, but its answer could not
   // be made.
-  virtual Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  virtual Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                                     std::string_view body) = 0;
 };
 
@@ -132,10 +132,10 @@ class KindApplier {
  public:
   virtual ~KindApplier() = default;
   // As CommandApplier::Apply.
-  virtual Result<std::string> Apply(ApplyContext& context, CommandKind kind, std::string_view body,
-                                    CommandApplier& common) = 0;
+  virtual Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+                                    std::string_view body, CommandApplier& common) = 0;
   // As StateMachine::Expect.
-  virtual void Expect(CommandKind /*kind*/, std::string_view /*body*/) {}
+  virtual void Expect(command::Kind /*kind*/, std::string_view /*body*/) {}
   // The entry is applied and visible to readers. Its client has no reply yet.
   virtual void Committed() {}
 };

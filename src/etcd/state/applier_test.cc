@@ -108,7 +108,7 @@ TEST(Applier, APhysicalCompactionCleansTheFilesOfEveryMember) {
     etcdserverpb::CompactionRequest request;
     request.set_revision(8);  // hides too little to start a merge by itself
     request.set_physical(physical);
-    ASSERT_TRUE(h.Apply<etcdserverpb::CompactionResponse>(CommandKind::kCompact, request).ok());
+    ASSERT_TRUE(h.Apply<etcdserverpb::CompactionResponse>(command::Kind::kCompact, request).ok());
     EXPECT_NE(h.store().durable(), h.store().applied()) << "applying it waits for nothing";
     h.harness().world().RunFor(env::seconds(20));
     EXPECT_EQ(h.store().removed_revision(), physical ? 8 : 0);
@@ -121,7 +121,7 @@ TEST(Applier, CompactionHidesThePast) {
   const auto compact = [&](int64_t revision) {
     etcdserverpb::CompactionRequest request;
     request.set_revision(revision);
-    return h.Apply<etcdserverpb::CompactionResponse>(CommandKind::kCompact, request);
+    return h.Apply<etcdserverpb::CompactionResponse>(command::Kind::kCompact, request);
   };
   const Status compacted(StatusCode::kOutOfRange, Reason::kCompacted,
                          "required revision has been compacted");
@@ -377,12 +377,12 @@ TEST(Applier, MembersPublishNameAndClientUrls) {
   published.set_name("m1");
   published.add_clienturls("http://c:2379");
   published.add_peerurls("http://elsewhere:1");  // a member may not change its own peer URLs
-  ASSERT_TRUE(h.Apply<etcdserverpb::Member>(CommandKind::kMemberAttributes, published).ok());
+  ASSERT_TRUE(h.Apply<etcdserverpb::Member>(command::Kind::kMemberAttributes, published).ok());
   const membership::Member expected{
       kMember, "m1", {"http://localhost:2380"}, {"http://c:2379"}, false};
   EXPECT_EQ(h.cluster().Members(), std::vector<membership::Member>{expected});
   published.set_id(5);
-  EXPECT_EQ(h.Apply<etcdserverpb::Member>(CommandKind::kMemberAttributes, published).status(),
+  EXPECT_EQ(h.Apply<etcdserverpb::Member>(command::Kind::kMemberAttributes, published).status(),
             Status(StatusCode::kNotFound, Reason::kMemberNotFound, "member not found"));
   h.harness().FlushAll();
   h.Restart();
@@ -401,7 +401,7 @@ TEST(Applier, AnsweringChangesNothing) {
   *txn.add_success()->mutable_request_txn()->add_success()->mutable_request_put() =
       MakePut("aa", "2");
   std::string command;
-  EncodeCommand(CommandKind::kTxn, txn.SerializeAsString(), &command);
+  command::Encode(command::Kind::kTxn, txn.SerializeAsString(), &command);
   for (int i = 0; i < 3; ++i) {
     EXPECT_NE(*answering.ApplyBytes(command, true), "");
     EXPECT_EQ(*silent.ApplyBytes(command, false), "");
@@ -528,10 +528,10 @@ void ExpectSame(Result<Response> real, Result<Response> model, const std::string
 
 // Runs a command in slices, with the harness' few keys in each. `between` runs between two slices.
 template <class Request>
-std::pair<std::string, int> InSlices(ApplyHarness& h, CommandKind kind, const Request& request,
+std::pair<std::string, int> InSlices(ApplyHarness& h, command::Kind kind, const Request& request,
                                      const std::function<void()>& between) {
   std::string command;
-  EncodeCommand(kind, request.SerializeAsString(), &command);
+  command::Encode(kind, request.SerializeAsString(), &command);
   Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   int slices = 1, ended = 0;
   for (; !reply.has_value(); ++slices) {
@@ -555,7 +555,7 @@ TEST(LongCommands, ADeleteRangeIsDoneInSlices) {
   erase.set_key("k");
   erase.set_range_end("l");
   erase.set_prev_kv(true);
-  const auto [bytes, slices] = InSlices(h, CommandKind::kDeleteRange, erase, [&] {
+  const auto [bytes, slices] = InSlices(h, command::Kind::kDeleteRange, erase, [&] {
     EXPECT_EQ(h.store().revision(), 101);
     EXPECT_EQ(h.harness().Range({.keys = {"k", "l"}, .count_only = true}).count, 100);
     h.applier().Flush();
@@ -578,7 +578,7 @@ TEST(LongCommands, ADeleteRangeRarelySearchesTheFiles) {
   erase.set_key("k");
   erase.set_range_end("l");
   const int before = h.harness().counts().cursors;
-  InSlices(h, CommandKind::kDeleteRange, erase, [] {});
+  InSlices(h, command::Kind::kDeleteRange, erase, [] {});
   EXPECT_LE(h.harness().counts().cursors - before,
             600 / (4 * static_cast<int>(ApplyHarness::kSliceKeys)) + 1);
 }
@@ -600,7 +600,7 @@ TEST(LongCommands, ATransactionIsDoneInSlicesAndStaysOneRevision) {
     range->set_count_only(true);
   }
   *txn.add_success()->mutable_request_put() = MakePut("a", "new");
-  const auto [bytes, slices] = InSlices(h, CommandKind::kTxn, txn, [&] {
+  const auto [bytes, slices] = InSlices(h, command::Kind::kTxn, txn, [&] {
     EXPECT_EQ(h.store().revision(), 101);
     EXPECT_EQ(h.harness().Range({.keys = {"a", "c"}, .count_only = true}).count, 100);
   });
@@ -635,7 +635,7 @@ TEST(LongCommands, ConditionsOverManyKeysAreDecidedInSlices) {
     h.applier().Flush();
     h.harness().world().RunFor(env::milliseconds(1));
   };
-  const auto [bytes, slices] = InSlices(h, CommandKind::kTxn, txn, unchanged);
+  const auto [bytes, slices] = InSlices(h, command::Kind::kTxn, txn, unchanged);
   EXPECT_GE(slices, kKeys / 64);
   auto answer = ApplyHarness::Parsed<etcdserverpb::TxnResponse>(bytes);
   EXPECT_TRUE(answer.succeeded());
@@ -644,7 +644,7 @@ TEST(LongCommands, ConditionsOverManyKeysAreDecidedInSlices) {
 
   // The first key that fails decides the condition.
   ASSERT_TRUE(h.Put(MakePut("k1000", "w")).ok());
-  const auto [denied, few] = InSlices(h, CommandKind::kTxn, txn, [] {});
+  const auto [denied, few] = InSlices(h, command::Kind::kTxn, txn, [] {});
   EXPECT_LE(few, 4);
   answer = ApplyHarness::Parsed<etcdserverpb::TxnResponse>(denied);
   EXPECT_FALSE(answer.succeeded());
@@ -662,7 +662,7 @@ TEST(LongCommands, RangesAreReadAfterTheEntryOfTheirTransaction) {
   *txn.add_success()->mutable_request_put() = MakePut("k1000x", "new");
   *txn.add_success()->mutable_request_range() = MakeRange("k", "l");
   *txn.add_success()->mutable_request_put() = MakePut("k1000y", "new");
-  const auto [bytes, slices] = InSlices(h, CommandKind::kTxn, txn, [] {});
+  const auto [bytes, slices] = InSlices(h, command::Kind::kTxn, txn, [] {});
   EXPECT_EQ(slices, 1);
   const auto answer = ApplyHarness::Parsed<etcdserverpb::TxnResponse>(bytes);
   ASSERT_EQ(answer.responses_size(), 3);
@@ -683,9 +683,9 @@ TEST(LongCommands, DeletedKeysAreReadAfterTheEntry) {
       ASSERT_TRUE(h.Put(MakePut("k", "v")).ok());
       std::string command;
       if (in_txn) {
-        EncodeCommand(CommandKind::kTxn, txn.SerializeAsString(), &command);
+        command::Encode(command::Kind::kTxn, txn.SerializeAsString(), &command);
       } else {
-        EncodeCommand(CommandKind::kDeleteRange, erase.SerializeAsString(), &command);
+        command::Encode(command::Kind::kDeleteRange, erase.SerializeAsString(), &command);
       }
       const Applier::Reply reply = h.applier().Apply(h.harness().next(), command, wanted);
       ASSERT_TRUE(reply.has_value() && reply->ok());
@@ -701,7 +701,7 @@ TEST(LongCommands, ABranchNotTakenDoesNotDelayTheAnswer) {
   *txn.add_success()->mutable_request_put() = MakePut("k", "v");
   *txn.add_failure()->mutable_request_range() = MakeRange("a", "z");
   std::string command;
-  EncodeCommand(CommandKind::kTxn, txn.SerializeAsString(), &command);
+  command::Encode(command::Kind::kTxn, txn.SerializeAsString(), &command);
   const Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   ASSERT_TRUE(reply.has_value() && reply->ok());
   EXPECT_FALSE((*reply)->empty());
@@ -713,7 +713,7 @@ TEST(LongCommands, ARevokedLeaseLosesItsKeysInSlices) {
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(7);
   grant.set_ttl(60);
-  ASSERT_TRUE(h.Apply<etcdserverpb::LeaseGrantResponse>(CommandKind::kLeaseGrant, grant).ok());
+  ASSERT_TRUE(h.Apply<etcdserverpb::LeaseGrantResponse>(command::Kind::kLeaseGrant, grant).ok());
   for (int i = 0; i < 100; ++i) {
     auto put = MakePut("k" + std::to_string(i), "v");
     put.set_lease(7);
@@ -721,7 +721,7 @@ TEST(LongCommands, ARevokedLeaseLosesItsKeysInSlices) {
   }
   etcdserverpb::LeaseRevokeRequest revoke;
   revoke.set_id(7);
-  const auto [bytes, slices] = InSlices(h, CommandKind::kLeaseRevoke, revoke, [&] {
+  const auto [bytes, slices] = InSlices(h, command::Kind::kLeaseRevoke, revoke, [&] {
     EXPECT_EQ(h.store().revision(), 101);
     EXPECT_EQ(h.harness().Range({.keys = {"k", "l"}, .count_only = true}).count, 100);
   });

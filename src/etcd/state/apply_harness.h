@@ -40,9 +40,9 @@ class ApplyHarness {
     return InOneGo(store_.next(), command, reply_wanted);
   }
   template <class Response, class Request>
-  Result<Response> Apply(CommandKind kind, const Request& request) {
+  Result<Response> Apply(command::Kind kind, const Request& request) {
     std::string command;
-    EncodeCommand(kind, request.SerializeAsString(), &command);
+    command::Encode(kind, request.SerializeAsString(), &command);
     const raft::EntryId entry = store_.next();
     const Result<std::string> reply = InOneGo(entry, command, true);
     EXPECT_EQ(store().applied(), entry);
@@ -50,13 +50,13 @@ class ApplyHarness {
     return Parsed<Response>(*reply);
   }
   Result<etcdserverpb::PutResponse> Put(const etcdserverpb::PutRequest& r) {
-    return Apply<etcdserverpb::PutResponse>(CommandKind::kPut, r);
+    return Apply<etcdserverpb::PutResponse>(command::Kind::kPut, r);
   }
   Result<etcdserverpb::DeleteRangeResponse> DeleteRange(const etcdserverpb::DeleteRangeRequest& r) {
-    return Apply<etcdserverpb::DeleteRangeResponse>(CommandKind::kDeleteRange, r);
+    return Apply<etcdserverpb::DeleteRangeResponse>(command::Kind::kDeleteRange, r);
   }
   Result<etcdserverpb::TxnResponse> Txn(const etcdserverpb::TxnRequest& r) {
-    return Apply<etcdserverpb::TxnResponse>(CommandKind::kTxn, r);
+    return Apply<etcdserverpb::TxnResponse>(command::Kind::kTxn, r);
   }
   Result<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request) {
     const std::string bytes = request.SerializeAsString();

@@ -1,7 +1,7 @@
 #include "src/etcd/state/auth_applier.h"
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 namespace {
@@ -9,7 +9,7 @@ namespace {
 using auth::Directory;
 
 Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUserAddRequest& r) {
-  if (!r.password().empty()) return Malformed();
+  if (!r.password().empty()) return command::Malformed();
   const bool no_password = r.options().no_password();
   return directory.AddUser(txn, r.name(), no_password ? "" : r.hashedpassword(), no_password);
 }
@@ -20,7 +20,7 @@ Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUse
 
 Status Do(Directory& directory, mvcc::WriteTxn& txn,
           const etcdserverpb::AuthUserChangePasswordRequest& r) {
-  if (!r.password().empty()) return Malformed();
+  if (!r.password().empty()) return command::Malformed();
   return directory.ChangePassword(txn, r.name(), r.hashedpassword());
 }
 
@@ -59,7 +59,8 @@ Status Do(Directory& directory, mvcc::WriteTxn& txn,
 template <class Request>
 Status ParseAndDo(Directory& directory, ApplyContext& context, std::string_view body) {
   Request request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return Malformed();
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
+    return command::Malformed();
   return Do(directory, context.txn(), request);
 }
 
@@ -68,12 +69,12 @@ Status Enable(Directory& directory, ApplyContext& context, std::string_view secr
     if (!directory.enabled()) return OkStatus();
     secret.remove_suffix(1);
   }
-  if (secret.size() != auth::kSecretBytes) return Malformed();
+  if (secret.size() != auth::kSecretBytes) return command::Malformed();
   return directory.Enable(context.txn(), secret);
 }
 
 Status Disable(Directory& directory, ApplyContext& context, std::string_view body) {
-  if (!body.empty()) return Malformed();
+  if (!body.empty()) return command::Malformed();
   directory.Disable(context.txn());
   return OkStatus();
 }
@@ -81,29 +82,29 @@ Status Disable(Directory& directory, ApplyContext& context, std::string_view bod
 using Change = Status (*)(Directory& directory, ApplyContext& context, std::string_view body);
 
 // Null: the command is not about users.
-Change ChangeOf(CommandKind kind) {
+Change ChangeOf(command::Kind kind) {
   switch (kind) {
-    case CommandKind::kAuthEnable:
+    case command::Kind::kAuthEnable:
       return Enable;
-    case CommandKind::kAuthDisable:
+    case command::Kind::kAuthDisable:
       return Disable;
-    case CommandKind::kUserAdd:
+    case command::Kind::kUserAdd:
       return ParseAndDo<etcdserverpb::AuthUserAddRequest>;
-    case CommandKind::kUserDelete:
+    case command::Kind::kUserDelete:
       return ParseAndDo<etcdserverpb::AuthUserDeleteRequest>;
-    case CommandKind::kUserChangePassword:
+    case command::Kind::kUserChangePassword:
       return ParseAndDo<etcdserverpb::AuthUserChangePasswordRequest>;
-    case CommandKind::kUserGrantRole:
+    case command::Kind::kUserGrantRole:
       return ParseAndDo<etcdserverpb::AuthUserGrantRoleRequest>;
-    case CommandKind::kUserRevokeRole:
+    case command::Kind::kUserRevokeRole:
       return ParseAndDo<etcdserverpb::AuthUserRevokeRoleRequest>;
-    case CommandKind::kRoleAdd:
+    case command::Kind::kRoleAdd:
       return ParseAndDo<etcdserverpb::AuthRoleAddRequest>;
-    case CommandKind::kRoleDelete:
+    case command::Kind::kRoleDelete:
       return ParseAndDo<etcdserverpb::AuthRoleDeleteRequest>;
-    case CommandKind::kRoleGrantPermission:
+    case command::Kind::kRoleGrantPermission:
       return ParseAndDo<etcdserverpb::AuthRoleGrantPermissionRequest>;
-    case CommandKind::kRoleRevokePermission:
+    case command::Kind::kRoleRevokePermission:
       return ParseAndDo<etcdserverpb::AuthRoleRevokePermissionRequest>;
     default:
       return nullptr;
@@ -112,7 +113,7 @@ Change ChangeOf(CommandKind kind) {
 
 }  // namespace
 
-Result<std::string> AuthApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> AuthApplier::Apply(ApplyContext& context, command::Kind kind,
                                        std::string_view body) {
   const Change change = ChangeOf(kind);
   if (change == nullptr) return next_->Apply(context, kind, body);

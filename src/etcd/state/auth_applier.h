@@ -26,7 +26,7 @@ class AuthApplier final : public CommandApplier {
   AuthApplier(auth::Directory& directory, std::unique_ptr<CommandApplier> next)
       : directory_(directory), next_(std::move(next)) {}
   // The answer is etcd's response: a header and nothing else.
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

@@ -19,49 +19,49 @@ void ForEachChange(Act act) {
   etcdserverpb::AuthUserAddRequest add;
   add.set_name("root");
   add.set_hashedpassword("$2a$hash");
-  act(CommandKind::kUserAdd, add.SerializeAsString());
+  act(command::Kind::kUserAdd, add.SerializeAsString());
   etcdserverpb::AuthUserChangePasswordRequest change;
   change.set_name("root");
   change.set_hashedpassword("$2a$other");
-  act(CommandKind::kUserChangePassword, change.SerializeAsString());
+  act(command::Kind::kUserChangePassword, change.SerializeAsString());
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name("r");
-  act(CommandKind::kRoleAdd, role.SerializeAsString());
+  act(command::Kind::kRoleAdd, role.SerializeAsString());
   etcdserverpb::AuthRoleGrantPermissionRequest permission;
   permission.set_name("r");
   permission.mutable_perm()->set_permtype(authpb::Permission::READWRITE);
   permission.mutable_perm()->set_key("k");
   permission.mutable_perm()->set_range_end("l");
-  act(CommandKind::kRoleGrantPermission, permission.SerializeAsString());
+  act(command::Kind::kRoleGrantPermission, permission.SerializeAsString());
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user("root");
   grant.set_role("r");
-  act(CommandKind::kUserGrantRole, grant.SerializeAsString());
+  act(command::Kind::kUserGrantRole, grant.SerializeAsString());
   grant.set_role("root");
-  act(CommandKind::kUserGrantRole, grant.SerializeAsString());
-  act(CommandKind::kAuthEnable, kSecret);
-  act(CommandKind::kAuthDisable, "");
+  act(command::Kind::kUserGrantRole, grant.SerializeAsString());
+  act(command::Kind::kAuthEnable, kSecret);
+  act(command::Kind::kAuthDisable, "");
   etcdserverpb::AuthUserRevokeRoleRequest revoke;
   revoke.set_name("root");
   revoke.set_role("r");
-  act(CommandKind::kUserRevokeRole, revoke.SerializeAsString());
+  act(command::Kind::kUserRevokeRole, revoke.SerializeAsString());
   etcdserverpb::AuthRoleRevokePermissionRequest forbid;
   forbid.set_role("r");
   forbid.set_key("k");
   forbid.set_range_end("l");
-  act(CommandKind::kRoleRevokePermission, forbid.SerializeAsString());
+  act(command::Kind::kRoleRevokePermission, forbid.SerializeAsString());
   etcdserverpb::AuthRoleDeleteRequest role_delete;
   role_delete.set_role("r");
-  act(CommandKind::kRoleDelete, role_delete.SerializeAsString());
+  act(command::Kind::kRoleDelete, role_delete.SerializeAsString());
   etcdserverpb::AuthUserDeleteRequest user_delete;
   user_delete.set_name("root");
-  act(CommandKind::kUserDelete, user_delete.SerializeAsString());
+  act(command::Kind::kUserDelete, user_delete.SerializeAsString());
 }
 
 class AuthApplierTest : public ::testing::Test {
  protected:
   // In the way of a client that root has sent.
-  Result<std::string> Do(CommandKind kind, std::string_view body, bool reply_wanted = true) {
+  Result<std::string> Do(command::Kind kind, std::string_view body, bool reply_wanted = true) {
     std::string command;
     EncodeCommand(Guard{"root", 0, {}, 0}, kind, body, &command);
     return h_.ApplyBytes(command, reply_wanted);
@@ -78,7 +78,7 @@ class AuthApplierTest : public ::testing::Test {
 };
 
 TEST_F(AuthApplierTest, EachChangeIsDoneAndAnswersWithAHeader) {
-  ForEachChange([&](CommandKind kind, const std::string& body) {
+  ForEachChange([&](command::Kind kind, const std::string& body) {
     const std::string before = Records();
     const auto reply = Do(kind, body);
     ASSERT_TRUE(reply.ok()) << static_cast<int>(kind) << reply.status();
@@ -86,10 +86,10 @@ TEST_F(AuthApplierTest, EachChangeIsDoneAndAnswersWithAHeader) {
     EXPECT_EQ(response.header().member_id(), kMember.value);
     EXPECT_EQ(response.header().revision(), 1);
     EXPECT_NE(Records(), before) << static_cast<int>(kind);
-    if (kind == CommandKind::kUserChangePassword) {
+    if (kind == command::Kind::kUserChangePassword) {
       EXPECT_EQ(h_.directory().FindUser("root")->password_hash, "$2a$other");
     }
-    if (kind == CommandKind::kAuthEnable) {
+    if (kind == command::Kind::kAuthEnable) {
       EXPECT_TRUE(h_.directory().enabled());
       EXPECT_THAT(h_.directory().FindRole("r")->permissions,
                   ElementsAre(auth::Permission{auth::Access::kReadWrite, "k", "l"}));
@@ -101,7 +101,7 @@ TEST_F(AuthApplierTest, EachChangeIsDoneAndAnswersWithAHeader) {
 }
 
 TEST_F(AuthApplierTest, AMalformedBodyChangesNothing) {
-  ForEachChange([&](CommandKind kind, const std::string& body) {
+  ForEachChange([&](command::Kind kind, const std::string& body) {
     const std::string before = Records();
     // A length beyond the end, which no message has.
     EXPECT_EQ(Do(kind, "\x0a\x7f").status().code(), StatusCode::kInvalidArgument);
@@ -113,10 +113,10 @@ TEST_F(AuthApplierTest, AMalformedBodyChangesNothing) {
 
 TEST_F(AuthApplierTest, ALateSecretNeitherSwitchesOnNorReplacesTheFirst) {
   const std::string late = std::string(auth::kSecretBytes, 'l') + kOnlyIfEnabled;
-  ForEachChange([&](CommandKind kind, const std::string& body) {
+  ForEachChange([&](command::Kind kind, const std::string& body) {
     ASSERT_TRUE(Do(kind, body).ok());
     const std::string before = Records();
-    EXPECT_TRUE(Do(CommandKind::kAuthEnable, late).ok());
+    EXPECT_TRUE(Do(command::Kind::kAuthEnable, late).ok());
     EXPECT_EQ(Records(), before) << static_cast<int>(kind);
   });
 }
@@ -125,13 +125,13 @@ TEST_F(AuthApplierTest, APlainPasswordIsMalformed) {
   etcdserverpb::AuthUserAddRequest add;
   add.set_name("u");
   add.set_password("secret");
-  EXPECT_EQ(Do(CommandKind::kUserAdd, add.SerializeAsString()).status().reason(), Reason::kOther);
+  EXPECT_EQ(Do(command::Kind::kUserAdd, add.SerializeAsString()).status().reason(), Reason::kOther);
   add.clear_password();
-  EXPECT_TRUE(Do(CommandKind::kUserAdd, add.SerializeAsString()).ok());
+  EXPECT_TRUE(Do(command::Kind::kUserAdd, add.SerializeAsString()).ok());
   etcdserverpb::AuthUserChangePasswordRequest change;
   change.set_name("u");
   change.set_password("secret");
-  EXPECT_EQ(Do(CommandKind::kUserChangePassword, change.SerializeAsString()).status().reason(),
+  EXPECT_EQ(Do(command::Kind::kUserChangePassword, change.SerializeAsString()).status().reason(),
             Reason::kOther);
   EXPECT_EQ(Records().find("secret"), std::string::npos);
 }
@@ -141,7 +141,7 @@ TEST_F(AuthApplierTest, AUserAddedWithoutPasswordHasNoHash) {
   add.set_name("u");
   add.set_hashedpassword("$2a$hash");
   add.mutable_options()->set_no_password(true);
-  ASSERT_TRUE(Do(CommandKind::kUserAdd, add.SerializeAsString()).ok());
+  ASSERT_TRUE(Do(command::Kind::kUserAdd, add.SerializeAsString()).ok());
   EXPECT_TRUE(h_.directory().FindUser("u")->no_password);
   EXPECT_EQ(h_.directory().FindUser("u")->password_hash, "");
 }
@@ -149,14 +149,14 @@ TEST_F(AuthApplierTest, AUserAddedWithoutPasswordHasNoHash) {
 TEST_F(AuthApplierTest, APermissionMustBeGiven) {
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   request.set_name("r");
-  EXPECT_EQ(Do(CommandKind::kRoleGrantPermission, request.SerializeAsString()).status().reason(),
+  EXPECT_EQ(Do(command::Kind::kRoleGrantPermission, request.SerializeAsString()).status().reason(),
             Reason::kPermissionNotGiven);
 }
 
 // One answers the client, the other does not, and restarts in between.
 TEST_F(AuthApplierTest, MembersWithTheSameLogHaveTheSameRecords) {
   ApplyHarness other(2);
-  ForEachChange([&](CommandKind kind, const std::string& body) {
+  ForEachChange([&](command::Kind kind, const std::string& body) {
     ASSERT_TRUE(Do(kind, body).ok());
     other.harness().FlushAll();
     other.Restart();

@@ -36,17 +36,17 @@ void VisitTxn(const TxnRequest& txn, Visitor visit) {
 
 }  // namespace
 
-void VisitExpectedKeys(CommandKind kind, std::string_view body, Visitor visit) {
-  if (kind == CommandKind::kPut) {
+void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit) {
+  if (kind == command::Kind::kPut) {
     PutRequest put;
     if (Parse(body, &put)) visit(put.key);
-  } else if (kind == CommandKind::kDeleteRange) {
+  } else if (kind == command::Kind::kDeleteRange) {
     DeleteRangeRequest deletion;
     if (Parse(body, &deletion)) Visit(deletion.key, deletion.range_end, visit);
-  } else if (kind == CommandKind::kTxn) {
+  } else if (kind == command::Kind::kTxn) {
     TxnRequest txn;
     if (Parse(body, kNoOperationLimit, &txn) == ParseOutcome::kOk) VisitTxn(txn, visit);
-  } else if (kind == CommandKind::kGuarded) {
+  } else if (kind == command::Kind::kGuarded) {
     const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
     if (!guarded.has_value()) return;
     if (!guarded->guard.fence_key.empty()) visit(guarded->guard.fence_key);

@@ -6,14 +6,14 @@
 
 #include <string_view>
 
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 
 // Visits the single keys of a put, a deletion or a transaction, including both of its branches, and
 // the key of a fence.
 // Ranges are skipped. Visits nothing if the command is malformed.
-void VisitExpectedKeys(CommandKind kind, std::string_view body,
+void VisitExpectedKeys(command::Kind kind, std::string_view body,
                        absl::FunctionRef<void(std::string_view key)> visit);
 
 }  // namespace cairn::etcd

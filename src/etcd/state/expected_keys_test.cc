@@ -15,7 +15,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-std::vector<std::string> KeysOf(CommandKind kind, std::string_view body) {
+std::vector<std::string> KeysOf(command::Kind kind, std::string_view body) {
   std::vector<std::string> keys;
   VisitExpectedKeys(kind, body, [&](std::string_view key) { keys.emplace_back(key); });
   return keys;
@@ -25,12 +25,12 @@ TEST(ExpectedKeysTest, SingleKeysOfEveryCommandThatChangesKeys) {
   etcdserverpb::PutRequest put;
   put.set_key("a");
   put.set_value("value");
-  EXPECT_THAT(KeysOf(CommandKind::kPut, put.SerializeAsString()), ElementsAre("a"));
+  EXPECT_THAT(KeysOf(command::Kind::kPut, put.SerializeAsString()), ElementsAre("a"));
   etcdserverpb::DeleteRangeRequest deletion;
   deletion.set_key("b");
-  EXPECT_THAT(KeysOf(CommandKind::kDeleteRange, deletion.SerializeAsString()), ElementsAre("b"));
+  EXPECT_THAT(KeysOf(command::Kind::kDeleteRange, deletion.SerializeAsString()), ElementsAre("b"));
   deletion.set_range_end("c");
-  EXPECT_THAT(KeysOf(CommandKind::kDeleteRange, deletion.SerializeAsString()), IsEmpty());
+  EXPECT_THAT(KeysOf(command::Kind::kDeleteRange, deletion.SerializeAsString()), IsEmpty());
 
   etcdserverpb::TxnRequest txn;
   txn.add_compare()->set_key("compared");
@@ -44,7 +44,7 @@ TEST(ExpectedKeysTest, SingleKeysOfEveryCommandThatChangesKeys) {
   *txn.add_failure()->mutable_request_txn()->add_success()->mutable_request_put() = put;
   txn.mutable_failure(1)->mutable_request_txn()->mutable_success(0)->mutable_request_put()->set_key(
       "nested");
-  EXPECT_THAT(KeysOf(CommandKind::kTxn, txn.SerializeAsString()),
+  EXPECT_THAT(KeysOf(command::Kind::kTxn, txn.SerializeAsString()),
               ElementsAre("compared", "a", "read", "nested"));
 }
 
@@ -52,16 +52,16 @@ TEST(ExpectedKeysTest, TheKeyOfAFenceAndThoseOfItsCommand) {
   etcdserverpb::PutRequest put;
   put.set_key("a");
   std::string command;
-  EncodeCommand({{}, 0, "lock", 7}, CommandKind::kPut, put.SerializeAsString(), &command);
-  EXPECT_THAT(KeysOf(CommandKind::kGuarded, std::string_view(command).substr(1)),
+  EncodeCommand({{}, 0, "lock", 7}, command::Kind::kPut, put.SerializeAsString(), &command);
+  EXPECT_THAT(KeysOf(command::Kind::kGuarded, std::string_view(command).substr(1)),
               ElementsAre("lock", "a"));
-  EXPECT_THAT(KeysOf(CommandKind::kGuarded, "\x01"), IsEmpty());
+  EXPECT_THAT(KeysOf(command::Kind::kGuarded, "\x01"), IsEmpty());
 }
 
 TEST(ExpectedKeysTest, NothingOfOtherOrMalformedCommands) {
-  EXPECT_THAT(KeysOf(CommandKind::kCompact, "\x08\x01"), IsEmpty());
-  EXPECT_THAT(KeysOf(CommandKind::kPut, "\xff\xff"), IsEmpty());
-  EXPECT_THAT(KeysOf(CommandKind::kTxn, "\xff\xff"), IsEmpty());
+  EXPECT_THAT(KeysOf(command::Kind::kCompact, "\x08\x01"), IsEmpty());
+  EXPECT_THAT(KeysOf(command::Kind::kPut, "\xff\xff"), IsEmpty());
+  EXPECT_THAT(KeysOf(command::Kind::kTxn, "\xff\xff"), IsEmpty());
 }
 
 }  // namespace

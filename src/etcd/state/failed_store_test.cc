@@ -39,9 +39,9 @@ class FailedStore : public ::testing::Test {
     return put;
   }
   template <class Request>
-  Status Apply(CommandKind kind, const Request& request) {
+  Status Apply(command::Kind kind, const Request& request) {
     std::string command;
-    EncodeCommand(kind, request.SerializeAsString(), &command);
+    command::Encode(kind, request.SerializeAsString(), &command);
     return h_.ApplyBytes(command).status();
   }
 
@@ -56,7 +56,7 @@ class FailedStore : public ::testing::Test {
     h_.applier().Flush();
     h_.harness().world().RunFor(env::seconds(1));
     EXPECT_EQ(h_.store().durable(), before);
-    EXPECT_EQ(Apply(CommandKind::kPut, Put("later", "1")), reply);
+    EXPECT_EQ(Apply(command::Kind::kPut, Put("later", "1")), reply);
     h_.applier().Skip(h_.harness().next());
     EXPECT_EQ(h_.store().applied(), before);
     EXPECT_EQ(failures_, 1);
@@ -84,7 +84,7 @@ TEST_F(FailedStore, AHalfDoneTransactionLeavesNothing) {
   etcdserverpb::TxnRequest txn;
   *txn.add_success()->mutable_request_put() = Put("warm", "2");
   *txn.add_success()->mutable_request_put() = Put("cold", "2");
-  ExpectStoppedWithout(Apply(CommandKind::kTxn, txn));
+  ExpectStoppedWithout(Apply(command::Kind::kTxn, txn));
 }
 
 // These are the codes of refused requests.
@@ -94,7 +94,7 @@ TEST_P(FailedStoreCodes, ReadingForAPutIsNoRefusal) {
   files_error_ = Status(GetParam(), "reading failed");
   etcdserverpb::PutRequest put = Put("cold", "");
   put.set_ignore_value(true);
-  ExpectStoppedWithout(Apply(CommandKind::kPut, put));
+  ExpectStoppedWithout(Apply(command::Kind::kPut, put));
 }
 
 TEST_P(FailedStoreCodes, ReadingForAConditionIsNoRefusal) {
@@ -102,7 +102,7 @@ TEST_P(FailedStoreCodes, ReadingForAConditionIsNoRefusal) {
   etcdserverpb::TxnRequest txn;
   txn.add_compare()->set_key("cold");
   *txn.add_failure()->mutable_request_put() = Put("warm", "2");
-  ExpectStoppedWithout(Apply(CommandKind::kTxn, txn));
+  ExpectStoppedWithout(Apply(command::Kind::kTxn, txn));
 }
 
 TEST_P(FailedStoreCodes, ReadingForARangeInATransactionIsNoRefusal) {
@@ -110,7 +110,7 @@ TEST_P(FailedStoreCodes, ReadingForARangeInATransactionIsNoRefusal) {
   etcdserverpb::TxnRequest txn;
   *txn.add_success()->mutable_request_put() = Put("warm", "2");
   txn.add_success()->mutable_request_range()->set_key("cold");
-  ExpectStoppedWithout(Apply(CommandKind::kTxn, txn));
+  ExpectStoppedWithout(Apply(command::Kind::kTxn, txn));
 }
 
 INSTANTIATE_TEST_SUITE_P(All, FailedStoreCodes,

@@ -27,13 +27,13 @@ bool Parse(std::string_view message, Guard* to) {
   return reader.ok();
 }
 
-bool MayBeGuarded(CommandKind kind) {
+bool MayBeGuarded(command::Kind kind) {
   switch (kind) {
-    case CommandKind::kGuarded:
-    case CommandKind::kMemberAdd:
-    case CommandKind::kMemberRemove:
-    case CommandKind::kMemberPromote:
-    case CommandKind::kMemberRestore:
+    case command::Kind::kGuarded:
+    case command::Kind::kMemberAdd:
+    case command::Kind::kMemberRemove:
+    case command::Kind::kMemberPromote:
+    case command::Kind::kMemberRestore:
       return false;
     default:
       return true;
@@ -42,16 +42,16 @@ bool MayBeGuarded(CommandKind kind) {
 
 }  // namespace
 
-void EncodeCommand(const Guard& guard, CommandKind kind, std::string_view message,
+void EncodeCommand(const Guard& guard, command::Kind kind, std::string_view message,
                    std::string* to) {
-  if (guard.empty()) return EncodeCommand(kind, message, to);
+  if (guard.empty()) return command::Encode(kind, message, to);
   const size_t size = ProtoWriter::BytesFieldSize(guard.user.size()) +
                       ProtoWriter::VarintFieldSize(guard.user_since) +
                       ProtoWriter::BytesFieldSize(guard.fence_key.size()) +
                       ProtoWriter::VarintFieldSize(static_cast<uint64_t>(guard.fence_revision));
   to->clear();
   to->reserve(2 + ProtoWriter::VarintSize(size) + size + message.size());
-  to->push_back(static_cast<char>(CommandKind::kGuarded));
+  to->push_back(static_cast<char>(command::Kind::kGuarded));
   ProtoWriter writer(to);
   writer.RawVarint(size);
   writer.Bytes(1, guard.user);
@@ -66,7 +66,7 @@ std::optional<GuardedCommand> DecodeGuarded(std::string_view body) {
   WireReader reader(body);
   GuardedCommand command;
   const std::string_view guard = reader.String();
-  command.kind = CommandKind{reader.U8()};
+  command.kind = command::Kind{reader.U8()};
   command.body = reader.rest();
   if (!reader.ok() || !Parse(guard, &command.guard)) return std::nullopt;
   if (command.guard.empty() || !MayBeGuarded(command.kind)) return std::nullopt;

@@ -15,7 +15,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 
@@ -37,11 +37,12 @@ struct Guard {
 // What changes the configuration (kMemberAdd, kMemberRemove, kMemberPromote, kMemberRestore) must
 // not have a guard, because it can no longer be refused when it is applied. Its permission is
 // checked before it is proposed, as in etcd.
-void EncodeCommand(const Guard& guard, CommandKind kind, std::string_view message, std::string* to);
+void EncodeCommand(const Guard& guard, command::Kind kind, std::string_view message,
+                   std::string* to);
 
 struct GuardedCommand {
   Guard guard;
-  CommandKind kind{};
+  command::Kind kind{};
   std::string_view body;
 };
 // Takes the body of a kGuarded apart. Nothing if it is malformed: also if there is no condition in

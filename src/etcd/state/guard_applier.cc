@@ -13,24 +13,24 @@ using auth::Directory;
 using lease::Lessor;
 
 // Those that only clients propose.
-bool IsOfClients(CommandKind kind) {
+bool IsOfClients(command::Kind kind) {
   switch (kind) {
-    case CommandKind::kPut:
-    case CommandKind::kDeleteRange:
-    case CommandKind::kTxn:
-    case CommandKind::kLeaseGrant:
-    case CommandKind::kLeaseRevoke:
-    case CommandKind::kAuthEnable:
-    case CommandKind::kAuthDisable:
-    case CommandKind::kUserAdd:
-    case CommandKind::kUserDelete:
-    case CommandKind::kUserChangePassword:
-    case CommandKind::kUserGrantRole:
-    case CommandKind::kUserRevokeRole:
-    case CommandKind::kRoleAdd:
-    case CommandKind::kRoleDelete:
-    case CommandKind::kRoleGrantPermission:
-    case CommandKind::kRoleRevokePermission:
+    case command::Kind::kPut:
+    case command::Kind::kDeleteRange:
+    case command::Kind::kTxn:
+    case command::Kind::kLeaseGrant:
+    case command::Kind::kLeaseRevoke:
+    case command::Kind::kAuthEnable:
+    case command::Kind::kAuthDisable:
+    case command::Kind::kUserAdd:
+    case command::Kind::kUserDelete:
+    case command::Kind::kUserChangePassword:
+    case command::Kind::kUserGrantRole:
+    case command::Kind::kUserRevokeRole:
+    case command::Kind::kRoleAdd:
+    case command::Kind::kRoleDelete:
+    case command::Kind::kRoleGrantPermission:
+    case command::Kind::kRoleRevokePermission:
       return true;
     default:
       return false;
@@ -102,31 +102,31 @@ Status MayTxn(const Directory& directory, const Lessor& lessor, const Caller& ca
   return OkStatus();
 }
 
-Status GuardApplier::CheckUnguarded(CommandKind kind) const {
+Status GuardApplier::CheckUnguarded(command::Kind kind) const {
   return IsOfClients(kind) ? directory_.CheckCaller({}) : OkStatus();
 }
 
 // A body that cannot be parsed needs nothing: the next applier refuses it.
 Status GuardApplier::CheckCaller(const GuardedCommand& command) const {
   switch (command.kind) {
-    case CommandKind::kPut: {
+    case command::Kind::kPut: {
       PutRequest request;
       if (!Parse(command.body, &request)) return OkStatus();
       return MayPut(directory_, lessor_, caller_, request);
     }
-    case CommandKind::kDeleteRange: {
+    case command::Kind::kDeleteRange: {
       DeleteRangeRequest request;
       if (!Parse(command.body, &request)) return OkStatus();
       return MayDelete(directory_, caller_, request);
     }
-    case CommandKind::kTxn: {
+    case command::Kind::kTxn: {
       TxnRequest request;
       if (Parse(command.body, kNoOperationLimit, &request) != ParseOutcome::kOk) return OkStatus();
       return MayTxn(directory_, lessor_, caller_, request);
     }
-    case CommandKind::kLeaseGrant:
+    case command::Kind::kLeaseGrant:
       return directory_.CheckCaller(caller_);
-    case CommandKind::kLeaseRevoke: {
+    case command::Kind::kLeaseRevoke: {
       etcdserverpb::LeaseRevokeRequest request;
       if (!request.ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) {
         return OkStatus();

@@ -38,9 +38,9 @@ class GuardApplier final : public CommandApplier {
                std::unique_ptr<CommandApplier> next)
       : directory_(directory), lessor_(lessor), next_(std::move(next)) {}
   // Inline and not called through the base, so a command without a guard costs a branch.
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override {
-    if (kind == CommandKind::kGuarded) [[unlikely]]
+    if (kind == command::Kind::kGuarded) [[unlikely]]
       return ApplyGuarded(context, body);
     if (directory_.enabled()) [[unlikely]] {
       if (Status s = CheckUnguarded(kind); !s.ok()) return s;
@@ -50,7 +50,7 @@ class GuardApplier final : public CommandApplier {
 
  private:
   Result<std::string> ApplyGuarded(ApplyContext& context, std::string_view body);
-  Status CheckUnguarded(CommandKind kind) const;
+  Status CheckUnguarded(command::Kind kind) const;
   // Whether caller_ may do this.
   Status CheckCaller(const GuardedCommand& command) const;
   static Status CheckFence(ApplyContext& context, const Guard& guard);

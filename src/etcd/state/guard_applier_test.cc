@@ -49,28 +49,28 @@ class GuardApplierTest : public ::testing::Test {
     change(txn);
     txn.Commit();
   }
-  Status DoBytes(const Guard& guard, CommandKind kind, std::string_view body) {
+  Status DoBytes(const Guard& guard, command::Kind kind, std::string_view body) {
     std::string command;
     EncodeCommand(guard, kind, body, &command);
     return h_.ApplyBytes(command).status();
   }
   template <class Request>
-  Reason Do(const Guard& guard, CommandKind kind, const Request& request) {
+  Reason Do(const Guard& guard, command::Kind kind, const Request& request) {
     return DoBytes(guard, kind, request.SerializeAsString()).reason();
   }
   Reason Put(const Guard& guard, const std::string& key, int64_t lease = 0) {
-    return Do(guard, CommandKind::kPut, PutOf(key, lease));
+    return Do(guard, command::Kind::kPut, PutOf(key, lease));
   }
   Reason Grant(const Guard& guard, int64_t lease) {
     etcdserverpb::LeaseGrantRequest grant;
     grant.set_id(lease);
     grant.set_ttl(10);
-    return Do(guard, CommandKind::kLeaseGrant, grant);
+    return Do(guard, command::Kind::kLeaseGrant, grant);
   }
   Reason Revoke(const Guard& guard, int64_t lease) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(lease);
-    return Do(guard, CommandKind::kLeaseRevoke, revoke);
+    return Do(guard, command::Kind::kLeaseRevoke, revoke);
   }
   ApplyHarness h_;
 };
@@ -85,14 +85,14 @@ TEST_F(GuardApplierTest, AClientsCommandWithoutAUserIsRefused) {
   Enable();
   const int64_t revision = h_.store().revision();
   EXPECT_EQ(Put(kNobody, "b"), Reason::kUserEmpty);
-  EXPECT_EQ(Do(kNobody, CommandKind::kDeleteRange, etcdserverpb::DeleteRangeRequest()),
+  EXPECT_EQ(Do(kNobody, command::Kind::kDeleteRange, etcdserverpb::DeleteRangeRequest()),
             Reason::kUserEmpty);
-  EXPECT_EQ(Do(kNobody, CommandKind::kTxn, etcdserverpb::TxnRequest()), Reason::kUserEmpty);
+  EXPECT_EQ(Do(kNobody, command::Kind::kTxn, etcdserverpb::TxnRequest()), Reason::kUserEmpty);
   EXPECT_EQ(Grant(kNobody, 1), Reason::kUserEmpty);
   EXPECT_EQ(Revoke(kNobody, 1), Reason::kUserEmpty);
-  for (auto kind = static_cast<uint8_t>(CommandKind::kAuthEnable);
-       kind <= static_cast<uint8_t>(CommandKind::kRoleRevokePermission); ++kind) {
-    EXPECT_EQ(DoBytes(kNobody, CommandKind{kind}, "").reason(), Reason::kUserEmpty);
+  for (auto kind = static_cast<uint8_t>(command::Kind::kAuthEnable);
+       kind <= static_cast<uint8_t>(command::Kind::kRoleRevokePermission); ++kind) {
+    EXPECT_EQ(DoBytes(kNobody, command::Kind{kind}, "").reason(), Reason::kUserEmpty);
   }
   EXPECT_EQ(h_.store().revision(), revision);
 }
@@ -100,19 +100,20 @@ TEST_F(GuardApplierTest, AClientsCommandWithoutAUserIsRefused) {
 TEST_F(GuardApplierTest, WhatMembersProposePasses) {
   ASSERT_EQ(Grant(kNobody, 5), Reason::kNone);
   Enable();
-  EXPECT_TRUE(DoBytes(kNobody, CommandKind::kMemberVersion,
+  EXPECT_TRUE(DoBytes(kNobody, command::Kind::kMemberVersion,
                       version::EncodePublished({kMember, {version::kFirst, version::kFirst}}))
                   .ok());
   EXPECT_TRUE(
-      DoBytes(kNobody, CommandKind::kClusterVersion, version::EncodeAgreed(version::kFirst)).ok());
-  EXPECT_EQ(Do(kNobody, CommandKind::kAlarm, etcdserverpb::AlarmRequest()), Reason::kNone);
+      DoBytes(kNobody, command::Kind::kClusterVersion, version::EncodeAgreed(version::kFirst))
+          .ok());
+  EXPECT_EQ(Do(kNobody, command::Kind::kAlarm, etcdserverpb::AlarmRequest()), Reason::kNone);
   etcdserverpb::Member attributes;
   attributes.set_id(kMember.value);
-  EXPECT_EQ(Do(kNobody, CommandKind::kMemberAttributes, attributes), Reason::kNone);
+  EXPECT_EQ(Do(kNobody, command::Kind::kMemberAttributes, attributes), Reason::kNone);
   etcdserverpb::CompactionRequest compact;
   compact.set_revision(h_.store().revision());
-  EXPECT_EQ(Do(kNobody, CommandKind::kCompact, compact), Reason::kNone);
-  EXPECT_TRUE(DoBytes(kNobody, CommandKind::kLeaseExpire,
+  EXPECT_EQ(Do(kNobody, command::Kind::kCompact, compact), Reason::kNone);
+  EXPECT_TRUE(DoBytes(kNobody, command::Kind::kLeaseExpire,
                       lease::Encode(lease::Expire{Term(1), h_.store().applied().index, {5}}))
                   .ok());
   EXPECT_FALSE(h_.lessor().Find(5).has_value());
@@ -125,18 +126,18 @@ TEST_F(GuardApplierTest, AUserWritesWhatItsRolesPermit) {
   EXPECT_EQ(Put(kRoot, "z"), Reason::kNone);
   EXPECT_EQ(Put({"stranger", 0, {}, 0}, "b"), Reason::kPermissionDenied);
   etcdserverpb::PutRequest put = PutOf("c");
-  EXPECT_EQ(Do(kUser, CommandKind::kPut, put), Reason::kNone);
+  EXPECT_EQ(Do(kUser, command::Kind::kPut, put), Reason::kNone);
   put.set_prev_kv(true);
-  EXPECT_EQ(Do(kUser, CommandKind::kPut, put), Reason::kPermissionDenied) << "it may not read c";
+  EXPECT_EQ(Do(kUser, command::Kind::kPut, put), Reason::kPermissionDenied) << "it may not read c";
   etcdserverpb::DeleteRangeRequest erase;
   erase.set_key("b");
   erase.set_range_end("d");
   erase.set_prev_kv(true);
-  EXPECT_EQ(Do(kUser, CommandKind::kDeleteRange, erase), Reason::kPermissionDenied);
+  EXPECT_EQ(Do(kUser, command::Kind::kDeleteRange, erase), Reason::kPermissionDenied);
   erase.set_prev_kv(false);
-  EXPECT_EQ(Do(kUser, CommandKind::kDeleteRange, erase), Reason::kNone);
+  EXPECT_EQ(Do(kUser, command::Kind::kDeleteRange, erase), Reason::kNone);
   erase.set_range_end("e");
-  EXPECT_EQ(Do(kUser, CommandKind::kDeleteRange, erase), Reason::kPermissionDenied);
+  EXPECT_EQ(Do(kUser, command::Kind::kDeleteRange, erase), Reason::kPermissionDenied);
 }
 
 // The entry that changes the role comes between the proposal and the write.
@@ -144,14 +145,14 @@ TEST_F(GuardApplierTest, ThePermissionsOfTheMomentOfTheWriteCount) {
   Enable();
   const Guard guard{"u", h_.directory().FindUser("u")->since, {}, 0};
   std::string proposed;
-  EncodeCommand(guard, CommandKind::kPut, PutOf("b").SerializeAsString(), &proposed);
+  EncodeCommand(guard, command::Kind::kPut, PutOf("b").SerializeAsString(), &proposed);
   EXPECT_TRUE(h_.ApplyBytes(proposed).ok());
   etcdserverpb::AuthRoleRevokePermissionRequest forbid;
   forbid.set_role("r");
   forbid.set_key("b");
   forbid.set_range_end("d");
-  EXPECT_EQ(Do(kUser, CommandKind::kRoleRevokePermission, forbid), Reason::kPermissionDenied);
-  EXPECT_EQ(Do(kRoot, CommandKind::kRoleRevokePermission, forbid), Reason::kNone);
+  EXPECT_EQ(Do(kUser, command::Kind::kRoleRevokePermission, forbid), Reason::kPermissionDenied);
+  EXPECT_EQ(Do(kRoot, command::Kind::kRoleRevokePermission, forbid), Reason::kNone);
   EXPECT_EQ(h_.ApplyBytes(proposed).status().reason(), Reason::kPermissionDenied);
   Change([&](mvcc::WriteTxn& txn) {
     ASSERT_TRUE(h_.directory().ChangePassword(txn, "u", "new").ok());
@@ -164,7 +165,7 @@ TEST_F(GuardApplierTest, ATransactionNeedsWhatBothListsNeed) {
   const auto judged = [&](auto fill) {
     etcdserverpb::TxnRequest txn;
     fill(txn);
-    return Do(kUser, CommandKind::kTxn, txn);
+    return Do(kUser, command::Kind::kTxn, txn);
   };
   const auto put = [](std::string key) { return PutOf(std::move(key)); };
   EXPECT_EQ(judged([&](auto& txn) {
@@ -215,9 +216,9 @@ TEST_F(GuardApplierTest, ALeaseBelongsToWhoMayWriteAllItsKeys) {
 
 TEST_F(GuardApplierTest, TheRestNeedsTheRoleRoot) {
   Enable();
-  for (const CommandKind kind :
-       {CommandKind::kCompact, CommandKind::kAlarm, CommandKind::kMemberUpdate,
-        CommandKind::kAuthEnable, CommandKind::kUserAdd}) {
+  for (const command::Kind kind :
+       {command::Kind::kCompact, command::Kind::kAlarm, command::Kind::kMemberUpdate,
+        command::Kind::kAuthEnable, command::Kind::kUserAdd}) {
     EXPECT_EQ(DoBytes(kUser, kind, "").reason(), Reason::kPermissionDenied);
     EXPECT_NE(DoBytes(kRoot, kind, "").reason(), Reason::kPermissionDenied);
   }
@@ -232,7 +233,7 @@ TEST_F(GuardApplierTest, AFenceHoldsForOneHolderOfALock) {
   EXPECT_EQ(Put(fence, "x"), Reason::kNone) << "the key was created at the same revision";
   etcdserverpb::DeleteRangeRequest unlock;
   unlock.set_key("lock");
-  ASSERT_EQ(Do(fence, CommandKind::kDeleteRange, unlock), Reason::kNone);
+  ASSERT_EQ(Do(fence, command::Kind::kDeleteRange, unlock), Reason::kNone);
   const int64_t revision = h_.store().revision();
   EXPECT_EQ(Put(fence, "x"), Reason::kFenced);
   EXPECT_EQ(h_.store().revision(), revision);
@@ -259,19 +260,19 @@ TEST_F(GuardApplierTest, LongWorkIsJudgedBeforeItBegins) {
   etcdserverpb::DeleteRangeRequest erase;
   erase.set_key("b");
   erase.set_range_end("z");
-  EXPECT_EQ(Do(kUser, CommandKind::kDeleteRange, erase), Reason::kPermissionDenied);
+  EXPECT_EQ(Do(kUser, command::Kind::kDeleteRange, erase), Reason::kPermissionDenied);
   EXPECT_EQ(h_.store().revision(), revision);
   erase.set_range_end("c");
-  EXPECT_EQ(Do(kUser, CommandKind::kDeleteRange, erase), Reason::kNone);
+  EXPECT_EQ(Do(kUser, command::Kind::kDeleteRange, erase), Reason::kNone);
   EXPECT_EQ(h_.store().revision(), revision + 1);
 }
 
 TEST_F(GuardApplierTest, AMalformedGuardChangesNothing) {
   const int64_t revision = h_.store().revision();
   for (const std::string_view body : {"", "\x01", "\x02\x0a\x01", "\x03\x0a\x01u"}) {
-    EXPECT_EQ(DoBytes(kNobody, CommandKind::kGuarded, body).code(), StatusCode::kInvalidArgument);
+    EXPECT_EQ(DoBytes(kNobody, command::Kind::kGuarded, body).code(), StatusCode::kInvalidArgument);
   }
-  EXPECT_EQ(DoBytes(kUser, CommandKind::kPut, "\xff").code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(DoBytes(kUser, command::Kind::kPut, "\xff").code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(h_.store().revision(), revision);
 }
 

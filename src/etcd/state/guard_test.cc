@@ -7,7 +7,7 @@
 namespace cairn::etcd::guard_test {
 namespace {
 
-std::string Encoded(const Guard& guard, CommandKind kind = CommandKind::kPut) {
+std::string Encoded(const Guard& guard, command::Kind kind = command::Kind::kPut) {
   std::string command = "something else";
   EncodeCommand(guard, kind, "body", &command);
   return command;
@@ -33,10 +33,10 @@ TEST(GuardTest, ComesBackWithItsCommand) {
   for (const Guard& guard : {Guard{"u", 0, {}, 0}, Guard{"user", 1u << 20, {}, 0},
                              Guard{{}, 0, "lock", 7}, Guard{"u", 3, long_key, INT64_MAX}}) {
     const std::string command = Encoded(guard);
-    ASSERT_EQ(command[0], static_cast<char>(CommandKind::kGuarded));
+    ASSERT_EQ(command[0], static_cast<char>(command::Kind::kGuarded));
     const auto back = DecodeGuarded(std::string_view(command).substr(1));
     ASSERT_TRUE(back.has_value());
-    EXPECT_EQ(back->kind, CommandKind::kPut);
+    EXPECT_EQ(back->kind, command::Kind::kPut);
     EXPECT_EQ(back->body, "body");
     EXPECT_EQ(back->guard.user, guard.user);
     EXPECT_EQ(back->guard.user_since, guard.user_since);
@@ -63,9 +63,9 @@ TEST(GuardTest, NonsenseIsRefused) {
 }
 
 TEST(GuardTest, WhatCannotBeRefusedAnyMoreHasNone) {
-  for (const CommandKind kind :
-       {CommandKind::kGuarded, CommandKind::kMemberAdd, CommandKind::kMemberRemove,
-        CommandKind::kMemberPromote, CommandKind::kMemberRestore}) {
+  for (const command::Kind kind :
+       {command::Kind::kGuarded, command::Kind::kMemberAdd, command::Kind::kMemberRemove,
+        command::Kind::kMemberPromote, command::Kind::kMemberRestore}) {
     EXPECT_FALSE(DecodeGuarded(Encoded({"u", 1, {}, 0}, kind).substr(1)).has_value());
   }
 }

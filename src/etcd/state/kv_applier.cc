@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn.h"
 #include "src/etcd/state/txn_decision.h"
@@ -40,7 +40,7 @@ Result<std::string> ApplyPut(ApplyContext& context, const lease::Lessor& lessor,
                              std::string_view body) {
   PutRequest put;
   if (!Parse(body, &put)) [[unlikely]]
-    return Malformed();
+    return command::Malformed();
   if (Status status = lessor.CheckLease(put.lease); !status.ok()) return status;
   mvcc::WriteTxn& txn = context.txn();
   TxnView view(txn);
@@ -62,7 +62,7 @@ class LongDelete final : public LongWork {
     if (!context.reply_wanted || !IsAnsweredLate(request)) return;
     late_ = std::make_unique<LateTxn>();
     late_->header = context.header;
-    late_->kind = CommandKind::kDeleteRange;
+    late_->kind = command::Kind::kDeleteRange;
     late_->request = body;
     late_->revision_before = context.store().revision();
   }
@@ -85,7 +85,7 @@ class LongDelete final : public LongWork {
 Result<std::string> ApplyDeleteRange(ApplyContext& context, std::string_view body) {
   DeleteRangeRequest request;
   if (!Parse(body, &request)) [[unlikely]]
-    return Malformed();
+    return command::Malformed();
   return context.Do(std::make_unique<LongDelete>(context, request, body));
 }
 
@@ -188,14 +188,14 @@ Result<std::string> ApplyTxn(ApplyContext& context, const lease::Lessor& lessor,
   // The limit on operations is not checked here. It is a setting of the member that received the
   // request, and all members must apply the entry in the same way.
   if (Parse(body, kNoOperationLimit, &request) != ParseOutcome::kOk) [[unlikely]]
-    return Malformed();
+    return command::Malformed();
   return context.Do(std::make_unique<LongTxn>(context, lessor, std::move(request), body));
 }
 
 Result<std::string> ApplyCompact(ApplyContext& context, std::string_view body) {
   CompactionRequest request;
   if (!Parse(body, &request)) [[unlikely]]
-    return Malformed();
+    return command::Malformed();
   if (Status status = context.txn().Compact(request.revision); !status.ok()) return status;
   if (request.physical) context.txn().RemoveHidden();
   std::string answer;
@@ -205,16 +205,16 @@ Result<std::string> ApplyCompact(ApplyContext& context, std::string_view body) {
 
 }  // namespace
 
-Result<std::string> KvApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> KvApplier::Apply(ApplyContext& context, command::Kind kind,
                                      std::string_view body) {
   switch (kind) {
-    case CommandKind::kPut:
+    case command::Kind::kPut:
       return ApplyPut(context, lessor_, body);
-    case CommandKind::kDeleteRange:
+    case command::Kind::kDeleteRange:
       return ApplyDeleteRange(context, body);
-    case CommandKind::kTxn:
+    case command::Kind::kTxn:
       return ApplyTxn(context, lessor_, body);
-    case CommandKind::kCompact:
+    case command::Kind::kCompact:
       return ApplyCompact(context, body);
     default:
       return next_->Apply(context, kind, body);

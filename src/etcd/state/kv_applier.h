@@ -15,7 +15,7 @@ class KvApplier final : public CommandApplier {
   // A put may only use leases that `lessor` knows.
   KvApplier(const lease::Lessor& lessor, std::unique_ptr<CommandApplier> next)
       : lessor_(lessor), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

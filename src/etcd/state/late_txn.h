@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "src/command/command.h"
 #include "src/etcd/state/answer.h"
-#include "src/etcd/state/command.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn.h"
 
@@ -25,13 +25,13 @@ struct LateTxn {
     int64_t changes = 0;  // late: how many changes the transaction had made before it
   };
 
-  HeaderBase header;                     // of the answer
-  CommandKind kind = CommandKind::kTxn;  // or kDeleteRange
-  std::string request;                   // the bytes of the request
-  TxnPath path;                          // of a transaction
-  int64_t revision_before = 0;           // the store's revision
-  int64_t changes = 0;                   // made by the transaction, all in the next revision
-  std::vector<Response> responses;       // in the order of execution
+  HeaderBase header;                         // of the answer
+  command::Kind kind = command::Kind::kTxn;  // or kDeleteRange
+  std::string request;                       // the bytes of the request
+  TxnPath path;                              // of a transaction
+  int64_t revision_before = 0;               // the store's revision
+  int64_t changes = 0;                       // made by the transaction, all in the next revision
+  std::vector<Response> responses;           // in the order of execution
 };
 
 // Whether a transaction that writes must be answered in this way. That is the case if a branch

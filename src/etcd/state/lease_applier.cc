@@ -7,7 +7,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/mutation.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/lease/entries.h"
 
 namespace cairn::etcd {
@@ -51,16 +51,16 @@ class Removal final : public LongWork {
 
 }  // namespace
 
-Result<std::string> LeaseApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> LeaseApplier::Apply(ApplyContext& context, command::Kind kind,
                                         std::string_view body) {
   switch (kind) {
-    case CommandKind::kLeaseGrant:
+    case command::Kind::kLeaseGrant:
       return Grant(context, body);
-    case CommandKind::kLeaseRevoke:
+    case command::Kind::kLeaseRevoke:
       return Revoke(context, body);
-    case CommandKind::kLeaseExpire:
+    case command::Kind::kLeaseExpire:
       return Expire(context, body);
-    case CommandKind::kLeaseCheckpoint:
+    case command::Kind::kLeaseCheckpoint:
       return Checkpoint(context, body);
     default:
       return next_->Apply(context, kind, body);
@@ -69,7 +69,8 @@ Result<std::string> LeaseApplier::Apply(ApplyContext& context, CommandKind kind,
 
 Result<std::string> LeaseApplier::Grant(ApplyContext& context, std::string_view body) {
   etcdserverpb::LeaseGrantRequest request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return Malformed();
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
+    return command::Malformed();
   if (Status s = lessor_.Grant(context.txn(), request.id(), request.ttl()); !s.ok()) return s;
   ++context.stats.leases_granted;
   std::string answer;
@@ -83,7 +84,8 @@ Result<std::string> LeaseApplier::Grant(ApplyContext& context, std::string_view 
 
 Result<std::string> LeaseApplier::Revoke(ApplyContext& context, std::string_view body) {
   etcdserverpb::LeaseRevokeRequest request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return Malformed();
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
+    return command::Malformed();
   if (!lessor_.Find(request.id()).has_value()) return lease::LeaseNotFound();
   return context.Do(std::make_unique<Removal>(
       lessor_, lease::Lessor::Ending{.ids = {request.id()}, .keys = {}}, Removal::Answer::kHeader));
@@ -91,7 +93,7 @@ Result<std::string> LeaseApplier::Revoke(ApplyContext& context, std::string_view
 
 Result<std::string> LeaseApplier::Expire(ApplyContext& context, std::string_view body) {
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
-  if (!expire.has_value()) return Malformed();
+  if (!expire.has_value()) return command::Malformed();
   if (expire->term != context.header.term && !MUTATION("lease-expiry-of-any-term")) {
     return OfAnotherTerm();
   }
@@ -104,7 +106,7 @@ Result<std::string> LeaseApplier::Expire(ApplyContext& context, std::string_view
 
 Result<std::string> LeaseApplier::Checkpoint(ApplyContext& context, std::string_view body) {
   const std::optional<lease::Checkpoint> checkpoint = lease::DecodeCheckpoint(body);
-  if (!checkpoint.has_value()) return Malformed();
+  if (!checkpoint.has_value()) return command::Malformed();
   if (checkpoint->term != context.header.term) return OfAnotherTerm();
   for (const lease::Checkpoint::Item& item : checkpoint->items) {
     if (lessor_.IsNone(item.id, checkpoint->decided_at)) continue;

@@ -16,7 +16,7 @@ class LeaseApplier final : public CommandApplier {
  public:
   LeaseApplier(lease::Lessor& lessor, std::unique_ptr<CommandApplier> next)
       : lessor_(lessor), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

@@ -27,12 +27,12 @@ class LeaseApplierTest : public ::testing::Test {
     LeaseGrantRequest request;
     request.set_id(id);
     request.set_ttl(ttl);
-    return h.Apply<LeaseGrantResponse>(CommandKind::kLeaseGrant, request);
+    return h.Apply<LeaseGrantResponse>(command::Kind::kLeaseGrant, request);
   }
   Result<LeaseRevokeResponse> Revoke(int64_t id) {
     LeaseRevokeRequest request;
     request.set_id(id);
-    return h.Apply<LeaseRevokeResponse>(CommandKind::kLeaseRevoke, request);
+    return h.Apply<LeaseRevokeResponse>(command::Kind::kLeaseRevoke, request);
   }
   static PutRequest PutOf(const std::string& key, int64_t lease) {
     PutRequest put;
@@ -45,9 +45,9 @@ class LeaseApplierTest : public ::testing::Test {
     return h.Put(PutOf(key, lease)).status().ToString();
   }
   // All entries of the harness have term 1.
-  std::string Decided(CommandKind kind, const std::string& body) {
+  std::string Decided(command::Kind kind, const std::string& body) {
     std::string command;
-    EncodeCommand(kind, body, &command);
+    command::Encode(kind, body, &command);
     return h.ApplyBytes(command).status().ToString();
   }
   std::vector<std::string> Keys() {
@@ -123,22 +123,22 @@ TEST_F(LeaseApplierTest, ALeasesEndCountsInItsOwnTermAlone) {
   EXPECT_EQ(Put("c", 8), "OK");
   const int64_t before = h.store().revision();
   // A decision of an earlier leader that was appended under the next one.
-  EXPECT_NE(Decided(CommandKind::kLeaseExpire,
+  EXPECT_NE(Decided(command::Kind::kLeaseExpire,
                     lease::Encode(lease::Expire{Term(0), LogIndex(1000), {7, 8}})),
             "OK");
-  EXPECT_NE(Decided(CommandKind::kLeaseExpire,
+  EXPECT_NE(Decided(command::Kind::kLeaseExpire,
                     lease::Encode(lease::Expire{Term(2), LogIndex(1000), {7, 8}})),
             "OK");
   EXPECT_EQ(h.store().revision(), before);
   EXPECT_EQ(h.lessor().count(), 2u);
-  EXPECT_EQ(Decided(CommandKind::kLeaseExpire,
+  EXPECT_EQ(Decided(command::Kind::kLeaseExpire,
                     lease::Encode(lease::Expire{Term(1), LogIndex(1000), {9, 8, 7, 7}})),
             "OK");
   EXPECT_EQ(h.store().revision(), before + 1) << "in one revision";
   EXPECT_EQ(h.lessor().count(), 0u);
   EXPECT_THAT(Keys(), ElementsAre());
-  EXPECT_NE(Decided(CommandKind::kLeaseExpire, "\x01short"), "OK");
-  EXPECT_EQ(Decided(CommandKind::kLeaseExpire,
+  EXPECT_NE(Decided(command::Kind::kLeaseExpire, "\x01short"), "OK");
+  EXPECT_EQ(Decided(command::Kind::kLeaseExpire,
                     lease::Encode(lease::Expire{Term(1), LogIndex(1000), {9}})),
             "OK");
 }
@@ -159,30 +159,32 @@ TEST_F(LeaseApplierTest, WhatALeaderDecidedIsOfTheLeasesThatItKnew) {
       h.harness().FlushAll();
       h.Restart();
     }
-    EXPECT_EQ(Decided(CommandKind::kLeaseCheckpoint,
+    EXPECT_EQ(Decided(command::Kind::kLeaseCheckpoint,
                       lease::Encode(lease::Checkpoint{Term(1), known, {{7, 3}, {8, 3}}})),
               "OK");
     EXPECT_EQ(h.lessor().Find(7)->remaining, 0);
     EXPECT_EQ(h.lessor().Find(8)->remaining, 3);
-    EXPECT_EQ(Decided(CommandKind::kLeaseExpire, lease::Encode(lease::Expire{Term(1), known, {7}})),
-              "OK");
+    EXPECT_EQ(
+        Decided(command::Kind::kLeaseExpire, lease::Encode(lease::Expire{Term(1), known, {7}})),
+        "OK");
     ASSERT_TRUE(h.lessor().Find(7).has_value());
     EXPECT_THAT(Keys(), ElementsAre("a@7"));
   }
   const LogIndex now = h.store().applied().index;
-  EXPECT_EQ(Decided(CommandKind::kLeaseExpire, lease::Encode(lease::Expire{Term(1), now, {7, 8}})),
-            "OK");
+  EXPECT_EQ(
+      Decided(command::Kind::kLeaseExpire, lease::Encode(lease::Expire{Term(1), now, {7, 8}})),
+      "OK");
   EXPECT_EQ(h.lessor().count(), 0u);
   EXPECT_THAT(Keys(), ElementsAre());
 }
 
 TEST_F(LeaseApplierTest, SoDoesACheckpoint) {
   ASSERT_TRUE(Grant(7, 60).ok());
-  EXPECT_NE(Decided(CommandKind::kLeaseCheckpoint,
+  EXPECT_NE(Decided(command::Kind::kLeaseCheckpoint,
                     lease::Encode(lease::Checkpoint{Term(2), LogIndex(1000), {{7, 20}}})),
             "OK");
   EXPECT_EQ(h.lessor().Find(7)->remaining, 0);
-  EXPECT_EQ(Decided(CommandKind::kLeaseCheckpoint,
+  EXPECT_EQ(Decided(command::Kind::kLeaseCheckpoint,
                     lease::Encode(lease::Checkpoint{Term(1), LogIndex(1000), {{9, 1}, {7, 20}}})),
             "OK");
   EXPECT_EQ(h.lessor().Find(7)->remaining, 20);

@@ -19,11 +19,11 @@ class MapApplier final : public CommandApplier {
              std::unique_ptr<CommandApplier> next)
       : cluster_(cluster), changed_(std::move(changed)), next_(std::move(next)) {}
 
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override {
-    if (kind != CommandKind::kStoreMap) return next_->Apply(context, kind, body);
+    if (kind != command::Kind::kStoreMap) return next_->Apply(context, kind, body);
     const auto command = placement::DecodeMapCommand(body);
-    if (!command) return Malformed();
+    if (!command) return command::Malformed();
     const auto record =
         placement::MapRecords(context.store()).Apply(*command, cluster_, context.txn());
     if (!record.ok()) return record.status();

@@ -1,14 +1,14 @@
 #include "src/etcd/state/member_commands.h"
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 namespace {
 
-std::string Encoded(CommandKind kind, const google::protobuf::Message& message) {
+std::string Encoded(command::Kind kind, const google::protobuf::Message& message) {
   std::string command;
-  EncodeCommand(kind, message.SerializeAsString(), &command);
+  command::Encode(kind, message.SerializeAsString(), &command);
   return command;
 }
 
@@ -20,7 +20,7 @@ std::string PublishCommand(NodeId id, const std::string& name,
   member.set_id(id.value);
   member.set_name(name);
   member.mutable_clienturls()->Assign(client_urls.begin(), client_urls.end());
-  return Encoded(CommandKind::kMemberAttributes, member);
+  return Encoded(command::Kind::kMemberAttributes, member);
 }
 
 std::string AddCommand(NodeId id, const std::vector<std::string>& peer_urls, bool learner) {
@@ -28,37 +28,38 @@ std::string AddCommand(NodeId id, const std::vector<std::string>& peer_urls, boo
   member.set_id(id.value);
   member.mutable_peerurls()->Assign(peer_urls.begin(), peer_urls.end());
   member.set_islearner(learner);
-  return Encoded(CommandKind::kMemberAdd, member);
+  return Encoded(command::Kind::kMemberAdd, member);
 }
 
 std::string UpdateCommand(NodeId id, const std::vector<std::string>& peer_urls) {
   etcdserverpb::MemberUpdateRequest request;
   request.set_id(id.value);
   request.mutable_peerurls()->Assign(peer_urls.begin(), peer_urls.end());
-  return Encoded(CommandKind::kMemberUpdate, request);
+  return Encoded(command::Kind::kMemberUpdate, request);
 }
 
 std::string RemoveCommand(NodeId id) {
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(id.value);
-  return Encoded(CommandKind::kMemberRemove, request);
+  return Encoded(command::Kind::kMemberRemove, request);
 }
 
 std::string PromoteCommand(NodeId id) {
   etcdserverpb::MemberPromoteRequest request;
   request.set_id(id.value);
-  return Encoded(CommandKind::kMemberPromote, request);
+  return Encoded(command::Kind::kMemberPromote, request);
 }
 
 std::string WitnessCommand(NodeId id, const std::string& name) {
   etcdserverpb::Member member;
   member.set_id(id.value);
   member.set_name(name);
-  return Encoded(CommandKind::kMemberWitness, member);
+  return Encoded(command::Kind::kMemberWitness, member);
 }
 
 std::optional<membership::Member> AddedBy(std::string_view command) {
-  if (command.empty() || CommandKind{static_cast<uint8_t>(command[0])} != CommandKind::kMemberAdd) {
+  if (command.empty() ||
+      command::Kind{static_cast<uint8_t>(command[0])} != command::Kind::kMemberAdd) {
     return std::nullopt;
   }
   etcdserverpb::Member added;

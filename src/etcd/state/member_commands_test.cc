@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd::member_commands_test {
 namespace {
@@ -14,7 +14,7 @@ TEST(MemberCommands, WhoIsAddedIsReadFromTheCommandThatAddsIt) {
   member.set_id(7);
   member.add_peerurls("http://a:2380");
   std::string command;
-  EncodeCommand(CommandKind::kMemberAdd, member.SerializeAsString(), &command);
+  command::Encode(command::Kind::kMemberAdd, member.SerializeAsString(), &command);
   const auto added = AddedBy(command);
   ASSERT_TRUE(added.has_value());
   EXPECT_EQ(added->id, NodeId(7));

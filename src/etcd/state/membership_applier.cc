@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "src/base/mutation.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 #include "src/membership/errors.h"
 #include "src/raft/conf_change/conf_change.h"
 
@@ -59,18 +59,18 @@ void FillHeader(const HeaderBase& base, etcdserverpb::ResponseHeader* to) {
   to->set_raft_term(base.term.value);
 }
 
-Result<std::string> MembershipApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> MembershipApplier::Apply(ApplyContext& context, command::Kind kind,
                                              std::string_view body) {
   switch (kind) {
-    case CommandKind::kMemberAttributes:
+    case command::Kind::kMemberAttributes:
       return Publish(context, body, /*as_witness=*/false);
-    case CommandKind::kMemberUpdate:
+    case command::Kind::kMemberUpdate:
       return Update(context, body);
-    case CommandKind::kMemberAdd:
-    case CommandKind::kMemberRemove:
-    case CommandKind::kMemberPromote:
-    case CommandKind::kMemberRestore:
-    case CommandKind::kMemberWitness:
+    case command::Kind::kMemberAdd:
+    case command::Kind::kMemberRemove:
+    case command::Kind::kMemberPromote:
+    case command::Kind::kMemberRestore:
+    case command::Kind::kMemberWitness:
       break;
     default:
       return next_->Apply(context, kind, body);
@@ -81,13 +81,13 @@ Result<std::string> MembershipApplier::Apply(ApplyContext& context, CommandKind 
                   "not a change of the configuration");
   }
   switch (kind) {
-    case CommandKind::kMemberAdd:
+    case command::Kind::kMemberAdd:
       return Add(context, body);
-    case CommandKind::kMemberRemove:
+    case command::Kind::kMemberRemove:
       return Remove(context, body);
-    case CommandKind::kMemberPromote:
+    case command::Kind::kMemberPromote:
       return Promote(context, body);
-    case CommandKind::kMemberWitness:
+    case command::Kind::kMemberWitness:
       return Publish(context, body, /*as_witness=*/true);
     default:
       return Restore(context, body);
@@ -97,7 +97,7 @@ Result<std::string> MembershipApplier::Apply(ApplyContext& context, CommandKind 
 Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::string_view body,
                                                bool as_witness) {
   etcdserverpb::Member published;
-  if (!Parse(body, &published)) return Malformed();
+  if (!Parse(body, &published)) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(published.id()));
   if (!member) return membership::MemberNotFound();
   member->name = published.name();
@@ -109,7 +109,7 @@ Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::strin
 
 Result<std::string> MembershipApplier::Update(ApplyContext& context, std::string_view body) {
   etcdserverpb::MemberUpdateRequest request;
-  if (!Parse(body, &request)) return Malformed();
+  if (!Parse(body, &request)) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(request.id()));
   if (!member) return membership::MemberNotFound();
   member->peer_urls.assign(request.peerurls().begin(), request.peerurls().end());
@@ -123,7 +123,7 @@ Result<std::string> MembershipApplier::Update(ApplyContext& context, std::string
 
 Result<std::string> MembershipApplier::Add(ApplyContext& context, std::string_view body) {
   etcdserverpb::Member added;
-  if (!Parse(body, &added)) return Malformed();
+  if (!Parse(body, &added)) return command::Malformed();
   membership::Member member;
   member.id = NodeId(added.id());
   member.peer_urls.assign(added.peerurls().begin(), added.peerurls().end());
@@ -140,7 +140,7 @@ Result<std::string> MembershipApplier::Add(ApplyContext& context, std::string_vi
 // client gets its answer then.
 Result<std::string> MembershipApplier::Remove(ApplyContext& context, std::string_view body) {
   etcdserverpb::MemberRemoveRequest request;
-  if (!Parse(body, &request)) return Malformed();
+  if (!Parse(body, &request)) return command::Malformed();
   const NodeId id(request.id());
   if (!raft::conf_change::Holds(*context.conf, id)) cluster_.Remove(context.txn(), id);
   if (!context.reply_wanted) return std::string();
@@ -154,7 +154,7 @@ Result<std::string> MembershipApplier::Remove(ApplyContext& context, std::string
 
 Result<std::string> MembershipApplier::Promote(ApplyContext& context, std::string_view body) {
   etcdserverpb::MemberPromoteRequest request;
-  if (!Parse(body, &request)) return Malformed();
+  if (!Parse(body, &request)) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(request.id()));
   if (!member) return membership::MemberNotFound();
   member->is_learner = member->joining = false;
@@ -165,7 +165,7 @@ Result<std::string> MembershipApplier::Promote(ApplyContext& context, std::strin
 // Undoes a change: the member becomes what it was before.
 Result<std::string> MembershipApplier::Restore(ApplyContext& context, std::string_view body) {
   const Result<membership::Member> before = membership::DecodeMember(body);
-  if (!before.ok()) return Malformed();
+  if (!before.ok()) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(before->id);
   if (!member) return membership::MemberNotFound();
   member->is_learner = before->is_learner;

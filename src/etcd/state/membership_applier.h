@@ -18,7 +18,7 @@ class MembershipApplier final : public CommandApplier {
  public:
   MembershipApplier(membership::Cluster& cluster, std::unique_ptr<CommandApplier> next)
       : cluster_(cluster), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

@@ -78,7 +78,7 @@ TxnAnswer::TxnAnswer(mvcc::Store& store, env::Executor& executor, std::string by
       budget_(std::move(budget)),
       late_(std::move(late)) {
   constexpr std::string_view kParsed = "the same bytes were parsed before";
-  if (late_.has_value() && late_->kind == CommandKind::kDeleteRange) {
+  if (late_.has_value() && late_->kind == command::Kind::kDeleteRange) {
     DeleteRangeRequest erase;
     CHECK(Parse(bytes_, &erase), kParsed);
     request_.success.emplace_back(erase);
@@ -101,7 +101,7 @@ Status TxnAnswer::Start() {
   if (!scan.ok()) return scan.status();
   before_ = *std::move(scan);
   midway_ = std::make_shared<MidwayScan>(store_, executor_, before_, budget_);
-  if (late_->kind == CommandKind::kDeleteRange) return OkStatus();  // it reads only before_
+  if (late_->kind == command::Kind::kDeleteRange) return OkStatus();  // it reads only before_
   PathWalk walk(late_->path);
   size_t response = 0;
   ExpectMidway(request_, &walk, &response);
@@ -156,7 +156,7 @@ Result<bool> TxnAnswer::Run(Slice& slice, Pieces* answer) {
       if (!decided.ok()) return decided;
       if (!*decided) continue;
       answering_ = true;
-      if (late_.has_value() && late_->kind == CommandKind::kDeleteRange) {
+      if (late_.has_value() && late_->kind == command::Kind::kDeleteRange) {
         BeginDeleted(std::get<DeleteRangeRequest>(request_.success.front()), answer);
         continue;
       }

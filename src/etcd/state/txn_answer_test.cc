@@ -149,7 +149,7 @@ TEST_F(TxnAnswerTest, StaysAtItsRevision) {
       etcdserverpb::CompactionRequest compact;
       compact.set_revision(apply_.store().revision());
       ASSERT_TRUE(
-          apply_.Apply<etcdserverpb::CompactionResponse>(CommandKind::kCompact, compact).ok());
+          apply_.Apply<etcdserverpb::CompactionResponse>(command::Kind::kCompact, compact).ok());
     }
   });
   ASSERT_TRUE(answer.ok()) << answer.status();
@@ -159,10 +159,10 @@ TEST_F(TxnAnswerTest, StaysAtItsRevision) {
 
 // Applies a request that deletes keys and shows them, and opens the unfinished answer.
 template <class Request>
-std::unique_ptr<TxnAnswer> OpenAfterEntry(ApplyHarness& h, CommandKind kind, const Request& request,
-                                          const IndexBudget& budget = {}) {
+std::unique_ptr<TxnAnswer> OpenAfterEntry(ApplyHarness& h, command::Kind kind,
+                                          const Request& request, const IndexBudget& budget = {}) {
   std::string command;
-  EncodeCommand(kind, request.SerializeAsString(), &command);
+  command::Encode(kind, request.SerializeAsString(), &command);
   Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   while (!reply.has_value()) reply = h.applier().Continue();
   EXPECT_TRUE(reply->ok()) << reply->status();
@@ -196,8 +196,9 @@ TEST_F(TxnAnswerTest, DeletedKeysAreShownAsTheyWere) {
     etcdserverpb::TxnRequest txn;
     txn.add_success()->mutable_request_put()->set_key("a");
     *txn.add_success()->mutable_request_delete_range() = DeleteAndShow();
-    const auto answer = in_txn ? OpenAfterEntry(apply_, CommandKind::kTxn, txn)
-                               : OpenAfterEntry(apply_, CommandKind::kDeleteRange, DeleteAndShow());
+    const auto answer = in_txn
+                            ? OpenAfterEntry(apply_, command::Kind::kTxn, txn)
+                            : OpenAfterEntry(apply_, command::Kind::kDeleteRange, DeleteAndShow());
     const int64_t revision = apply_.store().revision();
     Pieces pieces;
     int slices = 1;
@@ -237,7 +238,7 @@ TEST(LateDeletion, AnErrorOfTheFilesEndsTheAnswer) {
   });
   for (int i = 0; i < 300; ++i) h.harness().Put("k" + std::to_string(i), "v");
   h.harness().FlushAll();
-  const auto answer = OpenAfterEntry(h, CommandKind::kDeleteRange, DeleteAndShow());
+  const auto answer = OpenAfterEntry(h, command::Kind::kDeleteRange, DeleteAndShow());
   Pieces pieces;
   env::Executor& executor = *h.harness().host().process();
   for (int i = 0; i < 2; ++i) {
@@ -279,7 +280,7 @@ TEST(LateDeletion, NeedsMemoryOnlyForChangesThatItShows) {
   put(nested, "b15");
   erase(nested, "b", "c")->set_prev_kv(true);
   put(&txn, "z");
-  const auto answer = OpenAfterEntry(h, CommandKind::kTxn, txn, {.limit = 400});
+  const auto answer = OpenAfterEntry(h, command::Kind::kTxn, txn, {.limit = 400});
   Pieces pieces;
   Slice slice(*h.harness().host().process(), env::seconds(1));
   const Result<bool> whole = answer->Run(slice, &pieces);

@@ -5,7 +5,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
 namespace cairn::etcd {
 namespace {
@@ -21,7 +21,7 @@ std::string RehearsedPut(std::string_view key, std::string_view value) {
   put.Bytes(1, key);
   put.Bytes(2, value);
   std::string command;
-  EncodeCommand(CommandKind::kRehearsal, body, &command);
+  command::Encode(command::Kind::kRehearsal, body, &command);
   return command;
 }
 
@@ -32,14 +32,14 @@ Status DoesNotSpeak(version::Version agreed, version::Range speaks) {
               ": start the program that this member had before, or a newer one"};
 }
 
-Result<std::string> VersionApplier::Apply(ApplyContext& context, CommandKind kind,
+Result<std::string> VersionApplier::Apply(ApplyContext& context, command::Kind kind,
                                           std::string_view body) {
   switch (kind) {
-    case CommandKind::kMemberVersion:
+    case command::Kind::kMemberVersion:
       return Publish(context, body);
-    case CommandKind::kClusterVersion:
+    case command::Kind::kClusterVersion:
       return Agree(context, body);
-    case CommandKind::kRehearsal:
+    case command::Kind::kRehearsal:
       return Rehearse(context, body);
     default:
       return next_->Apply(context, kind, body);
@@ -48,7 +48,7 @@ Result<std::string> VersionApplier::Apply(ApplyContext& context, CommandKind kin
 
 Result<std::string> VersionApplier::Publish(ApplyContext& context, std::string_view body) {
   const auto published = version::DecodePublished(body);
-  if (!published.has_value()) return Malformed();
+  if (!published.has_value()) return command::Malformed();
   if (!cluster_.Find(published->member).has_value())
     return Status(StatusCode::kNotFound, Reason::kMemberNotFound, "member not found");
   version::Versions::Publish(context.txn(), published->member, published->speaks);
@@ -57,7 +57,7 @@ Result<std::string> VersionApplier::Publish(ApplyContext& context, std::string_v
 
 Result<std::string> VersionApplier::Agree(ApplyContext& context, std::string_view body) {
   const std::optional<version::Version> to = version::DecodeAgreed(body);
-  if (!to.has_value()) return Malformed();
+  if (!to.has_value()) return command::Malformed();
   if (*to <= versions_.agreed()) return std::string();
   for (const membership::Member& member : cluster_.Members()) {
     const std::optional<version::Range> speaks = versions_.Of(member.id);
@@ -81,9 +81,9 @@ Result<std::string> VersionApplier::Agree(ApplyContext& context, std::string_vie
 // command as unknown.
 Result<std::string> VersionApplier::Rehearse(ApplyContext& context, std::string_view body) {
   if (!versions_.speaks().Contains(version::kRehearsal))
-    return next_->Apply(context, CommandKind::kRehearsal, body);
-  if (body.empty() || body[0] != kRehearsedPut) return Malformed();
-  return next_->Apply(context, CommandKind::kPut, body.substr(1));
+    return next_->Apply(context, command::Kind::kRehearsal, body);
+  if (body.empty() || body[0] != kRehearsedPut) return command::Malformed();
+  return next_->Apply(context, command::Kind::kPut, body.substr(1));
 }
 
 }  // namespace cairn::etcd

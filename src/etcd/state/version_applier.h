@@ -17,7 +17,7 @@ class VersionApplier final : public CommandApplier {
   VersionApplier(version::Versions& versions, const membership::Cluster& cluster,
                  std::unique_ptr<CommandApplier> next)
       : versions_(versions), cluster_(cluster), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, CommandKind kind,
+  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
                             std::string_view body) override;
 
  private:

@@ -30,16 +30,16 @@ class VersionApplierTest : public ::testing::Test {
     h_.cluster().Save(txn, {id, "m2", {"http://b:2380"}, {}, false});
     txn.Commit();
   }
-  Result<std::string> Do(CommandKind kind, std::string_view body) {
+  Result<std::string> Do(command::Kind kind, std::string_view body) {
     std::string command;
-    EncodeCommand(kind, body, &command);
+    command::Encode(kind, body, &command);
     return h_.ApplyBytes(command);
   }
   Result<std::string> Publish(NodeId member, Range speaks) {
-    return Do(CommandKind::kMemberVersion, version::EncodePublished({member, speaks}));
+    return Do(command::Kind::kMemberVersion, version::EncodePublished({member, speaks}));
   }
   Result<std::string> Agree(Version to) {
-    return Do(CommandKind::kClusterVersion, version::EncodeAgreed(to));
+    return Do(command::Kind::kClusterVersion, version::EncodeAgreed(to));
   }
   ApplyHarness h_;
   Status stopped_;
@@ -78,8 +78,8 @@ TEST_F(VersionApplierTest, WhatCountsIsWhoIsAMemberAtThatEntry) {
 
 TEST_F(VersionApplierTest, StrangersAndNonsenseChangeNothing) {
   EXPECT_EQ(Publish(kSecond, kBoth).status().code(), StatusCode::kNotFound);
-  EXPECT_EQ(Do(CommandKind::kMemberVersion, "x").status().code(), StatusCode::kInvalidArgument);
-  EXPECT_EQ(Do(CommandKind::kClusterVersion, "").status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Do(command::Kind::kMemberVersion, "x").status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Do(command::Kind::kClusterVersion, "").status().code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(h_.versions().Of(kSecond), std::nullopt);
 }
 
@@ -105,12 +105,12 @@ TEST_F(VersionApplierTest, ARehearsedPutIsAPutToWhoSpeaksIt) {
   put.set_key("k");
   put.set_value("v");
   EXPECT_EQ(RehearsedPut("k", "v"), "\x7f\x03" + put.SerializeAsString());
-  EXPECT_TRUE(Do(CommandKind::kRehearsal, "\x03" + put.SerializeAsString()).ok());
+  EXPECT_TRUE(Do(command::Kind::kRehearsal, "\x03" + put.SerializeAsString()).ok());
   EXPECT_EQ(h_.store().revision(), 2);
-  EXPECT_EQ(Do(CommandKind::kRehearsal, put.SerializeAsString()).status().code(),
+  EXPECT_EQ(Do(command::Kind::kRehearsal, put.SerializeAsString()).status().code(),
             StatusCode::kInvalidArgument);
   Speak(kBoth);
-  EXPECT_EQ(Do(CommandKind::kRehearsal, "\x03" + put.SerializeAsString()).status().code(),
+  EXPECT_EQ(Do(command::Kind::kRehearsal, "\x03" + put.SerializeAsString()).status().code(),
             StatusCode::kUnimplemented);
   EXPECT_EQ(h_.store().revision(), 2);
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "src/base/text.h"
-#include "src/etcd/api/process_stats.h"
+#include "src/frontend/process_stats.h"
 
 namespace cairn::zookeeper::figures {
 namespace {
@@ -58,7 +58,7 @@ std::string_view ShortName(Op op) {
 
 Fields Monitor(const Question& q) {
   const ServerFacts& s = q.server;
-  const etcd::ProcessStats process = etcd::ReadProcessStats();
+  const frontend::ProcessStats process = frontend::ReadProcessStats();
   Fields fields = {{"version", kVersion},
                    {"server_state", ModeName(s.mode)},
                    {"avg_latency", AverageMs(s.traffic)},

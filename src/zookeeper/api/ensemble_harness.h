@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "src/member/trio_harness.h"
-#include "src/server/zookeeper_front_end.h"
 #include "src/zookeeper/machine/machine.h"
+#include "src/zookeeper/wiring/hosted_front_end.h"
 
 namespace cairn::zookeeper::harness {
 
@@ -213,13 +213,13 @@ class EnsembleTest : public ::testing::Test, protected member::TrioBase {
   }
   size_t Follower() { return (Leader() + 1) % kMembers; }
 
-  server::ZooKeeperFrontEndOptions settings_;
+  HostedFrontEndOptions settings_;
 
  private:
   static env::Address AddressOf(size_t i) { return {"m" + std::to_string(i) + ":2181"}; }
   void StartMember(size_t i) {
     Start(i, [this, i](member::MemberOptions& options, env::sim::Process& process) {
-      server::AddZooKeeperKind(options);
+      AddStoreKind(options);
       options.speaks.highest = version::kManyGroups;
       options.replica.ticks_per_heartbeat = 2;
       options.auto_compaction.period = env::seconds(8 * 3600);  // for etcd's stores only
@@ -233,13 +233,13 @@ class EnsembleTest : public ::testing::Test, protected member::TrioBase {
         settings_.self = first_[i].id;
         settings_.listen = {AddressOf(i)};
         settings_.options.server_id = static_cast<int64_t>(i + 1);
-        fronts_[i] = *server::ZooKeeperFrontEnd::Make(process.env(), *processes_[i], settings_);
+        fronts_[i] = *HostedFrontEnd::Make(process.env(), *processes_[i], settings_);
       });
     });
   }
 
   env::sim::Process& outside_;
-  std::array<std::unique_ptr<server::ZooKeeperFrontEnd>, kMembers> fronts_;
+  std::array<std::unique_ptr<HostedFrontEnd>, kMembers> fronts_;
   std::deque<RawClient> clients_;
 };
 

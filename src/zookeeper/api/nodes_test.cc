@@ -187,7 +187,7 @@ TEST_F(Nodes, AFullStoreTakesWritesAgainAfterDeletions) {
   EXPECT_EQ(c.Try(Create("/a")), kSystemError);
   c.Do({Delete("/large")});
   EXPECT_TRUE(
-      Until(env::seconds(300), [&] { return !group(0).alarms().Stands(alarm::Type::kNoSpace); }));
+      Until(env::seconds(300), [&] { return !group(0).alarms().IsRaised(alarm::Type::kNoSpace); }));
   c.Do({Create("/a")});
 }
 

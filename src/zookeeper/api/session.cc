@@ -110,7 +110,7 @@ void Session::OnTick() {
 void Session::KeepAlive() {
   if (ended_ || !lease_->MaybeAsk(service_.executor.BootTime())) return;
   service_.copy.replica.AskLeader(
-      lease::Encode(lease::Query{lease::QueryKind::kKeepAlive, id()}), Deadline(),
+      lease::Encode(lease::Query{command::QueryKind::kKeepAlive, id()}), Deadline(),
       [this, alive = std::weak_ptr(alive_)](const Result<std::string>& answer) {
         if (alive.expired()) return;
         const auto ttl = answer.ok() ? lease::DecodeKeepAliveAnswer(*answer) : std::nullopt;

@@ -68,10 +68,10 @@ Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor
   return machine;
 }
 
-Result<std::string> Machine::Apply(etcd::ApplyContext& context, etcd::CommandKind kind,
+Result<std::string> Machine::Apply(etcd::ApplyContext& context, command::Kind kind,
                                    std::string_view body, etcd::CommandApplier& common) {
   const auto own = static_cast<CommandKind>(kind);
-  const bool expiry = kind == etcd::CommandKind::kLeaseExpire;
+  const bool expiry = kind == command::Kind::kLeaseExpire;
   if (!expiry && (own < CommandKind::kStart || own > CommandKind::kServer)) {
     return common.Apply(context, kind, body);
   }
@@ -84,26 +84,26 @@ Result<std::string> Machine::Apply(etcd::ApplyContext& context, etcd::CommandKin
 }
 
 Result<std::string> Machine::ApplyRequests(etcd::ApplyContext& context, std::string_view body) {
-  if (!Decode(body, &requests_)) return etcd::Malformed();
+  if (!Decode(body, &requests_)) return command::Malformed();
   const std::optional<SessionRecord> session = state_.sessions.Find(requests_.session);
   if (!session || (session->owner != requests_.owner && !MUTATION("zk-attach-without-tag"))) {
     state_.EndEntry(context);
     return Refusal("the session has ended or moved");
   }
-  const RequestsJob::Terms terms{context.reply_wanted, alarms_.Stands(alarm::Type::kNoSpace)};
+  const RequestsJob::Terms terms{context.reply_wanted, alarms_.IsRaised(alarm::Type::kNoSpace)};
   return context.Do(std::make_unique<RequestsJob>(state_, requests_, terms));
 }
 
 Result<std::string> Machine::ApplyExpiry(etcd::ApplyContext& context, std::string_view body) {
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
-  if (!expire) return etcd::Malformed();
+  if (!expire) return command::Malformed();
   if (expire->term != context.header.term) return Refusal("a later leader has promised more time");
   return context.Do(std::make_unique<ExpiryJob>(state_, lessor_, *std::move(expire)));
 }
 
 Result<std::string> Machine::ApplySweep(etcd::ApplyContext& context, std::string_view body) {
   SweepCommand command;
-  if (!Decode(body, &command)) return etcd::Malformed();
+  if (!Decode(body, &command)) return command::Malformed();
   return context.Do(std::make_unique<SweepJob>(state_, std::move(command)));
 }
 
@@ -121,7 +121,7 @@ Result<std::string> Machine::ApplyShort(etcd::ApplyContext& context, CommandKind
 
 Result<std::string> Machine::ApplyStart(std::string_view body) {
   StartCommand command;
-  if (!Decode(body, &command)) return etcd::Malformed();
+  if (!Decode(body, &command)) return command::Malformed();
   if (started()) return std::string();
   state_.ensemble.secret = command.secret;
   state_.SaveEnsemble();
@@ -131,7 +131,7 @@ Result<std::string> Machine::ApplyStart(std::string_view body) {
 
 Result<std::string> Machine::ApplySession(CommandKind kind, std::string_view body) {
   SessionCommand command;
-  if (!Decode(body, &command)) return etcd::Malformed();
+  if (!Decode(body, &command)) return command::Malformed();
   if (kind == CommandKind::kAttach) {
     command.timeout_ms = state_.sessions.Attach(command);
   } else if (Status s = state_.sessions.Open(command); !s.ok()) {
@@ -144,7 +144,7 @@ Result<std::string> Machine::ApplySession(CommandKind kind, std::string_view bod
 
 Result<std::string> Machine::ApplyServer(std::string_view body) {
   ServerCommand command;
-  if (!Decode(body, &command)) return etcd::Malformed();
+  if (!Decode(body, &command)) return command::Malformed();
   if (!state_.ensemble.Apply(command)) return std::string();
   state_.ensemble.version = state_.tree.zxid();
   state_.SaveEnsemble();
@@ -153,7 +153,7 @@ Result<std::string> Machine::ApplyServer(std::string_view body) {
 }
 
 // A node that is created is hardly ever in the files, but its parent may be.
-void Machine::Expect(etcd::CommandKind kind, std::string_view body) {
+void Machine::Expect(command::Kind kind, std::string_view body) {
   if (static_cast<CommandKind>(kind) != CommandKind::kRequests || !Decode(body, &expected_)) return;
   std::string_view last;
   for (JuteReader frames(expected_.frames); !frames.rest().empty();) {

@@ -35,9 +35,9 @@ class Machine final : public etcd::KindApplier {
                                                const alarm::Alarms& alarms);
 
   // The reply to kOpen and kAttach is the session's timeout as a jute int; 0: it has expired.
-  Result<std::string> Apply(etcd::ApplyContext& context, etcd::CommandKind kind,
-                            std::string_view body, etcd::CommandApplier& common) override;
-  void Expect(etcd::CommandKind kind, std::string_view body) override;
+  Result<std::string> Apply(etcd::ApplyContext& context, command::Kind kind, std::string_view body,
+                            etcd::CommandApplier& common) override;
+  void Expect(command::Kind kind, std::string_view body) override;
   void Committed() override;
 
   // There is only one observer; null removes it.
@@ -45,7 +45,7 @@ class Machine final : public etcd::KindApplier {
 
   mvcc::Store& store() const { return store_; }
   const lease::Lessor& lessor() const { return lessor_; }
-  bool corrupt() const { return alarms_.Stands(alarm::Type::kCorrupt); }
+  bool corrupt() const { return alarms_.IsRaised(alarm::Type::kCorrupt); }
   // These are as of the last whole entry.
   bool started() const { return nodes() > 0; }
   int64_t zxid() const { return state_.saved().tree.zxid_base + store_.revision(); }

@@ -1,13 +1,13 @@
-#include "src/etcd/leader/version_keeper.h"
+#include "src/version/version_keeper.h"
 
 #include <utility>
 #include <vector>
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
-namespace cairn::etcd {
+namespace cairn::version {
 namespace {
 
 // Proposals may give up early, because the keeper tries again.
@@ -16,7 +16,7 @@ constexpr int kPatienceInIntervals = 5;
 }  // namespace
 
 VersionKeeper::VersionKeeper(env::Executor& executor, replica::Replica& replica,
-                             const version::Versions& versions, const membership::Cluster& cluster,
+                             const Versions& versions, const membership::Cluster& cluster,
                              NodeId self, env::Duration interval, std::function<bool()> ready)
     : executor_(executor),
       replica_(replica),
@@ -57,19 +57,19 @@ std::string VersionKeeper::NextCommand() const {
   // A member that is not in the list yet cannot publish anything.
   if (versions_.Of(self_) != versions_.speaks()) {
     if (cluster_.Find(self_).has_value() && ready_()) {
-      EncodeCommand(CommandKind::kMemberVersion,
-                    version::EncodePublished({self_, versions_.speaks()}), &command);
+      command::Encode(command::Kind::kMemberVersion, EncodePublished({self_, versions_.speaks()}),
+                      &command);
     }
     return command;
   }
   if (replica_.leader() != self_) return command;
   std::vector<NodeId> members;
   for (const membership::Member& member : cluster_.Members()) members.push_back(member.id);
-  version::Version all = versions_.HighestOfAll(members);
+  Version all = versions_.HighestOfAll(members);
   if (MUTATION("version-agreed-by-leader")) all = versions_.speaks().highest;
   if (all > versions_.agreed())
-    EncodeCommand(CommandKind::kClusterVersion, version::EncodeAgreed(all), &command);
+    command::Encode(command::Kind::kClusterVersion, EncodeAgreed(all), &command);
   return command;
 }
 
-}  // namespace cairn::etcd
+}  // namespace cairn::version

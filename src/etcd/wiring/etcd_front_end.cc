@@ -1,13 +1,13 @@
-#include "src/server/etcd_front_end.h"
+#include "src/etcd/wiring/etcd_front_end.h"
 
 #include <utility>
 
-#include "src/server/store_metrics.h"
+#include "src/etcd/wiring/store_metrics.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 namespace {
 
-etcd::Damage DamageOf(const member::Host& host, const member::GroupMember& group) {
+Damage DamageOf(const member::Host& host, const member::GroupMember& group) {
   const member::ScrubStats& scrub = host.scrub_stats();
   return {.store = !group.damage().ok(),
           .entries_lost = group.lost_entries().size(),
@@ -41,7 +41,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
     : env_(env),
       host_(host),
       options_(options),
-      budgets_(std::make_shared<etcd::Budgets>(options.api.limits)),
+      budgets_(std::make_shared<Budgets>(options.api.limits)),
       router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
       slices_(std::make_shared<frontend::SliceQueue>(
           env.executor, [this, &http] { return http.stats().requests + syncs_.count(); })) {
@@ -100,12 +100,10 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
   }
   around.monitored.wal = [this] { return host_.wal().stats(); };
   around.monitored.peers = [this] { return host_.transport().stats(); };
-  around.monitored.more = [this](etcd::MetricsText* page) {
+  around.monitored.more = [this](MetricsText* page) {
     AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
   };
-  around.replica_changed = [this] {
-    if (replica_observer_) replica_observer_();
-  };
+  around.replica_changed = [this] { replica_observers_.Notify(); };
   return around;
 }
 
@@ -170,11 +168,11 @@ void EtcdFrontEnd::Stop(env::Time deadline, env::Task done) {
     for (auto& [id, api] : apis_) api.HandOver();
     if (router_.busy() && env_.executor.Now() < deadline) return Stop(deadline, std::move(then));
     for (auto& [id, api] : apis_) api.services().EndStreams();
-    router_.EndStreams(etcd::EtcdError(Reason::kStopped));
+    router_.EndStreams(EtcdError(Reason::kStopped));
     then();
   };
   // Not now, because the caller may be a handler.
   stop_timer_ = env_.executor.Schedule(env_.executor.Now() + kLookAgain, std::move(look));
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

@@ -8,9 +8,9 @@
 #include "src/etcd/api/metrics_text.h"
 #include "src/member/host.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
-                     etcd::MetricsText* page);
+                     MetricsText* page);
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

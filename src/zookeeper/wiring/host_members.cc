@@ -1,12 +1,12 @@
-#include "src/server/zookeeper_members.h"
+#include "src/zookeeper/wiring/host_members.h"
 
 #include <algorithm>
 
 #include "src/etcd/state/member_commands.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 
-std::optional<membership::Url> ZooKeeperMembers::OwnPeerUrl() {
+std::optional<membership::Url> HostMembers::OwnPeerUrl() {
   const std::optional<membership::Member> own = host_.group().cluster().Find(self_);
   if (!own || !host_.group().damage().ok()) return std::nullopt;
   for (const std::string& text : own->peer_urls) {
@@ -17,7 +17,7 @@ std::optional<membership::Url> ZooKeeperMembers::OwnPeerUrl() {
 }
 
 // There is no port for elections. Java's clients refuse a line that repeats the port for peers.
-std::string ZooKeeperMembers::OwnAddress() {
+std::string HostMembers::OwnAddress() {
   const std::optional<membership::Url> url = OwnPeerUrl();
   if (!url) return "";
   // Curator replaces a wildcard by the host for peers. On another machine, it would then call
@@ -29,8 +29,7 @@ std::string ZooKeeperMembers::OwnAddress() {
          (advertise_.empty() || (wildcard && loopback) ? "" : ";" + advertise_);
 }
 
-void ZooKeeperMembers::Add(std::string_view peer_address, bool learner, env::Time deadline,
-                           Done done) {
+void HostMembers::Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) {
   const std::optional<membership::Url> own = OwnPeerUrl();
   const std::string url = (own && own->tls() ? "https://" : "http://") + std::string(peer_address);
   for (const membership::Member& present : host_.group().cluster().Members()) {
@@ -46,7 +45,7 @@ void ZooKeeperMembers::Add(std::string_view peer_address, bool learner, env::Tim
   Change(id, etcd::AddCommand(id, {url}, learner), deadline, std::move(done));
 }
 
-void ZooKeeperMembers::Remove(NodeId member, env::Time deadline, Done done) {
+void HostMembers::Remove(NodeId member, env::Time deadline, Done done) {
   Change(member, etcd::RemoveCommand(member), deadline,
          [member, then = std::move(done)](const Result<NodeId>& outcome) mutable {
            const bool was_gone = outcome.status().code() == StatusCode::kNotFound;
@@ -54,8 +53,7 @@ void ZooKeeperMembers::Remove(NodeId member, env::Time deadline, Done done) {
          });
 }
 
-void ZooKeeperMembers::Change(NodeId member, const std::string& command, env::Time deadline,
-                              Done done) {
+void HostMembers::Change(NodeId member, const std::string& command, env::Time deadline, Done done) {
   host_.group().replica().ProposeConfChange(
       command, deadline,
       [member, then = std::move(done)](const Result<std::string>& reply) mutable {
@@ -63,8 +61,8 @@ void ZooKeeperMembers::Change(NodeId member, const std::string& command, env::Ti
       });
 }
 
-void ZooKeeperMembers::Answer(Result<NodeId> outcome, Done done) {
+void HostMembers::Answer(Result<NodeId> outcome, Done done) {
   executor_.Post([known = std::move(outcome), then = std::move(done)]() mutable { then(known); });
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

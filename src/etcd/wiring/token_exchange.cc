@@ -1,9 +1,9 @@
-#include "src/server/token_exchange.h"
+#include "src/etcd/wiring/token_exchange.h"
 
 #include <iterator>
 #include <string>
 
-namespace cairn::server {
+namespace cairn::etcd {
 namespace {
 
 constexpr env::Duration kBetweenFetchLooks = env::milliseconds(5);
@@ -62,4 +62,4 @@ void TokenExchange::OnNote(NodeId from, GroupId group, std::string_view note) {
     fetch->second.awaited.erase(from);
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

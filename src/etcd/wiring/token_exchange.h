@@ -8,10 +8,10 @@
 #include <set>
 #include <string_view>
 
+#include "src/etcd/wiring/store_api.h"
 #include "src/relay/relay.h"
-#include "src/server/store_api.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 class TokenExchange {
  public:
@@ -46,4 +46,4 @@ class TokenExchange {
   env::TimerId timer_;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

@@ -17,19 +17,17 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "src/alarm/alarms.h"
 #include "src/base/types.h"
 #include "src/env/executor.h"
-#include "src/etcd/api/limits.h"
-#include "src/etcd/state/applier.h"
-#include "src/http/server.h"
 #include "src/mvcc/store.h"
 #include "src/replica/replica.h"
 
-namespace cairn::etcd {
+namespace cairn::frontend {
 
 // The size of the store's data, on disk and in windows that are not flushed yet. Status.dbSize
 // shows it and the quota limits it.
@@ -37,18 +35,33 @@ uint64_t DataBytes(const mvcc::StoreStats& stats);
 
 class Quota {
  public:
-  Quota(env::Executor& executor, replica::Replica& replica, mvcc::Store& store, Applier& applier,
-        const alarm::Alarms& alarms, NodeId self, const Limits& limits,
-        const std::string& store_name);
+  // What it refers to must outlive the quota.
+  struct Parts {
+    env::Executor& executor;
+    replica::Replica& replica;
+    mvcc::Store& store;
+    const alarm::Alarms& alarms;
+    NodeId self;
+    std::string store_name;  // for the log
+    // The body of the command that raises an alarm, and how long that command may take.
+    std::function<std::string(const alarm::Alarm&)> encode_alarm;
+    env::Duration alarm_timeout;
+    // Has the state machine run the task once, when its entries have added more than `bytes`.
+    std::function<void(uint64_t bytes, env::Task)> tell_of_growth;
+  };
+
+  explicit Quota(Parts parts, int64_t bytes = -1);
   Quota(const Quota&) = delete;
   Quota& operator=(const Quota&) = delete;
   ~Quota();
 
   int64_t limit() const { return limit_; }  // negative: none
   void SetLimit(int64_t bytes);
-  // Whether a request that adds `cost` bytes (src/etcd/state/space_cost.h) may go on. If not, this
-  // takes over the call and fails it once the alarm is raised.
-  bool Admit(uint64_t cost, http::UnaryCall& call);
+  // Whether a request that adds `cost` bytes may go on. If not, call Refuse.
+  bool Admit(uint64_t cost);
+  // Raises the alarm, and then runs `answer`, also if that has failed. Runs it at once if the alarm
+  // is raised already.
+  void Refuse(env::Task answer);
   // Call this when the store's removed_revision() has advanced.
   void OnRemoval();
 
@@ -63,18 +76,10 @@ class Quota {
   uint64_t WorthRemoval() const;
   // Starts the removal of compacted versions. Returns true while some remain.
   bool MakeRoom();
-  void Refuse(http::UnaryCall call);
   void RaiseAlarm();
 
-  env::Executor& executor_;
-  replica::Replica& replica_;
-  mvcc::Store& store_;
-  Applier& applier_;
-  const alarm::Alarms& alarms_;
-  const NodeId self_;
-  const std::string store_name_;         // for the log
-  const env::Duration request_timeout_;  // for the command that raises the alarm
-  int64_t limit_ = -1;                   // negative: no limit
+  const Parts parts_;
+  int64_t limit_ = -1;  // negative: no limit
   // The size at the last measurement, plus the cost of all requests admitted since.
   uint64_t bytes_ = 0;
   env::Time measured_at_;
@@ -85,8 +90,8 @@ class Quota {
   int64_t removing_revision_ = 0;
   env::TimerId look_timer_;
   bool raising_ = false;  // the alarm is on its way through the log
-  // Calls that wait for the alarm to be raised. The server's limit on open calls bounds the list.
-  std::vector<http::UnaryCall> refused_;
+  // Answers that wait for the alarm. The front end's limit on open calls bounds the list.
+  std::vector<env::Task> refused_;
 };
 
-}  // namespace cairn::etcd
+}  // namespace cairn::frontend

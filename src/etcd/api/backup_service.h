@@ -19,15 +19,15 @@
 
 namespace cairn::etcd {
 
-class SnapshotService {
+class BackupService {
  public:
   // `patience`: if the client takes nothing for this long, the call ends.
-  SnapshotService(Methods& methods, const Callers& callers, env::Executor& executor,
-                  mvcc::Store& store, const frontend::CatchUp& catch_up,
-                  std::shared_ptr<frontend::SliceQueue> slices, env::Duration patience,
-                  const backup::Source& source);
-  SnapshotService(const SnapshotService&) = delete;
-  SnapshotService& operator=(const SnapshotService&) = delete;
+  BackupService(Methods& methods, const Callers& callers, env::Executor& executor,
+                mvcc::Store& store, const frontend::CatchUp& catch_up,
+                std::shared_ptr<frontend::SliceQueue> slices, env::Duration patience,
+                const backup::Source& source);
+  BackupService(const BackupService&) = delete;
+  BackupService& operator=(const BackupService&) = delete;
 
  private:
   class Call;

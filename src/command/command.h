@@ -11,9 +11,9 @@
 
 #include "src/base/status.h"
 
-namespace cairn::etcd {
+namespace cairn::command {
 
-enum class CommandKind : uint8_t {
+enum class Kind : uint8_t {
   kPut = 1,          // etcdserverpb.PutRequest
   kDeleteRange = 2,  // etcdserverpb.DeleteRangeRequest
   kTxn = 3,          // etcdserverpb.TxnRequest
@@ -36,7 +36,8 @@ enum class CommandKind : uint8_t {
   // See docs/versions.md. Bodies: src/version/versions.h.
   kMemberVersion = 20,   // the versions that a member supports
   kClusterVersion = 21,  // the version that all members write
-  // A guard, then another command: guard.h. This and all below came with version::kGuardedCommands.
+  // A guard, then another command (src/etcd/state/guard.h).
+  // This and all below came with version::kGuardedCommands.
   kGuarded = 23,
   // Users and roles (auth_applier.h). Passwords are in `hashedPassword`; `password` is empty.
   kAuthEnable = 24,            // the secret that signs tokens: auth::kSecretBytes random bytes
@@ -51,11 +52,12 @@ enum class CommandKind : uint8_t {
   kRoleGrantPermission = 33,   // etcdserverpb.AuthRoleGrantPermissionRequest
   kRoleRevokePermission = 34,  // etcdserverpb.AuthRoleRevokePermissionRequest
   kStoreMap = 48,              // placement::MapCommand; came with version::kManyGroups
-  kRehearsal = 127             // a put in a format that exists only in version::kRehearsal
+  // 96 to 101 are ZooKeeper's: src/zookeeper/machine/commands.h.
+  kRehearsal = 127  // a put in a format that exists only in version::kRehearsal
 };
 
 // Replaces *to with the command. A caller that reuses the string avoids allocations.
-inline void EncodeCommand(CommandKind kind, std::string_view message, std::string* to) {
+inline void Encode(Kind kind, std::string_view message, std::string* to) {
   to->clear();
   to->reserve(1 + message.size());
   to->push_back(static_cast<char>(kind));
@@ -67,4 +69,4 @@ inline Status Malformed() {
   return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
 }
 
-}  // namespace cairn::etcd
+}  // namespace cairn::command

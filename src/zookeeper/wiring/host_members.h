@@ -1,4 +1,4 @@
-// ZooKeeperMembers: the members of the cluster, in the terms of ZooKeeper's front end.
+// HostMembers: the members of the cluster, in the terms of ZooKeeper's front end.
 #pragma once
 
 #include <optional>
@@ -10,12 +10,12 @@
 #include "src/membership/url.h"
 #include "src/zookeeper/api/front_end.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 
-class ZooKeeperMembers final : public zookeeper::Members {
+class HostMembers final : public Members {
  public:
   // `advertise` is "host:port" for clients, or empty.
-  ZooKeeperMembers(env::Executor& executor, member::Host& host, NodeId self, std::string advertise)
+  HostMembers(env::Executor& executor, member::Host& host, NodeId self, std::string advertise)
       : executor_(executor), host_(host), self_(self), advertise_(std::move(advertise)) {}
 
   void Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) override;
@@ -34,4 +34,4 @@ class ZooKeeperMembers final : public zookeeper::Members {
   const std::string advertise_;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

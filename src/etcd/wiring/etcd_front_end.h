@@ -12,14 +12,15 @@
 
 #include "src/env/env.h"
 #include "src/etcd/json/json_gateway.h"
+#include "src/etcd/wiring/store_api.h"
+#include "src/etcd/wiring/store_router.h"
 #include "src/http/server.h"
 #include "src/member/group_observer.h"
 #include "src/member/host.h"
-#include "src/server/store_api.h"
-#include "src/server/store_router.h"
+#include "src/mvcc/observer_list.h"
 #include "src/version/version.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 // For http::Options::site_field.
 inline constexpr std::string_view kStoreField = "cairn-store";
@@ -28,7 +29,7 @@ struct EtcdFrontEndOptions {
   NodeId self;
   version::Range speaks;
   auth::LoginOptions login;
-  etcd::ApiOptions api;
+  ApiOptions api;
   bool json_gateway = true;
   // Where clients reach a named store through a member, as far as this is known.
   std::function<std::vector<std::string>(NodeId, const placement::StoreRecord&)> client_urls = {};
@@ -49,10 +50,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
   StoreApi* first();
   // Runs `extend` for that API now, and whenever it is made anew.
   void ExtendFirst(std::function<void(StoreApi&)> extend);
-  // Like GroupMember::SetReplicaObserver, for the default store.
-  void SetReplicaObserver(std::function<void()> observer) {
-    replica_observer_ = std::move(observer);
-  }
+  // Like GroupMember::replica_observers, for the default store. They stay when it opens anew.
+  mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
   const DurationHistogram& syncs() const { return syncs_; }
   // Negative: no limit.
   int64_t QuotaOf(GroupId group) const;
@@ -81,15 +80,15 @@ class EtcdFrontEnd final : private member::GroupObserver {
   member::Host& host_;
   const EtcdFrontEndOptions options_;
   std::unique_ptr<auth::Logins> logins_;
-  const std::shared_ptr<etcd::Budgets> budgets_;
-  DurationHistogram syncs_{etcd::ApiStats::kDiskBounds};
+  const std::shared_ptr<Budgets> budgets_;
+  DurationHistogram syncs_{ApiStats::kDiskBounds};
   std::vector<std::function<void(StoreApi&)>> extensions_;
-  std::function<void()> replica_observer_;
+  mvcc::ObserverList<> replica_observers_;
   StoreApis apis_;
   StoreRouter router_;
   const std::shared_ptr<frontend::SliceQueue> slices_;  // the gateway's
-  std::optional<etcd::JsonGateway> gateway_;
+  std::optional<JsonGateway> gateway_;
   env::TimerId stop_timer_;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

@@ -1,10 +1,10 @@
-#include "src/server/store_api.h"
+#include "src/etcd/wiring/store_api.h"
 
 #include <utility>
 
 #include "src/base/quoted.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 Status NoSuchStore(std::string_view name) {
   return {StatusCode::kNotFound,
@@ -23,7 +23,7 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
       site_(around.sites, named() ? group.name() : ""),
       api_(PartsOf(around), around.options, around.monitored),
       settle_(group.env().executor, [this] { Settle(); }) {
-  group.SetReplicaObserver([this] { OnReplicaChanged(); });
+  group.replica_observers().Add(this, [this] { OnReplicaChanged(); });
   mvcc::StoreObservers& store = group.store().observers();
   store.flush.Add(this, [this](const Status& flushed) {
     if (flushed.ok()) api_.OnFlush();
@@ -33,13 +33,13 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
 }
 
 StoreApi::~StoreApi() {
-  site_.Close(etcd::EtcdError(Reason::kStopped));
-  group_.SetReplicaObserver(nullptr);
+  site_.Close(EtcdError(Reason::kStopped));
+  group_.replica_observers().Remove(this);
   group_.store().observers().flush.Remove(this);
   group_.store().observers().removal.Remove(this);
 }
 
-etcd::Parts StoreApi::PartsOf(const Surroundings& around) {
+Parts StoreApi::PartsOf(const Surroundings& around) {
   return {
       .executor = group_.env().executor,
       .replica = group_.replica(),
@@ -104,4 +104,4 @@ bool StoreApi::HandOver() {
   return !serves_ && (site_.HandOver() > 0 || api_.has_claims());
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

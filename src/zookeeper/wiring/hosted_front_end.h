@@ -1,4 +1,4 @@
-// ZooKeeperFrontEnd: ZooKeeper's protocol on a member. It has the store `zookeeper` made if the
+// HostedFrontEnd: ZooKeeper's protocol on a member. It has the store `zookeeper` made if the
 // cluster lacks it, and serves clients whenever this member's copy of it does.
 #pragma once
 
@@ -12,30 +12,30 @@
 #include "src/member/host.h"
 #include "src/zookeeper/api/front_end.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 
 // Every member needs this, also one without the front end.
-void AddZooKeeperKind(member::HostOptions& options);
+void AddStoreKind(member::HostOptions& options);
 
-struct ZooKeeperFrontEndOptions {
+struct HostedFrontEndOptions {
   NodeId self{};
-  zookeeper::Options options{};
+  Options options{};
   std::vector<env::Address> listen{};
   std::string advertise{};  // "host:port"; empty: the first address without TLS
-  zookeeper::FrontEnd::AnswerWord words{};
+  FrontEnd::AnswerWord words{};
   int64_t quota_bytes = -1;  // unless the store has its own; negative: no limit
 };
 
-class ZooKeeperFrontEnd {
+class HostedFrontEnd {
  public:
   // `env` has the network of clients. `host` must outlive the front end, but no further turn.
-  static Result<std::unique_ptr<ZooKeeperFrontEnd>> Make(const env::Env& env, member::Host& host,
-                                                         ZooKeeperFrontEndOptions options);
-  virtual ~ZooKeeperFrontEnd() = default;
+  static Result<std::unique_ptr<HostedFrontEnd>> Make(const env::Env& env, member::Host& host,
+                                                      HostedFrontEndOptions options);
+  virtual ~HostedFrontEnd() = default;
 
-  virtual zookeeper::Facts& facts() = 0;
-  // See zookeeper::FrontEnd.
+  virtual Facts& facts() = 0;
+  // See FrontEnd.
   virtual void Shutdown(env::Duration grace, env::Task done) = 0;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

@@ -6,14 +6,14 @@
 #include <memory>
 #include <string_view>
 
+#include "src/etcd/wiring/store_api.h"
+#include "src/etcd/wiring/token_exchange.h"
 #include "src/http/sites.h"
 #include "src/member/host.h"
 #include "src/relay/detour.h"
 #include "src/relay/relay.h"
-#include "src/server/store_api.h"
-#include "src/server/token_exchange.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 class StoreRouter final : private relay::Guide, private relay::Destination {
  public:
@@ -38,7 +38,7 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
 
   Started Lead(const http::CallInfo& info, relay::Search& search,
                http::FollowingReceiver* receiver) override;
-  Status Translate(const Status& error) const override { return etcd::ToEtcdError(error); }
+  Status Translate(const Status& error) const override { return ToEtcdError(error); }
   Started Take(GroupId group, const http::CallInfo& info,
                http::FollowingReceiver* receiver) override;
   void OnNote(NodeId from, GroupId group, std::string_view note) override {
@@ -65,4 +65,4 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   http::Sites sites_;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

@@ -1,4 +1,4 @@
-#include "src/server/store_router.h"
+#include "src/etcd/wiring/store_router.h"
 
 #include <algorithm>
 #include <functional>
@@ -10,7 +10,7 @@
 #include "src/base/proto.h"
 #include "src/base/quoted.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 namespace {
 
 constexpr std::string_view kPlainText = "text/plain; charset=utf-8";
@@ -43,7 +43,7 @@ class HealthByDetour final : public http::AnswerMaker, private http::LocalReceiv
   size_t unsent_bytes() const override { return 0; }
   void OnDone(const Status& status) override {
     const std::string failure = serves_ ? "" : status.ok() ? "RAFT NO LEADER" : status.message();
-    if (json_) return etcd::ReplyHealth(failure, call_);
+    if (json_) return ReplyHealth(failure, call_);
     call_.Reply(serves_ ? 200 : 503, kPlainText,
                 serves_ ? "ok\n" : "[-]store failed: " + failure + "\n");
   }
@@ -176,8 +176,7 @@ void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall cal
     return sites_.ServeHttp(plain, call);
   }
   if (request.path == "/health" || request.path.starts_with("/readyz")) {
-    if (etcd::IsGet(request, call))
-      call.Attach(std::make_unique<HealthByDetour>(http_, request, call));
+    if (IsGet(request, call)) call.Attach(std::make_unique<HealthByDetour>(http_, request, call));
     return;
   }
   const bool known = host_.stores().Find(request.site) != nullptr;
@@ -186,4 +185,4 @@ void StoreRouter::ServeHttp(const http::HttpRequest& request, http::HttpCall cal
                    : NoSuchStore(request.site).message() + "\n");
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

@@ -1,20 +1,20 @@
-// ZooKeeperSpace: the space quota of the store `zookeeper`. ZooKeeper's clients know no alarms. So
+// Space: the space quota of the store `zookeeper`. ZooKeeper's clients know no alarms. So
 // the member that has raised NOSPACE also disarms it, once its data has shrunk.
 #pragma once
 
 #include <cstdint>
 
-#include "src/etcd/api/quota.h"
+#include "src/frontend/quota.h"
 #include "src/member/group_member.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 
-class ZooKeeperSpace {
+class Space {
  public:
   // It must live until the group closes. `default_bytes` holds unless the store has a quota of its
   // own. Negative: no limit.
-  ZooKeeperSpace(member::GroupMember& group, NodeId self, int64_t default_bytes);
-  ~ZooKeeperSpace();
+  Space(member::GroupMember& group, NodeId self, int64_t default_bytes);
+  ~Space();
 
  private:
   void Look();
@@ -23,8 +23,8 @@ class ZooKeeperSpace {
   env::Executor& executor_;
   const NodeId self_;
   const int64_t default_bytes_;
-  etcd::Quota quota_;
+  frontend::Quota quota_;
   env::TimerId timer_;
 };
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

@@ -1,4 +1,4 @@
-#include "src/server/zookeeper_front_end.h"
+#include "src/zookeeper/wiring/hosted_front_end.h"
 
 #include <algorithm>
 #include <optional>
@@ -6,12 +6,12 @@
 
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
-#include "src/server/zookeeper_members.h"
-#include "src/server/zookeeper_space.h"
 #include "src/tls/network.h"
 #include "src/zookeeper/machine/machine.h"
+#include "src/zookeeper/wiring/host_members.h"
+#include "src/zookeeper/wiring/space.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 namespace {
 
 // ZooKeeper's clients never read the past, and never ask for a compaction. Only a member that
@@ -21,21 +21,21 @@ constexpr size_t kZooKeeperEntryCacheBytes = 16 << 20;
 constexpr env::Duration kCreateRetry = env::milliseconds(100);
 constexpr env::Duration kCreatePatience = env::seconds(5);
 
-class ZooKeeperFrontEndImpl final : public ZooKeeperFrontEnd, private member::GroupObserver {
+class HostedFrontEndImpl final : public HostedFrontEnd, private member::GroupObserver {
  public:
-  ZooKeeperFrontEndImpl(const env::Env& env, member::Host& host, ZooKeeperFrontEndOptions options)
+  HostedFrontEndImpl(const env::Env& env, member::Host& host, HostedFrontEndOptions options)
       : executor_(env.executor),
         host_(host),
         options_(std::move(options)),
-        front_end_(zookeeper::FrontEnd::Create(env, options_.options, options_.words)),
+        front_end_(FrontEnd::Create(env, options_.options, options_.words)),
         follow_(executor_, [this] { Follow(); }) {}
-  ~ZooKeeperFrontEndImpl() override {
+  ~HostedFrontEndImpl() override {
     if (members_) host_.RemoveObserver(this);
     executor_.Cancel(create_timer_);
   }
 
   Status Start();
-  zookeeper::Facts& facts() override { return *front_end_; }
+  Facts& facts() override { return *front_end_; }
   void Shutdown(env::Duration grace, env::Task done) override {
     front_end_->Shutdown(grace, std::move(done));
   }
@@ -50,18 +50,18 @@ class ZooKeeperFrontEndImpl final : public ZooKeeperFrontEnd, private member::Gr
 
   env::Executor& executor_;
   member::Host& host_;
-  const ZooKeeperFrontEndOptions options_;
-  std::optional<ZooKeeperMembers> members_;  // once it listens
-  const std::unique_ptr<zookeeper::FrontEnd> front_end_;
+  const HostedFrontEndOptions options_;
+  std::optional<HostMembers> members_;  // once it listens
+  const std::unique_ptr<FrontEnd> front_end_;
   member::GroupMember* group_ = nullptr;  // null while the store is not open here
-  std::optional<ZooKeeperSpace> space_;
+  std::optional<Space> space_;
   bool attached_ = false, creating_ = false;
   env::TurnTask follow_;
   env::TimerId create_timer_;
   env::LogLimit warnings_;
 };
 
-Status ZooKeeperFrontEndImpl::Start() {
+Status HostedFrontEndImpl::Start() {
   std::string advertise = options_.advertise;
   for (const env::Address& address : options_.listen) {
     const Result<env::Address> bound = front_end_->Listen(address);
@@ -78,8 +78,8 @@ Status ZooKeeperFrontEndImpl::Start() {
   return OkStatus();
 }
 
-void ZooKeeperFrontEndImpl::OnOpened(member::GroupMember& group) {
-  if (group.name() != zookeeper::kStoreName || group.kind() != zookeeper::kStoreName) return;
+void HostedFrontEndImpl::OnOpened(member::GroupMember& group) {
+  if (group.name() != kStoreName || group.kind() != kStoreName) return;
   // A store that was removed may close after its successor has opened.
   if (group_ != nullptr) OnClosing(*group_);
   group_ = &group;
@@ -87,16 +87,16 @@ void ZooKeeperFrontEndImpl::OnOpened(member::GroupMember& group) {
   follow_.Request();
 }
 
-void ZooKeeperFrontEndImpl::OnClosing(member::GroupMember& group) {
+void HostedFrontEndImpl::OnClosing(member::GroupMember& group) {
   if (&group != group_) return;
   if (std::exchange(attached_, false)) front_end_->Detach();
   space_.reset();
   group_ = nullptr;
 }
 
-void ZooKeeperFrontEndImpl::Follow() {
-  const placement::StoreRecord* store = host_.stores().Find(zookeeper::kStoreName);
-  if (store == nullptr || store->kind != zookeeper::kStoreName) {
+void HostedFrontEndImpl::Follow() {
+  const placement::StoreRecord* store = host_.stores().Find(kStoreName);
+  if (store == nullptr || store->kind != kStoreName) {
     CreateStore();
   } else if (group_ == nullptr) {
     host_.Hurry(store->group);
@@ -104,19 +104,19 @@ void ZooKeeperFrontEndImpl::Follow() {
   const bool serves = group_ != nullptr && group_->serves();
   if (std::exchange(attached_, serves) == serves) return;
   if (!serves) return front_end_->Detach();
-  front_end_->Attach({group_->replica(), static_cast<zookeeper::Machine&>(*group_->kind_applier()),
-                      *members_, options_.self,
+  front_end_->Attach({group_->replica(), static_cast<Machine&>(*group_->kind_applier()), *members_,
+                      options_.self,
                       [this](const Status& why) { group_->failures().OnReadFailed(why); }});
 }
 
-void ZooKeeperFrontEndImpl::CreateStore() {
+void HostedFrontEndImpl::CreateStore() {
   if (std::exchange(creating_, true)) return;
-  const std::string name(zookeeper::kStoreName);
+  const std::string name(kStoreName);
   host_.admin().Create(
       {.name = name, .kind = name, .where = {.copies = placement::kEverywhere}},
       executor_.Now() + kCreatePatience, [this](const Result<placement::StoreRecord>& made) {
-        const placement::StoreRecord* store = host_.stores().Find(zookeeper::kStoreName);
-        const bool exists = store != nullptr && store->kind == zookeeper::kStoreName;
+        const placement::StoreRecord* store = host_.stores().Find(kStoreName);
+        const bool exists = store != nullptr && store->kind == kStoreName;
         if (!made.ok() && !exists && warnings_.Allow(executor_.Now())) {
           log::Warn("ZooKeeper's clients are refused, because their store cannot be made yet",
                     {{"error", made.status()}});
@@ -130,10 +130,10 @@ void ZooKeeperFrontEndImpl::CreateStore() {
 
 }  // namespace
 
-void AddZooKeeperKind(member::HostOptions& options) {
-  member::StoreKind& kind = options.kinds[std::string(zookeeper::kStoreName)];
+void AddStoreKind(member::HostOptions& options) {
+  member::StoreKind& kind = options.kinds[std::string(kStoreName)];
   kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<etcd::KindApplier>> {
-    auto machine = zookeeper::Machine::Open(parts.store, parts.lessor, parts.alarms);
+    auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms);
     if (!machine.ok()) return machine.status();
     return std::unique_ptr<etcd::KindApplier>(*std::move(machine));
   };
@@ -145,11 +145,12 @@ void AddZooKeeperKind(member::HostOptions& options) {
   };
 }
 
-Result<std::unique_ptr<ZooKeeperFrontEnd>> ZooKeeperFrontEnd::Make(
-    const env::Env& env, member::Host& host, ZooKeeperFrontEndOptions options) {
-  auto made = std::make_unique<ZooKeeperFrontEndImpl>(env, host, std::move(options));
+Result<std::unique_ptr<HostedFrontEnd>> HostedFrontEnd::Make(const env::Env& env,
+                                                             member::Host& host,
+                                                             HostedFrontEndOptions options) {
+  auto made = std::make_unique<HostedFrontEndImpl>(env, host, std::move(options));
   if (Status s = made->Start(); !s.ok()) return s;
-  return std::unique_ptr<ZooKeeperFrontEnd>(std::move(made));
+  return std::unique_ptr<HostedFrontEnd>(std::move(made));
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

@@ -8,7 +8,7 @@
 #include "src/bolt/file_harness.h"
 #include "src/etcd/api/api_harness.h"
 
-namespace cairn::etcd::snapshot_service_test {
+namespace cairn::etcd::backup_service_test {
 namespace {
 
 using etcdserverpb::SnapshotResponse;
@@ -17,7 +17,7 @@ using ::testing::HasSubstr;
 constexpr char kSnapshot[] = "/etcdserverpb.Maintenance/Snapshot";
 constexpr size_t kChecksumBytes = 32;
 
-class SnapshotServiceTest : public ::testing::Test {
+class BackupServiceTest : public ::testing::Test {
  protected:
   void Put(int count, size_t value_bytes) {
     h_.Apply([&](mvcc::WriteTxn& txn) {
@@ -54,7 +54,7 @@ class SnapshotServiceTest : public ::testing::Test {
   ApiHarness h_;
 };
 
-TEST_F(SnapshotServiceTest, AClientGetsTheDatabaseAndItsChecksum) {
+TEST_F(BackupServiceTest, AClientGetsTheDatabaseAndItsChecksum) {
   Put(3000, 1000);
   ApiHarness::Stream stream;
   h_.Open(kSnapshot, "", &stream, true);
@@ -71,7 +71,7 @@ TEST_F(SnapshotServiceTest, AClientGetsTheDatabaseAndItsChecksum) {
   EXPECT_EQ(Backups(), 0u);
 }
 
-TEST_F(SnapshotServiceTest, OverTheJsonGateway) {
+TEST_F(BackupServiceTest, OverTheJsonGateway) {
   Put(10, 100);
   for (const char* body : {"", "{}"}) {
     const std::string answer = h_.Http("/v3/maintenance/snapshot", "POST", body);
@@ -81,7 +81,7 @@ TEST_F(SnapshotServiceTest, OverTheJsonGateway) {
   }
 }
 
-TEST_F(SnapshotServiceTest, FewAtATime) {
+TEST_F(BackupServiceTest, FewAtATime) {
   Put(3000, 1000);
   ApiHarness::Stream streams[3];
   for (ApiHarness::Stream& stream : streams) h_.Open(kSnapshot, "", &stream, true);
@@ -97,7 +97,7 @@ TEST_F(SnapshotServiceTest, FewAtATime) {
   EXPECT_EQ(refused, 1);
 }
 
-TEST_F(SnapshotServiceTest, AClientThatDoesNotReadKeepsNoFilesForLong) {
+TEST_F(BackupServiceTest, AClientThatDoesNotReadKeepsNoFilesForLong) {
   Put(3000, 10'000);
   ApiHarness::Stream stream;
   h_.Open(kSnapshot, "", &stream, true);
@@ -113,7 +113,7 @@ TEST_F(SnapshotServiceTest, AClientThatDoesNotReadKeepsNoFilesForLong) {
   EXPECT_FALSE(stream.done->ok());
 }
 
-TEST_F(SnapshotServiceTest, AClientMayLeave) {
+TEST_F(BackupServiceTest, AClientMayLeave) {
   Put(3000, 10'000);
   ApiHarness::Stream stream;
   h_.Open(kSnapshot, "", &stream, true);
@@ -123,7 +123,7 @@ TEST_F(SnapshotServiceTest, AClientMayLeave) {
   EXPECT_EQ(Backups(), 0u);
 }
 
-TEST_F(SnapshotServiceTest, DamageEndsTheStreamWithAnError) {
+TEST_F(BackupServiceTest, DamageEndsTheStreamWithAnError) {
   Put(5000, 10'000);  // more than it reads at a time
   ApiHarness::Stream stream;
   h_.Open(kSnapshot, "", &stream, true);
@@ -138,4 +138,4 @@ TEST_F(SnapshotServiceTest, DamageEndsTheStreamWithAnError) {
 }
 
 }  // namespace
-}  // namespace cairn::etcd::snapshot_service_test
+}  // namespace cairn::etcd::backup_service_test

@@ -14,7 +14,7 @@
 #include "src/replica/replica.h"
 #include "src/version/versions.h"
 
-namespace cairn::etcd {
+namespace cairn::version {
 
 class VersionKeeper {
  public:
@@ -23,9 +23,9 @@ class VersionKeeper {
   //
   // A member that has published its versions may be given new stores. So the keeper waits until the
   // member is `ready` to begin one without a plea.
-  VersionKeeper(env::Executor& executor, replica::Replica& replica,
-                const version::Versions& versions, const membership::Cluster& cluster, NodeId self,
-                env::Duration interval, std::function<bool()> ready);
+  VersionKeeper(env::Executor& executor, replica::Replica& replica, const Versions& versions,
+                const membership::Cluster& cluster, NodeId self, env::Duration interval,
+                std::function<bool()> ready);
   ~VersionKeeper();
   VersionKeeper(const VersionKeeper&) = delete;
   VersionKeeper& operator=(const VersionKeeper&) = delete;
@@ -38,7 +38,7 @@ class VersionKeeper {
 
   env::Executor& executor_;
   replica::Replica& replica_;
-  const version::Versions& versions_;
+  const Versions& versions_;
   const membership::Cluster& cluster_;
   const NodeId self_;
   const env::Duration interval_;
@@ -47,4 +47,4 @@ class VersionKeeper {
   env::TimerId timer_;
 };
 
-}  // namespace cairn::etcd
+}  // namespace cairn::version

@@ -12,7 +12,7 @@
 #include "src/http/sites.h"
 #include "src/member/host.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 Status NoSuchStore(std::string_view name);
 
@@ -23,10 +23,10 @@ class StoreApi {
     const member::Host& host;
     http::Sites& sites;
     NodeId self;
-    std::shared_ptr<etcd::Budgets> budgets;
-    etcd::ApiOptions options;
-    etcd::Monitored monitored;
-    std::function<std::vector<membership::Member>()> copies = {};  // as in etcd::Parts
+    std::shared_ptr<Budgets> budgets;
+    ApiOptions options;
+    Monitored monitored;
+    std::function<std::vector<membership::Member>()> copies = {};  // as in Parts
     std::function<void()> replica_changed = [] {};
     // Asked before the copy of a named store begins to serve.
     std::function<bool()> may_begin = [] { return true; };
@@ -41,7 +41,7 @@ class StoreApi {
   ~StoreApi();
 
   member::GroupMember& group() { return group_; }
-  etcd::EtcdApi& services() { return api_; }
+  EtcdApi& services() { return api_; }
   auth::Login& login() { return *login_; }
   http::Site& site() { return site_; }
   bool caught_up() const { return api_.catch_up().done(); }
@@ -60,7 +60,7 @@ class StoreApi {
  private:
   bool named() const { return group_.id() != kFirstGroup; }
   bool removed() const { return named() && host_.stores().Find(group_.id()) == nullptr; }
-  etcd::Parts PartsOf(const Surroundings& around);
+  Parts PartsOf(const Surroundings& around);
   void OnReplicaChanged();
   void Settle();
 
@@ -71,7 +71,7 @@ class StoreApi {
   const std::function<bool()> may_begin_;
   const env::Duration election_timeout_;
   http::Site site_;
-  etcd::EtcdApi api_;
+  EtcdApi api_;
   bool serves_ = false, retired_ = false, had_leader_ = false;
   // Clients should notice neither the first election nor a handover, as in a move. So a leader
   // counts as missing only from this time on.
@@ -81,4 +81,4 @@ class StoreApi {
 
 using StoreApis = std::map<GroupId, StoreApi>;
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

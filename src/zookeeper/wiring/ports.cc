@@ -1,4 +1,4 @@
-#include "src/server/zookeeper_ports.h"
+#include "src/zookeeper/wiring/ports.h"
 
 #include <algorithm>
 
@@ -6,19 +6,17 @@
 #include "src/config/config.h"
 #include "src/etcd/api/limits.h"
 
-namespace cairn::server {
+namespace cairn::zookeeper {
 
-Result<std::unique_ptr<ZooKeeperPorts>> ZooKeeperPorts::Open(const env::Env& env,
-                                                             member::Host& host, NodeId self,
-                                                             const config::Config& config,
-                                                             http::Options& clients) {
+Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& host, NodeId self,
+                                           const config::Config& config, http::Options& clients) {
   clients.max_connections -= clients.max_connections / 2;
   clients.server_budget_bytes /= 2;
   clients.connection_budget_bytes =
       std::min(clients.connection_budget_bytes, clients.server_budget_bytes / 2);
 
-  auto ports = std::make_unique<ZooKeeperPorts>();
-  zookeeper::Admin& admin = ports->admin_;
+  auto ports = std::make_unique<Ports>();
+  Admin& admin = ports->admin_;
   admin = {config.zookeeper.admin, config.zookeeper.options,
            [&host] { return host.wal().stats().retained_bytes; }};
   admin.options.max_connections = clients.max_connections;
@@ -26,32 +24,32 @@ Result<std::unique_ptr<ZooKeeperPorts>> ZooKeeperPorts::Open(const env::Env& env
   admin.options.memory_bytes =
       std::max(clients.server_budget_bytes, 8 * admin.options.max_frame_bytes);
 
-  ZooKeeperFrontEndOptions options{
+  HostedFrontEndOptions options{
       .self = self,
       .options = admin.options,
       .advertise = config.zookeeper.advertise,
       .words = [&admin](std::string_view word,
-                        zookeeper::Facts& facts) { return AnswerWord(word, admin, facts); },
+                        Facts& facts) { return AnswerWord(word, admin, facts); },
       .quota_bytes = config.quota_backend_bytes != 0 ? config.quota_backend_bytes
                                                      : etcd::Limits().quota_backend_bytes};
   for (const membership::Url& url : config.zookeeper.listen_urls) {
     options.listen.push_back(url.ToAddress());
   }
-  auto front_end = ZooKeeperFrontEnd::Make(env, host, std::move(options));
+  auto front_end = HostedFrontEnd::Make(env, host, std::move(options));
   if (!front_end.ok()) return front_end.status();
   ports->front_end_ = *std::move(front_end);
   if (Status s = ports->ServePages(env, config.zookeeper, clients); !s.ok()) return s;
   return ports;
 }
 
-Status ZooKeeperPorts::ServePages(const env::Env& env, const config::ZooKeeperConfig& config,
-                                  http::Options& clients) {
+Status Ports::ServePages(const env::Env& env, const config::ZooKeeperConfig& config,
+                         http::Options& clients) {
   if (config.admin_urls.empty()) return OkStatus();
   constexpr size_t kMostConnections = 32;
   http::Options options = clients;
   options.max_connections = std::min(kMostConnections, clients.max_connections / 2);
   clients.max_connections -= options.max_connections;
-  pages_ = zookeeper::AdminServer::Create(env, options, admin_, front_end_->facts());
+  pages_ = AdminServer::Create(env, options, admin_, front_end_->facts());
   for (const membership::Url& url : config.admin_urls) {
     const auto bound = pages_->Listen(url.ToAddress());
     if (!bound.ok()) return bound.status();
@@ -60,4 +58,4 @@ Status ZooKeeperPorts::ServePages(const env::Env& env, const config::ZooKeeperCo
   return OkStatus();
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::zookeeper

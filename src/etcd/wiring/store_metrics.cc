@@ -1,13 +1,13 @@
-#include "src/server/store_metrics.h"
+#include "src/etcd/wiring/store_metrics.h"
 
 #include <vector>
 
-#include "src/etcd/api/quota.h"
+#include "src/frontend/quota.h"
 
-namespace cairn::server {
+namespace cairn::etcd {
 
 void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
-                     etcd::MetricsText* page) {
+                     MetricsText* page) {
   page->Gauge("cairn_stores", "Named stores in the cluster",
               static_cast<double>(host.stores().all().size()));
   struct Copy {
@@ -37,7 +37,7 @@ void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& 
       [](const Copy& c) { return c.store.revision; });
   add("cairn_copy_keys", "Keys there are", [](const Copy& c) { return c.store.keys; });
   add("cairn_copy_data_bytes", "Size of the data",
-      [](const Copy& c) { return etcd::DataBytes(c.store); });
+      [](const Copy& c) { return frontend::DataBytes(c.store); });
   add("cairn_copy_quota_bytes", "Room for data; negative: no limit",
       [&](const Copy& c) { return quota_of(c.group.id()); });
   add("cairn_copy_alarms", "Alarms that are raised",
@@ -46,4 +46,4 @@ void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& 
       [](const Copy& c) { return c.group.watch_hub().stats().watches; });
 }
 
-}  // namespace cairn::server
+}  // namespace cairn::etcd

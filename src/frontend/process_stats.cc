@@ -1,4 +1,4 @@
-#include "src/etcd/api/process_stats.h"
+#include "src/frontend/process_stats.h"
 
 #include <dirent.h>
 #include <sys/resource.h>
@@ -9,7 +9,7 @@
 #include <sstream>
 #include <string>
 
-namespace cairn::etcd {
+namespace cairn::frontend {
 namespace {
 
 uint64_t Limit(int resource) {
@@ -74,4 +74,4 @@ ProcessStats ReadProcessStats() {
   return stats;
 }
 
-}  // namespace cairn::etcd
+}  // namespace cairn::frontend

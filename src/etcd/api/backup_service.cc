@@ -1,4 +1,4 @@
-#include "src/etcd/api/snapshot_service.h"
+#include "src/etcd/api/backup_service.h"
 
 #include <optional>
 #include <string>
@@ -31,9 +31,9 @@ std::string Encode(uint64_t remaining, std::string_view blob) {
 
 }  // namespace
 
-class SnapshotService::Call final : public http::StreamHandler, private ReaderWork {
+class BackupService::Call final : public http::StreamHandler, private ReaderWork {
  public:
-  Call(SnapshotService& service, const http::CallInfo& info, http::StreamCall call)
+  Call(BackupService& service, const http::CallInfo& info, http::StreamCall call)
       : ReaderWork(service.slices_, service.patience_),
         service_(service),
         caller_(service.callers_, info),
@@ -134,7 +134,7 @@ class SnapshotService::Call final : public http::StreamHandler, private ReaderWo
     call_.Abort(why);
   }
 
-  SnapshotService& service_;
+  BackupService& service_;
   StreamCaller caller_;
   const env::Time deadline_;  // for the answer to whether the caller may ask
   http::StreamCall call_;
@@ -144,10 +144,10 @@ class SnapshotService::Call final : public http::StreamHandler, private ReaderWo
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-SnapshotService::SnapshotService(Methods& methods, const Callers& callers, env::Executor& executor,
-                                 mvcc::Store& store, const frontend::CatchUp& catch_up,
-                                 std::shared_ptr<frontend::SliceQueue> slices,
-                                 env::Duration patience, const backup::Source& source)
+BackupService::BackupService(Methods& methods, const Callers& callers, env::Executor& executor,
+                             mvcc::Store& store, const frontend::CatchUp& catch_up,
+                             std::shared_ptr<frontend::SliceQueue> slices, env::Duration patience,
+                             const backup::Source& source)
     : methods_(methods),
       callers_(callers),
       catch_up_(catch_up),
@@ -156,12 +156,12 @@ SnapshotService::SnapshotService(Methods& methods, const Callers& callers, env::
       check_store_(source.check_store),
       backups_(executor, store, source) {
   // Unlike most methods, learners serve this one too, as in etcd.
-  methods.HandleStream("/etcdserverpb.Maintenance/Snapshot", this, &SnapshotService::Open,
+  methods.HandleStream("/etcdserverpb.Maintenance/Snapshot", this, &BackupService::Open,
                        Methods::Needs::kWorking);
 }
 
-std::unique_ptr<http::StreamHandler> SnapshotService::Open(const http::CallInfo& info,
-                                                           http::StreamCall call) {
+std::unique_ptr<http::StreamHandler> BackupService::Open(const http::CallInfo& info,
+                                                         http::StreamCall call) {
   return std::make_unique<Call>(*this, info, std::move(call));
 }
 

@@ -1,15 +1,13 @@
-#include "src/etcd/api/quota.h"
+#include "src/frontend/quota.h"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
-#include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
-#include "src/etcd/api/errors.h"
-#include "src/etcd/state/command.h"
+#include "src/command/command.h"
 
-namespace cairn::etcd {
+namespace cairn::frontend {
 namespace {
 
 // Measuring takes a lock in RocksDB, so it is not done for each put. Between two measurements, the
@@ -25,40 +23,27 @@ uint64_t DataBytes(const mvcc::StoreStats& stats) {
   return stats.files_bytes + stats.sealed_bytes + stats.window_bytes;
 }
 
-Quota::Quota(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-             Applier& applier, const alarm::Alarms& alarms, NodeId self, const Limits& limits,
-             const std::string& store_name)
-    : executor_(executor),
-      replica_(replica),
-      store_(store),
-      applier_(applier),
-      alarms_(alarms),
-      self_(self),
-      store_name_(store_name.empty() ? "default" : store_name),
-      request_timeout_(limits.request_timeout) {
-  SetLimit(limits.quota_backend_bytes);
-}
+Quota::Quota(Parts parts, int64_t bytes) : parts_(std::move(parts)) { SetLimit(bytes); }
 
 void Quota::SetLimit(int64_t bytes) {
   if (std::exchange(limit_, bytes) == bytes) return;
-  executor_.Cancel(look_timer_);
+  parts_.executor.Cancel(look_timer_);
   if (limit_ < 0) return;
-  bytes_after_removal_ = DataBytes(store_.stats());
+  bytes_after_removal_ = DataBytes(parts_.store.stats());
   LookNowAndThen();
 }
 
-Quota::~Quota() { executor_.Cancel(look_timer_); }
+Quota::~Quota() { parts_.executor.Cancel(look_timer_); }
 
-bool Quota::Admit(uint64_t cost, http::UnaryCall& call) {
+bool Quota::Admit(uint64_t cost) {
   if (limit_ < 0 || cost == 0) return true;
   const auto limit = static_cast<uint64_t>(limit_);
-  const env::Duration age = executor_.Now() - measured_at_;
+  const env::Duration age = parts_.executor.Now() - measured_at_;
   if (age >= kMeasureEvery || (bytes_ + cost >= limit && age >= kMeasureFullEvery)) Measure();
   if (Fits(bytes_ + cost)) [[likely]] {
     bytes_ += cost;
     return true;
   }
-  Refuse(std::move(call));
   return false;
 }
 
@@ -69,22 +54,24 @@ bool Quota::Fits(uint64_t bytes) {
   return bytes < limit || (bytes < limit + limit / 8 && MakeRoom());
 }
 
-void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(store_.stats()); }
+void Quota::OnRemoval() { bytes_after_removal_ = DataBytes(parts_.store.stats()); }
 
 void Quota::LookNowAndThen() {
   Measure();
   // All stores look at the same moment, so that an idle process wakes up once.
-  const env::Duration wait = kQuotaLookEvery - (executor_.Now() - env::Time()) % kQuotaLookEvery;
-  look_timer_ = executor_.Schedule(executor_.Now() + wait, [this] { LookNowAndThen(); });
+  const env::Duration wait =
+      kQuotaLookEvery - (parts_.executor.Now() - env::Time()) % kQuotaLookEvery;
+  look_timer_ =
+      parts_.executor.Schedule(parts_.executor.Now() + wait, [this] { LookNowAndThen(); });
 }
 
 void Quota::Measure() {
-  measured_at_ = executor_.Now();
-  bytes_ = DataBytes(store_.stats());
+  measured_at_ = parts_.executor.Now();
+  bytes_ = DataBytes(parts_.store.stats());
   const bool making_room = bytes_ >= WorthRemoval() && MakeRoom();
   const auto limit = static_cast<uint64_t>(limit_);
   const uint64_t most = making_room ? limit + limit / 8 : limit;
-  applier_.TellOfGrowth(most - std::min(bytes_, most), [this] { OnGrowth(); });
+  parts_.tell_of_growth(most - std::min(bytes_, most), [this] { OnGrowth(); });
 }
 
 void Quota::OnGrowth() {
@@ -98,51 +85,47 @@ uint64_t Quota::WorthRemoval() const {
   const auto limit = static_cast<uint64_t>(limit_);
   const uint64_t near = limit - limit / 4;
   // No puts are accepted now, and clients that delete and compact are waiting for room.
-  if (alarms_.Stands(alarm::Type::kNoSpace)) return near;
+  if (parts_.alarms.IsRaised(alarm::Type::kNoSpace)) return near;
   return std::clamp(bytes_after_removal_ + limit / 16, near, limit);
 }
 
 bool Quota::MakeRoom() {
-  const int64_t compacted = store_.compacted_revision();
-  const int64_t removed = store_.removed_revision();
+  const int64_t compacted = parts_.store.compacted_revision();
+  const int64_t removed = parts_.store.removed_revision();
   if (removed >= compacted) return false;
   // Removals run one after another. What is compacted meanwhile may not be worth another one.
   if (removing_revision_ <= removed) {
     removing_revision_ = compacted;
-    store_.RemoveHidden();
+    parts_.store.RemoveHidden();
   }
   return true;
 }
 
-void Quota::Refuse(http::UnaryCall call) {
-  const alarm::Alarm alarm{alarm::Type::kNoSpace, self_};
-  if (alarms_.Stands(alarm)) return call.Fail(EtcdError(Reason::kNoSpace));
-  refused_.push_back(std::move(call));
+void Quota::Refuse(env::Task answer) {
+  const alarm::Alarm alarm{alarm::Type::kNoSpace, parts_.self};
+  if (parts_.alarms.IsRaised(alarm)) return answer();
+  refused_.push_back(std::move(answer));
   RaiseAlarm();
 }
 
 void Quota::RaiseAlarm() {
-  if (raising_ || alarms_.Stands({alarm::Type::kNoSpace, self_})) return;
+  if (raising_ || parts_.alarms.IsRaised({alarm::Type::kNoSpace, parts_.self})) return;
   raising_ = true;
   log::Warn("the data exceeds the space quota; raising the NOSPACE alarm",
-            {{"store", store_name_}, {"bytes", bytes_}, {"quota-backend-bytes", limit_}});
-  etcdserverpb::AlarmRequest request;
-  request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-  request.set_memberid(self_.value);
-  request.set_alarm(etcdserverpb::NOSPACE);
+            {{"store", parts_.store_name}, {"bytes", bytes_}, {"quota-backend-bytes", limit_}});
   std::string command;
-  etcd::EncodeCommand(CommandKind::kAlarm, request.SerializeAsString(), &command);
-  replica_.Propose(
-      command, executor_.Now() + request_timeout_, [this](const Result<std::string>& raised) {
+  command::Encode(command::Kind::kAlarm, parts_.encode_alarm({alarm::Type::kNoSpace, parts_.self}),
+                  &command);
+  parts_.replica.Propose(
+      command, parts_.executor.Now() + parts_.alarm_timeout,
+      [this](const Result<std::string>& raised) {
         if (!raised.ok()) {
           log::Warn("the NOSPACE alarm could not be raised", {{"error", raised.status()}});
         }
         raising_ = false;
         Measure();
-        for (http::UnaryCall& refused : std::exchange(refused_, {})) {
-          refused.Fail(EtcdError(Reason::kNoSpace));
-        }
+        for (env::Task& answer : std::exchange(refused_, {})) answer();
       });
 }
 
-}  // namespace cairn::etcd
+}  // namespace cairn::frontend

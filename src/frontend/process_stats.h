@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace cairn::etcd {
+namespace cairn::frontend {
 
 // A value is 0 if the system does not provide it.
 struct ProcessStats {
@@ -19,4 +19,4 @@ struct ProcessStats {
 // Reads /proc and the resource limits. Takes some microseconds and does not block.
 ProcessStats ReadProcessStats();
 
-}  // namespace cairn::etcd
+}  // namespace cairn::frontend

@@ -1,0 +1,4 @@
+# Puts etcd's API on a member, once for each store.
+cairn_library(etcd_wiring
+  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc
+  DEPS cairn_member cairn_etcd_api cairn_etcd_json cairn_relay)
