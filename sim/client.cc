@@ -342,10 +342,10 @@ void Clients::Read(Process& process, member::GroupMember& member, const Operatio
       return;
     }
     Answer found{Outcome::kOk, ""};
-    mvcc::RangeQuery query;
-    query.keys = {op.key, op.range_end};
-    query.revision = op.at;
-    const auto summary = member.store().Range(query, [&](const mvcc::KeyValue& kv) {
+    mvcc::RangeSpec spec;
+    spec.keys = {op.key, op.range_end};
+    spec.revision = op.at;
+    const auto summary = member.store().Range(spec, [&](const mvcc::KeyValue& kv) {
       found.found[std::string(kv.key)] = {ParseValue(kv.value), kv.mod_revision, kv.version};
     });
     found.revision = member.store().revision();

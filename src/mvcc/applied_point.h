@@ -47,8 +47,8 @@ class AppliedPoint {
     point_.applied = entry;
   }
 
-  // The revision that a query for `revision` reads at; 0: the newest. `newest` is the last revision
-  // that the query may see.
+  // The revision that a spec for `revision` reads at; 0: the newest. `newest` is the last revision
+  // that the spec may see.
   Result<int64_t> Resolve(int64_t revision, int64_t newest) const {
     if (revision > newest) return FutureRevision();
     if (revision <= 0) revision = newest;

@@ -233,18 +233,18 @@ class Bench {
         (after.loop - before.loop) * per, (after.flush - before.flush) * per,
         (after.other - before.other) * per, (after.compaction - before.compaction) * per);
   }
-  int64_t Range(const RangeQuery& query) {
+  int64_t Range(const RangeSpec& spec) {
     uint64_t bytes = 0;
     const auto summary =
-        store_->Range(query, [&](const KeyValue& kv) { bytes += kv.key.size() + kv.value.size(); });
+        store_->Range(spec, [&](const KeyValue& kv) { bytes += kv.key.size() + kv.value.size(); });
     CHECK(summary.ok(), summary.status().ToString());
     return summary->count;
   }
-  int64_t RangeOf100(RangeQuery query) {
+  int64_t RangeOf100(RangeSpec spec) {
     const uint64_t from = random_.Below(args_.keys - 100);
     const std::string first(Key(from)), last(Key(from + 100));
-    query.keys = {first, last};
-    const int64_t n = Range(query);
+    spec.keys = {first, last};
+    const int64_t n = Range(spec);
     return n;
   }
   void Ranges(const char* name) {

@@ -12,17 +12,17 @@ constexpr env::Duration kPause = env::milliseconds(1);
 
 }  // namespace
 
-KnownCounts RangeCounts::KnownFor(const RangeQuery& query, int64_t revision) const {
+KnownCounts RangeCounts::KnownFor(const RangeSpec& spec, int64_t revision) const {
   KnownCounts known{.on_long_count = &on_long_count_, .long_count = 4 * counts_.piece_keys()};
-  const std::string_view end = query.keys.range_end;
+  const std::string_view end = spec.keys.range_end;
   const std::string_view to = end == std::string_view("\0", 1) ? "" : end;
   if (revision == applied_.revision()) {
     if (view_.latest_is_right()) known.total = applied_.keys();
-    if (!applied_.open() && !end.empty()) known.part = counts_.Find(query.keys.key, to);
+    if (!applied_.open() && !end.empty()) known.part = counts_.Find(spec.keys.key, to);
   }
-  if (query.limit > 0 && !end.empty() && !applied_.open()) {
-    if (const auto keys = pages_.Find(revision, query.keys.key, to)) {
-      known.part = {std::string(query.keys.key), std::string(to), *keys};
+  if (spec.limit > 0 && !end.empty() && !applied_.open()) {
+    if (const auto keys = pages_.Find(revision, spec.keys.key, to)) {
+      known.part = {std::string(spec.keys.key), std::string(to), *keys};
     }
     known.on_page = &on_page_;
   }

@@ -35,8 +35,8 @@ class RangeCounts {
   // The open transaction has made the key (1) or deleted it (-1).
   void Add(std::string_view key, int64_t n) { counts_.Add(key, n); }
 
-  // What a scan of `query` at `revision` can use. The scan ends before this object.
-  KnownCounts KnownFor(const RangeQuery& query, int64_t revision) const;
+  // What a scan of `spec` at `revision` can use. The scan ends before this object.
+  KnownCounts KnownFor(const RangeSpec& spec, int64_t revision) const;
 
  private:
   struct Range {

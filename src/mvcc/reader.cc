@@ -14,14 +14,14 @@ bool Within(int64_t v, int64_t min, int64_t max) {
 
 }  // namespace
 
-bool Passes(const RangeQuery& query, Revision mod, const VersionMeta& meta) {
-  return Within(mod.main, query.min_mod_revision, query.max_mod_revision) &&
-         Within(meta.create_revision, query.min_create_revision, query.max_create_revision);
+bool Passes(const RangeSpec& spec, Revision mod, const VersionMeta& meta) {
+  return Within(mod.main, spec.min_mod_revision, spec.max_mod_revision) &&
+         Within(meta.create_revision, spec.min_create_revision, spec.max_create_revision);
 }
 
-bool HasBounds(const RangeQuery& query) {
-  return query.min_mod_revision != 0 || query.max_mod_revision != 0 ||
-         query.min_create_revision != 0 || query.max_create_revision != 0;
+bool HasBounds(const RangeSpec& spec) {
+  return spec.min_mod_revision != 0 || spec.max_mod_revision != 0 ||
+         spec.min_create_revision != 0 || spec.max_create_revision != 0;
 }
 
 KeyValue ToKeyValue(std::string_view key, Revision mod, const VersionMeta& meta,
@@ -150,40 +150,40 @@ Result<LatestMeta> Reader::FindInFilesAt(std::string_view key, int64_t revision,
   return LatestMeta{at->revision, *meta};
 }
 
-Result<RangeSummary> Reader::PointRange(const RangeQuery& query, int64_t revision, Visitor visit) {
-  const bool want_value = !query.keys_only && !query.count_only;
+Result<RangeSummary> Reader::PointRange(const RangeSpec& spec, int64_t revision, Visitor visit) {
+  const bool want_value = !spec.keys_only && !spec.count_only;
   std::string_view value;
-  Result<LatestMeta> found = Find(query.keys.key, revision, want_value ? &value : nullptr);
+  Result<LatestMeta> found = Find(spec.keys.key, revision, want_value ? &value : nullptr);
   if (!found.ok()) return found.status();
   RangeSummary summary;
   if (!found->meta.live()) return summary;
   summary.count = 1;
-  if (!query.count_only && Passes(query, found->mod, found->meta)) {
-    visit(ToKeyValue(query.keys.key, found->mod, found->meta, value));
+  if (!spec.count_only && Passes(spec, found->mod, found->meta)) {
+    visit(ToKeyValue(spec.keys.key, found->mod, found->meta, value));
   }
   return summary;
 }
 
-Result<RangeSummary> Reader::RangeAt(const RangeQuery& query, int64_t revision,
+Result<RangeSummary> Reader::RangeAt(const RangeSpec& spec, int64_t revision,
                                      std::optional<int64_t> total, Visitor visit) {
-  if (query.keys.range_end.empty()) return PointRange(query, revision, visit);
-  const bool endless = query.keys.range_end == std::string_view("\0", 1);
-  const std::string_view to = endless ? std::string_view() : query.keys.range_end;
+  if (spec.keys.range_end.empty()) return PointRange(spec, revision, visit);
+  const bool endless = spec.keys.range_end == std::string_view("\0", 1);
+  const std::string_view to = endless ? std::string_view() : spec.keys.range_end;
   RangeSummary summary;
-  if (!endless && to <= query.keys.key) return summary;
+  if (!endless && to <= spec.keys.key) return summary;
 
   const bool latest_serves = revision >= view_->files_may_reach;
   const WalkOver for_counting = latest_serves ? WalkOver::kLatest : WalkOver::kVersions;
-  std::string from(query.keys.key);
-  if (!query.count_only) {
-    const WalkOver over = query.keys_only ? for_counting : WalkOver::kVersions;
+  std::string from(spec.keys.key);
+  if (!spec.count_only) {
+    const WalkOver over = spec.keys_only ? for_counting : WalkOver::kVersions;
     KeyWalk walk(*view_, over, revision, from, to);
     int64_t visited = 0;
-    for (; walk.Valid() && (query.limit == 0 || visited < query.limit); walk.Next()) {
+    for (; walk.Valid() && (spec.limit == 0 || visited < spec.limit); walk.Next()) {
       ++summary.count;
-      if (!Passes(query, walk.mod(), walk.meta())) continue;
+      if (!Passes(spec, walk.mod(), walk.meta())) continue;
       visit(ToKeyValue(walk.key(), walk.mod(), walk.meta(),
-                       query.keys_only ? std::string_view() : walk.value()));
+                       spec.keys_only ? std::string_view() : walk.value()));
       ++visited;
     }
     if (!walk.Valid()) {
@@ -193,16 +193,16 @@ Result<RangeSummary> Reader::RangeAt(const RangeQuery& query, int64_t revision,
     from.assign(walk.key());
   }
   // The rest is only counted, and searched for one more key that passes.
-  if (total.has_value() && (query.count_only || !HasBounds(query))) {
-    summary.more = !query.count_only && *total > summary.count;
+  if (total.has_value() && (spec.count_only || !HasBounds(spec))) {
+    summary.more = !spec.count_only && *total > summary.count;
     summary.count = *total;
     return summary;
   }
   KeyWalk rest(*view_, for_counting, revision, from, to);
   for (; rest.Valid(); rest.Next()) {
     ++summary.count;
-    if (!query.count_only && !summary.more) {
-      summary.more = Passes(query, rest.mod(), rest.meta());
+    if (!spec.count_only && !summary.more) {
+      summary.more = Passes(spec, rest.mod(), rest.meta());
     }
   }
   if (Status s = rest.status(); !s.ok()) return s;

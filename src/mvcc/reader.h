@@ -60,19 +60,19 @@ class Reader {
   }
   bool would_wait() const { return would_wait_; }
 
-  // Answers a client's query. `newest` is the last revision that it may see, and `keys` the number
+  // Answers a client's read. `newest` is the last revision that it may see, and `keys` the number
   // of live keys there. `applied` knows what is compacted.
-  Result<RangeSummary> Range(const RangeQuery& query, const AppliedPoint& applied, int64_t newest,
+  Result<RangeSummary> Range(const RangeSpec& spec, const AppliedPoint& applied, int64_t newest,
                              int64_t keys, Visitor visit) {
-    const Result<int64_t> revision = applied.Resolve(query.revision, newest);
+    const Result<int64_t> revision = applied.Resolve(spec.revision, newest);
     if (!revision.ok()) return revision.status();
     std::optional<int64_t> total;
-    if (*revision == newest && view_->latest_is_right() && CoversAllKeys(query.keys)) total = keys;
-    return RangeAt(query, *revision, total, visit);
+    if (*revision == newest && view_->latest_is_right() && CoversAllKeys(spec.keys)) total = keys;
+    return RangeAt(spec, *revision, total, visit);
   }
-  // `visit` sees the keys that pass the query's bounds, up to its limit. `revision` has been
+  // `visit` sees the keys that pass the spec's bounds, up to its limit. `revision` has been
   // resolved and checked. `total` is the number of keys in the range at that revision, if known.
-  Result<RangeSummary> RangeAt(const RangeQuery& query, int64_t revision,
+  Result<RangeSummary> RangeAt(const RangeSpec& spec, int64_t revision,
                                std::optional<int64_t> total, Visitor visit);
 
  private:
@@ -83,7 +83,7 @@ class Reader {
   // For a live state whose newest version is in the files.
   Status LoadNewest(KeyState* state, std::string_view* value);
   Status LoadValue(std::string_view key, Revision revision, std::string_view* value);
-  Result<RangeSummary> PointRange(const RangeQuery& query, int64_t revision, Visitor visit);
+  Result<RangeSummary> PointRange(const RangeSpec& spec, int64_t revision, Visitor visit);
 
   // Reads from the files into value_buffer_.
   Result<bool> Get(Family family, std::string_view key);
@@ -93,9 +93,9 @@ class Reader {
   std::string key_buffer_, value_buffer_;
 };
 
-// True if the key is within the query's bounds on revisions.
-bool Passes(const RangeQuery& query, Revision mod, const VersionMeta& meta);
-bool HasBounds(const RangeQuery& query);
+// True if the key is within the spec's bounds on revisions.
+bool Passes(const RangeSpec& spec, Revision mod, const VersionMeta& meta);
+bool HasBounds(const RangeSpec& spec);
 KeyValue ToKeyValue(std::string_view key, Revision mod, const VersionMeta& meta,
                     std::string_view value);
 

@@ -12,31 +12,31 @@ constexpr std::string_view kEndless("\0", 1);
 
 class RangeScanImpl final : public RangeScan {
  public:
-  RangeScanImpl(const ReadView& view, Pins& pins, const RangeQuery& query, int64_t revision,
+  RangeScanImpl(const ReadView& view, Pins& pins, const RangeSpec& spec, int64_t revision,
                 KnownCounts known)
       : view_(view), revision_(revision), pin_(pins, revision), known_(std::move(known)) {
     if (known_.part.has_value()) {
-      known_from_ = query.keys.key;
-      known_to_ = query.keys.range_end;
+      known_from_ = spec.keys.key;
+      known_to_ = spec.keys.range_end;
     }
-    Restart(query);
+    Restart(spec);
   }
 
-  void Restart(const RangeQuery& query) override {
-    query_ = query;
-    from_ = query.keys.key;
-    to_ = query.keys.range_end == kEndless ? std::string_view() : query.keys.range_end;
-    done_ = !query.keys.range_end.empty() && !to_.empty() && to_ <= from_;
-    covers_all_ = CoversAllKeys(query.keys);
-    if (query.keys.range_end.empty()) to_ = from_ + '\0';
-    part_ = known_.part.has_value() && query.keys.key == known_from_ &&
-                    query.keys.range_end == known_to_ && (query.count_only || !HasBounds(query))
+  void Restart(const RangeSpec& spec) override {
+    spec_ = spec;
+    from_ = spec.keys.key;
+    to_ = spec.keys.range_end == kEndless ? std::string_view() : spec.keys.range_end;
+    done_ = !spec.keys.range_end.empty() && !to_.empty() && to_ <= from_;
+    covers_all_ = CoversAllKeys(spec.keys);
+    if (spec.keys.range_end.empty()) to_ = from_ + '\0';
+    part_ = known_.part.has_value() && spec.keys.key == known_from_ &&
+                    spec.keys.range_end == known_to_ && (spec.count_only || !HasBounds(spec))
                 ? &*known_.part
                 : nullptr;
     counted_in_part_ = 0;
     walked_ = 0;
     first_ = from_;
-    query_.keys = {};  // these bytes are the caller's
+    spec_.keys = {};  // these bytes are the caller's
     summary_ = {};
     visited_ = 0;
     page_end_.clear();
@@ -60,21 +60,21 @@ class RangeScanImpl final : public RangeScan {
 
  private:
   bool Visiting() const {
-    return !query_.count_only && (query_.limit == 0 || visited_ < query_.limit);
+    return !spec_.count_only && (spec_.limit == 0 || visited_ < spec_.limit);
   }
   WalkOver ForCounting() const {
     return revision_ >= view_.files_may_reach ? WalkOver::kLatest : WalkOver::kVersions;
   }
 
   Status VisitSome(size_t max_keys, size_t max_bytes, Visitor visit) {
-    KeyWalk walk(view_, query_.keys_only ? ForCounting() : WalkOver::kVersions, revision_, from_,
+    KeyWalk walk(view_, spec_.keys_only ? ForCounting() : WalkOver::kVersions, revision_, from_,
                  to_, max_keys);
     size_t bytes = 0;
     for (; walk.Valid() && Visiting() && (bytes == 0 || bytes < max_bytes); walk.Next()) {
       ++summary_.count;
       if (part_ != nullptr && walk.key() >= part_->from) ++counted_in_part_;
-      if (!Passes(query_, walk.mod(), walk.meta())) continue;
-      const std::string_view value = query_.keys_only ? std::string_view() : walk.value();
+      if (!Passes(spec_, walk.mod(), walk.meta())) continue;
+      const std::string_view value = spec_.keys_only ? std::string_view() : walk.value();
       visit(ToKeyValue(walk.key(), walk.mod(), walk.meta(), value));
       bytes += walk.key().size() + value.size();
       ++visited_;
@@ -88,8 +88,8 @@ class RangeScanImpl final : public RangeScan {
 
   // The rest is only counted, and searched for one more key that passes.
   Status CountSome(size_t max_keys) {
-    if (known_.total.has_value() && covers_all_ && (query_.count_only || !HasBounds(query_))) {
-      summary_.more = !query_.count_only && *known_.total > summary_.count;
+    if (known_.total.has_value() && covers_all_ && (spec_.count_only || !HasBounds(spec_))) {
+      summary_.more = !spec_.count_only && *known_.total > summary_.count;
       summary_.count = *known_.total;
       done_ = true;
       return OkStatus();
@@ -105,7 +105,7 @@ class RangeScanImpl final : public RangeScan {
     for (; walk.Valid(); walk.Next()) {
       ++summary_.count;
       ++walked_;
-      summary_.more |= !query_.count_only && Passes(query_, walk.mod(), walk.meta());
+      summary_.more |= !spec_.count_only && Passes(spec_, walk.mod(), walk.meta());
     }
     Status s = GoOn(walk);
     if (!s.ok() || !done_) return s;
@@ -122,7 +122,7 @@ class RangeScanImpl final : public RangeScan {
   void TakePart() {
     const int64_t rest = part_->keys - counted_in_part_;
     summary_.count += rest;
-    summary_.more |= !query_.count_only && rest > 0;
+    summary_.more |= !spec_.count_only && rest > 0;
     from_ = part_->to;
     done_ = part_->to.empty();
     part_ = nullptr;
@@ -150,7 +150,7 @@ class RangeScanImpl final : public RangeScan {
   const KeyCounts::Known* part_ = nullptr;  // not counted yet, or null
   int64_t counted_in_part_ = 0;
   size_t walked_ = 0;  // keys that were only counted
-  RangeQuery query_;   // without its keys
+  RangeSpec spec_;     // without its keys
   std::string first_;
   std::string from_;  // the next key, or one before it
   std::string to_;    // empty: no end
@@ -186,9 +186,9 @@ std::unique_ptr<ChangesHold> NewChangesHold(Pins& pins, int64_t revision) {
   return std::make_unique<Hold>(pins, revision);
 }
 
-std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, const RangeQuery& query,
+std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, const RangeSpec& spec,
                                         int64_t revision, KnownCounts known) {
-  return std::make_unique<RangeScanImpl>(view, pins, query, revision, std::move(known));
+  return std::make_unique<RangeScanImpl>(view, pins, spec, revision, std::move(known));
 }
 
 }  // namespace cairn::mvcc

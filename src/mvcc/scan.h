@@ -60,21 +60,21 @@ bool OrderSome(const ReadView& view, int64_t revision, size_t max_keys);
 // The counts at the scan's revision that are known before it begins.
 struct KnownCounts {
   std::optional<int64_t> total = {};          // all live keys
-  std::optional<KeyCounts::Known> part = {};  // of the query's range
+  std::optional<KeyCounts::Known> part = {};  // of the spec's range
   // Called with a range in which the scan had to walk over more than `long_count` keys to count
   // them. Outlives the scan.
   using OnLongCount = std::function<void(std::string_view from, std::string_view to)>;
   const OnLongCount* on_long_count = nullptr;
   size_t long_count = 0;
-  // Called with what follows the last key visited, if the query's limit ended the visit. Outlives
+  // Called with what follows the last key visited, if the spec's limit ended the visit. Outlives
   // the scan.
   using OnPage = std::function<void(int64_t revision, std::string_view from, std::string_view to,
                                     int64_t keys)>;
   const OnPage* on_page = nullptr;
 };
 
-// `query` has been checked, and its revision resolved to `revision`.
-std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, const RangeQuery& query,
+// `spec` has been checked, and its revision resolved to `revision`.
+std::unique_ptr<RangeScan> NewRangeScan(const ReadView& view, Pins& pins, const RangeSpec& spec,
                                         int64_t revision, KnownCounts known);
 
 }  // namespace cairn::mvcc

@@ -90,14 +90,14 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   }
   void Skip(raft::EntryId entry) override { applied_.Skip(entry); }
 
-  Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) override {
-    return reader_.Range(query, applied_, applied_.revision(), applied_.keys(), visit);
+  Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) override {
+    return reader_.Range(spec, applied_, applied_.revision(), applied_.keys(), visit);
   }
-  Result<std::optional<RangeSummary>> RangeNow(const RangeQuery& query, Visitor visit) override;
+  Result<std::optional<RangeSummary>> RangeNow(const RangeSpec& spec, Visitor visit) override;
   bool Fetch(std::string_view key, env::Task done) override {
     return prefetch_.Fetch(key, std::move(done));
   }
-  Result<std::unique_ptr<RangeScan>> Scan(const RangeQuery& query) override;
+  Result<std::unique_ptr<RangeScan>> Scan(const RangeSpec& spec) override;
   Result<std::unique_ptr<HashScan>> ScanHash(int64_t revision) override;
   Status CheckRevision(int64_t revision) const override {
     return applied_.Resolve(revision, applied_.revision()).status();
@@ -205,10 +205,10 @@ Status StoreImpl::Load(LatestState latest, LatestFromVersions* rebuild) {
 
 // --- Reading
 
-Result<std::optional<RangeSummary>> StoreImpl::RangeNow(const RangeQuery& query, Visitor visit) {
-  CHECK(query.keys.range_end.empty(), "RangeNow reads one key");
+Result<std::optional<RangeSummary>> StoreImpl::RangeNow(const RangeSpec& spec, Visitor visit) {
+  CHECK(spec.keys.range_end.empty(), "RangeNow reads one key");
   reader_.SetWaits(false);
-  const Result<RangeSummary> read = Range(query, visit);
+  const Result<RangeSummary> read = Range(spec, visit);
   const bool would_wait = reader_.would_wait();
   reader_.SetWaits(true);
   if (would_wait) return std::optional<RangeSummary>();
@@ -216,11 +216,11 @@ Result<std::optional<RangeSummary>> StoreImpl::RangeNow(const RangeQuery& query,
   return std::optional(*read);
 }
 
-Result<std::unique_ptr<RangeScan>> StoreImpl::Scan(const RangeQuery& query) {
-  const Result<int64_t> revision = applied_.Resolve(query.revision, applied_.revision());
+Result<std::unique_ptr<RangeScan>> StoreImpl::Scan(const RangeSpec& spec) {
+  const Result<int64_t> revision = applied_.Resolve(spec.revision, applied_.revision());
   if (!revision.ok()) return revision.status();
-  return NewRangeScan(memory_.view(), removal_.pins(), query, *revision,
-                      counts_.KnownFor(query, *revision));
+  return NewRangeScan(memory_.view(), removal_.pins(), spec, *revision,
+                      counts_.KnownFor(spec, *revision));
 }
 
 Result<std::unique_ptr<HashScan>> StoreImpl::ScanHash(int64_t revision) {

@@ -57,7 +57,7 @@ struct KeyRange {
   std::string_view range_end;
 };
 
-struct RangeQuery {
+struct RangeSpec {
   KeyRange keys;
   int64_t revision = 0;  // 0: the current one
   int64_t limit = 0;     // limits the keys visited, not `count`; 0: no limit
@@ -125,15 +125,15 @@ class RangeScan {
   // once it has visited `max_bytes` of keys and values. A piece may visit nothing if other work had
   // to be done first.
   //
-  // Returns true if there is more to do. Keys beyond the query's limit are counted in the same way.
+  // Returns true if there is more to do. Keys beyond the spec's limit are counted in the same way.
   // 200 keys take about 200 us. Returns DataLoss or Internal if the files cannot be read.
   virtual Result<bool> Step(size_t max_keys, size_t max_bytes, Visitor visit) = 0;
   // Covers the keys seen so far, and the whole range once Step has returned false.
   virtual const RangeSummary& summary() const = 0;
   virtual int64_t revision() const = 0;
-  // Starts again with another query at the same revision, for instance to read after counting. The
-  // query's own revision is ignored.
-  virtual void Restart(const RangeQuery& query) = 0;
+  // Starts again with another spec at the same revision, for instance to read after counting. The
+  // spec's own revision is ignored.
+  virtual void Restart(const RangeSpec& spec) = 0;
 };
 
 // Lets its owner read all changes after a revision, and what they replaced, even if they are
@@ -184,7 +184,7 @@ class HashScan {
 class WriteTxn {
  public:
   // Sees the changes made so far in this transaction. Errors are as for Store::Range.
-  virtual Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) = 0;
+  virtual Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) = 0;
   // As Store::CheckRevision, with this transaction's revision as the current one.
   virtual Status CheckRevision(int64_t revision) const = 0;
 
@@ -333,10 +333,10 @@ class Store {
   virtual Status CheckRevision(int64_t revision) const = 0;
 
   // Visits in key order. Errors: Reason::kFutureRevision, Reason::kCompacted.
-  virtual Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) = 0;
+  virtual Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) = 0;
   // Like Range for one key, but never waits for the disk. Returns no value, and visits nothing, if
   // it would have to wait. That is always the case for an old version in the files.
-  virtual Result<std::optional<RangeSummary>> RangeNow(const RangeQuery& query, Visitor visit) = 0;
+  virtual Result<std::optional<RangeSummary>> RangeNow(const RangeSpec& spec, Visitor visit) = 0;
   // Reads the key's newest version from the files on another thread, so that a later Range rarely
   // has to wait. `done` runs in a later turn, with or without success, unless the store is
   // destroyed first. It may destroy the store. Returns false if too many reads wait already. `done`
@@ -344,7 +344,7 @@ class Store {
   virtual bool Fetch(std::string_view key, env::Task done) = 0;
   // Like Range, but in pieces. It returns the errors of Range here and not later, because
   // compactions do not affect a scan that has begun.
-  virtual Result<std::unique_ptr<RangeScan>> Scan(const RangeQuery& query) = 0;
+  virtual Result<std::unique_ptr<RangeScan>> Scan(const RangeSpec& spec) = 0;
   // `revision` 0 means the current one. Errors are as for Range.
   virtual Result<std::unique_ptr<HashScan>> ScanHash(int64_t revision) = 0;
   // A hash over all that ScanHash covers at the current revision, and over all records. It is equal

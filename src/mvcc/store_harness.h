@@ -44,10 +44,10 @@ struct RangeAnswer {
 };
 
 template <class Ranger>
-Result<RangeAnswer> Ask(Ranger& from, const RangeQuery& query) {
+Result<RangeAnswer> Ask(Ranger& from, const RangeSpec& spec) {
   RangeAnswer answer;
   const Result<RangeSummary> summary =
-      from.Range(query, [&](const KeyValue& kv) { answer.kvs.push_back(Own(kv)); });
+      from.Range(spec, [&](const KeyValue& kv) { answer.kvs.push_back(Own(kv)); });
   if (!summary.ok()) return summary.status();
   answer.count = summary->count;
   answer.more = summary->more;
@@ -106,8 +106,8 @@ class StoreHarness {
     txn.Commit();
     return *deleted;
   }
-  RangeAnswer Range(const RangeQuery& query) {
-    Result<RangeAnswer> answer = Ask(*store_, query);
+  RangeAnswer Range(const RangeSpec& spec) {
+    Result<RangeAnswer> answer = Ask(*store_, spec);
     EXPECT_TRUE(answer.ok()) << answer.status();
     return answer.ok() ? *answer : RangeAnswer{};
   }

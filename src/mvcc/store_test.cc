@@ -17,10 +17,10 @@ using namespace std::string_literals;
 
 constexpr std::string_view kAll("\0", 1);
 
-RangeQuery One(std::string_view key, int64_t revision = 0) {
+RangeSpec One(std::string_view key, int64_t revision = 0) {
   return {.keys = {key, {}}, .revision = revision};
 }
-RangeQuery Between(std::string_view key, std::string_view end, int64_t revision = 0) {
+RangeSpec Between(std::string_view key, std::string_view end, int64_t revision = 0) {
   return {.keys = {key, end}, .revision = revision};
 }
 std::vector<std::string> Keys(const RangeAnswer& answer) {
@@ -135,25 +135,25 @@ TEST_P(StoreSemantics, RangeShapes) {
   EXPECT_EQ(h.Range(Between("c", "b")).count, 0);
   EXPECT_EQ(h.Range(Between("c", "c")).count, 0);
 
-  RangeQuery query = Between("a", kAll);
-  query.limit = 2;
-  RangeAnswer answer = h.Range(query);
+  RangeSpec spec = Between("a", kAll);
+  spec.limit = 2;
+  RangeAnswer answer = h.Range(spec);
   EXPECT_EQ(Keys(answer), (Strings{"a", "a\0"s}));
   EXPECT_EQ(answer.count, 6);
   EXPECT_TRUE(answer.more);
-  query.limit = 6;
-  EXPECT_FALSE(h.Range(query).more);
-  query.count_only = true;
-  query.limit = 2;
-  answer = h.Range(query);
+  spec.limit = 6;
+  EXPECT_FALSE(h.Range(spec).more);
+  spec.count_only = true;
+  spec.limit = 2;
+  answer = h.Range(spec);
   EXPECT_TRUE(answer.kvs.empty());
   EXPECT_EQ(answer.count, 6);
   EXPECT_FALSE(answer.more);
 
-  query = Between("a", "c");
-  query.keys_only = true;
-  for (const auto& kv : h.Range(query).kvs) EXPECT_EQ(kv.value, "");
-  EXPECT_EQ(h.Range(query).kvs[3], (OwnedKeyValue{"b", "", 4, 4, 1, 0}));
+  spec = Between("a", "c");
+  spec.keys_only = true;
+  for (const auto& kv : h.Range(spec).kvs) EXPECT_EQ(kv.value, "");
+  EXPECT_EQ(h.Range(spec).kvs[3], (OwnedKeyValue{"b", "", 4, 4, 1, 0}));
 }
 
 TEST_P(StoreSemantics, BoundsHideButDoNotUncount) {
@@ -161,28 +161,28 @@ TEST_P(StoreSemantics, BoundsHideButDoNotUncount) {
   for (const char* key : {"a", "b", "c", "d"}) h.Put(key, "1");  // 2 to 5
   h.Put("b", "2");                                               // 6
   Place(h);
-  RangeQuery query = Between("a", "z");
-  query.min_mod_revision = 4;
-  EXPECT_EQ(Keys(h.Range(query)), (Strings{"b", "c", "d"}));
-  EXPECT_EQ(h.Range(query).count, 4);
-  query.max_mod_revision = 5;
-  EXPECT_EQ(Keys(h.Range(query)), (Strings{"c", "d"}));
-  query.limit = 1;
-  EXPECT_EQ(Keys(h.Range(query)), Strings{"c"});
-  EXPECT_TRUE(h.Range(query).more);
-  query.limit = 2;
-  EXPECT_FALSE(h.Range(query).more);
-  query = Between("a", "z");
-  query.max_create_revision = 3;
-  EXPECT_EQ(Keys(h.Range(query)), (Strings{"a", "b"}));
-  query.min_create_revision = 3;
-  EXPECT_EQ(Keys(h.Range(query)), Strings{"b"});
-  query.limit = 1;
-  EXPECT_FALSE(h.Range(query).more);
-  query = One("a");
-  query.min_mod_revision = 3;
-  EXPECT_EQ(h.Range(query).count, 1);
-  EXPECT_TRUE(h.Range(query).kvs.empty());
+  RangeSpec spec = Between("a", "z");
+  spec.min_mod_revision = 4;
+  EXPECT_EQ(Keys(h.Range(spec)), (Strings{"b", "c", "d"}));
+  EXPECT_EQ(h.Range(spec).count, 4);
+  spec.max_mod_revision = 5;
+  EXPECT_EQ(Keys(h.Range(spec)), (Strings{"c", "d"}));
+  spec.limit = 1;
+  EXPECT_EQ(Keys(h.Range(spec)), Strings{"c"});
+  EXPECT_TRUE(h.Range(spec).more);
+  spec.limit = 2;
+  EXPECT_FALSE(h.Range(spec).more);
+  spec = Between("a", "z");
+  spec.max_create_revision = 3;
+  EXPECT_EQ(Keys(h.Range(spec)), (Strings{"a", "b"}));
+  spec.min_create_revision = 3;
+  EXPECT_EQ(Keys(h.Range(spec)), Strings{"b"});
+  spec.limit = 1;
+  EXPECT_FALSE(h.Range(spec).more);
+  spec = One("a");
+  spec.min_mod_revision = 3;
+  EXPECT_EQ(h.Range(spec).count, 1);
+  EXPECT_TRUE(h.Range(spec).kvs.empty());
 }
 
 TEST_P(StoreSemantics, SystemRecords) {
@@ -414,7 +414,7 @@ TEST(StoreTest, AScanHoldsBackRemovalNotCompaction) {
   EXPECT_EQ(seen.size(), 500u);
   EXPECT_TRUE(std::is_sorted(seen.begin(), seen.end()));
   EXPECT_EQ((*scan)->summary().count, 500);
-  RangeQuery count = Between("k", "l");
+  RangeSpec count = Between("k", "l");
   count.count_only = true;
   (*scan)->Restart(count);
   while (*step()) continue;
@@ -507,10 +507,10 @@ TEST(StoreTest, AScanOverWhatDoesNotExistStopsInBetween) {
   for (const bool in_files : {false, true}) {
     if (in_files) h.FlushAll();
     for (const auto& [revision, want] : {std::pair(int64_t{2}, Strings{"a"}), {now, {"a", "z"}}}) {
-      RangeQuery query = Between("a", kAll, revision);
-      query.max_mod_revision = now;
-      query.min_mod_revision = 1;
-      auto scan = h.store().Scan(query);
+      RangeSpec spec = Between("a", kAll, revision);
+      spec.max_mod_revision = now;
+      spec.min_mod_revision = 1;
+      auto scan = h.store().Scan(spec);
       Strings seen;
       int pieces = 0;
       for (bool more = true; more; ++pieces) {
@@ -541,9 +541,9 @@ TEST(StoreTest, PagesOfAListAreCountedOnce) {
     for (int page = 0; left > 0; ++page) {
       h.Put("k" + std::to_string(page), "between");
       h.Delete("k" + std::to_string(1000 + page));
-      RangeQuery query = Between(from, "l", revision);
-      query.limit = 70;
-      auto scan = h.store().Scan(query);
+      RangeSpec spec = Between(from, "l", revision);
+      spec.limit = 70;
+      auto scan = h.store().Scan(spec);
       Strings seen;
       int pieces = 1;
       while ((*scan)
@@ -887,7 +887,7 @@ TEST(StoreTest, HeldKeysAreDeletedWithoutAQuestion) {
     if (flushed) h.FlushAll();
     EXPECT_EQ(h.Range(Between("", kAll)).count, 100);
     EXPECT_EQ(h.Range(One("key7")).count, 0);
-    RangeQuery past = One("key7");
+    RangeSpec past = One("key7");
     past.revision = before;
     EXPECT_EQ(h.Range(past).kvs[0].lease, 7) << "the past has not changed";
     Strings deleted;

@@ -77,7 +77,7 @@ class Twin {
     return kept;
   }
 
-  RangeAnswer Range(const RangeQuery& q, int64_t current) const {
+  RangeAnswer Range(const RangeSpec& q, int64_t current) const {
     RangeAnswer answer;
     const int64_t revision = q.revision > 0 ? q.revision : current;
     for (const auto& [key, versions] : versions_) {
@@ -253,10 +253,10 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
     if (random_.Chance(0.6)) h_.world().RunFor(env::microseconds(random_.Below(1500)));
   }
 
-  // `key` and `end` own the bytes of the query.
-  RangeQuery RandomQuery(int64_t current, std::string* key, std::string* end) {
+  // `key` and `end` own the bytes of the spec.
+  RangeSpec RandomSpec(int64_t current, std::string* key, std::string* end) {
     *key = RandomKey(), *end = RandomEnd();
-    RangeQuery q{.keys = {*key, *end}};
+    RangeSpec q{.keys = {*key, *end}};
     if (random_.Chance(0.5)) q.revision = static_cast<int64_t>(random_.Between(1, current));
     if (random_.Chance(0.3)) q.limit = static_cast<int64_t>(random_.Between(1, 6));
     q.keys_only = random_.Chance(0.3);
@@ -271,7 +271,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
   template <class Ranger>
   void CompareOne(Ranger& store, int64_t current) {
     std::string key, end;
-    const RangeQuery q = RandomQuery(current, &key, &end);
+    const RangeSpec q = RandomSpec(current, &key, &end);
     const Result<RangeAnswer> got = Ask(store, q);
     if (q.revision > 0 && q.revision < twin_.compacted()) {
       ASSERT_EQ(got.status().code(), StatusCode::kOutOfRange);
@@ -289,22 +289,22 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
   struct OpenScan {
     std::unique_ptr<RangeScan> scan;
     std::string key, end;
-    RangeQuery query;
+    RangeSpec spec;
     RangeAnswer got;
   };
   void BeginScan() {
     OpenScan open;
     open.key = RandomKey(), open.end = RandomEnd();
     if (random_.Chance(0.5)) open.key = "", open.end = "\0"s;
-    open.query = RandomQuery(twin_.revision(), &open.key, &open.end);
-    auto scan = h_.store().Scan(open.query);
-    if (open.query.revision > 0 && open.query.revision < twin_.compacted()) {
+    open.spec = RandomSpec(twin_.revision(), &open.key, &open.end);
+    auto scan = h_.store().Scan(open.spec);
+    if (open.spec.revision > 0 && open.spec.revision < twin_.compacted()) {
       ASSERT_EQ(scan.status().code(), StatusCode::kOutOfRange);
       return;
     }
     ASSERT_TRUE(scan.ok()) << scan.status();
     open.scan = std::move(*scan);
-    open.query.revision = open.scan->revision();
+    open.spec.revision = open.scan->revision();
     scans_.push_back(std::move(open));
   }
   void GoOnWithScans() {
@@ -324,18 +324,18 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
       }
       open.got.count = open.scan->summary().count;
       open.got.more = open.scan->summary().more;
-      open.query.keys = {open.key, open.end};  // the strings have moved
-      const RangeAnswer want = twin_.Range(open.query, twin_.revision());
+      open.spec.keys = {open.key, open.end};  // the strings have moved
+      const RangeAnswer want = twin_.Range(open.spec, twin_.revision());
       ASSERT_EQ(open.got.kvs, want.kvs);
       ASSERT_EQ(open.got, want);
       ++scans_done_;
-      scans_across_compaction_ += open.query.revision < twin_.compacted() ? 1 : 0;
+      scans_across_compaction_ += open.spec.revision < twin_.compacted() ? 1 : 0;
       if (random_.Chance(0.3)) {
         open.got = {};
-        const int64_t revision = open.query.revision;
-        open.query = RandomQuery(twin_.revision(), &open.key, &open.end);
-        open.scan->Restart(open.query);
-        open.query.revision = revision;
+        const int64_t revision = open.spec.revision;
+        open.spec = RandomSpec(twin_.revision(), &open.key, &open.end);
+        open.scan->Restart(open.spec);
+        open.spec.revision = revision;
       } else {
         scans_.erase(scans_.begin() + static_cast<ptrdiff_t>(i));
       }
@@ -413,7 +413,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
     ASSERT_EQ(h_.store().compacted_revision(), twin_.compacted());
     for (int64_t revision = std::max<int64_t>(twin_.compacted(), 1); revision <= twin_.revision();
          revision += 1 + static_cast<int64_t>(random_.Below(20))) {
-      const RangeQuery q{.keys = {"", kAll}, .revision = revision};
+      const RangeSpec q{.keys = {"", kAll}, .revision = revision};
       const Result<RangeAnswer> got = Ask(h_.store(), q);
       ASSERT_TRUE(got.ok());
       ASSERT_EQ(got->kvs, twin_.Range(q, twin_.revision()).kvs);

@@ -23,19 +23,19 @@ constexpr size_t kFetchAtOnce = 32;
 
 }  // namespace
 
-Result<RangeSummary> Txn::Range(const RangeQuery& query, Visitor visit) {
+Result<RangeSummary> Txn::Range(const RangeSpec& spec, Visitor visit) {
   CheckOpen();
-  if (expects_missing_ && IsCertainlyMissing(query)) return RangeSummary{};
-  return store_.reader.Range(query, store_.applied, revision(), store_.applied.keys() + made_keys_,
+  if (expects_missing_ && IsCertainlyMissing(spec)) return RangeSummary{};
+  return store_.reader.Range(spec, store_.applied, revision(), store_.applied.keys() + made_keys_,
                              visit);
 }
 
-bool Txn::IsCertainlyMissing(const RangeQuery& query) const {
-  if (query.revision != 0 || !query.keys.range_end.empty()) return false;
+bool Txn::IsCertainlyMissing(const RangeSpec& spec) const {
+  if (spec.revision != 0 || !spec.keys.range_end.empty()) return false;
   const KeyTable& table = store_.memory.keys();
   return store_.memory.view().latest == LatestState::kRight &&
          table.live() == store_.applied.keys() + made_keys_ &&
-         table.Find(query.keys.key, table.Hash(query.keys.key)) == nullptr;
+         table.Find(spec.keys.key, table.Hash(spec.keys.key)) == nullptr;
 }
 
 void Txn::Prefetch(std::span<const std::string> keys) {

@@ -42,7 +42,7 @@ class Txn final : public WriteTxn {
   // See Store::ExpectReadsBeforeWrites.
   void ExpectMissingKeys() { expects_missing_ = true; }
 
-  Result<RangeSummary> Range(const RangeQuery& query, Visitor visit) override;
+  Result<RangeSummary> Range(const RangeSpec& spec, Visitor visit) override;
   Status CheckRevision(int64_t revision) const override;
   Status Put(std::string_view key, std::string_view value, int64_t lease) override;
   Status Add(std::string_view key, std::string_view value, int64_t lease) override;
@@ -67,8 +67,8 @@ class Txn final : public WriteTxn {
     if (changes_ == 0) ++revisions_;
     return {revision(), changes_++};
   }
-  // True if the table has all live keys, and lacks the single key that the query asks for.
-  bool IsCertainlyMissing(const RangeQuery& query) const;
+  // True if the table has all live keys, and lacks the single key that the spec asks for.
+  bool IsCertainlyMissing(const RangeSpec& spec) const;
   // What is known of the key. Asks the files if the table lacks it, and adds an entry even if the
   // key does not exist.
   Result<KeyState*> StateForChange(std::string_view key, uint64_t hash);

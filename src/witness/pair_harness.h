@@ -205,11 +205,11 @@ class Pair : public member::TrioBase {
       return Copy(i, group) != nullptr && Copy(i, group)->store().revision() >= history.revision();
     }));
     std::map<int64_t, std::string> held;
-    mvcc::RangeQuery query;
-    query.keys = {"0", "a"};
+    mvcc::RangeSpec spec;
+    spec.keys = {"0", "a"};
     const auto take = [&](const mvcc::KeyValue& kv) { held[kv.mod_revision] = kv.key; };
     hosts_[i]->process()->SetInspecting(true);
-    EXPECT_TRUE(Copy(i, group)->store().Range(query, take).ok());
+    EXPECT_TRUE(Copy(i, group)->store().Range(spec, take).ok());
     hosts_[i]->process()->SetInspecting(false);
     EXPECT_TRUE(std::ranges::includes(held, history.acknowledged)) << "a write is lost on " << i;
   }

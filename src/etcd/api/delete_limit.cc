@@ -108,10 +108,10 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
     if (decision_.has_value()) return DecideStep();
     if (next_ == ranges_.size()) return true;
     if (scan_ == nullptr) {
-      mvcc::RangeQuery query;
-      query.keys = ranges_[next_];
-      query.count_only = true;
-      Result<std::unique_ptr<mvcc::RangeScan>> scan = store_.Scan(query);
+      mvcc::RangeSpec spec;
+      spec.keys = ranges_[next_];
+      spec.count_only = true;
+      Result<std::unique_ptr<mvcc::RangeScan>> scan = store_.Scan(spec);
       if (!scan.ok()) return scan.status();
       scan_ = *std::move(scan);
     }

@@ -204,10 +204,10 @@ void Endpoints::SerializableRead(Outcome done) {
   if (const Status health = member_.health(); !health.ok()) {
     return done(ToEtcdError(health));
   }
-  mvcc::RangeQuery query;
-  query.keys = {"a", {}};
-  query.keys_only = true;
-  done(store_.Range(query, [](const mvcc::KeyValue&) {}).status());
+  mvcc::RangeSpec spec;
+  spec.keys = {"a", {}};
+  spec.keys_only = true;
+  done(store_.Range(spec, [](const mvcc::KeyValue&) {}).status());
 }
 
 void Endpoints::LinearizableRead(Outcome done) {

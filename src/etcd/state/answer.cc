@@ -19,16 +19,16 @@ void AppendRangeEnd(bool more, int64_t count, std::string* to) {
 
 // In key order, which is the order of the store. Each key is copied directly into the answer.
 Outcome AppendInKeyOrder(ReadView& view, const RangeRequest& r, std::string* to) {
-  mvcc::RangeQuery query = QueryOf(r);
-  const int64_t limit = query.limit;
+  mvcc::RangeSpec spec = SpecOf(r);
+  const int64_t limit = spec.limit;
   // With a filter, ask for one more key: only visiting it shows whether the limit has cut
   // something.
   const bool probe = limit > 0 && limit < INT64_MAX && IsFiltered(r);
-  if (probe) ++query.limit;
+  if (probe) ++spec.limit;
   int64_t visited = 0;
   bool too_large = false;
   mvcc::RangeSummary summary;
-  Outcome read = view.Range(query, &summary, [&](const mvcc::KeyValue& kv) {
+  Outcome read = view.Range(spec, &summary, [&](const mvcc::KeyValue& kv) {
     if (limit > 0 && ++visited > limit) return;
     too_large = too_large || to->size() > kMaxAnswerBytes;
     if (!too_large) AppendKeyValue(2, kv, to);
@@ -51,19 +51,19 @@ struct Sortable {
 // in key order.
 Outcome AppendSorted(ReadView& view, const RangeRequest& r, bool descending, std::string* to) {
   const bool by_value = r.sort_target == SortTarget::kValue;
-  mvcc::RangeQuery query = QueryOf(r);
-  const int64_t limit = query.limit;
-  query.keys_only = r.keys_only && !by_value;
+  mvcc::RangeSpec spec = SpecOf(r);
+  const int64_t limit = spec.limit;
+  spec.keys_only = r.keys_only && !by_value;
   // Without an explicit order the limit applies before sorting. etcd reads one key more than the
   // limit, sorts what it has, and removes the last one.
   const bool cut_first = r.sort_order == SortOrder::kNone && !IsFiltered(r);
-  query.limit = cut_first && limit > 0 && limit < INT64_MAX ? limit + 1 : 0;
+  spec.limit = cut_first && limit > 0 && limit < INT64_MAX ? limit + 1 : 0;
 
   std::string fields, values;
   std::vector<Sortable> found;
   bool too_large = false;
   mvcc::RangeSummary summary;
-  Outcome read = view.Range(query, &summary, [&](const mvcc::KeyValue& kv) {
+  Outcome read = view.Range(spec, &summary, [&](const mvcc::KeyValue& kv) {
     too_large = too_large || fields.size() + values.size() > kMaxAnswerBytes;
     if (too_large) return;
     Sortable item{fields.size(), 0, SortNumber(r.sort_target, kv), values.size(), kv.value.size()};
@@ -103,18 +103,18 @@ bool IsFiltered(const RangeRequest& r) {
          r.max_create_revision != 0;
 }
 
-mvcc::RangeQuery QueryOf(const RangeRequest& r) {
-  mvcc::RangeQuery query;
-  query.keys = {r.key, r.range_end};
-  query.revision = std::max<int64_t>(r.revision, 0);
-  query.limit = std::max<int64_t>(r.limit, 0);
-  query.keys_only = r.keys_only;
-  query.count_only = r.count_only;
-  query.min_mod_revision = r.min_mod_revision;
-  query.max_mod_revision = r.max_mod_revision;
-  query.min_create_revision = r.min_create_revision;
-  query.max_create_revision = r.max_create_revision;
-  return query;
+mvcc::RangeSpec SpecOf(const RangeRequest& r) {
+  mvcc::RangeSpec spec;
+  spec.keys = {r.key, r.range_end};
+  spec.revision = std::max<int64_t>(r.revision, 0);
+  spec.limit = std::max<int64_t>(r.limit, 0);
+  spec.keys_only = r.keys_only;
+  spec.count_only = r.count_only;
+  spec.min_mod_revision = r.min_mod_revision;
+  spec.max_mod_revision = r.max_mod_revision;
+  spec.min_create_revision = r.min_create_revision;
+  spec.max_create_revision = r.max_create_revision;
+  return spec;
 }
 
 int64_t SortNumber(SortTarget target, const mvcc::KeyValue& kv) {

@@ -38,8 +38,8 @@ void AppendKeyValue(uint32_t field, const mvcc::KeyValue& kv, std::string* to);
 
 // Whether the request leaves out some keys because of their revisions.
 bool IsFiltered(const RangeRequest& request);
-// The store's query for a request. It refers to the request's bytes.
-mvcc::RangeQuery QueryOf(const RangeRequest& request);
+// The store's spec for a request. It refers to the request's bytes.
+mvcc::RangeSpec SpecOf(const RangeRequest& request);
 // The number to sort by, unless the target is the key or the value.
 int64_t SortNumber(SortTarget target, const mvcc::KeyValue& kv);
 

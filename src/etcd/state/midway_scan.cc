@@ -52,18 +52,18 @@ int64_t MidwayScan::NeededUntil(std::string_view key) const {
   return next == needed_until_.begin() ? 0 : std::prev(next)->second;
 }
 
-void MidwayScan::Restart(const mvcc::RangeQuery& query) {
-  query_ = query;
-  from_ = query.keys.key;
-  to_ = EndOf(query.keys);
-  query_.keys = {};  // these point to the caller's bytes
+void MidwayScan::Restart(const mvcc::RangeSpec& spec) {
+  spec_ = spec;
+  from_ = spec.keys.key;
+  to_ = EndOf(spec.keys);
+  spec_.keys = {};  // these point to the caller's bytes
   placed_ = false;
   visited_ = 0;
   summary_ = {};
   // Scan all keys: the changes also decide which keys count and which are shown.
-  mvcc::RangeQuery all;
-  all.keys = query.keys;
-  all.keys_only = query.keys_only || query.count_only;
+  mvcc::RangeSpec all;
+  all.keys = spec.keys;
+  all.keys_only = spec.keys_only || spec.count_only;
   before_->Restart(all);
 }
 
@@ -117,17 +117,17 @@ void MidwayScan::VisitOne(ChangedKeys::const_iterator changed, mvcc::Visitor vis
   if (changed->second.deleted) return;
   mvcc::KeyValue kv = changed->second.kv;
   kv.key = changed->first;
-  if (!query_.keys_only) kv.value = changed->second.value;
+  if (!spec_.keys_only) kv.value = changed->second.value;
   Visit(kv, visit);
 }
 
 void MidwayScan::Visit(const mvcc::KeyValue& kv, mvcc::Visitor visit) {
   ++summary_.count;
-  if (query_.count_only ||
-      !mvcc::Passes(query_, {kv.mod_revision, 0}, {kv.create_revision, kv.version, kv.lease})) {
+  if (spec_.count_only ||
+      !mvcc::Passes(spec_, {kv.mod_revision, 0}, {kv.create_revision, kv.version, kv.lease})) {
     return;
   }
-  if (query_.limit > 0 && visited_ == query_.limit) {
+  if (spec_.limit > 0 && visited_ == spec_.limit) {
     summary_.more = true;
     return;
   }

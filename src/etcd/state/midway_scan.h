@@ -32,7 +32,7 @@ class MidwayScan final : public mvcc::RangeScan {
   Result<bool> Step(size_t max_keys, size_t max_bytes, mvcc::Visitor visit) override;
   const mvcc::RangeSummary& summary() const override { return summary_; }
   int64_t revision() const override { return revision_; }
-  void Restart(const mvcc::RangeQuery& query) override;
+  void Restart(const mvcc::RangeSpec& spec) override;
 
  private:
   struct Changed {
@@ -64,8 +64,8 @@ class MidwayScan final : public mvcc::RangeScan {
   ChangedKeys changed_;
   const std::shared_ptr<mvcc::RangeScan> before_;
 
-  // The query, without its keys.
-  mvcc::RangeQuery query_;
+  // The spec, without its keys.
+  mvcc::RangeSpec spec_;
   ChangedKeys::const_iterator at_, end_;  // changed keys in the range that are not visited yet
   bool placed_ = false;                   // at_ and end_ are valid
   std::string from_, to_;                 // empty: no end

@@ -13,7 +13,7 @@ Result<std::unique_ptr<RangeAnswer>> RangeAnswer::Open(mvcc::Store& store, env::
                                                        std::shared_ptr<IndexBudget> budget) {
   std::unique_ptr<RangeAnswer> answer(
       new RangeAnswer(executor, request, header, store.revision(), limits, std::move(budget)));
-  Result<std::unique_ptr<mvcc::RangeScan>> scan = store.Scan(answer->Query());
+  Result<std::unique_ptr<mvcc::RangeScan>> scan = store.Scan(answer->Spec());
   if (!scan.ok()) return scan.status();
   answer->reader_.Attach(*std::move(scan));
   return answer;
@@ -27,7 +27,7 @@ std::unique_ptr<RangeAnswer> RangeAnswer::OpenOn(const std::shared_ptr<mvcc::Ran
   std::unique_ptr<RangeAnswer> answer(
       new RangeAnswer(executor, request, header, header_revision, limits, std::move(budget)));
   answer->reader_.Attach(scan);
-  scan->Restart(answer->Query());
+  scan->Restart(answer->Spec());
   return answer;
 }
 
@@ -56,8 +56,8 @@ RangeAnswer::Order RangeAnswer::OrderFor(RangeReader& reader, env::Executor& exe
   return Order(std::in_place_type<IndexOrder>, reader, executor, limits, std::move(budget));
 }
 
-mvcc::RangeQuery RangeAnswer::Query() const {
-  return std::visit([](const auto& order) { return order.Query(); }, order_);
+mvcc::RangeSpec RangeAnswer::Spec() const {
+  return std::visit([](const auto& order) { return order.Spec(); }, order_);
 }
 
 RangeTotals RangeAnswer::totals() const {

@@ -93,7 +93,7 @@ class RangeAnswer {
   static Order OrderFor(RangeReader& reader, env::Executor& executor, RangeLimits limits,
                         std::shared_ptr<IndexBudget> budget);
 
-  mvcc::RangeQuery Query() const;
+  mvcc::RangeSpec Spec() const;
   RangeTotals totals() const;
   Result<bool> WriteStep(size_t room, std::string* to);
   void AppendEnd(std::string* to) const;

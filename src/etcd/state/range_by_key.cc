@@ -52,10 +52,10 @@ void KeyOrder::ScanRest() {
   std::string().swap(kept_.fields);
   keys_left_ = totals_.keys - kept_.keys;
   const std::string after_kept = kept_.last_key + '\0';
-  mvcc::RangeQuery query = Query();
-  if (kept_.keys > 0) query.keys.key = after_kept;
-  query.limit = static_cast<int64_t>(keys_left_);
-  reader_.Restart(query);
+  mvcc::RangeSpec spec = Spec();
+  if (kept_.keys > 0) spec.keys.key = after_kept;
+  spec.limit = static_cast<int64_t>(keys_left_);
+  reader_.Restart(spec);
 }
 
 Result<bool> ReverseKeyOrder::MeasureStep() {
@@ -116,10 +116,10 @@ Result<bool> ReverseKeyOrder::WriteStep(size_t room, std::string* to) {
 
 void ReverseKeyOrder::StartLastBlock() {
   phase_ = Phase::kReadingBlock;
-  mvcc::RangeQuery query = Query();
-  query.keys.key = blocks_.back();
-  if (!block_end_.empty()) query.keys.range_end = block_end_;
-  reader_.Restart(query);
+  mvcc::RangeSpec spec = Spec();
+  spec.keys.key = blocks_.back();
+  if (!block_end_.empty()) spec.keys.range_end = block_end_;
+  reader_.Restart(spec);
 }
 
 Result<bool> ReverseKeyOrder::ReadBlockStep() {

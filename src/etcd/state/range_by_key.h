@@ -19,7 +19,7 @@ class KeyOrder {
  public:
   KeyOrder(RangeReader& reader, size_t whole_bytes) : reader_(reader), whole_bytes_(whole_bytes) {}
 
-  mvcc::RangeQuery Query() const { return reader_.Query(); }
+  mvcc::RangeSpec Spec() const { return reader_.Spec(); }
   Result<bool> MeasureStep();
   const RangeTotals& totals() const { return totals_; }
   bool whole() const { return totals_.bytes <= whole_bytes_; }
@@ -54,7 +54,7 @@ class ReverseKeyOrder {
   ReverseKeyOrder(RangeReader& reader, size_t whole_bytes, std::shared_ptr<IndexBudget> budget)
       : reader_(reader), whole_bytes_(whole_bytes), memory_(std::move(budget)) {}
 
-  mvcc::RangeQuery Query() const { return reader_.Query(); }
+  mvcc::RangeSpec Spec() const { return reader_.Spec(); }
   Result<bool> MeasureStep();
   const RangeTotals& totals() const { return totals_; }
   bool whole() const { return totals_.bytes <= whole_bytes_; }

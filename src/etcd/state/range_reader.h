@@ -41,11 +41,11 @@ class RangeReader {
   RangeReader& operator=(const RangeReader&) = delete;
 
   const RangeRequest& request() const { return request_; }
-  mvcc::RangeQuery Query() const { return QueryOf(request_); }
+  mvcc::RangeSpec Spec() const { return SpecOf(request_); }
 
   // Call this before the first step.
   void Attach(std::shared_ptr<mvcc::RangeScan> scan) { scan_ = std::move(scan); }
-  void Restart(const mvcc::RangeQuery& query) { scan_->Restart(query); }
+  void Restart(const mvcc::RangeSpec& spec) { scan_->Restart(spec); }
   // True when the scan is complete.
   Result<bool> Step(mvcc::Visitor visit, size_t max_bytes = kBytesPerStep,
                     size_t max_keys = kKeysPerStep) {

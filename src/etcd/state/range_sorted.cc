@@ -101,15 +101,15 @@ IndexOrder::IndexOrder(RangeReader& reader, env::Executor& executor, RangeLimits
                                            : UINT64_MAX),
       index_(executor, reader.request(), limits.index_bytes, std::move(budget)) {}
 
-mvcc::RangeQuery IndexOrder::Query() const {
+mvcc::RangeSpec IndexOrder::Spec() const {
   const RangeRequest& request = reader_.request();
-  mvcc::RangeQuery query = reader_.Query();
-  if (request.sort_target == SortTarget::kValue) query.keys_only = false;
+  mvcc::RangeSpec spec = reader_.Spec();
+  if (request.sort_target == SortTarget::kValue) spec.keys_only = false;
   // Without an explicit order, etcd reads one key more than the limit, sorts what it has, and
   // removes the last one.
   const bool cut_first = request.sort_order == SortOrder::kNone && !IsFiltered(request);
-  query.limit = cut_first && max_keys_ < INT64_MAX ? static_cast<int64_t>(max_keys_) + 1 : 0;
-  return query;
+  spec.limit = cut_first && max_keys_ < INT64_MAX ? static_cast<int64_t>(max_keys_) + 1 : 0;
+  return spec;
 }
 
 Result<bool> IndexOrder::FillStep() {
@@ -170,14 +170,14 @@ void IndexOrder::StartFirstPart() {
   after_.reset();
   index_.Clear();
   phase_ = Phase::kScanning;
-  reader_.Restart(Query());
+  reader_.Restart(Spec());
 }
 
 void IndexOrder::StartNextPart() {
   part_begin_ += index_.items().size();
   after_ = index_.Clear();
   phase_ = Phase::kScanning;
-  reader_.Restart(Query());
+  reader_.Restart(Spec());
 }
 
 void IndexOrder::AppendWhole(std::string* to) const {
@@ -210,10 +210,10 @@ Result<bool> IndexOrder::WriteStep(size_t /*room*/, std::string* to) {
 Result<bool> IndexOrder::LookUpStep(const SortIndex::Item& item, std::string* to) {
   if (phase_ == Phase::kWriting) {
     phase_ = Phase::kLookingUp;
-    mvcc::RangeQuery query;
-    query.keys.key = item.key();
-    query.keys_only = reader_.request().keys_only;
-    reader_.Restart(query);
+    mvcc::RangeSpec spec;
+    spec.keys.key = item.key();
+    spec.keys_only = reader_.request().keys_only;
+    reader_.Restart(spec);
   }
   const size_t before = to->size();
   const auto write = [&](const mvcc::KeyValue& kv) { reader_.AppendField(kv, to); };

@@ -80,7 +80,7 @@ class IndexOrder {
   IndexOrder(RangeReader& reader, env::Executor& executor, RangeLimits limits,
              std::shared_ptr<IndexBudget> budget);
 
-  mvcc::RangeQuery Query() const;
+  mvcc::RangeSpec Spec() const;
   Result<bool> MeasureStep() { return FillStep(); }
   const RangeTotals& totals() const { return totals_; }
   bool whole() const { return kept_.has_value(); }

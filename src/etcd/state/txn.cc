@@ -15,13 +15,13 @@ namespace {
 int Order(int64_t a, int64_t b) { return a < b ? -1 : a > b ? 1 : 0; }
 
 Outcome Holds(ReadView& view, const Compare& c, bool* holds) {
-  mvcc::RangeQuery query;
-  query.keys = {c.key, c.range_end};
-  query.keys_only = c.target != CompareTarget::kValue;
+  mvcc::RangeSpec spec;
+  spec.keys = {c.key, c.range_end};
+  spec.keys_only = c.target != CompareTarget::kValue;
   bool any = false;
   bool all = true;
   mvcc::RangeSummary summary;
-  Outcome read = view.Range(query, &summary, [&](const mvcc::KeyValue& kv) {
+  Outcome read = view.Range(spec, &summary, [&](const mvcc::KeyValue& kv) {
     any = true;
     all = all && Holds(c, kv);
   });
@@ -125,11 +125,11 @@ bool HoldsWithoutKey(const Compare& compare) {
 
 Outcome CheckKept(ReadView& view, const PutRequest& put) {
   if (!put.ignore_value && !put.ignore_lease) return {};
-  mvcc::RangeQuery query;
-  query.keys = {put.key, {}};
-  query.count_only = true;
+  mvcc::RangeSpec spec;
+  spec.keys = {put.key, {}};
+  spec.count_only = true;
   mvcc::RangeSummary summary;
-  Outcome read = view.Range(query, &summary, [](const mvcc::KeyValue&) {});
+  Outcome read = view.Range(spec, &summary, [](const mvcc::KeyValue&) {});
   if (!read.ok() || summary.count > 0) return read;
   return Outcome::Refused({StatusCode::kInvalidArgument, Reason::kKeyNotFound, "key not found"});
 }

@@ -27,11 +27,11 @@ bool ComparesRanges(const TxnRequest& txn) {
 }
 
 Result<std::unique_ptr<mvcc::RangeScan>> ScanOfNothing(mvcc::Store& store, int64_t revision) {
-  mvcc::RangeQuery query;
-  query.keys.key = std::string_view("\0", 1);
-  query.keys_only = true;
-  query.revision = revision;
-  return store.Scan(query);
+  mvcc::RangeSpec spec;
+  spec.keys.key = std::string_view("\0", 1);
+  spec.keys_only = true;
+  spec.revision = revision;
+  return store.Scan(spec);
 }
 
 Result<bool> TxnDecision::Step(mvcc::RangeScan& scan) {
@@ -58,10 +58,10 @@ Result<bool> TxnDecision::Step(mvcc::RangeScan& scan) {
 // True when the result of the condition is known.
 Result<bool> TxnDecision::CompareStep(mvcc::RangeScan& scan, const Compare& compare, bool* holds) {
   if (!std::exchange(comparing_, true)) {
-    mvcc::RangeQuery query;
-    query.keys = {compare.key, compare.range_end};
-    query.keys_only = compare.target != CompareTarget::kValue;
-    scan.Restart(query);
+    mvcc::RangeSpec spec;
+    spec.keys = {compare.key, compare.range_end};
+    spec.keys_only = compare.target != CompareTarget::kValue;
+    scan.Restart(spec);
     any_ = false;
     all_ = true;
     ++ranges_;

@@ -29,10 +29,10 @@ struct Previous {
 Result<Previous> ReadPrevious(mvcc::WriteTxn& txn, std::string_view key, bool keep_value,
                               uint32_t field, std::string* shown) {
   Previous previous;
-  mvcc::RangeQuery query;
-  query.keys = {key, {}};
-  query.keys_only = !keep_value && shown == nullptr;
-  const Result<mvcc::RangeSummary> summary = txn.Range(query, [&](const mvcc::KeyValue& kv) {
+  mvcc::RangeSpec spec;
+  spec.keys = {key, {}};
+  spec.keys_only = !keep_value && shown == nullptr;
+  const Result<mvcc::RangeSummary> summary = txn.Range(spec, [&](const mvcc::KeyValue& kv) {
     previous.found = true;
     previous.lease = kv.lease;
     if (keep_value) previous.value = kv.value;

@@ -16,12 +16,12 @@ class ReadView {
  public:
   // Like mvcc::Store::Range. Refused if the revision does not exist. Any later error means that the
   // files could not be read.
-  Outcome Range(const mvcc::RangeQuery& query, mvcc::RangeSummary* summary, mvcc::Visitor visit) {
-    if (Status status = CheckRevision(query.revision); !status.ok()) {
+  Outcome Range(const mvcc::RangeSpec& spec, mvcc::RangeSummary* summary, mvcc::Visitor visit) {
+    if (Status status = CheckRevision(spec.revision); !status.ok()) {
       return Outcome::Refused(std::move(status));
     }
     ++ranges_;
-    Result<mvcc::RangeSummary> read = Read(query, visit);
+    Result<mvcc::RangeSummary> read = Read(spec, visit);
     if (!read.ok()) return Outcome::StoreFailed(read.status());
     *summary = *read;
     return {};
@@ -37,7 +37,7 @@ class ReadView {
   ~ReadView() = default;
 
  private:
-  virtual Result<mvcc::RangeSummary> Read(const mvcc::RangeQuery& query, mvcc::Visitor visit) = 0;
+  virtual Result<mvcc::RangeSummary> Read(const mvcc::RangeSpec& spec, mvcc::Visitor visit) = 0;
 
   uint64_t ranges_ = 0;
 };
@@ -57,17 +57,17 @@ class StoreView final : public ReadView {
   int64_t revision() const override { return store_.revision(); }
 
  private:
-  Result<mvcc::RangeSummary> Read(const mvcc::RangeQuery& query, mvcc::Visitor visit) override {
+  Result<mvcc::RangeSummary> Read(const mvcc::RangeSpec& spec, mvcc::Visitor visit) override {
     too_much_ = shown_bytes_ > most_bytes_;
     if (too_much_) return Status(StatusCode::kUnavailable, "too much to read at once");
     const auto show = [&](const mvcc::KeyValue& kv) {
       shown_bytes_ += kv.value.size();
       visit(kv);
     };
-    if (waits_ == Waits::kIfNeedBe || !query.keys.range_end.empty()) {
-      return store_.Range(query, show);
+    if (waits_ == Waits::kIfNeedBe || !spec.keys.range_end.empty()) {
+      return store_.Range(spec, show);
     }
-    const Result<std::optional<mvcc::RangeSummary>> now = store_.RangeNow(query, show);
+    const Result<std::optional<mvcc::RangeSummary>> now = store_.RangeNow(spec, show);
     if (!now.ok()) return now.status();
     if (now->has_value()) return **now;
     would_wait_ = true;
@@ -88,8 +88,8 @@ class TxnView final : public ReadView {
   int64_t revision() const override { return txn_.revision(); }
 
  private:
-  Result<mvcc::RangeSummary> Read(const mvcc::RangeQuery& query, mvcc::Visitor visit) override {
-    return txn_.Range(query, visit);
+  Result<mvcc::RangeSummary> Read(const mvcc::RangeSpec& spec, mvcc::Visitor visit) override {
+    return txn_.Range(spec, visit);
   }
 
   mvcc::WriteTxn& txn_;

@@ -16,7 +16,7 @@ constexpr size_t kSliceKeys = 1024, kSliceBytes = 256 << 10, kSliceNodes = 64;
 // Walks over keys at one revision, without their values.
 class Walk {
  public:
-  Walk(mvcc::Store& store, const mvcc::RangeQuery& query) : scan_(store.Scan(query)) {}
+  Walk(mvcc::Store& store, const mvcc::RangeSpec& spec) : scan_(store.Scan(spec)) {}
 
   bool Step(ReadAnswer& answer, mvcc::Visitor visit) {
     const Result<bool> more =

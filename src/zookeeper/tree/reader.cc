@@ -32,12 +32,12 @@ Reader::Found Reader::Get(How how, absl::FunctionRef<bool(const mvcc::KeyValue&)
   const auto visit = [&](const mvcc::KeyValue& stored) {
     found = decode(stored) ? Found::kYes : Fail(DamagedRecord());
   };
-  const mvcc::RangeQuery query{.keys = {key_, {}}, .revision = how.revision};
+  const mvcc::RangeSpec spec{.keys = {key_, {}}, .revision = how.revision};
   if (how.may_wait) {
-    const auto read = store_.Range(query, visit);
+    const auto read = store_.Range(spec, visit);
     return read.ok() ? found : Fail(read.status());
   }
-  const auto read = store_.RangeNow(query, visit);
+  const auto read = store_.RangeNow(spec, visit);
   if (!read.ok()) return Fail(read.status());
   return read->has_value() ? found : Found::kOnDisk;
 }
