@@ -79,11 +79,9 @@ TEST(ProtoReader, MalformedBytesEndItForGood) {
       "\x0b\x08\x01",                                      // a group without an end
       "\x0b\x14",                                          // the end of another group
       "\x0e",                                              // type 6 does not exist
-      "\x0d"
-      "123",  // a truncated fixed32
-      "\x09"
-      "1234567",                  // a truncated fixed64
-      std::string(1000, '\x0b'),  // deeply nested groups
+      "\x0dxyz",                                           // a truncated fixed32
+      "\x09tuvwxyz",                                       // a truncated fixed64
+      std::string(1000, '\x0b'),                           // deeply nested groups
   };
   for (const std::string& message : bad) {
     ProtoReader reader(message);
