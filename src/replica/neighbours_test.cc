@@ -171,8 +171,8 @@ TEST_F(NeighboursTest, AGroupThatHoldsAnOldSegmentFlushesOnceAndCuts) {
 
 class PaceTest : public NeighboursTest {
  protected:
-  PaceTest() {
-    settings.busy_rate = 1000;
+  explicit PaceTest(uint64_t rate = 1000) {
+    settings.busy_rate = rate;
     Add();
     Add();
   }
@@ -234,6 +234,16 @@ TEST_F(PaceTest, LargeCommandsCountByTheirSize) {
   AppliedBeside(1);
   Flood(100, 9 * 512);
   EXPECT_NEAR(AppliedBeside(1), 50, 2);
+}
+
+struct SlowPaceTest : PaceTest {
+  SlowPaceTest() : PaceTest(100) {}
+};
+
+TEST_F(SlowPaceTest, NoCommandStopsItsGroupForLong) {
+  AppliedBeside(1);
+  Flood(10, 30'000);
+  EXPECT_NEAR(AppliedBeside(1), 5, 1);
 }
 
 TEST_F(PaceTest, ForwardedCommandsGetHalfOfTheRate) {

@@ -1,13 +1,21 @@
 #include "src/replica/pace.h"
 
+#include <algorithm>
+#include <ratio>
 #include <utility>
 
 namespace cairn::replica {
 namespace {
 
 constexpr env::Duration kSlice = env::milliseconds(2);
+// Otherwise one large value would stop all writes of its store for seconds.
+constexpr env::Duration kHighestCost = env::milliseconds(100);
 
 }  // namespace
+
+env::Duration Pace::CostOf(uint64_t weight) const {
+  return std::min(env::Duration(weight * std::nano::den / *rate_), kHighestCost);
+}
 
 bool Pace::HasSlice() {
   const env::Time now = executor_.Now();

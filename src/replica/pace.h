@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <ratio>
 
 #include "src/env/executor.h"
 #include "src/replica/turns.h"
@@ -25,7 +24,7 @@ class Pace {
   bool Allows() { return !rate_ || HasSlice(); }
   // `weight`: see WeightOf.
   void Spend(uint64_t weight) {
-    if (rate_) spent_until_ = spent_until_ + env::Duration(weight * std::nano::den / *rate_);
+    if (rate_) spent_until_ = spent_until_ + CostOf(weight);
   }
 
   // For how long it has allowed nothing, in all.
@@ -33,6 +32,7 @@ class Pace {
 
  private:
   bool HasSlice();
+  env::Duration CostOf(uint64_t weight) const;
 
   env::Executor& executor_;
   Turns& turns_;
