@@ -199,7 +199,7 @@ build() {
   # Ninja would say that it has nothing to do. By its full name it does not take build.ninja for a file to be made anew.
   ! ninja -C "build/$preset" -f "$PWD/build/$preset/build.ninja" -n "$@" | grep -q 'no work to do' || return 0
   if [ "$*" = cairn ] && [ ! -e "build/$preset/cairn" ]; then
-    say "compiling; the first time this takes 8 to 15 minutes on two idle cores"
+    say "compiling; the first time this takes 6 to 12 minutes on two idle cores"
   fi
   NINJA_STATUS="[%f/%t $preset] " cmake --build "build/$preset" -j "$(jobs)" --target "$@" >&2
 }

@@ -24,14 +24,15 @@ Status TimedOutUnknown(bool leader_lost) {
 
 ClientCommands::ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                                raft::RawNode& node, transport::Sender& sender, ConfProposer& confs,
-                               LogRoom& room, Pace& pace, Neighbour& neighbour, Turns& turns)
+                               LogRoom& room, Throttle& throttle, Neighbour& neighbour,
+                               Turns& turns)
     : options_(options),
       max_entry_bytes_(max_entry_bytes),
       incarnation_(incarnation),
       node_(node),
       confs_(confs),
       room_(room),
-      pace_(pace),
+      throttle_(throttle),
       neighbour_(neighbour),
       turns_(turns),
       pending_(/*first_sequence=*/1, neighbour.pending_sum()),
@@ -79,7 +80,7 @@ bool ClientCommands::Submit() {
   for (; !waiting_.empty() && !room_.full(); waiting_.pop_front()) {
     PendingCommands::Command* command = pending_.Find(waiting_.front());
     if (command == nullptr || command->state != PendingCommands::State::kWaiting) continue;
-    if (!pace_.Allows()) return any;
+    if (!throttle_.Allows()) return any;
     const auto id = node_.Propose(command->data);
     if (!id.ok()) {
       room_.FoundFull();
@@ -87,7 +88,7 @@ bool ClientCommands::Submit() {
     }
     command->state = PendingCommands::State::kSent;
     command->term = id->term;
-    pace_.Spend(WeightOf(command->data.size()));
+    throttle_.Spend(WeightOf(command->data.size()));
     any = true;
   }
   return true;

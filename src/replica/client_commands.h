@@ -19,8 +19,8 @@
 #include "src/replica/log_room.h"
 #include "src/replica/neighbours.h"
 #include "src/replica/options.h"
-#include "src/replica/pace.h"
 #include "src/replica/pending_commands.h"
+#include "src/replica/throttle.h"
 #include "src/replica/turns.h"
 #include "src/transport/transport.h"
 
@@ -32,7 +32,7 @@ class ClientCommands {
 
   ClientCommands(const Options& options, size_t max_entry_bytes, uint64_t incarnation,
                  raft::RawNode& node, transport::Sender& sender, ConfProposer& confs, LogRoom& room,
-                 Pace& pace, Neighbour& neighbour, Turns& turns);
+                 Throttle& throttle, Neighbour& neighbour, Turns& turns);
 
   // ---- From the client ----
 
@@ -96,7 +96,7 @@ class ClientCommands {
   raft::RawNode& node_;
   ConfProposer& confs_;
   LogRoom& room_;
-  Pace& pace_;
+  Throttle& throttle_;
   Neighbour& neighbour_;
   Turns& turns_;
 

@@ -55,7 +55,7 @@ void ForwardedCommands::OnConfForward(NodeId from, const ConfForward& forward) {
 // being transferred. Soon either another member leads, and the sender sends them there, or this one
 // stays leader.
 bool ForwardedCommands::Take(Held command) {
-  if (held_.empty() && !room_.full() && node_.transfer_to() == kNobody && pace_.Allows()) {
+  if (held_.empty() && !room_.full() && node_.transfer_to() == kNobody && throttle_.Allows()) {
     const auto id = Propose(command.data);
     if (id.status().code() != StatusCode::kResourceExhausted) return id.ok();
   }
@@ -67,7 +67,7 @@ bool ForwardedCommands::Take(Held command) {
 
 Result<raft::EntryId> ForwardedCommands::Propose(const SharedBytes& data) {
   auto id = node_.Propose(data);
-  if (id.ok()) pace_.Spend(WeightOf(data.size()));
+  if (id.ok()) throttle_.Spend(WeightOf(data.size()));
   return id;
 }
 
@@ -87,7 +87,7 @@ bool ForwardedCommands::Submit() {
   bool any = false;
   for (; !held_.empty() && !room_.full(); held_.pop_front()) {
     const Held& command = held_.front();
-    if (!pace_.Allows()) return any;
+    if (!throttle_.Allows()) return any;
     const auto id = Propose(command.data);
     if (id.status().code() == StatusCode::kResourceExhausted) {
       room_.FoundFull();

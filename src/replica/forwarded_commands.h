@@ -11,8 +11,8 @@
 #include "src/replica/forward.h"
 #include "src/replica/log_room.h"
 #include "src/replica/options.h"
-#include "src/replica/pace.h"
 #include "src/replica/received_forwards.h"
+#include "src/replica/throttle.h"
 #include "src/replica/turns.h"
 #include "src/transport/transport.h"
 
@@ -21,15 +21,15 @@ namespace cairn::replica {
 class ForwardedCommands {
  public:
   ForwardedCommands(const Options& options, size_t max_entry_bytes, raft::RawNode& node,
-                    transport::Sender& sender, ConfProposer& confs, LogRoom& room, Pace& pace,
-                    Turns& turns)
+                    transport::Sender& sender, ConfProposer& confs, LogRoom& room,
+                    Throttle& throttle, Turns& turns)
       : options_(options),
         max_entry_bytes_(max_entry_bytes),
         node_(node),
         sender_(sender),
         confs_(confs),
         room_(room),
-        pace_(pace),
+        throttle_(throttle),
         turns_(turns) {}
 
   // Both ignore commands that were sent to the leader of another term.
@@ -60,7 +60,7 @@ class ForwardedCommands {
   transport::Sender& sender_;
   ConfProposer& confs_;
   LogRoom& room_;
-  Pace& pace_;
+  Throttle& throttle_;
   Turns& turns_;
 
   Term term_;  // of received_ and held_

@@ -8,7 +8,7 @@ namespace {
 
 // Reads are answered for this long in one turn, because after an election there may be very many.
 constexpr env::Duration kServeInTurn = env::milliseconds(1);
-// The pace delays no read for longer, because the keep-alives of leases wait in the same line.
+// The throttle delays no read for longer, because the keep-alives of leases wait in the same line.
 constexpr env::Duration kLongestPause = env::milliseconds(100);
 
 }  // namespace
@@ -34,10 +34,10 @@ void LinearizableReads::Serve() {
       MUTATION("read-before-apply") ? LogIndex(UINT64_MAX) : machine_.applied().index;
   while (true) {
     const bool overdue = pending_.WaitsSince(turns_.Now() - kLongestPause);
-    if (!overdue && !pace_.Allows()) return;
+    if (!overdue && !throttle_.Allows()) return;
     std::optional<PendingReads::Read> read = pending_.TakeServable(applied);
     if (!read) return;
-    if (!overdue) pace_.Spend(1);
+    if (!overdue) throttle_.Spend(1);
     if (!serve_until_) serve_until_ = turns_.NowExact() + kServeInTurn;
     read->done(OkStatus());
     // If the replica has stopped, the others already have their answer.

@@ -10,10 +10,10 @@
 
 #include "src/raft/raw_node.h"
 #include "src/replica/options.h"
-#include "src/replica/pace.h"
 #include "src/replica/pending_reads.h"
 #include "src/replica/read_lease_clock.h"
 #include "src/replica/state_machine.h"
+#include "src/replica/throttle.h"
 #include "src/replica/turns.h"
 
 namespace cairn::replica {
@@ -21,12 +21,13 @@ namespace cairn::replica {
 class LinearizableReads {
  public:
   LinearizableReads(const Options& options, uint64_t first_id, raft::RawNode& node,
-                    ReadLeaseClock& clock, const StateMachine& machine, Pace& pace, Turns& turns)
+                    ReadLeaseClock& clock, const StateMachine& machine, Throttle& throttle,
+                    Turns& turns)
       : options_(options),
         node_(node),
         clock_(clock),
         machine_(machine),
-        pace_(pace),
+        throttle_(throttle),
         turns_(turns),
         pending_(first_id) {}
 
@@ -60,7 +61,7 @@ class LinearizableReads {
   raft::RawNode& node_;
   ReadLeaseClock& clock_;
   const StateMachine& machine_;
-  Pace& pace_;
+  Throttle& throttle_;
   Turns& turns_;
   PendingReads pending_;
   std::optional<env::Time> serve_until_;  // for this turn; set once a read was served

@@ -65,7 +65,7 @@ class Neighbour {
   }
 
   void NoteRead() { ++period_.weight; }
-  // The group has appended entries of this weight (pace.h).
+  // The group has appended entries of this weight (throttle.h).
   void NoteWrite(uint64_t weight, env::Time now);
   // Whether another group has appended entries lately.
   bool OthersWrite(env::Time now) const;

@@ -169,9 +169,9 @@ TEST_F(NeighboursTest, AGroupThatHoldsAnOldSegmentFlushesOnceAndCuts) {
   EXPECT_EQ(wal->stats().segments, 1u);
 }
 
-class PaceTest : public NeighboursTest {
+class ThrottleTest : public NeighboursTest {
  protected:
-  explicit PaceTest(uint64_t rate = 1000) {
+  explicit ThrottleTest(uint64_t rate = 1000) {
     settings.busy_rate = rate;
     Add();
     Add();
@@ -191,7 +191,7 @@ class PaceTest : public NeighboursTest {
   }
 };
 
-TEST_F(PaceTest, ABusyGroupSlowsDownOnlyWhileAQuietOneIsInUse) {
+TEST_F(ThrottleTest, ABusyGroupSlowsDownOnlyWhileAQuietOneIsInUse) {
   Flood(3000);
   EXPECT_EQ(AppliedBeside(1), 3000);
   EXPECT_EQ(busy().replica->stats().paced_time, seconds(0));
@@ -203,7 +203,7 @@ TEST_F(PaceTest, ABusyGroupSlowsDownOnlyWhileAQuietOneIsInUse) {
   EXPECT_EQ(busy().replica->stats().proposals_pending, 0u);
 }
 
-TEST_F(PaceTest, TheQuietestGroupSlowsDownAsSoonAsItIsBusy) {
+TEST_F(ThrottleTest, TheQuietestGroupSlowsDownAsSoonAsItIsBusy) {
   for (int i = 0; i < 10; ++i) {
     Flood(1);
     for (int n = 0; n < 5; ++n) Propose(groups[1], 1);
@@ -213,7 +213,7 @@ TEST_F(PaceTest, TheQuietestGroupSlowsDownAsSoonAsItIsBusy) {
   EXPECT_NEAR(AppliedBeside(5), 500, 20);
 }
 
-TEST_F(PaceTest, ReadsAndRareWritesSlowNobodyDown) {
+TEST_F(ThrottleTest, ReadsAndRareWritesSlowNobodyDown) {
   for (int i = 0; i < 5; ++i) {
     AppliedBeside(0);
     for (int n = 0; n < 50; ++n)
@@ -224,29 +224,29 @@ TEST_F(PaceTest, ReadsAndRareWritesSlowNobodyDown) {
   EXPECT_EQ(AppliedBeside(0), 1000);
 }
 
-TEST_F(PaceTest, AGroupMayBeFourTimesAsBusyAsTheQuietest) {
+TEST_F(ThrottleTest, AGroupMayBeFourTimesAsBusyAsTheQuietest) {
   AppliedBeside(50);
   Flood(3000);
   EXPECT_NEAR(AppliedBeside(50), 2000, 50);
 }
 
-TEST_F(PaceTest, LargeCommandsCountByTheirSize) {
+TEST_F(ThrottleTest, LargeCommandsCountByTheirSize) {
   AppliedBeside(1);
   Flood(100, 9 * 512);
   EXPECT_NEAR(AppliedBeside(1), 50, 2);
 }
 
-struct SlowPaceTest : PaceTest {
-  SlowPaceTest() : PaceTest(100) {}
+struct SlowThrottleTest : ThrottleTest {
+  SlowThrottleTest() : ThrottleTest(100) {}
 };
 
-TEST_F(SlowPaceTest, NoCommandStopsItsGroupForLong) {
+TEST_F(SlowThrottleTest, NoCommandStopsItsGroupForLong) {
   AppliedBeside(1);
   Flood(10, 30'000);
   EXPECT_NEAR(AppliedBeside(1), 5, 1);
 }
 
-TEST_F(PaceTest, ForwardedCommandsGetHalfOfTheRate) {
+TEST_F(ThrottleTest, ForwardedCommandsGetHalfOfTheRate) {
   AppliedBeside(1);
   Flood(1000);
   BytesArena arena;
@@ -258,7 +258,7 @@ TEST_F(PaceTest, ForwardedCommandsGetHalfOfTheRate) {
   EXPECT_NEAR(static_cast<double>(busy().replica->stats().proposals_pending), 750, 20);
 }
 
-TEST_F(PaceTest, ReadsSlowDownTooButNotForLong) {
+TEST_F(ThrottleTest, ReadsSlowDownTooButNotForLong) {
   AppliedBeside(1);
   int answered = 0;
   for (int i = 0; i < 900; ++i) {

@@ -57,8 +57,8 @@ void ReplicaImpl::YieldToNeighbours() {
   node_.LimitUncommitted(neighbour_.OthersWrite(now) ? std::min(most, kUncommittedBesideOthers)
                                                      : most);
   const std::optional<uint64_t> rate = neighbour_.RateLimit(options_.busy_rate, now);
-  write_pace_.Limit(rate);
-  read_pace_.Limit(rate);
+  write_throttle_.Limit(rate);
+  read_throttle_.Limit(rate);
 }
 
 void ReplicaImpl::HandleReady(raft::Ready ready) {
@@ -282,7 +282,7 @@ Stats ReplicaImpl::stats() const {
   stats.slow_applies = apply_queue_.slow();
   stats.slow_reads = reads_.slow();
   stats.reads_failed = reads_.failed();
-  stats.paced_time = write_pace_.held() + read_pace_.held();
+  stats.paced_time = write_throttle_.held() + read_throttle_.held();
   const raft::NodeStatus status = node_.status();
   if (!status.conf.witnesses.empty()) stats.data_copies = status.data_copies;
   stats.one_copy_time = status.one_copy_ticks * ticks_.length();

@@ -2,7 +2,7 @@
 // facts that its header names, and only it changes them:
 //
 //   Turns, Ticks               when the replica works, and whether it has stopped
-//   Neighbour, Pace            its share of what the process's replicas have together
+//   Neighbour, Throttle        its share of what the process's replicas have together
 //   ReadLeaseClock             the time for the core's read leases
 //   ClientCommands             commands of our clients; CommandForwarder sends them to the leader
 //   ForwardedCommands          commands that others send to us as the leader; LogRoom is for both
@@ -36,12 +36,12 @@
 #include "src/replica/logged_confs.h"
 #include "src/replica/lost_entries.h"
 #include "src/replica/neighbours.h"
-#include "src/replica/pace.h"
 #include "src/replica/peer_warnings.h"
 #include "src/replica/query_asker.h"
 #include "src/replica/query_responder.h"
 #include "src/replica/read_lease_clock.h"
 #include "src/replica/replica.h"
+#include "src/replica/throttle.h"
 #include "src/replica/ticks.h"
 #include "src/replica/turns.h"
 
@@ -127,7 +127,7 @@ class ReplicaImpl final : public Replica {
 
   Turns turns_;
   Neighbour neighbour_;
-  Pace write_pace_, read_pace_;
+  Throttle write_throttle_, read_throttle_;
   Ticks ticks_;
   env::TimerId tick_timer_;
   ReadLeaseClock clock_;

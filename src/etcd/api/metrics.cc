@@ -62,7 +62,7 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
   page->Counter("etcd_server_heartbeat_send_failures_total",
                 "Heartbeats that could not be sent in time",
                 Number(replica.heartbeat_send_failures));
-  page->Counter("cairn_paced_seconds_total",
+  page->Counter("cairn_throttled_seconds_total",
                 "Time that writes or reads were held back for a quieter store",
                 std::chrono::duration<double>(replica.paced_time).count());
   page->Counter("etcd_server_slow_apply_total", "Applies that took too long",

@@ -81,7 +81,7 @@ class RangeAnswer {
   enum class Stage : uint8_t { kMeasure, kHead, kFields, kDone };
   // All orders have these functions. A step returns true when its pass is complete.
   //
-  // - Query: what the first scan asks of the store.
+  // - Spec: what the first scan asks of the store.
   // - MeasureStep: a step of the first pass. The functions below require that pass.
   // - totals, whole: what it has found, and whether it has kept all fields.
   // - AppendWhole: appends the kept fields, instead of a second pass.

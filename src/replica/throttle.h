@@ -1,5 +1,5 @@
-// Pace: lets requests through at a limited rate, a slice at a time. The requests of a slice share
-// one sync and one frame, and other groups have the member to themselves until the next slice.
+// Throttle: lets requests through at a limited rate, a slice at a time. The requests of a slice
+// share one sync and one frame. Until the next slice, other groups have the member to themselves.
 #pragma once
 
 #include <cstddef>
@@ -11,12 +11,12 @@
 
 namespace cairn::replica {
 
-class Pace {
+class Throttle {
  public:
-  Pace(env::Executor& executor, Turns& turns) : executor_(executor), turns_(turns) {}
-  ~Pace() { executor_.Cancel(timer_); }
-  Pace(const Pace&) = delete;
-  Pace& operator=(const Pace&) = delete;
+  Throttle(env::Executor& executor, Turns& turns) : executor_(executor), turns_(turns) {}
+  ~Throttle() { executor_.Cancel(timer_); }
+  Throttle(const Throttle&) = delete;
+  Throttle& operator=(const Throttle&) = delete;
 
   // Requests a second. nullopt: no limit.
   void Limit(std::optional<uint64_t> rate) { rate_ = rate; }

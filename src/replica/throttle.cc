@@ -1,4 +1,4 @@
-#include "src/replica/pace.h"
+#include "src/replica/throttle.h"
 
 #include <algorithm>
 #include <ratio>
@@ -13,11 +13,11 @@ constexpr env::Duration kHighestCost = env::milliseconds(100);
 
 }  // namespace
 
-env::Duration Pace::CostOf(uint64_t weight) const {
+env::Duration Throttle::CostOf(uint64_t weight) const {
   return std::min(env::Duration(weight * std::nano::den / *rate_), kHighestCost);
 }
 
-bool Pace::HasSlice() {
+bool Throttle::HasSlice() {
   const env::Time now = executor_.Now();
   // Unused time is not saved up, because a burst is what the neighbours would notice.
   if (now >= spent_until_) {
