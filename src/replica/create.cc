@@ -102,6 +102,12 @@ Result<std::unique_ptr<Replica>> Replica::Create(env::Env env, const Options& op
   }
   // Applied entries were committed. The commit index on the disk is a hint that may lag behind.
   restored.hard_state.commit = std::max(restored.hard_state.commit, durable.index);
+  // Nobody can readmit a sole voter, so no leader will commit its last entries again. Its own disk
+  // was their majority. It applies them, or its backup would lack acknowledged writes.
+  if (options.plea != 0 && options.conf.voters == std::vector{options.self} &&
+      options.conf.voters_outgoing.empty() && restored.conf_entries.empty() && !confs_missing) {
+    restored.hard_state.commit = state.log.last;
+  }
   const raft::Config config = CoreConfig(options, env.executor.random().Next());
   auto replica =
       std::make_unique<ReplicaImpl>(env, options, wal, sender, machine, config, restored);

@@ -351,13 +351,14 @@ class Recovery(unittest.TestCase):
             m1, m2 = cluster.members
             door, backup = cluster.doors["a", m1], cluster.folder / "a.db"
             cluster.create("a", "--members=m2")
-            for value in ("first", "second"):  # the second write makes the commit of the first durable
+            for value in ("first", "second"):  # the log does not say yet that they are committed
                 cluster.put("k", value, on=door)
             self.assertEqual(m2.terminate(), 0)
             (m2.data_dir / "member/groups/catalog").unlink()
             m2.start()
             cluster.wait_healthy()
-            wait_for(lambda: cluster.etcdctl("get", "k", "--consistency=s", on=door, check=False).stdout, "it answers")
+            wait_for(lambda: "second" in cluster.etcdctl("get", "k", "--consistency=s", on=door, check=False).stdout,
+                     "it answers with the last write")
             cluster.etcdctl("snapshot", "save", str(backup), on=door)
             self.assertIn("1 key", run_cairn("restore", str(backup), f"--data-dir={cluster.folder}/own").stdout)
 
