@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
+#include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
@@ -41,16 +42,33 @@ std::string_view View(beast::string_view s) { return {s.data(), s.size()}; }
 // Collects one request. For our own errors it also sets an HTTP status.
 class RequestParser final : public beast::http::basic_parser<true> {
  public:
-  // `options` must outlive the parser.
-  RequestParser(const Options& options, std::string listeners_site)
+  // `options` and `router` must outlive the parser.
+  RequestParser(const Options& options, Router& router, std::string listeners_site)
       : site(std::move(listeners_site)),
         metadata(options.metadata.size()),
         options_(options),
+        router_(router),
         names_(options.metadata) {}
+
+  // The path and query.
+  std::string_view Target() const {
+    std::string_view rest = target;
+    if (const size_t scheme = rest.find("://");
+        !rest.starts_with('/') && scheme != std::string_view::npos) {
+      const size_t slash = rest.find('/', scheme + 3);
+      rest = slash == std::string_view::npos ? std::string_view("/") : rest.substr(slash);
+    }
+    // "*" means the whole server.
+    return verb == "OPTIONS" && rest == "*" ? std::string_view("/") : rest;
+  }
+  HttpRoute* FindRoute() const { return router_.FindHttp(Target().substr(0, Target().find('?'))); }
 
   // Valid when the parser is done. All except `body` are valid from the end of the header on.
   std::string verb, target, host, origin, site, body;
   std::vector<std::string> metadata;
+  // An upload is not collected. Each put() stops after the header or after one piece of the body.
+  bool upload = false;
+  std::string_view upload_piece;  // points into the bytes of the last put()
   int version = 11;
   bool expects_continue = false;
   bool has_host = false;
@@ -63,6 +81,11 @@ class RequestParser final : public beast::http::basic_parser<true> {
     verb = View(method);
     target = View(path);
     version = http_version;
+    const HttpRoute* route = FindRoute();
+    upload = route != nullptr && route->body == HttpRoute::Body::kUpload;
+    if (!upload) return;
+    eager(false);
+    body_limit(boost::none);
   }
   void on_response_impl(int, beast::string_view, int, ErrorCode&) override {}
   void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
@@ -112,6 +135,10 @@ class RequestParser final : public beast::http::basic_parser<true> {
     length_ = length.value_or(0);
   }
   size_t on_body_impl(beast::string_view piece, ErrorCode&) override {
+    if (upload) {
+      upload_piece = View(piece);
+      return piece.size();
+    }
     // Reserve the whole length, because growing would copy a large body repeatedly. Wait for 1 MiB
     // first, because a client may announce a body and never send it.
     if (body.size() >= kLargeBody && body.capacity() < length_) body.reserve(length_);
@@ -119,14 +146,14 @@ class RequestParser final : public beast::http::basic_parser<true> {
     return piece.size();
   }
   void on_chunk_header_impl(uint64_t, beast::string_view, ErrorCode&) override {}
-  size_t on_chunk_body_impl(uint64_t, beast::string_view piece, ErrorCode&) override {
-    body.append(piece.data(), piece.size());
-    return piece.size();
+  size_t on_chunk_body_impl(uint64_t, beast::string_view piece, ErrorCode& error) override {
+    return on_body_impl(piece, error);
   }
   void on_finish_impl(ErrorCode&) override {}
 
   static constexpr size_t kLargeBody = 1 << 20;
   const Options& options_;
+  Router& router_;
   const std::vector<std::string>& names_;
   uint64_t length_ = 0;  // of the body, if known
 
@@ -186,21 +213,29 @@ class Http1Session final : public Session {
   size_t HttpSend(CallRef ref, std::string piece) override;
   void HttpEnd(CallRef ref) override;
   void HttpBreak(CallRef ref) override;
+  void HttpConsume(CallRef ref, size_t bytes) override;
 
  private:
   bool Current(CallRef ref) const { return serving_ && ref.stream() == request_number_; }
   // A request is served when its body is complete, unless its handler accepts an open body.
   bool Parses() const { return !serving_ || body_open_; }
   // The client has not sent a complete request, or the handler has not started to answer an open
-  // body.
-  bool AwaitsRequest() const { return !serving_ || (body_open_ && !begun_); }
+  // body. An upload is awaited unless we hold it back.
+  bool AwaitsRequest() const {
+    return !serving_ || (body_open_ && (parser_->upload ? !HoldsBack() : !begun_));
+  }
+  bool HoldsBack() const { return body_open_ && parser_->upload && charged_body_ >= kUploadWindow; }
+  // An upload is answered, and the client may still be sending it.
+  bool DropsUpload() const { return body_open_ && !serving_; }
   // Reads requests until one is being served or the bytes are used up. Returns the number of bytes
   // used.
   size_t Parse(std::string_view bytes);
   void Dispatch();
+  // Acts on what the parser has just read of an upload: its header or a piece.
+  void ContinueUpload();
+  // Gives up on the rest of an open body. The client gets a moment to read the answer.
+  void AbandonBody();
   void RefuseHost();
-  // The path and query of the current request.
-  std::string_view Target() const;
   // Ends the current request with an error, and then the connection.
   void Refuse(int status);
   bool Push(std::string bytes);
@@ -220,10 +255,10 @@ class Http1Session final : public Session {
   std::string input_;                    // not parsed yet; charged
   SendQueue out_;                        // charged
   std::unique_ptr<AnswerMaker> maker_;   // for the request that is being served
-  size_t charged_body_ = 0;
+  size_t charged_body_ = 0;              // of an upload: what its maker has not consumed
   int32_t request_number_ = 0;
   bool serving_ = false;
-  bool body_open_ = false;  // the rest of the body of the request being served will follow
+  bool body_open_ = false;  // the request is dispatched, and the rest of its body will follow
   bool begun_ = false;      // a streamed answer has started
   bool chunked_ = false;    // its pieces are sent as chunks
   bool keep_alive_ = false;
@@ -262,14 +297,15 @@ bool Http1Session::OnData(std::string_view bytes) {
 // unnoticed. It may only mean that the client has no more requests, or that it has gone.
 void Http1Session::UpdateReading() {
   const bool room = input_.size() <= kPipelineBytes;
-  connection_.SetReading(body_open_ || (serving_ ? room && !Patient() : out_.bytes() == 0));
+  if (body_open_) return connection_.SetReading(!HoldsBack());
+  connection_.SetReading(serving_ ? room && !Patient() : out_.bytes() == 0);
 }
 
 size_t Http1Session::Parse(std::string_view bytes) {
   const size_t all = bytes.size();
   while (!bytes.empty() && Parses() && !closing_) {
     if (std::exchange(parser_spent_, false)) {
-      parser_.emplace(server_.options, connection_.site());
+      parser_.emplace(server_.options, server_.router, connection_.site());
       request_since_ = last_progress_;
       parser_->eager(true);
       parser_->header_limit(static_cast<uint32_t>(server_.options.max_header_bytes));
@@ -279,11 +315,16 @@ size_t Http1Session::Parse(std::string_view bytes) {
     ErrorCode error;
     const size_t used = parser_->put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
     bytes.remove_prefix(used);
-    ChargeBody();
+    if (!parser_->upload) ChargeBody();
     if (closing_) break;
     if (error && error != beast::http::error::need_more) {
       Refuse(StatusOfParseError(*parser_, error));
       break;
+    }
+    if (parser_->upload) {
+      if (error) break;  // it needs more
+      ContinueUpload();
+      continue;
     }
     if (body_open_) {
       body_open_ = !parser_->is_done();
@@ -299,12 +340,49 @@ size_t Http1Session::Parse(std::string_view bytes) {
       if (bytes.empty()) Push("HTTP/1.1 100 Continue\r\n\r\n");
     }
     if (!serving_ && !parser_->body.empty()) {
-      const HttpRoute* route = server_.router.FindHttp(Target().substr(0, Target().find('?')));
-      if (route != nullptr && route->streams) Dispatch();
+      const HttpRoute* route = parser_->FindRoute();
+      if (route != nullptr && route->body == HttpRoute::Body::kGrowing) Dispatch();
     }
     if (error == beast::http::error::need_more || used == 0) break;
   }
   return all - bytes.size();
+}
+
+void Http1Session::ContinueUpload() {
+  const std::string_view piece = std::exchange(parser_->upload_piece, {});
+  const bool last = parser_->is_done();
+  if (!body_open_) {
+    Dispatch();
+    if (serving_ && !begun_ && !last && parser_->expects_continue && parser_->version >= 11) {
+      Push("HTTP/1.1 100 Continue\r\n\r\n");
+    }
+  } else if (last) {
+    body_open_ = false;
+    serving_since_ = server_.env.executor.Now();
+    // An answer that began before this has announced the end of the connection.
+    keep_alive_ = serving_ && !begun_ && parser_->keep_alive() && !server_.draining;
+    if (!serving_) closing_ = true;
+    connection_.MarkDirty();
+  }
+  if (maker_ == nullptr || (piece.empty() && !last)) return;
+  if (!connection_.TryCharge(piece.size())) return Refuse(503);
+  charged_body_ += piece.size();
+  maker_->OnUpload(piece, last);
+}
+
+void Http1Session::HttpConsume(CallRef ref, size_t bytes) {
+  if (!Current(ref) || !parser_->upload) return;
+  if (HoldsBack()) {
+    last_progress_ = server_.env.executor.Now();  // the client was waiting for us
+    connection_.MarkDirty();                      // Fill resumes reading
+  }
+  bytes = std::min(bytes, charged_body_);
+  charged_body_ -= bytes;
+  connection_.Release(bytes);
+}
+
+void Http1Session::AbandonBody() {
+  if (std::exchange(body_open_, false)) linger_until_ = server_.env.executor.Now() + kLinger;
 }
 
 void Http1Session::ChargeBody() {
@@ -343,14 +421,14 @@ void Http1Session::Dispatch() {
     HttpReply(slot_.Ref(0, request_number_), 200, {}, {});
     return;
   }
-  const std::string_view target = Target();
+  const std::string_view target = parser_->Target();
   HttpRequest request;
   const size_t question = target.find('?');
   request.method = verb;
   request.path = target.substr(0, question);
   if (question != std::string_view::npos) request.query = target.substr(question + 1);
   request.body = parser_->body;
-  request.body_whole = !body_open_;
+  request.body_whole = !body_open_ && !parser_->upload;
   request.body_stays = true;
   request.metadata = parser_->metadata;
   request.site = parser_->site;
@@ -376,20 +454,12 @@ void Http1Session::RefuseHost() {
                 "; add it to --host-whitelist, or use TLS\n");
 }
 
-std::string_view Http1Session::Target() const {
-  std::string_view target = parser_->target;
-  if (const size_t scheme = target.find("://");
-      !target.starts_with('/') && scheme != std::string_view::npos) {
-    const size_t slash = target.find('/', scheme + 3);
-    target = slash == std::string_view::npos ? std::string_view("/") : target.substr(slash);
-  }
-  // "*" means the whole server.
-  return parser_->verb == "OPTIONS" && target == "*" ? std::string_view("/") : target;
-}
-
 // The request cannot be served, and the start of the next one is unknown.
 void Http1Session::Refuse(int status) {
   if (begun_) return HttpBreak(slot_.Ref(0, request_number_));  // an error in an open body
+  const bool answered = DropsUpload();
+  AbandonBody();
+  if (answered) return EndAnswer();
   serving_ = true;
   serving_since_ = server_.env.executor.Now();
   begun_ = false;
@@ -506,19 +576,22 @@ void Http1Session::HttpEnd(CallRef ref) {
 void Http1Session::HttpBreak(CallRef ref) {
   if (!Current(ref)) return;
   keep_alive_ = false;  // the last chunk or the whole answer is missing
+  AbandonBody();
   EndAnswer();
 }
 
 void Http1Session::EndAnswer() {
   serving_ = false;
-  if (std::exchange(body_open_, false)) linger_until_ = server_.env.executor.Now() + kLinger;
+  if (body_open_ && !parser_->upload) AbandonBody();
   server_.Retire(std::move(maker_));
   begun_ = false;
   last_progress_ = server_.env.executor.Now();
   connection_.Release(std::exchange(charged_body_, 0));
+  connection_.MarkDirty();
+  // Some clients read nothing until they have sent everything. A reset would lose their answer.
+  if (DropsUpload()) return;
   if (!keep_alive_) closing_ = true;
   parser_spent_ = true;  // the handler may still use its strings
-  connection_.MarkDirty();
 }
 
 void Http1Session::Fill(std::string& out, size_t limit) {

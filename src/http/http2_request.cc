@@ -14,6 +14,13 @@ namespace {
 constexpr size_t kStreamCharge = 1024;
 // For a request whose length is unknown.
 constexpr size_t kWideWindow = 1 << 20;
+// An upload gets its window back in steps of at least this size.
+constexpr size_t kUploadStep = 32 << 10;
+
+// Whether the client of an upload may be waiting for window.
+bool HeldBack(const Http2Stream& stream) {
+  return stream.uploading && stream.in_charge >= kUploadWindow / 2;
+}
 
 }  // namespace
 
@@ -104,6 +111,7 @@ void Http2Session::OnRequestHeaders(Http2Stream& stream) {
     stream.kind = Http2Stream::Kind::kHttp;
     if (stream.method != nullptr) stream.path = path;
     stream.method = nullptr;
+    if (stream.upload()) StartUpload(stream);
   } else {
     stream.kind = Http2Stream::Kind::kHttp;
     const bool is_method = std::exchange(stream.method, nullptr) != nullptr;
@@ -192,7 +200,48 @@ void Http2Session::Evict(CallRef ref, const Status& why) {
   stream->handler.reset();
 }
 
+void Http2Session::StartUpload(Http2Stream& stream) {
+  DispatchHttp(stream, {}, /*whole=*/false);
+  stream.uploading = true;
+  stream.in_progress_since = keepalive_.last_receive();
+  ++partial_streams_;
+  Submit(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, stream.id,
+                                               static_cast<int32_t>(kUploadWindow)));
+}
+
+void Http2Session::OnUploadPiece(Http2Stream& stream, std::string_view piece) {
+  stream.in_progress_since = keepalive_.last_receive();
+  if (stream.maker == nullptr) return Consume(stream, 0);  // dropped
+  if (ChargeInput(stream, stream.in_charge + piece.size())) {
+    stream.maker->OnUpload(piece, /*last=*/false);
+  }
+}
+
+void Http2Session::HttpConsume(CallRef ref, size_t bytes) {
+  Http2Stream* stream = Find(ref);
+  if (stream != nullptr && stream->upload()) Consume(*stream, bytes);
+}
+
+void Http2Session::Consume(Http2Stream& stream, size_t bytes) {
+  if (HeldBack(stream)) stream.in_progress_since = server_.env.executor.Now();
+  bytes = std::min(bytes, stream.in_charge);
+  stream.in_charge -= bytes;
+  connection_.Release(bytes);
+  if (!stream.uploading) return;
+  // nghttp2 would return nothing until half of the window is consumed. That could starve a maker
+  // that collects large pieces.
+  const int32_t done = nghttp2_session_get_stream_effective_recv_data_length(session_, stream.id) -
+                       static_cast<int32_t>(stream.in_charge);
+  if (done < static_cast<int32_t>(kUploadStep)) return;
+  Submit(nghttp2_submit_window_update(session_, NGHTTP2_FLAG_NONE, stream.id, done));
+}
+
+void Http2Session::StopUploading(Http2Stream& stream) {
+  if (std::exchange(stream.uploading, false)) --partial_streams_;
+}
+
 void Http2Session::OnBody(Http2Stream& stream, std::string_view chunk) {
+  if (stream.uploading) return OnUploadPiece(stream, chunk);
   if (stream.answered) return;
   if (stream.kind == Http2Stream::Kind::kStreaming) {
     nghttp2_session_consume_stream(session_, stream.id, chunk.size());
@@ -333,6 +382,7 @@ bool Http2Session::ChargeInput(Http2Stream& stream, size_t size) {
 }
 
 void Http2Session::DropInput(Http2Stream& stream) {
+  StopUploading(stream);
   if (!stream.in.empty()) --partial_streams_;
   std::string().swap(stream.in);
   const size_t charge = std::exchange(stream.in_charge, 0);
@@ -401,6 +451,7 @@ void Http2Session::OnStreamingBody(Http2Stream& stream, std::string_view chunk) 
 
 void Http2Session::OnEndOfRequest(Http2Stream& stream) {
   stream.remote_closed = true;
+  StopUploading(stream);
   if (stream.answered) return;
   if (stream.content_length >= 0 &&
       stream.body_bytes != static_cast<uint64_t>(stream.content_length)) {
@@ -423,6 +474,8 @@ void Http2Session::OnEndOfRequest(Http2Stream& stream) {
   }
   if (stream.kind == Http2Stream::Kind::kUnary) {
     DispatchUnary(stream, body);
+  } else if (stream.upload()) {
+    if (stream.maker != nullptr) stream.maker->OnUpload({}, /*last=*/true);
   } else if (stream.body_open) {
     stream.body_open = false;
     if (stream.maker != nullptr) stream.maker->OnBody(body, /*whole=*/true);
@@ -494,7 +547,7 @@ void Http2Session::DispatchHttp(Http2Stream& stream, std::string_view body, bool
 }
 
 void Http2Session::HandOnBody(Http2Stream& stream) {
-  if (!stream.http_route->streams) return;
+  if (stream.http_route->body != HttpRoute::Body::kGrowing) return;
   if (!std::exchange(stream.body_open, true)) {
     DispatchHttp(stream, stream.in, /*whole=*/false);
   } else if (stream.maker != nullptr) {
@@ -512,12 +565,17 @@ void Http2Session::FailStalledUploads(env::Time now) {
   uploads_seen_ = now;
   for (size_t i = 0; i < streams_.end_index(); ++i) {
     Http2Stream* stream = streams_.At(i);
-    if (stream == nullptr || stream->in.empty() || stream->answered || stream->remote_closed ||
-        stream->awaited_room > 0 ||
+    if (stream == nullptr || stream->remote_closed || stream->awaited_room > 0 ||
+        HeldBack(*stream) || (!stream->uploading && (stream->in.empty() || stream->answered)) ||
         stream->in_progress_since + server_.options.idle_request_timeout > now) {
       continue;
     }
-    if (stream->kind == Http2Stream::Kind::kHttp) {
+    if (stream->uploading) {
+      FailHttp(*stream, 408, "the request stopped in the middle\n");
+      if (nghttp2_session_get_stream_local_close(session_, stream->id) != 1) continue;
+      // It was answered long ago.
+      Submit(nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream->id, NGHTTP2_NO_ERROR));
+    } else if (stream->kind == Http2Stream::Kind::kHttp) {
       if (!stream->headers_sent) FailHttp(*stream, 408, "the request stopped in the middle\n");
     } else {
       AbortCall(*stream, Status(StatusCode::kDeadlineExceeded,

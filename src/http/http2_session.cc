@@ -335,8 +335,11 @@ int Http2Session::OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void
     return 0;
   }
   auto* session = static_cast<Http2Session*>(self);
-  const Http2Stream* stream = session->StreamOf(frame->hd.stream_id);
-  if (stream != nullptr && !stream->remote_closed) {
+  Http2Stream* stream = session->StreamOf(frame->hd.stream_id);
+  if (stream != nullptr && stream->uploading) {
+    // Some clients take a reset for a failure and lose the answer. So the rest is read and dropped.
+    session->Consume(*stream, stream->in_charge);
+  } else if (stream != nullptr && !stream->remote_closed) {
     session->Submit(nghttp2_submit_rst_stream(session->session_, NGHTTP2_FLAG_NONE, stream->id,
                                               NGHTTP2_NO_ERROR));
   }

@@ -71,6 +71,7 @@ class Http2Session final : public Session {
   size_t HttpSend(CallRef ref, std::string piece) override;
   void HttpEnd(CallRef ref) override;
   void HttpBreak(CallRef ref) override;
+  void HttpConsume(CallRef ref, size_t bytes) override;
   bool Holds(CallRef ref) const override { return Find(ref) != nullptr; }
   bool HandOver(CallRef ref) override;
   void Evict(CallRef ref, const Status& why) override;
@@ -158,6 +159,10 @@ class Http2Session final : public Session {
   CallInfo InfoOf(const Http2Stream& stream) const;
   // Returns an error if the message prefix is invalid.
   Status CheckPrefix(GrpcPrefix prefix) const;
+  void StartUpload(Http2Stream& stream);
+  void OnUploadPiece(Http2Stream& stream, std::string_view piece);
+  void Consume(Http2Stream& stream, size_t bytes);
+  void StopUploading(Http2Stream& stream);
   void FailStalledUploads(env::Time now);
   void Credit(size_t bytes);
 
@@ -205,7 +210,7 @@ class Http2Session final : public Session {
   // buffer.
   Http2Stream* view_stream_ = nullptr;
   std::string_view view_;
-  size_t partial_streams_ = 0;  // streams with part of a message in `in`
+  size_t partial_streams_ = 0;  // streams with part of a message in `in`, or uploading
   env::Time uploads_seen_;      // when stalled uploads were last looked for
 
   std::string* out_ = nullptr;  // during Fill

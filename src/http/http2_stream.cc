@@ -88,7 +88,7 @@ void Http2Stream::Reset() {
   index = 0;
   kind = Kind::kHeaders;
   remote_closed = answered = headers_sent = deferred = cancel_due = tell_drained = wrote =
-      body_open = false;
+      body_open = uploading = false;
   method = nullptr;
   http_route = nullptr;
   ClearString(path);

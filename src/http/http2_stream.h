@@ -60,6 +60,9 @@ struct Http2Stream final : TimingWheel::Timer {
   // Restores the initial state, but keeps small allocations.
   void Reset();
   bool grpc() const { return kind == Kind::kUnary || kind == Kind::kStreaming; }
+  bool upload() const {
+    return http_route != nullptr && http_route->body == HttpRoute::Body::kUpload;
+  }
 
   Http2Session* session = nullptr;
   int32_t id = 0;
@@ -74,6 +77,7 @@ struct Http2Stream final : TimingWheel::Timer {
   bool tell_drained = false;  // call OnDrained when everything is sent
   bool wrote = false;         // the call that is answered in pieces has changed data
   bool body_open = false;     // the HTTP handler was called before the body was complete
+  bool uploading = false;     // more of an upload is expected, even if it is answered
 
   // ---- The request. Headers:
   env::Time started;  // when the first header arrived
@@ -98,7 +102,8 @@ struct Http2Stream final : TimingWheel::Timer {
   size_t header_charge = 0;  // for the strings above
   // Body: the received part of a message, charged to the connection.
   std::string in;
-  size_t in_charge = 0;  // charge for `in` and for the rest of a unary request
+  // The charge for `in` and for the rest of a unary request, or for an upload's unconsumed bytes.
+  size_t in_charge = 0;
   env::Time in_progress_since;
   size_t awaited_room = 0;  // size of a large request that waits for admission, else 0
   Admission::Place place;   // of an admitted large request

@@ -1,5 +1,6 @@
-// Keep-alive and idle or stalled clients. These tests use the simulator's virtual time, because
+// Keep-alive, uploads, and idle or stalled clients. These tests use the simulator's virtual time, because
 // they depend on long timeouts.
+#include <absl/strings/str_cat.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -434,6 +435,191 @@ TEST_F(IdleTest, NothingIdleWakesTheServerOften) {
   world_.RunFor(env::seconds(7000));
   EXPECT_LT(world_.events() - events, 200u);
 }
+
+// An upload to /up. The parameter says how the client sends it.
+enum class Framing : uint8_t { kLength, kChunks, kHttp2 };
+
+class UploadTest : public IdleTest, public ::testing::WithParamInterface<Framing> {
+ protected:
+  struct Upload {
+    HttpCall call;
+    std::string bytes;
+    int lasts = 0;
+    bool consumes = true, destroyed = false;
+  };
+  struct Receiver final : AnswerMaker {
+    explicit Receiver(Upload& u) : upload(u) {}
+    ~Receiver() override { upload.destroyed = true; }
+    void OnUpload(std::string_view piece, bool last) override {
+      upload.bytes += piece;
+      upload.lasts += last ? 1 : 0;
+      if (upload.consumes) upload.call.Consume(piece.size());
+    }
+    Upload& upload;
+  };
+
+  void SetUp() override {
+    options_.max_request_bytes = 1000;
+    for (int i = 0; body_.size() < 3 * kUploadWindow; ++i) body_ += std::to_string(i);
+    peer_.parse = http2();
+    Start(http2() ? Hello() + Frame(kSettings, kAck, 0) : "");
+    server_->HandleHttpUpload("/up", [this](const HttpRequest& request, HttpCall call) {
+      EXPECT_EQ(request.body, "");
+      if (request.query == "refuse") return call.Reply(401, "text/plain", "the answer");
+      upload_.call = call;
+      call.Attach(std::make_unique<Receiver>(upload_));
+    });
+  }
+  void TearDown() override {
+    c_.process()->Post([this] { peer_.stream.reset(); });
+    world_.RunFor(env::seconds(10));
+    EXPECT_EQ(server_->stats().connections, 0u);
+    EXPECT_EQ(server_->stats().budget_used, 0u);
+  }
+
+  static bool http2() { return GetParam() == Framing::kHttp2; }
+  void SendHeaders(const std::string& target) {
+    if (http2()) {
+      return Send(Headers(1, {{":method", "PUT"}, {":scheme", "http"}, {":path", target}}));
+    }
+    Send("PUT " + target + " HTTP/1.1\r\nHost: s\r\nExpect: 100-continue\r\n" +
+         (GetParam() == Framing::kChunks ? "Transfer-Encoding: chunked"
+                                         : "Content-Length: " + std::to_string(body_.size())) +
+         "\r\n\r\n");
+  }
+  // How much of the body flow control allows in total.
+  size_t Allowed() const {
+    if (!http2()) return body_.size();
+    size_t allowed = 32 << 10;
+    for (const ReceivedFrame& frame : peer_.frames.frames) {
+      if (frame.type != kWindowUpdate || frame.stream != 1) continue;
+      size_t more = 0;
+      for (const char c : frame.payload) more = more << 8 | static_cast<uint8_t>(c);
+      allowed += more;
+    }
+    return allowed;
+  }
+  // Sends the body up to `end`, or as far as the server allows.
+  void SendBody(size_t end = SIZE_MAX) {
+    while (sent_ < std::min({end, body_.size(), Allowed()})) {
+      std::string bytes;
+      for (const size_t stop = std::min({end, body_.size(), Allowed()}); sent_ < stop;) {
+        const std::string piece = body_.substr(sent_, std::min<size_t>(stop - sent_, 16'000));
+        sent_ += piece.size();
+        bytes += Framed(piece, sent_ == body_.size());
+      }
+      Send(bytes);
+      world_.RunFor(env::seconds(1));
+    }
+  }
+  static std::string Framed(const std::string& piece, bool last) {
+    if (http2()) return Frame(kData, last ? kEndStream : 0, 1, piece);
+    if (GetParam() == Framing::kLength) return piece;
+    return absl::StrCat(absl::Hex(piece.size()), "\r\n", piece, last ? "\r\n0\r\n\r\n" : "\r\n");
+  }
+  void OnServer(env::Task task) {
+    s_.process()->Post(std::move(task));
+    world_.RunFor(env::seconds(1));
+  }
+  void Answer() {
+    OnServer([this] { upload_.call.Reply(200, "text/plain", "the answer"); });
+  }
+  bool Got(std::string_view text) const { return peer_.received.find(text) != std::string::npos; }
+
+  std::string body_;
+  size_t sent_ = 0;
+  Upload upload_;
+};
+
+TEST_P(UploadTest, ALongBodyArrivesAndItsAnswerMayTakeMinutes) {
+  SendHeaders("/up");
+  EXPECT_EQ(Got("100 Continue"), !http2());
+  SendBody();
+  EXPECT_TRUE(upload_.bytes == body_);
+  EXPECT_EQ(upload_.lasts, 1);
+  world_.RunFor(env::seconds(600));
+  Answer();
+  EXPECT_TRUE(Got("the answer"));
+  EXPECT_FALSE(peer_.closed);
+}
+
+TEST_P(UploadTest, ARequestWithoutABodyHasALastPiece) {
+  Send(http2() ? Headers(1, {{":method", "GET"}, {":scheme", "http"}, {":path", "/up"}}, true)
+               : "GET /up HTTP/1.1\r\nHost: s\r\n\r\n");
+  EXPECT_EQ(upload_.lasts, 1);
+  Answer();
+  EXPECT_TRUE(Got("the answer"));
+}
+
+TEST_P(UploadTest, IsHeldBackUntilItIsConsumed) {
+  upload_.consumes = false;
+  SendHeaders("/up");
+  SendBody();
+  world_.RunFor(env::seconds(600));
+  EXPECT_GE(upload_.bytes.size(), kUploadWindow);
+  EXPECT_LE(upload_.bytes.size(), kUploadWindow * 3 / 2);
+  upload_.consumes = true;
+  OnServer([this] { upload_.call.Consume(upload_.bytes.size()); });
+  SendBody();
+  EXPECT_TRUE(upload_.bytes == body_);
+  EXPECT_EQ(upload_.lasts, 1);
+}
+
+TEST_P(UploadTest, ARefusedClientMaySendTheRestSlowly) {
+  SendHeaders("/up?refuse");
+  EXPECT_TRUE(Got("the answer"));
+  EXPECT_FALSE(Got("100 Continue"));
+  SendBody(2 * kUploadWindow);
+  world_.RunFor(env::seconds(20));
+  EXPECT_FALSE(peer_.closed);
+  EXPECT_LT(server_->stats().budget_used, 2000u);
+  SendBody();
+  EXPECT_GT(server_->stats().bytes_received, body_.size());
+  EXPECT_EQ(peer_.frames.Count(kRst, 1), 0u);
+  EXPECT_EQ(server_->stats().streams, 0u);
+  EXPECT_EQ(peer_.closed, !http2());
+}
+
+TEST_P(UploadTest, ARefusedClientThatFallsSilentIsEnded) {
+  SendHeaders("/up?refuse");
+  world_.RunFor(env::seconds(70));
+  EXPECT_TRUE(http2() ? peer_.frames.Count(kRst, 1) == 1 : peer_.closed);
+  EXPECT_FALSE(Got("408"));
+}
+
+TEST_P(UploadTest, AnAnswerReleasesAClientThatIsHeldBack) {
+  upload_.consumes = false;
+  SendHeaders("/up");
+  SendBody();
+  const size_t handed_out = upload_.bytes.size();
+  Answer();
+  SendBody();
+  EXPECT_TRUE(Got("the answer"));
+  EXPECT_GT(server_->stats().bytes_received, body_.size());
+  EXPECT_EQ(upload_.bytes.size(), handed_out);
+  EXPECT_EQ(upload_.lasts, 0);
+}
+
+TEST_P(UploadTest, ABodyThatBreaksOffHasNoLastPiece) {
+  SendHeaders("/up");
+  SendBody(50'000);
+  c_.process()->Post([this] { peer_.stream.reset(); });
+  world_.RunFor(env::seconds(1));
+  EXPECT_TRUE(upload_.destroyed);
+  EXPECT_EQ(upload_.lasts, 0);
+}
+
+TEST_P(UploadTest, ABodyThatStallsHasNoLastPiece) {
+  SendHeaders("/up");
+  SendBody(50'000);
+  world_.RunFor(env::seconds(70));
+  EXPECT_TRUE(Got(http2() ? "stopped in the middle" : "408"));
+  EXPECT_TRUE(upload_.destroyed);
+  EXPECT_EQ(upload_.lasts, 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, UploadTest,
+                         ::testing::Values(Framing::kLength, Framing::kChunks, Framing::kHttp2));
 
 }  // namespace
 }  // namespace cairn::http::testing::idle_test

@@ -57,7 +57,8 @@ HttpRoute* Router::FindHttp(std::string_view path) {
   if (const auto it = http_.find(path); it != http_.end()) return &it->second;
   for (size_t end = path.rfind('/'); end != std::string_view::npos;
        end = path.rfind('/', end - 1)) {
-    if (const auto it = http_.find(path.substr(0, end + 1)); it != http_.end()) return &it->second;
+    const auto it = http_.find(path.substr(0, end + 1));
+    if (it != http_.end() && it->second.body != HttpRoute::Body::kUpload) return &it->second;
     if (end == 0) break;
   }
   return nullptr;

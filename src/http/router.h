@@ -29,8 +29,15 @@ void Restart(Method& method, CallInfo info, CallRef call, const Suspended& suspe
              bool half_closed, std::unique_ptr<StreamHandler>& handler);
 
 struct HttpRoute {
+  // How the handler gets a request's body.
+  enum class Body : uint8_t {
+    kWhole,
+    kGrowing,  // AnswerMaker::OnBody
+    kUpload,   // AnswerMaker::OnUpload
+  };
+
   HttpHandler handler;
-  bool streams = false;  // accepts an incomplete body
+  Body body = Body::kWhole;
 };
 
 class Router {

@@ -36,7 +36,10 @@ class ServerImpl final : public Server {
     context_.router.AddHttp(std::move(prefix), {std::move(handler)});
   }
   void HandleHttpStream(std::string path, HttpHandler handler) override {
-    context_.router.AddHttp(std::move(path), {std::move(handler), /*streams=*/true});
+    context_.router.AddHttp(std::move(path), {std::move(handler), HttpRoute::Body::kGrowing});
+  }
+  void HandleHttpUpload(std::string path, HttpHandler handler) override {
+    context_.router.AddHttp(std::move(path), {std::move(handler), HttpRoute::Body::kUpload});
   }
 
   void SetGatekeeper(Gatekeeper gatekeeper) override {

@@ -91,12 +91,19 @@ class AnswerMaker {
   // without the complete body. `body` is everything so far and is valid until the next call.
   // `whole`: the body is complete.
   virtual void OnBody(std::string_view /*body*/, bool /*whole*/) {}
+  // The next piece of an upload (Server::HandleHttpUpload). It is only valid during the call, and
+  // may be empty if it is the last. `last` comes once, also without a body. If the body breaks off,
+  // the call ends without it. Nothing comes after the answer is complete.
+  virtual void OnUpload(std::string_view /*piece*/, bool /*last*/) {}
   // Like StreamHandler::Suspend.
   virtual std::optional<Suspended> Suspend() { return std::nullopt; }
 };
 
 // The maximum size of a message in the clients' protobuf libraries, whatever their settings.
 inline constexpr uint64_t kMaxMessageBytes = INT32_MAX;
+
+// The server stops taking an upload while about this much of it is handed out and not consumed.
+inline constexpr size_t kUploadWindow = 1 << 20;
 
 // Answers a unary call once, immediately or later.
 class UnaryCall {
@@ -222,7 +229,7 @@ struct HttpRequest {
   std::string_view path;    // such as "/health", without the query
   std::string_view query;   // such as "exclude=...", without '?'
   std::string_view body;
-  bool body_whole = true;   // otherwise AnswerMaker::OnBody delivers the rest
+  bool body_whole = true;   // otherwise the AnswerMaker gets the rest
   bool body_stays = false;  // valid until the call ends, not only until the handler returns
   std::string_view peer;
   std::string_view common_name = {};      // as in CallInfo
@@ -243,6 +250,9 @@ class HttpCall {
   size_t Send(std::string piece);
   void End();
   void Break();
+  // The maker of an upload is done with this many bytes of its pieces. It may call this within
+  // OnUpload or later. Until then the bytes are charged to the connection.
+  void Consume(size_t bytes);
   size_t unsent_bytes() const;
   bool cancelled() const;
   CallRef ref() const { return ref_; }
@@ -369,6 +379,10 @@ class Server : public Routes {
   // Like HandleHttp, for one path. The handler may be called before the body is complete, because a
   // client may leave it open to send more later.
   virtual void HandleHttpStream(std::string path, HttpHandler handler) = 0;
+  // For bodies of any length, at exactly this path. The handler runs when the headers are complete,
+  // with an empty `body`. Before it returns, it answers or attaches a maker, which gets the body in
+  // OnUpload. After an early answer, the server reads the rest of the body and drops it.
+  virtual void HandleHttpUpload(std::string path, HttpHandler handler) = 0;
 
   Result<env::Address> Listen(const env::Address& address) { return ListenFor({}, address); }
   // All requests to this address name `site`.

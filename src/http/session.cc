@@ -135,6 +135,9 @@ void HttpCall::End() {
 void HttpCall::Break() {
   if (Session* s = ref_.session()) s->HttpBreak(ref_);
 }
+void HttpCall::Consume(size_t bytes) {
+  if (Session* s = ref_.session()) s->HttpConsume(ref_, bytes);
+}
 size_t HttpCall::unsent_bytes() const {
   const Session* s = ref_.session();
   return s == nullptr ? 0 : s->UnsentBytes(ref_);

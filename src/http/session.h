@@ -92,6 +92,7 @@ class Session {
   virtual size_t HttpSend(CallRef ref, std::string piece) = 0;
   virtual void HttpEnd(CallRef ref) = 0;
   virtual void HttpBreak(CallRef ref) = 0;
+  virtual void HttpConsume(CallRef, size_t /*bytes*/) {}
 
   // ---- For the site that serves a call. No handler or maker of the call may be running. ----
 
