@@ -51,7 +51,7 @@ bool EqualsIgnoringCase(std::string_view text, std::string_view lower) {
 void RecordSite(Http2Stream& stream, std::string_view name) {
   const Status named = NameSite(name, &stream.site);
   if (named.ok()) return;
-  // OnRequestHeaders sends this answer.
+  // Http2Dispatcher sends this answer.
   stream.status = named.code();
   stream.status_message = named.message();
 }
@@ -69,7 +69,7 @@ bool RecordMetadata(ServerContext& server, Http2Stream& stream, std::string_view
     if (kept.empty()) {
       kept = value;
     } else if (!value.empty() && value != kept) {
-      // Known before the request is complete: OnRequestHeaders sends this answer.
+      // Known before the request is complete: Http2Dispatcher sends this answer.
       stream.status = StatusCode::kInvalidArgument;
       stream.status_message = "the field " + names[i] + " is repeated with different values";
     }

@@ -1,4 +1,4 @@
-// The rules for pings on an HTTP/2 connection, in both directions. The session sends the frames.
+// The rules for pings on an HTTP/2 connection, in both directions. Http2Wire sends the frames.
 #pragma once
 
 #include <cstdint>

@@ -10,13 +10,11 @@ namespace cairn::http {
 namespace {
 
 constexpr size_t kKeptStreams = 1024;
-// How much a client may send on a connection before it gets more window.
-constexpr int32_t kConnectionWindow = 4 << 20;
+// The memory for a stream without data: nghttp2's state and ours.
+constexpr size_t kStreamCharge = 1024;
 // A client that resets streams faster than this is attacking (CVE-2023-44487).
 constexpr uint64_t kResetBurst = 10'000;
 constexpr uint64_t kResetsPerSecond = 1'000;
-// The time between the first and the final GOAWAY, unless the client answers our ping earlier.
-constexpr env::Duration kDrainNotice = env::seconds(1);
 
 std::string_view View(const uint8_t* data, size_t size) {
   return {reinterpret_cast<const char*>(data), size};
@@ -27,17 +25,10 @@ std::string_view View(const uint8_t* data, size_t size) {
 Http2Shared::Http2Shared(const Options& options) {
   CHECK_EQ(nghttp2_session_callbacks_new(&callbacks_), 0);
   CHECK_EQ(nghttp2_option_new(&option_), 0);
-  nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks_,
-                                                          &Http2Session::OnBeginHeaders);
-  nghttp2_session_callbacks_set_on_header_callback(callbacks_, &Http2Session::OnHeader);
-  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks_, &Http2Session::OnFrame);
-  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks_, &Http2Session::OnDataChunk);
-  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks_, &Http2Session::OnStreamClose);
-  nghttp2_session_callbacks_set_send_data_callback(callbacks_, &Http2Session::SendAnswer);
-  nghttp2_session_callbacks_set_on_frame_send_callback(callbacks_, &Http2Session::OnFrameSent);
+  Http2Session::SetCallbacks(callbacks_);
   nghttp2_option_set_no_auto_window_update(option_, 1);
   nghttp2_option_set_no_closed_streams(option_, 1);
-  // We look at each header anyway and do the necessary checks there (http2_request.cc).
+  // We look at each header anyway and do the necessary checks there (http2_headers.cc).
   nghttp2_option_set_no_http_messaging(option_, 1);
   nghttp2_option_set_stream_reset_rate_limit(option_, kResetBurst, kResetsPerSecond);
   nghttp2_option_set_max_continuations(option_, options.max_header_bytes / 16384 + 8);
@@ -68,67 +59,33 @@ std::unique_ptr<Session> NewHttp2Session(Connection& connection) {
 Http2Session::Http2Session(Connection& connection)
     : connection_(connection),
       server_(connection.server()),
-      backlog_(server_),
-      keepalive_(server_.env.executor.Now()) {
-  CHECK_EQ(nghttp2_session_server_new2(&session_, server_.http2->callbacks(), this,
-                                       server_.http2->option()),
-           0);
-  const nghttp2_settings_entry settings[] = {
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, server_.options.max_concurrent_streams},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
-      {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
-       static_cast<uint32_t>(std::min<size_t>(server_.options.max_header_bytes, UINT32_MAX))},
-      {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
-  Submit(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings)));
-  Submit(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow));
-}
+      wire_(connection, {server_.http2->callbacks(), server_.http2->option(), &ReadAnswer, this}),
+      input_(connection, wire_),
+      output_(connection, wire_),
+      answers_(server_, wire_, input_, output_),
+      dispatcher_(connection, streams_, wire_, input_, answers_),
+      reader_(server_.options, wire_, input_, answers_, dispatcher_) {}
 
-Http2Session::~Http2Session() { nghttp2_session_del(session_); }
-
-// nghttp2 only refuses a submission if the stream is gone, which needs no action, or if memory is
-// used up.
-void Http2Session::Submit(int result) {
-  CHECK(result != NGHTTP2_ERR_NOMEM, "out of memory");
-  connection_.MarkDirty();
-}
+// ---- The connection.
 
 bool Http2Session::OnData(std::string_view bytes) {
-  keepalive_.OnReceive(server_.env.executor.Now());
-  const ssize_t taken = nghttp2_session_mem_recv(
-      session_, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
-  CommitView();
-  if (taken < 0) {
-    // Not HTTP/2, or a flood. Send a GOAWAY if that is still possible.
-    nghttp2_session_terminate_session(session_, taken == NGHTTP2_ERR_FLOODED
-                                                    ? NGHTTP2_ENHANCE_YOUR_CALM
-                                                    : NGHTTP2_PROTOCOL_ERROR);
-    failed_ = true;
-    connection_.MarkDirty();
-    return false;
-  }
-  if (nghttp2_session_want_write(session_) != 0 || finished()) connection_.MarkDirty();
-  return !failed_;
+  const bool ok = wire_.Receive(bytes);
+  reader_.CommitView();
+  if (wire_.wants_write() || finished()) connection_.MarkDirty();
+  return ok;
 }
 
 void Http2Session::Fill(std::string& out, size_t limit) {
-  out_ = &out;
-  fill_limit_ = limit;
-  if (withheld_bytes_ > 0) Credit(0);
-  while (out.size() < limit) {
-    const uint8_t* data = nullptr;
-    const ssize_t size = nghttp2_session_mem_send(session_, &data);
-    if (size < 0) failed_ = true;
-    if (size <= 0) break;
-    out.append(View(data, static_cast<size_t>(size)));
-  }
-  out_ = nullptr;
-  NotifyDrained();
-}
-
-bool Http2Session::finished() const {
-  if (failed_) return true;
-  if (nghttp2_session_want_write(session_) != 0) return false;
-  return nghttp2_session_want_read(session_) == 0 || (drain_ == Drain::kFinal && streams_.empty());
+  output_.Fill(out, limit);
+  std::vector<CallRef> drained = output_.TakeDrained();
+  if (drained.empty()) return;
+  // In a later turn, or a client that reads as fast as its handler writes would block the others.
+  server_.env.executor.Post([refs = std::move(drained)] {
+    for (const CallRef ref : refs) {
+      Session* session = ref.session();
+      if (session != nullptr) static_cast<Http2Session*>(session)->TellDrained(ref);
+    }
+  });
 }
 
 void Http2Session::OnConnectionClosed() {
@@ -137,75 +94,93 @@ void Http2Session::OnConnectionClosed() {
   }
 }
 
-void Http2Session::WantFlush() { connection_.MarkDirty(); }
-
 env::Time Http2Session::NextTimer() const {
-  const Options& options = server_.options;
-  env::Time next = std::min(keepalive_.NextTimer(options), backlog_.NextTimer());
-  if (header_block_.since != env::Time::Never()) {
-    next = std::min(next, header_block_.since + options.idle_request_timeout);
-  }
-  if (partial_streams_ > 0) {
-    next = std::min(
-        next, std::max(keepalive_.last_receive(), uploads_seen_) + options.idle_request_timeout);
-  }
-  if (drain_ == Drain::kAnnounced) next = std::min(next, drain_started_ + kDrainNotice);
-  return next;
+  const env::Time next = std::min({wire_.NextTimer(), output_.NextTimer(), reader_.NextTimer()});
+  if (header_block_.since == env::Time::Never()) return next;
+  return std::min(next, header_block_.since + server_.options.idle_request_timeout);
 }
 
 bool Http2Session::OnTimer() {
-  const Options& options = server_.options;
   const env::Time now = server_.env.executor.Now();
   if (header_block_.since != env::Time::Never() &&
-      header_block_.since + options.idle_request_timeout <= now) {
+      header_block_.since + server_.options.idle_request_timeout <= now) {
     return false;
   }
-  const Keepalive::Action action = keepalive_.OnTimer(options, now);
-  if (action == Keepalive::Action::kClose) return false;
-  if (action == Keepalive::Action::kPing) {
-    Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
+  if (!wire_.OnTimer(now)) return false;
+  reader_.FailStalled(streams_, now);
+  return output_.OnTimer(now);
+}
+
+// ---- Streams.
+
+void Http2Session::OpenStream(int32_t stream_id) {
+  if (!connection_.TryCharge(kStreamCharge)) {
+    // Nothing of the request was processed, so the client may retry it.
+    wire_.Reset(stream_id, NGHTTP2_REFUSED_STREAM);
+    return;
   }
-  if (partial_streams_ > 0) FailStalledUploads(now);
-  if (!backlog_.OnTimer(now)) return false;
-  if (drain_ == Drain::kAnnounced && drain_started_ + kDrainNotice <= now) SendFinalGoaway();
-  return true;
+  std::unique_ptr<Http2Stream> stream = server_.http2->NewStream();
+  stream->started = wire_.last_receive();
+  if (!connection_.site().empty()) stream->site = connection_.site();
+  header_block_.stream = stream.get();
+  wire_.Bind(stream_id, stream.get());
+  streams_.Add(std::move(stream), slot_, stream_id);
+  ++server_.stats.streams;
 }
 
-void Http2Session::OnPing() {
-  if (ping_strikes_.OnPing(server_.options, keepalive_.last_receive(), !streams_.empty())) return;
-  constexpr std::string_view kReason = "too_many_pings";  // grpc clients look for this text
-  Submit(nghttp2_submit_goaway(
-      session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
-      NGHTTP2_ENHANCE_YOUR_CALM, reinterpret_cast<const uint8_t*>(kReason.data()), kReason.size()));
-  failed_ = true;
+void Http2Session::CloseStream(Http2Stream& stream) {
+  if (header_block_.stream == &stream) header_block_.stream = nullptr;
+  reader_.OnClosed(stream);
+  answers_.OnClosed(stream);
+  connection_.Release(kStreamCharge + stream.header_charge);
+  --server_.stats.streams;
+  wire_.Bind(stream.id(), nullptr);
+  // Remove it from the table first, so that calls by its handler do nothing.
+  std::unique_ptr<Http2Stream> owned = streams_.Remove(stream.ref.index());
+  owned->Disarm();
+  if (owned->handler != nullptr && owned->cancel_due) owned->handler->OnCancelled();
+  server_.http2->Recycle(std::move(owned));
+  if (wire_.draining() && streams_.empty()) connection_.MarkDirty();
 }
 
-// The first GOAWAY forbids nothing yet, so requests already on their way are still served. The
-// second one follows when the client has answered our ping. It names the last request that counts
-// (RFC 9113, section 6.8).
-void Http2Session::StartDrain() {
-  if (drain_ != Drain::kNone) return;
-  drain_ = Drain::kAnnounced;
-  drain_started_ = server_.env.executor.Now();
-  nghttp2_submit_shutdown_notice(session_);
-  Submit(nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr));
+void Http2Session::OnEndOfHeaders(int32_t stream_id, bool end_stream) {
+  header_block_.since = env::Time::Never();
+  Http2Stream* stream = std::exchange(header_block_.stream, nullptr);
+  if (stream != nullptr) {
+    StartRequest(*stream);
+  } else {
+    stream = wire_.StreamOf(stream_id);  // the client's trailers
+    if (stream != nullptr && !end_stream) answers_.RejectMalformed(*stream);
+  }
+  if (stream != nullptr && end_stream) reader_.OnEndOfRequest(*stream);
 }
 
-void Http2Session::SendFinalGoaway() {
-  drain_ = Drain::kFinal;
-  Submit(nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
-                               nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
-                               nullptr, 0));
+void Http2Session::StartRequest(Http2Stream& stream) {
+  if (HeadersMalformed(stream)) return answers_.RejectMalformed(stream);
+  size_t kept = stream.path.size() + stream.verb.size() + stream.origin.size() + stream.site.size();
+  for (const std::string& value : stream.metadata) kept += value.size();
+  if (!connection_.TryCharge(kept)) return answers_.RefuseStream(stream);
+  stream.header_charge = kept;
+  dispatcher_.Route(stream);
+}
+
+// ---- nghttp2's callbacks.
+
+void Http2Session::SetCallbacks(nghttp2_session_callbacks* callbacks) {
+  nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, &OnBeginHeaders);
+  nghttp2_session_callbacks_set_on_header_callback(callbacks, &OnHeader);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, &OnFrame);
+  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, &OnDataChunk);
+  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, &OnStreamClose);
+  nghttp2_session_callbacks_set_send_data_callback(callbacks, &SendAnswer);
+  nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, &OnFrameSent);
 }
 
 int Http2Session::OnBeginHeaders(nghttp2_session*, const nghttp2_frame* frame, void* self) {
   auto* session = static_cast<Http2Session*>(self);
   session->header_block_ = {.stream_id = frame->hd.stream_id,
-                            .since = session->keepalive_.last_receive()};
-  // After the final GOAWAY, the client sends later requests to another server. That includes those
-  // already on their way here, which nghttp2 accepts until the GOAWAY is sent.
-  if (frame->headers.cat == NGHTTP2_HCAT_REQUEST && !session->failed_ &&
-      session->drain_ != Drain::kFinal) {
+                            .since = session->wire_.last_receive()};
+  if (frame->headers.cat == NGHTTP2_HCAT_REQUEST && session->wire_.takes_requests()) {
     session->OpenStream(frame->hd.stream_id);
   }
   return 0;
@@ -218,43 +193,32 @@ int Http2Session::OnHeader(nghttp2_session*, const nghttp2_frame* frame, const u
   if (session->header_block_.stream != nullptr) {
     RecordHeader(session->server_, *session->header_block_.stream, View(name, name_size),
                  View(value, value_size));
-  } else {
-    session->CheckTrailer(frame->hd.stream_id, View(name, name_size));
+  } else if (!IsFieldName(View(name, name_size))) {  // in the trailers
+    Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
+    if (stream != nullptr) session->answers_.RejectMalformed(*stream);
   }
   return 0;
 }
 
 int Http2Session::OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* self) {
   auto* session = static_cast<Http2Session*>(self);
+  const bool end_stream = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
   switch (frame->hd.type) {
-    case NGHTTP2_HEADERS: {
-      session->header_block_.since = env::Time::Never();
-      Http2Stream* stream = std::exchange(session->header_block_.stream, nullptr);
-      if (stream != nullptr) {
-        session->OnRequestHeaders(*stream);
-      } else {
-        stream = session->StreamOf(frame->hd.stream_id);  // the client's trailers
-        if (stream != nullptr && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
-          session->RejectMalformed(*stream);
-        }
-      }
-      if (stream != nullptr && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
-        session->OnEndOfRequest(*stream);
-      }
+    case NGHTTP2_HEADERS:
+      session->OnEndOfHeaders(frame->hd.stream_id, end_stream);
       break;
-    }
     case NGHTTP2_DATA:
-      if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
-        Http2Stream* stream = session->StreamOf(frame->hd.stream_id);
-        if (stream != nullptr) session->OnEndOfRequest(*stream);
+      if (end_stream) {
+        Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
+        if (stream != nullptr) session->reader_.OnEndOfRequest(*stream);
       }
-      session->CommitView();
+      session->reader_.CommitView();
       break;
     case NGHTTP2_PING:
       if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
-        session->OnPing();
-      } else if (session->drain_ == Drain::kAnnounced) {
-        session->SendFinalGoaway();
+        session->wire_.OnPing(!session->streams_.empty());
+      } else {
+        session->wire_.OnPingAck();
       }
       break;
     default:
@@ -266,17 +230,15 @@ int Http2Session::OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* se
 int Http2Session::OnDataChunk(nghttp2_session*, uint8_t, int32_t stream_id, const uint8_t* data,
                               size_t size, void* self) {
   auto* session = static_cast<Http2Session*>(self);
-  session->Credit(size);
-  Http2Stream* stream = session->StreamOf(stream_id);
-  if (stream == nullptr) return 0;
-  stream->body_bytes += size;
-  session->OnBody(*stream, View(data, size));
+  session->output_.Credit(size);
+  Http2Stream* stream = session->wire_.StreamOf(stream_id);
+  if (stream != nullptr) session->reader_.OnBody(*stream, View(data, size));
   return 0;
 }
 
 int Http2Session::OnStreamClose(nghttp2_session*, int32_t stream_id, uint32_t, void* self) {
   auto* session = static_cast<Http2Session*>(self);
-  Http2Stream* stream = session->StreamOf(stream_id);
+  Http2Stream* stream = session->wire_.StreamOf(stream_id);
   if (stream != nullptr) session->CloseStream(*stream);
   // If nghttp2 rejects a header block, it ends here and not in OnFrame.
   if (stream_id == session->header_block_.stream_id) {
@@ -287,24 +249,8 @@ int Http2Session::OnStreamClose(nghttp2_session*, int32_t stream_id, uint32_t, v
 
 ssize_t Http2Session::ReadAnswer(nghttp2_session*, int32_t, uint8_t*, size_t size, uint32_t* flags,
                                  nghttp2_data_source* source, void* self) {
-  auto* session = static_cast<Http2Session*>(self);
   auto* stream = static_cast<Http2Stream*>(source->ptr);
-  const size_t waiting = stream->out.bytes();
-  if (waiting == 0 && !stream->answered) {
-    stream->deferred = true;
-    return NGHTTP2_ERR_DEFERRED;
-  }
-  if (session->out_->size() >= session->fill_limit_) return NGHTTP2_ERR_PAUSE;
-  const size_t taken = std::min(size, waiting);
-  if (taken > 0) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-  if (stream->answered && taken == waiting) {
-    *flags |= NGHTTP2_DATA_FLAG_EOF;
-    if (stream->grpc()) {
-      *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
-      session->SubmitTrailers(*stream);
-    }
-  }
-  return static_cast<ssize_t>(taken);
+  return static_cast<Http2Session*>(self)->output_.PlanData(*stream, size, flags);
 }
 
 int Http2Session::SendAnswer(nghttp2_session*, nghttp2_frame*, const uint8_t* frame_header,
@@ -312,17 +258,7 @@ int Http2Session::SendAnswer(nghttp2_session*, nghttp2_frame*, const uint8_t* fr
   constexpr size_t kFrameHeaderBytes = 9;
   auto* session = static_cast<Http2Session*>(self);
   auto* stream = static_cast<Http2Stream*>(source->ptr);
-  session->out_->append(View(frame_header, kFrameHeaderBytes));
-  stream->out.Take(size, *session->out_);
-  session->connection_.Release(size);
-  session->backlog_.OnSent(size);
-  // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip
-  // during a long answer, to measure the connection.
-  session->ping_strikes_.Clear();
-  if (stream->out.bytes() == 0 && stream->tell_drained && !stream->answered) {
-    stream->tell_drained = false;
-    session->drained_.push_back(session->RefOf(*stream));
-  }
+  session->output_.WriteData(*stream, View(frame_header, kFrameHeaderBytes), size);
   return 0;
 }
 
@@ -335,15 +271,151 @@ int Http2Session::OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void
     return 0;
   }
   auto* session = static_cast<Http2Session*>(self);
-  Http2Stream* stream = session->StreamOf(frame->hd.stream_id);
+  Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
   if (stream != nullptr && stream->uploading) {
     // Some clients take a reset for a failure and lose the answer. So the rest is read and dropped.
-    session->Consume(*stream, stream->in_charge);
+    session->input_.Consume(*stream, stream->in_charge);
   } else if (stream != nullptr && !stream->remote_closed) {
-    session->Submit(nghttp2_submit_rst_stream(session->session_, NGHTTP2_FLAG_NONE, stream->id,
-                                              NGHTTP2_NO_ERROR));
+    session->wire_.Reset(stream->id(), NGHTTP2_NO_ERROR);
   }
   return 0;
+}
+
+// ---- Calls.
+
+void Http2Session::Reply(CallRef ref, std::string message, bool wrote) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) {
+    answers_.Reply(*stream, std::move(message), wrote);
+  }
+}
+
+void Http2Session::Begin(CallRef ref, uint64_t size, bool wrote) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.Begin(*stream, size, wrote);
+}
+
+size_t Http2Session::SendPiece(CallRef ref, std::string piece) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  return stream == nullptr ? 0 : answers_.SendPiece(*stream, std::move(piece));
+}
+
+size_t Http2Session::Send(CallRef ref, std::string message) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  if (stream == nullptr) return 0;
+  if (answers_.Send(*stream, std::move(message))) return stream->out.bytes();
+  // Not inside the handler's own call.
+  server_.env.executor.Post([ref] {
+    if (Session* session = ref.session()) static_cast<Http2Session*>(session)->TellCancelled(ref);
+  });
+  return 0;
+}
+
+bool Http2Session::TrySend(CallRef ref, std::span<const std::string_view> pieces,
+                           size_t max_unsent) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  return stream == nullptr || answers_.TrySend(*stream, pieces, max_unsent);
+}
+
+void Http2Session::Finish(CallRef ref, const Status& status) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.Finish(*stream, status);
+}
+
+void Http2Session::Abort(CallRef ref, const Status& status) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.Abort(*stream, status);
+}
+
+void Http2Session::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) {
+    answers_.HttpReply(*stream, status, type, std::move(body));
+  }
+}
+
+void Http2Session::HttpBegin(CallRef ref, int status, std::string_view type) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.HttpBegin(*stream, status, type);
+}
+
+size_t Http2Session::HttpSend(CallRef ref, std::string piece) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  return stream == nullptr ? 0 : answers_.HttpSend(*stream, std::move(piece));
+}
+
+void Http2Session::HttpEnd(CallRef ref) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.HttpEnd(*stream);
+}
+
+void Http2Session::HttpBreak(CallRef ref) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.HttpBreak(*stream);
+}
+
+void Http2Session::HttpConsume(CallRef ref, size_t bytes) {
+  Http2Stream* stream = streams_.Find(ref);
+  if (stream != nullptr && stream->upload()) input_.Consume(*stream, bytes);
+}
+
+void Http2Session::Expire(CallRef ref) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) {
+    answers_.CancelCall(*stream,
+                        Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
+  }
+}
+
+void Http2Session::Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) stream->maker = std::move(maker);
+}
+
+size_t Http2Session::UnsentBytes(CallRef ref) const {
+  const Http2Stream* stream = streams_.Find(ref);
+  return stream == nullptr ? 0 : stream->out.bytes();
+}
+
+bool Http2Session::AwaitDrained(CallRef ref) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  if (stream == nullptr || stream->out.bytes() == 0) return false;
+  stream->tell_drained = true;
+  return true;
+}
+
+void Http2Session::TellDrained(CallRef ref) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  if (stream == nullptr) return;
+  if (stream->out.bytes() > 0) {
+    // More was sent since then. The handler is notified once that is sent too.
+    stream->tell_drained = true;
+    return;
+  }
+  if (stream->handler != nullptr) {
+    stream->handler->OnDrained();
+  } else if (stream->maker != nullptr) {
+    stream->maker->OnDrained();
+  }
+}
+
+void Http2Session::TellCancelled(CallRef ref) {
+  Http2Stream* stream = streams_.Find(ref);
+  if (stream == nullptr || stream->handler == nullptr || !stream->cancel_due) return;
+  stream->cancel_due = false;
+  stream->handler->OnCancelled();
+}
+
+bool Http2Session::HandOver(CallRef ref) {
+  Http2Stream* stream = streams_.FindUnanswered(ref);
+  return stream != nullptr && dispatcher_.HandOver(*stream);
+}
+
+void Http2Session::Evict(CallRef ref, const Status& why) {
+  Http2Stream* stream = streams_.Find(ref);
+  if (stream == nullptr) return;
+  if (!stream->grpc()) return Session::Evict(ref, why);
+  Finish(ref, why);
+  stream->handler.reset();
+}
+
+bool Http2Session::AwaitsRoom(CallRef call) const {
+  const Http2Stream* stream = streams_.Find(call);
+  return stream != nullptr && stream->awaited_room > 0;
+}
+
+void Http2Session::RefuseWaiting(CallRef call, const Status& why) {
+  answers_.FailCall(*streams_.Find(call), why.ok() ? NoMemoryForRequest() : why);
 }
 
 }  // namespace cairn::http

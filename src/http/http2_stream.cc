@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "src/base/check.h"
-#include "src/http/http2_session.h"
 
 namespace cairn::http {
 namespace {
@@ -79,13 +78,11 @@ void SendQueue::Clear() {
   bytes_ = 0;
 }
 
-void Http2Stream::OnTimer() { session->OnDeadline(*this); }
+void Http2Stream::OnTimer() { ref.session()->Expire(ref); }
 
 void Http2Stream::Reset() {
   Disarm();
-  session = nullptr;
-  id = 0;
-  index = 0;
+  ref = {};
   kind = Kind::kHeaders;
   remote_closed = answered = headers_sent = deferred = cancel_due = tell_drained = wrote =
       body_open = uploading = false;
@@ -116,7 +113,8 @@ void Http2Stream::Reset() {
   ClearString(status_message);
 }
 
-void StreamTable::Add(std::unique_ptr<Http2Stream> stream) {
+void StreamTable::Add(std::unique_ptr<Http2Stream> stream, const SessionSlotHolder& session,
+                      int32_t id) {
   auto index = static_cast<uint32_t>(slots_.size());
   if (free_.empty()) {
     slots_.emplace_back();
@@ -124,7 +122,7 @@ void StreamTable::Add(std::unique_ptr<Http2Stream> stream) {
     index = free_.back();
     free_.pop_back();
   }
-  stream->index = index;
+  stream->ref = session.Ref(index, id);
   slots_[index] = std::move(stream);
 }
 

@@ -13,11 +13,10 @@
 #include "src/http/grpc.h"
 #include "src/http/router.h"
 #include "src/http/server.h"
+#include "src/http/session.h"
 #include "src/http/timing_wheel.h"
 
 namespace cairn::http {
-
-class Http2Session;
 
 // Messages that wait to be sent, each with its gRPC prefix unless it is `raw`. They are taken out
 // in pieces of any size.
@@ -63,10 +62,9 @@ struct Http2Stream final : TimingWheel::Timer {
   bool upload() const {
     return http_route != nullptr && http_route->body == HttpRoute::Body::kUpload;
   }
+  int32_t id() const { return ref.stream(); }
 
-  Http2Session* session = nullptr;
-  int32_t id = 0;
-  uint32_t index = 0;  // in the session's table
+  CallRef ref;  // set by the StreamTable
 
   Kind kind = Kind::kHeaders;
   bool remote_closed = false;  // END_STREAM has arrived
@@ -120,13 +118,21 @@ struct Http2Stream final : TimingWheel::Timer {
 // Owns the open streams of one connection. An index is used again after its stream has closed.
 class StreamTable {
  public:
-  // Sets the stream's index.
-  void Add(std::unique_ptr<Http2Stream> stream);
+  void Add(std::unique_ptr<Http2Stream> stream, const SessionSlotHolder& session, int32_t id);
   std::unique_ptr<Http2Stream> Remove(uint32_t index);
 
   // Null if no stream has this index.
   Http2Stream* At(size_t index) const {
     return index < slots_.size() ? slots_[index].get() : nullptr;
+  }
+  // Null when the call is over.
+  Http2Stream* Find(CallRef ref) const {
+    Http2Stream* stream = At(ref.index());
+    return stream != nullptr && stream->id() == ref.stream() ? stream : nullptr;
+  }
+  Http2Stream* FindUnanswered(CallRef ref) const {
+    Http2Stream* stream = Find(ref);
+    return stream != nullptr && !stream->answered ? stream : nullptr;
   }
   // All indexes are below this.
   size_t end_index() const { return slots_.size(); }

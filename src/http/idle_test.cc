@@ -1,5 +1,5 @@
-// Keep-alive, uploads, and idle or stalled clients. These tests use the simulator's virtual time, because
-// they depend on long timeouts.
+// Keep-alive, uploads, and idle or stalled clients. These tests use the simulator's virtual time,
+// because they depend on long timeouts.
 #include <absl/strings/str_cat.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

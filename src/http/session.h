@@ -93,6 +93,8 @@ class Session {
   virtual void HttpEnd(CallRef ref) = 0;
   virtual void HttpBreak(CallRef ref) = 0;
   virtual void HttpConsume(CallRef, size_t /*bytes*/) {}
+  // The call's deadline has passed.
+  virtual void Expire(CallRef) {}
 
   // ---- For the site that serves a call. No handler or maker of the call may be running. ----
 
