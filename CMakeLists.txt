@@ -66,13 +66,13 @@ find_package(OpenSSL REQUIRED)
 
 set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt src/raft src/wal src/snapshot src/transport
   src/replica src/node src/library
-  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/placement src/http src/frontend
-  src/etcd/state src/etcd/leader src/etcd/backup src/etcd/api src/etcd/json src/monitor src/relay
-  src/zookeeper/tree src/zookeeper/machine src/zookeeper/api
+  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/placement src/apply src/leader
+  src/http src/frontend src/etcd/state src/etcd/backup src/etcd/api src/etcd/json src/monitor src/relay
+  src/zookeeper/tree src/zookeeper/machine src/zookeeper/api src/zookeeper/admin src/zookeeper/backup
+  src/zookeeper/client src/zookeeper/import
   src/witness src/witness/process
   src/etcd/wiring src/zookeeper/wiring
-  src/member src/config src/offline src/server src/client src/migration src/cli)
-list(APPEND folders src/zookeeper/admin src/zookeeper/backup src/zookeeper/client src/zookeeper/import)
+  src/member src/config src/offline src/admin src/logging src/server src/client src/migration src/cli)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()

@@ -329,7 +329,7 @@ void Clients::Propose(Process& process, member::GroupMember& member, const Opera
 
 // Does in slices what the front end does for its clients.
 Result<std::string> Clients::LateAnswer(Process& process, member::GroupMember& member) {
-  const std::unique_ptr<etcd::LateTxn> late = member.applier().TakeLate();
+  const std::unique_ptr<etcd::LateTxn> late = etcd::TakeLateTxn(member.applier());
   if (late == nullptr) return std::string();
   return etcd::AnswerInOneGo(member.store(), process, std::move(*late));
 }

@@ -199,7 +199,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.listen_peers = {{"m" + std::to_string(i) + ":2380"}};
   o.wal.directory = "/data/wal";
   o.had_log = nodes_[i]->had_log;
-  o.alone = nodes_[i]->alone;
+  o.alone_at_start = nodes_[i]->alone;
   o.note_alone = [this, i](bool alone) { nodes_[i]->alone = alone; };
   o.scrub.bytes_per_second = options_.scrub_bytes_per_second;
   o.scrub.piece_bytes = 4096;

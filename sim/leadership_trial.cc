@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "src/etcd/state/member_commands.h"
+#include "src/membership/commands.h"
 
 namespace cairn::sim {
 
@@ -175,7 +175,7 @@ TrialOutcome RemoveInVain(env::sim::World& world, Cluster& cluster, const RunOpt
     cut_off();
     until(env::Duration(random.Below(options.election.count())), [] { return false; });
   }
-  const std::string command = etcd::RemoveCommand(cluster.id(others.front()));
+  const std::string command = membership::RemoveCommand(cluster.id(others.front()));
   const auto answer = std::make_shared<std::optional<Status>>();
   env::sim::Process* process = cluster.host(leader).process();
   const env::Time deadline = process->Now() + options.request_timeout;

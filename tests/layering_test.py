@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Which folder may include which, and which parts of the system each may use.
 
-A folder may only include folders above it in LAYERS. The core (src/raft) is pure: no clock, thread, random device, file
+A folder may only include folders of lower layers. The core (src/raft) is pure: no clock, thread, random device, file
 or socket. Only src/env/posix uses the operating system. Public headers contain no types of other libraries.
 
 The rules are first tested on bad examples. A rule that finds nothing there fails the test.
@@ -30,11 +30,12 @@ LAYERS = [
     ["src/lease", "src/auth", "src/alarm", "src/membership"],
     ["src/version"],
     ["src/placement"],
+    ["src/apply", "src/leader"],
     ["src/witness"],
     ["src/http"],
     ["src/frontend", "src/monitor", "src/relay"],
     ["src/etcd/state"],
-    ["src/etcd/leader", "src/etcd/backup"],
+    ["src/etcd/backup"],
     ["src/etcd/api"],
     ["src/etcd/json"],
     ["src/etcd"],
@@ -43,6 +44,7 @@ LAYERS = [
     ["src/config"],
     ["src/etcd/wiring", "src/zookeeper/wiring"],
     ["src/offline"],
+    ["src/admin", "src/logging"],
     ["src/server"],
     ["src/witness/process"],
     ["src/client"],
@@ -50,6 +52,9 @@ LAYERS = [
     ["src/cli"],
 ]
 RANK = {folder: rank for rank, folders in enumerate(LAYERS) for folder in folders}
+
+# No front end includes another. What two of them need belongs in a folder below both.
+FRONT_ENDS = ["src/etcd/", "src/zookeeper/"]
 
 # Only the code that starts a process or a node (src/cli, src/library, sim, tests) chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix", "src/env/sim")
@@ -93,13 +98,13 @@ SYSTEM_ALLOWED = {
     "src/mvcc/unwaiting_reads.cc": ({"fcntl.h", "sys/uio.h", "unistd.h"},
                                     "RocksDB opens its files itself, through this"),
     "src/mvcc/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
-    "src/server/log_file.cc": ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
-    "src/server/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
-    "src/server/log_names.h": ({"mutex"}, "any thread may log"),
-    "src/server/log_sink.cc": ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
-    "src/server/log_output.cc": ({"poll.h", "sys/eventfd.h", "unistd.h", "csignal"},
+    "src/logging/log_file.cc": ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
+    "src/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
+    "src/logging/log_names.h": ({"mutex"}, "any thread may log"),
+    "src/logging/log_sink.cc": ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/logging/log_output.cc": ({"poll.h", "sys/eventfd.h", "unistd.h", "csignal"},
                                  "the process's own log, written by a thread so that nobody waits for its reader"),
-    "src/server/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
+    "src/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
 }
 
 CXX_HEADERS = {
@@ -142,10 +147,12 @@ def check_layer(path, header, problem):
         return
     if theirs is None:
         return
-    if theirs not in RANK:
+    if any(path.startswith(a) and header.startswith(b) for a in FRONT_ENDS for b in FRONT_ENDS if a != b):
+        problem(f"includes {header} of another front end: move what both need into a folder below them")
+    elif theirs not in RANK:
         problem(f"includes {header}, which is in no layer")
     elif theirs != own and RANK[theirs] >= RANK[own]:
-        problem(f"includes {header}, but {own} is below {theirs}: a folder may only include those above it")
+        problem(f"includes {header}, but {own} is below {theirs}: a folder may only include lower layers")
 
 
 def check_implementation(path, header, problem):
@@ -211,6 +218,7 @@ BAD_EXAMPLES = [
     ("src/base/x.h", '#include "src/env/env.h"\n'),
     ("src/wal/x.cc", '#include "src/replica/replica.h"\n'),
     ("src/lease/x.cc", '#include "src/auth/auth.h"\n'),
+    ("src/zookeeper/wiring/x.cc", '#include "src/etcd/state/machine.h"\n'),
     ("src/http/x.cc", "  #  include   <sys/socket.h>\n"),
     ("src/mvcc/x.cc", "#include <thread>\n"),
     ("src/server/x.cc", "#include <unistd.h>\n"),

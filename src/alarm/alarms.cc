@@ -4,6 +4,8 @@
 #include <string_view>
 
 #include "src/base/check.h"
+#include "src/base/proto.h"
+#include "src/command/command.h"
 
 namespace cairn::alarm {
 namespace {
@@ -38,7 +40,22 @@ uint64_t ReadHex(std::string_view digits) {
   return value;
 }
 
+enum class Action : uint8_t { kRaise = 1, kDisarm = 2 };
+
+std::string AlarmCommand(Action action, const Alarm& alarm) {
+  constexpr uint32_t kActionField = 1, kMemberField = 2, kTypeField = 3;
+  std::string command(1, static_cast<char>(command::Kind::kAlarm));
+  ProtoWriter writer(&command);
+  writer.Varint(kActionField, static_cast<uint64_t>(action));
+  writer.Varint(kMemberField, alarm.member.value);
+  writer.Int64(kTypeField, static_cast<int32_t>(alarm.type));
+  return command;
+}
+
 }  // namespace
+
+std::string RaiseCommand(const Alarm& alarm) { return AlarmCommand(Action::kRaise, alarm); }
+std::string DisarmCommand(const Alarm& alarm) { return AlarmCommand(Action::kDisarm, alarm); }
 
 std::string Name(Type type) {
   switch (type) {

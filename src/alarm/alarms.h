@@ -32,6 +32,10 @@ std::string Name(Type type);
 // The text that etcd shows for an alarm in Status.errors.
 std::string ToString(const Alarm& alarm);
 
+// The commands that raise and disarm an alarm (docs/formats/commands.md).
+std::string RaiseCommand(const Alarm& alarm);
+std::string DisarmCommand(const Alarm& alarm);
+
 // The key of each alarm's record begins with this.
 inline constexpr std::string_view kRecordPrefix = "alarm/";
 // The files are checksummed and only Activate writes records, so an unreadable record is our own

@@ -31,6 +31,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
+#include "src/logging/log_sink.h"
 #include "src/member/log_folder.h"
 #include "src/migration/migration.h"
 #include "src/migration/source.h"
@@ -39,7 +40,6 @@
 #include "src/offline/restore.h"
 #include "src/server/first_start.h"
 #include "src/server/joining.h"
-#include "src/server/log_sink.h"
 #include "src/server/server.h"
 #include "src/tls/network.h"
 #include "src/version/version.h"
@@ -101,9 +101,9 @@ class Life {
   }
 
   int Run() {
-    const server::UnixClock clock = [this] { return loop().UnixNanos(); };
+    const logging::UnixClock clock = [this] { return loop().UnixNanos(); };
     NameSelf();
-    auto sink = server::MakeLogSink(config_.log, clock, names_);
+    auto sink = logging::MakeLogSink(config_.log, clock, names_);
     if (!sink.ok()) return Complain(sink.status().message(), kBadCommandLine);
     log::SetSink(*std::move(sink), config_.log.level);
     // Protobuf logs every invalid UTF-8 text from clients, in its own format. Clients could flood
@@ -144,7 +144,7 @@ class Life {
     if (failure_.ok()) return status_;
     const int status = failure_.code() == StatusCode::kAborted ? kRemoved : kCannotStart;
     // The log has the reason already, but the last line on stderr must be one for people.
-    return server::LogsTextToStderr(config_.log) ? status : Complain(failure_.message(), status);
+    return logging::LogsTextToStderr(config_.log) ? status : Complain(failure_.message(), status);
   }
 
  private:
@@ -268,7 +268,7 @@ class Life {
   }
 
   config::Config config_;
-  server::LogNames names_;
+  logging::LogNames names_;
   env::posix::RealEnv real_;
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;

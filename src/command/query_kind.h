@@ -11,7 +11,7 @@ enum class QueryKind : uint8_t {
   kNothing = 0,    // answered with nothing; tells a new leader that it is confirmed
   kKeepAlive = 1,  // restart the lease's time
   kTimeToLive = 2,
-  // src/etcd/leader/comparison_question.h
+  // src/leader/comparison_question.h
   kComparison = 3,
 };
 

@@ -290,7 +290,7 @@ void ReadAutoCompaction(Reader* reader, Config* config) {
     return reader->RefuseValue("auto-compaction-retention",
                                ": give a whole number, or a duration such as 10m or 1h30m");
   }
-  etcd::AutoCompaction& to = config->auto_compaction;
+  leader::AutoCompaction& to = config->auto_compaction;
   if (mode == "revision") {
     to.keep_revisions = number ? *number : std::chrono::nanoseconds(*duration).count();
     if (!number) {

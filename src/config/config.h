@@ -14,7 +14,7 @@
 #include "src/config/log_flags.h"
 #include "src/config/zookeeper_flags.h"
 #include "src/env/time.h"
-#include "src/etcd/leader/auto_compaction.h"
+#include "src/leader/auto_compaction.h"
 #include "src/membership/member.h"
 #include "src/membership/url.h"
 #include "src/tls/settings.h"
@@ -97,7 +97,7 @@ struct Config {
   std::optional<uint64_t> snapshot_catchup_entries;
 
   int64_t quota_backend_bytes = 0;  // 0: etcd's default of 2 GiB; below 0: no limit
-  etcd::AutoCompaction auto_compaction;
+  leader::AutoCompaction auto_compaction;
   uint64_t max_txn_ops = 0;
   uint64_t max_request_bytes = 0;
   uint32_t max_concurrent_streams = 0;

@@ -39,7 +39,6 @@
 #include "src/etcd/api/root_method.h"
 #include "src/etcd/api/this_member.h"
 #include "src/etcd/api/watch_service.h"
-#include "src/etcd/state/alarm_applier.h"
 #include "src/frontend/catch_up.h"
 #include "src/frontend/freshness.h"
 #include "src/frontend/quota.h"
@@ -174,9 +173,8 @@ class EtcdApi {
             .alarms = parts_.alarms,
             .self = parts_.self,
             .store_name = parts_.store_name.empty() ? "default" : parts_.store_name,
-            .encode_alarm = EncodeActivation,
             .alarm_timeout = limits_.request_timeout,
-            .tell_of_growth = std::bind_front(&Applier::TellOfGrowth, &parts_.applier)};
+            .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &parts_.applier)};
   }
   InnerCalls inner_calls() const { return {parts_.executor, parts_.server, callers_}; }
   // A counter of the other work on the loop: requests from clients and entries from the log.

@@ -3,6 +3,8 @@ cairn_library(frontend
   SOURCES catch_up.cc freshness.cc process_stats.cc quota.cc sliced_work.cc
   DEPS cairn_alarm cairn_mvcc cairn_replica cairn_env cairn_base)
 
+cairn_library(boost_json SOURCES boost_json.cc)
+
 cairn_test(frontend_test
   SOURCES sliced_work_test.cc
   DEPS cairn_frontend cairn_env_sim)

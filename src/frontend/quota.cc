@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/command/command.h"
 
 namespace cairn::frontend {
 namespace {
@@ -113,12 +112,9 @@ void Quota::RaiseAlarm() {
   raising_ = true;
   log::Warn("the data exceeds the space quota; raising the NOSPACE alarm",
             {{"store", parts_.store_name}, {"bytes", bytes_}, {"quota-backend-bytes", limit_}});
-  std::string command;
-  command::Encode(command::Kind::kAlarm, parts_.encode_alarm({alarm::Type::kNoSpace, parts_.self}),
-                  &command);
   parts_.replica.Propose(
-      command, parts_.executor.Now() + parts_.alarm_timeout,
-      [this](const Result<std::string>& raised) {
+      alarm::RaiseCommand({alarm::Type::kNoSpace, parts_.self}),
+      parts_.executor.Now() + parts_.alarm_timeout, [this](const Result<std::string>& raised) {
         if (!raised.ok()) {
           log::Warn("the NOSPACE alarm could not be raised", {{"error", raised.status()}});
         }

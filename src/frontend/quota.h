@@ -29,6 +29,9 @@
 
 namespace cairn::frontend {
 
+// Without --quota-backend-bytes, as in etcd.
+inline constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
+
 // The size of the store's data, on disk and in windows that are not flushed yet. Status.dbSize
 // shows it and the quota limits it.
 uint64_t DataBytes(const mvcc::StoreStats& stats);
@@ -42,10 +45,8 @@ class Quota {
     mvcc::Store& store;
     const alarm::Alarms& alarms;
     NodeId self;
-    std::string store_name;  // for the log
-    // The body of the command that raises an alarm, and how long that command may take.
-    std::function<std::string(const alarm::Alarm&)> encode_alarm;
-    env::Duration alarm_timeout;
+    std::string store_name;       // for the log
+    env::Duration alarm_timeout;  // how long it may take to raise the alarm
     // Has the state machine run the task once, when its entries have added more than `bytes`.
     std::function<void(uint64_t bytes, env::Task)> tell_of_growth;
   };

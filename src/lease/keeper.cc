@@ -467,7 +467,7 @@ void Keeper::OnRestored(Term term, LogIndex decided_at, const std::vector<int64_
                         const Status& status) {
   if (term_ != term) return;
   for (const int64_t id : ids) {
-    if (lessor_.IsNone(id, decided_at)) continue;  // removed, and perhaps granted again
+    if (lessor_.IsAbsent(id, decided_at)) continue;  // removed, and perhaps granted again
     Shard& shard = ShardFor(id);
     const auto found = shard.timers.find(id);
     CHECK(found != shard.timers.end(), "a lease that was restored has a timer");

@@ -68,7 +68,7 @@ class KeeperTest : public ::testing::Test, public KeeperLog {
       const auto checkpoint = DecodeCheckpoint(entry.body);
       counts = in_term == 0 || checkpoint->term == Term(in_term);
       for (const Checkpoint::Item& item : checkpoint->items) {
-        if (!counts || lessor->IsNone(item.id, checkpoint->decided_at)) continue;
+        if (!counts || lessor->IsAbsent(item.id, checkpoint->decided_at)) continue;
         lessor->Checkpoint(txn, item.id, item.remaining);
       }
     }

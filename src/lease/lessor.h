@@ -111,7 +111,7 @@ class Lessor final : private mvcc::LeaseObserver {
   // Leases to end, and the progress so far.
   struct Ending {
     std::vector<int64_t> ids;
-    LogIndex last = LogIndex(UINT64_MAX);  // the index for IsNone
+    LogIndex last = LogIndex(UINT64_MAX);  // the index for IsAbsent
     // Used only by the Lessor:
     size_t next = 0;  // position in ids
     int64_t id = 0;   // the lease whose keys are being deleted
@@ -127,8 +127,8 @@ class Lessor final : private mvcc::LeaseObserver {
   // NotFound for id 0, OutOfRange, FailedPrecondition as etcd's.
   Status Grant(mvcc::WriteTxn& txn, int64_t id, int64_t ttl);
   // Ends leases in the given order and deletes the keys of each in key order. Ids without a lease
-  // (IsNone) are skipped. One entry may take many slices. A slice deletes about `max_keys` keys at
-  // most, or ends four times as many leases if they hold no keys. True: there is more to do.
+  // (IsAbsent) are skipped. One entry may take many slices. A slice deletes about `max_keys` keys
+  // at most, or ends four times as many leases if they hold no keys. True: there is more to do.
   Result<bool> EndSome(mvcc::WriteTxn& txn, size_t max_keys, Ending* ending);
   // Ends one lease in a single step. False: there is no such lease.
   Result<bool> Remove(mvcc::WriteTxn& txn, int64_t id);
@@ -140,7 +140,7 @@ class Lessor final : private mvcc::LeaseObserver {
   // The last entry whose effects are all visible here.
   LogIndex applied() const { return store_.applied().index; }
   // Whether the lease does not exist, or was granted after the entry `index`.
-  bool IsNone(int64_t id, LogIndex index) const {
+  bool IsAbsent(int64_t id, LogIndex index) const {
     const Entry* entry = FindEntry(id);
     return entry == nullptr || entry->lease.granted > index;
   }

@@ -3,12 +3,12 @@ cairn_library(member_parts
   SOURCES catalog.cc file_sets.cc group_folders.cc group_state.cc incoming_set.cc log_folder.cc lost_log.cc
     member_log.cc offered_snapshot.cc open_queue.cc peer_book.cc rehearsal.cc scrubber.cc snapshot_fetcher.cc
     snapshot_link.cc snapshot_search.cc snapshot_source.cc snapshots.cc
-  DEPS cairn_snapshot cairn_etcd_backup cairn_etcd_leader cairn_proto cairn_version cairn_membership cairn_placement
+  DEPS cairn_snapshot cairn_etcd_backup cairn_etcd_state cairn_leader cairn_proto cairn_version cairn_membership cairn_placement
     cairn_mvcc cairn_replica cairn_transport cairn_wal absl::strings)
 
 cairn_library(member
-  SOURCES controller.cc failure_handler.cc group_member.cc host.cc leader_spread.cc local_groups.cc map_follower.cc
-    mover.cc store_admin.cc urgent_groups.cc witness_keeper.cc
+  SOURCES cluster_duties.cc controller.cc failure_handler.cc group_member.cc host.cc leader_spread.cc local_groups.cc
+    map_follower.cc mover.cc store_admin.cc urgent_groups.cc witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
 # The files of a real member.

@@ -5,11 +5,9 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/etcd/state/version_applier.h"
 #include "src/member/group_frames.h"
-#include "src/placement/map_records.h"
-#include "src/placement/planner.h"
 #include "src/replica/conf_record.h"
+#include "src/version/versions.h"
 
 namespace cairn::member {
 namespace {
@@ -48,7 +46,7 @@ Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
   member->state_ = *std::move(state);
   const version::Version agreed = member->versions().agreed();
   if (member->is_first() && !host.options.speaks.Contains(agreed)) {
-    return etcd::DoesNotSpeak(agreed, host.options.speaks);
+    return version::DoesNotSpeak(agreed, host.options.speaks);
   }
   return member;
 }
@@ -77,7 +75,8 @@ Status GroupMember::Start(transport::Sender& sender) {
   Observe();
   UpdateServes();
   if (is_first()) {
-    StartClusterDuties();
+    cluster_duties_ = std::make_unique<ClusterDuties>(host_, scope_, *replica_, *state_, options_,
+                                                      [this] { return pleading_; });
     return OkStatus();
   }
   mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
@@ -95,7 +94,7 @@ Status GroupMember::Start(transport::Sender& sender) {
 // Applied entries were durable in the log. If the log ends earlier now, the disk has lost entries
 // after confirming them. It may also have lost later promises.
 Status GroupMember::CheckLogIsLongEnough() {
-  if (pleading() || !damage().ok() || state_->home.installed() || host_.options.alone) {
+  if (pleading() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
     return OkStatus();
   }
   const LogIndex last = host_.log.wal().Recovered(id()).log.last;
@@ -159,58 +158,36 @@ void GroupMember::StartLeaderDuties() {
   lease::KeeperOptions leases;
   leases.allowance = election_timeout;
   leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
-  leases_ = std::make_unique<etcd::LeaseDuties>(executor, *replica_, lessor(), self, leases);
+  leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
-    comparison_ = std::make_unique<etcd::StateComparison>(
+    comparison_ = std::make_unique<leader::StateComparison>(
         executor, *replica_, store(), cluster(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
   if (options_.auto_compaction.on()) {
-    auto_compactor_ = std::make_unique<etcd::AutoCompactor>(executor, *replica_, store(), self,
-                                                            options_.auto_compaction);
+    auto_compactor_ = std::make_unique<leader::AutoCompactor>(executor, *replica_, store(), self,
+                                                              options_.auto_compaction);
   }
-}
-
-// What the first group does for the whole cluster.
-void GroupMember::StartClusterDuties() {
-  env::Executor& executor = scope_;
-  const NodeId self = host_.options.self;
-  const env::Duration election_timeout = options_.replica.election_timeout;
-  version_keeper_ = std::make_unique<version::VersionKeeper>(
-      executor, *replica_, versions(), cluster(), self, election_timeout,
-      [this] { return !pleading_ && !host_.map.doubtful(); });
-  etcd::LeaderMembersOptions members;
-  members.may_remove = [this](NodeId member) {
-    return placement::CheckStoresSurvive(placement::MapRecords(store()).Read(), cluster(), member,
-                                         [this](NodeId other) { return host_.Reaches(other); });
-  };
-  members.strict_reconfig_check = options_.membership.strict_reconfig_check;
-  members.healthy_after = options_.membership.healthy_after;
-  members.max_learners = options_.membership.max_learners;
-  members.interval = options_.replica.heartbeat_interval;
-  members.undo_after = election_timeout / 2;
-  leader_members_ = std::make_unique<etcd::LeaderMembers>(executor, *replica_, cluster(), self,
-                                                          host_.connected_since, members);
 }
 
 // Answers what members ask their leader.
 void GroupMember::AnswerQuestions() {
   replica_->SetQueryHandler(
       [this](Term term, std::string_view query, replica::Replica::QueryDone answer) {
-        if (comparison_ && etcd::IsComparisonQuestion(query)) {
+        if (comparison_ && leader::IsComparisonQuestion(query)) {
           return comparison_->Answer(term, query, std::move(answer));
         }
         leases_->keeper().Handle(term, query, std::move(answer));
       });
   replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {
-    if (!etcd::IsComparisonQuestion(query)) leases_->keeper().OnDelayedQuery(term, query);
+    if (!leader::IsComparisonQuestion(query)) leases_->keeper().OnDelayedQuery(term, query);
   });
 }
 
 void GroupMember::Observe() {
   replica_->SetObserver([this] {
     leases_->OnReplicaChanged();
-    if (leader_members_) leader_members_->OnReplicaChanged();
+    if (cluster_duties_) cluster_duties_->OnReplicaChanged();
     UpdateServes();
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
     replica_observers_.Notify();

@@ -10,10 +10,10 @@
 
 #include "src/env/env.h"
 #include "src/etcd/backup/backups.h"
-#include "src/etcd/leader/auto_compactor.h"
-#include "src/etcd/leader/leader_members.h"
-#include "src/etcd/leader/lease_duties.h"
-#include "src/etcd/leader/state_comparison.h"
+#include "src/leader/auto_compactor.h"
+#include "src/leader/lease_duties.h"
+#include "src/leader/state_comparison.h"
+#include "src/member/cluster_duties.h"
 #include "src/member/failure_handler.h"
 #include "src/member/group_scope.h"
 #include "src/member/group_state.h"
@@ -24,7 +24,6 @@
 #include "src/mvcc/observer_list.h"
 #include "src/replica/replica.h"
 #include "src/transport/transport.h"
-#include "src/version/version_keeper.h"
 
 namespace cairn::member {
 
@@ -50,13 +49,13 @@ class GroupMember final {
   // after a move, and shortly before a move takes it out of the group. Cheap.
   bool serves() const { return serves_; }
   // What StoreKind::make has returned. Null in a store of etcd's kind.
-  etcd::KindApplier* kind_applier() { return state_->kind_applier.get(); }
+  apply::KindApplier* kind_applier() { return state_->kind_applier.get(); }
   replica::Replica& replica() { return *replica_; }
   mvcc::Store& store() { return *state_->store; }
   mvcc::SortedFiles* files() { return state_->files; }  // the store's; null if they are damaged
   mvcc::WatchHub& watch_hub() { return state_->watch_hub; }
   etcd::backup::Source BackupSource() const;
-  etcd::Applier& applier() { return state_->applier; }
+  apply::Applier& applier() { return state_->applier; }
   membership::Cluster& cluster() { return state_->cluster; }
   alarm::Alarms& alarms() { return state_->alarms; }
   auth::Directory& directory() { return state_->directory; }
@@ -79,8 +78,8 @@ class GroupMember final {
   bool whole() const { return damage().ok() && !pleading() && lost_entries().empty(); }
   // It asks the other members for a snapshot.
   bool wants_snapshot() const { return snapshots_->wanting(); }
-  etcd::ComparisonStats comparison_stats() const {
-    return comparison_ ? comparison_->stats() : etcd::ComparisonStats();
+  leader::ComparisonStats comparison_stats() const {
+    return comparison_ ? comparison_->stats() : leader::ComparisonStats();
   }
 
   // ---- For the Host
@@ -89,6 +88,10 @@ class GroupMember final {
   Status Start(transport::Sender& sender);
   // From now on nothing of the group runs, and it can be destroyed.
   void CutOff() { scope_.Close(); }
+  // Runs inside each entry of the first group that changes the map. It should only note that.
+  void SetMapObserver(env::Task observer) {
+    state_->etcd_machine.SetMapObserver(std::move(observer));
+  }
   void SetRecord(const placement::StoreRecord& record);
   // A group other than the first takes its cluster() and versions() from the first.
   void FollowFirstGroup();
@@ -102,7 +105,6 @@ class GroupMember final {
   void OnReadmitted();
   void OnConfChanged();
   void UpdateServes();
-  void StartClusterDuties();
   Status CheckLogIsLongEnough();
   Status OpenReplica();
   Result<replica::Options> ReplicaOptions(const raft::ConfState& first);
@@ -124,12 +126,11 @@ class GroupMember final {
   std::unique_ptr<replica::Replica> replica_;
   std::unique_ptr<FailureHandler> failures_;
   std::unique_ptr<Snapshots> snapshots_;
-  std::unique_ptr<etcd::LeaseDuties> leases_;
-  std::unique_ptr<etcd::StateComparison> comparison_;       // null while the state is damaged
-  std::unique_ptr<etcd::AutoCompactor> auto_compactor_;     // null unless the options ask for it
-  std::unique_ptr<version::VersionKeeper> version_keeper_;  // only in the first group
-  std::unique_ptr<etcd::LeaderMembers> leader_members_;     // only in the first group
-  std::unique_ptr<Mover> mover_;                            // only in the others
+  std::unique_ptr<leader::LeaseDuties> leases_;
+  std::unique_ptr<leader::StateComparison> comparison_;    // null while the state is damaged
+  std::unique_ptr<leader::AutoCompactor> auto_compactor_;  // null unless the options ask for it
+  std::unique_ptr<ClusterDuties> cluster_duties_;          // only in the first group
+  std::unique_ptr<Mover> mover_;                           // only in the others
 };
 
 }  // namespace cairn::member

@@ -83,10 +83,10 @@ Status Opener::Load(GroupState& state) const {
     return {StatusCode::kUnimplemented,
             "this program does not know stores of the kind " + record_.kind + "; upgrade it"};
   }
-  auto made = kind->second.make({*state.store, state.lessor, state.alarms});
+  auto made = kind->second.make({*state.store, state.lessor, state.alarms, state.etcd_machine});
   if (!made.ok()) return made.status();
   state.kind_applier = *std::move(made);
-  state.applier.SetKind(state.kind_applier.get());
+  state.applier.SetKind(*state.kind_applier);
   return OkStatus();
 }
 
@@ -172,8 +172,8 @@ GroupState::GroupState(env::Env env, GroupId id, const HostOptions& host,
       directory(*store),
       lessor(*store),
       versions(*store, host.speaks),
-      applier(*store, cluster, alarms, directory, lessor, versions, host.self,
-              options.apply_slice_keys, id) {
+      etcd_machine(*store, cluster, alarms, directory, lessor, versions, id),
+      applier(*store, cluster, etcd_machine, host.self, options.apply_slice_keys, id) {
   applier.SetMostAnswerBytes(options.apply_answer_bytes);
 }
 

@@ -10,8 +10,9 @@
 #include <optional>
 
 #include "src/alarm/alarms.h"
+#include "src/apply/applier.h"
 #include "src/auth/directory.h"
-#include "src/etcd/state/applier.h"
+#include "src/etcd/state/machine.h"
 #include "src/lease/lessor.h"
 #include "src/member/member_options.h"
 #include "src/membership/cluster.h"
@@ -59,8 +60,9 @@ struct GroupState {
   auth::Directory directory;
   lease::Lessor lessor;
   version::Versions versions;
-  std::unique_ptr<etcd::KindApplier> kind_applier;  // null in a store of etcd's kind
-  etcd::Applier applier;
+  etcd::Machine etcd_machine;  // stores of other kinds use it for the commands that all have
+  std::unique_ptr<apply::KindApplier> kind_applier;  // null in a store of etcd's kind
+  apply::Applier applier;
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   Status damage;

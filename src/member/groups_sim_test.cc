@@ -14,12 +14,17 @@ using env::sim::CrashKind;
 using placement::StoreRecord;
 
 // Refuses puts, and leaves the rest to the common part.
-class NoPuts final : public etcd::KindApplier {
-  Result<std::string> Apply(etcd::ApplyContext& context, command::Kind kind, std::string_view body,
-                            etcd::CommandApplier& common) override {
+class NoPuts final : public apply::KindApplier {
+ public:
+  explicit NoPuts(apply::CommandApplier& common) : common_(common) {}
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
+                            std::string_view body) override {
     if (kind == command::Kind::kPut) return Status(StatusCode::kPermissionDenied, "no puts");
-    return common.Apply(context, kind, body);
+    return common_.Apply(context, kind, body);
   }
+
+ private:
+  apply::CommandApplier& common_;
 };
 
 class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
@@ -38,15 +43,15 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
     Start(i, [this](MemberOptions& o, env::sim::Process&) {
       o.speaks.highest = version::kManyGroups;
       o.had_log = had_log_;
-      o.alone = began_alone_;
+      o.alone_at_start = began_alone_;
       o.restart = [this] { ++restarts_; };
       o.membership.healthy_after = {};
       o.replica.ticks_per_heartbeat = 2;
       o.replica.flush_entries = 5;
       o.replica.max_entries_behind = 0;
       o.replica.least_cut_entries = 1;
-      o.kinds["odd"].make = [](const MachineParts&) {
-        return std::unique_ptr<etcd::KindApplier>(std::make_unique<NoPuts>());
+      o.kinds["odd"].make = [](const MachineParts& parts) {
+        return std::unique_ptr<apply::KindApplier>(std::make_unique<NoPuts>(parts.common));
       };
     });
     ASSERT_TRUE(Until([&] { return processes_[i] != nullptr; })) << opened_[i].ToString();

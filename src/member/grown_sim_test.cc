@@ -35,7 +35,7 @@ class GrownTest : public ::testing::Test, public TrioBase {
       o.self_urls = first_[i].peer_urls;  // for members that have forgotten it
       o.listed = listed_;
       o.had_log = had_log_[i];
-      o.alone = alone_[i];
+      o.alone_at_start = alone_[i];
       o.note_alone = [this, i](bool alone) { alone_[i] = alone; };
       o.restart = [&process] { process.Crash(CrashKind::kProcess); };
       o.removed = [&process] { process.Crash(CrashKind::kProcess); };

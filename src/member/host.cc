@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/etcd/state/version_applier.h"
 #include "src/member/controller.h"
 #include "src/member/group_frames.h"
 #include "src/member/leader_spread.h"
@@ -14,6 +13,7 @@
 #include "src/member/witness_keeper.h"
 #include "src/membership/introduction.h"
 #include "src/transport/notice.h"
+#include "src/version/versions.h"
 
 namespace cairn::member {
 namespace {
@@ -64,7 +64,7 @@ Status Host::Start() {
   if (Status s = (*first)->Start(sender()); !s.ok()) return s;
   if (Status s = map_->Load(*log_); !s.ok()) return s;
   if (stores().version() > 0 && !options_.speaks.Contains(version::kManyGroups)) {
-    return etcd::DoesNotSpeak(version::kManyGroups, options_.speaks);
+    return version::DoesNotSpeak(version::kManyGroups, options_.speaks);
   }
   if (Status s = groups_->Start(*std::move(first)); !s.ok()) return s;
   LookAtStores();
@@ -75,7 +75,7 @@ HostParts Host::Parts() {
   return {.loop = env_.executor,
           .env = {scope_, env_.files, env_.network},
           .options = options_,
-          .alone = options_.alone,
+          .alone = options_.alone_at_start,
           .log = *log_,
           .map = *map_,
           .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
@@ -298,7 +298,7 @@ void Host::OnRemovedBy(NodeId peer) { OnRemoved("member " + log::Hex(peer.value)
 // lost its data, and would serve an empty state. Later on, the other cluster is more likely a
 // leftover, so its member is only refused.
 void Host::OnSoughtByAnotherCluster(NodeId node) {
-  const bool founder = options_.alone && !options_.had_log;
+  const bool founder = options_.alone_at_start && !options_.had_log;
   if (!founder || removed_ || env_.executor.Now() - began_ > kBeginning) return;
   const membership::Member& self = options_.members.front();  // and the only one
   log::Error(

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "src/env/env.h"
-#include "src/etcd/leader/leader_members.h"
+#include "src/leader/leader_members.h"
 #include "src/member/map_follower.h"
 #include "src/member/member_log.h"
 #include "src/member/member_options.h"
@@ -15,10 +15,10 @@ struct HostParts {
   env::Executor& loop;  // the process's own, for the scopes of groups
   env::Env env;         // its tasks and timers end with the Host
   const HostOptions& options;
-  bool alone = false;  // like HostOptions::alone, but kept up to date
+  bool alone = false;  // like HostOptions::alone_at_start, but kept up to date
   MemberLog& log;
   MapFollower& map;
-  etcd::ConnectedSince connected_since;
+  leader::ConnectedSince connected_since;
   std::function<void(GroupId)> check_store;  // there is a sign that the store's files are damaged
   std::function<void(GroupId)> reopen;       // closes the group in a later turn, and opens it again
   // The configuration in force has changed, or the group's plea has ended.

@@ -32,7 +32,7 @@ class Lone : public TrioBase {
     for (int lives = 0; lives < 5; ++lives) {
       TrioBase::Start(0, [this](MemberOptions& o, env::sim::Process& process) {
         o.had_log = started_;
-        o.alone = true;
+        o.alone_at_start = true;
         o.restart = [&process] { process.Crash(CrashKind::kProcess); };
         o.replica.heartbeat_interval = milliseconds(20);
         o.replica.election_timeout = milliseconds(200);

@@ -46,7 +46,7 @@ void MapFollower::Follow(GroupMember* first) {
   first_ = first;
   confirmed_ = false;
   if (first_ == nullptr) return;
-  first_->applier().SetMapObserver([this] { write_.Request(); });
+  first_->SetMapObserver([this] { write_.Request(); });
   write_.Request();
   if (catalog_.doubtful) Confirm();
 }
@@ -108,7 +108,7 @@ void MapFollower::MaybeWrite() {
 void MapFollower::Advance(Catalog* catalog) const {
   const bool catalog_lost = catalog->doubtful && catalog->map.version() == 0;
   catalog->Advance(placement::MapRecords(first_->store()).Read(), options_.self);
-  if (!catalog_lost || !options_.alone) return;
+  if (!catalog_lost || !options_.alone_at_start) return;
   // A member that is alone does not start without its log, so the log still has all promises.
   std::erase_if(catalog->pleading, [&](GroupId group) {
     return catalog->map.Find(group)->holders == std::vector{options_.self};

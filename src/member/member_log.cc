@@ -58,7 +58,7 @@ Status MemberLog::OpenWal(uint64_t log_id) {
 
 // Nobody knows what the old log held and promised.
 Status MemberLog::Replace(const std::string& why) {
-  if (options_.alone) {
+  if (options_.alone_at_start) {
     return {StatusCode::kDataLoss,
             why +
                 "; there is no other member to learn from what was promised: restore the data "

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "src/apply/applier.h"
 #include "src/env/env.h"
-#include "src/etcd/leader/auto_compactor.h"
-#include "src/etcd/leader/leader_members.h"
-#include "src/etcd/leader/state_comparison.h"
-#include "src/etcd/state/applier.h"
+#include "src/leader/auto_compactor.h"
+#include "src/leader/leader_members.h"
+#include "src/leader/state_comparison.h"
 #include "src/lease/keeper.h"
 #include "src/member/file_sets.h"
 #include "src/member/scrubber.h"
@@ -53,7 +53,7 @@ struct HostOptions {
   // Durably records which log belongs to this member. Runs before a log is begun.
   std::function<Status(uint64_t log_id)> note_log = [](uint64_t) { return OkStatus(); };
   // As far as this member last knew, no other member votes, so none could tell it what it has lost.
-  bool alone = false;
+  bool alone_at_start = false;
   // Records for later starts whether it is alone. Runs at each start, and when that changes.
   std::function<void(bool alone)> note_alone = [](bool) {};
   // Called right before the member listens for peers. Until then something else may hold the ports,
@@ -77,9 +77,9 @@ struct HostOptions {
 };
 
 struct MembershipRules {
-  bool strict_reconfig_check = etcd::LeaderMembersOptions().strict_reconfig_check;
-  env::Duration healthy_after = etcd::LeaderMembersOptions().healthy_after;
-  size_t max_learners = etcd::LeaderMembersOptions().max_learners;
+  bool strict_reconfig_check = leader::LeaderMembersOptions().strict_reconfig_check;
+  env::Duration healthy_after = leader::LeaderMembersOptions().healthy_after;
+  size_t max_learners = leader::LeaderMembersOptions().max_learners;
 };
 
 struct GroupOptions {
@@ -88,13 +88,13 @@ struct GroupOptions {
   SnapshotOptions snapshots;
   MembershipRules membership;
   mvcc::StoreOptions store;
-  size_t apply_slice_keys = etcd::Applier::kSliceKeys;
-  size_t apply_answer_bytes = etcd::kMaxAnswerBytes;  // Applier::SetMostAnswerBytes
+  size_t apply_slice_keys = apply::Applier::kSliceKeys;
+  size_t apply_answer_bytes = apply::kMaxAnswerBytes;  // Applier::SetMostAnswerBytes
   mvcc::WatchHubOptions watch;
   replica::Settings replica;
-  etcd::AutoCompaction auto_compaction;
+  leader::AutoCompaction auto_compaction;
   env::Duration min_lease_checkpoint_period = lease::KeeperOptions().min_checkpoint_period;
-  etcd::ComparisonOptions comparison;
+  leader::ComparisonOptions comparison;
 };
 
 // The GroupOptions are those of the first group. The other groups begin with a copy of them.

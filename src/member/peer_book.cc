@@ -6,8 +6,8 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/etcd/state/member_commands.h"
 #include "src/membership/addresses.h"
+#include "src/membership/commands.h"
 
 namespace cairn::member {
 namespace {
@@ -71,7 +71,7 @@ std::map<NodeId, PeerBook::Addresses> PeerBook::Wanted() const {
     want(m.id, std::move(addresses));
   }
   for (const replica::UnappliedConf& conf : replica_->UnappliedConfs()) {
-    const std::optional<membership::Member> added = etcd::AddedBy(conf.command.view());
+    const std::optional<membership::Member> added = membership::AddedBy(conf.command.view());
     if (added) want(added->id, AddressesOf(added->peer_urls));
   }
   return wanted;

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "src/etcd/state/version_applier.h"
+#include "src/version/versions.h"
 
 namespace cairn::member {
 namespace {
@@ -42,7 +42,7 @@ void Rehearsal::Act() {
   }
   if (replica_.leader() == kNobody || puts_ == kMaxPuts) return;
   const std::string command =
-      etcd::RehearsedPut("rehearsal/" + std::to_string(self_.value), std::to_string(++puts_));
+      version::RehearsedPut("rehearsal/" + std::to_string(self_.value), std::to_string(++puts_));
   replica_.Propose(command, executor_.Now() + interval_, [](const Result<std::string>&) {});
 }
 

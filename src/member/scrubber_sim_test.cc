@@ -30,7 +30,7 @@ class ScrubberTest : public ::testing::Test, public TrioBase {
     TrioBase::Start(i, [this, i, voters](MemberOptions& o, env::sim::Process& process) {
       o.members.resize(voters);
       o.had_log = lives_[i]++ > 0;
-      o.alone = voters == 1;
+      o.alone_at_start = voters == 1;
       o.restart = [&process] { process.Crash(CrashKind::kProcess); };
       o.replica.heartbeat_interval = milliseconds(50);
       o.replica.election_timeout = milliseconds(500);

@@ -6,8 +6,8 @@
 #include <memory>
 
 #include "src/alarm/alarms.h"
+#include "src/apply/kind_applier.h"
 #include "src/base/status.h"
-#include "src/etcd/state/applier.h"
 #include "src/lease/lessor.h"
 #include "src/mvcc/store.h"
 
@@ -20,6 +20,8 @@ struct MachineParts {
   mvcc::Store& store;
   lease::Lessor& lessor;  // loaded
   alarm::Alarms& alarms;
+  // etcd's state machine. Pass it the commands for alarms, compaction and the time of leases.
+  apply::CommandApplier& common;
 };
 
 struct StoreKind {
@@ -28,7 +30,7 @@ struct StoreKind {
   //
   // The machine keeps all of its state in the store, so that snapshots, repair and comparison cover
   // it.
-  std::function<Result<std::unique_ptr<etcd::KindApplier>>(const MachineParts&)> make = {};
+  std::function<Result<std::unique_ptr<apply::KindApplier>>(const MachineParts&)> make = {};
   // Changes the options for groups of this kind. May be empty.
   std::function<void(GroupOptions&)> adjust = {};
 };

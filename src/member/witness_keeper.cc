@@ -5,8 +5,8 @@
 #include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/command/command.h"
-#include "src/etcd/state/member_commands.h"
 #include "src/member/group_member.h"
+#include "src/membership/commands.h"
 #include "src/witness/last_word.h"
 
 namespace cairn::member {
@@ -37,14 +37,14 @@ void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
   std::string command;
   if (!member.is_witness && first.versions().Allows(version::kManyGroups)) {
     proposing_ = true;
-    command = etcd::WitnessCommand(member.id, greeting.name);
+    command = membership::WitnessCommand(member.id, greeting.name);
     return first.replica().ProposeConfChange(command, Deadline(), done);
   }
   if (first.versions().Of(member.id) != greeting.speaks) {
     command::Encode(command::Kind::kMemberVersion,
                     version::EncodePublished({member.id, greeting.speaks}), &command);
   } else if (member.is_witness && member.name != greeting.name) {
-    command = etcd::PublishCommand(member.id, greeting.name, {});
+    command = membership::PublishCommand(member.id, greeting.name, {});
   } else {
     return;
   }

@@ -59,6 +59,15 @@ ClusterId MakeClusterId(std::vector<NodeId> members) {
   return ClusterId(FirstBytesOfSha1(input));
 }
 
+bool UsesAnyOf(const std::vector<Member>& members, NodeId except,
+               const std::vector<std::string>& urls) {
+  return std::ranges::any_of(members, [&](const Member& m) {
+    return m.id != except && std::ranges::any_of(m.peer_urls, [&](const std::string& url) {
+             return std::ranges::find(urls, url) != urls.end();
+           });
+  });
+}
+
 std::string EncodeMember(const Member& member) {
   std::string record;
   WireWriter writer(&record);

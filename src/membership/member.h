@@ -36,6 +36,10 @@ NodeId MemberId(std::vector<std::string> peer_urls, std::string_view token,
 // Computed in the same way from the members' ids: sorted, 8 bytes big endian each.
 ClusterId MakeClusterId(std::vector<NodeId> members);
 
+// Whether a member other than `except` has one of these URLs.
+bool UsesAnyOf(const std::vector<Member>& members, NodeId except,
+               const std::vector<std::string>& urls);
+
 // The record of a member in the store:
 //
 //     version  1 byte, 1

@@ -51,7 +51,7 @@ class FolderMembers : public member::TrioBase {
       o.speaks = speaks_;
       o.cluster = found->identity.cluster;
       o.members = found->identity.first_members;
-      o.alone = found->identity.alone();
+      o.alone_at_start = found->identity.alone();
       o.note_log = [&files](uint64_t log_id) {
         auto now = config::ReadIdentity(files, "/data");
         if (!now.ok()) return now.status();

@@ -51,7 +51,8 @@ KeptState::KeptState(env::Env env, const OfflineFolder& folder, const config::Id
       lessor_(*store_),
       // Also accepts a version that members only rehearse.
       versions_(*store_, {version::kFirst, version::kRehearsal}),
-      applier_(*store_, cluster_, alarms_, directory_, lessor_, versions_, identity.self) {}
+      machine_(*store_, cluster_, alarms_, directory_, lessor_, versions_),
+      applier_(*store_, cluster_, machine_, identity.self) {}
 
 Result<std::unique_ptr<KeptState>> KeptState::Open(env::Env env, const OfflineFolder& folder,
                                                    const Inspection& found) {

@@ -10,10 +10,11 @@
 #include <string>
 
 #include "src/alarm/alarms.h"
+#include "src/apply/applier.h"
 #include "src/auth/directory.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
-#include "src/etcd/state/applier.h"
+#include "src/etcd/state/machine.h"
 #include "src/lease/lessor.h"
 #include "src/membership/cluster.h"
 #include "src/mvcc/store.h"
@@ -53,7 +54,8 @@ class KeptState {
   auth::Directory directory_;
   lease::Lessor lessor_;
   version::Versions versions_;
-  etcd::Applier applier_;
+  etcd::Machine machine_;
+  apply::Applier applier_;
 };
 
 }  // namespace cairn::offline

@@ -9,9 +9,9 @@
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/base/wire.h"
-#include "src/etcd/state/member_commands.h"
 #include "src/member/log_folder.h"
 #include "src/member/lost_log.h"
+#include "src/membership/commands.h"
 #include "src/mvcc/files_home.h"
 #include "src/offline/kept_state.h"
 #include "src/placement/map_records.h"
@@ -123,11 +123,12 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
   // Each other member is removed explicitly, even if the state does not know it: it must not come
   // back.
   for (const membership::Member& other : plan.others) {
-    beginning.Change({raft::ConfChangeKind::kRemove, other.id}, etcd::RemoveCommand(other.id));
+    beginning.Change({raft::ConfChangeKind::kRemove, other.id},
+                     membership::RemoveCommand(other.id));
   }
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
-  beginning.Change({raft::ConfChangeKind::kAddVoter, self}, etcd::PromoteCommand(self));
-  if (plan.moves) beginning.Do(etcd::UpdateCommand(self, plan.peer_urls));
+  beginning.Change({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
+  if (plan.moves) beginning.Do(membership::UpdateCommand(self, plan.peer_urls));
   if (plan.stores.catalog.map.version() > 0) {
     std::string command;
     command::Encode(command::Kind::kStoreMap,

@@ -112,7 +112,7 @@ class ReplicaImpl final : public Replica {
   void ExpireRequests();
   void OnEnd();
 
-  // requests.cc
+  // inputs.cc
   Status Refusal() const;
   Status MayTake(std::string_view command) const;
   bool TakeFrame(NodeId from, FrameKind kind, const SharedBytes& payload);

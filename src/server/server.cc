@@ -5,20 +5,20 @@
 #include <utility>
 #include <vector>
 
+#include "src/admin/status_service.h"
+#include "src/admin/stores_service.h"
 #include "src/base/log.h"
 #include "src/config/data_dir.h"
 #include "src/config/descriptors.h"
 #include "src/config/memory.h"
 #include "src/etcd/api/version.h"
-#include "src/etcd/state/member_commands.h"
 #include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
+#include "src/logging/trouble_log.h"
 #include "src/member/group_folders.h"
 #include "src/member/host.h"
+#include "src/membership/commands.h"
 #include "src/monitor/page_files.h"
-#include "src/server/status_front_end.h"
-#include "src/server/stores_service.h"
-#include "src/server/trouble_log.h"
 #include "src/zookeeper/wiring/ports.h"
 
 namespace cairn::server {
@@ -55,7 +55,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   }
   options.wal.directory = dir.wal_dir();
   options.had_log = dir.identity().complete;
-  options.alone = dir.identity().alone();
+  options.alone_at_start = dir.identity().alone();
   options.store_folder = dir.store_dir();
   const config::Memory memory = MemoryOf(config);
   options.files = member::RocksDbFilesKind(config::ShareDescriptors(config.open_files).store_files,
@@ -130,7 +130,7 @@ http::Options ToHttpOptions(const config::Config& config, size_t max_connections
 
 class ServerImpl final : public Server {
  public:
-  ServerImpl(env::Env env, env::Network& clients, config::Config config, LogNames& names,
+  ServerImpl(env::Env env, env::Network& clients, config::Config config, logging::LogNames& names,
              env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
@@ -170,7 +170,7 @@ class ServerImpl final : public Server {
   env::Env env_;
   env::Env client_env_;
   config::Config config_;
-  LogNames& names_;
+  logging::LogNames& names_;
   env::Task free_ports_;
   env::Task restart_;
   env::Task removed_;
@@ -181,11 +181,11 @@ class ServerImpl final : public Server {
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
   std::unique_ptr<etcd::EtcdFrontEnd> api_;
-  std::unique_ptr<StatusFrontEnd> status_;
-  std::unique_ptr<StoresService> stores_;
+  std::unique_ptr<admin::StatusService> status_;
+  std::unique_ptr<admin::StoresService> stores_;
   member::FilesKind files_;
   etcd::Limits limits_;
-  std::unique_ptr<TroubleLog> troubles_;
+  std::unique_ptr<logging::TroubleLog> troubles_;
   env::TimerId publish_timer_;
   bool publish_failed_ = false;
   bool stopping_ = false;
@@ -277,11 +277,12 @@ Status ServerImpl::RegisterServices() {
        .client_urls = client_urls});
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
-  status_ =
-      StatusFrontEnd::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name, config_);
-  stores_ = StoresService::Make(env_, *host_, *api_, *status_,
-                                {dir_->identity().self, member::GroupsFolder(dir_->store_dir()),
-                                 files_, limits_.request_timeout});
+  status_ = admin::StatusService::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name,
+                                       config_);
+  stores_ =
+      admin::StoresService::Make(env_, *host_, *api_, *status_,
+                                 {dir_->identity().self, member::GroupsFolder(dir_->store_dir()),
+                                  files_, limits_.request_timeout});
   return OkStatus();
 }
 
@@ -309,7 +310,7 @@ Status ServerImpl::Listen() {
 }
 
 void ServerImpl::LogTroubles() {
-  TroubleLog::Options options{.election_timeout = config_.election_timeout};
+  logging::TroubleLog::Options options{.election_timeout = config_.election_timeout};
   if (config_.initial_cluster_given) options.listed = config_.initial_cluster;
   if (limits_.quota_backend_bytes > 0) {
     options.quota_used = [this] {
@@ -317,7 +318,8 @@ void ServerImpl::LogTroubles() {
              static_cast<double>(limits_.quota_backend_bytes);
     };
   }
-  troubles_ = std::make_unique<TroubleLog>(env_.executor, *host_, names_, std::move(options));
+  troubles_ =
+      std::make_unique<logging::TroubleLog>(env_.executor, *host_, names_, std::move(options));
 }
 
 // Tells the cluster this member's name and client URLs. Success is also the first proof of a leader
@@ -326,7 +328,7 @@ void ServerImpl::Publish() {
   const std::vector<std::string> urls = TextsOf(config_.advertise_client_urls);
   const env::Time deadline = env_.executor.Now() + limits_.request_timeout;
   host_->group().replica().Propose(
-      etcd::PublishCommand(dir_->identity().self, dir_->identity().name, urls), deadline,
+      membership::PublishCommand(dir_->identity().self, dir_->identity().name, urls), deadline,
       [this](const Result<std::string>& outcome) { OnPublished(outcome); });
 }
 
@@ -408,7 +410,7 @@ void ServerImpl::ShutDown(env::Task done) {
 }  // namespace
 
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
-                                              config::Config config, LogNames& names,
+                                              config::Config config, logging::LogNames& names,
                                               env::Task free_ports, env::Task restart,
                                               env::Task removed, env::Task ready) {
   auto server =

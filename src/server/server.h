@@ -9,7 +9,7 @@
 #include "src/env/env.h"
 #include "src/etcd/api/probes.h"
 #include "src/http/server.h"
-#include "src/server/log_names.h"
+#include "src/logging/log_names.h"
 
 namespace cairn::server {
 
@@ -29,7 +29,7 @@ class Server {
   // from the cluster, or has run before with data that is lost.
   // `ready` runs once there is a leader and the cluster knows this member.
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
-                                               config::Config config, LogNames& names,
+                                               config::Config config, logging::LogNames& names,
                                                env::Task free_ports, env::Task restart,
                                                env::Task removed, env::Task ready);
   virtual ~Server() = default;

@@ -4,7 +4,9 @@
 
 #include "src/base/check.h"
 #include "src/base/mutation.h"
+#include "src/base/proto.h"
 #include "src/base/wire.h"
+#include "src/command/command.h"
 
 namespace cairn::version {
 namespace {
@@ -135,6 +137,23 @@ std::optional<Version> DecodeAgreed(std::string_view body) {
   const Version version = ReadVersion(r);
   if (!r.done() || version.value == 0) return std::nullopt;
   return version;
+}
+
+std::string RehearsedPut(std::string_view key, std::string_view value) {
+  std::string body(1, kRehearsedPut);
+  ProtoWriter put(&body);
+  put.Bytes(1, key);
+  put.Bytes(2, value);
+  std::string command;
+  command::Encode(command::Kind::kRehearsal, body, &command);
+  return command;
+}
+
+Status DoesNotSpeak(Version agreed, Range speaks) {
+  return {StatusCode::kFailedPrecondition,
+          "the cluster writes version " + std::to_string(agreed.value) +
+              " of its formats, and this program speaks " + ToString(speaks) +
+              ": start the program that this member had before, or a newer one"};
 }
 
 }  // namespace cairn::version

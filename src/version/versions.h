@@ -64,4 +64,11 @@ std::optional<Published> DecodePublished(std::string_view body);
 std::string EncodeAgreed(Version version);
 std::optional<Version> DecodeAgreed(std::string_view body);
 
+// The rehearsal's command. Its body is this byte, and then that of a put.
+inline constexpr char kRehearsedPut = 3;
+std::string RehearsedPut(std::string_view key, std::string_view value);
+
+// The error for a program that is too old for its cluster.
+Status DoesNotSpeak(Version agreed, Range speaks);
+
 }  // namespace cairn::version

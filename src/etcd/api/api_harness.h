@@ -16,9 +16,10 @@
 #include "src/env/sim/world.h"
 #include "src/etcd/etcd_api.h"
 #include "src/etcd/json/json_gateway.h"
-#include "src/etcd/leader/lease_duties.h"
+#include "src/etcd/state/machine.h"
 #include "src/etcd/state/watch_event.h"
 #include "src/http/client.h"
+#include "src/leader/lease_duties.h"
 #include "src/mvcc/failing_files_harness.h"
 #include "src/mvcc/sim_files.h"
 
@@ -31,7 +32,8 @@ inline constexpr NodeId kOther{0x22};
 // A group of one member that commits immediately unless the test says otherwise.
 class FakeReplica final : public replica::Replica {
  public:
-  FakeReplica(env::Executor& executor, Applier& machine) : executor_(executor), machine_(machine) {}
+  FakeReplica(env::Executor& executor, apply::Applier& machine)
+      : executor_(executor), machine_(machine) {}
 
   // Set by the test.
   NodeId leader_now = kSelf;
@@ -59,7 +61,8 @@ class FakeReplica final : public replica::Replica {
       return executor_.Post([done = std::move(done), s = propose_error]() mutable { done(s); });
     }
     executor_.Post([this, text = std::string(command), done = std::move(done)]() mutable {
-      Applier::Reply reply = machine_.Apply({term(), machine_.applied().index.Next()}, text, true);
+      apply::Applier::Reply reply =
+          machine_.Apply({term(), machine_.applied().index.Next()}, text, true);
       while (!reply.has_value()) reply = machine_.Continue();
       done(*std::move(reply));
     });
@@ -129,7 +132,7 @@ class FakeReplica final : public replica::Replica {
 
  private:
   env::Executor& executor_;
-  Applier& machine_;
+  apply::Applier& machine_;
 };
 
 // Files whose reads take time when the caller may wait for the disk.
@@ -165,9 +168,10 @@ struct ServerLife {
   std::unique_ptr<auth::Directory> directory;
   std::unique_ptr<lease::Lessor> lessor;
   std::unique_ptr<version::Versions> versions;
-  std::unique_ptr<Applier> applier;
+  std::unique_ptr<Machine> machine;
+  std::unique_ptr<apply::Applier> applier;
   std::unique_ptr<FakeReplica> replica;
-  std::unique_ptr<LeaseDuties> leases;
+  std::unique_ptr<leader::LeaseDuties> leases;
   std::unique_ptr<auth::Login> login;
   std::unique_ptr<http::Server> http;
   std::unique_ptr<EtcdApi> api;
@@ -203,12 +207,12 @@ struct ServerLife {
     versions = std::make_unique<version::Versions>(
         *store, version::Range{version::kFirst, version::kGuardedCommands});
     login = std::move(auth::Login::Make(process.env(), *directory, {.bcrypt_cost = 4})).value();
-    applier =
-        std::make_unique<Applier>(*store, *cluster, *alarms, *directory, *lessor, *versions, kSelf);
+    machine = std::make_unique<Machine>(*store, *cluster, *alarms, *directory, *lessor, *versions);
+    applier = std::make_unique<apply::Applier>(*store, *cluster, *machine, kSelf);
     replica = std::make_unique<FakeReplica>(process, *applier);
     if (begins) replica->read_error = Status(StatusCode::kUnavailable, "no answer yet");
-    leases =
-        std::make_unique<LeaseDuties>(process, *replica, *lessor, kSelf, lease::KeeperOptions());
+    leases = std::make_unique<leader::LeaseDuties>(process, *replica, *lessor, kSelf,
+                                                   lease::KeeperOptions());
     replica->SetQueryHandler(
         [this](Term term, std::string_view query, replica::Replica::QueryDone answer) {
           leases->keeper().Handle(term, query, std::move(answer));
@@ -299,7 +303,7 @@ class ApiHarness : public http::UnaryReceiver {
         [this](mvcc::WriteTxn& txn) { server_->versions->Agree(txn, version::kGuardedCommands); });
   }
   EtcdApi& api() { return *server_->api; }
-  Applier& applier() { return *server_->applier; }
+  apply::Applier& applier() { return *server_->applier; }
   // Makes reads of the store's files fail. failed_reads() shows what the services reported.
   Status& files_error() { return server_->files_error; }
   Damage& damage() { return server_->damage; }

@@ -3,9 +3,9 @@
 
 #include <cstdint>
 
+#include "src/apply/stats.h"
 #include "src/base/duration_histogram.h"
 #include "src/env/time.h"
-#include "src/etcd/state/operations.h"
 
 namespace cairn::etcd {
 
@@ -18,7 +18,7 @@ struct ApiStats {
   DurationHistogram flush_wait{kDiskBounds};  // StoreStats::last_flush_wait
   DurationHistogram hash{kHashBounds};
   DurationHistogram hash_revision{kHashBounds};
-  Operations reads;  // that did not go through the log
+  apply::Operations reads;  // that did not go through the log
   uint64_t health_success = 0;
   uint64_t health_failures = 0;
 };

@@ -380,7 +380,7 @@ TEST_F(LimitedDeletionTest, UsersMustNotDeleteTooManyKeysEither) {
   TxnRequest txn;
   *txn.add_success()->mutable_request_delete_range() = all;
   EXPECT_EQ(Call<TxnResponse>("KV/Txn", txn, ann_).status().code(), StatusCode::kResourceExhausted);
-  // Who may not delete the keys does not learn how many there are.
+  // A user who may not delete the keys does not learn how many there are.
   all.set_range_end("c");
   EXPECT_EQ(Call<DeleteRangeResponse>("KV/DeleteRange", all, ann_).status().code(), kDenied);
 }

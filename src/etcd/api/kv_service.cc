@@ -13,6 +13,7 @@
 #include "src/etcd/api/validate.h"
 #include "src/etcd/state/answer.h"
 #include "src/etcd/state/expected_keys.h"
+#include "src/etcd/state/late_txn.h"
 #include "src/etcd/state/space_cost.h"
 #include "src/etcd/state/txn.h"
 #include "src/etcd/state/txn_answer.h"
@@ -82,7 +83,7 @@ Status NotAnswered(const Status& why) {
 // must outlive it.
 class KvService::TxnJob final : public SlicedAnswer {
  public:
-  TxnJob(const RangeJobs& jobs, std::unique_ptr<TxnAnswer> answer, Operations& reads,
+  TxnJob(const RangeJobs& jobs, std::unique_ptr<TxnAnswer> answer, apply::Operations& reads,
          http::UnaryCall call)
       : SlicedAnswer(jobs.slices, jobs.reader_patience, call, answer->has_written()),
         failures_(jobs.failures),
@@ -99,7 +100,7 @@ class KvService::TxnJob final : public SlicedAnswer {
     const bool has_room = !whole.ok() || share_.Take(answer->bytes() + answer_->held_bytes());
     if (has_room && whole.ok() && !*whole) return whole;
     const bool has_written = answer_->has_written();
-    reads_.AddGroup({.ranges = answer_->ranges()});
+    reads_.AddRequest({.ranges = answer_->ranges()});
     answer_.reset();  // releases its resources in the store immediately
     // The answer stays charged until the call ends, because much of it may wait for a slow reader.
     share_.Take(answer->bytes());
@@ -110,11 +111,11 @@ class KvService::TxnJob final : public SlicedAnswer {
 
   const ReadFailures& failures_;
   std::unique_ptr<TxnAnswer> answer_;
-  Operations& reads_;
+  apply::Operations& reads_;
   BudgetShare share_;
 };
 
-KvService::KvService(Methods& methods, replica::Replica& replica, Applier& applier,
+KvService::KvService(Methods& methods, replica::Replica& replica, apply::Applier& applier,
                      frontend::Quota& quota, DeleteLimit& delete_limit,
                      frontend::Freshness& freshness, RangeJobs jobs, const Limits& limits)
     : methods_(methods),
@@ -166,7 +167,7 @@ void KvService::Range(const http::CallInfo& info, std::string_view message, http
 
 std::unique_ptr<http::StreamHandler> KvService::RangeStream(const http::CallInfo& info,
                                                             http::StreamCall call) {
-  reads_.AddGroup({.ranges = 1});
+  reads_.AddRequest({.ranges = 1});
   return NewRangeStream(freshness_, jobs_, StreamCaller(callers_, info), methods_.Deadline(info),
                         std::move(call));
 }
@@ -191,7 +192,7 @@ void KvService::AnswerRange(const RangeRequest& request, const CallerPtr& caller
   if (Status s = callers_.MayRead(caller, {request.key, request.range_end}); !s.ok()) [[unlikely]]
     return call.Fail(s);
   if (!request.range_end.empty()) {
-    reads_.AddGroup({.ranges = 1});
+    reads_.AddRequest({.ranges = 1});
     return AnswerRangeInSlices(jobs_, request, call);
   }
   StoreView view(store_, waits);
@@ -199,7 +200,7 @@ void KvService::AnswerRange(const RangeRequest& request, const CallerPtr& caller
   answer.reserve(kUsualAnswerBytes);
   const Status status = AppendRange(view, request, member_.header(), &answer).status();
   if (view.would_wait()) return FetchAndAnswer(request, caller, call);
-  reads_.AddGroup({.ranges = view.ranges()});
+  reads_.AddRequest({.ranges = view.ranges()});
   if (status.ok()) {
     call.Reply(std::move(answer));
   } else {
@@ -275,7 +276,7 @@ void KvService::AnswerTxn(const TxnRequest& request, std::string_view message,
       return FetchAndAnswerTxn(message, caller, call);
     }
     if (!view.would_wait() && !view.too_much()) {
-      reads_.AddGroup({.ranges = view.ranges()});
+      reads_.AddRequest({.ranges = view.ranges()});
       if (!status.ok()) return call.Fail(failures_.Report(status));
       return call.Reply(std::move(answer));
     }
@@ -371,8 +372,8 @@ void KvService::OnReplicaChanged() {
   }
 }
 
-// Who may not delete the keys must not learn how many there are. Such a request is refused when it
-// is applied.
+// A user who may not delete the keys must not learn how many there are. Such a request is refused
+// when it is applied.
 template <class Request>
 DeleteLimit::Work KvService::ToCount(const Request& request, const CallerPtr& caller) {
   const DeleteLimit::Work work = delete_limit_.ToCount(request);
@@ -411,7 +412,7 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
 
 // No later entry has been applied yet, so these reads show the state that the transaction saw.
 void KvService::AnswerLate(http::UnaryCall& call) {
-  const std::unique_ptr<LateTxn> late = applier_.TakeLate();
+  const std::unique_ptr<LateTxn> late = TakeLateTxn(applier_);
   CHECK(late != nullptr, "an empty reply means that the answer is still to be made");
   if (call.cancelled()) return;
   auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(*late), jobs_.budget);

@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "src/apply/applier.h"
+#include "src/apply/stats.h"
 #include "src/command/command.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/delete_limit.h"
@@ -20,8 +22,6 @@
 #include "src/etcd/api/range_job.h"
 #include "src/etcd/api/read_failures.h"
 #include "src/etcd/api/this_member.h"
-#include "src/etcd/state/applier.h"
-#include "src/etcd/state/operations.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn_answer.h"
 #include "src/etcd/state/view.h"
@@ -37,9 +37,9 @@ class KvService {
  public:
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
-  KvService(Methods& methods, replica::Replica& replica, Applier& applier, frontend::Quota& quota,
-            DeleteLimit& delete_limit, frontend::Freshness& freshness, RangeJobs jobs,
-            const Limits& limits);
+  KvService(Methods& methods, replica::Replica& replica, apply::Applier& applier,
+            frontend::Quota& quota, DeleteLimit& delete_limit, frontend::Freshness& freshness,
+            RangeJobs jobs, const Limits& limits);
   KvService(const KvService&) = delete;
   KvService& operator=(const KvService&) = delete;
 
@@ -49,7 +49,7 @@ class KvService {
   void OnReplicaChanged();
 
   // Counts the reads that did not go through the log.
-  const Operations& reads() const { return reads_; }
+  const apply::Operations& reads() const { return reads_; }
 
  private:
   class TxnJob;
@@ -85,7 +85,7 @@ class KvService {
 
   const Methods& methods_;
   replica::Replica& replica_;
-  Applier& applier_;
+  apply::Applier& applier_;
   frontend::Quota& quota_;
   DeleteLimit& delete_limit_;
   frontend::Freshness& freshness_;
@@ -98,7 +98,7 @@ class KvService {
   const size_t max_request_bytes_;
   // The write that is being proposed. Kept to avoid an allocation for each request.
   std::string command_;
-  Operations reads_;
+  apply::Operations reads_;
   // Later callbacks check it, because the service may be gone by then.
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 

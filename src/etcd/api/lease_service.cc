@@ -102,7 +102,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
  private:
   LeaseService& service() { return *streams_->service; }
   env::Time Deadline() { return service().executor_.Now() + service().limits_.request_timeout; }
-  // Who may not write a lease's keys may not keep them either.
+  // A user who may not write a lease's keys may not keep them either.
   Status Judge(int64_t id) {
     if (Status status = caller_.Check(); !status.ok()) return status;
     return service().callers_.MayWriteKeysOf(id, caller_.last());
@@ -222,7 +222,7 @@ class LeaseService::KeysJob final : public SlicedAnswer {
       std::vector<std::string> keys = lessor_.Keys(id_, kKeysAtOnce, last_);
       for (const std::string& key : keys) ProtoWriter(answer->Tail()).BytesAlways(5, key);
       for (const std::string& key : keys) bytes_ += key.size();
-      if (bytes_ > kMaxAnswerBytes) return AnswerTooLarge();
+      if (bytes_ > apply::kMaxAnswerBytes) return AnswerTooLarge();
       if (keys.size() < kKeysAtOnce) return true;
       last_ = std::move(keys.back());
     } while (!slice.Over());
@@ -240,9 +240,9 @@ class LeaseService::KeysJob final : public SlicedAnswer {
 
 LeaseService::LeaseService(Methods& methods, const Callers& callers, replica::Replica& replica,
                            const mvcc::Store& store, const lease::Lessor& lessor,
-                           const lease::Keeper& keeper, Applier& applier, const ThisMember& member,
-                           frontend::Quota& quota, std::shared_ptr<frontend::SliceQueue> slices,
-                           const Limits& limits)
+                           const lease::Keeper& keeper, apply::Applier& applier,
+                           const ThisMember& member, frontend::Quota& quota,
+                           std::shared_ptr<frontend::SliceQueue> slices, const Limits& limits)
     : methods_(methods),
       callers_(callers),
       replica_(replica),
@@ -282,7 +282,7 @@ void LeaseService::Grant(const http::CallInfo& info, std::string_view message,
   if (request.ttl() > lease::kMaxTtl) return call.Fail(EtcdError(Reason::kTtlTooLarge));
   const Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
-  if (!Admit(quota_, kLeaseGrantCost, call)) return;
+  if (!Admit(quota_, apply::kLeaseGrantCost, call)) return;
   // Members may choose differently, so the values are fixed here and stored in the entry.
   while (request.id() == 0) {
     request.set_id(static_cast<int64_t>(executor_.random().Next() >> 1));

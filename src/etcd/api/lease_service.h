@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/apply/applier.h"
 #include "src/env/executor.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/leader_loss.h"
@@ -21,7 +22,6 @@
 #include "src/etcd/api/methods.h"
 #include "src/etcd/api/open_streams.h"
 #include "src/etcd/api/this_member.h"
-#include "src/etcd/state/applier.h"
 #include "src/frontend/quota.h"
 #include "src/frontend/sliced_work.h"
 #include "src/http/server.h"
@@ -39,7 +39,7 @@ class LeaseService {
   // replica.
   LeaseService(Methods& methods, const Callers& callers, replica::Replica& replica,
                const mvcc::Store& store, const lease::Lessor& lessor, const lease::Keeper& keeper,
-               Applier& applier, const ThisMember& member, frontend::Quota& quota,
+               apply::Applier& applier, const ThisMember& member, frontend::Quota& quota,
                std::shared_ptr<frontend::SliceQueue> slices, const Limits& limits);
   LeaseService(const LeaseService&) = delete;
   LeaseService& operator=(const LeaseService&) = delete;
@@ -73,7 +73,7 @@ class LeaseService {
   const mvcc::Store& store_;
   const lease::Lessor& lessor_;
   const lease::Keeper& keeper_;
-  Applier& applier_;
+  apply::Applier& applier_;
   const ThisMember& member_;
   frontend::Quota& quota_;
   const std::shared_ptr<frontend::SliceQueue> slices_;

@@ -6,10 +6,9 @@
 #include <cstdint>
 
 #include "src/env/time.h"
+#include "src/frontend/quota.h"
 
 namespace cairn::etcd {
-
-inline constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
 
 struct Limits {
   uint64_t max_txn_ops = 128;
@@ -28,7 +27,7 @@ struct Limits {
   env::Duration serializable_max_staleness{0};
   int64_t min_lease_ttl = 2;  // seconds; shorter grants are raised to this
   // The maximum size of this member's data. Negative: no limit.
-  int64_t quota_backend_bytes = kDefaultQuotaBytes;
+  int64_t quota_backend_bytes = frontend::kDefaultQuotaBytes;
 
   // As in etcd: 5 s for the disk and the queue, plus two elections.
   static env::Duration RequestTimeout(env::Duration election_timeout) {

@@ -30,7 +30,7 @@ const Status kNoSpace(StatusCode::kResourceExhausted, "etcdserver: mvcc: databas
 
 class MaintenanceTest : public ::testing::Test {
  protected:
-  explicit MaintenanceTest(int64_t quota = kDefaultQuotaBytes) : h_(WithQuota(quota)) {}
+  explicit MaintenanceTest(int64_t quota = frontend::kDefaultQuotaBytes) : h_(WithQuota(quota)) {}
   static Limits WithQuota(int64_t quota) {
     Limits limits;
     limits.quota_backend_bytes = quota;
@@ -316,7 +316,7 @@ TEST_F(QuotaTest, BeyondItWritesAreRefusedUntilDisarmed) {
   EXPECT_LT(frontend::DataBytes(h_.store().stats()), static_cast<uint64_t>(kQuota));
   const int proposals = h_.replica().proposals;
   EXPECT_EQ(Put("k", 5000), kNoSpace);
-  EXPECT_EQ(h_.replica().proposals, proposals) << "the alarm stands: nothing to raise";
+  EXPECT_EQ(h_.replica().proposals, proposals) << "the alarm is raised: nothing to raise";
   EXPECT_THAT(Errors(), ElementsAre("memberID:17 alarm:NOSPACE "));
   // A small value would fit, but the alarm is still raised.
   EXPECT_EQ(Put("k", 1), kNoSpace);

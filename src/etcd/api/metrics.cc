@@ -128,7 +128,7 @@ void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& sta
 
 void AddStore(const Parts& parts, const ApiStats& stats, Page* page) {
   const mvcc::StoreStats store = parts.store.stats();
-  Operations operations = stats.reads;
+  apply::Operations operations = stats.reads;
   operations += parts.applier.stats().operations;
   for (const std::string prefix : {"etcd_mvcc_", "etcd_debugging_mvcc_"}) {
     page->Counter(prefix + "put_total", "Puts, including those in transactions",

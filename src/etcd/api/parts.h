@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/alarm/alarms.h"
+#include "src/apply/applier.h"
 #include "src/auth/directory.h"
 #include "src/auth/login/login.h"
 #include "src/base/status.h"
@@ -15,7 +16,6 @@
 #include "src/env/executor.h"
 #include "src/etcd/api/budgets.h"
 #include "src/etcd/backup/backups.h"
-#include "src/etcd/state/applier.h"
 #include "src/http/server.h"
 #include "src/lease/keeper.h"
 #include "src/lease/lessor.h"
@@ -38,7 +38,7 @@ struct Parts {
   const version::Versions& versions;
   const lease::Lessor& lessor;
   const lease::Keeper& keeper;
-  Applier& applier;
+  apply::Applier& applier;
   auth::Login& login;
   http::Routes& server;
   NodeId self;

@@ -331,7 +331,7 @@ class WatchService::Stream final : public http::StreamHandler, private mvcc::Wat
     if (rest_ != nullptr) return false;  // the hub resumes when the rest is sent
     const size_t size = WatchResponses::SizeBound(events);
     // A larger response might never fit, and would be read again and again.
-    const size_t most = std::min(kMaxAnswerBytes, service().max_message_bytes_);
+    const size_t most = std::min(apply::kMaxAnswerBytes, service().max_message_bytes_);
     const size_t limit = std::min(service().limits_.max_request_bytes + kRequestSlack, most);
     const bool in_fragments = events.fragment && size >= limit && events.events.size() > 1;
     if (size > most && (!in_fragments || WatchResponses::LargestEvent(events) > most)) {

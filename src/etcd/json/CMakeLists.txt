@@ -1,8 +1,7 @@
 # The same services as JSON over HTTP/1.1.
 cairn_library(etcd_json
   SOURCES json_codec.cc json_decoder.cc json_gateway.cc
-  DEPS cairn_etcd_api cairn_http cairn_proto)
-target_sources(cairn_etcd_json PRIVATE boost_json.cc)  # by itself, because it never changes
+  DEPS cairn_boost_json cairn_etcd_api cairn_http cairn_proto)
 
 cairn_test(etcd_json_test
   SOURCES json_codec_test.cc json_decoder_test.cc json_gateway_test.cc

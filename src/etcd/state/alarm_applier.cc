@@ -4,6 +4,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/proto.h"
+#include "src/etcd/state/answer.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/space_cost.h"
 
@@ -46,18 +47,9 @@ Status NoSpace() {
 
 Status CorruptCluster() { return {StatusCode::kDataLoss, Reason::kCorrupt, "corrupt cluster"}; }
 
-std::string EncodeAlarmRequest(etcdserverpb::AlarmRequest::AlarmAction action,
-                               const alarm::Alarm& alarm) {
-  etcdserverpb::AlarmRequest request;
-  request.set_action(action);
-  request.set_memberid(alarm.member.value);
-  request.set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
-  return request.SerializeAsString();
-}
-
 }  // namespace
 
-Result<std::string> AlarmApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> AlarmApplier::Apply(apply::Context& context, command::Kind kind,
                                         std::string_view body) {
   if (kind == command::Kind::kAlarm) return ApplyAlarm(context, body);
   if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return CorruptCluster();
@@ -65,7 +57,7 @@ Result<std::string> AlarmApplier::Apply(ApplyContext& context, command::Kind kin
   return next_->Apply(context, kind, body);
 }
 
-Result<std::string> AlarmApplier::ApplyAlarm(ApplyContext& context, std::string_view body) {
+Result<std::string> AlarmApplier::ApplyAlarm(apply::Context& context, std::string_view body) {
   etcdserverpb::AlarmRequest request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
     return Status(StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed");
@@ -85,17 +77,9 @@ Result<std::string> AlarmApplier::ApplyAlarm(ApplyContext& context, std::string_
     answered.push_back(alarm);
   }
   std::string answer;
-  AppendHeader(context.header, context.revision(), &answer);
+  AppendHeader(HeaderOf(context), context.revision(), &answer);
   AppendAlarms(answered, &answer);
   return answer;
-}
-
-std::string EncodeActivation(const alarm::Alarm& alarm) {
-  return EncodeAlarmRequest(etcdserverpb::AlarmRequest::ACTIVATE, alarm);
-}
-
-std::string EncodeDeactivation(const alarm::Alarm& alarm) {
-  return EncodeAlarmRequest(etcdserverpb::AlarmRequest::DEACTIVATE, alarm);
 }
 
 void AppendAlarms(std::span<const alarm::Alarm> alarms, std::string* to) {

@@ -8,27 +8,23 @@
 #include <string_view>
 
 #include "src/alarm/alarms.h"
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
 
 namespace cairn::etcd {
 
-class AlarmApplier final : public CommandApplier {
+class AlarmApplier final : public apply::CommandApplier {
  public:
-  AlarmApplier(alarm::Alarms& alarms, std::unique_ptr<CommandApplier> next)
+  AlarmApplier(alarm::Alarms& alarms, std::unique_ptr<apply::CommandApplier> next)
       : alarms_(alarms), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
-  Result<std::string> ApplyAlarm(ApplyContext& context, std::string_view body);
+  Result<std::string> ApplyAlarm(apply::Context& context, std::string_view body);
 
   alarm::Alarms& alarms_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
-
-// The body of the command that raises the alarm, and of the one that disarms it.
-std::string EncodeActivation(const alarm::Alarm& alarm);
-std::string EncodeDeactivation(const alarm::Alarm& alarm);
 
 // Appends the field `alarms` of an AlarmResponse.
 void AppendAlarms(std::span<const alarm::Alarm> alarms, std::string* to);

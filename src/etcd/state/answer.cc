@@ -30,7 +30,7 @@ Outcome AppendInKeyOrder(ReadView& view, const RangeRequest& r, std::string* to)
   mvcc::RangeSummary summary;
   Outcome read = view.Range(spec, &summary, [&](const mvcc::KeyValue& kv) {
     if (limit > 0 && ++visited > limit) return;
-    too_large = too_large || to->size() > kMaxAnswerBytes;
+    too_large = too_large || to->size() > apply::kMaxAnswerBytes;
     if (!too_large) AppendKeyValue(2, kv, to);
   });
   if (!read.ok()) return read;
@@ -64,7 +64,7 @@ Outcome AppendSorted(ReadView& view, const RangeRequest& r, bool descending, std
   bool too_large = false;
   mvcc::RangeSummary summary;
   Outcome read = view.Range(spec, &summary, [&](const mvcc::KeyValue& kv) {
-    too_large = too_large || fields.size() + values.size() > kMaxAnswerBytes;
+    too_large = too_large || fields.size() + values.size() > apply::kMaxAnswerBytes;
     if (too_large) return;
     Sortable item{fields.size(), 0, SortNumber(r.sort_target, kv), values.size(), kv.value.size()};
     if (by_value) values.append(kv.value);

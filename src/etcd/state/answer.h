@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 
+#include "src/apply/context.h"
 #include "src/base/proto.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
@@ -24,10 +25,12 @@ struct HeaderBase {
   Term term;
 };
 
-// The maximum size of an answer that is made in one step. A client that exceeds it must ask for
-// less at a time. A range outside a transaction is answered in slices and has no such limit
-// (range_answer.h).
-inline constexpr size_t kMaxAnswerBytes = 256u << 20;
+inline HeaderBase HeaderOf(const apply::Context& context) {
+  return {context.cluster, context.self, context.entry().term};
+}
+
+// For an answer above apply::kMaxAnswerBytes. A range outside a transaction is answered in slices
+// and has no such limit (range_answer.h).
 Status AnswerTooLarge();
 
 // Appends the header, field 1 of every answer.

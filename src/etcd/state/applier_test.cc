@@ -1,4 +1,4 @@
-#include "src/etcd/state/applier.h"
+#include "src/apply/applier.h"
 
 #include <gtest/gtest.h>
 
@@ -162,7 +162,7 @@ TEST(Applier, OperationsInTransactionsAreCounted) {
   *nested.add_success()->mutable_request_delete_range() = MakeDelete("a");
   *txn.add_failure()->mutable_request_put() = MakePut("b", "not counted");
   ASSERT_TRUE(h.Txn(txn).ok());
-  const Operations& operations = h.applier().stats().operations;
+  const apply::Operations& operations = h.applier().stats().operations;
   EXPECT_EQ(operations.puts, 2u);
   EXPECT_EQ(operations.deletes, 1u);
   EXPECT_EQ(operations.ranges, 3u) << "the condition, the version before, the range";
@@ -532,7 +532,7 @@ std::pair<std::string, int> InSlices(ApplyHarness& h, command::Kind kind, const 
                                      const std::function<void()>& between) {
   std::string command;
   command::Encode(kind, request.SerializeAsString(), &command);
-  Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
+  apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   int slices = 1, ended = 0;
   for (; !reply.has_value(); ++slices) {
     h.applier().BetweenEntries([&ended] { ++ended; });
@@ -542,7 +542,7 @@ std::pair<std::string, int> InSlices(ApplyHarness& h, command::Kind kind, const 
   }
   EXPECT_EQ(ended, slices - 1);
   EXPECT_TRUE(reply->ok()) << reply->status();
-  if (const auto late = h.applier().TakeLate(); late != nullptr) {
+  if (const auto late = TakeLateTxn(h.applier()); late != nullptr) {
     reply = AnswerInOneGo(h.store(), *h.harness().host().process(), std::move(*late));
   }
   return {**reply, slices};
@@ -687,10 +687,10 @@ TEST(LongCommands, DeletedKeysAreReadAfterTheEntry) {
       } else {
         command::Encode(command::Kind::kDeleteRange, erase.SerializeAsString(), &command);
       }
-      const Applier::Reply reply = h.applier().Apply(h.harness().next(), command, wanted);
+      const apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, wanted);
       ASSERT_TRUE(reply.has_value() && reply->ok());
       EXPECT_TRUE((*reply)->empty());
-      EXPECT_EQ(h.applier().TakeLate() != nullptr, wanted);
+      EXPECT_EQ(TakeLateTxn(h.applier()) != nullptr, wanted);
     }
   }
 }
@@ -702,10 +702,10 @@ TEST(LongCommands, ABranchNotTakenDoesNotDelayTheAnswer) {
   *txn.add_failure()->mutable_request_range() = MakeRange("a", "z");
   std::string command;
   command::Encode(command::Kind::kTxn, txn.SerializeAsString(), &command);
-  const Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
+  const apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   ASSERT_TRUE(reply.has_value() && reply->ok());
   EXPECT_FALSE((*reply)->empty());
-  EXPECT_EQ(h.applier().TakeLate(), nullptr);
+  EXPECT_EQ(TakeLateTxn(h.applier()), nullptr);
 }
 
 TEST(LongCommands, ARevokedLeaseLosesItsKeysInSlices) {

@@ -7,7 +7,8 @@
 #include <string>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/applier.h"
+#include "src/apply/applier.h"
+#include "src/etcd/state/machine.h"
 #include "src/etcd/state/txn_answer.h"
 #include "src/mvcc/store_harness.h"
 
@@ -29,7 +30,7 @@ class ApplyHarness {
 
   mvcc::Store& store() { return store_.store(); }
   mvcc::StoreHarness& harness() { return store_; }
-  Applier& applier() { return *applier_; }
+  apply::Applier& applier() { return *applier_; }
   membership::Cluster& cluster() { return *cluster_; }
   alarm::Alarms& alarms() { return *alarms_; }
   auth::Directory& directory() { return *directory_; }
@@ -77,6 +78,7 @@ class ApplyHarness {
 
   void Restart() {
     applier_.reset();
+    machine_.reset();
     versions_.reset();
     lessor_.reset();
     directory_.reset();
@@ -97,9 +99,9 @@ class ApplyHarness {
 
  private:
   Result<std::string> InOneGo(raft::EntryId entry, std::string_view command, bool reply_wanted) {
-    Applier::Reply reply = applier_->Apply(entry, command, reply_wanted);
+    apply::Applier::Reply reply = applier_->Apply(entry, command, reply_wanted);
     while (!reply.has_value()) reply = applier_->Continue();
-    if (const auto late = applier_->TakeLate(); late != nullptr && reply->ok()) {
+    if (const auto late = TakeLateTxn(*applier_); late != nullptr && reply->ok()) {
       return AnswerInOneGo(store(), *store_.host().process(), std::move(*late));
     }
     return *std::move(reply);
@@ -113,8 +115,9 @@ class ApplyHarness {
     lessor_ = std::make_unique<lease::Lessor>(store());
     EXPECT_TRUE(lessor_->Load().ok());
     versions_ = std::make_unique<version::Versions>(store(), speaks_);
-    applier_ = std::make_unique<Applier>(store(), *cluster_, *alarms_, *directory_, *lessor_,
-                                         *versions_, kMember, kSliceKeys);
+    machine_ =
+        std::make_unique<Machine>(store(), *cluster_, *alarms_, *directory_, *lessor_, *versions_);
+    applier_ = std::make_unique<apply::Applier>(store(), *cluster_, *machine_, kMember, kSliceKeys);
   }
 
   mvcc::StoreHarness store_;
@@ -124,7 +127,8 @@ class ApplyHarness {
   std::unique_ptr<lease::Lessor> lessor_;
   version::Range speaks_;
   std::unique_ptr<version::Versions> versions_;
-  std::unique_ptr<Applier> applier_;
+  std::unique_ptr<Machine> machine_;
+  std::unique_ptr<apply::Applier> applier_;
 };
 
 }  // namespace cairn::etcd

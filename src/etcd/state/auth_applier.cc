@@ -2,6 +2,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/command/command.h"
+#include "src/etcd/state/answer.h"
 
 namespace cairn::etcd {
 namespace {
@@ -57,14 +58,14 @@ Status Do(Directory& directory, mvcc::WriteTxn& txn,
 }
 
 template <class Request>
-Status ParseAndDo(Directory& directory, ApplyContext& context, std::string_view body) {
+Status ParseAndDo(Directory& directory, apply::Context& context, std::string_view body) {
   Request request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
     return command::Malformed();
   return Do(directory, context.txn(), request);
 }
 
-Status Enable(Directory& directory, ApplyContext& context, std::string_view secret) {
+Status Enable(Directory& directory, apply::Context& context, std::string_view secret) {
   if (secret.size() == auth::kSecretBytes + 1 && secret.back() == kOnlyIfEnabled) {
     if (!directory.enabled()) return OkStatus();
     secret.remove_suffix(1);
@@ -73,13 +74,13 @@ Status Enable(Directory& directory, ApplyContext& context, std::string_view secr
   return directory.Enable(context.txn(), secret);
 }
 
-Status Disable(Directory& directory, ApplyContext& context, std::string_view body) {
+Status Disable(Directory& directory, apply::Context& context, std::string_view body) {
   if (!body.empty()) return command::Malformed();
   directory.Disable(context.txn());
   return OkStatus();
 }
 
-using Change = Status (*)(Directory& directory, ApplyContext& context, std::string_view body);
+using Change = Status (*)(Directory& directory, apply::Context& context, std::string_view body);
 
 // Null: the command is not about users.
 Change ChangeOf(command::Kind kind) {
@@ -113,13 +114,13 @@ Change ChangeOf(command::Kind kind) {
 
 }  // namespace
 
-Result<std::string> AuthApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> AuthApplier::Apply(apply::Context& context, command::Kind kind,
                                        std::string_view body) {
   const Change change = ChangeOf(kind);
   if (change == nullptr) return next_->Apply(context, kind, body);
   if (Status s = change(directory_, context, body); !s.ok()) return s;
   std::string answer;
-  if (context.reply_wanted) AppendHeader(context.header, context.revision(), &answer);
+  if (context.reply_wanted) AppendHeader(HeaderOf(context), context.revision(), &answer);
   return answer;
 }
 

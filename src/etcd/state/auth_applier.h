@@ -12,8 +12,8 @@
 #include <string_view>
 #include <utility>
 
+#include "src/apply/kind_applier.h"
 #include "src/auth/directory.h"
-#include "src/etcd/state/applier.h"
 
 namespace cairn::etcd {
 
@@ -21,17 +21,17 @@ namespace cairn::etcd {
 // undo a kAuthDisable that has overtaken it.
 inline constexpr char kOnlyIfEnabled = 1;
 
-class AuthApplier final : public CommandApplier {
+class AuthApplier final : public apply::CommandApplier {
  public:
-  AuthApplier(auth::Directory& directory, std::unique_ptr<CommandApplier> next)
+  AuthApplier(auth::Directory& directory, std::unique_ptr<apply::CommandApplier> next)
       : directory_(directory), next_(std::move(next)) {}
   // The answer is etcd's response: a header and nothing else.
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
   auth::Directory& directory_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
 
 }  // namespace cairn::etcd

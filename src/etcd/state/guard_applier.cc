@@ -138,7 +138,7 @@ Status GuardApplier::CheckCaller(const GuardedCommand& command) const {
   }
 }
 
-Status GuardApplier::CheckFence(ApplyContext& context, const Guard& guard) {
+Status GuardApplier::CheckFence(apply::Context& context, const Guard& guard) {
   bool held = false;
   const Result<mvcc::RangeSummary> found = context.store().Range(
       {.keys = {guard.fence_key, {}}, .keys_only = true}, [&](const mvcc::KeyValue& kv) {
@@ -153,7 +153,7 @@ Status GuardApplier::CheckFence(ApplyContext& context, const Guard& guard) {
           "the lock that this request depends on is no longer held"};
 }
 
-Result<std::string> GuardApplier::ApplyGuarded(ApplyContext& context, std::string_view body) {
+Result<std::string> GuardApplier::ApplyGuarded(apply::Context& context, std::string_view body) {
   const std::optional<GuardedCommand> command = DecodeGuarded(body);
   if (!command.has_value()) {
     return Status(StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed");

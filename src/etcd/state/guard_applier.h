@@ -24,21 +24,21 @@
 #include <string_view>
 #include <utility>
 
+#include "src/apply/kind_applier.h"
 #include "src/auth/directory.h"
-#include "src/etcd/state/applier.h"
 #include "src/etcd/state/guard.h"
 #include "src/etcd/state/requests.h"
 #include "src/lease/lessor.h"
 
 namespace cairn::etcd {
 
-class GuardApplier final : public CommandApplier {
+class GuardApplier final : public apply::CommandApplier {
  public:
   GuardApplier(const auth::Directory& directory, const lease::Lessor& lessor,
-               std::unique_ptr<CommandApplier> next)
+               std::unique_ptr<apply::CommandApplier> next)
       : directory_(directory), lessor_(lessor), next_(std::move(next)) {}
   // Inline and not called through the base, so a command without a guard costs a branch.
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override {
     if (kind == command::Kind::kGuarded) [[unlikely]]
       return ApplyGuarded(context, body);
@@ -49,15 +49,15 @@ class GuardApplier final : public CommandApplier {
   }
 
  private:
-  Result<std::string> ApplyGuarded(ApplyContext& context, std::string_view body);
+  Result<std::string> ApplyGuarded(apply::Context& context, std::string_view body);
   Status CheckUnguarded(command::Kind kind) const;
   // Whether caller_ may do this.
   Status CheckCaller(const GuardedCommand& command) const;
-  static Status CheckFence(ApplyContext& context, const Guard& guard);
+  static Status CheckFence(apply::Context& context, const Guard& guard);
 
   const auth::Directory& directory_;
   const lease::Lessor& lessor_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
   auth::Caller caller_;  // a member only to avoid allocations
 };
 

@@ -7,6 +7,7 @@
 
 #include "src/base/mutation.h"
 #include "src/command/command.h"
+#include "src/etcd/state/answer.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn.h"
 #include "src/etcd/state/txn_decision.h"
@@ -18,8 +19,8 @@ namespace {
 // Room for a header and a small answer, so that the string is allocated only once.
 constexpr size_t kSmallAnswerBytes = 48;
 
-Result<std::string> Finish(ApplyContext& context, const Done& done, std::string answer) {
-  context.stats.operations.AddGroup(done.operations);
+Result<std::string> Finish(apply::Context& context, const Done& done, std::string answer) {
+  context.stats.operations.AddRequest(done.operations);
   if (!done.store.ok()) [[unlikely]] {
     context.store_failure = done.store;
     return done.store;
@@ -31,12 +32,12 @@ Result<std::string> Finish(ApplyContext& context, const Done& done, std::string 
 }
 
 // The result of an entry that could not be done.
-Status NotDone(ApplyContext& context, const Outcome& outcome) {
+Status NotDone(apply::Context& context, const Outcome& outcome) {
   if (outcome.store_failed()) context.store_failure = outcome.status();
   return outcome.status();
 }
 
-Result<std::string> ApplyPut(ApplyContext& context, const lease::Lessor& lessor,
+Result<std::string> ApplyPut(apply::Context& context, const lease::Lessor& lessor,
                              std::string_view body) {
   PutRequest put;
   if (!Parse(body, &put)) [[unlikely]]
@@ -45,28 +46,28 @@ Result<std::string> ApplyPut(ApplyContext& context, const lease::Lessor& lessor,
   mvcc::WriteTxn& txn = context.txn();
   TxnView view(txn);
   const Outcome kept = CheckKept(view, put);
-  context.stats.operations.AddGroup({.ranges = view.ranges()});
+  context.stats.operations.AddRequest({.ranges = view.ranges()});
   if (!kept.ok()) return NotDone(context, kept);
   std::string answer;
   if (MUTATION("apply-depends-on-member") && !context.reply_wanted) put.value = "0";
   if (context.reply_wanted) answer.reserve(kSmallAnswerBytes);
-  const Done done = DoPut(txn, put, context.header, context.reply_wanted ? &answer : nullptr);
+  const Done done = DoPut(txn, put, HeaderOf(context), context.reply_wanted ? &answer : nullptr);
   return Finish(context, done, std::move(answer));
 }
 
-class LongDelete final : public LongWork {
+class LongDelete final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
-  LongDelete(ApplyContext& context, const DeleteRangeRequest& request, std::string_view body)
-      : run_(request, context.header, context.reply_wanted ? &answer_ : nullptr) {
+  LongDelete(apply::Context& context, const DeleteRangeRequest& request, std::string_view body)
+      : run_(request, HeaderOf(context), context.reply_wanted ? &answer_ : nullptr) {
     if (!context.reply_wanted || !IsAnsweredLate(request)) return;
     late_ = std::make_unique<LateTxn>();
-    late_->header = context.header;
+    late_->header = HeaderOf(context);
     late_->kind = command::Kind::kDeleteRange;
     late_->request = body;
     late_->revision_before = context.store().revision();
   }
-  replica::StateMachine::Reply Go(ApplyContext& context) override {
+  replica::StateMachine::Reply Go(apply::Context& context) override {
     size_t left = context.slice_keys;
     if (!run_.Go(context.txn(), &left)) return std::nullopt;
     if (late_ == nullptr) return Finish(context, run_.done(), std::move(answer_));
@@ -82,7 +83,7 @@ class LongDelete final : public LongWork {
   DeleteRun run_;
 };
 
-Result<std::string> ApplyDeleteRange(ApplyContext& context, std::string_view body) {
+Result<std::string> ApplyDeleteRange(apply::Context& context, std::string_view body) {
   DeleteRangeRequest request;
   if (!Parse(body, &request)) [[unlikely]]
     return command::Malformed();
@@ -91,13 +92,13 @@ Result<std::string> ApplyDeleteRange(ApplyContext& context, std::string_view bod
 
 // Decides, checks and executes a transaction. Everything is done in slices except the checks, which
 // are no more than the operations.
-class LongTxn final : public LongWork {
+class LongTxn final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
-  LongTxn(ApplyContext& context, const lease::Lessor& lessor, TxnRequest request,
+  LongTxn(apply::Context& context, const lease::Lessor& lessor, TxnRequest request,
           std::string_view body)
       : body_(body), request_(std::move(request)), lessor_(lessor), view_(context.txn()) {}
-  replica::StateMachine::Reply Go(ApplyContext& context) override {
+  replica::StateMachine::Reply Go(apply::Context& context) override {
     size_t left = context.slice_keys;
     if (!run_.has_value()) {
       const Outcome outcome = Decide(context, &left);
@@ -115,7 +116,7 @@ class LongTxn final : public LongWork {
     std::string answer;
     if (context.reply_wanted) {
       answer.reserve(kSmallAnswerBytes + rest_.size());
-      AppendHeader(context.header, context.revision(), &answer);
+      AppendHeader(HeaderOf(context), context.revision(), &answer);
       answer.append(rest_);
     }
     return Finish(context, run_->done(), std::move(answer));
@@ -123,7 +124,7 @@ class LongTxn final : public LongWork {
 
  private:
   // Creates run_, in this slice or a later one.
-  Outcome Decide(ApplyContext& context, size_t* left) {
+  Outcome Decide(apply::Context& context, size_t* left) {
     Outcome outcome;
     if (decision_.has_value() || ComparesRanges(request_)) [[unlikely]] {
       outcome = DecideRanges(context, left);
@@ -132,11 +133,11 @@ class LongTxn final : public LongWork {
       outcome = DecideTxn(view_, request_, &path_);
     }
     if (outcome.ok()) outcome = CheckTxn(view_, lessor_, request_, path_);
-    context.stats.operations.AddGroup({.ranges = view_.ranges() + compared_});
+    context.stats.operations.AddRequest({.ranges = view_.ranges() + compared_});
     if (!outcome.ok()) return outcome;
     if (context.reply_wanted && IsAnsweredLate(request_, path_)) {
       late_ = std::make_unique<LateTxn>();
-      late_->header = context.header;
+      late_->header = HeaderOf(context);
       late_->request = body_;
       late_->revision_before = context.store().revision();
       run_.emplace(view_, &context.txn(), request_, path_, context.answer_bytes, late_.get());
@@ -148,7 +149,7 @@ class LongTxn final : public LongWork {
   }
   // The entry has changed nothing yet, so the conditions can read the store directly. It is
   // complete when decision_ is empty again.
-  Outcome DecideRanges(ApplyContext& context, size_t* left) {
+  Outcome DecideRanges(apply::Context& context, size_t* left) {
     if (!decision_.has_value()) {
       Result<std::unique_ptr<mvcc::RangeScan>> scan = ScanOfNothing(context.store(), 0);
       if (!scan.ok()) return Outcome::StoreFailed(scan.status());
@@ -182,7 +183,7 @@ class LongTxn final : public LongWork {
   std::optional<TxnRun> run_;
 };
 
-Result<std::string> ApplyTxn(ApplyContext& context, const lease::Lessor& lessor,
+Result<std::string> ApplyTxn(apply::Context& context, const lease::Lessor& lessor,
                              std::string_view body) {
   TxnRequest request;
   // The limit on operations is not checked here. It is a setting of the member that received the
@@ -192,20 +193,20 @@ Result<std::string> ApplyTxn(ApplyContext& context, const lease::Lessor& lessor,
   return context.Do(std::make_unique<LongTxn>(context, lessor, std::move(request), body));
 }
 
-Result<std::string> ApplyCompact(ApplyContext& context, std::string_view body) {
+Result<std::string> ApplyCompact(apply::Context& context, std::string_view body) {
   CompactionRequest request;
   if (!Parse(body, &request)) [[unlikely]]
     return command::Malformed();
   if (Status status = context.txn().Compact(request.revision); !status.ok()) return status;
   if (request.physical) context.txn().RemoveHidden();
   std::string answer;
-  AppendHeader(context.header, context.revision(), &answer);
+  AppendHeader(HeaderOf(context), context.revision(), &answer);
   return answer;
 }
 
 }  // namespace
 
-Result<std::string> KvApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> KvApplier::Apply(apply::Context& context, command::Kind kind,
                                      std::string_view body) {
   switch (kind) {
     case command::Kind::kPut:

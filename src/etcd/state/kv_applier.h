@@ -5,22 +5,22 @@
 #include <string>
 #include <string_view>
 
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
 #include "src/lease/lessor.h"
 
 namespace cairn::etcd {
 
-class KvApplier final : public CommandApplier {
+class KvApplier final : public apply::CommandApplier {
  public:
   // A put may only use leases that `lessor` knows.
-  KvApplier(const lease::Lessor& lessor, std::unique_ptr<CommandApplier> next)
+  KvApplier(const lease::Lessor& lessor, std::unique_ptr<apply::CommandApplier> next)
       : lessor_(lessor), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
   const lease::Lessor& lessor_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
 
 }  // namespace cairn::etcd

@@ -8,6 +8,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/mutation.h"
 #include "src/command/command.h"
+#include "src/etcd/state/answer.h"
 #include "src/lease/entries.h"
 
 namespace cairn::etcd {
@@ -20,7 +21,7 @@ Status OfAnotherTerm() {
 }
 
 // Ends leases and deletes their keys, in slices.
-class Removal final : public LongWork {
+class Removal final : public apply::LongWork {
  public:
   enum class Answer : uint8_t { kNothing, kHeader };
   // Deleting this many keys of a lease takes as long as one key that must be found first.
@@ -28,7 +29,7 @@ class Removal final : public LongWork {
   Removal(lease::Lessor& lessor, lease::Lessor::Ending ending, Answer answer)
       : lessor_(lessor), ending_(std::move(ending)), answer_(answer) {}
 
-  replica::StateMachine::Reply Go(ApplyContext& context) override {
+  replica::StateMachine::Reply Go(apply::Context& context) override {
     const Result<bool> more =
         lessor_.EndSome(context.txn(), context.slice_keys * kHeldForAKey, &ending_);
     if (!more.ok()) {
@@ -38,7 +39,7 @@ class Removal final : public LongWork {
     if (*more) return std::nullopt;
     std::string answer;
     if (answer_ == Answer::kHeader && context.reply_wanted) {
-      AppendHeader(context.header, context.txn().revision(), &answer);
+      AppendHeader(HeaderOf(context), context.txn().revision(), &answer);
     }
     return answer;
   }
@@ -51,7 +52,7 @@ class Removal final : public LongWork {
 
 }  // namespace
 
-Result<std::string> LeaseApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> LeaseApplier::Apply(apply::Context& context, command::Kind kind,
                                         std::string_view body) {
   switch (kind) {
     case command::Kind::kLeaseGrant:
@@ -67,7 +68,7 @@ Result<std::string> LeaseApplier::Apply(ApplyContext& context, command::Kind kin
   }
 }
 
-Result<std::string> LeaseApplier::Grant(ApplyContext& context, std::string_view body) {
+Result<std::string> LeaseApplier::Grant(apply::Context& context, std::string_view body) {
   etcdserverpb::LeaseGrantRequest request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
     return command::Malformed();
@@ -75,14 +76,14 @@ Result<std::string> LeaseApplier::Grant(ApplyContext& context, std::string_view 
   ++context.stats.leases_granted;
   std::string answer;
   if (!context.reply_wanted) return answer;
-  AppendHeader(context.header, context.txn().revision(), &answer);
+  AppendHeader(HeaderOf(context), context.txn().revision(), &answer);
   ProtoWriter writer(&answer);
   writer.Int64(2, request.id());
   writer.Int64(3, lessor_.Find(request.id())->ttl);
   return answer;
 }
 
-Result<std::string> LeaseApplier::Revoke(ApplyContext& context, std::string_view body) {
+Result<std::string> LeaseApplier::Revoke(apply::Context& context, std::string_view body) {
   etcdserverpb::LeaseRevokeRequest request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
     return command::Malformed();
@@ -91,10 +92,10 @@ Result<std::string> LeaseApplier::Revoke(ApplyContext& context, std::string_view
       lessor_, lease::Lessor::Ending{.ids = {request.id()}, .keys = {}}, Removal::Answer::kHeader));
 }
 
-Result<std::string> LeaseApplier::Expire(ApplyContext& context, std::string_view body) {
+Result<std::string> LeaseApplier::Expire(apply::Context& context, std::string_view body) {
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
   if (!expire.has_value()) return command::Malformed();
-  if (expire->term != context.header.term && !MUTATION("lease-expiry-of-any-term")) {
+  if (expire->term != context.entry().term && !MUTATION("lease-expiry-of-any-term")) {
     return OfAnotherTerm();
   }
   const LogIndex last =
@@ -104,12 +105,12 @@ Result<std::string> LeaseApplier::Expire(ApplyContext& context, std::string_view
       Removal::Answer::kNothing));
 }
 
-Result<std::string> LeaseApplier::Checkpoint(ApplyContext& context, std::string_view body) {
+Result<std::string> LeaseApplier::Checkpoint(apply::Context& context, std::string_view body) {
   const std::optional<lease::Checkpoint> checkpoint = lease::DecodeCheckpoint(body);
   if (!checkpoint.has_value()) return command::Malformed();
-  if (checkpoint->term != context.header.term) return OfAnotherTerm();
+  if (checkpoint->term != context.entry().term) return OfAnotherTerm();
   for (const lease::Checkpoint::Item& item : checkpoint->items) {
-    if (lessor_.IsNone(item.id, checkpoint->decided_at)) continue;
+    if (lessor_.IsAbsent(item.id, checkpoint->decided_at)) continue;
     lessor_.Checkpoint(context.txn(), item.id, item.remaining);
   }
   return std::string();

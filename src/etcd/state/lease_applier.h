@@ -7,26 +7,26 @@
 #include <string_view>
 #include <utility>
 
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
 #include "src/lease/lessor.h"
 
 namespace cairn::etcd {
 
-class LeaseApplier final : public CommandApplier {
+class LeaseApplier final : public apply::CommandApplier {
  public:
-  LeaseApplier(lease::Lessor& lessor, std::unique_ptr<CommandApplier> next)
+  LeaseApplier(lease::Lessor& lessor, std::unique_ptr<apply::CommandApplier> next)
       : lessor_(lessor), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
-  Result<std::string> Grant(ApplyContext& context, std::string_view body);
-  Result<std::string> Revoke(ApplyContext& context, std::string_view body);
-  Result<std::string> Expire(ApplyContext& context, std::string_view body);
-  Result<std::string> Checkpoint(ApplyContext& context, std::string_view body);
+  Result<std::string> Grant(apply::Context& context, std::string_view body);
+  Result<std::string> Revoke(apply::Context& context, std::string_view body);
+  Result<std::string> Expire(apply::Context& context, std::string_view body);
+  Result<std::string> Checkpoint(apply::Context& context, std::string_view body);
 
   lease::Lessor& lessor_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
 
 }  // namespace cairn::etcd

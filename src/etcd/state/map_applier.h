@@ -8,18 +8,19 @@
 #include <string_view>
 #include <utility>
 
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
+#include "src/membership/cluster.h"
 #include "src/placement/map_records.h"
 
 namespace cairn::etcd {
 
-class MapApplier final : public CommandApplier {
+class MapApplier final : public apply::CommandApplier {
  public:
   MapApplier(const membership::Cluster& cluster, std::function<void()> changed,
-             std::unique_ptr<CommandApplier> next)
+             std::unique_ptr<apply::CommandApplier> next)
       : cluster_(cluster), changed_(std::move(changed)), next_(std::move(next)) {}
 
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override {
     if (kind != command::Kind::kStoreMap) return next_->Apply(context, kind, body);
     const auto command = placement::DecodeMapCommand(body);
@@ -34,7 +35,7 @@ class MapApplier final : public CommandApplier {
  private:
   const membership::Cluster& cluster_;
   const std::function<void()> changed_;
-  const std::unique_ptr<CommandApplier> next_;
+  const std::unique_ptr<apply::CommandApplier> next_;
 };
 
 }  // namespace cairn::etcd

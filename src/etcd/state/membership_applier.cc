@@ -5,6 +5,7 @@
 
 #include "src/base/mutation.h"
 #include "src/command/command.h"
+#include "src/etcd/state/answer.h"
 #include "src/membership/errors.h"
 #include "src/raft/conf_change/conf_change.h"
 
@@ -17,24 +18,15 @@ bool Parse(std::string_view body, Message* message) {
 }
 
 template <class Response>
-std::string Reply(const ApplyContext& context, const membership::Cluster& cluster,
+std::string Reply(const apply::Context& context, const membership::Cluster& cluster,
                   Response response) {
   if (!context.reply_wanted) return {};
-  FillHeader(context.header, response.mutable_header());
+  FillHeader(HeaderOf(context), response.mutable_header());
   FillMembers(cluster, response.mutable_members());
   return response.SerializeAsString();
 }
 
 }  // namespace
-
-bool UsesAnyOf(const std::vector<membership::Member>& members, NodeId except,
-               const std::vector<std::string>& urls) {
-  return std::ranges::any_of(members, [&](const membership::Member& m) {
-    return m.id != except && std::ranges::any_of(m.peer_urls, [&](const std::string& url) {
-             return std::ranges::find(urls, url) != urls.end();
-           });
-  });
-}
 
 etcdserverpb::Member ToProto(const membership::Member& member) {
   etcdserverpb::Member m;
@@ -59,7 +51,7 @@ void FillHeader(const HeaderBase& base, etcdserverpb::ResponseHeader* to) {
   to->set_raft_term(base.term.value);
 }
 
-Result<std::string> MembershipApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> MembershipApplier::Apply(apply::Context& context, command::Kind kind,
                                              std::string_view body) {
   switch (kind) {
     case command::Kind::kMemberAttributes:
@@ -94,7 +86,7 @@ Result<std::string> MembershipApplier::Apply(ApplyContext& context, command::Kin
   }
 }
 
-Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::string_view body,
+Result<std::string> MembershipApplier::Publish(apply::Context& context, std::string_view body,
                                                bool as_witness) {
   etcdserverpb::Member published;
   if (!Parse(body, &published)) return command::Malformed();
@@ -107,21 +99,21 @@ Result<std::string> MembershipApplier::Publish(ApplyContext& context, std::strin
   return std::string();
 }
 
-Result<std::string> MembershipApplier::Update(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Update(apply::Context& context, std::string_view body) {
   etcdserverpb::MemberUpdateRequest request;
   if (!Parse(body, &request)) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(request.id()));
   if (!member) return membership::MemberNotFound();
   member->peer_urls.assign(request.peerurls().begin(), request.peerurls().end());
   std::ranges::sort(member->peer_urls);
-  if (UsesAnyOf(cluster_.Members(), member->id, member->peer_urls)) {
+  if (membership::UsesAnyOf(cluster_.Members(), member->id, member->peer_urls)) {
     return membership::PeerUrlsExist();
   }
   cluster_.Save(context.txn(), *member);
   return Reply(context, cluster_, etcdserverpb::MemberUpdateResponse());
 }
 
-Result<std::string> MembershipApplier::Add(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Add(apply::Context& context, std::string_view body) {
   etcdserverpb::Member added;
   if (!Parse(body, &added)) return command::Malformed();
   membership::Member member;
@@ -136,23 +128,23 @@ Result<std::string> MembershipApplier::Add(ApplyContext& context, std::string_vi
   return Reply(context, cluster_, std::move(response));
 }
 
-// During a joint configuration the member stays until that ends (Applier::RemoveWhoHasLeft). The
+// During a joint configuration the member stays until that ends (Applier::RemoveDeparted). The
 // client gets its answer then.
-Result<std::string> MembershipApplier::Remove(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Remove(apply::Context& context, std::string_view body) {
   etcdserverpb::MemberRemoveRequest request;
   if (!Parse(body, &request)) return command::Malformed();
   const NodeId id(request.id());
   if (!raft::conf_change::Holds(*context.conf, id)) cluster_.Remove(context.txn(), id);
   if (!context.reply_wanted) return std::string();
   etcdserverpb::MemberRemoveResponse response;
-  FillHeader(context.header, response.mutable_header());
+  FillHeader(HeaderOf(context), response.mutable_header());
   for (const membership::Member& member : cluster_.Members()) {
     if (member.id != id) *response.add_members() = ToProto(member);
   }
   return response.SerializeAsString();
 }
 
-Result<std::string> MembershipApplier::Promote(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Promote(apply::Context& context, std::string_view body) {
   etcdserverpb::MemberPromoteRequest request;
   if (!Parse(body, &request)) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(NodeId(request.id()));
@@ -163,7 +155,7 @@ Result<std::string> MembershipApplier::Promote(ApplyContext& context, std::strin
 }
 
 // Undoes a change: the member becomes what it was before.
-Result<std::string> MembershipApplier::Restore(ApplyContext& context, std::string_view body) {
+Result<std::string> MembershipApplier::Restore(apply::Context& context, std::string_view body) {
   const Result<membership::Member> before = membership::DecodeMember(body);
   if (!before.ok()) return command::Malformed();
   std::optional<membership::Member> member = cluster_.Find(before->id);

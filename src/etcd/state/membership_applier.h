@@ -10,32 +10,30 @@
 #include <string_view>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
+#include "src/etcd/state/answer.h"
+#include "src/membership/cluster.h"
 
 namespace cairn::etcd {
 
-class MembershipApplier final : public CommandApplier {
+class MembershipApplier final : public apply::CommandApplier {
  public:
-  MembershipApplier(membership::Cluster& cluster, std::unique_ptr<CommandApplier> next)
+  MembershipApplier(membership::Cluster& cluster, std::unique_ptr<apply::CommandApplier> next)
       : cluster_(cluster), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
-  Result<std::string> Publish(ApplyContext& context, std::string_view body, bool as_witness);
-  Result<std::string> Update(ApplyContext& context, std::string_view body);
-  Result<std::string> Add(ApplyContext& context, std::string_view body);
-  Result<std::string> Remove(ApplyContext& context, std::string_view body);
-  Result<std::string> Promote(ApplyContext& context, std::string_view body);
-  Result<std::string> Restore(ApplyContext& context, std::string_view body);
+  Result<std::string> Publish(apply::Context& context, std::string_view body, bool as_witness);
+  Result<std::string> Update(apply::Context& context, std::string_view body);
+  Result<std::string> Add(apply::Context& context, std::string_view body);
+  Result<std::string> Remove(apply::Context& context, std::string_view body);
+  Result<std::string> Promote(apply::Context& context, std::string_view body);
+  Result<std::string> Restore(apply::Context& context, std::string_view body);
 
   membership::Cluster& cluster_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
-
-// Whether a member other than `except` has one of these URLs.
-bool UsesAnyOf(const std::vector<membership::Member>& members, NodeId except,
-               const std::vector<std::string>& urls);
 
 etcdserverpb::Member ToProto(const membership::Member& member);
 void FillMembers(const membership::Cluster& cluster,

@@ -8,15 +8,13 @@
 #include <memory>
 #include <vector>
 
+#include "src/apply/stats.h"
 #include "src/etcd/state/requests.h"
 
 namespace cairn::etcd {
 
-inline constexpr uint64_t kKeyRecordCost = 256;
-inline constexpr uint64_t kLeaseGrantCost = 64;
-
 inline uint64_t SpaceCost(const PutRequest& put) {
-  return kKeyRecordCost + put.key.size() + put.value.size();
+  return apply::kKeyRecordCost + put.key.size() + put.value.size();
 }
 
 // The cost of the more expensive branch.

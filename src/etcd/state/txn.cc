@@ -168,7 +168,7 @@ Outcome AppendReadOnlyTxn(ReadView& view, const TxnRequest& txn, const HeaderBas
   if (!checked.ok()) return checked;
   const size_t start = to->size();
   AppendHeader(base, view.revision(), to);
-  TxnRun run(view, nullptr, txn, path, kMaxAnswerBytes, to);
+  TxnRun run(view, nullptr, txn, path, apply::kMaxAnswerBytes, to);
   size_t left = 0;
   do {
     left = SIZE_MAX;

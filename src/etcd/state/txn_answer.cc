@@ -166,7 +166,7 @@ Result<bool> TxnAnswer::Run(Slice& slice, Pieces* answer) {
     } else {
       const Result<bool> whole = AnswerStep(slice, answer);
       if (!whole.ok() || *whole) return whole;
-      if (written_ > kMaxAnswerBytes) return AnswerTooLarge();
+      if (written_ > apply::kMaxAnswerBytes) return AnswerTooLarge();
     }
   } while (!slice.Over());
   return false;
@@ -271,7 +271,7 @@ Result<bool> TxnAnswer::RangeStep(Slice& slice, Pieces* answer) {
     if (!*measured) return false;
     range_sized_ = true;
     const uint64_t size = range_->size();
-    if (written_ + size > kMaxAnswerBytes) return AnswerTooLarge();
+    if (written_ + size > apply::kMaxAnswerBytes) return AnswerTooLarge();
     const std::string head = HeadOf(kRangeField, size);
     answer->Tail()->append(head);
     written_ += head.size() + size;

@@ -163,10 +163,10 @@ std::unique_ptr<TxnAnswer> OpenAfterEntry(ApplyHarness& h, command::Kind kind,
                                           const Request& request, const IndexBudget& budget = {}) {
   std::string command;
   command::Encode(kind, request.SerializeAsString(), &command);
-  Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
+  apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   while (!reply.has_value()) reply = h.applier().Continue();
   EXPECT_TRUE(reply->ok()) << reply->status();
-  std::unique_ptr<LateTxn> late = h.applier().TakeLate();
+  std::unique_ptr<LateTxn> late = TakeLateTxn(h.applier());
   EXPECT_NE(late, nullptr);
   auto answer = TxnAnswer::Open(h.store(), *h.harness().host().process(), std::move(*late),
                                 std::make_shared<IndexBudget>(budget));

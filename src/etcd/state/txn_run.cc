@@ -46,7 +46,7 @@ Result<Previous> ReadPrevious(mvcc::WriteTxn& txn, std::string_view key, bool ke
 
 Done DoPut(mvcc::WriteTxn& txn, const PutRequest& put, const HeaderBase& base, std::string* to) {
   const bool show = put.prev_kv && to != nullptr;
-  Operations operations{.puts = 1, .put_bytes = put.key.size() + put.value.size()};
+  apply::Operations operations{.puts = 1, .put_bytes = put.key.size() + put.value.size()};
   std::string_view value = put.value;
   int64_t lease = put.lease;
   Previous previous;

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "src/apply/stats.h"
 #include "src/base/status.h"
 #include "src/etcd/state/answer.h"
 #include "src/etcd/state/late_txn.h"
-#include "src/etcd/state/operations.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn.h"
 #include "src/etcd/state/view.h"
@@ -26,7 +26,7 @@ namespace cairn::etcd {
 struct Done {
   Status store;   // error: the store failed, and the entry's effects are unknown
   Status answer;  // error: the command is done, but its answer cannot be sent
-  Operations operations;
+  apply::Operations operations;
 };
 
 Done DoPut(mvcc::WriteTxn& txn, const PutRequest& put, const HeaderBase& base, std::string* to);

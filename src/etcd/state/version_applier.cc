@@ -4,35 +4,11 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/base/proto.h"
 #include "src/command/command.h"
 
 namespace cairn::etcd {
-namespace {
 
-// The first byte of a put in the rehearsal format.
-constexpr char kRehearsedPut = 3;
-
-}  // namespace
-
-std::string RehearsedPut(std::string_view key, std::string_view value) {
-  std::string body(1, kRehearsedPut);
-  ProtoWriter put(&body);
-  put.Bytes(1, key);
-  put.Bytes(2, value);
-  std::string command;
-  command::Encode(command::Kind::kRehearsal, body, &command);
-  return command;
-}
-
-Status DoesNotSpeak(version::Version agreed, version::Range speaks) {
-  return {StatusCode::kFailedPrecondition,
-          "the cluster writes version " + std::to_string(agreed.value) +
-              " of its formats, and this program speaks " + version::ToString(speaks) +
-              ": start the program that this member had before, or a newer one"};
-}
-
-Result<std::string> VersionApplier::Apply(ApplyContext& context, command::Kind kind,
+Result<std::string> VersionApplier::Apply(apply::Context& context, command::Kind kind,
                                           std::string_view body) {
   switch (kind) {
     case command::Kind::kMemberVersion:
@@ -46,7 +22,7 @@ Result<std::string> VersionApplier::Apply(ApplyContext& context, command::Kind k
   }
 }
 
-Result<std::string> VersionApplier::Publish(ApplyContext& context, std::string_view body) {
+Result<std::string> VersionApplier::Publish(apply::Context& context, std::string_view body) {
   const auto published = version::DecodePublished(body);
   if (!published.has_value()) return command::Malformed();
   if (!cluster_.Find(published->member).has_value())
@@ -55,7 +31,7 @@ Result<std::string> VersionApplier::Publish(ApplyContext& context, std::string_v
   return std::string();
 }
 
-Result<std::string> VersionApplier::Agree(ApplyContext& context, std::string_view body) {
+Result<std::string> VersionApplier::Agree(apply::Context& context, std::string_view body) {
   const std::optional<version::Version> to = version::DecodeAgreed(body);
   if (!to.has_value()) return command::Malformed();
   if (*to <= versions_.agreed()) return std::string();
@@ -69,7 +45,7 @@ Result<std::string> VersionApplier::Agree(ApplyContext& context, std::string_vie
   // This member has published more than this program supports: an older program has replaced a
   // newer one.
   if (!versions_.speaks().Contains(*to)) {
-    context.halt = DoesNotSpeak(*to, versions_.speaks());
+    context.halt = version::DoesNotSpeak(*to, versions_.speaks());
     return context.halt;
   }
   versions_.Agree(context.txn(), *to);
@@ -79,10 +55,10 @@ Result<std::string> VersionApplier::Agree(ApplyContext& context, std::string_vie
 
 // A put in the format of the rehearsal version. Programs that do not support this version treat the
 // command as unknown.
-Result<std::string> VersionApplier::Rehearse(ApplyContext& context, std::string_view body) {
+Result<std::string> VersionApplier::Rehearse(apply::Context& context, std::string_view body) {
   if (!versions_.speaks().Contains(version::kRehearsal))
     return next_->Apply(context, command::Kind::kRehearsal, body);
-  if (body.empty() || body[0] != kRehearsedPut) return command::Malformed();
+  if (body.empty() || body[0] != version::kRehearsedPut) return command::Malformed();
   return next_->Apply(context, command::Kind::kPut, body.substr(1));
 }
 

@@ -7,33 +7,28 @@
 #include <string>
 #include <string_view>
 
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
+#include "src/membership/cluster.h"
 #include "src/version/versions.h"
 
 namespace cairn::etcd {
 
-class VersionApplier final : public CommandApplier {
+class VersionApplier final : public apply::CommandApplier {
  public:
   VersionApplier(version::Versions& versions, const membership::Cluster& cluster,
-                 std::unique_ptr<CommandApplier> next)
+                 std::unique_ptr<apply::CommandApplier> next)
       : versions_(versions), cluster_(cluster), next_(std::move(next)) {}
-  Result<std::string> Apply(ApplyContext& context, command::Kind kind,
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
-  Result<std::string> Publish(ApplyContext& context, std::string_view body);
-  Result<std::string> Agree(ApplyContext& context, std::string_view body);
-  Result<std::string> Rehearse(ApplyContext& context, std::string_view body);
+  Result<std::string> Publish(apply::Context& context, std::string_view body);
+  Result<std::string> Agree(apply::Context& context, std::string_view body);
+  Result<std::string> Rehearse(apply::Context& context, std::string_view body);
 
   version::Versions& versions_;
   const membership::Cluster& cluster_;
-  std::unique_ptr<CommandApplier> next_;
+  std::unique_ptr<apply::CommandApplier> next_;
 };
-
-// The rehearsal's command.
-std::string RehearsedPut(std::string_view key, std::string_view value);
-
-// What is said to whoever starts an older program.
-Status DoesNotSpeak(version::Version agreed, version::Range speaks);
 
 }  // namespace cairn::etcd

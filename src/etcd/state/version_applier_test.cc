@@ -104,7 +104,7 @@ TEST_F(VersionApplierTest, ARehearsedPutIsAPutToWhoSpeaksIt) {
   etcdserverpb::PutRequest put;
   put.set_key("k");
   put.set_value("v");
-  EXPECT_EQ(RehearsedPut("k", "v"), "\x7f\x03" + put.SerializeAsString());
+  EXPECT_EQ(version::RehearsedPut("k", "v"), "\x7f\x03" + put.SerializeAsString());
   EXPECT_TRUE(Do(command::Kind::kRehearsal, "\x03" + put.SerializeAsString()).ok());
   EXPECT_EQ(h_.store().revision(), 2);
   EXPECT_EQ(Do(command::Kind::kRehearsal, put.SerializeAsString()).status().code(),

@@ -14,7 +14,7 @@
 
 namespace cairn::zookeeper {
 
-// The store also takes the commands for members, alarms, compaction and the time of leases. So
+// The store also takes the commands for alarms, compaction and the time of leases. So
 // command::Kind (src/command/command.h) leaves these numbers free.
 enum class CommandKind : uint8_t {
   kStart = 96,

@@ -29,7 +29,7 @@ class ExpiryJob final : public Job {
     }
     if (next_ == expire_.ids.size()) return false;
     const int64_t id = expire_.ids[next_++];
-    if (!lessor_.IsNone(id, expire_.decided_at)) ending_ = id;
+    if (!lessor_.IsAbsent(id, expire_.decided_at)) ending_ = id;
     state_.tree.BeginRequest();
     return true;
   }
@@ -61,21 +61,22 @@ class SweepJob final : public Job {
 }  // namespace
 
 Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
-                                               const alarm::Alarms& alarms) {
-  std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
+                                               const alarm::Alarms& alarms,
+                                               apply::CommandApplier& common) {
+  std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms, common));
   if (Status s = machine->state_.Load(store); !s.ok()) return s;
   store.ExpectReadsBeforeWrites();
   return machine;
 }
 
-Result<std::string> Machine::Apply(etcd::ApplyContext& context, command::Kind kind,
-                                   std::string_view body, etcd::CommandApplier& common) {
+Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
+                                   std::string_view body) {
   const auto own = static_cast<CommandKind>(kind);
   const bool expiry = kind == command::Kind::kLeaseExpire;
   if (!expiry && (own < CommandKind::kStart || own > CommandKind::kServer)) {
-    return common.Apply(context, kind, body);
+    return common_.Apply(context, kind, body);
   }
-  if (corrupt()) return Refusal("the alarm CORRUPT stands");
+  if (corrupt()) return Refusal("the alarm CORRUPT is raised");
   if (!started() && own != CommandKind::kStart) return Refusal("the tree has not started");
   state_.tree.txn().Begin(context.txn());
   if (own == CommandKind::kRequests) return ApplyRequests(context, body);
@@ -83,7 +84,7 @@ Result<std::string> Machine::Apply(etcd::ApplyContext& context, command::Kind ki
   return expiry ? ApplyExpiry(context, body) : ApplyShort(context, own, body);
 }
 
-Result<std::string> Machine::ApplyRequests(etcd::ApplyContext& context, std::string_view body) {
+Result<std::string> Machine::ApplyRequests(apply::Context& context, std::string_view body) {
   if (!Decode(body, &requests_)) return command::Malformed();
   const std::optional<SessionRecord> session = state_.sessions.Find(requests_.session);
   if (!session || (session->owner != requests_.owner && !MUTATION("zk-attach-without-tag"))) {
@@ -94,20 +95,20 @@ Result<std::string> Machine::ApplyRequests(etcd::ApplyContext& context, std::str
   return context.Do(std::make_unique<RequestsJob>(state_, requests_, terms));
 }
 
-Result<std::string> Machine::ApplyExpiry(etcd::ApplyContext& context, std::string_view body) {
+Result<std::string> Machine::ApplyExpiry(apply::Context& context, std::string_view body) {
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
   if (!expire) return command::Malformed();
-  if (expire->term != context.header.term) return Refusal("a later leader has promised more time");
+  if (expire->term != context.entry().term) return Refusal("a later leader has promised more time");
   return context.Do(std::make_unique<ExpiryJob>(state_, lessor_, *std::move(expire)));
 }
 
-Result<std::string> Machine::ApplySweep(etcd::ApplyContext& context, std::string_view body) {
+Result<std::string> Machine::ApplySweep(apply::Context& context, std::string_view body) {
   SweepCommand command;
   if (!Decode(body, &command)) return command::Malformed();
   return context.Do(std::make_unique<SweepJob>(state_, std::move(command)));
 }
 
-Result<std::string> Machine::ApplyShort(etcd::ApplyContext& context, CommandKind kind,
+Result<std::string> Machine::ApplyShort(apply::Context& context, CommandKind kind,
                                         std::string_view body) {
   state_.tree.BeginRequest();
   Result<std::string> reply = kind == CommandKind::kStart    ? ApplyStart(body)

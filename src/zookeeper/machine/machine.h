@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "src/alarm/alarms.h"
-#include "src/etcd/state/applier.h"
+#include "src/apply/kind_applier.h"
 #include "src/lease/lessor.h"
 #include "src/zookeeper/machine/state.h"
 
@@ -28,15 +28,17 @@ class MachineObserver {
   ~MachineObserver() = default;
 };
 
-class Machine final : public etcd::KindApplier {
+class Machine final : public apply::KindApplier {
  public:
-  // All arguments must outlive the machine. DataLoss: its records are damaged.
+  // All arguments must outlive the machine. `common` gets the commands that all stores have.
+  // DataLoss: its records are damaged.
   static Result<std::unique_ptr<Machine>> Open(mvcc::Store& store, lease::Lessor& lessor,
-                                               const alarm::Alarms& alarms);
+                                               const alarm::Alarms& alarms,
+                                               apply::CommandApplier& common);
 
   // The reply to kOpen and kAttach is the session's timeout as a jute int; 0: it has expired.
-  Result<std::string> Apply(etcd::ApplyContext& context, command::Kind kind, std::string_view body,
-                            etcd::CommandApplier& common) override;
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
+                            std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
   void Committed() override;
 
@@ -54,15 +56,15 @@ class Machine final : public etcd::KindApplier {
   const Ensemble& ensemble() const { return state_.ensemble; }
 
  private:
-  Machine(mvcc::Store& store, lease::Lessor& lessor, const alarm::Alarms& alarms)
-      : store_(store), lessor_(lessor), alarms_(alarms), state_(store, lessor) {}
+  Machine(mvcc::Store& store, lease::Lessor& lessor, const alarm::Alarms& alarms,
+          apply::CommandApplier& common)
+      : store_(store), lessor_(lessor), alarms_(alarms), common_(common), state_(store, lessor) {}
 
-  Result<std::string> ApplyRequests(etcd::ApplyContext& context, std::string_view body);
-  Result<std::string> ApplyExpiry(etcd::ApplyContext& context, std::string_view body);
-  Result<std::string> ApplySweep(etcd::ApplyContext& context, std::string_view body);
+  Result<std::string> ApplyRequests(apply::Context& context, std::string_view body);
+  Result<std::string> ApplyExpiry(apply::Context& context, std::string_view body);
+  Result<std::string> ApplySweep(apply::Context& context, std::string_view body);
   // These change a few records, and finish in one call.
-  Result<std::string> ApplyShort(etcd::ApplyContext& context, CommandKind kind,
-                                 std::string_view body);
+  Result<std::string> ApplyShort(apply::Context& context, CommandKind kind, std::string_view body);
   Result<std::string> ApplyStart(std::string_view body);
   Result<std::string> ApplySession(CommandKind kind, std::string_view body);
   Result<std::string> ApplyServer(std::string_view body);
@@ -70,6 +72,7 @@ class Machine final : public etcd::KindApplier {
   mvcc::Store& store_;
   lease::Lessor& lessor_;
   const alarm::Alarms& alarms_;
+  apply::CommandApplier& common_;
   State state_;
   MachineObserver* observer_ = nullptr;
   RequestsCommand requests_;  // of the entry that is being applied

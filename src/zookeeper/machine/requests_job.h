@@ -17,7 +17,7 @@ class RequestsJob final : public Job {
  public:
   struct Terms {
     bool reply_wanted = false;
-    bool no_space = false;  // the alarm stands
+    bool no_space = false;  // the alarm is raised
   };
   // `command` must outlive the job. Its connection must own the session.
   RequestsJob(State& state, const RequestsCommand& command, Terms terms);

@@ -26,7 +26,7 @@ Status State::Load(const mvcc::Store& store) {
 
 void State::SaveEnsemble() { tree.txn().raw().SetSystem(kEnsembleRecord, Encode(ensemble)); }
 
-void State::EndEntry(etcd::ApplyContext& context) {
+void State::EndEntry(apply::Context& context) {
   RecordTxn& txn = tree.txn();
   txn.WriteDeferred();
   if (!txn.failure().ok()) {
@@ -44,7 +44,7 @@ void State::EndEntry(etcd::ApplyContext& context) {
   context.txn().SetSystem(kNumbersRecord, record);
 }
 
-replica::StateMachine::Reply Job::Go(etcd::ApplyContext& context) {
+replica::StateMachine::Reply Job::Go(apply::Context& context) {
   RecordTxn& txn = state_.tree.txn();
   const size_t until = txn.totals().work + context.slice_keys * kWorkForAKey;
   while (txn.failure().ok() && Step()) {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "src/etcd/state/applier.h"
+#include "src/apply/context.h"
 #include "src/zookeeper/machine/ensemble.h"
 #include "src/zookeeper/machine/sessions.h"
 #include "src/zookeeper/tree/tree.h"
@@ -27,7 +27,7 @@ class State {
   Status Load(const mvcc::Store& store);
   void SaveEnsemble();
   // Ends each entry that has begun the tree's transaction.
-  void EndEntry(etcd::ApplyContext& context);
+  void EndEntry(apply::Context& context);
   // As of the last whole entry.
   const Numbers& saved() const { return saved_; }
 
@@ -42,10 +42,10 @@ class State {
 };
 
 // Members may cut a job into different slices. Its steps are the same on all of them.
-class Job : public etcd::LongWork {
+class Job : public apply::LongWork {
  public:
   explicit Job(State& state) : state_(state) {}
-  replica::StateMachine::Reply Go(etcd::ApplyContext& context) final;
+  replica::StateMachine::Reply Go(apply::Context& context) final;
 
  protected:
   // Does a little work. False: the job is finished.

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "src/etcd/state/member_commands.h"
+#include "src/membership/commands.h"
 
 namespace cairn::zookeeper {
 
@@ -36,17 +36,17 @@ void HostMembers::Add(std::string_view peer_address, bool learner, env::Time dea
     if (std::ranges::count(present.peer_urls, url) == 0) continue;
     if (present.is_learner == learner) return Answer(present.id, std::move(done));
     if (present.is_learner) {
-      return Change(present.id, etcd::PromoteCommand(present.id), deadline, std::move(done));
+      return Change(present.id, membership::PromoteCommand(present.id), deadline, std::move(done));
     }
     return Answer(Status(StatusCode::kInvalidArgument, "a voter cannot become a learner"),
                   std::move(done));
   }
   const NodeId id = membership::MemberId({url}, "", executor_.UnixNanos());
-  Change(id, etcd::AddCommand(id, {url}, learner), deadline, std::move(done));
+  Change(id, membership::AddCommand(id, {url}, learner), deadline, std::move(done));
 }
 
 void HostMembers::Remove(NodeId member, env::Time deadline, Done done) {
-  Change(member, etcd::RemoveCommand(member), deadline,
+  Change(member, membership::RemoveCommand(member), deadline,
          [member, then = std::move(done)](const Result<NodeId>& outcome) mutable {
            const bool was_gone = outcome.status().code() == StatusCode::kNotFound;
            then(was_gone ? Result<NodeId>(member) : outcome);

@@ -132,10 +132,10 @@ void HostedFrontEndImpl::CreateStore() {
 
 void AddStoreKind(member::HostOptions& options) {
   member::StoreKind& kind = options.kinds[std::string(kStoreName)];
-  kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<etcd::KindApplier>> {
-    auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms);
+  kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
+    auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms, parts.common);
     if (!machine.ok()) return machine.status();
-    return std::unique_ptr<etcd::KindApplier>(*std::move(machine));
+    return std::unique_ptr<apply::KindApplier>(*std::move(machine));
   };
   kind.adjust = [](member::GroupOptions& group) {
     group.auto_compaction = {.period = kZooKeeperHistory};

@@ -4,7 +4,7 @@
 
 #include "src/base/log.h"
 #include "src/config/config.h"
-#include "src/etcd/api/limits.h"
+#include "src/frontend/quota.h"
 
 namespace cairn::zookeeper {
 
@@ -31,7 +31,7 @@ Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& ho
       .words = [&admin](std::string_view word,
                         Facts& facts) { return AnswerWord(word, admin, facts); },
       .quota_bytes = config.quota_backend_bytes != 0 ? config.quota_backend_bytes
-                                                     : etcd::Limits().quota_backend_bytes};
+                                                     : frontend::kDefaultQuotaBytes};
   for (const membership::Url& url : config.zookeeper.listen_urls) {
     options.listen.push_back(url.ToAddress());
   }

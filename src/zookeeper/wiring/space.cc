@@ -3,8 +3,6 @@
 #include <functional>
 #include <string>
 
-#include "src/etcd/state/alarm_applier.h"
-
 namespace cairn::zookeeper {
 namespace {
 
@@ -24,9 +22,8 @@ Space::Space(member::GroupMember& group, NodeId self, int64_t default_bytes)
               .alarms = group.alarms(),
               .self = self,
               .store_name = group.name(),
-              .encode_alarm = etcd::EncodeActivation,
               .alarm_timeout = kAlarmTimeout,
-              .tell_of_growth = std::bind_front(&etcd::Applier::TellOfGrowth, &group.applier())}) {
+              .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &group.applier())}) {
   group.store().observers().removal.Add(this, [this] { quota_.OnRemoval(); });
   Look();
 }
@@ -47,9 +44,7 @@ void Space::Look() {
     if (alarm.member != self_ && group_.record().IsHolder(alarm.member)) continue;
     const auto bytes = static_cast<int64_t>(frontend::DataBytes(group_.store().stats()));
     if (limit >= 0 && bytes > limit - limit / 10) return;
-    std::string command;
-    command::Encode(command::Kind::kAlarm, etcd::EncodeDeactivation(alarm), &command);
-    group_.replica().Propose(command, next, [](const Result<std::string>&) {});
+    group_.replica().Propose(alarm::DisarmCommand(alarm), next, [](const Result<std::string>&) {});
   }
 }
 

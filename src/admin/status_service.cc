@@ -1,0 +1,234 @@
+#include "src/admin/status_service.h"
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/numbers.h>
+
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "src/admin/status_access.h"
+#include "src/admin/status_source.h"
+#include "src/base/quoted.h"
+#include "src/etcd/api/message.h"
+#include "src/monitor/json.h"
+#include "src/monitor/monitor.h"
+#include "src/monitor/page_files.h"
+#include "src/monitor/stores.h"
+#include "src/transport/notice.h"
+
+namespace cairn::admin {
+namespace {
+
+using http::HttpCall;
+using http::HttpRequest;
+using monitor::Monitor;
+
+constexpr std::string_view kJson = "application/json";
+constexpr std::string_view kHtml = "text/html; charset=utf-8";
+constexpr std::string_view kFolder = "/status/";
+
+void ReplyError(int status, std::string_view why, HttpCall& call) {
+  call.Reply(status, kJson, "{\"error\":" + Quoted(why) + "}\n");
+}
+
+void ServePage(const HttpRequest& request, HttpCall call) {
+  if (etcd::IsGet(request, call))
+    call.Reply(200, kHtml, std::string(monitor::PageFile("index.html")));
+}
+
+void ServeFile(const HttpRequest& request, HttpCall call) {
+  if (!etcd::IsGet(request, call)) return;
+  const std::string_view name = request.path.substr(kFolder.size());
+  // The page's links are relative, so that it works behind a proxy. They would be wrong from here.
+  if (name.empty() || name == "index.html") {
+    return call.Reply(200, kHtml, "<!doctype html><meta http-equiv=refresh content='0;../status'>");
+  }
+  const std::string_view file = monitor::PageFile(name);
+  if (file.empty()) return ReplyError(404, "not found", call);
+  const std::string_view type = name.ends_with(".js")    ? "text/javascript; charset=utf-8"
+                                : name.ends_with(".css") ? "text/css; charset=utf-8"
+                                                         : "image/svg+xml";
+  call.Reply(200, type, std::string(file));
+}
+
+StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
+  StatusAccess::Credentials credentials{
+      .token = etcd::Callers::TokenOf({.path = {}, .peer = {}, .metadata = request.metadata}),
+      .common_name = request.common_name,
+      .peer = request.peer};
+  constexpr std::string_view kBasic = "Basic ";
+  std::string both;
+  if (credentials.token.starts_with(kBasic) &&
+      absl::Base64Unescape(std::string(credentials.token.substr(kBasic.size())), &both)) {
+    const size_t colon = both.find(':');
+    credentials.user = both.substr(0, colon);
+    if (colon != std::string::npos) credentials.password = both.substr(colon + 1);
+  }
+  return credentials;
+}
+
+class FrontEnd final : public StatusService {
+ public:
+  FrontEnd(env::Executor& executor, member::Host& host, etcd::EtcdFrontEnd& etcd,
+           http::Server& http, const std::string& name, const config::Config& config)
+      : executor_(executor),
+        host_(host),
+        etcd_(etcd),
+        monitor_(StatusSource{executor, host, http, etcd, config, name, executor.Now()},
+                 [&host](NodeId peer, const std::string& vitals) {
+                   return host.SendNotice(peer, transport::kVitalsNotice, vitals);
+                 }),
+        look_(executor, [this] {
+          if (etcd_.first() != nullptr) monitor_.Look();
+        }) {
+    host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
+      if (kind == transport::kVitalsNotice) monitor_.OnVitals(from, payload, executor_.Now());
+    });
+    // A leader may come and go between two ticks.
+    etcd.replica_observers().Add(this, [this] { look_.Request(); });
+    etcd.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
+    look_.Request();
+    TickLater();
+  }
+  ~FrontEnd() override {
+    executor_.Cancel(timer_);
+    host_.SetNoticeObserver(nullptr);
+    etcd_.replica_observers().Remove(this);
+  }
+
+  cairnpb::Report Look() override { return monitor_.Look(); }
+  std::vector<std::string> ClientUrls(NodeId member, GroupId group) const override {
+    const monitor::Contact* const contact = monitor_.contacts().Find(member);
+    if (contact == nullptr || !contact->vitals) return {};
+    const cairnpb::Vitals::Copy* const copy = monitor::FindCopy(*contact->vitals, group);
+    if (copy == nullptr) return {};
+    return {copy->client_urls().begin(), copy->client_urls().end()};
+  }
+
+ private:
+  // The page asks every second.
+  cairnpb::Report Brief() {
+    constexpr int kMostStores = 20;
+    cairnpb::Report report = monitor_.Look();
+    while (report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
+    return report;
+  }
+
+  void TickLater() {
+    timer_ = executor_.Schedule(executor_.Now() + Monitor::kTick, [this] {
+      if (etcd_.first() != nullptr) monitor_.Tick();
+      TickLater();
+    });
+  }
+
+  // A lost state has no users, and that of the last flush may be from before they were switched on.
+  // The errors say no more than /health tells everybody.
+  Status KnowsUsers() const {
+    member::GroupMember& group = host_.group();
+    if (!group.damage().ok()) {
+      return {StatusCode::kUnavailable,
+              "this member's data is damaged, and it fetches a new copy; ask another member"};
+    }
+    if (group.replica().status().applied_index == LogIndex()) {
+      return {StatusCode::kUnavailable,
+              "this member has no data yet, and needs a leader; wait, or ask another member"};
+    }
+    if (group.directory().enabled() || etcd_.first()->caught_up()) return OkStatus();
+    const Status stopped = group.replica().stopped();
+    return {StatusCode::kUnavailable,
+            stopped.ok()
+                ? "this member has just started and catches up; wait, or ask another member"
+                : "this member has stopped: " + etcd::ToEtcdError(stopped).message()};
+  }
+
+  void Serve(etcd::StoreApi& api) {
+    access_.emplace(executor_, api.group().directory(), api.login(), api.services().callers(),
+                    [this] { return KnowsUsers(); });
+    http::Routes& http = api.site();
+    http.HandleUnary(std::string(monitor::kReportMethod),
+                     std::bind_front(&FrontEnd::GetReport, this));
+    http.HandleHttp("/status", ServePage);
+    http.HandleHttp(std::string(kFolder), ServeFile);
+    http.HandleHttp("/status/report", std::bind_front(&FrontEnd::ServeReport, this));
+    http.HandleHttp("/status/history", std::bind_front(&FrontEnd::ServeHistory, this));
+    http.HandleHttp("/status/session", std::bind_front(&FrontEnd::ServeSession, this));
+  }
+
+  void GetReport(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
+    cairnpb::ReportRequest request;
+    if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
+    access_->Admit({request.user(), request.password(), etcd::Callers::TokenOf(info),
+                    info.common_name, info.peer},
+                   [this, call](const Result<auth::Caller>& caller) mutable {
+                     if (!caller.ok()) return call.Fail(caller.status());
+                     call.Reply(Brief().SerializeAsString());
+                   });
+  }
+
+  void ServeReport(const HttpRequest& request, HttpCall call) {
+    if (!etcd::IsGet(request, call)) return;
+    Answer(CredentialsOf(request), call,
+           [this](const auth::Caller&) { return monitor::ToJson(Brief()); });
+  }
+
+  void ServeHistory(const HttpRequest& request, HttpCall call) {
+    if (!etcd::IsGet(request, call)) return;
+    constexpr std::string_view kAfter = "after=";
+    int64_t after_ms = 0;
+    const bool valid =
+        request.query.starts_with(kAfter) &&
+        absl::SimpleAtoi(std::string(request.query.substr(kAfter.size())), &after_ms);
+    if (!valid && !request.query.empty()) {
+      return ReplyError(400, "the only parameter is after=TIME, in milliseconds since 1970", call);
+    }
+    Answer(CredentialsOf(request), call,
+           [this, after_ms](const auth::Caller&) { return monitor_.history().Json(after_ms); });
+  }
+
+  void ServeSession(const HttpRequest& request, HttpCall call) {
+    const StatusAccess::Credentials credentials = CredentialsOf(request);
+    if (request.method == "OPTIONS") return call.Reply(200, {}, {});
+    if (request.method == "DELETE") {
+      access_->CloseSession(credentials.token);
+      return call.Reply(200, kJson, "{}\n");
+    }
+    if (request.method != "POST") return ReplyError(405, "use POST or DELETE", call);
+    // A session would outlive a token or a certificate.
+    if (credentials.user.empty()) return ReplyError(401, "give a user and a password", call);
+    Answer(credentials, call, [this](const auth::Caller& caller) {
+      return "{\"session\":" + Quoted(access_->OpenSession(caller)) + "}";
+    });
+  }
+
+  // Answers with the JSON that `make` returns, if the credentials suffice.
+  void Answer(const StatusAccess::Credentials& credentials, HttpCall call,
+              std::function<std::string(const auth::Caller&)> make) {
+    access_->Admit(credentials,
+                   [call, make = std::move(make)](const Result<auth::Caller>& caller) mutable {
+                     if (caller.ok()) return call.Reply(200, kJson, make(*caller) + "\n");
+                     const bool refused = caller.status().code() == StatusCode::kUnauthenticated;
+                     ReplyError(refused ? 401 : 503, caller.status().message(), call);
+                   });
+  }
+
+  env::Executor& executor_;
+  member::Host& host_;
+  etcd::EtcdFrontEnd& etcd_;
+  Monitor monitor_;
+  std::optional<StatusAccess> access_;
+  env::TurnTask look_;
+  env::TimerId timer_;
+};
+
+}  // namespace
+
+std::unique_ptr<StatusService> StatusService::Make(env::Executor& executor, member::Host& host,
+                                                   etcd::EtcdFrontEnd& etcd, http::Server& http,
+                                                   const std::string& name,
+                                                   const config::Config& config) {
+  return std::make_unique<FrontEnd>(executor, host, etcd, http, name, config);
+}
+
+}  // namespace cairn::admin

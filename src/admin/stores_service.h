@@ -1,0 +1,30 @@
+// cairnpb.Stores (proto/cairn/stores.proto): what `cairn store` calls.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "src/admin/status_service.h"
+#include "src/env/env.h"
+#include "src/etcd/wiring/etcd_front_end.h"
+#include "src/member/host.h"
+
+namespace cairn::admin {
+
+class StoresService {
+ public:
+  struct Options {
+    NodeId self;
+    std::string groups_folder;
+    member::FilesKind files;
+    env::Duration request_timeout;
+  };
+  // Registers its methods with the default store. The references must outlive the result, and the loop
+  // must not run in between.
+  static std::unique_ptr<StoresService> Make(env::Env env, member::Host& host,
+                                             etcd::EtcdFrontEnd& etcd, StatusService& status,
+                                             const Options& options);
+  virtual ~StoresService() = default;
+};
+
+}  // namespace cairn::admin

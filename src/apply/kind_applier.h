@@ -1,0 +1,32 @@
+// What a kind of store implements to give its commands their meaning.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "src/apply/context.h"
+#include "src/base/status.h"
+#include "src/command/command.h"
+
+namespace cairn::apply {
+
+class CommandApplier {
+ public:
+  virtual ~CommandApplier() = default;
+  // Applies the command, or passes it on. After an error the command has changed nothing. The
+  // exception is an error with outcome_unknown(): the command was applied, but its answer could not
+  // be made.
+  virtual Result<std::string> Apply(Context& context, command::Kind kind,
+                                    std::string_view body) = 0;
+};
+
+// Gets all commands of a store (src/member/store_kind.h).
+class KindApplier : public CommandApplier {
+ public:
+  // As StateMachine::Expect.
+  virtual void Expect(command::Kind /*kind*/, std::string_view /*body*/) {}
+  // The entry is applied and visible to readers. Its client has no reply yet.
+  virtual void Committed() {}
+};
+
+}  // namespace cairn::apply
