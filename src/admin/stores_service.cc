@@ -101,25 +101,25 @@ class Service final : public StoresService {
   // The store begins on this member alone, and then moves to its place.
   void CreateFromSeed(member::NewStore store, uint64_t seed, UnaryCall call) {
     if (call.cancelled()) return seeder_.Remove(seed);
-    const member::Where where = std::exchange(store.where, {.members = {options_.self}});
+    const member::Where where = store.where;
     store.seed = seed;
-    host_.admin().Create(
-        std::move(store), Deadline(),
-        [this, seed, where, call](const Result<StoreRecord>& made) mutable {
-          if (!made.ok()) {
-            if (!made.status().outcome_unknown()) seeder_.Remove(seed);
-            return Refuse(call, made.status());
-          }
-          host_.admin().Move(
-              made->name, where, Deadline(),
-              [this, call](const Result<StoreRecord>& moved) mutable {
-                if (moved.ok()) return AnswerTo(call, "a store is restored")(moved);
-                call.Fail(
-                    {StatusCode::kAborted,
-                     "the store is restored, but has only one copy; run `cairn store move`: " +
-                         moved.status().message()});
-              });
-        });
+    host_.admin().Create(std::move(store), Deadline(),
+                         [this, seed, where, call](const Result<StoreRecord>& made) mutable {
+                           if (!made.ok()) {
+                             if (!made.status().outcome_unknown()) seeder_.Remove(seed);
+                             return Refuse(call, made.status());
+                           }
+                           host_.admin().Move(
+                               made->name, where, Deadline(),
+                               [this, call](const Result<StoreRecord>& moved) mutable {
+                                 if (moved.ok())
+                                   return AnswerTo(call, "a store is restored")(moved);
+                                 call.Fail({StatusCode::kAborted,
+                                            "the store is restored, but may not be on the members "
+                                            "that you asked for; run `cairn store move`: " +
+                                                moved.status().message()});
+                               });
+                         });
   }
 
   void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {

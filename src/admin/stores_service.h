@@ -14,7 +14,6 @@ namespace cairn::admin {
 class StoresService {
  public:
   struct Options {
-    NodeId self;
     std::string groups_folder;
     member::FilesKind files;
     env::Duration request_timeout;

@@ -144,6 +144,16 @@ TEST_F(Groups, StoresAreSeparateAndSurviveAPowerCut) {
   EXPECT_TRUE(Gets(0, "a", 3) && Gets(0, "b", 7) && Gets(0, "odd", 0) && Gets(0, "default", 0));
 }
 
+// Its creator may die before it has moved the store.
+TEST_F(Groups, AStoreFromABackupGetsItsCopiesWithoutAMove) {
+  constexpr uint64_t kSeed = 5;
+  ASSERT_TRUE(
+      hosts_[0]->process()->env().files.CreateDirectories(SeedFolder("/data/groups", kSeed)).ok());
+  ASSERT_TRUE(Create({.name = "a", .seed = kSeed}).ok());
+  EXPECT_EQ(Record("a").first.members, On({0}).members);
+  EXPECT_TRUE(Until([&] { return Serves(0, "a") && Serves(1, "a") && Serves(2, "a"); }));
+}
+
 TEST_F(Groups, BadRequestsAreRefused) {
   ASSERT_TRUE(Create({"a"}).ok());
   EXPECT_EQ(Create({"a"}).code(), StatusCode::kAlreadyExists);

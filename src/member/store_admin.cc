@@ -39,9 +39,6 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
     if (reserved && store.name != store.kind) {
       return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
     }
-    if (store.seed != 0 && store.where.members != std::vector{options_.self}) {
-      return Invalid("a store with a prepared state must begin on the member that has the state");
-    }
     if (map_.map().all().size() >= kMaxStores && map_.map().Find(store.name) == nullptr) {
       return Status(StatusCode::kResourceExhausted,
                     "a cluster can have at most " + std::to_string(kMaxStores) + " named stores");
@@ -56,9 +53,12 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
             "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
       }
     }
-    const placement::Placement first = Place(store.where, {});
-    return MapCommand(placement::Create{store.name, store.kind, first, CopiesOf(store.where, first),
-                                        store.quota_bytes, store.seed});
+    const placement::Placement wanted = Place(store.where, {});
+    const placement::Placement first =
+        store.seed == 0 ? wanted : Place({.members = {options_.self}}, {});
+    return MapCommand(placement::Create{store.name, store.kind, first,
+                                        CopiesOf(store.where, wanted), store.quota_bytes,
+                                        store.seed});
   });
 }
 

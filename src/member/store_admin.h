@@ -33,8 +33,9 @@ struct NewStore {
   std::string kind = std::string(placement::kEtcdKind);
   Where where = {};
   int64_t quota_bytes = 0;  // as in StoreRecord
-  // Not 0: the store begins with the state in SeedFolder(..., seed) (group_folders.h), which its
-  // copy takes over. `where` must name this member alone.
+  // Not 0: the store begins on this member alone, with the state in SeedFolder(..., seed)
+  // (group_folders.h). The caller should move it to `where`. If that never happens, the controller
+  // still gives it as many copies.
   uint64_t seed = 0;
 };
 

@@ -279,10 +279,9 @@ Status ServerImpl::RegisterServices() {
   api_ = *std::move(api);
   status_ = admin::StatusService::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name,
                                        config_);
-  stores_ =
-      admin::StoresService::Make(env_, *host_, *api_, *status_,
-                                 {dir_->identity().self, member::GroupsFolder(dir_->store_dir()),
-                                  files_, limits_.request_timeout});
+  stores_ = admin::StoresService::Make(
+      env_, *host_, *api_, *status_,
+      {member::GroupsFolder(dir_->store_dir()), files_, limits_.request_timeout});
   return OkStatus();
 }
 
