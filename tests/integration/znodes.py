@@ -3,13 +3,16 @@
 import contextlib
 import logging
 import socket
+import struct
 
 from cluster import PATIENCE_S, Lines, free_ports, wait_for
 from kazoo.client import KazooClient
-from kazoo.security import make_digest_acl_credential
+from kazoo.protocol.serialization import Create
+from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl_credential
 
 SUPER = "super:secret"
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
+CONTAINER, WITH_TTL = 4, 5
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
 
 
@@ -23,6 +26,27 @@ def session(address):
     finally:
         client.stop()
         client.close()
+
+
+def send(client, request):
+    """For the kinds of nodes that kazoo does not know."""
+    result = client.handler.async_result()
+    client._call(request, result)
+    result.get(timeout=PATIENCE_S)
+
+
+def create_container(client, path):
+    send(client, Create(path, None, OPEN_ACL_UNSAFE, CONTAINER))
+
+
+def create_with_ttl(client, path, ttl_ms):
+    class CreateWithTtl(Create):
+        type = 21
+
+        def serialize(self):
+            return super().serialize() + struct.pack(">q", ttl_ms)
+
+    send(client, CreateWithTtl(path, b"", OPEN_ACL_UNSAFE, WITH_TTL))
 
 
 def tree(client):

@@ -4,7 +4,7 @@
 import http.client
 import json
 import random
-import struct
+import socket
 import unittest
 import urllib.error
 import urllib.request
@@ -15,33 +15,37 @@ from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
 needs.program("zookeeper", "/usr/share/zookeeper/bin/zkServer.sh")
 needs.modules("python3-kazoo", "kazoo")
 
-from kazoo.protocol.serialization import Create
-from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl
-from znodes import SUPER, SUPER_DIGEST, real_zookeeper, session, tree
-
-CONTAINER, WITH_TTL = 4, 5
+from kazoo.exceptions import NotReadOnlyCallError
+from kazoo.security import make_digest_acl
+from znodes import SUPER, SUPER_DIGEST, create_container, create_with_ttl, real_zookeeper, send, session, tree
 
 
-class CreateWithTtl(Create):
-    type = 21
+class BeginImport:
+    type = 7001
 
     def serialize(self):
-        return super().serialize() + struct.pack(">q", 1)
+        return bytes(8)
 
-
-def send(client, request):
-    """For the kinds of nodes that kazoo does not know."""
-    result = client.handler.async_result()
-    client._call(request, result)
-    result.get(timeout=PATIENCE_S)
+    @classmethod
+    def deserialize(cls, *_):
+        return True
 
 
 class Backup(unittest.TestCase):
-    def start(self, *flags):
-        self.address, self.admin = (f"127.0.0.1:{port}" for port in free_ports(2))
-        self.cluster = self.enterContext(Cluster(size=1, extra=[
-            f"--listen-zookeeper-urls={self.address}", f"--listen-zookeeper-admin-urls=http://{self.admin}",
-            f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s", *flags]))
+    def start(self, *flags, size=1):
+        """`address` and `admin` are those of the first member."""
+        self.cluster = Cluster(size=size)
+        ports = [[f"127.0.0.1:{port}" for port in free_ports(2)] for _ in range(size)]
+        for member, (address, admin) in zip(self.cluster.members, ports):
+            member.extra = [f"--listen-zookeeper-urls={address}", f"--listen-zookeeper-admin-urls=http://{admin}",
+                            f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s", *flags]
+        self.enterContext(self.cluster)
+        self.admins = [admin for _, admin in ports]
+        for self.address, self.admin in reversed(ports):
+            self.await_empty_tree()
+
+    def await_empty_tree(self):
+        wait_for(lambda: self.page("srvr").get("node_count") == 4, "an empty store serves", explain=self.cluster.logs)
 
     def open(self, name, body=None, user=SUPER):
         headers = {"Authorization": f"digest {user}"} if user else {}
@@ -65,7 +69,7 @@ class Backup(unittest.TestCase):
     def remove_store(self):
         done = self.cluster.cairn("store", "rm", "zookeeper", "--yes")
         self.assertEqual(done.returncode, 0, done.stderr)
-        wait_for(lambda: self.page("srvr").get("node_count") == 4, "an empty store serves", explain=self.cluster.logs)
+        self.await_empty_tree()
 
     def test_a_backup_shows_one_moment_and_is_restored(self):
         self.start()
@@ -96,11 +100,51 @@ class Backup(unittest.TestCase):
             self.assertTrue(tree(client) == before)
             self.assertGreater(client.set("/z", b"").mzxid, last_zxid)
 
+    def test_the_page_restores_each_member_in_turn(self):
+        """As ZooKeeper's operators do it. The file is larger than any other request may be."""
+        self.start("--zookeeper-sweep-interval=1h")
+        with session(self.address) as client:
+            for i in range(12):
+                client.create(f"/large{i}", random.randbytes(1_000_000), [make_digest_acl("a", "b", all=True)])
+            for i in range(2000):
+                client.create_async("/large0/n", b"old", sequence=True)
+            create_with_ttl(client, "/short", 1)
+            before = tree(client)
+            backup = self.open("snapshot").read()
+            last_zxid = client.set("/large1", b"later").mzxid
+        self.assertIn("has other nodes", self.page("restore", backup)["error"])
+
+        self.start("--zookeeper-max-frame-bytes=500000")
+        self.assertIn("--zookeeper-max-frame-bytes", self.page("restore", backup)["error"])
+        self.start("--zookeeper-sweep-interval=10ms", size=3)
+        self.assertIn("its end is missing", self.page("restore", backup[:-100])["error"])
+        with socket.create_connection(self.admin.split(":")) as broken:
+            broken.sendall(f"POST /commands/restore HTTP/1.1\r\nHost: a\r\nAuthorization: digest {SUPER}\r\n"
+                           f"Content-Length: {len(backup)}\r\n\r\n".encode() + backup[:-1])
+            self.assertEqual(self.open("restore", b"").status, 429)
+        wait_for(lambda: "the upload broke off" in self.cluster.logs(), "the page is free again")
+        self.assertEqual(self.page("srvr")["node_count"], 4)
+
+        with session(self.address) as client:
+            with session(self.address) as interrupted:
+                send(interrupted, BeginImport())
+            self.assertRaises(NotReadOnlyCallError, client.create, "/a")
+            for self.admin in self.admins:
+                answer = self.page("restore", backup)
+                self.assertEqual(answer, {"last_zxid": answer.get("last_zxid"), "command": "restore", "error": None})
+                self.assertLess(answer["last_zxid"], last_zxid)
+                wait_for(lambda: not client.exists("/short"), "the TTL node is swept")
+            restored = tree(client)
+            for path in before.keys() - {"/", "/short"}:
+                self.assertTrue(restored[path] == before[path], path)
+            self.assertGreater(client.set("/", b"new").mzxid, last_zxid)
+        self.assertEqual(self.open("restore", backup).status, 409)
+
     def test_zookeeper_reads_our_file_and_we_read_its_own(self):
         self.start("--zookeeper-sweep-interval=1h")
         with session(self.address) as client:
-            send(client, Create("/container", None, OPEN_ACL_UNSAFE, CONTAINER))
-            send(client, CreateWithTtl("/ttl", b"", OPEN_ACL_UNSAFE, WITH_TTL))
+            create_container(client, "/container")
+            create_with_ttl(client, "/ttl", 1)
             for path in ("/container/child", "/ttl/child", "/grüß", "/grüß-b", "/grüß/b"):
                 client.create(path, b"\0\xff", [make_digest_acl(path[1], "pw", all=True)])
             client.set("/", b"root")
@@ -137,7 +181,8 @@ class Backup(unittest.TestCase):
             for status, request in [(401, ("snap", None, None)), (403, ("snapshot", None, "super:wrong")),
                                     (401, ("shed", half, None)), (405, ("shed",)), (400, ("shed", b"50")),
                                     (400, ("shed", b'{"percentage": 101}')), (400, ("hash?zxid=x",)),
-                                    (404, ("hash?zxid=1000",)), (501, ("restore", b""))]:
+                                    (404, ("hash?zxid=1000",)), (405, ("restore",)), (400, ("rest", b"")),
+                                    (401, ("restore", bytes(20_000_000), None))]:
                 self.assertEqual(self.open(*request).status, status, request)
             states = []
             for each in (client, other):

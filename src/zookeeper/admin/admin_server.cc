@@ -8,6 +8,7 @@
 
 #include "src/base/text.h"
 #include "src/zookeeper/admin/json.h"
+#include "src/zookeeper/admin/restore.h"
 #include "src/zookeeper/admin/tree_pages.h"
 #include "src/zookeeper/api/authentication.h"
 #include "src/zookeeper/api/service.h"
@@ -33,6 +34,7 @@ class AdminServerImpl final : public AdminServer {
   AdminServerImpl(const env::Env& env, const http::Options& options, const Admin& admin,
                   Facts& facts)
       : executor_(env.executor),
+        files_(env.files),
         admin_(admin),
         facts_(facts),
         http_(http::Server::Create(env, options)) {
@@ -41,6 +43,11 @@ class AdminServerImpl final : public AdminServer {
                         [this, prefix](const http::HttpRequest& request, http::HttpCall call) {
                           Answer(MainPageName(request.path.substr(prefix.size())), request, call);
                         });
+    }
+    for (const char* const path : {"/commands/restore", "/commands/rest"}) {
+      http_->HandleHttpUpload(path, [this](const http::HttpRequest& request, http::HttpCall call) {
+        Answer("restore", request, call);
+      });
     }
     facts_.ObserveService([this](Service* service) { OnService(service); });
   }
@@ -54,6 +61,7 @@ class AdminServerImpl final : public AdminServer {
   void OnService(Service* service) {
     hash_.reset();
     snapshot_.reset();
+    restore_.reset();
     service_ = service;
     if (service == nullptr) return;
     hash_.emplace(*service);
@@ -64,23 +72,20 @@ class AdminServerImpl final : public AdminServer {
   }
 
   void Answer(std::string_view name, const http::HttpRequest& request, http::HttpCall call) {
-    if (name == "snapshot" || name == "shed_connections") {
+    if (name == "snapshot" || name == "restore" || name == "shed_connections") {
       if (const auto refusal = RefuseAllButSuper(name, request.metadata[0]))
         return Reply(call, *refusal);
     }
     const bool readable =
         service_ != nullptr && service_->sound() && service_->copy.machine.started();
-    if ((name == "hash" || name == "snapshot") && !readable) {
+    if ((name == "hash" || name == "snapshot" || name == "restore") && !readable) {
       return Reply(call, Failure(503, name, figures::kNotServing));
     }
     if (name == "hash") return Hash(std::string(request.query), call);
     if (name == "snapshot") return Snapshot(request.query, call);
+    if (name == "restore") return BeginRestore(request, call);
     if (name == "last_snapshot") return Reply(call, Success(name, last_snapshot_));
     if (name == "shed_connections") return Reply(call, Shed(name, request));
-    if (name == "restore") {
-      return Reply(call,
-                   Failure(501, name, "run `cairn import-zookeeper --snapshot FILE` instead"));
-    }
     Reply(call, MakeAdminPage(name, admin_, facts_));
   }
 
@@ -116,6 +121,15 @@ class AdminServerImpl final : public AdminServer {
           Failure(400, "snapshot", "a member keeps no such files; leave out streaming=false"));
   }
 
+  void BeginRestore(const http::HttpRequest& request, http::HttpCall call) {
+    if (request.method != "POST") {
+      return Reply(
+          call, Failure(405, "restore", "POST the snapshot, as `curl --data-binary @FILE` does"));
+    }
+    if (restore_ && !restore_->finished()) return Reply(call, Failure(429, "restore", kPageBusy));
+    restore_ = Restore::Begin(files_, admin_.settings.data_dir, *service_, call);
+  }
+
   AdminPage Shed(std::string_view name, const http::HttpRequest& request) {
     if (request.method != "POST") return Failure(405, name, "use POST");
     const std::optional<size_t> percentage = PercentageIn(request.body);
@@ -127,6 +141,7 @@ class AdminServerImpl final : public AdminServer {
   }
 
   env::Executor& executor_;
+  env::FileSystem& files_;
   const Admin& admin_;
   Facts& facts_;
   const std::unique_ptr<http::Server> http_;
@@ -135,6 +150,7 @@ class AdminServerImpl final : public AdminServer {
   Service* service_ = nullptr;
   std::optional<HashPage> hash_;
   std::optional<SnapshotPage> snapshot_;
+  std::shared_ptr<Restore> restore_;  // the last one
 };
 
 }  // namespace

@@ -13,8 +13,10 @@ struct AdminSettings {
   // Lists are made in one turn of the loop, so they end at about this size.
   size_t max_list_bytes = 4 << 20;
 
+  std::string data_dir{};  // a restore keeps its file there
+
   // These are only shown.
-  std::string member_name{}, data_dir{}, log_dir{};
+  std::string member_name{}, log_dir{};
   int port = -1, secure_port = -1;
   env::Duration tick = env::seconds(2);
 };

@@ -9,7 +9,6 @@
 namespace cairn::zookeeper {
 namespace {
 
-constexpr std::string_view kPageBusy = "this page serves one request at a time; try again later";
 constexpr size_t kHashKeys = 200, kHashBytes = 256 << 10;
 constexpr size_t kMaxUnsentBytes = 256 << 10;
 

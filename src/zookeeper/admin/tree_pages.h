@@ -13,6 +13,9 @@
 
 namespace cairn::zookeeper {
 
+inline constexpr std::string_view kPageBusy =
+    "this page serves one request at a time; try again later";
+
 void Reply(http::HttpCall call, const AdminPage& page);
 
 // A checksum of all nodes and sessions at one zxid. One call at a time.

@@ -11,6 +11,11 @@
 
 namespace cairn::zookeeper {
 
+// Tools take an owner whose top byte is 128 or 255 for a container or a TTL node.
+int64_t NewSessionId(Random& random) {
+  return static_cast<int64_t>(random.Between(uint64_t{1} << 56, INT64_MAX));
+}
+
 Session::Session(Service& service, Connection& connection)
     : service_(service), connection_(connection) {
   JuteReader r(connection.inbox().front());
@@ -25,8 +30,7 @@ Session::Session(Service& service, Connection& connection)
   if (request.session != 0) {
     kind_ = CommandKind::kAttach;
   } else {
-    // Tools take an owner whose top byte is 128 or 255 for a container or a TTL node.
-    command_.session = static_cast<int64_t>(random.Between(uint64_t{1} << 56, INT64_MAX));
+    command_.session = NewSessionId(random);
   }
   const std::string& secret = service.copy.machine.ensemble().secret;
   if (!r.ok()) {

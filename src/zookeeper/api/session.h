@@ -15,6 +15,8 @@
 
 namespace cairn::zookeeper {
 
+int64_t NewSessionId(Random& random);
+
 class Session final : private SessionHolder {
  public:
   // The first frame of the inbox is the ConnectRequest. Once the session is established, that frame

@@ -1,8 +1,8 @@
 #include "src/zookeeper/backup/snapshot_reader.h"
 
+#include <absl/functional/function_ref.h>
+
 #include <algorithm>
-#include <map>
-#include <string>
 
 #include "src/zookeeper/backup/snapshot_format.h"
 #include "src/zookeeper/tree/path.h"
@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kReadBytes = 1 << 20;
 constexpr size_t kMaxRecordBytes = 64 << 20;  // more than any member takes in a request
 constexpr size_t kSealBytes = sizeof(int64_t) + sizeof(int32_t) + snapshot_format::kEnd.size();
+
+}  // namespace
 
 // Keeps the first error. After it, nothing more is read.
 class SnapshotInput {
@@ -76,6 +78,8 @@ class SnapshotInput {
   Status status_;
 };
 
+namespace {
+
 void SkipHeaderAndSessions(SnapshotInput& in) {
   const std::string_view begin = in.Peek();
   if (begin.starts_with("\x1f\x8b") || begin.starts_with("\x82SNAPPY"))
@@ -135,35 +139,37 @@ int64_t TakeTrailer(SnapshotInput& in) {
 
 }  // namespace
 
-Result<int64_t> ReadSnapshot(env::File& file,
-                             absl::FunctionRef<Status(const SnapshotNode&)> visit) {
-  SnapshotInput in(file);
-  SkipHeaderAndSessions(in);
-  const std::map<int64_t, std::string> acls = TakeAcls(in);
-  SnapshotNode node;
-  int64_t acl_number = 0, zxid = 0;
+SnapshotReader::SnapshotReader(env::File& file) : in_(std::make_unique<SnapshotInput>(file)) {}
+SnapshotReader::~SnapshotReader() = default;
+
+Result<const SnapshotNode*> SnapshotReader::Next() {
+  if (acls_.empty()) {
+    SkipHeaderAndSessions(*in_);
+    acls_ = TakeAcls(*in_);
+  }
+  int64_t acl_number = 0;
   const auto parse = [&](JuteReader& r) {
-    node.path = r.String();
-    if (node.path == snapshot_format::kEnd) return;
-    node.data = r.Buffer();
+    node_.path = r.String();
+    if (node_.path == snapshot_format::kEnd) return;
+    node_.data = r.Buffer();
     acl_number = r.Long();
-    node.stat = ReadStoredStat(r);
+    node_.stat = ReadStoredStat(r);
   };
-  while (in.Take(parse) && node.path != snapshot_format::kEnd) {
-    zxid = std::max({zxid, node.stat.mzxid, node.stat.pzxid});
-    if (node.stat.ephemeral_owner != 0 && !TtlOfOwner(node.stat.ephemeral_owner)) continue;
-    const auto acl = acls.find(acl_number);
-    if (acl == acls.end()) {
-      in.Fail("is damaged: the ACL of a node is missing");
+  while (in_->Take(parse) && node_.path != snapshot_format::kEnd) {
+    zxid_ = std::max({zxid_, node_.stat.mzxid, node_.stat.pzxid});
+    if (node_.stat.ephemeral_owner != 0 && !TtlOfOwner(node_.stat.ephemeral_owner)) continue;
+    const auto acl = acls_.find(acl_number);
+    if (acl == acls_.end()) {
+      in_->Fail("is damaged: the ACL of a node is missing");
       break;
     }
-    node.acl = acl->second;
-    if (node.path.empty()) node.path = kRootPath;
-    if (Status s = visit(node); !s.ok()) return s;
+    node_.acl = acl->second;
+    if (node_.path.empty()) node_.path = kRootPath;
+    return &node_;
   }
-  zxid = std::max(zxid, TakeTrailer(in));
-  if (!in.status().ok()) return in.status();
-  return zxid;
+  zxid_ = std::max(zxid_, TakeTrailer(*in_));
+  if (!in_->status().ok()) return in_->status();
+  return static_cast<const SnapshotNode*>(nullptr);
 }
 
 }  // namespace cairn::zookeeper

@@ -1,64 +1,44 @@
 // The import of a snapshot file (docs/zookeeper-backup.md).
-#include <algorithm>
+#include <absl/functional/function_ref.h>
 
 #include "src/base/log.h"
 #include "src/base/quoted.h"
-#include "src/zookeeper/backup/snapshot_reader.h"
 #include "src/zookeeper/import/import.h"
+#include "src/zookeeper/import/snapshot_calls.h"
 #include "src/zookeeper/import/target.h"
-#include "src/zookeeper/tree/path.h"
 
 namespace cairn::zookeeper {
 namespace importing {
 namespace {
 
-class NodeLoader {
- public:
-  NodeLoader(const env::Env& env, const RunTurn& turn, const Client::Options& target, int64_t zxid)
-      : zxid_(zxid),
-        target_("the target", env, turn, target, [this] { return BeginImport(target_, zxid_); }) {}
-
-  Status Add(const SnapshotNode& node) {
-    if (node.path == kConfigPath) return OkStatus();
-    if (std::ranges::count(kFirstPaths, node.path) == 0) ++nodes_;
-    batch_.push_back(call::ImportNode(node.path, node.data, node.acl, node.stat));
-    batch_bytes_ += batch_.back().body.size();
-    return batch_.size() < kBatchNodes && batch_bytes_ < kBatchBytes ? OkStatus() : WriteBatch();
+Status ForEachBatch(SnapshotCalls& calls, absl::FunctionRef<Status(std::span<const Call>)> take) {
+  while (true) {
+    const auto batch = calls.Next(kBatchBytes);
+    if (!batch.ok() || batch->empty()) return batch.status();
+    if (Status s = take(*batch); !s.ok()) return s;
   }
+}
 
-  Status Finish() {
-    if (Status s = WriteBatch(); !s.ok()) return s;
-    const auto answers = target_.Ask(std::vector{call::CountDescendants(kRootPath)});
-    if (!answers.ok()) return answers.status();
-    const Answer& count = answers->front();
-    if (count.error != Error::kOk) return target_.Refusal(count.error, "to count its nodes");
-    if (JuteReader(count.body).Int() == nodes_ - 1) return EndImport(target_, zxid_);
-    return {StatusCode::kFailedPrecondition,
-            "the target also has nodes from another import; empty it with `cairn store rm "
-            "zookeeper`, and run this again"};
+Status WriteNodes(Side& target, std::span<const Call> batch) {
+  const auto answers = target.Ask(batch);
+  if (!answers.ok()) return answers.status();
+  for (size_t i = 0; i < batch.size(); ++i) {
+    if (const Error error = (*answers)[i].error; error != Error::kOk)
+      return target.Refusal(error, "to change " + Quoted(JuteReader(batch[i].body).String()));
   }
+  return OkStatus();
+}
 
-  int64_t nodes() const { return nodes_; }
-
- private:
-  Status WriteBatch() {
-    const auto answers = target_.Ask(batch_);
-    if (!answers.ok()) return answers.status();
-    for (size_t i = 0; i < batch_.size(); ++i) {
-      if (const Error error = (*answers)[i].error; error != Error::kOk)
-        return target_.Refusal(error, "to change " + Quoted(JuteReader(batch_[i].body).String()));
-    }
-    batch_.clear();
-    batch_bytes_ = 0;
-    return OkStatus();
-  }
-
-  const int64_t zxid_;
-  Side target_;
-  std::vector<Call> batch_;
-  size_t batch_bytes_ = 0;
-  int64_t nodes_ = std::ssize(kFirstPaths);
-};
+Status LoadNodes(Side& target, SnapshotCalls& calls) {
+  const auto write = [&target](std::span<const Call> batch) { return WriteNodes(target, batch); };
+  if (Status s = ForEachBatch(calls, write); !s.ok()) return s;
+  const auto answers = target.Ask(std::vector{call::CountDescendants(kRootPath)});
+  if (!answers.ok()) return answers.status();
+  const Answer& count = answers->front();
+  if (count.error != Error::kOk) return target.Refusal(count.error, "to count its nodes");
+  if (Status s = calls.CheckNodes(int64_t{JuteReader(count.body).Int()} + 1); !s.ok()) return s;
+  return EndImport(target, calls.zxid());
+}
 
 }  // namespace
 }  // namespace importing
@@ -67,15 +47,16 @@ Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const
                       const ImportOptions& options) {
   const auto file = env.files.Open(path, env::OpenMode::kRead);
   if (!file.ok()) return file.status();
-  const Result<int64_t> zxid = ReadSnapshot(**file, [](const SnapshotNode&) { return OkStatus(); });
-  if (!zxid.ok()) return {zxid.status().code(), Quoted(path) + ": " + zxid.status().message()};
-  options.say("the file is sound; it has no change after zxid 0x" + log::Hex(*zxid));
+  importing::SnapshotCalls check(**file);
+  const Status sound = importing::ForEachBatch(check, [](auto) { return OkStatus(); });
+  if (!sound.ok()) return {sound.code(), Quoted(path) + ": " + sound.message()};
+  options.say("the file is sound; it has no change after zxid 0x" + log::Hex(check.zxid()));
   turn(env::Duration(0));  // the loop's clock has stood still meanwhile
-  importing::NodeLoader loader(env, turn, options.target, *zxid);
-  const auto add = [&loader](const SnapshotNode& node) { return loader.Add(node); };
-  if (const Result<int64_t> read = ReadSnapshot(**file, add); !read.ok()) return read.status();
-  if (Status s = loader.Finish(); !s.ok()) return s;
-  options.say("restored " + std::to_string(loader.nodes()) + " nodes. Clients can write now");
+  importing::Side target("the target", env, turn, options.target,
+                         [&] { return importing::BeginImport(target, check.zxid()); });
+  importing::SnapshotCalls calls(**file);
+  if (Status s = importing::LoadNodes(target, calls); !s.ok()) return s;
+  options.say("restored " + std::to_string(calls.nodes()) + " nodes. Clients can write now");
   return OkStatus();
 }
 

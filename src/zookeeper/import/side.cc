@@ -62,6 +62,11 @@ Status Side::Unanswered(const Call& call) const {
 }
 
 Status Side::Refusal(Error error, std::string_view what) const {
+  return {StatusCode::kFailedPrecondition,
+          name_ + " refuses " + std::string(what) + ": " + WhyRefused(error)};
+}
+
+std::string WhyRefused(Error error) {
   std::string why = "error " + std::to_string(static_cast<int32_t>(error));
   if (error == Error::kNoAuth) {
     why =
@@ -70,7 +75,7 @@ Status Side::Refusal(Error error, std::string_view what) const {
   }
   if (error == Error::kNotReadOnly) why = "another run has taken the import over, or finished it";
   if (error == Error::kSystemError) why = "it may be out of space; see its log";
-  return {StatusCode::kFailedPrecondition, name_ + " refuses " + std::string(what) + ": " + why};
+  return why;
 }
 
 }  // namespace cairn::zookeeper::importing

@@ -23,6 +23,9 @@ struct Answer {
   std::string body;
 };
 
+// What an error means during an import, and what to do about it.
+std::string WhyRefused(Error error);
+
 class Side {
  public:
   // `name` is for messages. `greet` runs before the first calls of each session.

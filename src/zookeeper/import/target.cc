@@ -1,16 +1,11 @@
 #include "src/zookeeper/import/target.h"
 
 namespace cairn::zookeeper::importing {
-namespace {
 
-// A server turns away clients that have seen a higher zxid than its own. Until all have switched,
-// the source goes on counting: the upper half of its zxid rises with each election.
 int64_t ZxidAbove(int64_t zxid) {
   constexpr int64_t kSpareElections = 1024;
   return ((zxid >> 32) + kSpareElections) << 32;
 }
-
-}  // namespace
 
 Status BeginImport(Side& target, int64_t source_zxid) {
   const Result<Error> error = target.Ask(call::ImportBegin(ZxidAbove(source_zxid)));
