@@ -11,6 +11,10 @@ import surface
 from cluster import ROOT, encode_json, run_cairn, wait_for
 
 needs.program("curl", "curl")
+needs.modules("python3-kazoo", "kazoo")
+
+import kept_stores
+from znodes import session
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
 FORMAT_VERSION = 3
@@ -42,6 +46,19 @@ class Data(unittest.TestCase):
     def test_it_opens_whole_though_the_family_latest_is_behind(self):
         """RocksDB could leave the files in this state (docs/formats/store.md)."""
         self.opens_whole("latest-behind.tar.xz")
+
+    def test_named_stores_users_and_zookeepers_tree_open_whole(self):
+        for data in recorded("stores.tar.xz"):
+            members = kept_data.Reopened(data)
+            stores = kept_stores.Stores(members)
+            with self.subTest(data), members:
+                expected = json.loads((data.parent / "stores.json").read_text(encoding="utf-8"))
+                self.assertEqual(stores.read(), expected)
+                with session(stores.zookeeper) as client:
+                    self.assertEqual(client.create("/log/queue/n", sequence=True), "/log/queue/n0000000003")
+                stores.member.kill()
+                verified = run_cairn("verify", f"--data-dir={stores.member.data_dir}")
+                self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
 
     def opens_whole(self, archive):
         for data in recorded(archive):

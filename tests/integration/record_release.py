@@ -7,6 +7,7 @@ It writes these files to tests/compatibility/NAME:
 
 - data.tar.xz: a data directory with every kind of record
 - data.json: what BINARY itself says about this data
+- stores.tar.xz, stores.json: the same two for named stores, users and ZooKeeper's tree
 - surface.json: what BINARY offers to its users
 - the example program of docs/library-core.md
 - latest-behind.tar.xz, only with AGE_LATEST: the same data with a fault that RocksDB could leave behind
@@ -26,6 +27,7 @@ import urllib.error
 import cluster
 import contents
 import kept_data
+import kept_stores
 import surface
 
 FLUSHES = "etcd_disk_backend_commit_duration_seconds_count"
@@ -219,6 +221,18 @@ def record_data(folder, age_latest):
     write(folder / "data.json", {**found, "seconds left": left})
 
 
+def record_stores(folder):
+    members = cluster.Cluster(size=1)
+    stores = kept_stores.Stores(members)
+    with members:
+        stores.make()
+        kept_data.pack(stores.member.data_dir, folder / "stores.tar.xz")
+    members = kept_data.Reopened(folder / "stores.tar.xz")
+    stores = kept_stores.Stores(members)
+    with members:
+        write(folder / "stores.json", stores.read())
+
+
 def write(path, record):
     """One line for each part of the record, down to the second level."""
     lines = [f"{json.dumps(name)}: " + (json.dumps(part) if not isinstance(part, dict) else "{\n" + ",\n".join(
@@ -235,6 +249,7 @@ def main(binary, name, age_latest=None):
     write(folder / "surface.json", surface.read())
     shutil.copy(cluster.ROOT / "examples/raft/replicated_map.cc", folder)
     record_data(folder, age_latest)
+    record_stores(folder)
 
 
 if __name__ == "__main__":

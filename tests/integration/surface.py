@@ -250,6 +250,8 @@ def commands():
 def read():
     with cluster.Cluster(size=1) as members:
         member = members.members[0]
+        # The routes add a learner that never starts. Without an agreement before that, calls for users would wait.
+        cluster.wait_for(lambda: "has agreed on a version" in member.log_text(), "the formats are agreed on")
         served = {"routes": routes(member), "methods": {method: call(member, method) for method in methods()}}
         return {**command_lines(), **served, "metrics": metrics(member), "commands": commands()}
 
