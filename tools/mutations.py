@@ -249,7 +249,7 @@ each one. [testing.md](testing.md#mutations) explains mutations, and `src/base/m
 
 `./x mutations --write docs/mutations.md` measures again and replaces this page, so do not edit it.
 
-- **Median:** of the numbers of seeds that each find took. A seed is the same run on every machine.
+- **Median:** of the numbers of seeds that each find took. A seed is the same run with the same compiler.
 - **Found by:** the checks that failed, the most frequent one first.
 """
     for where, (title, reason, head) in TABLES.items():

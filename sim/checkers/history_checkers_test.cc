@@ -11,6 +11,7 @@
 #include "sim/checkers/transactions.h"
 #include "src/base/random.h"
 #include "src/command/command.h"
+#include "src/lease/entries.h"
 
 namespace cairn::sim::history_checkers_test {
 namespace {
@@ -333,6 +334,17 @@ TEST(HistoryTest, ValuesAreFoundWithinOtherBytes) {
   EXPECT_EQ(ParseValue("no value"), 0u);
   EXPECT_EQ(FindValues("xx" + ValueText(7) + std::string("\0y", 2) + ValueText(8) + "value<9"),
             (std::vector<Value>{7, 8}));
+}
+
+TEST(OperationTag, AnExpiryThatEndsLikeATagHasNone) {
+  std::string expiry, put;
+  const lease::Expire expire{Term(3), LogIndex(8001), {7}};
+  command::Encode(command::Kind::kLeaseExpire, lease::Encode(expire), &expiry);
+  command::Encode(command::Kind::kPut, "", &put);
+  TagOperation(7, &put);
+  ASSERT_TRUE(expiry.ends_with(put.substr(1)));
+  EXPECT_EQ(TaggedOperation(put), 7u);
+  EXPECT_EQ(TaggedOperation(expiry), std::nullopt);
 }
 
 }  // namespace

@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "src/command/command.h"
+
 namespace cairn::sim {
 
 // Field 1000, fixed64.
@@ -22,6 +24,9 @@ inline void TagOperation(size_t number, std::string* message) {
 inline std::optional<size_t> TaggedOperation(std::string_view command) {
   constexpr size_t kBytes = kOperationField.size() + sizeof(size_t);
   if (command.size() < kBytes) return {};
+  // These are not protobuf. Their end, an index and a lease's id, can look like a tag.
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
+  if (kind == command::Kind::kLeaseExpire || kind == command::Kind::kLeaseCheckpoint) return {};
   const std::string_view field = command.substr(command.size() - kBytes);
   if (!field.starts_with(kOperationField)) return {};
   size_t number = 0;

@@ -63,7 +63,7 @@ TEST(EntryCacheTest, ProposalsFillABlock) {
     const LogIndex index = e.index;
     cache.Append(std::move(e));
     const Entry* at = &cache.At(index);
-    neighbours += at == last + 1;
+    neighbours += last != nullptr && at == last + 1;
     last = at;
     cache.DropTo(index);
   }

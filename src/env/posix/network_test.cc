@@ -389,7 +389,11 @@ TEST(PosixNetworkTest, OutOfDescriptorsPausesAcceptingAndSaysSoOnce) {
   std::vector<std::unique_ptr<Stream>> accepted;
   auto listener = *network.Listen(
       Address{"127.0.0.1:0"}, [&](std::unique_ptr<Stream> s) { accepted.push_back(std::move(s)); });
-  Recorder r;
+  // The sanitizer needs descriptors when it meets a class for the first time. So one gets through.
+  Recorder first, r;
+  auto earlier = network.Connect(listener->BoundTo());
+  earlier->Start(&first);
+  ASSERT_TRUE(TurnUntil(loop, [&] { return accepted.size() == 1; }));
   auto client = network.Connect(listener->BoundTo());
   client->Start(&r);
   rlimit before{};
@@ -407,9 +411,9 @@ TEST(PosixNetworkTest, OutOfDescriptorsPausesAcceptingAndSaysSoOnce) {
   }
   EXPECT_LT(turns, 20);
   EXPECT_EQ(warnings, 1);
-  EXPECT_TRUE(accepted.empty());
+  EXPECT_EQ(accepted.size(), 1u);
   ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &before), 0);
-  EXPECT_TRUE(TurnUntil(loop, [&] { return accepted.size() == 1; }));
+  EXPECT_TRUE(TurnUntil(loop, [&] { return accepted.size() == 2; }));
   log::SetSink(nullptr, log::Level::kWarn);
 }
 

@@ -202,11 +202,12 @@ TEST(SimNetworkTest, AWriterWithoutRoomNoticesAPowerLossToo) {
 }
 
 TEST(SimNetworkTest, ConnectIsRefusedOrTimesOut) {
+  // The world ends its processes when it is destroyed, and they then use these.
+  Peer refused, silent, other;
+  std::unique_ptr<Listener> listener;
   World world(1);
   Host& a = world.AddHost("a");
   Host& b = world.AddHost("b");
-  Peer refused, silent, other;
-  std::unique_ptr<Listener> listener;
   b.Start([&](Process& p) {
     p.OnDeath([&] { listener.reset(); });
     listener = std::move(p.env().network.Listen({"b:1"}, [](std::unique_ptr<Stream>) {}).value());
