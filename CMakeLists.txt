@@ -84,3 +84,11 @@ foreach(folder ${folders})
   endif()
 endforeach()
 include(cmake/library.cmake)
+
+# No simulator runs this code.
+if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
+  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_logging cairn_migration cairn_monitor
+    cairn_offline cairn_server cairn_status_command cairn_witness_process
+    cairn_zookeeper_admin cairn_zookeeper_backup cairn_zookeeper_import cairn_zookeeper_ports
+    cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench mvcc_bench wal_bench watch_bench)
+endif()

@@ -261,14 +261,25 @@ test_all() {
   node_client
   build release cairn cairn-next cairn-portable cairn_libraries
   configure "$checked"
-  # Integration tests mostly wait, so the compiler gets the time that they leave.
-  nice -n 19 ninja -C "build/$checked" -j "$(jobs)" >/dev/null &
+  # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
+  meanwhile="build/$checked/background.log"
+  rm -f "$meanwhile"
+  {
+    nice -n 19 ninja -C "build/$checked" -j "$(jobs)" >/dev/null &&
+      nice -n 19 ctest --test-dir "build/$checked" --output-on-failure -j "$(jobs)" -L background >"$meanwhile"
+  } &
   passed=true
-  run_ctest "$checked" -L integration || passed=false
-  say "building build/$checked"
-  wait $! || build "$checked" # once more, to show the error
-  run_ctest "$checked" -LE integration
-  $passed || die "integration tests have failed: see above"
+  # In its own folder, this ctest shares no files with the other one.
+  run_ctest "$checked/tests" -L integration || passed=false
+  say "building build/$checked, and running its long tests"
+  wait $! || passed=false
+  if [ ! -e "$meanwhile" ]; then
+    build "$checked" # once more, to show the error
+    die "the compiler has failed once, perhaps for lack of memory: run this again"
+  fi
+  cat "$meanwhile"
+  run_ctest "$checked" -LE 'integration|background'
+  $passed || die "tests have failed: see above"
 }
 
 cmd_test() {

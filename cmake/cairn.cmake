@@ -48,21 +48,33 @@ function(cairn_library name)
   target_compile_features(cairn_${name} PUBLIC cxx_std_20)
 endfunction()
 
+# For code of which most lines run once in the tests. Optimizing it costs more time than it saves.
+function(cairn_optimize_little)
+  foreach(target ${ARGN})
+    target_compile_options(${target} PRIVATE -Og $<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+  endforeach()
+endfunction()
+
+# Lets `./x test` run these tests beside the integration tests. They then get only the time that those leave.
+function(cairn_background_tests)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS background)
+  set_property(TEST ${ARGN} PROPERTY TIMEOUT 3600)
+endfunction()
+
 # What `ctest -L unit` runs.
 if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(cairn_units)
 endif()
 
-# cairn_test(wal_test SOURCES wal_test.cc DEPS cairn_wal [LABELS slow]): one gtest binary, one ctest entry. Nothing within another project.
+# cairn_test(wal_test SOURCES wal_test.cc DEPS cairn_wal [BACKGROUND]): one gtest binary, one ctest entry. Nothing within another project.
 function(cairn_test name)
   if(NOT PROJECT_IS_TOP_LEVEL OR NOT CAIRN_SERVER)
     return()
   endif()
-  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPS;LABELS;ARGS" ${ARGN})
+  cmake_parse_arguments(ARG "BACKGROUND" "TIMEOUT" "SOURCES;DEPS;LABELS;ARGS" ${ARGN})
   add_executable(${name})
   cairn_joined_sources(${name} ${ARG_SOURCES})
-  # Most lines of a test run once, so optimizing them costs more than it saves.
-  target_compile_options(${name} PRIVATE -Og $<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+  cairn_optimize_little(${name})
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} cairn_flags GTest::gmock GTest::gtest_main)
   add_dependencies(cairn_units ${name})
   add_test(NAME ${name} COMMAND ${name} ${ARG_ARGS} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
@@ -70,4 +82,7 @@ function(cairn_test name)
     set(ARG_TIMEOUT 900)
   endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "unit;${ARG_LABELS}")
+  if(ARG_BACKGROUND)
+    cairn_background_tests(${name})
+  endif()
 endfunction()

@@ -21,11 +21,12 @@ cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
 
 # Every third seed runs twice, because the same seed must give the same run.
 add_test(NAME sim_200_seeds COMMAND cairn-sim --seeds 1..200 --quiet --twice-every 3)
-set_tests_properties(sim_200_seeds PROPERTIES TIMEOUT 1800 LABELS sim COST 1000)  # so it starts first
+set_tests_properties(sim_200_seeds PROPERTIES LABELS sim COST 1000)  # so it starts first
 
 # Users, permissions and tokens.
 add_test(NAME sim_60_seeds_with_users COMMAND cairn-sim --users --seeds 1..60 --quiet --twice-every 10)
-set_tests_properties(sim_60_seeds_with_users PROPERTIES TIMEOUT 600 LABELS sim)
+set_tests_properties(sim_60_seeds_with_users PROPERTIES LABELS sim)
 
 get_property(simulations DIRECTORY PROPERTY TESTS)
 set_tests_properties(${simulations} PROPERTIES ENVIRONMENT ${sim_environment})
+cairn_background_tests(sim_200_seeds sim_60_seeds_with_users)

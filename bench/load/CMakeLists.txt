@@ -4,6 +4,6 @@ add_executable(cairn-load main.cc options.cc)
 # With the allocator of the product.
 find_library(JEMALLOC jemalloc REQUIRED)
 target_link_libraries(cairn-load PRIVATE cairn_load cairn_tls cairn_env_posix cairn_flags ${JEMALLOC})
-cairn_test(load_test SOURCES calls_test.cc histogram_test.cc keys_test.cc login_test.cc meter_test.cc report_test.cc
+cairn_test(load_test BACKGROUND SOURCES calls_test.cc histogram_test.cc keys_test.cc login_test.cc meter_test.cc report_test.cc
     requests_test.cc watches_test.cc
   DEPS cairn_load cairn_env_sim cairn_proto)

@@ -8,5 +8,6 @@ cairn_library(sim_zookeeper
   DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_wiring)
 
 add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 8)
-set_tests_properties(sim_zookeeper_seeds PROPERTIES TIMEOUT 600 LABELS sim)
+set_tests_properties(sim_zookeeper_seeds PROPERTIES LABELS sim)
+cairn_background_tests(sim_zookeeper_seeds)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES ENVIRONMENT ${sim_environment})

@@ -16,7 +16,7 @@ cairn_library(member_rocksdb
   SOURCES rocksdb_files_kind.cc
   DEPS cairn_member cairn_mvcc_rocksdb)
 
-cairn_test(member_test
+cairn_test(member_test BACKGROUND
   SOURCES background_work_test.cc comparison_sim_test.cc file_sets_test.cc grown_sim_test.cc leadership_sim_test.cc
     leases_sim_test.cc lone_damage_sim_test.cc lost_log_test.cc read_damage_sim_test.cc scrubber_sim_test.cc
     snapshots_sim_test.cc versions_sim_test.cc

@@ -14,11 +14,11 @@ cairn_library(mvcc_rocksdb
     shared_folders.cc
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
-cairn_test(mvcc_test
+cairn_test(mvcc_test BACKGROUND
   SOURCES codec_test.cc files_home_test.cc flush_test.cc hidden_versions_test.cc key_counts_test.cc flushed_values_test.cc key_table_test.cc latest_ahead_test.cc latest_rebuild_test.cc long_entry_test.cc lookahead_test.cc reclaimer_test.cc record_journal_test.cc
     store_test.cc store_twin_test.cc value_cache_test.cc
   DEPS cairn_mvcc cairn_env_sim)
-cairn_test(mvcc_watch_test
+cairn_test(mvcc_watch_test BACKGROUND
   SOURCES linear_table_test.cc point_slab_test.cc watch_index_test.cc watch_hub_test.cc watch_twin_test.cc
   DEPS cairn_mvcc cairn_env_sim cairn_proto)
 cairn_test(mvcc_files_test

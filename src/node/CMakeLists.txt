@@ -3,4 +3,4 @@ cairn_library(node
   SOURCES directory.cc driver.cc founding.cc machine.cc members.cc roster.cc session.cc snapshot_transfer.cc
   DEPS cairn_replica cairn_snapshot)
 
-cairn_test(node_sim_test SOURCES node_sim_test.cc DEPS cairn_node cairn_env_sim)
+cairn_test(node_sim_test BACKGROUND SOURCES node_sim_test.cc DEPS cairn_node cairn_env_sim)

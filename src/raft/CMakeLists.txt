@@ -13,7 +13,7 @@ cairn_library(raft_testing SOURCES
   testing/cluster.cc testing/describe.cc testing/oracle.cc testing/script.cc testing/script_world.cc
   DEPS cairn_raft GTest::gtest)
 
-cairn_test(raft_world_test SOURCES world_test.cc DEPS cairn_raft_testing)
+cairn_test(raft_world_test BACKGROUND SOURCES world_test.cc DEPS cairn_raft_testing)
 cairn_test(raft_test
   SOURCES codec_test.cc conf_change/conf_change_test.cc entries_test.cc log_test.cc quorum/quorum_test.cc
     raw_node_test.cc script_test.cc

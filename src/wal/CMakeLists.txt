@@ -3,7 +3,7 @@ cairn_library(wal
           segment_files.cc segment_reader.cc segments.cc wal.cc wal_groups.cc wal_impl.cc write_queue.cc
   DEPS cairn_base cairn_env absl::any_invocable)
 
-cairn_test(wal_test
+cairn_test(wal_test BACKGROUND
   SOURCES wal_check_test.cc wal_damage_test.cc wal_groups_test.cc wal_posix_test.cc wal_sim_test.cc wal_test.cc
   DEPS cairn_wal cairn_env_sim cairn_env_posix)
 

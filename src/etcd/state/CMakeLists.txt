@@ -9,7 +9,7 @@ cairn_library(etcd_state
 # What the tests and the simulator compare it with.
 cairn_library(etcd_model SOURCES model.cc DEPS cairn_proto cairn_base)
 
-cairn_test(etcd_state_test
+cairn_test(etcd_state_test BACKGROUND
   SOURCES alarm_applier_test.cc applier_test.cc auth_applier_test.cc expected_keys_test.cc failed_store_test.cc
     guard_applier_test.cc guard_test.cc lease_applier_test.cc range_answer_test.cc requests_test.cc txn_answer_test.cc version_applier_test.cc
     watch_event_test.cc
