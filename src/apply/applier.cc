@@ -115,7 +115,7 @@ void Applier::Skip(raft::EntryId id) {
 }
 
 void Applier::Expect(std::string_view command) {
-  if (command.empty() || !store_.expects()) return;
+  if (command.empty()) return;
   const command::Kind kind{static_cast<uint8_t>(command[0])};
   kind_->Expect(kind, command.substr(1));
 }

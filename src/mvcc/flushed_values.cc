@@ -12,7 +12,9 @@ constexpr size_t kStatesAhead = 8;
 
 }  // namespace
 
-void FlushedValues::Take(std::unique_ptr<Window> window) {
+void FlushedValues::Offer(std::unique_ptr<Window>& window) {
+  if (windows_left_ == 0) return;
+  --windows_left_;
   executor_.Cancel(timer_);
   window_ = std::move(window);
   next_ = 0;

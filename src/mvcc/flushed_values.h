@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 
 #include "src/env/executor.h"
@@ -17,18 +18,22 @@ namespace cairn::mvcc {
 
 class FlushedValues {
  public:
-  // `view` and its parts outlive this object.
-  FlushedValues(env::Executor& executor, const ReadView& view) : executor_(executor), view_(view) {}
+  // `view` and its parts outlive this object. It takes the first `windows` that it is offered.
+  FlushedValues(env::Executor& executor, const ReadView& view, size_t windows)
+      : executor_(executor), view_(view), windows_left_(windows) {}
   ~FlushedValues() { executor_.Cancel(timer_); }
 
-  // Call it in the step that drops the window. The rest of an earlier window is given up.
-  void Take(std::unique_ptr<Window> window);
+  void KeepAll() { windows_left_ = SIZE_MAX; }
+  // Call it in the step that drops the window. If it takes the window, it gives up the rest of an
+  // earlier one.
+  void Offer(std::unique_ptr<Window>& window);
 
  private:
   void CopySome();
 
   env::Executor& executor_;
   const ReadView& view_;
+  size_t windows_left_;
   std::unique_ptr<Window> window_;
   size_t next_ = 0;
   env::TimerId timer_;

@@ -51,6 +51,19 @@ TEST(FlushedValues, AWriterWhoseDataFitsNeverReadsTheFiles) {
   EXPECT_EQ(writer.harness.counts().gets, FilesCounts().gets);
 }
 
+TEST(FlushedValues, OnlyTheFirstWindowsAreCachedForOtherStores) {
+  StoreHarness harness(1, {.cached_first_windows = 1});
+  for (const char* key : {"first", "second"}) {
+    harness.Put(key, "value");
+    harness.FlushAll();
+  }
+  harness.counts() = {};
+  EXPECT_EQ(Ask(harness.store(), {.keys = {"first", {}}})->kvs.at(0).value, "value");
+  EXPECT_EQ(harness.counts().gets, FilesCounts().gets);
+  EXPECT_EQ(Ask(harness.store(), {.keys = {"second", {}}})->kvs.at(0).value, "value");
+  EXPECT_NE(harness.counts().gets, FilesCounts().gets);
+}
+
 TEST(FlushedValues, ReadsStayRightWhenKeysAreDroppedOrTheStoreRestarts) {
   ReadingWriter writer({.key_table_bytes = 100 << 10});
   writer.Change(0, 5000, 0.3);

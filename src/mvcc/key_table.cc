@@ -99,18 +99,22 @@ KeyState* KeyTable::Find(std::string_view key, uint64_t hash) const {
   return nullptr;
 }
 
-void KeyTable::PrefetchState(uint64_t hash) const {
+const KeyState* KeyTable::Guess(uint64_t hash) const {
   const uint64_t tag = TagOf(hash);
   const Segment& segment = SegmentOf(hash);
-  if (segment.slots == nullptr) return;
+  if (segment.slots == nullptr) return nullptr;
   for (size_t i = HomeSlot(segment, static_cast<uint32_t>(hash)); segment.slots[i] != 0;
        i = (i + 1) & segment.mask) {
-    if ((segment.slots[i] & ~kPointerMask) != tag) continue;
-    const KeyState* state = StateOf(segment.slots[i]);
-    __builtin_prefetch(state);
-    __builtin_prefetch(reinterpret_cast<const char*>(state) + 64);  // the end of its key
-    return;
+    if ((segment.slots[i] & ~kPointerMask) == tag) return StateOf(segment.slots[i]);
   }
+  return nullptr;
+}
+
+void KeyTable::PrefetchState(uint64_t hash) const {
+  const KeyState* state = Guess(hash);
+  if (state == nullptr) return;
+  __builtin_prefetch(state);
+  __builtin_prefetch(reinterpret_cast<const char*>(state) + 64);  // the end of its key
 }
 
 KeyState* KeyTable::Insert(std::string_view key, uint64_t hash, int64_t files_revision,

@@ -37,6 +37,8 @@ class KeyTable {
 
   uint64_t Hash(std::string_view key) const;
   KeyState* Find(std::string_view key, uint64_t hash) const;
+  // Like Find, but it reads only slots. Rarely, the result is another key's.
+  const KeyState* Guess(uint64_t hash) const;
   // Before Find for many keys, call PrefetchSlot for all of them, then PrefetchState for all of
   // them. This fetches the memory for all keys in parallel.
   void PrefetchSlot(uint64_t hash) const {

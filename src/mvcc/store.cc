@@ -54,8 +54,11 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
             *files_, options,
             options.budget != nullptr ? *options.budget : own_budget_.emplace(executor, options),
             executor.random().Next()),
+        flushed_values_(executor, memory_.view(), options.cached_first_windows),
         counts_(executor, memory_.view(), applied_, options.count_piece_keys),
         reader_(&memory_.view()),
+        upcoming_reads_(memory_.view()),
+        upcoming_writes_(memory_.view()),
         ahead_(executor, *files_),
         prefetch_(executor, *files_, applied_, memory_, options.value_cache_bytes),
         removal_(executor, *files_, applied_, [this](const Status& s) { OnReclaimed(s); }),
@@ -64,6 +67,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
         txn_(Txn::Parts{.applied = applied_,
                         .memory = memory_,
                         .reader = reader_,
+                        .upcoming = upcoming_writes_,
                         .counts = counts_,
                         .ahead = ahead_,
                         .system = system_,
@@ -141,8 +145,14 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   bool flushes_behind() const override { return flusher_.sealed().size() > 1; }
   bool expects() const override { return prefetch_.expects(); }
   void Expect(std::string_view key) override { prefetch_.Expect(key); }
+  void AnnounceRead(std::string_view key) override {
+    upcoming_reads_.Add(memory_.keys().Hash(key));
+  }
+  void AnnounceWrite(std::string_view key) override {
+    upcoming_writes_.Add(memory_.keys().Hash(key));
+  }
   void ExpectReadsBeforeWrites() override {
-    if (!flushed_values_) flushed_values_.emplace(executor_, memory_.view());
+    flushed_values_.KeepAll();
     txn_.ExpectMissingKeys();
   }
   StoreStats stats() const override;
@@ -171,9 +181,10 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   SystemRecords system_;
   std::optional<MemoryBudget> own_budget_;
   Memory memory_;
-  std::optional<FlushedValues> flushed_values_;
+  FlushedValues flushed_values_;
   RangeCounts counts_;
   Reader reader_;
+  UpcomingKeys upcoming_reads_, upcoming_writes_;
   LatestAhead ahead_;
   Prefetch prefetch_;
   Removal removal_;
@@ -207,6 +218,7 @@ Status StoreImpl::Load(LatestState latest, LatestFromVersions* rebuild) {
 
 Result<std::optional<RangeSummary>> StoreImpl::RangeNow(const RangeSpec& spec, Visitor visit) {
   CHECK(spec.keys.range_end.empty(), "RangeNow reads one key");
+  upcoming_reads_.Reach(memory_.keys().Hash(spec.keys.key));
   reader_.SetWaits(false);
   const Result<RangeSummary> read = Range(spec, visit);
   const bool would_wait = reader_.would_wait();
@@ -314,7 +326,7 @@ void StoreImpl::OnFlushed(SealedWindow& sealed) {
   sealer_.OnFlushed();
   memory_.OnFlushed(sealed.point.revision);
   removal_.OnDurable(sealed.point.compacted_revision);
-  if (flushed_values_) flushed_values_->Take(std::move(sealed.window));
+  flushed_values_.Offer(sealed.window);
 }
 
 void StoreImpl::OnReclaimed(const Status& status) {

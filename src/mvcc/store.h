@@ -264,6 +264,9 @@ struct StoreOptions {
   size_t key_table_bytes = 96 << 20;
   // For copies of those keys' values, which reads of single keys use.
   size_t value_cache_bytes = 160 << 20;
+  // The values of this many first flushes go into that cache. After a start, they come from the
+  // replayed log, so the warm-up has not found them in the files.
+  size_t cached_first_windows = 0;
   size_t count_piece_keys = 512;  // see KeyCounts
   // Rebuilds the family `latest` in the background if the files do not say that it is right. Set
   // this to false if the files are only read. The store then does not use such a family.
@@ -321,6 +324,10 @@ class Store {
   virtual void Expect(std::string_view key) = 0;
   // Whether Expect is useful: some live keys are only in the files.
   virtual bool expects() const = 0;
+  // Keys that RangeNow, or entries, will ask for, in that order. The store then loads their memory
+  // just before it is needed (upcoming_keys.h).
+  virtual void AnnounceRead(std::string_view key) = 0;
+  virtual void AnnounceWrite(std::string_view key) = 0;
 
   // ---- Reading
 

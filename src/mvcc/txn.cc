@@ -25,6 +25,7 @@ constexpr size_t kFetchAtOnce = 32;
 
 Result<RangeSummary> Txn::Range(const RangeSpec& spec, Visitor visit) {
   CheckOpen();
+  if (store_.upcoming.size() > 0) store_.upcoming.Reach(store_.memory.keys().Hash(spec.keys.key));
   if (expects_missing_ && IsCertainlyMissing(spec)) return RangeSummary{};
   return store_.reader.Range(spec, store_.applied, revision(), store_.applied.keys() + made_keys_,
                              visit);
@@ -47,14 +48,7 @@ void Txn::Prefetch(std::span<const std::string> keys) {
   for (size_t i = 0; i < n; ++i) table.PrefetchState(hashes[i]);
   for (size_t i = 0; i < n; ++i) {
     const KeyState* state = table.Find(keys[i], hashes[i]);
-    if (state == nullptr) continue;
-    if (state->has_copy) {
-      __builtin_prefetch(state->copy);
-      __builtin_prefetch(state->copy + 1);  // its value
-    } else if (state->mod_main > store_.memory.view().files_revision) {
-      __builtin_prefetch(&state->newest->main);
-      __builtin_prefetch(reinterpret_cast<const char*>(state->newest + 1) + sizeof(VersionMeta));
-    }
+    if (state != nullptr) PrefetchValue(*state, store_.memory.view());
   }
 }
 
@@ -71,7 +65,9 @@ Status Txn::Fail(Status error) {
 Status Txn::Put(std::string_view key, std::string_view value, int64_t lease) {
   CheckOpen();
   if (!error_.ok()) return error_;
-  Result<KeyState*> found = StateForChange(key, store_.memory.keys().Hash(key));
+  const uint64_t hash = store_.memory.keys().Hash(key);
+  store_.upcoming.Reach(hash);
+  Result<KeyState*> found = StateForChange(key, hash);
   if (!found.ok()) return Fail(found.status());
   KeyState* state = *found;
   const Revision revision = NextRevision();

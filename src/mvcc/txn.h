@@ -21,6 +21,7 @@
 #include "src/mvcc/sealer.h"
 #include "src/mvcc/store.h"
 #include "src/mvcc/system_records.h"
+#include "src/mvcc/upcoming_keys.h"
 
 namespace cairn::mvcc {
 
@@ -31,6 +32,7 @@ class Txn final : public WriteTxn {
     AppliedPoint& applied;
     Memory& memory;
     Reader& reader;
+    UpcomingKeys& upcoming;
     RangeCounts& counts;
     LatestAhead& ahead;
     SystemRecords& system;

@@ -62,6 +62,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
                                            memory.file_blocks);
   options.store.key_table_bytes = memory.key_table;
   options.store.value_cache_bytes = memory.value_cache;
+  options.store.cached_first_windows = 1;
   options.store.window_bytes = memory.window;
   options.apply_answer_bytes = std::min(options.apply_answer_bytes, memory.answers);
   // Room for at least two of the largest requests.

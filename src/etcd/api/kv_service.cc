@@ -152,6 +152,7 @@ void KvService::Range(const http::CallInfo& info, std::string_view message, http
   Methods::Patience patience = methods_.PatienceOfRange(info);
   auto held = HeldRequest::Hold(jobs_.budget, message);
   if (held == nullptr) return call.Fail(TooMuchHeld());
+  if (request.range_end.empty()) store_.AnnounceRead(request.key);
   freshness_.Await(patience.deadline, serializable,
                    [this, held = std::move(held), refusal = std::move(patience.refusal),
                     caller = *caller, call](const Status& status) mutable {

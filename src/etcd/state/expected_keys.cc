@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "src/base/proto.h"
 #include "src/etcd/state/guard.h"
 #include "src/etcd/state/requests.h"
 
@@ -34,7 +35,24 @@ void VisitTxn(const TxnRequest& txn, Visitor visit) {
   }
 }
 
+std::string_view FirstField(std::string_view message, uint32_t field) {
+  for (ProtoReader reader(message); reader.Next();) {
+    if (reader.key() == ProtoKey(field, ProtoType::kBytes)) return reader.bytes();
+  }
+  return {};
+}
+
 }  // namespace
+
+std::string_view FirstKey(command::Kind kind, std::string_view body) {
+  constexpr uint32_t kPutKey = 1, kTxnCompare = 1, kCompareKey = 3;
+  if (kind == command::Kind::kPut) return FirstField(body, kPutKey);
+  if (kind == command::Kind::kTxn) return FirstField(FirstField(body, kTxnCompare), kCompareKey);
+  if (kind != command::Kind::kGuarded) return {};
+  const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
+  if (!guarded || guarded->kind == command::Kind::kGuarded) return {};
+  return FirstKey(guarded->kind, guarded->body);
+}
 
 void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit) {
   if (kind == command::Kind::kPut) {

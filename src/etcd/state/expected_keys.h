@@ -16,4 +16,8 @@ namespace cairn::etcd {
 void VisitExpectedKeys(command::Kind kind, std::string_view body,
                        absl::FunctionRef<void(std::string_view key)> visit);
 
+// The key of a put, or of a transaction's first condition; empty for other commands. It is cheap,
+// because it reads nothing else.
+std::string_view FirstKey(command::Kind kind, std::string_view body);
+
 }  // namespace cairn::etcd

@@ -46,6 +46,10 @@ TEST(ExpectedKeysTest, SingleKeysOfEveryCommandThatChangesKeys) {
       "nested");
   EXPECT_THAT(KeysOf(command::Kind::kTxn, txn.SerializeAsString()),
               ElementsAre("compared", "a", "read", "nested"));
+
+  EXPECT_EQ(FirstKey(command::Kind::kPut, put.SerializeAsString()), "a");
+  EXPECT_EQ(FirstKey(command::Kind::kTxn, txn.SerializeAsString()), "compared");
+  EXPECT_EQ(FirstKey(command::Kind::kTxn, "\x0a\x7f"), "") << "cut off";
 }
 
 TEST(ExpectedKeysTest, TheKeyOfAFenceAndThoseOfItsCommand) {

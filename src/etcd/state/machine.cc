@@ -51,6 +51,9 @@ Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
 }
 
 void Machine::Expect(command::Kind kind, std::string_view body) {
+  if (const std::string_view first = FirstKey(kind, body); !first.empty())
+    store_.AnnounceWrite(first);
+  if (!store_.expects()) return;
   VisitExpectedKeys(kind, body, [this](std::string_view key) { store_.Expect(key); });
 }
 

@@ -155,6 +155,7 @@ Result<std::string> Machine::ApplyServer(std::string_view body) {
 
 // A node that is created is hardly ever in the files, but its parent may be.
 void Machine::Expect(command::Kind kind, std::string_view body) {
+  if (!store_.expects()) return;
   if (static_cast<CommandKind>(kind) != CommandKind::kRequests || !Decode(body, &expected_)) return;
   std::string_view last;
   for (JuteReader frames(expected_.frames); !frames.rest().empty();) {
