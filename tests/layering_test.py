@@ -103,7 +103,7 @@ SYSTEM_ALLOWED = {
     "src/logging/log_names.h": ({"mutex"}, "any thread may log"),
     "src/logging/log_sink.cc": ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
     "src/logging/log_output.cc": ({"poll.h", "sys/eventfd.h", "unistd.h", "csignal"},
-                                 "the process's own log, written by a thread so that nobody waits for its reader"),
+                                  "the process's own log, written by a thread so that nobody waits for its reader"),
     "src/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
 }
 
