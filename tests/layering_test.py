@@ -204,6 +204,10 @@ def check_file(path, text):
         for match in IMPURE_CALLS.finditer(code):
             line = code.count("\n", 0, match.start()) + 1
             problems.append((line, f"uses {match.group().strip()}...: not in the pure core"))
+    if path != "src/base/prefetch.h":
+        for match in re.finditer("__builtin_prefetch", code):
+            line = code.count("\n", 0, match.start()) + 1
+            problems.append((line, "GCC may remove __builtin_prefetch: use PrefetchLine of src/base/prefetch.h"))
     return problems
 
 
@@ -220,6 +224,7 @@ BAD_EXAMPLES = [
     ("src/lease/x.cc", '#include "src/auth/auth.h"\n'),
     ("src/zookeeper/wiring/x.cc", '#include "src/etcd/state/machine.h"\n'),
     ("src/http/x.cc", "  #  include   <sys/socket.h>\n"),
+    ("src/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
     ("src/mvcc/x.cc", "#include <thread>\n"),
     ("src/server/x.cc", "#include <unistd.h>\n"),
     ("src/replica/x.cc", '#include "src/env/posix/loop.h"\n'),

@@ -19,6 +19,8 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/prefetch.h"
+
 namespace cairn::lease {
 
 class HeldKeys {
@@ -53,7 +55,7 @@ class HeldKeys {
   void Visit(std::optional<std::string_view> after, Visitor visit) const;
   // The first key that is not below `from`.
   std::optional<std::string> First(std::string_view from) const;
-  void PrefetchPacked() const { __builtin_prefetch(packed_.get()); }
+  void PrefetchPacked() const { PrefetchLine(packed_.get()); }
 
   // The packed keys as they are in the lease's record: for each key, in order, its length in one
   // byte and then its bytes. SetPacked requires that there are no keys yet. It returns false, and

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "src/base/mutation.h"
+#include "src/base/prefetch.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -15,8 +16,8 @@ constexpr size_t kAhead = 12;
 
 // Prefetches a state and the beginning of its key.
 void PrefetchKey(const KeyState* state) {
-  __builtin_prefetch(state);
-  __builtin_prefetch(reinterpret_cast<const char*>(state) + 64);
+  PrefetchLine(state);
+  PrefetchLine(reinterpret_cast<const char*>(state) + 64);
 }
 
 // Up to this many places are sorted directly by their keys.
@@ -112,10 +113,10 @@ void AddVersions(const std::vector<const Version*>& versions, int64_t bound,
   const Version* newest = nullptr;  // of the current key
   bool hidden = false;              // by a newer version of the current key
   for (size_t i = 0; i < n; ++i) {
-    if (i + 2 * kAhead < n) __builtin_prefetch(&versions[sorted[i + 2 * kAhead].position]);
+    if (i + 2 * kAhead < n) PrefetchLine(&versions[sorted[i + 2 * kAhead].position]);
     if (i + kAhead < n) {
       const char* ahead = reinterpret_cast<const char*>(at(i + kAhead));
-      for (size_t line = 0; line < 4; ++line) __builtin_prefetch(ahead + line * 64);
+      for (size_t line = 0; line < 4; ++line) PrefetchLine(ahead + line * 64);
       PrefetchKey(sorted[i + kAhead].state);
     }
     const Version& v = *at(i);

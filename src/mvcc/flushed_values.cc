@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/prefetch.h"
+
 namespace cairn::mvcc {
 namespace {
 
@@ -26,7 +28,7 @@ void FlushedValues::CopySome() {
   const std::vector<const Version*>& versions = window_->versions();
   const size_t end = std::min(versions.size(), next_ + kCopiedVersions);
   for (size_t bytes = 0; next_ < end && bytes < kCopiedBytes; ++next_) {
-    if (next_ + kStatesAhead < end) __builtin_prefetch(versions[next_ + kStatesAhead]->state);
+    if (next_ + kStatesAhead < end) PrefetchLine(versions[next_ + kStatesAhead]->state);
     const Version& version = *versions[next_];
     auto* state = const_cast<KeyState*>(version.state);  // constant only for the flush's thread
     if (!version.live() || state->mod() != version.revision() || state->has_copy) continue;

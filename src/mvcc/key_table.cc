@@ -9,6 +9,7 @@
 
 #include "src/base/check.h"
 #include "src/base/checksum.h"
+#include "src/base/prefetch.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -113,8 +114,8 @@ const KeyState* KeyTable::Guess(uint64_t hash) const {
 void KeyTable::PrefetchState(uint64_t hash) const {
   const KeyState* state = Guess(hash);
   if (state == nullptr) return;
-  __builtin_prefetch(state);
-  __builtin_prefetch(reinterpret_cast<const char*>(state) + 64);  // the end of its key
+  PrefetchLine(state);
+  PrefetchLine(reinterpret_cast<const char*>(state) + 64);  // the end of its key
 }
 
 KeyState* KeyTable::Insert(std::string_view key, uint64_t hash, int64_t files_revision,

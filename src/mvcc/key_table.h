@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/prefetch.h"
 #include "src/base/tally.h"
 #include "src/mvcc/window.h"
 
@@ -40,11 +41,12 @@ class KeyTable {
   // Like Find, but it reads only slots. Rarely, the result is another key's.
   const KeyState* Guess(uint64_t hash) const;
   // Before Find for many keys, call PrefetchSlot for all of them, then PrefetchState for all of
-  // them. This fetches the memory for all keys in parallel.
+  // them. This fetches the memory for all keys in parallel. PrefetchSegment may come first.
+  void PrefetchSegment(uint64_t hash) const { PrefetchLine(&SegmentOf(hash)); }
   void PrefetchSlot(uint64_t hash) const {
     const Segment& segment = SegmentOf(hash);
     if (segment.slots == nullptr) return;
-    __builtin_prefetch(&segment.slots[HomeSlot(segment, static_cast<uint32_t>(hash))]);
+    PrefetchLine(&segment.slots[HomeSlot(segment, static_cast<uint32_t>(hash))]);
   }
   void PrefetchState(uint64_t hash) const;
   // Adds a key that is not here, with what the files know of it. This may first drop keys whose

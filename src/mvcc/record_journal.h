@@ -14,6 +14,8 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/prefetch.h"
+
 namespace cairn::mvcc {
 
 // Blocks of memory that one window leaves for the next. Fresh pages for a window would cost more
@@ -57,7 +59,7 @@ class RecordJournal {
   size_t Append(Kind kind, std::string_view key, std::string_view value);
   size_t size() const { return size_; }
   Record At(Position position) const;
-  void PrefetchAt(Position position) const { __builtin_prefetch(Address(position)); }
+  void PrefetchAt(Position position) const { PrefetchLine(Address(position)); }
   // In the order in which they were appended.
   void Visit(absl::FunctionRef<void(Position, const Record&)> visit) const;
 

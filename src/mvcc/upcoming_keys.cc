@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "src/base/prefetch.h"
+
 namespace cairn::mvcc {
 namespace {
 
 // How many lookups ahead each load starts. It must be done before the next one needs it.
-constexpr size_t kSlotDistance = 5, kStateDistance = 3, kValueDistance = 1;
+constexpr size_t kSegmentDistance = 7, kSlotDistance = 5, kStateDistance = 3, kValueDistance = 1;
 // A few announced keys may never be looked up, for example those of cancelled reads.
 constexpr size_t kNearKeys = 4;
 
@@ -27,6 +29,7 @@ void UpcomingKeys::Reach(uint64_t hash) {
   for (size_t i = 0; i <= at; ++i) hashes_.pop_front();
 
   const KeyTable& table = *view_.table;
+  if (hashes_.size() > kSegmentDistance) table.PrefetchSegment(hashes_[kSegmentDistance]);
   if (hashes_.size() > kSlotDistance) table.PrefetchSlot(hashes_[kSlotDistance]);
   if (hashes_.size() > kStateDistance) table.PrefetchState(hashes_[kStateDistance]);
   if (hashes_.size() <= kValueDistance) return;
@@ -44,8 +47,7 @@ void PrefetchValue(const KeyState& state, const ReadView& view) {
   }
   // The processor fetches the rest of a long value by itself.
   constexpr size_t kLineBytes = 64, kLines = 4;
-  for (size_t i = 0; i < kLines; ++i)
-    __builtin_prefetch(static_cast<const char*>(head) + i * kLineBytes);
+  for (size_t i = 0; i < kLines; ++i) PrefetchLine(static_cast<const char*>(head) + i * kLineBytes);
 }
 
 }  // namespace cairn::mvcc

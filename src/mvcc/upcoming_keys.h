@@ -1,8 +1,8 @@
 // UpcomingKeys: the hashes of keys that will be looked up, in that order.
 //
-// A lookup misses the processor's cache three times in a row: for the slot, the KeyState and the
-// value. So each lookup starts one of these loads for each of three later keys. A wrong or missing
-// announcement only costs time.
+// A lookup misses the processor's cache four times in a row: for the segment, the slot, the
+// KeyState and the value. So each lookup starts one of these loads for each of four later keys. A
+// wrong or missing announcement only costs time.
 //
 // On the store's thread.
 #pragma once

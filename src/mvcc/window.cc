@@ -7,6 +7,7 @@
 #include <new>
 
 #include "src/base/check.h"
+#include "src/base/prefetch.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -105,8 +106,8 @@ bool Window::OrderSome(int64_t revision, size_t max_keys) {
   const auto end = begin + static_cast<ptrdiff_t>(n);
   for (auto at = begin; at != end; ++at) {
     if (end - at > kVersionsAhead) {
-      __builtin_prefetch(at[kVersionsAhead]->state);
-      __builtin_prefetch(reinterpret_cast<const char*>(at[kVersionsAhead]->state) + 64);
+      PrefetchLine(at[kVersionsAhead]->state);
+      PrefetchLine(reinterpret_cast<const char*>(at[kVersionsAhead]->state) + 64);
     }
     digest.Include((*at)->key());
   }
