@@ -99,8 +99,9 @@ Status Restore::Append(std::string_view piece) {
 
 Status Restore::ReadBatch(size_t bytes) {
   auto batch = pass_->Next(bytes);
-  if (batch.ok()) batch_ = *std::move(batch);
-  return batch.ok() ? OkStatus() : batch.status();
+  if (!batch.ok()) return batch.status();
+  batch_ = *std::move(batch);
+  return OkStatus();
 }
 
 void Restore::OnWorker(absl::AnyInvocable<Status()> step, env::Task then) {
