@@ -266,11 +266,12 @@ test_all() {
   rm -f "$meanwhile"
   {
     nice -n 19 ninja -C "build/$checked" -j "$(jobs)" >/dev/null &&
-      nice -n 19 ctest --test-dir "build/$checked" --output-on-failure -j "$(jobs)" -L background >"$meanwhile"
+      env --default-signal=INT nice -n 19 ctest --test-dir "build/$checked" --output-on-failure -j "$(jobs)" \
+        --no-tests=error -L background >"$meanwhile"
   } &
   passed=true
   # In its own folder, this ctest shares no files with the other one.
-  run_ctest "$checked/tests" -L integration || passed=false
+  run_ctest "$checked/tests" --no-tests=error -L integration || passed=false
   say "building build/$checked, and running its long tests"
   wait $! || passed=false
   if [ ! -e "$meanwhile" ]; then
