@@ -15,7 +15,7 @@ constexpr size_t kStatesAhead = 8;
 }  // namespace
 
 void FlushedValues::Offer(std::unique_ptr<Window>& window) {
-  if (windows_left_ == 0) return;
+  if (windows_left_ == 0 || window->versions().empty()) return;
   --windows_left_;
   executor_.Cancel(timer_);
   window_ = std::move(window);

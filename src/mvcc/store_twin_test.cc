@@ -532,6 +532,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
                    .max_sealed_windows = 2,
                    .key_table_bytes = 800,
                    .value_cache_bytes = 2 * ValueCache::kBlockBytes,
+                   .cached_first_windows = GetParam() % 2 == 0 ? 0 : SIZE_MAX,
                    .count_piece_keys = 2}};
   Twin twin_;
   std::vector<OpenScan> scans_;

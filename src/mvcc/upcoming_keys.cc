@@ -24,7 +24,11 @@ void UpcomingKeys::Reach(uint64_t hash) {
   const size_t end = lost ? hashes_.size() : std::min(hashes_.size(), kNearKeys);
   size_t at = 0;
   while (at < end && hashes_[at] != hash) ++at;
-  if (at == end) return;
+  if (at == end) {
+    // Otherwise keys that are never looked up would make these searches long for ever.
+    if (lost && !hashes_.empty()) hashes_.pop_front();
+    return;
+  }
   misses_ = 0;
   for (size_t i = 0; i <= at; ++i) hashes_.pop_front();
 
