@@ -53,7 +53,7 @@ bool Http2Input::LetIn(Http2Stream& stream) {
   if (!TakeRoom(stream, stream.awaited_room)) return false;
   stream.awaited_room = 0;
   stream.in_progress_since = server_.env.executor.Now();
-  // What had come before it waited was not given back to flow control yet.
+  // Flow control has not yet been credited for the bytes that came before the request waited.
   wire_.ConsumeStream(stream.id(), stream.in.size());
   WidenWindow(stream);
   return true;
