@@ -1,5 +1,5 @@
-cairn_library(http SOURCES admission.cc client.cc client_hpack.cc connection.cc grpc.cc http1_session.cc http2_answers.cc
-  http2_dispatcher.cc http2_headers.cc http2_input.cc http2_output.cc http2_reader.cc http2_session.cc http2_stream.cc
+cairn_library(http SOURCES admission.cc client.cc client_frames.cc client_hpack.cc connection.cc grpc.cc http1_session.cc
+  http2_answers.cc http2_dispatcher.cc http2_headers.cc http2_input.cc http2_output.cc http2_reader.cc http2_session.cc http2_stream.cc
   http2_wire.cc local_call.cc router.cc server.cc session.cc sites.cc timing_wheel.cc
   DEPS cairn_env absl::flat_hash_map absl::strings PkgConfig::NGHTTP2)
 cairn_test(http_test SOURCES client_certificate_test.cc client_test.cc grpc_test.cc http1_test.cc idle_test.cc local_call_test.cc

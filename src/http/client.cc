@@ -1,37 +1,12 @@
 #include "src/http/client.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "src/base/check.h"
 #include "src/http/grpc.h"
 
 namespace cairn::http {
 namespace {
-
-constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-constexpr size_t kFrameHeadBytes = 9;
-constexpr size_t kOurMaxFrame = 16384;
-
-enum FrameType : uint8_t {
-  kData = 0,
-  kHeaders = 1,
-  kPriority = 2,
-  kRstStream = 3,
-  kSettings = 4,
-  kPushPromise = 5,
-  kPing = 6,
-  kGoaway = 7,
-  kWindowUpdate = 8,
-  kContinuation = 9,
-};
-constexpr uint8_t kEndStream = 0x1;
-constexpr uint8_t kAck = 0x1;
-constexpr uint8_t kEndHeaders = 0x4;
-constexpr uint8_t kPadded = 0x8;
-constexpr uint8_t kPriorityFlag = 0x20;
-
-constexpr uint32_t kErrorCancel = 8;
 
 // How much a server may send before we grant more credit, for one answer and for all together.
 // Answers are passed on as they arrive, so this does not limit our memory. We grant more credit
@@ -41,51 +16,10 @@ constexpr uint32_t kAllAnswersWindow = 1 << 30;
 constexpr int64_t kMaxWindow = 0x7fffffff;
 constexpr size_t kKeptBufferBytes = 64 << 10;
 
-uint32_t ReadU32(std::string_view at) {
-  const auto* p = reinterpret_cast<const uint8_t*>(at.data());
-  return uint32_t{p[0]} << 24 | uint32_t{p[1]} << 16 | uint32_t{p[2]} << 8 | uint32_t{p[3]};
-}
-
-uint32_t ReadStreamId(std::string_view at) { return ReadU32(at) & 0x7fffffff; }
-
-void WriteU32(char* to, uint32_t v) {
-  to[0] = static_cast<char>(v >> 24);
-  to[1] = static_cast<char>(v >> 16);
-  to[2] = static_cast<char>(v >> 8);
-  to[3] = static_cast<char>(v);
-}
-
-void WriteFrameHeader(char* to, size_t size, uint8_t type, uint8_t flags, uint32_t stream) {
-  to[0] = static_cast<char>(size >> 16);
-  to[1] = static_cast<char>(size >> 8);
-  to[2] = static_cast<char>(size);
-  to[3] = static_cast<char>(type);
-  to[4] = static_cast<char>(flags);
-  WriteU32(to + 5, stream);
-}
-
-void AppendFrameHeader(std::string& out, size_t size, uint8_t type, uint8_t flags,
-                       uint32_t stream) {
-  char header[kFrameHeadBytes];
-  WriteFrameHeader(header, size, type, flags, stream);
-  out.append(header, sizeof header);
-}
-
-void AppendSetting(std::string& to, uint16_t id, uint32_t value) {
-  char entry[6] = {static_cast<char>(id >> 8), static_cast<char>(id)};
-  WriteU32(entry + 2, value);
-  to.append(entry, sizeof entry);
-}
-
-// Removes the padding of a DATA or HEADERS frame. False if it is malformed.
-bool RemovePadding(uint8_t flags, std::string_view& payload) {
-  if ((flags & kPadded) == 0) return true;
-  if (payload.empty()) return false;
-  const auto padding = static_cast<uint8_t>(payload[0]);
-  payload.remove_prefix(1);
-  if (padding > payload.size()) return false;
-  payload.remove_suffix(padding);
-  return true;
+void AppendWithPrefix(std::string_view message, std::string& to) {
+  char prefix[kGrpcPrefixBytes];
+  WriteGrpcPrefix(prefix, static_cast<uint32_t>(message.size()));
+  to.append(prefix, sizeof prefix).append(message);
 }
 
 // Whether `data` starts with a complete message and its prefix.
@@ -125,18 +59,10 @@ GrpcClient::GrpcClient(const env::Env& env, std::unique_ptr<env::Stream> stream,
       options_(std::move(options)),
       on_closed_(std::move(on_closed)),
       stream_(std::move(stream)),
-      connected_(connected),
       encoder_(MakeEncoder(options_, *stream_)),
-      timers_(env.executor, env::milliseconds(10)),
-      flush_(env.executor, [this] { Flush(); }) {
-  out_.append(kPreface);
-  std::string settings;
-  AppendSetting(settings, 2, 0);  // ENABLE_PUSH
-  AppendSetting(settings, 4, kAnswerWindow);
-  AppendControl(kSettings, 0, 0, settings);
-  char update[4];
-  WriteU32(update, kAllAnswersWindow - 65535);
-  AppendControl(kWindowUpdate, 0, 0, {update, sizeof update});
+      writer_(env.executor, kAnswerWindow, kAllAnswersWindow),
+      timers_(env.executor, env::milliseconds(10)) {
+  if (connected) writer_.WriteTo(stream_.get());
   stream_->Start(this);
 }
 
@@ -173,7 +99,6 @@ void GrpcClient::FreeCall(uint32_t index) {
   if (call.stream != 0) {
     by_stream_.erase(call.stream);
     if (last_stream_ == call.stream) last_stream_ = 0;
-    --active_;
   }
   if (call.timer != nullptr) call.timer->Disarm();
   ++call.generation;
@@ -226,15 +151,11 @@ void GrpcClient::LaunchOrWait(uint32_t index, std::string_view message) {
     }
     return;
   }
-  if (active_ < max_streams_ && waiting_.empty()) {
+  if (by_stream_.size() < max_streams_ && waiting_.empty()) {
     StartCall(index, message);
     return;
   }
-  if (call.unary != nullptr) {
-    char prefix[kGrpcPrefixBytes];
-    WriteGrpcPrefix(prefix, static_cast<uint32_t>(message.size()));
-    call.unsent.append(prefix, sizeof prefix).append(message);
-  }
+  if (call.unary != nullptr) AppendWithPrefix(message, call.unsent);
   waiting_.push_back(IdOf(index));
 }
 
@@ -248,7 +169,7 @@ void GrpcClient::FailRefused() {
 }
 
 void GrpcClient::StartWaiting() {
-  while (!waiting_.empty() && active_ < max_streams_ && open()) {
+  while (!waiting_.empty() && by_stream_.size() < max_streams_ && open()) {
     const ClientCallId id = waiting_.front();
     waiting_.pop_front();
     if (Find(id) != nullptr) StartCall(static_cast<uint32_t>(id.value), {});
@@ -262,32 +183,21 @@ void GrpcClient::StartCall(uint32_t index, std::string_view message) {
   next_stream_ += 2;
   if (next_stream_ > 0x7ffffff0u) goaway_ = true;  // no more stream ids
   call.send_window = initial_window_;
-  ++active_;
   by_stream_.emplace(call.stream, index);
-  const size_t begin = out_.size();
-  out_.append(kFrameHeadBytes, '\0');
   std::string timeout;
   if (call.timeout > env::Duration(0)) timeout = FormatGrpcTimeout(call.timeout);
-  encoder_.Append(call.method.index, timeout, out_);
-  const size_t block = out_.size() - begin - kFrameHeadBytes;
+  const size_t block = writer_.Headers(
+      call.stream, [&](std::string& to) { encoder_.Append(call.method.index, timeout, to); });
   CHECK_LE(block, max_frame_);
-  WriteFrameHeader(out_.data() + begin, block, kHeaders, kEndHeaders, call.stream);
-  RequestFlush();
   if (call.unary != nullptr && call.unsent.empty()) {
     const size_t size = kGrpcPrefixBytes + message.size();
     const auto need = static_cast<int64_t>(size);
     if (size <= max_frame_ && need <= connection_window_ && need <= call.send_window) {
       connection_window_ -= need;
       call.send_window -= need;
-      char head[kFrameHeadBytes + kGrpcPrefixBytes];
-      WriteFrameHeader(head, size, kData, kEndStream, call.stream);
-      WriteGrpcPrefix(head + kFrameHeadBytes, static_cast<uint32_t>(message.size()));
-      out_.append(head, sizeof head).append(message);
-      return;
+      return writer_.LastMessage(call.stream, message);
     }
-    char prefix[kGrpcPrefixBytes];
-    WriteGrpcPrefix(prefix, static_cast<uint32_t>(message.size()));
-    call.unsent.append(prefix, sizeof prefix).append(message);
+    AppendWithPrefix(message, call.unsent);
   }
   if (!call.unsent.empty() || call.ended) SendData(call);
 }
@@ -295,9 +205,7 @@ void GrpcClient::StartCall(uint32_t index, std::string_view message) {
 size_t GrpcClient::Send(ClientCallId id, std::string_view message) {
   Call* call = Find(id);
   if (call == nullptr || call->ended) return 0;
-  char prefix[kGrpcPrefixBytes];
-  WriteGrpcPrefix(prefix, static_cast<uint32_t>(message.size()));
-  call->unsent.append(prefix, sizeof prefix).append(message);
+  AppendWithPrefix(message, call->unsent);
   if (call->stream != 0 && !call->blocked) SendData(*call);
   return call->unsent.size() - call->unsent_begin;
 }
@@ -312,14 +220,14 @@ void GrpcClient::HalfClose(ClientCallId id) {
 void GrpcClient::Cancel(ClientCallId id) {
   Call* call = Find(id);
   if (call == nullptr) return;
-  if (call->stream != 0) ResetStream(call->stream, kErrorCancel);
+  if (call->stream != 0) writer_.Cancel(call->stream);
   FreeCall(static_cast<uint32_t>(id.value));
 }
 
 void GrpcClient::OnCallTimeout(uint32_t index) {
   Call& call = calls_[index];
   const bool sent = call.stream != 0;
-  if (sent) ResetStream(call.stream, kErrorCancel);
+  if (sent) writer_.Cancel(call.stream);
   EndCall(index, sent ? Status::OutcomeUnknown(StatusCode::kDeadlineExceeded,
                                                "no answer within the call's timeout")
                       : Status(StatusCode::kDeadlineExceeded,
@@ -344,12 +252,11 @@ void GrpcClient::SendData(Call& call) {
     if (rest == 0 && !call.ended) break;
     const size_t size = rest == 0 ? 0 : std::min({rest, max_frame_, static_cast<size_t>(window)});
     const bool last = size == rest;
-    AppendFrameHeader(out_, size, kData, last && call.ended ? kEndStream : 0, call.stream);
-    out_.append(call.unsent, call.unsent_begin, size);
+    writer_.Data(call.stream, std::string_view(call.unsent).substr(call.unsent_begin, size),
+                 last && call.ended);
     call.unsent_begin += size;
     connection_window_ -= static_cast<int64_t>(size);
     call.send_window -= static_cast<int64_t>(size);
-    RequestFlush();
     if (last) break;
   }
   call.unsent.clear();
@@ -368,130 +275,16 @@ void GrpcClient::SendBlocked() {
   }
 }
 
-void GrpcClient::AppendControl(uint8_t type, uint8_t flags, uint32_t stream,
-                               std::string_view payload) {
-  AppendFrameHeader(out_, payload.size(), type, flags, stream);
-  out_.append(payload);
-  RequestFlush();
-}
-
-void GrpcClient::ResetStream(uint32_t stream, uint32_t error) {
-  char payload[4];
-  WriteU32(payload, error);
-  AppendControl(kRstStream, 0, stream, {payload, sizeof payload});
-}
-
-void GrpcClient::RequestFlush() {
-  if (connected_ && writable_) flush_.Request();
-}
-
-void GrpcClient::Flush() {
-  if (closed_ || !writable_) return;
-  const std::string_view rest = std::string_view(out_).substr(out_begin_);
-  if (rest.empty()) return;
-  const size_t taken = stream_->Write({&rest, 1});
-  out_begin_ += taken;
-  writable_ = taken == rest.size();
-  if (writable_) {
-    out_.clear();
-    out_begin_ = 0;
-  } else if (out_begin_ > out_.size() / 2) {
-    out_.erase(0, out_begin_);
-    out_begin_ = 0;
-  }
-}
-
-void GrpcClient::OnConnected() {
-  connected_ = true;
-  RequestFlush();
-}
-
-void GrpcClient::OnWritable() {
-  writable_ = true;
-  RequestFlush();
-}
-
 // ---- Input ----
 
 void GrpcClient::OnData(std::string_view bytes) {
-  if (closed_) return;
-  bool good = true;
-  while (good && !bytes.empty()) {
-    // Complete frames are read in place. Only a frame that continues in the next bytes is copied.
-    std::string_view at = bytes;
-    if (!in_.empty()) {
-      const size_t want_header = in_.size() < kFrameHeadBytes ? kFrameHeadBytes - in_.size() : 0;
-      const size_t part = std::min(want_header, bytes.size());
-      in_.append(bytes.substr(0, part));
-      bytes.remove_prefix(part);
-      if (in_.size() < kFrameHeadBytes) return;
-      at = in_;
-    } else if (bytes.size() < kFrameHeadBytes) {
-      in_.assign(bytes);
-      return;
-    }
-    const size_t size = kFrameHeadBytes + (ReadU32(at) >> 8);
-    if (size > kFrameHeadBytes + kOurMaxFrame) {
-      good = false;
-      break;
-    }
-    if (in_.empty()) {
-      if (bytes.size() < size) {
-        in_.assign(bytes);
-        return;
-      }
-      good = OnFrame(bytes.substr(0, size));
-      bytes.remove_prefix(size);
-    } else {
-      const size_t part = std::min(size - in_.size(), bytes.size());
-      in_.append(bytes.substr(0, part));
-      bytes.remove_prefix(part);
-      if (in_.size() < size) return;
-      good = OnFrame(in_);
-      in_.clear();
-    }
-  }
-  if (!good) {
-    Fail(Status(StatusCode::kInternal, "the server's HTTP/2 is malformed"));
-  }
+  if (closed() || reader_.Read(bytes)) return;
+  Fail(Status(StatusCode::kInternal, "the server's HTTP/2 is malformed"));
 }
 
-bool GrpcClient::OnFrame(std::string_view frame) {
-  const auto type = static_cast<uint8_t>(frame[3]);
-  const auto flags = static_cast<uint8_t>(frame[4]);
-  const uint32_t stream = ReadStreamId(frame.substr(5));
-  const std::string_view payload = frame.substr(kFrameHeadBytes);
-  if (block_stream_ != 0 && type != kContinuation) return false;
-  switch (type) {
-    case kData:
-      return OnDataFrame(flags, stream, payload);
-    case kHeaders:
-      return OnHeadersFrame(flags, stream, payload);
-    case kContinuation:
-      return OnContinuation(flags, stream, payload);
-    case kRstStream: {
-      if (payload.size() != 4 || stream == 0) return false;
-      const uint32_t index = CallOf(stream);
-      if (index != kNoCall) EndCall(index, StatusOfReset(ReadU32(payload)));
-      return true;
-    }
-    case kSettings:
-      return stream == 0 && OnSettings(flags, payload);
-    case kPing:
-      if (payload.size() != 8 || stream != 0) return false;
-      if ((flags & kAck) == 0) AppendControl(kPing, kAck, 0, payload);
-      return true;
-    case kGoaway:
-      if (payload.size() < 8 || stream != 0) return false;
-      OnGoaway(payload);
-      return true;
-    case kWindowUpdate:
-      return OnWindowUpdate(stream, payload);
-    case kPushPromise:
-      return false;  // our SETTINGS forbid it
-    default:
-      return true;  // PRIORITY and unknown frames are ignored
-  }
+void GrpcClient::OnReset(uint32_t stream, uint32_t error) {
+  const uint32_t index = CallOf(stream);
+  if (index != kNoCall) EndCall(index, StatusOfReset(error));
 }
 
 uint32_t GrpcClient::CallOf(uint32_t stream) {
@@ -503,46 +296,35 @@ uint32_t GrpcClient::CallOf(uint32_t stream) {
   return last_call_;
 }
 
-bool GrpcClient::OnDataFrame(uint8_t flags, uint32_t stream, std::string_view payload) {
-  if (stream == 0) return false;
-  const auto size = static_cast<uint32_t>(payload.size());
-  received_ += size;
-  if (received_ >= kAllAnswersWindow / 2) {
-    char update[4];
-    WriteU32(update, static_cast<uint32_t>(received_));
-    AppendControl(kWindowUpdate, 0, 0, {update, sizeof update});
-    received_ = 0;
-  }
-  if (!RemovePadding(flags, payload)) return false;
+void GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
+                             bool end_stream) {
+  received_ += counted;
+  if (received_ >= kAllAnswersWindow / 2) writer_.WindowUpdate(0, std::exchange(received_, 0));
   const uint32_t index = CallOf(stream);
-  if (index == kNoCall) return true;  // cancelled earlier
+  if (index == kNoCall) return;  // cancelled earlier
   Call& call = calls_[index];
-  call.received += size;
-  const bool end = (flags & kEndStream) != 0;
-  if (call.received >= kAnswerWindow / 2 && !end) {
-    char update[4];
-    WriteU32(update, std::exchange(call.received, 0));
-    AppendControl(kWindowUpdate, 0, stream, {update, sizeof update});
+  call.received += counted;
+  if (call.received >= kAnswerWindow / 2 && !end_stream) {
+    writer_.WindowUpdate(stream, std::exchange(call.received, 0));
   }
   const ClientCallId id = IdOf(index);
   if (call.unary != nullptr) {
-    call.in.append(payload);
-    if (!CheckMessage(index, call.in)) return true;
+    call.in.append(data);
+    if (!CheckMessage(index, call.in)) return;
   } else if (call.in.empty()) {
-    DeliverMessages(index, payload);  // without a copy
+    DeliverMessages(index, data);  // without a copy
   } else {
-    call.in.append(payload);
-    if (!CheckMessage(index, call.in)) return true;
+    call.in.append(data);
+    if (!CheckMessage(index, call.in)) return;
     if (HoldsMessage(call.in)) {
-      const std::string data = std::exchange(call.in, {});
-      DeliverMessages(index, data);
+      const std::string joined = std::exchange(call.in, {});
+      DeliverMessages(index, joined);
     }
   }
-  if (end && Find(id) != nullptr) {
+  if (end_stream && Find(id) != nullptr) {
     EndCall(index, Status::OutcomeUnknown(StatusCode::kInternal,
                                           "the server ended the stream without a status"));
   }
-  return true;
 }
 
 bool GrpcClient::CheckMessage(uint32_t index, std::string_view in) {
@@ -556,7 +338,7 @@ bool GrpcClient::CheckMessage(uint32_t index, std::string_view in) {
     wrong = Status::OutcomeUnknown(large.code(), large.message());
   }
   if (wrong.ok()) return true;
-  ResetStream(calls_[index].stream, kErrorCancel);
+  writer_.Cancel(calls_[index].stream);
   EndCall(index, wrong);
   return false;
 }
@@ -577,33 +359,8 @@ void GrpcClient::DeliverMessages(uint32_t index, std::string_view data) {
   }
 }
 
-bool GrpcClient::OnHeadersFrame(uint8_t flags, uint32_t stream, std::string_view payload) {
-  if (stream % 2 == 0 || stream >= next_stream_) return false;
-  if (!RemovePadding(flags, payload)) return false;
-  if ((flags & kPriorityFlag) != 0) {
-    if (payload.size() < 5) return false;
-    payload.remove_prefix(5);
-  }
-  const bool end_stream = (flags & kEndStream) != 0;
-  if ((flags & kEndHeaders) != 0) return OnHeaderBlock(stream, end_stream, payload);
-  block_stream_ = stream;
-  block_end_stream_ = end_stream;
-  block_.assign(payload);
-  return true;
-}
-
-bool GrpcClient::OnContinuation(uint8_t flags, uint32_t stream, std::string_view payload) {
-  constexpr size_t kMaxBlock = 256 << 10;
-  if (stream == 0 || stream != block_stream_ || block_.size() + payload.size() > kMaxBlock) {
-    return false;
-  }
-  block_.append(payload);
-  if ((flags & kEndHeaders) == 0) return true;
-  block_stream_ = 0;
-  return OnHeaderBlock(stream, block_end_stream_, block_);
-}
-
-bool GrpcClient::OnHeaderBlock(uint32_t stream, bool end_stream, std::string_view block) {
+bool GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) {
+  if (stream >= next_stream_) return false;
   // Decode it for a cancelled call too, to keep the HPACK table correct.
   const ResponseHeaders* headers = decoder_.Decode(block);
   if (headers == nullptr) return false;
@@ -623,7 +380,7 @@ bool GrpcClient::OnHeaderBlock(uint32_t stream, bool end_stream, std::string_vie
                   StatusCodeOfHttp(headers->http_status),
                   "the server answered with HTTP status " + std::to_string(headers->http_status))
             : Status::OutcomeUnknown(StatusCode::kUnknown, "the server's answer is not plain gRPC");
-    ResetStream(stream, kErrorCancel);
+    writer_.Cancel(stream);
     EndCall(index, status);
   }
   return true;
@@ -632,7 +389,7 @@ bool GrpcClient::OnHeaderBlock(uint32_t stream, bool end_stream, std::string_vie
 void GrpcClient::FinishCall(uint32_t index, const ResponseHeaders& headers) {
   const Call& call = calls_[index];
   // The server answered before it had the whole request. The rest is not needed any more.
-  if (!call.ended || !call.unsent.empty()) ResetStream(call.stream, kErrorCancel);
+  if (!call.ended || !call.unsent.empty()) writer_.Cancel(call.stream);
   if (!headers.has_status) {
     const bool http_error = headers.http_status != 0 && headers.http_status != 200;
     EndCall(index, Status::OutcomeUnknown(
@@ -681,48 +438,39 @@ void GrpcClient::EndCall(uint32_t index, const Status& status) {
     calls_[index].in.swap(message);
 }
 
-bool GrpcClient::OnSettings(uint8_t flags, std::string_view payload) {
-  if ((flags & kAck) != 0) return payload.empty();
-  if (payload.size() % 6 != 0) return false;
-  for (; !payload.empty(); payload.remove_prefix(6)) {
-    const uint32_t id = ReadU32(payload) >> 16;
-    const uint32_t value = ReadU32(payload.substr(2));
-    switch (id) {
-      case 1:
-        encoder_.SetTableLimit(value);
-        break;
-      case 3:
-        max_streams_ = value;
-        break;
-      case 4: {
-        if (value > kMaxWindow) return false;
-        const int64_t change = int64_t{value} - initial_window_;
-        initial_window_ = value;
-        for (Call& call : calls_) {
-          if (call.stream != 0) call.send_window += change;
-        }
-        break;
+bool GrpcClient::OnSetting(Setting id, uint32_t value) {
+  switch (id) {
+    case Setting::kHeaderTableSize:
+      encoder_.SetTableLimit(value);
+      return true;
+    case Setting::kMaxConcurrentStreams:
+      max_streams_ = value;
+      return true;
+    case Setting::kInitialWindowSize:
+      if (value > kMaxWindow) return false;
+      for (Call& call : calls_) {
+        if (call.stream != 0) call.send_window += int64_t{value} - initial_window_;
       }
-      case 5:
-        if (value < 16384 || value > 0xffffff) return false;
-        max_frame_ = std::min<size_t>(value, 64 << 10);
-        break;
-      default:
-        break;
-    }
+      initial_window_ = value;
+      return true;
+    case Setting::kMaxFrameSize:
+      if (value < kDefaultMaxFrame || value > 0xffffff) return false;
+      max_frame_ = std::min<size_t>(value, 64 << 10);
+      return true;
+    default:
+      return true;
   }
-  AppendControl(kSettings, kAck, 0, {});
-  SendBlocked();
-  StartWaiting();
-  return true;
 }
 
-bool GrpcClient::OnWindowUpdate(uint32_t stream, std::string_view payload) {
-  if (payload.size() != 4) return false;
-  const int64_t more = ReadStreamId(payload);
-  if (more == 0) return false;
+void GrpcClient::OnEndOfSettings() {
+  writer_.SettingsAck();
+  SendBlocked();
+  StartWaiting();
+}
+
+bool GrpcClient::OnWindowUpdate(uint32_t stream, uint32_t bytes) {
   if (stream == 0) {
-    connection_window_ += more;
+    connection_window_ += bytes;
     if (connection_window_ > kMaxWindow) return false;
     SendBlocked();
     return true;
@@ -730,34 +478,33 @@ bool GrpcClient::OnWindowUpdate(uint32_t stream, std::string_view payload) {
   const uint32_t index = CallOf(stream);
   if (index == kNoCall) return true;
   Call& call = calls_[index];
-  call.send_window += more;
+  call.send_window += bytes;
   if (call.send_window > kMaxWindow) return false;
   if (call.blocked) SendBlocked();
   return true;
 }
 
-void GrpcClient::OnGoaway(std::string_view payload) {
+void GrpcClient::OnGoaway(uint32_t last_stream, uint32_t error, std::string_view text) {
   goaway_ = true;
-  const uint32_t last = ReadStreamId(payload);
-  const uint32_t error = ReadU32(payload.substr(4));
   const Status status(StatusCode::kUnavailable,
                       "the server takes no more calls on this connection, HTTP/2 error " +
-                          std::to_string(error) + " " + std::string(payload.substr(8, 64)));
+                          std::to_string(error) + " " + std::string(text.substr(0, 64)));
   for (uint32_t i = 0; i < calls_.size(); ++i) {
     // The server has not processed these calls and never will.
-    if (calls_[i].live && (calls_[i].stream == 0 || calls_[i].stream > last)) EndCall(i, status);
+    if (calls_[i].live && (calls_[i].stream == 0 || calls_[i].stream > last_stream))
+      EndCall(i, status);
   }
   waiting_.clear();
 }
 
 void GrpcClient::OnClosed(const Status& why) {
-  if (closed_) return;
+  if (closed()) return;
   Fail(Status(StatusCode::kUnavailable,
               why.ok() ? "the server closed the connection" : why.message()));
 }
 
 void GrpcClient::Fail(const Status& why) {
-  closed_ = true;
+  writer_.WriteTo(nullptr);
   stream_.reset();
   waiting_.clear();
   const auto calls = static_cast<uint32_t>(calls_.size());

@@ -24,6 +24,7 @@
 
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/http/client_frames.h"
 #include "src/http/client_hpack.h"
 #include "src/http/timing_wheel.h"
 
@@ -65,7 +66,7 @@ class StreamReceiver {
   virtual void OnDone(const Status& status) = 0;
 };
 
-class GrpcClient final : private env::StreamHandler {
+class GrpcClient final : private env::StreamHandler, private ClientFrameReader::Listener {
  public:
   using ClosedHandler = absl::AnyInvocable<void(const Status& why)>;
 
@@ -92,7 +93,7 @@ class GrpcClient final : private env::StreamHandler {
   void Cancel(ClientCallId id);
 
   // False once the connection is lost or the server accepts no more calls.
-  bool open() const { return !closed_ && !goaway_; }
+  bool open() const { return !closed() && !goaway_; }
   size_t in_flight() const { return calls_.size() - free_calls_.size(); }
 
  private:
@@ -124,9 +125,10 @@ class GrpcClient final : private env::StreamHandler {
     std::unique_ptr<CallTimer> timer;
   };
 
-  void OnConnected() override;
+  bool closed() const { return stream_ == nullptr; }
+  void OnConnected() override { writer_.WriteTo(stream_.get()); }
   void OnData(std::string_view bytes) override;
-  void OnWritable() override;
+  void OnWritable() override { writer_.WriteTo(stream_.get()); }
   void OnClosed(const Status& why) override;
 
   uint32_t NewCall(ClientMethod method, env::Duration timeout);
@@ -140,22 +142,18 @@ class GrpcClient final : private env::StreamHandler {
   void StartCall(uint32_t index, std::string_view message);
   void FailRefused();
   void StartWaiting();
-  void AppendControl(uint8_t type, uint8_t flags, uint32_t stream, std::string_view payload);
   void SendData(Call& call);
   void SendBlocked();
-  void ResetStream(uint32_t stream, uint32_t error);
-  void RequestFlush();
-  void Flush();
 
-  // Each returns false if the peer has violated the protocol.
-  bool OnFrame(std::string_view frame);
-  bool OnDataFrame(uint8_t flags, uint32_t stream, std::string_view payload);
-  bool OnHeadersFrame(uint8_t flags, uint32_t stream, std::string_view payload);
-  bool OnContinuation(uint8_t flags, uint32_t stream, std::string_view payload);
-  bool OnHeaderBlock(uint32_t stream, bool end_stream, std::string_view block);
-  bool OnSettings(uint8_t flags, std::string_view payload);
-  bool OnWindowUpdate(uint32_t stream, std::string_view payload);
-  void OnGoaway(std::string_view payload);
+  void OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
+                   bool end_stream) override;
+  bool OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) override;
+  void OnReset(uint32_t stream, uint32_t error) override;
+  bool OnSetting(Setting id, uint32_t value) override;
+  void OnEndOfSettings() override;
+  void OnPing(std::string_view payload) override { writer_.PingAck(payload); }
+  void OnGoaway(uint32_t last_stream, uint32_t error, std::string_view text) override;
+  bool OnWindowUpdate(uint32_t stream, uint32_t bytes) override;
   // Passes on the complete messages at the start of `data` and keeps the rest.
   void DeliverMessages(uint32_t index, std::string_view data);
   // False if the message is invalid and the call was therefore ended.
@@ -169,14 +167,13 @@ class GrpcClient final : private env::StreamHandler {
   env::Env env_;
   ClientOptions options_;
   ClosedHandler on_closed_;
-  std::unique_ptr<env::Stream> stream_;
-  bool connected_;
-  bool closed_ = false;
+  std::unique_ptr<env::Stream> stream_;  // null once the connection is lost
   bool goaway_ = false;
-  bool writable_ = true;
 
   RequestHeaderEncoder encoder_;
   ResponseHeaderDecoder decoder_;
+  ClientFrameWriter writer_;
+  ClientFrameReader reader_{*this};
 
   std::vector<Call> calls_;
   std::vector<uint32_t> free_calls_;
@@ -187,24 +184,16 @@ class GrpcClient final : private env::StreamHandler {
   std::deque<ClientCallId> blocked_;  // calls whose unsent bytes wait for a window
   // Started after the connection was lost; they fail in the next turn.
   std::vector<ClientCallId> refused_;
-  size_t active_ = 0;
   uint32_t next_stream_ = 1;
 
   uint32_t max_streams_ = 100;  // until the peer's SETTINGS arrive
-  int64_t initial_window_ = 65535;
-  int64_t connection_window_ = 65535;
-  size_t max_frame_ = 16384;
-  uint64_t received_ = 0;  // on the connection, not yet credited
+  int64_t initial_window_ = kDefaultWindow;
+  int64_t connection_window_ = kDefaultWindow;
+  size_t max_frame_ = kDefaultMaxFrame;
+  uint32_t received_ = 0;  // on the connection, not yet credited
 
-  std::string out_;
-  size_t out_begin_ = 0;
-  std::string in_;     // an incomplete frame
-  std::string block_;  // an incomplete header block
-  uint32_t block_stream_ = 0;
-  bool block_end_stream_ = false;
   TimingWheel timers_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for posted tasks
-  env::TurnTask flush_;
 };
 
 }  // namespace cairn::http

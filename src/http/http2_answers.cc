@@ -34,33 +34,33 @@ void Http2Answers::Reply(Http2Stream& stream, std::string&& message, bool wrote)
 }
 
 void Http2Answers::Begin(Http2Stream& stream, uint64_t size, bool wrote) {
-  CHECK(stream.kind == Http2Stream::Kind::kUnary && !stream.headers_sent);
+  CHECK(stream.kind == Http2Stream::Kind::kUnary && !stream.out.headers_sent);
   CHECK_LE(size, kMaxMessageBytes);
   std::string prefix(kGrpcPrefixBytes, '\0');
   WriteGrpcPrefix(prefix.data(), static_cast<uint32_t>(size));
   output_.QueueAnyway(stream, std::move(prefix), /*raw=*/true);
   output_.PushGrpc(stream);
-  stream.left = size;
-  stream.wrote = wrote;
+  stream.answer.left = size;
+  stream.answer.wrote = wrote;
   stream.place.Leave();  // a slow reader must not keep others waiting
   if (size == 0) SendPiece(stream, {});
 }
 
 size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
-  CHECK(stream.headers_sent, "Begin comes first");
-  CHECK_LE(piece.size(), stream.left);
-  stream.left -= piece.size();
+  CHECK(stream.out.headers_sent, "Begin comes first");
+  CHECK_LE(piece.size(), stream.answer.left);
+  stream.answer.left -= piece.size();
   if (!piece.empty() && !output_.Queue(stream, std::move(piece), /*raw=*/true)) {
-    FailCall(stream, NoRoomForAnswer(stream.wrote, "read answers faster"));
+    FailCall(stream, NoRoomForAnswer(stream.answer.wrote, "read answers faster"));
     return 0;
   }
-  if (stream.left == 0) {
+  if (stream.answer.left == 0) {
     ++stream.method->stats.messages_sent;
     Finish(stream, OkStatus());
   } else {
     output_.Resume(stream);
   }
-  return stream.out.bytes();
+  return stream.out.queue.bytes();
 }
 
 bool Http2Answers::Send(Http2Stream& stream, std::string&& message) {
@@ -68,7 +68,7 @@ bool Http2Answers::Send(Http2Stream& stream, std::string&& message) {
   if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
     FailCall(stream, Status(StatusCode::kResourceExhausted,
                             "the client does not read this stream fast enough"));
-    stream.cancel_due = true;
+    stream.answer.cancel_due = true;
     return false;
   }
   ++stream.method->stats.messages_sent;
@@ -88,11 +88,11 @@ bool Http2Answers::TrySend(Http2Stream& stream, std::span<const std::string_view
 void Http2Answers::Finish(Http2Stream& stream, const Status& status) {
   MarkAnswered(stream);
   stream.Disarm();
-  stream.status = status.code();
-  if (!status.ok()) stream.status_message = EncodeGrpcMessage(status.message());
+  stream.answer.status = status.code();
+  if (!status.ok()) stream.answer.message = EncodeGrpcMessage(status.message());
   wire_.ForgivePings();
   CountHandled(stream, status.code());
-  if (!stream.headers_sent && stream.out.bytes() == 0) {
+  if (!stream.out.headers_sent && stream.out.queue.bytes() == 0) {
     output_.SubmitTrailersOnly(stream);
   } else {
     output_.PushGrpc(stream);
@@ -109,9 +109,9 @@ void Http2Answers::Abort(Http2Stream& stream, const Status& status) {
 
 void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view type,
                              std::string&& body) {
-  if (stream.headers_sent) return;
+  if (stream.out.headers_sent) return;
   const auto length = static_cast<int64_t>(body.size());
-  const bool body_follows = length > 0 && stream.verb != "HEAD";
+  const bool body_follows = length > 0 && stream.head.verb != "HEAD";
   if (body_follows && !output_.Queue(stream, std::move(body), /*raw=*/true)) {
     SimpleHttpAnswer(stream, 503, "too many answers to this client are unsent\n");
     return;
@@ -121,13 +121,13 @@ void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view t
 }
 
 void Http2Answers::HttpBegin(Http2Stream& stream, int status, std::string_view type) {
-  if (stream.headers_sent) return;
-  if (stream.verb == "HEAD") MarkAnswered(stream);
-  output_.SubmitHttpHeaders(stream, status, type, -1, !stream.answered);
+  if (stream.out.headers_sent) return;
+  if (stream.head.verb == "HEAD") MarkAnswered(stream);
+  output_.SubmitHttpHeaders(stream, status, type, -1, !stream.answered());
 }
 
 size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
-  if (!stream.headers_sent) return 0;
+  if (!stream.out.headers_sent) return 0;
   if (!output_.Queue(stream, std::move(piece), /*raw=*/true)) {
     // A status can no longer follow, so the client sees the stream break off.
     MarkAnswered(stream);
@@ -135,11 +135,11 @@ size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
     return 0;
   }
   output_.Resume(stream);
-  return stream.out.bytes();
+  return stream.out.queue.bytes();
 }
 
 void Http2Answers::HttpEnd(Http2Stream& stream) {
-  if (!stream.headers_sent) return;
+  if (!stream.out.headers_sent) return;
   MarkAnswered(stream);
   output_.Resume(stream);
 }
@@ -150,7 +150,7 @@ void Http2Answers::HttpBreak(Http2Stream& stream) {
 }
 
 void Http2Answers::FailCall(Http2Stream& stream, const Status& status) {
-  if (stream.answered) return;
+  if (stream.answered()) return;
   DropData(stream);
   Finish(stream, status);
 }
@@ -162,34 +162,34 @@ void Http2Answers::CancelCall(Http2Stream& stream, const Status& status) {
 
 void Http2Answers::FailHttp(Http2Stream& stream, int status, std::string_view text) {
   input_.Drop(stream);
-  if (stream.answered) return;
-  if (stream.headers_sent) return HttpBreak(stream);
+  if (stream.answered()) return;
+  if (stream.out.headers_sent) return HttpBreak(stream);
   SimpleHttpAnswer(stream, status, text);
 }
 
 void Http2Answers::RejectMalformed(Http2Stream& stream) {
-  if (stream.answered) return;
+  if (stream.answered()) return;
   DropData(stream);
   CountHandled(stream, StatusCode::kInternal);
-  stream.cancel_due = true;
+  stream.answer.cancel_due = true;
   MarkAnswered(stream);
   wire_.Reset(stream.id(), NGHTTP2_PROTOCOL_ERROR);
 }
 
 void Http2Answers::RefuseStream(Http2Stream& stream) {
-  stream.answered = true;
+  stream.answer.complete = true;
   wire_.Reset(stream.id(), NGHTTP2_REFUSED_STREAM);
 }
 
 void Http2Answers::OnClosed(Http2Stream& stream) {
   DropData(stream);
-  if (!stream.grpc() || stream.answered) return;
+  if (!stream.grpc() || stream.answered()) return;
   CountHandled(stream, StatusCode::kCancelled);
-  stream.cancel_due = true;
+  stream.answer.cancel_due = true;
 }
 
 void Http2Answers::SimpleHttpAnswer(Http2Stream& stream, int status, std::string_view text) {
-  const bool body_follows = stream.verb != "HEAD";
+  const bool body_follows = stream.head.verb != "HEAD";
   const auto length = static_cast<int64_t>(text.size());
   if (body_follows) output_.QueueAnyway(stream, std::string(text), /*raw=*/true);
   MarkAnswered(stream);
@@ -209,7 +209,7 @@ void Http2Answers::CountHandled(Http2Stream& stream, StatusCode code) {
 }
 
 void Http2Answers::MarkAnswered(Http2Stream& stream) {
-  stream.answered = true;
+  stream.answer.complete = true;
   stream.place.Leave();
   server_.Retire(std::move(stream.maker));
 }

@@ -9,20 +9,19 @@
 namespace cairn::http {
 
 void Http2Dispatcher::Route(Http2Stream& stream) {
-  if (stream.header_too_large) return Refuse(stream, 431, "the request's headers are too large\n");
-  if (stream.grpc_content_type) return StartGrpc(stream);
-  if (stream.status != StatusCode::kOk) return Refuse(stream, 400, stream.status_message + "\n");
-  const bool is_method = stream.method != nullptr;
-  const std::string_view path =
-      is_method ? std::string_view(stream.method->stats.path) : stream.path;
+  RequestHead& head = stream.head;
+  if (head.too_large) return Refuse(stream, 431, "the request's headers are too large\n");
+  if (head.grpc_content_type) return StartGrpc(stream);
+  if (!head.refusal.ok()) return Refuse(stream, 400, head.refusal.message() + "\n");
+  const bool is_method = head.method != nullptr;
+  if (is_method) head.path = head.method->stats.path;
+  const std::string_view path = head.path;
   stream.http_route = server_.router.FindHttp(path.substr(0, path.find('?')));
   if (stream.http_route == nullptr) {
     return is_method ? Refuse(stream, 415, "gRPC needs content-type application/grpc\n")
                      : Refuse(stream, 404, "not found\n");
   }
   stream.kind = Http2Stream::Kind::kHttp;
-  if (is_method) stream.path = path;
-  stream.method = nullptr;
   if (!stream.upload()) return;
   CallHttpHandler(stream, {}, /*whole=*/false);
   input_.StartUpload(stream);
@@ -30,45 +29,41 @@ void Http2Dispatcher::Route(Http2Stream& stream) {
 
 void Http2Dispatcher::Refuse(Http2Stream& stream, int status, std::string_view text) {
   stream.kind = Http2Stream::Kind::kHttp;
-  stream.method = nullptr;
   answers_.FailHttp(stream, status, text);
 }
 
 void Http2Dispatcher::StartGrpc(Http2Stream& stream) {
-  if (!stream.verb.empty()) return Refuse(stream, 405, "gRPC wants POST\n");
+  if (!stream.head.verb.empty()) return Refuse(stream, 405, "gRPC wants POST\n");
   stream.kind = Http2Stream::Kind::kUnary;
-  Method* method = stream.method;
+  Method* const method = stream.method = stream.head.method;
   if (method == nullptr) {
-    answers_.FailCall(stream, Router::WhyMissing(stream.path));
+    answers_.FailCall(stream, Router::WhyMissing(stream.head.path));
     return;
   }
   ++method->stats.started;
   if (method->stream) stream.kind = Http2Stream::Kind::kStreaming;
-  if (stream.status != StatusCode::kOk) {
-    answers_.FailCall(stream, Status(stream.status, stream.status_message));
-    return;
-  }
-  if (stream.bad_encoding) {
+  if (!stream.head.refusal.ok()) return answers_.FailCall(stream, stream.head.refusal);
+  if (stream.head.bad_encoding) {
     answers_.FailCall(stream, Status(StatusCode::kUnimplemented,
                                      "grpc: compressed messages are not supported: send them with "
                                      "grpc-encoding identity"));
     return;
   }
-  if (stream.bad_timeout) {
+  if (stream.head.bad_timeout) {
     answers_.FailCall(stream, Status(StatusCode::kInternal, "malformed grpc-timeout"));
     return;
   }
-  if (stream.has_timeout) {
-    if (stream.timeout <= env::Duration(0)) {
+  if (stream.head.timeout) {
+    if (*stream.head.timeout <= env::Duration(0)) {
       answers_.FailCall(stream, Status(StatusCode::kDeadlineExceeded, "context deadline exceeded"));
       return;
     }
-    server_.call_timers.Arm(stream, wire_.last_receive() + stream.timeout);
+    server_.call_timers.Arm(stream, wire_.last_receive() + *stream.head.timeout);
   }
   if (method->stream) {
     std::unique_ptr<StreamHandler> handler = method->stream(InfoOf(stream), StreamCall(stream.ref));
     stream.handler = std::move(handler);
-    CHECK(stream.handler != nullptr || stream.answered, "a streaming call without a handler");
+    CHECK(stream.handler != nullptr || stream.answered(), "a streaming call without a handler");
   }
 }
 
@@ -81,9 +76,9 @@ void Http2Dispatcher::DispatchUnary(Http2Stream& stream, std::string_view messag
   Http2Stream* const still = streams_.Find(ref);
   if (still == nullptr) return;
   input_.Drop(*still);
-  if (still->metadata.empty()) return;
-  for (std::string& value : still->metadata) value.clear();
-  server_.spare_metadata = std::exchange(still->metadata, {});
+  if (still->head.metadata.empty()) return;
+  for (std::string& value : still->head.metadata) value.clear();
+  server_.spare_metadata = std::exchange(still->head.metadata, {});
 }
 
 void Http2Dispatcher::DispatchStreaming(Http2Stream& stream, std::string_view message) {
@@ -103,15 +98,15 @@ void Http2Dispatcher::DispatchBody(Http2Stream& stream, std::string_view body, b
 void Http2Dispatcher::CallHttpHandler(Http2Stream& stream, std::string_view body, bool whole) {
   ++server_.stats.requests;
   HttpRequest request;
-  const std::string_view target = stream.path;
+  const std::string_view target = stream.head.path;
   const size_t question = target.find('?');
-  request.method = stream.verb.empty() ? std::string_view("POST") : stream.verb;
+  request.method = stream.head.verb.empty() ? std::string_view("POST") : stream.head.verb;
   request.path = target.substr(0, question);
   if (question != std::string_view::npos) request.query = target.substr(question + 1);
   request.body = body;
   request.body_whole = whole;
   request.body_stays = !whole;
-  request.site = stream.site;
+  request.site = stream.head.site;
   request.metadata = MetadataOf(stream);
   request.peer = connection_.peer();
   request.common_name = connection_.common_name();
@@ -140,7 +135,7 @@ void Http2Dispatcher::CountMessage(const Http2Stream& stream) {
 }
 
 std::span<const std::string> Http2Dispatcher::MetadataOf(const Http2Stream& stream) const {
-  return stream.metadata.empty() ? server_.no_metadata : stream.metadata;
+  return stream.head.metadata.empty() ? server_.no_metadata : stream.head.metadata;
 }
 
 CallInfo Http2Dispatcher::InfoOf(const Http2Stream& stream) const {
@@ -148,9 +143,9 @@ CallInfo Http2Dispatcher::InfoOf(const Http2Stream& stream) const {
   info.path = stream.method->stats.path;
   info.peer = connection_.peer();
   info.common_name = connection_.common_name();
-  info.site = stream.site;
+  info.site = stream.head.site;
   info.metadata = MetadataOf(stream);
-  if (stream.has_timeout) info.deadline = wire_.last_receive() + stream.timeout;
+  if (stream.head.timeout) info.deadline = wire_.last_receive() + *stream.head.timeout;
   return info;
 }
 

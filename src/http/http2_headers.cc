@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <utility>
 
 #include "src/http/grpc.h"
 #include "src/http/site_name.h"
@@ -10,7 +11,7 @@
 namespace cairn::http {
 namespace {
 
-// Bits of Http2Stream::pseudo_headers.
+// Bits of RequestHead::pseudo_headers_.
 enum : uint8_t { kMethod = 1, kScheme = 2, kPath = 4, kAuthority = 8 };
 
 // The bytes allowed in a field's name and value (RFC 9113, section 8.2.1; RFC 9110, section 5.6.2).
@@ -48,58 +49,55 @@ bool EqualsIgnoringCase(std::string_view text, std::string_view lower) {
                     [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
 }
 
-void RecordSite(Http2Stream& stream, std::string_view name) {
-  const Status named = NameSite(name, &stream.site);
-  if (named.ok()) return;
-  // Http2Dispatcher sends this answer.
-  stream.status = named.code();
-  stream.status_message = named.message();
+}  // namespace
+
+void RequestHead::RecordSite(std::string_view name) {
+  if (Status s = NameSite(name, &site); !s.ok()) refusal = std::move(s);
 }
 
 // Keeps a field that Options::metadata names. Returns false for any other.
-bool RecordMetadata(ServerContext& server, Http2Stream& stream, std::string_view name,
-                    std::string_view value) {
+bool RequestHead::RecordMetadata(ServerContext& server, std::string_view name,
+                                 std::string_view value) {
   const std::vector<std::string>& names = server.options.metadata;
   for (size_t i = 0; i < names.size(); ++i) {
     if (names[i] != name) continue;
-    if (!IsFieldValue(value)) stream.malformed = true;
-    if (stream.metadata.empty()) stream.metadata.swap(server.spare_metadata);
-    stream.metadata.resize(names.size());
-    std::string& kept = stream.metadata[i];
+    if (!IsFieldValue(value)) malformed_ = true;
+    if (metadata.empty()) metadata.swap(server.spare_metadata);
+    metadata.resize(names.size());
+    std::string& kept = metadata[i];
     if (kept.empty()) {
       kept = value;
     } else if (!value.empty() && value != kept) {
-      // Known before the request is complete: Http2Dispatcher sends this answer.
-      stream.status = StatusCode::kInvalidArgument;
-      stream.status_message = "the field " + names[i] + " is repeated with different values";
+      refusal = Status(StatusCode::kInvalidArgument,
+                       "the field " + names[i] + " is repeated with different values");
     }
     return true;
   }
   if (name.empty() || name != server.options.site_field) return false;
-  if (!IsFieldValue(value)) stream.malformed = true;
-  RecordSite(stream, value);
+  if (!IsFieldValue(value)) malformed_ = true;
+  RecordSite(value);
   return true;
 }
 
 // Known names need no check of each byte, and neither do values that are compared with a fixed set.
 // A field that nobody reads can do no harm. So the check costs a gRPC call almost nothing.
-bool RecordKnownHeader(const ServerContext& server, Http2Stream& stream, std::string_view name,
-                       std::string_view value) {
-  const auto forbidden = [&] { return stream.malformed = true; };
+bool RequestHead::RecordKnownHeader(const ServerContext& server, std::string_view name,
+                                    std::string_view value) {
+  const auto forbidden = [&] { return malformed_ = true; };
   switch (name.size()) {
     case 2:
       if (name != "te") return false;
-      if (value != "trailers" && !EqualsIgnoringCase(value, "trailers")) stream.malformed = true;
+      if (value != "trailers" && !EqualsIgnoringCase(value, "trailers")) malformed_ = true;
       return true;
     case 4:  // proxies for HTTP/1.1 may send this instead of :authority
       if (name != "host") return false;
-      RecordSite(stream, SiteOfHost(server.options.site_domain, value));
+      RecordSite(SiteOfHost(server.options.site_domain, value));
       return true;
     case 6:
       if (name != "origin") return false;
       if (server.options.cors_origins.empty()) return true;
-      if (!IsFieldValue(value)) stream.malformed = true;
-      stream.origin = value;
+      if (!IsFieldValue(value)) malformed_ = true;
+      origin = value;
       return true;
     case 7:
       return name == "upgrade" && forbidden();
@@ -108,24 +106,22 @@ bool RecordKnownHeader(const ServerContext& server, Http2Stream& stream, std::st
       return (name == "connection" || name == "keep-alive") && forbidden();
     case 12:
       if (name == "content-type") {
-        stream.grpc_content_type = IsGrpcContentType(value);
+        grpc_content_type = IsGrpcContentType(value);
       } else if (name == "grpc-timeout") {
-        const std::optional<env::Duration> timeout = ParseGrpcTimeout(value);
-        stream.has_timeout = timeout.has_value();
-        stream.bad_timeout = !timeout.has_value();
-        if (timeout.has_value()) stream.timeout = *timeout;
+        timeout = ParseGrpcTimeout(value);
+        bad_timeout = !timeout.has_value();
       } else {
         return false;
       }
       return true;
     case 13:
       if (name != "grpc-encoding") return false;
-      stream.bad_encoding = value != "identity";
+      bad_encoding = value != "identity";
       return true;
     case 14:
       if (name != "content-length") return false;
-      if (stream.content_length >= 0 || !ParseContentLength(value, &stream.content_length)) {
-        stream.malformed = true;
+      if (content_length >= 0 || !ParseContentLength(value, &content_length)) {
+        malformed_ = true;
       }
       return true;
     case 16:
@@ -139,36 +135,34 @@ bool RecordKnownHeader(const ServerContext& server, Http2Stream& stream, std::st
   }
 }
 
-void RecordPseudoHeader(ServerContext& server, Http2Stream& stream, std::string_view name,
-                        std::string_view value) {
+void RequestHead::RecordPseudoHeader(ServerContext& server, std::string_view name,
+                                     std::string_view value) {
   uint8_t bit = 0;
   bool valid = true;
   if (name == ":path") {
     bit = kPath;
-    stream.method = server.router.FindMethod(value);
-    if (stream.method == nullptr) {
+    method = server.router.FindMethod(value);
+    if (method == nullptr) {
       valid = IsFieldValue(value) && (value.starts_with('/') || value == "*");
-      stream.path = value;
+      path = value;
     }
   } else if (name == ":method") {
     bit = kMethod;
     if (value != "POST") {
       valid = !value.empty() && IsFieldValue(value);
-      stream.verb = value;
+      verb = value;
     }
   } else if (name == ":scheme") {
     bit = kScheme;
   } else if (name == ":authority") {
     bit = kAuthority;
     const std::string& domain = server.options.site_domain;
-    if (!domain.empty()) RecordSite(stream, SiteOfHost(domain, value));
+    if (!domain.empty()) RecordSite(SiteOfHost(domain, value));
   }
-  const bool once = bit != 0 && (stream.pseudo_headers & bit) == 0;
-  if (!once || !valid || stream.fields_begun) stream.malformed = true;
-  stream.pseudo_headers |= bit;
+  const bool once = bit != 0 && (pseudo_headers_ & bit) == 0;
+  if (!once || !valid || fields_begun_) malformed_ = true;
+  pseudo_headers_ |= bit;
 }
-
-}  // namespace
 
 bool IsFieldName(std::string_view name) {
   bool allowed = !name.empty();
@@ -176,26 +170,45 @@ bool IsFieldName(std::string_view name) {
   return allowed;
 }
 
-void RecordHeader(ServerContext& server, Http2Stream& stream, std::string_view name,
-                  std::string_view value) {
-  stream.header_bytes +=
-      name.size() + value.size() + 32;  // counted as for SETTINGS_MAX_HEADER_LIST_SIZE
-  if (stream.header_bytes > server.options.max_header_bytes) {
-    stream.header_too_large = true;
+void RequestHead::Record(ServerContext& server, std::string_view name, std::string_view value) {
+  bytes_ += name.size() + value.size() + 32;  // counted as for SETTINGS_MAX_HEADER_LIST_SIZE
+  if (bytes_ > server.options.max_header_bytes) {
+    too_large = true;
     return;
   }
-  if (name.starts_with(':')) return RecordPseudoHeader(server, stream, name, value);
-  stream.fields_begun = true;
-  if (!RecordKnownHeader(server, stream, name, value) &&
-      !RecordMetadata(server, stream, name, value) && !IsFieldName(name)) {
-    stream.malformed = true;
+  if (name.starts_with(':')) return RecordPseudoHeader(server, name, value);
+  fields_begun_ = true;
+  if (!RecordKnownHeader(server, name, value) && !RecordMetadata(server, name, value) &&
+      !IsFieldName(name)) {
+    malformed_ = true;
   }
 }
 
-bool HeadersMalformed(const Http2Stream& stream) {
+bool RequestHead::malformed() const {
   constexpr uint8_t kNeeded = kMethod | kScheme | kPath;
-  return stream.malformed ||
-         (!stream.header_too_large && (stream.pseudo_headers & kNeeded) != kNeeded);
+  return malformed_ || (!too_large && (pseudo_headers_ & kNeeded) != kNeeded);
+}
+
+size_t RequestHead::kept_bytes() const {
+  size_t kept = path.size() + verb.size() + origin.size() + site.size();
+  for (const std::string& value : metadata) kept += value.size();
+  return kept;
+}
+
+void RequestHead::Reset() {
+  method = nullptr;
+  ClearString(path);
+  ClearString(verb);
+  ClearString(origin);
+  ClearString(site);
+  for (std::string& value : metadata) ClearString(value);
+  timeout.reset();
+  content_length = -1;
+  grpc_content_type = too_large = bad_encoding = bad_timeout = false;
+  if (!refusal.ok()) refusal = OkStatus();
+  malformed_ = fields_begun_ = false;
+  pseudo_headers_ = 0;
+  bytes_ = 0;
 }
 
 }  // namespace cairn::http

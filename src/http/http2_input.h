@@ -24,14 +24,14 @@ class Http2Input {
   Status Reserve(Http2Stream& stream, size_t size);
   // Admits a request that waits. False if the connection has no memory for it now.
   bool LetIn(Http2Stream& stream);
-  // Appends bytes that are already charged to stream.in.
+  // Appends bytes that are already charged to stream.in.bytes.
   void Append(Http2Stream& stream, std::string_view bytes);
-  // Empties stream.in and shows the bytes to `use`, which may end the call.
+  // Empties stream.in.bytes and shows the bytes to `use`, which may end the call.
   template <class Use>
   void Take(Http2Stream& stream, Use use) {
-    const std::string bytes = std::exchange(stream.in, {});
+    const std::string bytes = std::exchange(stream.in.bytes, {});
     --partial_streams_;
-    const size_t charge = std::exchange(stream.in_charge, 0);
+    const size_t charge = std::exchange(stream.in.charge, 0);
     use(std::string_view(bytes));
     connection_.Release(charge);
   }

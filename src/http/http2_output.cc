@@ -45,8 +45,8 @@ void Http2Output::QueueAnyway(Http2Stream& stream, std::string message, bool raw
 
 void Http2Output::Enqueue(Http2Stream& stream, std::string&& message, bool raw) {
   backlog_.OnQueued(message.size() + (raw ? 0 : kGrpcPrefixBytes));
-  stream.out.Push(std::move(message), raw);
-  stream.tell_drained = stream.handler != nullptr || stream.maker != nullptr;
+  stream.out.queue.Push(std::move(message), raw);
+  stream.out.tell_drained = stream.handler != nullptr || stream.maker != nullptr;
   wire_.ForgivePings();
 }
 
@@ -54,51 +54,51 @@ bool Http2Output::QueuePieces(Http2Stream& stream, std::span<const std::string_v
                               size_t max_unsent) {
   size_t size = kGrpcPrefixBytes;
   for (const std::string_view piece : pieces) size += piece.size();
-  const size_t waiting = stream.out.bytes();
+  const size_t waiting = stream.out.queue.bytes();
   if ((waiting > 0 && waiting + size > max_unsent) || !TakeBudget(size)) {
-    stream.tell_drained = true;
+    stream.out.tell_drained = true;
     return false;
   }
   backlog_.OnQueued(size);
   char prefix[kGrpcPrefixBytes];
   WriteGrpcPrefix(prefix, static_cast<uint32_t>(size - kGrpcPrefixBytes));
-  stream.out.Append({prefix, sizeof prefix}, pieces, size);
+  stream.out.queue.Append({prefix, sizeof prefix}, pieces, size);
   wire_.ForgivePings();
   return true;
 }
 
 void Http2Output::Drop(Http2Stream& stream) {
-  const size_t bytes = stream.out.bytes();
+  const size_t bytes = stream.out.queue.bytes();
   connection_.Release(bytes);
   backlog_.OnDropped(bytes);
-  stream.out.Clear();
+  stream.out.queue.Clear();
   // There may be room again: Fill then returns the credit.
   if (withheld_bytes_ > 0) connection_.MarkDirty();
 }
 
 void Http2Output::Resume(Http2Stream& stream) {
-  if (!stream.deferred) return;
-  stream.deferred = false;
+  if (!stream.out.deferred) return;
+  stream.out.deferred = false;
   wire_.Resume(stream.id());
 }
 
 void Http2Output::PushGrpc(Http2Stream& stream) {
-  if (stream.headers_sent) return Resume(stream);
+  if (stream.out.headers_sent) return Resume(stream);
   static const std::array<nghttp2_nv, 2> kHeaders = {
       StaticField(":status", "200"), StaticField("content-type", "application/grpc")};
-  stream.headers_sent = true;
+  stream.out.headers_sent = true;
   wire_.Respond(stream, kHeaders, /*body_follows=*/true);
 }
 
 void Http2Output::SubmitTrailersOnly(Http2Stream& stream) {
-  stream.headers_sent = true;
+  stream.out.headers_sent = true;
   std::array<nghttp2_nv, 5> fields;
   size_t n = 0;
   fields[n++] = StaticField(":status", "200");
   fields[n++] = StaticField("content-type", "application/grpc");
-  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.status));
-  if (!stream.status_message.empty()) fields[n++] = Field("grpc-message", stream.status_message);
-  if (stream.status == StatusCode::kUnimplemented) {
+  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
+  if (!stream.answer.message.empty()) fields[n++] = Field("grpc-message", stream.answer.message);
+  if (stream.answer.status == StatusCode::kUnimplemented) {
     fields[n++] = StaticField("grpc-accept-encoding", "identity");
   }
   wire_.Respond(stream, {fields.data(), n}, /*body_follows=*/false);
@@ -107,14 +107,14 @@ void Http2Output::SubmitTrailersOnly(Http2Stream& stream) {
 void Http2Output::SubmitTrailers(Http2Stream& stream) {
   std::array<nghttp2_nv, 2> fields;
   size_t n = 0;
-  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.status));
-  if (!stream.status_message.empty()) fields[n++] = Field("grpc-message", stream.status_message);
+  fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
+  if (!stream.answer.message.empty()) fields[n++] = Field("grpc-message", stream.answer.message);
   wire_.SubmitTrailers(stream.id(), {fields.data(), n});
 }
 
 void Http2Output::SubmitHttpHeaders(Http2Stream& stream, int status, std::string_view type,
                                     int64_t length, bool body_follows) {
-  stream.headers_sent = true;
+  stream.out.headers_sent = true;
   wire_.ForgivePings();
   const std::string status_text = std::to_string(status);
   const std::string length_text = std::to_string(length);
@@ -124,7 +124,7 @@ void Http2Output::SubmitHttpHeaders(Http2Stream& stream, int status, std::string
   if (!type.empty()) fields[n++] = Field("content-type", type);
   if (IsPage(type)) fields[n++] = StaticField("content-security-policy", kPagePolicy);
   if (length >= 0) fields[n++] = Field("content-length", length_text);
-  if (const std::string_view origin = AllowedOrigin(server_.options, stream.origin);
+  if (const std::string_view origin = AllowedOrigin(server_.options, stream.head.origin);
       !origin.empty()) {
     fields[n++] = StaticField("access-control-allow-methods", kCorsMethods);
     fields[n++] = Field("access-control-allow-origin", origin);
@@ -142,15 +142,15 @@ void Http2Output::Fill(std::string& out, size_t limit) {
 }
 
 ssize_t Http2Output::PlanData(Http2Stream& stream, size_t most, uint32_t* flags) {
-  const size_t waiting = stream.out.bytes();
-  if (waiting == 0 && !stream.answered) {
-    stream.deferred = true;
+  const size_t waiting = stream.out.queue.bytes();
+  if (waiting == 0 && !stream.answered()) {
+    stream.out.deferred = true;
     return NGHTTP2_ERR_DEFERRED;
   }
   if (out_->size() >= fill_limit_) return NGHTTP2_ERR_PAUSE;
   const size_t taken = std::min(most, waiting);
   if (taken > 0) *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-  if (stream.answered && taken == waiting) {
+  if (stream.answered() && taken == waiting) {
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (stream.grpc()) {
       *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -162,14 +162,14 @@ ssize_t Http2Output::PlanData(Http2Stream& stream, size_t most, uint32_t* flags)
 
 void Http2Output::WriteData(Http2Stream& stream, std::string_view frame_header, size_t size) {
   out_->append(frame_header);
-  stream.out.Take(size, *out_);
+  stream.out.queue.Take(size, *out_);
   connection_.Release(size);
   backlog_.OnSent(size);
   // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip
   // during a long answer, to measure the connection.
   wire_.ForgivePings();
-  if (stream.out.bytes() == 0 && stream.tell_drained && !stream.answered) {
-    stream.tell_drained = false;
+  if (stream.out.queue.bytes() == 0 && stream.out.tell_drained && !stream.answered()) {
+    stream.out.tell_drained = false;
     drained_.push_back(stream.ref);
   }
 }

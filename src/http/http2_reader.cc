@@ -7,45 +7,45 @@ namespace cairn::http {
 
 void Http2Reader::OnBody(Http2Stream& stream, std::string_view chunk) {
   stream.body_bytes += chunk.size();
-  if (stream.uploading) return OnUploadPiece(stream, chunk);
-  if (stream.answered) return;
+  if (stream.in.uploading) return OnUploadPiece(stream, chunk);
+  if (stream.answered()) return;
   if (stream.kind == Http2Stream::Kind::kStreaming) {
     wire_.ConsumeStream(stream.id(), chunk.size());
     OnStreamingBody(stream, chunk);
     return;
   }
-  if (stream.in.empty() && view_stream_ == nullptr) {
+  if (stream.in.bytes.empty() && view_stream_ == nullptr) {
     view_stream_ = &stream;
     view_ = chunk;
     return;
   }
   CommitView();
-  if (!stream.answered) Keep(stream, chunk);
+  if (!stream.answered()) Keep(stream, chunk);
 }
 
 void Http2Reader::CommitView() {
   Http2Stream* stream = std::exchange(view_stream_, nullptr);
-  if (stream != nullptr && !stream->answered) Keep(*stream, view_);
+  if (stream != nullptr && !stream->answered()) Keep(*stream, view_);
 }
 
 bool Http2Reader::Keep(Http2Stream& stream, std::string_view bytes) {
   if (bytes.empty()) return true;
-  const size_t size = stream.in.size() + bytes.size();
+  const size_t size = stream.in.bytes.size() + bytes.size();
   if (stream.kind == Http2Stream::Kind::kHttp && size > options_.max_body_bytes()) {
     answers_.FailHttp(stream, 413, "the request is too large\n");
     return false;
   }
-  if (stream.in.empty() && stream.kind == Http2Stream::Kind::kUnary && size >= kGrpcPrefixBytes &&
-      !Reserve(stream, ReadGrpcPrefix(bytes.data()))) {
+  if (stream.in.bytes.empty() && stream.kind == Http2Stream::Kind::kUnary &&
+      size >= kGrpcPrefixBytes && !Reserve(stream, ReadGrpcPrefix(bytes.data()))) {
     return false;
   }
   if (!Charge(stream, size)) return false;
   input_.Append(stream, bytes);
   if (stream.kind == Http2Stream::Kind::kHttp) {
-    dispatcher_.DispatchBody(stream, stream.in, /*whole=*/false);
+    dispatcher_.DispatchBody(stream, stream.in.bytes, /*whole=*/false);
   }
   if (stream.kind == Http2Stream::Kind::kUnary && size >= kGrpcPrefixBytes) {
-    const GrpcPrefix prefix = ReadGrpcPrefix(stream.in.data());
+    const GrpcPrefix prefix = ReadGrpcPrefix(stream.in.bytes.data());
     Status wrong = CheckPrefix(prefix);
     if (wrong.ok() && size > kGrpcPrefixBytes + prefix.length) {
       wrong = Status(StatusCode::kInternal, "grpc: more than one message in a unary request");
@@ -92,8 +92,8 @@ Status Http2Reader::CheckPrefix(GrpcPrefix prefix) const {
 }
 
 void Http2Reader::OnStreamingBody(Http2Stream& stream, std::string_view chunk) {
-  while (!chunk.empty() && !stream.answered) {
-    if (stream.in.empty() && chunk.size() >= kGrpcPrefixBytes) {
+  while (!chunk.empty() && !stream.answered()) {
+    if (stream.in.bytes.empty() && chunk.size() >= kGrpcPrefixBytes) {
       const GrpcPrefix prefix = ReadGrpcPrefix(chunk.data());
       if (Status wrong = CheckPrefix(prefix); !wrong.ok()) {
         answers_.CancelCall(stream, wrong);
@@ -110,19 +110,19 @@ void Http2Reader::OnStreamingBody(Http2Stream& stream, std::string_view chunk) {
     }
     // Take only enough to complete the prefix, and then the message.
     size_t wanted = kGrpcPrefixBytes;
-    if (stream.in.size() >= kGrpcPrefixBytes) {
-      wanted += ReadGrpcPrefix(stream.in.data()).length;
+    if (stream.in.bytes.size() >= kGrpcPrefixBytes) {
+      wanted += ReadGrpcPrefix(stream.in.bytes.data()).length;
     }
-    const size_t part = std::min(chunk.size(), wanted - stream.in.size());
+    const size_t part = std::min(chunk.size(), wanted - stream.in.bytes.size());
     if (!Keep(stream, chunk.substr(0, part))) return;
     chunk.remove_prefix(part);
-    if (stream.in.size() < kGrpcPrefixBytes) return;
-    const GrpcPrefix prefix = ReadGrpcPrefix(stream.in.data());
+    if (stream.in.bytes.size() < kGrpcPrefixBytes) return;
+    const GrpcPrefix prefix = ReadGrpcPrefix(stream.in.bytes.data());
     if (Status wrong = CheckPrefix(prefix); !wrong.ok()) {
       answers_.CancelCall(stream, wrong);
       return;
     }
-    if (stream.in.size() == kGrpcPrefixBytes + prefix.length) {
+    if (stream.in.bytes.size() == kGrpcPrefixBytes + prefix.length) {
       input_.Take(stream, [&](std::string_view message) {
         dispatcher_.DispatchStreaming(stream, message.substr(kGrpcPrefixBytes));
       });
@@ -131,9 +131,9 @@ void Http2Reader::OnStreamingBody(Http2Stream& stream, std::string_view chunk) {
 }
 
 void Http2Reader::OnUploadPiece(Http2Stream& stream, std::string_view piece) {
-  stream.in_progress_since = wire_.last_receive();
+  stream.in.last_progress = wire_.last_receive();
   if (stream.maker == nullptr) return input_.Consume(stream, 0);  // dropped
-  if (Charge(stream, stream.in_charge + piece.size())) {
+  if (Charge(stream, stream.in.charge + piece.size())) {
     stream.maker->OnUpload(piece, /*last=*/false);
   }
 }
@@ -141,14 +141,14 @@ void Http2Reader::OnUploadPiece(Http2Stream& stream, std::string_view piece) {
 void Http2Reader::OnEndOfRequest(Http2Stream& stream) {
   stream.remote_closed = true;
   input_.StopUploading(stream);
-  if (stream.answered) return;
-  if (stream.content_length >= 0 &&
-      stream.body_bytes != static_cast<uint64_t>(stream.content_length)) {
+  if (stream.answered()) return;
+  if (stream.head.content_length >= 0 &&
+      stream.body_bytes != static_cast<uint64_t>(stream.head.content_length)) {
     answers_.RejectMalformed(stream);
     return;
   }
   if (stream.kind == Http2Stream::Kind::kStreaming) {
-    if (!stream.in.empty()) {
+    if (!stream.in.bytes.empty()) {
       answers_.CancelCall(stream, Status(StatusCode::kInternal,
                                          "grpc: the request ended in the middle of a message"));
       return;
@@ -156,7 +156,7 @@ void Http2Reader::OnEndOfRequest(Http2Stream& stream) {
     stream.handler->OnHalfClose();
     return;
   }
-  std::string_view body = stream.in;
+  std::string_view body = stream.in.bytes;
   if (view_stream_ == &stream) {
     body = view_;
     view_stream_ = nullptr;
@@ -207,7 +207,7 @@ void Http2Reader::FailStalled(const StreamTable& streams, env::Time now) {
     if (stream->kind != Http2Stream::Kind::kHttp) {
       answers_.CancelCall(*stream, Status(StatusCode::kDeadlineExceeded,
                                           "the request stopped in the middle of a message"));
-    } else if (stream->uploading || !stream->headers_sent) {
+    } else if (stream->in.uploading || !stream->out.headers_sent) {
       answers_.FailHttp(*stream, 408, "the request stopped in the middle\n");
       // An upload stays open after its answer, so nothing else would end it.
       if (wire_.answer_sent(stream->id())) wire_.Reset(stream->id(), NGHTTP2_NO_ERROR);

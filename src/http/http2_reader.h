@@ -39,7 +39,7 @@ class Http2Reader {
   void OnStreamingBody(Http2Stream& stream, std::string_view chunk);
   void OnUploadPiece(Http2Stream& stream, std::string_view piece);
   void EndUnary(Http2Stream& stream, std::string_view body);
-  // Appends to stream.in. Returns false if that has failed the call.
+  // Appends to stream.in.bytes. Returns false if that has failed the call.
   bool Keep(Http2Stream& stream, std::string_view bytes);
   // These are like Http2Input's. If there is no room, they fail the call and return false.
   bool Reserve(Http2Stream& stream, GrpcPrefix prefix);

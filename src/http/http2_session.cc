@@ -121,7 +121,7 @@ void Http2Session::OpenStream(int32_t stream_id) {
   }
   std::unique_ptr<Http2Stream> stream = server_.http2->NewStream();
   stream->started = wire_.last_receive();
-  if (!connection_.site().empty()) stream->site = connection_.site();
+  if (!connection_.site().empty()) stream->head.site = connection_.site();
   header_block_.stream = stream.get();
   wire_.Bind(stream_id, stream.get());
   streams_.Add(std::move(stream), slot_, stream_id);
@@ -132,13 +132,13 @@ void Http2Session::CloseStream(Http2Stream& stream) {
   if (header_block_.stream == &stream) header_block_.stream = nullptr;
   reader_.OnClosed(stream);
   answers_.OnClosed(stream);
-  connection_.Release(kStreamCharge + stream.header_charge);
+  connection_.Release(kStreamCharge + stream.head_charge);
   --server_.stats.streams;
   wire_.Bind(stream.id(), nullptr);
   // Remove it from the table first, so that calls by its handler do nothing.
   std::unique_ptr<Http2Stream> owned = streams_.Remove(stream.ref.index());
   owned->Disarm();
-  if (owned->handler != nullptr && owned->cancel_due) owned->handler->OnCancelled();
+  if (owned->handler != nullptr && owned->answer.cancel_due) owned->handler->OnCancelled();
   server_.http2->Recycle(std::move(owned));
   if (wire_.draining() && streams_.empty()) connection_.MarkDirty();
 }
@@ -156,11 +156,10 @@ void Http2Session::OnEndOfHeaders(int32_t stream_id, bool end_stream) {
 }
 
 void Http2Session::StartRequest(Http2Stream& stream) {
-  if (HeadersMalformed(stream)) return answers_.RejectMalformed(stream);
-  size_t kept = stream.path.size() + stream.verb.size() + stream.origin.size() + stream.site.size();
-  for (const std::string& value : stream.metadata) kept += value.size();
+  if (stream.head.malformed()) return answers_.RejectMalformed(stream);
+  const size_t kept = stream.head.kept_bytes();
   if (!connection_.TryCharge(kept)) return answers_.RefuseStream(stream);
-  stream.header_charge = kept;
+  stream.head_charge = kept;
   dispatcher_.Route(stream);
 }
 
@@ -191,8 +190,8 @@ int Http2Session::OnHeader(nghttp2_session*, const nghttp2_frame* frame, const u
                            void* self) {
   auto* session = static_cast<Http2Session*>(self);
   if (session->header_block_.stream != nullptr) {
-    RecordHeader(session->server_, *session->header_block_.stream, View(name, name_size),
-                 View(value, value_size));
+    session->header_block_.stream->head.Record(session->server_, View(name, name_size),
+                                               View(value, value_size));
   } else if (!IsFieldName(View(name, name_size))) {  // in the trailers
     Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
     if (stream != nullptr) session->answers_.RejectMalformed(*stream);
@@ -272,9 +271,9 @@ int Http2Session::OnFrameSent(nghttp2_session*, const nghttp2_frame* frame, void
   }
   auto* session = static_cast<Http2Session*>(self);
   Http2Stream* stream = session->wire_.StreamOf(frame->hd.stream_id);
-  if (stream != nullptr && stream->uploading) {
+  if (stream != nullptr && stream->in.uploading) {
     // Some clients take a reset for a failure and lose the answer. So the rest is read and dropped.
-    session->input_.Consume(*stream, stream->in_charge);
+    session->input_.Consume(*stream, stream->in.charge);
   } else if (stream != nullptr && !stream->remote_closed) {
     session->wire_.Reset(stream->id(), NGHTTP2_NO_ERROR);
   }
@@ -301,7 +300,7 @@ size_t Http2Session::SendPiece(CallRef ref, std::string piece) {
 size_t Http2Session::Send(CallRef ref, std::string message) {
   Http2Stream* stream = streams_.FindUnanswered(ref);
   if (stream == nullptr) return 0;
-  if (answers_.Send(*stream, std::move(message))) return stream->out.bytes();
+  if (answers_.Send(*stream, std::move(message))) return stream->out.queue.bytes();
   // Not inside the handler's own call.
   server_.env.executor.Post([ref] {
     if (Session* session = ref.session()) static_cast<Http2Session*>(session)->TellCancelled(ref);
@@ -364,22 +363,22 @@ void Http2Session::Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) {
 
 size_t Http2Session::UnsentBytes(CallRef ref) const {
   const Http2Stream* stream = streams_.Find(ref);
-  return stream == nullptr ? 0 : stream->out.bytes();
+  return stream == nullptr ? 0 : stream->out.queue.bytes();
 }
 
 bool Http2Session::AwaitDrained(CallRef ref) {
   Http2Stream* stream = streams_.FindUnanswered(ref);
-  if (stream == nullptr || stream->out.bytes() == 0) return false;
-  stream->tell_drained = true;
+  if (stream == nullptr || stream->out.queue.bytes() == 0) return false;
+  stream->out.tell_drained = true;
   return true;
 }
 
 void Http2Session::TellDrained(CallRef ref) {
   Http2Stream* stream = streams_.FindUnanswered(ref);
   if (stream == nullptr) return;
-  if (stream->out.bytes() > 0) {
+  if (stream->out.queue.bytes() > 0) {
     // More was sent since then. The handler is notified once that is sent too.
-    stream->tell_drained = true;
+    stream->out.tell_drained = true;
     return;
   }
   if (stream->handler != nullptr) {
@@ -391,8 +390,8 @@ void Http2Session::TellDrained(CallRef ref) {
 
 void Http2Session::TellCancelled(CallRef ref) {
   Http2Stream* stream = streams_.Find(ref);
-  if (stream == nullptr || stream->handler == nullptr || !stream->cancel_due) return;
-  stream->cancel_due = false;
+  if (stream == nullptr || stream->handler == nullptr || !stream->answer.cancel_due) return;
+  stream->answer.cancel_due = false;
   stream->handler->OnCancelled();
 }
 
@@ -411,7 +410,7 @@ void Http2Session::Evict(CallRef ref, const Status& why) {
 
 bool Http2Session::AwaitsRoom(CallRef call) const {
   const Http2Stream* stream = streams_.Find(call);
-  return stream != nullptr && stream->awaited_room > 0;
+  return stream != nullptr && stream->in.awaited_room > 0;
 }
 
 void Http2Session::RefuseWaiting(CallRef call, const Status& why) {

@@ -89,7 +89,7 @@ class Http2Session final : public Session {
 
   // ---- For Admission: a large request that waits.
   bool AwaitsRoom(CallRef call) const;
-  const std::string& SiteOf(CallRef call) const { return streams_.Find(call)->site; }
+  const std::string& SiteOf(CallRef call) const { return streams_.Find(call)->head.site; }
   // Returns false if the connection has no memory for it now.
   bool LetIn(CallRef call) { return input_.LetIn(*streams_.Find(call)); }
   void RefuseWaiting(CallRef call, const Status& why);

@@ -5,19 +5,6 @@
 #include "src/base/check.h"
 
 namespace cairn::http {
-namespace {
-
-constexpr size_t kKeptCapacity = 1024;
-
-void ClearString(std::string& s) {
-  if (s.capacity() > kKeptCapacity) {
-    std::string().swap(s);
-  } else {
-    s.clear();
-  }
-}
-
-}  // namespace
 
 void SendQueue::Append(std::string_view prefix, std::span<const std::string_view> pieces,
                        size_t size) {
@@ -83,34 +70,27 @@ void Http2Stream::OnTimer() { ref.session()->Expire(ref); }
 void Http2Stream::Reset() {
   Disarm();
   ref = {};
+  head.Reset();
   kind = Kind::kHeaders;
-  remote_closed = answered = headers_sent = deferred = cancel_due = tell_drained = wrote =
-      body_open = uploading = false;
   method = nullptr;
   http_route = nullptr;
-  ClearString(path);
-  ClearString(verb);
-  ClearString(origin);
-  ClearString(site);
-  for (std::string& value : metadata) ClearString(value);
-  grpc_content_type = bad_encoding = bad_timeout = false;
-  header_too_large = has_timeout = malformed = fields_begun = false;
-  pseudo_headers = 0;
-  content_length = -1;
-  body_bytes = 0;
-  timeout = env::Duration(0);
-  header_bytes = 0;
-  header_charge = 0;
-  ClearString(in);
-  in_charge = 0;
-  awaited_room = 0;
+  head_charge = body_bytes = 0;
+  body_open = remote_closed = false;
+
+  ClearString(in.bytes);
+  in.charge = in.awaited_room = 0;
+  in.uploading = false;
   place.Leave();
   handler.reset();
   maker.reset();
-  left = 0;
-  out.Clear();
-  status = StatusCode::kOk;
-  ClearString(status_message);
+
+  answer.complete = answer.cancel_due = answer.wrote = false;
+  answer.left = 0;
+  answer.status = StatusCode::kOk;
+  ClearString(answer.message);
+
+  out.queue.Clear();
+  out.headers_sent = out.deferred = out.tell_drained = false;
 }
 
 void StreamTable::Add(std::unique_ptr<Http2Stream> stream, const SessionSlotHolder& session,

@@ -1,5 +1,6 @@
 // Http2Stream: one request on an HTTP/2 connection, from its first header to its last frame.
-// Objects are reused, so a call needs no allocation here.
+// Each part of the session has its own fields here. Objects are reused, so a call needs no
+// allocation.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +12,7 @@
 
 #include "src/http/admission.h"
 #include "src/http/grpc.h"
+#include "src/http/http2_headers.h"
 #include "src/http/router.h"
 #include "src/http/server.h"
 #include "src/http/session.h"
@@ -47,6 +49,35 @@ class SendQueue {
   size_t bytes_ = 0;
 };
 
+// The part of a request's body that no handler has taken yet. Http2Input keeps it and its charge.
+struct HeldBody {
+  std::string bytes;
+  // For `bytes` and for the rest of a unary request, or for an upload's unconsumed bytes.
+  size_t charge = 0;
+  env::Time last_progress;
+  size_t awaited_room = 0;  // size of a large request that waits for admission, else 0
+  bool uploading = false;   // more of an upload is expected, even if it is answered
+};
+
+// The part of an answer that is not sent yet. Http2Output keeps it and its charge.
+struct UnsentAnswer {
+  SendQueue queue;
+  bool headers_sent = false;  // response headers are submitted
+  bool deferred = false;      // nghttp2 waits for resume_data
+  bool tell_drained = false;  // call OnDrained when everything is sent
+};
+
+// How far the handler has come with its answer. Http2Answers keeps it.
+struct AnswerProgress {
+  bool complete = false;    // later data from handler and client is dropped
+  bool cancel_due = false;  // the handler must still be notified that the call has ended
+  // For an answer in pieces: whether its call has changed data, and the bytes that must follow.
+  bool wrote = false;
+  uint64_t left = 0;
+  StatusCode status = StatusCode::kOk;
+  std::string message;  // percent-encoded
+};
+
 struct Http2Stream final : TimingWheel::Timer {
   enum class Kind : uint8_t {
     kHeaders,  // the header block is incomplete
@@ -62,57 +93,32 @@ struct Http2Stream final : TimingWheel::Timer {
   bool upload() const {
     return http_route != nullptr && http_route->body == HttpRoute::Body::kUpload;
   }
+  bool answered() const { return answer.complete; }
   int32_t id() const { return ref.stream(); }
 
   CallRef ref;  // set by the StreamTable
 
-  Kind kind = Kind::kHeaders;
-  bool remote_closed = false;  // END_STREAM has arrived
-  bool answered = false;  // the answer is complete; later data from handler and client is dropped
-  bool headers_sent = false;  // response headers are submitted
-  bool deferred = false;      // nghttp2 waits for resume_data
-  bool cancel_due = false;    // the handler must still be notified that the call has ended
-  bool tell_drained = false;  // call OnDrained when everything is sent
-  bool wrote = false;         // the call that is answered in pieces has changed data
-  bool body_open = false;     // the HTTP handler was called before the body was complete
-  bool uploading = false;     // more of an upload is expected, even if it is answered
-
-  // ---- The request. Headers:
+  // ---- Http2Session
   env::Time started;  // when the first header arrived
-  Method* method = nullptr;
-  HttpRoute* http_route = nullptr;
-  std::string path, verb, origin, site;
-  // The values of Options::metadata, or none. A unary call passes the strings on when its handler
-  // returns, so that the next call uses their memory (ServerContext::spare_metadata).
-  std::vector<std::string> metadata;
-  bool grpc_content_type = false;
-  bool bad_encoding = false;
-  bool bad_timeout = false;
-  bool header_too_large = false;
-  bool has_timeout = false;
-  env::Duration timeout{0};
-  bool malformed = false;       // found while its headers are read
-  bool fields_begun = false;    // no pseudo-header may follow
-  uint8_t pseudo_headers = 0;   // one bit for each that has arrived
-  int64_t content_length = -1;  // -1: unknown
-  uint64_t body_bytes = 0;
-  size_t header_bytes = 0;
-  size_t header_charge = 0;  // for the strings above
-  // Body: the received part of a message, charged to the connection.
-  std::string in;
-  // The charge for `in` and for the rest of a unary request, or for an upload's unconsumed bytes.
-  size_t in_charge = 0;
-  env::Time in_progress_since;
-  size_t awaited_room = 0;  // size of a large request that waits for admission, else 0
-  Admission::Place place;   // of an admitted large request
+  RequestHead head;
+  size_t head_charge = 0;
 
-  // ---- The answer.
+  // ---- Http2Dispatcher
+  Kind kind = Kind::kHeaders;
+  Method* method = nullptr;         // of a gRPC call
+  HttpRoute* http_route = nullptr;  // of any other request
+  bool body_open = false;           // the HTTP handler was called before the body was complete
   std::unique_ptr<StreamHandler> handler;
   std::unique_ptr<AnswerMaker> maker;
-  uint64_t left = 0;  // for an answer in pieces: how many bytes its maker must still send
-  SendQueue out;      // charged
-  StatusCode status = StatusCode::kOk;
-  std::string status_message;  // percent-encoded
+
+  // ---- Http2Reader
+  uint64_t body_bytes = 0;
+  bool remote_closed = false;  // END_STREAM has arrived
+
+  HeldBody in;
+  Admission::Place place;  // of an admitted large request
+  AnswerProgress answer;
+  UnsentAnswer out;
 };
 
 // Owns the open streams of one connection. An index is used again after its stream has closed.
@@ -132,7 +138,7 @@ class StreamTable {
   }
   Http2Stream* FindUnanswered(CallRef ref) const {
     Http2Stream* stream = Find(ref);
-    return stream != nullptr && !stream->answered ? stream : nullptr;
+    return stream != nullptr && !stream->answered() ? stream : nullptr;
   }
   // All indexes are below this.
   size_t end_index() const { return slots_.size(); }
