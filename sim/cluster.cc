@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sim/connection.h"
+#include "src/etcd/wiring/store_kind.h"
 #include "src/member/lost_log.h"
 #include "src/membership/url.h"
 
@@ -210,6 +211,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
                   .patience = env::seconds(10)};
   o.store_folder = "/data/store";
   o.files = member::SimFilesKind();
+  etcd::AddStoreKind(o);
   o.restart = [this, i, &process] { Restart(i, process); };
   o.removed = [this, i, &process] {
     if (!removed_.contains(id(i))) {

@@ -31,6 +31,7 @@
 #include "src/base/log.h"
 #include "src/command/command.h"
 #include "src/env/posix/real_env.h"
+#include "src/etcd/wiring/store_kind.h"
 #include "src/member/host.h"
 #include "src/mvcc/rocksdb_files.h"
 
@@ -130,6 +131,7 @@ class Node {
     o.files.open = [](env::FileSystem&, const std::string& files) {
       return mvcc::OpenRocksDbFiles(files, mvcc::RocksDbOptions());
     };
+    etcd::AddStoreKind(o);
     auto host = member::Host::Open(real.env(), std::move(o));
     CHECK(host.ok(), host.status().ToString());
     host_ = std::move(*host);

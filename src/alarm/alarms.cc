@@ -40,10 +40,9 @@ uint64_t ReadHex(std::string_view digits) {
   return value;
 }
 
-enum class Action : uint8_t { kRaise = 1, kDisarm = 2 };
+constexpr uint32_t kActionField = 1, kMemberField = 2, kTypeField = 3;
 
 std::string AlarmCommand(Action action, const Alarm& alarm) {
-  constexpr uint32_t kActionField = 1, kMemberField = 2, kTypeField = 3;
   std::string command(1, static_cast<char>(command::Kind::kAlarm));
   ProtoWriter writer(&command);
   writer.Varint(kActionField, static_cast<uint64_t>(action));
@@ -56,6 +55,21 @@ std::string AlarmCommand(Action action, const Alarm& alarm) {
 
 std::string RaiseCommand(const Alarm& alarm) { return AlarmCommand(Action::kRaise, alarm); }
 std::string DisarmCommand(const Alarm& alarm) { return AlarmCommand(Action::kDisarm, alarm); }
+
+std::optional<Command> DecodeCommand(std::string_view body) {
+  Command command;
+  ProtoReader reader(body);
+  while (reader.Next()) {
+    if (reader.key() == ProtoKey(kActionField, ProtoType::kVarint)) {
+      command.action = Action{reader.int32()};
+    } else if (reader.key() == ProtoKey(kMemberField, ProtoType::kVarint)) {
+      command.alarm.member = NodeId(reader.varint());
+    } else if (reader.key() == ProtoKey(kTypeField, ProtoType::kVarint)) {
+      command.alarm.type = Type{reader.int32()};
+    }
+  }
+  return reader.ok() ? std::optional(command) : std::nullopt;
+}
 
 std::string Name(Type type) {
   switch (type) {

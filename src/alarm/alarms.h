@@ -1,7 +1,6 @@
 // Alarms: warnings that apply to the whole cluster. Each alarm is a record in the store, next to
 // the keys. Only log entries change these records, so every member has the same alarms at the same
-// entry. docs/formats/commands.md says what an alarm forbids; src/etcd/state/alarm_applier.h enforces
-// it.
+// entry. docs/formats/commands.md says what an alarm forbids. Each state machine enforces that.
 //
 // Use on the executor's thread only.
 #pragma once
@@ -9,6 +8,7 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +35,14 @@ std::string ToString(const Alarm& alarm);
 // The commands that raise and disarm an alarm (docs/formats/commands.md).
 std::string RaiseCommand(const Alarm& alarm);
 std::string DisarmCommand(const Alarm& alarm);
+
+// A client may send other numbers too. They change nothing.
+enum class Action : int32_t { kNone = 0, kRaise = 1, kDisarm = 2 };
+struct Command {
+  Action action = Action::kNone;
+  Alarm alarm;
+};
+std::optional<Command> DecodeCommand(std::string_view body);
 
 // The key of each alarm's record begins with this.
 inline constexpr std::string_view kRecordPrefix = "alarm/";

@@ -14,7 +14,7 @@ Applier::Applier(mvcc::Store& store, membership::Cluster& cluster, KindApplier& 
                  size_t slice_keys, GroupId group)
     : store_(store),
       cluster_(cluster),
-      kind_(&kind),
+      kind_(kind),
       self_(self),
       slice_keys_(slice_keys),
       first_group_(group == kFirstGroup) {}
@@ -30,7 +30,7 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
     return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
   }
   const command::Kind kind{static_cast<uint8_t>(command[0])};
-  return End(kind_->Apply(*context_, kind, command.substr(1)));
+  return End(kind_.Apply(*context_, kind, command.substr(1)));
 }
 
 Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& conf,
@@ -48,8 +48,8 @@ Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& 
   if (!MUTATION("conf-not-durable")) context_->txn().SetSystem(replica::kConfRecord, record);
   Reply reply =
       End(command.empty() ? Result<std::string>(std::string())
-                          : kind_->Apply(*context_, command::Kind{static_cast<uint8_t>(command[0])},
-                                         command.substr(1)));
+                          : kind_.Apply(*context_, command::Kind{static_cast<uint8_t>(command[0])},
+                                        command.substr(1)));
   CHECK(reply.has_value(), "what changes the members is done in one go");
   return *std::move(reply);
 }
@@ -94,7 +94,7 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
   } else {
     store_.Skip(context_->entry());
   }
-  kind_->Committed();
+  kind_.Committed();
   if (!between_entries_.empty()) [[unlikely]] {
     for (env::Task& work : std::exchange(between_entries_, {})) work();
   }
@@ -117,7 +117,7 @@ void Applier::Skip(raft::EntryId id) {
 void Applier::Expect(std::string_view command) {
   if (command.empty()) return;
   const command::Kind kind{static_cast<uint8_t>(command[0])};
-  kind_->Expect(kind, command.substr(1));
+  kind_.Expect(kind, command.substr(1));
 }
 
 }  // namespace cairn::apply

@@ -42,9 +42,6 @@ class Applier final : public replica::StateMachine {
   Applier(mvcc::Store& store, membership::Cluster& cluster, KindApplier& kind, NodeId self,
           size_t slice_keys = kSliceKeys, GroupId group = kFirstGroup);
 
-  // Replaces the constructor's. Call it before the first entry.
-  void SetKind(KindApplier& kind) { kind_ = &kind; }
-
   // The observer runs once, inside Apply, for one of two reasons. Either the store could not be
   // read (with its status), or the cluster moves to a version that this program does not support.
   // The owner must then stop the replica. From then on nothing is applied, answered or flushed. The
@@ -92,7 +89,7 @@ class Applier final : public replica::StateMachine {
 
   mvcc::Store& store_;
   membership::Cluster& cluster_;
-  KindApplier* kind_;
+  KindApplier& kind_;
   const NodeId self_;
   const size_t slice_keys_;
   const bool first_group_;

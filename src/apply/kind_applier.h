@@ -10,6 +10,12 @@
 
 namespace cairn::apply {
 
+// The result of a command whose reply says nothing but whether it was done.
+inline Result<std::string> EmptyReply(const Status& status) {
+  if (!status.ok()) return status;
+  return std::string();
+}
+
 class CommandApplier {
  public:
   virtual ~CommandApplier() = default;
@@ -18,6 +24,14 @@ class CommandApplier {
   // be made.
   virtual Result<std::string> Apply(Context& context, command::Kind kind,
                                     std::string_view body) = 0;
+};
+
+// Ends a chain of appliers: it refuses the kinds that none of them knows.
+class UnknownApplier final : public CommandApplier {
+ public:
+  Result<std::string> Apply(Context&, command::Kind, std::string_view) override {
+    return command::Unknown();
+  }
 };
 
 // Gets all commands of a store (src/member/store_kind.h).

@@ -69,4 +69,9 @@ inline Status Malformed() {
   return {StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed"};
 }
 
+// The answer to a command of a kind that this store does not have.
+inline Status Unknown() {
+  return {StatusCode::kUnimplemented, Reason::kOther, "unknown kind of command"};
+}
+
 }  // namespace cairn::command

@@ -6,8 +6,7 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
-#include "src/base/proto.h"
-#include "src/command/command.h"
+#include "src/command/compaction.h"
 
 namespace cairn::leader {
 namespace {
@@ -77,10 +76,7 @@ int64_t AutoCompactor::Due() const {
 
 void AutoCompactor::Compact(int64_t revision) {
   log::Info("starting automatic compaction", {{"revision", revision}});
-  std::string command(1, static_cast<char>(command::Kind::kCompact));
-  constexpr uint32_t kRevisionField = 1;
-  ProtoWriter(&command).Int64(kRevisionField, revision);
-  replica_.Propose(command, executor_.Now() + kPatience,
+  replica_.Propose(command::CompactionCommand(revision), executor_.Now() + kPatience,
                    [this, revision](const Result<std::string>& reply) {
                      OnCompacted(revision, reply.ok() ? OkStatus() : reply.status());
                    });

@@ -51,14 +51,6 @@ Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
   return member;
 }
 
-etcd::backup::Source GroupMember::BackupSource() const {
-  etcd::backup::Source source{.files = &host_.env.files,
-                              .folder = state_->home.incoming() + ".backup",
-                              .check_store = [this] { host_.check_store(id()); }};
-  if (damage().ok()) source.open = options_.files.open_to_read;
-  return source;
-}
-
 Status GroupMember::Start(transport::Sender& sender) {
   sender_ = &sender;
   scope_.SendThrough(sender_);
@@ -143,7 +135,7 @@ Status GroupMember::OpenReplica() {
   failures_ = std::make_unique<FailureHandler>(env_, host_, options_, *state_, *replica_);
   snapshots_ = std::make_unique<Snapshots>(
       env_, id(), options_.snapshots, options_.files, state_->home, store(), *replica_, scope_,
-      first, [this] { host_.reopen(id()); }, [this] { host_.check_store(id()); });
+      first, [this] { host_.reopen(id()); }, [this] { CheckStore(); });
   replica_->SetSnapshotHooks(snapshots_.get());
   if (!damage().ok()) snapshots_->Repair(wal.Recovered(id()).log.base.index);
   return OkStatus();

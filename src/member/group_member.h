@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "src/env/env.h"
-#include "src/etcd/backup/backups.h"
 #include "src/leader/auto_compactor.h"
 #include "src/leader/lease_duties.h"
 #include "src/leader/state_comparison.h"
@@ -48,14 +47,20 @@ class GroupMember final {
   // Whether new calls of clients should go to this copy. False while it is damaged or catching up
   // after a move, and shortly before a move takes it out of the group. Cheap.
   bool serves() const { return serves_; }
-  // What StoreKind::make has returned. Null in a store of etcd's kind.
-  apply::KindApplier* kind_applier() { return state_->kind_applier.get(); }
+  // The machine that StoreKind::make has returned.
+  apply::KindApplier& kind_applier() { return *state_->kind_applier; }
   replica::Replica& replica() { return *replica_; }
   mvcc::Store& store() { return *state_->store; }
   mvcc::SortedFiles* files() { return state_->files; }  // the store's; null if they are damaged
   mvcc::WatchHub& watch_hub() { return state_->watch_hub; }
-  etcd::backup::Source BackupSource() const;
-  apply::Applier& applier() { return state_->applier; }
+  const FilesKind& files_kind() const { return options_.files; }
+  // A path on the store's file system. Each start removes all folders whose paths begin with it.
+  std::string ScratchFolder(const std::string& name) const {
+    return state_->home.incoming() + "." + name;
+  }
+  // Has the scrubber read the store's files soon, because a reader has found damage.
+  void CheckStore() const { host_.check_store(id()); }
+  apply::Applier& applier() { return *state_->applier; }
   membership::Cluster& cluster() { return state_->cluster; }
   alarm::Alarms& alarms() { return state_->alarms; }
   auth::Directory& directory() { return state_->directory; }
@@ -89,9 +94,7 @@ class GroupMember final {
   // From now on nothing of the group runs, and it can be destroyed.
   void CutOff() { scope_.Close(); }
   // Runs inside each entry of the first group that changes the map. It should only note that.
-  void SetMapObserver(env::Task observer) {
-    state_->etcd_machine.SetMapObserver(std::move(observer));
-  }
+  void SetMapObserver(env::Task observer) { state_->map_observer = std::move(observer); }
   void SetRecord(const placement::StoreRecord& record);
   // A group other than the first takes its cluster() and versions() from the first.
   void FollowFirstGroup();

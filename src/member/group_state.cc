@@ -7,7 +7,6 @@
 
 #include "src/base/check.h"
 #include "src/base/log.h"
-#include "src/etcd/state/watch_event.h"
 #include "src/mvcc/no_files.h"
 
 namespace cairn::member {
@@ -45,10 +44,11 @@ using Opened = Result<std::unique_ptr<GroupState>>;
 
 class Opener {
  public:
-  Opener(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
-         const GroupOptions& options, const wal::Wal& log)
+  Opener(env::Env env, const placement::StoreRecord& record, const StoreKind& kind,
+         const HostOptions& host, const GroupOptions& options, const wal::Wal& log)
       : env_(env),
         record_(record),
+        kind_(kind),
         host_(host),
         options_(options),
         log_base_(log.Recovered(record.group).log.base),
@@ -68,6 +68,7 @@ class Opener {
 
   const env::Env env_;
   const placement::StoreRecord& record_;
+  const StoreKind& kind_;
   const HostOptions& host_;
   const GroupOptions& options_;
   const raft::EntryId log_base_;
@@ -77,16 +78,19 @@ class Opener {
 
 Status Opener::Load(GroupState& state) const {
   if (Status s = state.lessor.Load(); !s.ok()) return s;
-  if (record_.kind == placement::kEtcdKind) return OkStatus();
-  const auto kind = host_.kinds.find(record_.kind);
-  if (kind == host_.kinds.end()) {
-    return {StatusCode::kUnimplemented,
-            "this program does not know stores of the kind " + record_.kind + "; upgrade it"};
-  }
-  auto made = kind->second.make({*state.store, state.lessor, state.alarms, state.etcd_machine});
+  auto made = kind_.make({.group = state.group,
+                          .store = *state.store,
+                          .lessor = state.lessor,
+                          .alarms = state.alarms,
+                          .directory = state.directory,
+                          .cluster = state.cluster,
+                          .versions = state.versions,
+                          .map_changed = [&state] { state.map_observer(); }});
   if (!made.ok()) return made.status();
   state.kind_applier = *std::move(made);
-  state.applier.SetKind(*state.kind_applier);
+  state.applier.emplace(*state.store, state.cluster, *state.kind_applier, host_.self,
+                        options_.apply_slice_keys, state.group);
+  state.applier->SetMostAnswerBytes(options_.apply_answer_bytes);
   return OkStatus();
 }
 
@@ -105,7 +109,7 @@ Opened Opener::FromFiles(GroupFiles found) {
                   "store damaged: it holds the state up to entry " + std::to_string(durable.value) +
                       ", the log begins after entry " + std::to_string(base.value));
   }
-  auto state = std::make_unique<GroupState>(env_, record_.group, host_, options_, *home_,
+  auto state = std::make_unique<GroupState>(env_, record_.group, kind_, host_, options_, *home_,
                                             std::move(store).value(), opened);
   if (Status s = Load(*state); !s.ok()) return s;
   return state;
@@ -148,7 +152,7 @@ Opened Opener::Empty(const Status& damage) {
   if (Status s = home_->RemoveIncoming(); !s.ok()) return s;
   auto store = mvcc::Store::Open(env_.executor, std::make_unique<mvcc::NoFiles>(), options_.store);
   if (!store.ok()) return store.status();
-  auto state = std::make_unique<GroupState>(env_, record_.group, host_, options_, *home_,
+  auto state = std::make_unique<GroupState>(env_, record_.group, kind_, host_, options_, *home_,
                                             std::move(store).value(), /*its_files=*/nullptr);
   state->damage = damage;
   state->stand_in = std::make_unique<StandIn>(log_base_);
@@ -158,24 +162,20 @@ Opened Opener::Empty(const Status& damage) {
 
 }  // namespace
 
-GroupState::GroupState(env::Env env, GroupId id, const HostOptions& host,
+GroupState::GroupState(env::Env env, GroupId id, const StoreKind& kind, const HostOptions& host,
                        const GroupOptions& options, mvcc::FilesHome where,
                        std::unique_ptr<mvcc::Store> opened, mvcc::SortedFiles* its_files)
     : group(id),
       home(std::move(where)),
       store(std::move(opened)),
       files(its_files),
-      watch_hub(env.executor, *store, etcd::kWatchEvents, options.watch),
+      watch_hub(env.executor, *store, kind.events, options.watch),
       // Clients compare the terms and revisions of answers that have the same cluster id.
       cluster(ClusterId(host.cluster.value + id.value - kFirstGroup.value), *store, host.members),
       alarms(*store),
       directory(*store),
       lessor(*store),
-      versions(*store, host.speaks),
-      etcd_machine(*store, cluster, alarms, directory, lessor, versions, id),
-      applier(*store, cluster, etcd_machine, host.self, options.apply_slice_keys, id) {
-  applier.SetMostAnswerBytes(options.apply_answer_bytes);
-}
+      versions(*store, host.speaks) {}
 
 GroupFiles GroupFiles::Open(env::FileSystem& system, const GroupOptions& options) {
   auto found = mvcc::FilesHome::Open(system, options.store_folder);
@@ -191,7 +191,12 @@ GroupFiles GroupFiles::Open(env::FileSystem& system, const GroupOptions& options
 Opened GroupState::Open(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
                         const GroupOptions& options, const wal::Wal& log, GroupFiles files,
                         bool only_copy) {
-  return Opener(env, record, host, options, log).Open(std::move(files), only_copy);
+  const auto kind = host.kinds.find(record.kind);
+  if (kind == host.kinds.end()) {
+    return Status(StatusCode::kUnimplemented,
+                  "this program does not know stores of the kind " + record.kind + "; upgrade it");
+  }
+  return Opener(env, record, kind->second, host, options, log).Open(std::move(files), only_copy);
 }
 
 }  // namespace cairn::member

@@ -12,7 +12,6 @@
 #include "src/alarm/alarms.h"
 #include "src/apply/applier.h"
 #include "src/auth/directory.h"
-#include "src/etcd/state/machine.h"
 #include "src/lease/lessor.h"
 #include "src/member/member_options.h"
 #include "src/membership/cluster.h"
@@ -43,11 +42,11 @@ struct GroupState {
                                                   const HostOptions& host,
                                                   const GroupOptions& options, const wal::Wal& log,
                                                   GroupFiles files, bool only_copy);
-  GroupState(env::Env env, GroupId id, const HostOptions& host, const GroupOptions& options,
-             mvcc::FilesHome where, std::unique_ptr<mvcc::Store> opened,
-             mvcc::SortedFiles* its_files);
+  GroupState(env::Env env, GroupId id, const StoreKind& kind, const HostOptions& host,
+             const GroupOptions& options, mvcc::FilesHome where,
+             std::unique_ptr<mvcc::Store> opened, mvcc::SortedFiles* its_files);
 
-  replica::StateMachine& machine() { return stand_in ? *stand_in : applier; }
+  replica::StateMachine& machine() { return stand_in ? *stand_in : *applier; }
 
   const GroupId group;
   // Each part uses only those above it.
@@ -60,9 +59,10 @@ struct GroupState {
   auth::Directory directory;
   lease::Lessor lessor;
   version::Versions versions;
-  etcd::Machine etcd_machine;  // stores of other kinds use it for the commands that all have
-  std::unique_ptr<apply::KindApplier> kind_applier;  // null in a store of etcd's kind
-  apply::Applier applier;
+  env::Task map_observer = [] {};  // see MachineParts::map_changed
+  // Open makes these two once the leases are loaded.
+  std::unique_ptr<apply::KindApplier> kind_applier;
+  std::optional<apply::Applier> applier;
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   Status damage;

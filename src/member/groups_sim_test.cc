@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "src/apply/common_commands.h"
 #include "src/member/group_folders.h"
 #include "src/member/trio_harness.h"
 
@@ -16,7 +17,7 @@ using placement::StoreRecord;
 // Refuses puts, and leaves the rest to the common part.
 class NoPuts final : public apply::KindApplier {
  public:
-  explicit NoPuts(apply::CommandApplier& common) : common_(common) {}
+  explicit NoPuts(const MachineParts& parts) : common_(parts.alarms, parts.lessor) {}
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override {
     if (kind == command::Kind::kPut) return Status(StatusCode::kPermissionDenied, "no puts");
@@ -24,7 +25,7 @@ class NoPuts final : public apply::KindApplier {
   }
 
  private:
-  apply::CommandApplier& common_;
+  apply::CommonApplier common_;
 };
 
 class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
@@ -51,7 +52,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
       o.replica.max_entries_behind = 0;
       o.replica.least_cut_entries = 1;
       o.kinds["odd"].make = [](const MachineParts& parts) {
-        return std::unique_ptr<apply::KindApplier>(std::make_unique<NoPuts>(parts.common));
+        return std::unique_ptr<apply::KindApplier>(std::make_unique<NoPuts>(parts));
       };
     });
     ASSERT_TRUE(Until([&] { return processes_[i] != nullptr; })) << opened_[i].ToString();

@@ -60,8 +60,8 @@ struct HostOptions {
   // because it takes a while to make a new log.
   std::function<void()> free_ports = [] {};
   ScrubOptions scrub;
-  // The kinds of store beside etcd's, by name. All members need all kinds, also those whose front
-  // end is switched off here.
+  // The kinds of store, by name. All members need all kinds, also those whose front end is switched
+  // off here. The first group is of placement::kEtcdKind.
   std::map<std::string, StoreKind, std::less<>> kinds;
   // Changes the options of a group other than the first, whenever it opens. May be empty.
   std::function<void(const placement::StoreRecord&, GroupOptions&)> adjust;

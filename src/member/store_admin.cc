@@ -32,7 +32,7 @@ StoreAdmin::StoreAdmin(env::Executor& executor, const HostOptions& options, MapF
 
 void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
   Submit(deadline, std::move(done), [this, store = std::move(store)]() -> Result<MapCommand> {
-    if (store.kind != placement::kEtcdKind && !options_.kinds.contains(store.kind)) {
+    if (!options_.kinds.contains(store.kind)) {
       return Invalid("there is no kind of store called " + Quoted(store.kind));
     }
     const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;

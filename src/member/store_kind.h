@@ -1,4 +1,4 @@
-// StoreKind: a kind of state machine that stands beside etcd's. The process registers its kinds in
+// StoreKind: a kind of state machine, such as etcd's or ZooKeeper's. The process registers its kinds in
 // HostOptions::kinds. docs/adding.md, "A kind of store", has the steps.
 #pragma once
 
@@ -7,21 +7,29 @@
 
 #include "src/alarm/alarms.h"
 #include "src/apply/kind_applier.h"
+#include "src/auth/directory.h"
 #include "src/base/status.h"
 #include "src/lease/lessor.h"
+#include "src/membership/cluster.h"
 #include "src/mvcc/store.h"
+#include "src/mvcc/watch_pass.h"
+#include "src/version/versions.h"
 
 namespace cairn::member {
 
 struct GroupOptions;
 
-// What every group has. All of it outlives the state machine.
+// Every group has these parts. They outlive its state machine.
 struct MachineParts {
+  GroupId group;
   mvcc::Store& store;
   lease::Lessor& lessor;  // loaded
   alarm::Alarms& alarms;
-  // etcd's state machine. Pass it the commands for alarms, compaction and the time of leases.
-  apply::CommandApplier& common;
+  auth::Directory& directory;
+  membership::Cluster& cluster;
+  version::Versions& versions;
+  // The first group's machine calls this inside each entry that changes the map of stores.
+  std::function<void()> map_changed;
 };
 
 struct StoreKind {
@@ -33,6 +41,8 @@ struct StoreKind {
   std::function<Result<std::unique_ptr<apply::KindApplier>>(const MachineParts&)> make = {};
   // Changes the options for groups of this kind. May be empty.
   std::function<void(GroupOptions&)> adjust = {};
+  // How the group's WatchHub encodes changes. A kind that never watches leaves it empty.
+  mvcc::EventFormat events = {};
 };
 
 }  // namespace cairn::member

@@ -18,6 +18,7 @@
 #include "src/env/sim/network.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
+#include "src/etcd/wiring/store_kind.h"
 #include "src/member/host.h"
 #include "src/membership/member.h"
 
@@ -75,6 +76,7 @@ class TrioBase {
       o.wal.segment_bytes = 64 << 10;
       o.store_folder = "/data/store";
       o.files = SimFilesKind();
+      etcd::AddStoreKind(o);
       adjust(o, process);
       auto host = Host::Open(process.env(), std::move(o));
       opened_[i] = host.status();

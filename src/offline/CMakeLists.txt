@@ -2,8 +2,8 @@
 cairn_library(offline
   SOURCES backup_file.cc backup_history.cc backup_records.cc kept_state.cc lone_member.cc lone_stores.cc
     new_member.cc offline.cc restore.cc seeder.cc
-  DEPS cairn_bolt cairn_config cairn_etcd_backup cairn_member_rocksdb)
+  DEPS cairn_bolt cairn_config cairn_etcd_backup cairn_etcd_state cairn_member_rocksdb)
 
 cairn_test(offline_test
   SOURCES lone_member_test.cc restore_test.cc
-  DEPS cairn_offline cairn_env_sim)
+  DEPS cairn_offline cairn_etcd_kind cairn_env_sim)

@@ -13,6 +13,7 @@
 #include "src/config/memory.h"
 #include "src/etcd/api/version.h"
 #include "src/etcd/wiring/etcd_front_end.h"
+#include "src/etcd/wiring/store_kind.h"
 #include "src/http/server.h"
 #include "src/logging/trouble_log.h"
 #include "src/member/group_folders.h"
@@ -107,14 +108,41 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
         std::min(options.comparison.ask_every, config.corrupt_check_time);
   }
   options.speaks = config.speaks;
+  etcd::AddStoreKind(options);
   zookeeper::AddStoreKind(options);
   return options;
 }
 
-http::Options ToHttpOptions(const config::Config& config, size_t max_connections) {
+// The clients of one server may use this much together.
+struct Share {
+  size_t connections = 0;
+  size_t bytes = 0;
+};
+
+struct ClientShares {
+  Share etcd, zookeeper, zookeeper_pages, metrics;
+};
+
+// If ZooKeeper's clients are served, they get half. Its admin pages get a few of etcd's connections.
+ClientShares ShareClients(const config::Config& config) {
+  constexpr size_t kMostPageConnections = 32;
+  const config::Descriptors descriptors = config::ShareDescriptors(config.open_files);
+  const size_t bytes = MemoryOf(config).clients;
+  ClientShares shares;
+  shares.metrics = {descriptors.metrics, bytes};
+  shares.etcd = {descriptors.clients, bytes};
+  if (config.zookeeper.listen_urls.empty()) return shares;
+  shares.etcd = shares.zookeeper = {(descriptors.clients + 1) / 2, bytes / 2};
+  if (config.zookeeper.admin_urls.empty()) return shares;
+  shares.zookeeper_pages = {std::min(kMostPageConnections, shares.etcd.connections / 2), bytes / 2};
+  shares.etcd.connections -= shares.zookeeper_pages.connections;
+  return shares;
+}
+
+http::Options ToHttpOptions(const config::Config& config, const Share& share) {
   http::Options options;
-  options.max_connections = max_connections;
-  options.server_budget_bytes = MemoryOf(config).clients;
+  options.max_connections = share.connections;
+  options.server_budget_bytes = share.bytes;
   options.connection_budget_bytes =
       std::min(options.connection_budget_bytes, options.server_budget_bytes / 2);
   options.max_request_bytes = config.max_request_bytes + kRequestSlack;
@@ -197,16 +225,21 @@ class ServerImpl final : public Server {
 
 Status ServerImpl::Start() {
   if (Status s = OpenMember(); !s.ok()) return s;
-  http::Options options =
-      ToHttpOptions(config_, config::ShareDescriptors(config_.open_files).clients);
-  options.allowed_hosts = config_.allowed_hosts;  // etcd too checks them on these addresses alone
+  const ClientShares shares = ShareClients(config_);
+  const auto for_clients = [this](const Share& share) {
+    http::Options options = ToHttpOptions(config_, share);
+    options.allowed_hosts = config_.allowed_hosts;  // etcd does not check them for metrics either
+    return options;
+  };
   if (!config_.zookeeper.listen_urls.empty()) {
-    auto ports =
-        zookeeper::Ports::Open(client_env_, *host_, dir_->identity().self, config_, options);
+    auto ports = zookeeper::Ports::Open(client_env_, *host_, dir_->identity().self, config_,
+                                        {.connections = shares.zookeeper.connections,
+                                         .memory_bytes = shares.zookeeper.bytes,
+                                         .pages = for_clients(shares.zookeeper_pages)});
     if (!ports.ok()) return ports.status();
     zookeeper_ = *std::move(ports);
   }
-  http_ = http::Server::Create(client_env_, options);
+  http_ = http::Server::Create(client_env_, for_clients(shares.etcd));
   if (Status s = RegisterServices(); !s.ok()) return s;
   if (Status s = Listen(); !s.ok()) return s;
   // From the next turn on the member may vote and acknowledge. If it loses its log later, the
@@ -298,8 +331,8 @@ Status ServerImpl::Listen() {
     log::Info("serving a store", {{"store", listen.store}, {"address", bound->text}});
   }
   if (config_.listen_metrics_urls.empty()) return OkStatus();
-  metrics_http_ = http::Server::Create(
-      client_env_, ToHttpOptions(config_, config::ShareDescriptors(config_.open_files).metrics));
+  metrics_http_ =
+      http::Server::Create(client_env_, ToHttpOptions(config_, ShareClients(config_).metrics));
   api_->ServeEndpoints(*metrics_http_);
   for (const membership::Url& url : config_.listen_metrics_urls) {
     auto bound = metrics_http_->Listen(url.ToAddress());
@@ -433,8 +466,7 @@ Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::C
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,
                                                    const etcd::Probes& probes) {
-  http::Options options =
-      ToHttpOptions(config, config::ShareDescriptors(config.open_files).metrics);
+  http::Options options = ToHttpOptions(config, ShareClients(config).metrics);
   options.http2 = false;
   auto server = http::Server::Create(env, options);
   etcd::ServeProbes(*server, probes);

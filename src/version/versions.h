@@ -1,7 +1,7 @@
 // Versions: which versions each member has published, and which one the cluster has agreed on. They
 // are records in the store, next to the keys. Only log entries change them, so every member has the
 // same ones at the same entry. docs/versions.md explains how a version is agreed on;
-// src/etcd/state/version_applier.h does it.
+// src/apply/version_applier.h does it.
 //
 // Use on the executor's thread only.
 #pragma once

@@ -15,7 +15,6 @@ namespace {
 
 using namespace etcdserverpb;  // NOLINT: this is about its messages
 // These have namesakes in cairn::etcd.
-using etcdserverpb::CompactionRequest;
 using etcdserverpb::PutRequest;
 using etcdserverpb::RangeRequest;
 using etcdserverpb::TxnRequest;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/command/compaction.h"
 #include "src/etcd/api/errors.h"
 #include "src/etcd/api/metadata.h"
 #include "src/etcd/api/propose.h"
@@ -328,15 +329,15 @@ void KvService::FetchAndAnswerTxn(std::string_view message, const CallerPtr& cal
 // asks before.
 void KvService::Compact(const http::CallInfo& info, std::string_view message,
                         http::UnaryCall call) {
-  CompactionRequest request;
-  if (!Parse(message, &request)) return call.Fail(MalformedRequest());
+  const std::optional<command::Compaction> request = command::DecodeCompaction(message);
+  if (!request) return call.Fail(MalformedRequest());
   Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
   methods_.AfterCatchUp(
       info, message, std::move(call),
       [this, conditions = *std::move(conditions), deadline = methods_.Deadline(info),
-       revision = request.revision,
-       physical = request.physical](std::string_view bytes, http::UnaryCall& held) {
+       revision = request->revision,
+       physical = request->physical](std::string_view bytes, http::UnaryCall& held) {
         if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
         if (!physical) return Propose(command::Kind::kCompact, conditions, deadline, bytes, held);
         ProposeCommand(replica_, command::Kind::kCompact, conditions, deadline, bytes, &command_,

@@ -3,7 +3,7 @@ cairn_library(etcd_state
   SOURCES alarm_applier.cc answer.cc machine.cc auth_applier.cc expected_keys.cc guard.cc guard_applier.cc
     kv_applier.cc late_txn.cc lease_applier.cc membership_applier.cc midway_scan.cc
     range_answer.cc range_by_key.cc range_sorted.cc requests.cc txn.cc txn_answer.cc
-    txn_decision.cc txn_run.cc version_applier.cc watch_event.cc
+    txn_decision.cc txn_run.cc watch_event.cc
   DEPS cairn_apply cairn_alarm cairn_auth cairn_lease cairn_membership cairn_version cairn_placement cairn_replica cairn_mvcc cairn_proto cairn_base)
 
 # What the tests and the simulator compare it with.

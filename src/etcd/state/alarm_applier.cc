@@ -1,8 +1,8 @@
 #include "src/etcd/state/alarm_applier.h"
 
-#include <vector>
+#include <optional>
 
-#include "proto/etcd/rpc.pb.h"
+#include "src/apply/common_commands.h"
 #include "src/base/proto.h"
 #include "src/etcd/state/answer.h"
 #include "src/etcd/state/requests.h"
@@ -45,40 +45,22 @@ Status NoSpace() {
   return {StatusCode::kResourceExhausted, Reason::kNoSpace, "database space exceeded"};
 }
 
-Status CorruptCluster() { return {StatusCode::kDataLoss, Reason::kCorrupt, "corrupt cluster"}; }
-
 }  // namespace
 
 Result<std::string> AlarmApplier::Apply(apply::Context& context, command::Kind kind,
                                         std::string_view body) {
   if (kind == command::Kind::kAlarm) return ApplyAlarm(context, body);
-  if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return CorruptCluster();
+  if (alarms_.IsRaised(alarm::Type::kCorrupt) && TouchesData(kind)) return apply::CorruptCluster();
   if (alarms_.IsRaised(alarm::Type::kNoSpace) && AddsData(kind, body)) return NoSpace();
   return next_->Apply(context, kind, body);
 }
 
 Result<std::string> AlarmApplier::ApplyAlarm(apply::Context& context, std::string_view body) {
-  etcdserverpb::AlarmRequest request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return Status(StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed");
-  }
-  const alarm::Alarm alarm{alarm::Type{static_cast<int32_t>(request.alarm())},
-                           NodeId(request.memberid())};
-  // The alarms in the answer: the one that is now raised, even if it was raised before, or the one
-  // that was disarmed.
-  std::vector<alarm::Alarm> answered;
-  if (request.action() == etcdserverpb::AlarmRequest::ACTIVATE &&
-      alarm.type != alarm::Type::kNone) {
-    alarms_.Activate(context.txn(), alarm);
-    answered.push_back(alarm);
-  } else if (request.action() == etcdserverpb::AlarmRequest::DEACTIVATE &&
-             alarms_.IsRaised(alarm)) {
-    alarms_.Deactivate(context.txn(), alarm);
-    answered.push_back(alarm);
-  }
+  const auto changed = apply::ApplyAlarm(context, alarms_, body);
+  if (!changed.ok()) return changed.status();
   std::string answer;
   AppendHeader(HeaderOf(context), context.revision(), &answer);
-  AppendAlarms(answered, &answer);
+  if (const std::optional<alarm::Alarm>& alarm = *changed) AppendAlarms({&*alarm, 1}, &answer);
   return answer;
 }
 

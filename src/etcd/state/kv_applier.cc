@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/apply/common_commands.h"
 #include "src/base/mutation.h"
 #include "src/command/command.h"
 #include "src/etcd/state/answer.h"
@@ -194,11 +195,7 @@ Result<std::string> ApplyTxn(apply::Context& context, const lease::Lessor& lesso
 }
 
 Result<std::string> ApplyCompact(apply::Context& context, std::string_view body) {
-  CompactionRequest request;
-  if (!Parse(body, &request)) [[unlikely]]
-    return command::Malformed();
-  if (Status status = context.txn().Compact(request.revision); !status.ok()) return status;
-  if (request.physical) context.txn().RemoveHidden();
+  if (Status s = apply::ApplyCompaction(context, body); !s.ok()) return s;
   std::string answer;
   AppendHeader(HeaderOf(context), context.revision(), &answer);
   return answer;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/apply/common_commands.h"
 #include "src/base/mutation.h"
 #include "src/command/command.h"
 #include "src/etcd/state/answer.h"
@@ -13,12 +14,6 @@
 
 namespace cairn::etcd {
 namespace {
-
-// The next leader has promised more time to clients.
-Status OfAnotherTerm() {
-  return {StatusCode::kFailedPrecondition, Reason::kOther,
-          "what a leader decided of leases is void"};
-}
 
 // Ends leases and deletes their keys, in slices.
 class Removal final : public apply::LongWork {
@@ -62,7 +57,7 @@ Result<std::string> LeaseApplier::Apply(apply::Context& context, command::Kind k
     case command::Kind::kLeaseExpire:
       return Expire(context, body);
     case command::Kind::kLeaseCheckpoint:
-      return Checkpoint(context, body);
+      return apply::EmptyReply(apply::ApplyLeaseCheckpoint(context, lessor_, body));
     default:
       return next_->Apply(context, kind, body);
   }
@@ -96,24 +91,13 @@ Result<std::string> LeaseApplier::Expire(apply::Context& context, std::string_vi
   std::optional<lease::Expire> expire = lease::DecodeExpire(body);
   if (!expire.has_value()) return command::Malformed();
   if (expire->term != context.entry().term && !MUTATION("lease-expiry-of-any-term")) {
-    return OfAnotherTerm();
+    return apply::OfAnotherTerm();
   }
   const LogIndex last =
       MUTATION("lease-ends-for-the-one-before") ? LogIndex(UINT64_MAX) : expire->decided_at;
   return context.Do(std::make_unique<Removal>(
       lessor_, lease::Lessor::Ending{.ids = std::move(expire->ids), .last = last, .keys = {}},
       Removal::Answer::kNothing));
-}
-
-Result<std::string> LeaseApplier::Checkpoint(apply::Context& context, std::string_view body) {
-  const std::optional<lease::Checkpoint> checkpoint = lease::DecodeCheckpoint(body);
-  if (!checkpoint.has_value()) return command::Malformed();
-  if (checkpoint->term != context.entry().term) return OfAnotherTerm();
-  for (const lease::Checkpoint::Item& item : checkpoint->items) {
-    if (lessor_.IsAbsent(item.id, checkpoint->decided_at)) continue;
-    lessor_.Checkpoint(context.txn(), item.id, item.remaining);
-  }
-  return std::string();
 }
 
 }  // namespace cairn::etcd

@@ -23,7 +23,6 @@ class LeaseApplier final : public apply::CommandApplier {
   Result<std::string> Grant(apply::Context& context, std::string_view body);
   Result<std::string> Revoke(apply::Context& context, std::string_view body);
   Result<std::string> Expire(apply::Context& context, std::string_view body);
-  Result<std::string> Checkpoint(apply::Context& context, std::string_view body);
 
   lease::Lessor& lessor_;
   std::unique_ptr<apply::CommandApplier> next_;

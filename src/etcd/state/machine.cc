@@ -1,44 +1,31 @@
 #include "src/etcd/state/machine.h"
 
+#include "src/apply/map_applier.h"
+#include "src/apply/version_applier.h"
 #include "src/etcd/state/alarm_applier.h"
 #include "src/etcd/state/auth_applier.h"
 #include "src/etcd/state/expected_keys.h"
 #include "src/etcd/state/guard_applier.h"
 #include "src/etcd/state/kv_applier.h"
 #include "src/etcd/state/lease_applier.h"
-#include "src/etcd/state/map_applier.h"
 #include "src/etcd/state/membership_applier.h"
-#include "src/etcd/state/version_applier.h"
 
 namespace cairn::etcd {
-namespace {
-
-// The end of the chain, for kinds that no applier knows.
-class UnknownApplier final : public apply::CommandApplier {
- public:
-  Result<std::string> Apply(apply::Context&, command::Kind, std::string_view) override {
-    return Status(StatusCode::kUnimplemented, Reason::kOther, "unknown kind of command");
-  }
-};
-
-}  // namespace
-
 Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
                  auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
-                 GroupId group)
+                 GroupId group, std::function<void()> map_changed)
     : store_(store) {
-  std::unique_ptr<apply::CommandApplier> chain = std::make_unique<UnknownApplier>();
+  std::unique_ptr<apply::CommandApplier> chain = std::make_unique<apply::UnknownApplier>();
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
   if (group == kFirstGroup) {
-    chain = std::make_unique<MapApplier>(
-        cluster, [this] { map_observer_(); }, std::move(chain));
+    chain = std::make_unique<apply::MapApplier>(cluster, std::move(map_changed), std::move(chain));
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }
   chain = std::make_unique<LeaseApplier>(lessor, std::move(chain));
   chain = std::make_unique<KvApplier>(lessor, std::move(chain));
   chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
   if (group == kFirstGroup) {
-    chain = std::make_unique<VersionApplier>(versions, cluster, std::move(chain));
+    chain = std::make_unique<apply::VersionApplier>(versions, cluster, std::move(chain));
   }
   chain_ = std::make_unique<GuardApplier>(directory, lessor, std::move(chain));
 }

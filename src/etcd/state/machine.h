@@ -2,15 +2,14 @@
 // command and passes on all others. Those that may refuse commands come first.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "src/alarm/alarms.h"
 #include "src/apply/kind_applier.h"
 #include "src/auth/directory.h"
-#include "src/env/executor.h"
 #include "src/lease/lessor.h"
 #include "src/membership/cluster.h"
 #include "src/mvcc/store.h"
@@ -24,13 +23,11 @@ class Machine final : public apply::KindApplier {
  public:
   // Everything passed here must outlive the machine. Load `lessor` before the first entry.
   // Only the first group has commands for members, versions and the map.
-  Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
-          auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
-          GroupId group = kFirstGroup);
+  Machine(
+      mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
+      auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
+      GroupId group = kFirstGroup, std::function<void()> map_changed = [] {});
   ~Machine() override;
-
-  // Runs inside each entry that changes the map of stores. It should only note that.
-  void SetMapObserver(env::Task observer) { map_observer_ = std::move(observer); }
 
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
@@ -38,7 +35,6 @@ class Machine final : public apply::KindApplier {
 
  private:
   mvcc::Store& store_;
-  env::Task map_observer_ = [] {};
   std::unique_ptr<GuardApplier> chain_;  // the first applier of the chain
 };
 

@@ -173,11 +173,6 @@ bool Parse(std::string_view message, DeleteRangeRequest* to) {
   return ParseFields<&R::key, &R::range_end, &R::prev_kv>(message, to);
 }
 
-bool Parse(std::string_view message, CompactionRequest* to) {
-  using R = CompactionRequest;
-  return ParseFields<&R::revision, &R::physical>(message, to);
-}
-
 bool Parse(std::string_view message, RangeRequest* to) {
   using R = RangeRequest;
   return ParseFields<&R::key, &R::range_end, &R::limit, &R::revision, &R::sort_order,

@@ -29,11 +29,6 @@ struct DeleteRangeRequest {
   bool prev_kv = false;
 };
 
-struct CompactionRequest {
-  int64_t revision = 0;
-  bool physical = false;
-};
-
 // Enumerations in proto3 are open: a client may send any number. The code that uses the value
 // decides about unknown numbers.
 enum class SortOrder : int32_t { kNone = 0, kAscend = 1, kDescend = 2 };
@@ -84,7 +79,6 @@ struct TxnRequest {
 bool Parse(std::string_view message, PutRequest* to);
 bool Parse(std::string_view message, DeleteRangeRequest* to);
 bool Parse(std::string_view message, RangeRequest* to);
-bool Parse(std::string_view message, CompactionRequest* to);
 
 enum class ParseOutcome : uint8_t {
   kOk,

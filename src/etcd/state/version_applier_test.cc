@@ -1,4 +1,4 @@
-#include "src/etcd/state/version_applier.h"
+#include "src/apply/version_applier.h"
 
 #include <gtest/gtest.h>
 

@@ -5,6 +5,17 @@
 #include "src/base/quoted.h"
 
 namespace cairn::etcd {
+namespace {
+
+backup::Source BackupSourceOf(member::GroupMember& group) {
+  backup::Source source{.files = &group.env().files,
+                        .folder = group.ScratchFolder("backup"),
+                        .check_store = [&group] { group.CheckStore(); }};
+  if (group.damage().ok()) source.open = group.files_kind().open_to_read;
+  return source;
+}
+
+}  // namespace
 
 Status NoSuchStore(std::string_view name) {
   return {StatusCode::kNotFound,
@@ -55,7 +66,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .login = *login_,
       .server = site_,
       .self = around.self,
-      .backup = group_.BackupSource(),
+      .backup = BackupSourceOf(group_),
       .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
       .budgets = around.budgets,
       .store_name = named() ? group_.name() : "",

@@ -61,9 +61,8 @@ class SweepJob final : public Job {
 }  // namespace
 
 Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
-                                               const alarm::Alarms& alarms,
-                                               apply::CommandApplier& common) {
-  std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms, common));
+                                               alarm::Alarms& alarms) {
+  std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
   if (Status s = machine->state_.Load(store); !s.ok()) return s;
   store.ExpectReadsBeforeWrites();
   return machine;

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "src/alarm/alarms.h"
+#include "src/apply/common_commands.h"
 #include "src/apply/kind_applier.h"
 #include "src/lease/lessor.h"
 #include "src/zookeeper/machine/state.h"
@@ -30,11 +31,9 @@ class MachineObserver {
 
 class Machine final : public apply::KindApplier {
  public:
-  // All arguments must outlive the machine. `common` gets the commands that all stores have.
-  // DataLoss: its records are damaged.
+  // All arguments must outlive the machine. DataLoss: its records are damaged.
   static Result<std::unique_ptr<Machine>> Open(mvcc::Store& store, lease::Lessor& lessor,
-                                               const alarm::Alarms& alarms,
-                                               apply::CommandApplier& common);
+                                               alarm::Alarms& alarms);
 
   // The reply to kOpen and kAttach is the session's timeout as a jute int; 0: it has expired.
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
@@ -56,9 +55,12 @@ class Machine final : public apply::KindApplier {
   const Ensemble& ensemble() const { return state_.ensemble; }
 
  private:
-  Machine(mvcc::Store& store, lease::Lessor& lessor, const alarm::Alarms& alarms,
-          apply::CommandApplier& common)
-      : store_(store), lessor_(lessor), alarms_(alarms), common_(common), state_(store, lessor) {}
+  Machine(mvcc::Store& store, lease::Lessor& lessor, alarm::Alarms& alarms)
+      : store_(store),
+        lessor_(lessor),
+        alarms_(alarms),
+        common_(alarms, lessor),
+        state_(store, lessor) {}
 
   Result<std::string> ApplyRequests(apply::Context& context, std::string_view body);
   Result<std::string> ApplyExpiry(apply::Context& context, std::string_view body);
@@ -72,7 +74,7 @@ class Machine final : public apply::KindApplier {
   mvcc::Store& store_;
   lease::Lessor& lessor_;
   const alarm::Alarms& alarms_;
-  apply::CommandApplier& common_;
+  apply::CommonApplier common_;
   State state_;
   MachineObserver* observer_ = nullptr;
   RequestsCommand requests_;  // of the entry that is being applied

@@ -104,7 +104,7 @@ void HostedFrontEndImpl::Follow() {
   const bool serves = group_ != nullptr && group_->serves();
   if (std::exchange(attached_, serves) == serves) return;
   if (!serves) return front_end_->Detach();
-  front_end_->Attach({group_->replica(), static_cast<Machine&>(*group_->kind_applier()), *members_,
+  front_end_->Attach({group_->replica(), static_cast<Machine&>(group_->kind_applier()), *members_,
                       options_.self,
                       [this](const Status& why) { group_->failures().OnReadFailed(why); }});
 }
@@ -133,7 +133,7 @@ void HostedFrontEndImpl::CreateStore() {
 void AddStoreKind(member::HostOptions& options) {
   member::StoreKind& kind = options.kinds[std::string(kStoreName)];
   kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
-    auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms, parts.common);
+    auto machine = Machine::Open(parts.store, parts.lessor, parts.alarms);
     if (!machine.ok()) return machine.status();
     return std::unique_ptr<apply::KindApplier>(*std::move(machine));
   };

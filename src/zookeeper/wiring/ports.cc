@@ -9,20 +9,14 @@
 namespace cairn::zookeeper {
 
 Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& host, NodeId self,
-                                           const config::Config& config, http::Options& clients) {
-  clients.max_connections -= clients.max_connections / 2;
-  clients.server_budget_bytes /= 2;
-  clients.connection_budget_bytes =
-      std::min(clients.connection_budget_bytes, clients.server_budget_bytes / 2);
-
+                                           const config::Config& config, const Limits& limits) {
   auto ports = std::make_unique<Ports>();
   Admin& admin = ports->admin_;
   admin = {config.zookeeper.admin, config.zookeeper.options,
            [&host] { return host.wal().stats().retained_bytes; }};
-  admin.options.max_connections = clients.max_connections;
+  admin.options.max_connections = limits.connections;
   // A client with the largest requests and replies must fit.
-  admin.options.memory_bytes =
-      std::max(clients.server_budget_bytes, 8 * admin.options.max_frame_bytes);
+  admin.options.memory_bytes = std::max(limits.memory_bytes, 8 * admin.options.max_frame_bytes);
 
   HostedFrontEndOptions options{
       .self = self,
@@ -38,17 +32,13 @@ Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& ho
   auto front_end = HostedFrontEnd::Make(env, host, std::move(options));
   if (!front_end.ok()) return front_end.status();
   ports->front_end_ = *std::move(front_end);
-  if (Status s = ports->ServePages(env, config.zookeeper, clients); !s.ok()) return s;
+  if (Status s = ports->ServePages(env, config.zookeeper, limits.pages); !s.ok()) return s;
   return ports;
 }
 
 Status Ports::ServePages(const env::Env& env, const config::ZooKeeperConfig& config,
-                         http::Options& clients) {
+                         const http::Options& options) {
   if (config.admin_urls.empty()) return OkStatus();
-  constexpr size_t kMostConnections = 32;
-  http::Options options = clients;
-  options.max_connections = std::min(kMostConnections, clients.max_connections / 2);
-  clients.max_connections -= options.max_connections;
   pages_ = AdminServer::Create(env, options, admin_, front_end_->facts());
   for (const membership::Url& url : config.admin_urls) {
     const auto bound = pages_->Listen(url.ToAddress());

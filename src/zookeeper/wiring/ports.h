@@ -15,9 +15,13 @@ namespace cairn::zookeeper {
 
 class Ports {
  public:
-  // Takes half of the connections and of the memory out of `clients`, the options for etcd's.
+  struct Limits {
+    size_t connections = 0;
+    size_t memory_bytes = 0;  // for the requests and replies of all connections
+    http::Options pages;      // of the admin server
+  };
   static Result<std::unique_ptr<Ports>> Open(const env::Env& env, member::Host& host, NodeId self,
-                                             const config::Config& config, http::Options& clients);
+                                             const config::Config& config, const Limits& limits);
 
   void Shutdown(env::Duration grace, env::Task done) {
     front_end_->Shutdown(grace, std::move(done));
@@ -25,7 +29,7 @@ class Ports {
 
  private:
   Status ServePages(const env::Env& env, const config::ZooKeeperConfig& config,
-                    http::Options& clients);
+                    const http::Options& options);
 
   Admin admin_;
   std::unique_ptr<HostedFrontEnd> front_end_;

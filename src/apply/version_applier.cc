@@ -1,4 +1,4 @@
-#include "src/etcd/state/version_applier.h"
+#include "src/apply/version_applier.h"
 
 #include <optional>
 
@@ -6,9 +6,9 @@
 #include "src/base/mutation.h"
 #include "src/command/command.h"
 
-namespace cairn::etcd {
+namespace cairn::apply {
 
-Result<std::string> VersionApplier::Apply(apply::Context& context, command::Kind kind,
+Result<std::string> VersionApplier::Apply(Context& context, command::Kind kind,
                                           std::string_view body) {
   switch (kind) {
     case command::Kind::kMemberVersion:
@@ -22,7 +22,7 @@ Result<std::string> VersionApplier::Apply(apply::Context& context, command::Kind
   }
 }
 
-Result<std::string> VersionApplier::Publish(apply::Context& context, std::string_view body) {
+Result<std::string> VersionApplier::Publish(Context& context, std::string_view body) {
   const auto published = version::DecodePublished(body);
   if (!published.has_value()) return command::Malformed();
   if (!cluster_.Find(published->member).has_value())
@@ -31,7 +31,7 @@ Result<std::string> VersionApplier::Publish(apply::Context& context, std::string
   return std::string();
 }
 
-Result<std::string> VersionApplier::Agree(apply::Context& context, std::string_view body) {
+Result<std::string> VersionApplier::Agree(Context& context, std::string_view body) {
   const std::optional<version::Version> to = version::DecodeAgreed(body);
   if (!to.has_value()) return command::Malformed();
   if (*to <= versions_.agreed()) return std::string();
@@ -55,11 +55,11 @@ Result<std::string> VersionApplier::Agree(apply::Context& context, std::string_v
 
 // A put in the format of the rehearsal version. Programs that do not support this version treat the
 // command as unknown.
-Result<std::string> VersionApplier::Rehearse(apply::Context& context, std::string_view body) {
+Result<std::string> VersionApplier::Rehearse(Context& context, std::string_view body) {
   if (!versions_.speaks().Contains(version::kRehearsal))
     return next_->Apply(context, command::Kind::kRehearsal, body);
   if (body.empty() || body[0] != version::kRehearsedPut) return command::Malformed();
   return next_->Apply(context, command::Kind::kPut, body.substr(1));
 }
 
-}  // namespace cairn::etcd
+}  // namespace cairn::apply

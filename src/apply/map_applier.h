@@ -12,16 +12,15 @@
 #include "src/membership/cluster.h"
 #include "src/placement/map_records.h"
 
-namespace cairn::etcd {
+namespace cairn::apply {
 
-class MapApplier final : public apply::CommandApplier {
+class MapApplier final : public CommandApplier {
  public:
   MapApplier(const membership::Cluster& cluster, std::function<void()> changed,
-             std::unique_ptr<apply::CommandApplier> next)
+             std::unique_ptr<CommandApplier> next)
       : cluster_(cluster), changed_(std::move(changed)), next_(std::move(next)) {}
 
-  Result<std::string> Apply(apply::Context& context, command::Kind kind,
-                            std::string_view body) override {
+  Result<std::string> Apply(Context& context, command::Kind kind, std::string_view body) override {
     if (kind != command::Kind::kStoreMap) return next_->Apply(context, kind, body);
     const auto command = placement::DecodeMapCommand(body);
     if (!command) return command::Malformed();
@@ -35,7 +34,7 @@ class MapApplier final : public apply::CommandApplier {
  private:
   const membership::Cluster& cluster_;
   const std::function<void()> changed_;
-  const std::unique_ptr<apply::CommandApplier> next_;
+  const std::unique_ptr<CommandApplier> next_;
 };
 
-}  // namespace cairn::etcd
+}  // namespace cairn::apply
