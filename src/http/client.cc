@@ -360,7 +360,6 @@ void GrpcClient::DeliverMessages(uint32_t index, std::string_view data) {
 }
 
 bool GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) {
-  if (stream >= next_stream_) return false;
   // Decode it for a cancelled call too, to keep the HPACK table correct.
   const ResponseHeaders* headers = decoder_.Decode(block);
   if (headers == nullptr) return false;

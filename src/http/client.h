@@ -145,6 +145,7 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   void SendData(Call& call);
   void SendBlocked();
 
+  bool WasOpened(uint32_t stream) const override { return stream % 2 == 1 && stream < next_stream_; }
   void OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
                    bool end_stream) override;
   bool OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) override;

@@ -215,7 +215,7 @@ bool ClientFrameReader::OnFrame(std::string_view frame) {
 }
 
 bool ClientFrameReader::OnHeaders(uint8_t flags, uint32_t stream, std::string_view payload) {
-  if (stream % 2 == 0 || !RemovePadding(flags, payload)) return false;
+  if (!listener_.WasOpened(stream) || !RemovePadding(flags, payload)) return false;
   if ((flags & kPriorityFlag) != 0) {
     if (payload.size() < 5) return false;
     payload.remove_prefix(5);

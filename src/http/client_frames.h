@@ -31,7 +31,7 @@ class ClientFrameWriter {
   // Begins with the preface, which gives the server these windows.
   ClientFrameWriter(env::Executor& executor, uint32_t stream_window, uint32_t connection_window);
 
-  // `stream` takes bytes now, until it refuses some. Null: the connection is closed.
+  // Writes to `stream` until it is full. Call it again when it is writable. Null stops all writing.
   void WriteTo(env::Stream* stream);
 
   // `append_block` appends the header block to its argument. Returns the size of the block.
@@ -64,6 +64,7 @@ class ClientFrameReader {
   // A function that returns false has found a violation of the protocol.
   class Listener {
    public:
+    virtual bool WasOpened(uint32_t stream) const = 0;
     // `counted` is the size for flow control, which includes padding.
     virtual void OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
                              bool end_stream) = 0;

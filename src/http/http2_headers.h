@@ -25,8 +25,8 @@ class RequestHead {
   // The size of the strings below.
   size_t kept_bytes() const;
 
-  Method* method = nullptr;  // the one that :path names; `path` is then empty
-  std::string path;
+  Method* method = nullptr;  // the one that :path names, if any
+  std::string path;  // empty in a gRPC call of a known method
   std::string verb;  // empty for POST
   std::string origin, site;
   // The values of Options::metadata, or none. A unary call passes the strings on when its handler
