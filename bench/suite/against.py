@@ -1,22 +1,27 @@
 """Two binaries of ours beside each other: does an operation cost more CPU than before?
 
-The old binary runs twice, the second time as a copy. The difference between these two runs is noise.
+The old binary runs twice, the second time as a copy. The difference between these two runs is noise. All
+three clusters are up together, and their loads alternate twenty times a second.
 
 Merges of the store's files do not count here. One takes seconds and comes after some 600,000 writes, so whether it
 falls into a short run is luck. `mvcc_bench --compact-every 0` measures them.
 """
 
+import argparse
 import contextlib
 import pathlib
 import shutil
 import statistics
 import tempfile
 from dataclasses import dataclass
-from typing import Iterator
+from typing import Iterator, Sequence
 
-from . import report
+from . import alternating, report, steady
+from .context import Context, Outcomes
+from .errors import ShapeFailed
 from .loading import Figures
-from .processes import System
+from .processes import Cluster, System
+from .shapes import Group, Plan
 
 FIGURE = "steady_cpu_us_per_op"
 SHAPES = "put-64x8,range-64x8,txn-64x8"
@@ -33,6 +38,48 @@ def systems(new: pathlib.Path, old: pathlib.Path, disk: pathlib.Path) -> Iterato
         copy = shutil.copy(old, folder)
         binaries = {NEW: new.resolve(), OLD: old.resolve(), CONTROL: copy}
         yield [System(name, [str(binary), "server"]) for name, binary in binaries.items()]
+
+
+def measure_shape(options: argparse.Namespace, clusters: Sequence[tuple[Context, Cluster]],
+                  shape: str) -> list[Figures]:
+    arguments = steady.arguments_of(shape, options)
+    alternating.load(clusters, arguments, len(clusters) * options.warmup)
+    before = [cluster.usage() for _, cluster in clusters]
+    figures = alternating.load(clusters, arguments, len(clusters) * options.seconds)
+    used = [cluster.usage() - earlier for (_, cluster), earlier in zip(clusters, before)]
+    return [{"rate": each["rate"], "cpu_us_per_op": use.per_operation(each["ops"])["cpu_us_per_op"],
+             FIGURE: use.per_operation(each["ops"])[FIGURE]} for each, use in zip(figures, used)]
+
+
+class Rounds:
+    """The first system of a round measures for all. The others report what it has found for them."""
+
+    def __init__(self) -> None:
+        self.unreported: dict[str, dict[str, Figures | ShapeFailed]] = {}  # by system and shape
+
+    def measure(self, context: Context, shapes: Sequence[str]) -> Outcomes:
+        if not self.unreported:
+            self.measure_all(context.options, shapes, context.system)
+        yield from self.unreported.pop(context.system.name).items()
+
+    def measure_all(self, options: argparse.Namespace, shapes: Sequence[str], first: System) -> None:
+        order = sorted(options.chosen_systems, key=lambda system: system is not first)
+        self.unreported = {system.name: {} for system in order}
+        try:
+            with contextlib.ExitStack() as stack:
+                contexts = [Context(options, system) for system in order]
+                clusters = [(context, stack.enter_context(steady.filled(context))) for context in contexts]
+                for shape in shapes:
+                    for system, figures in zip(order, measure_shape(options, clusters, shape)):
+                        self.unreported[system.name][shape] = figures
+        except ShapeFailed as failure:
+            for outcomes in self.unreported.values():
+                outcomes.update({shape: failure for shape in shapes if shape not in outcomes})
+
+
+def plan(wanted: str) -> Plan:
+    shapes = [shape for shape in steady.SHAPES if shape in wanted.split(",")]
+    return [(Group(tuple(shapes), Rounds().measure, steady.seconds, True, False), shapes)]
 
 
 @dataclass(frozen=True)

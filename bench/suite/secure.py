@@ -9,15 +9,12 @@ The loads on the three kinds of Cairn even alternate twenty times a second.
 
 import argparse
 import contextlib
-import itertools
 import pathlib
-import signal
 import statistics
-import time
 from dataclasses import dataclass
 from typing import Sequence
 
-from . import against, steady
+from . import against, alternating, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .etcdctl import etcdctl
@@ -35,7 +32,6 @@ BESIDE = {"put-64x8-logins": USER, "put-64x8-guesses": "ann:wrong"}
 # The same load on the three kinds of Cairn. While one generator runs, the others are paused.
 PUTS, RANGES = "put-64x8-alternating", "range-64x8-alternating"
 ALTERNATING = {RANGES: RANGE, PUTS: PUT}
-TURN_S = 0.05
 ALTERNATING_TIMES = 6  # as long as other shapes
 SHAPES = (RANGE, PUT, *BESIDE, *ALTERNATING)
 LOGINS = ["login", "--connections=8", "--streams=16", "--rate=1000", "--max-errors=1"]
@@ -115,19 +111,8 @@ class Clusters(contextlib.ExitStack):
         contexts = [Context(options, system) for system in options.chosen_systems if system.name != ETCD]
         clusters = [self.of(context, shape) for context in contexts]
         arguments = [*steady.arguments_of(ALTERNATING[shape], options), f"--warmup={len(contexts) * options.warmup}"]
-        lasts = ALTERNATING_TIMES * options.seconds
-        with contextlib.ExitStack() as stack:
-            loads = [stack.enter_context(context.begin_load(cluster, arguments, lasts))
-                     for context, cluster in zip(contexts, clusters)]
-            began = time.monotonic()
-            for turn in itertools.count(1):
-                if all(load.process.poll() is not None for load in loads):
-                    break
-                for i, load in enumerate(loads):
-                    load.process.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
-                time.sleep(max(0.0, began + turn * TURN_S - time.monotonic()))
-            rates = [load.finish()["ops"] / (lasts / len(loads)) for load in loads]
-        return {context.system.name: {"rate": rate} for context, rate in zip(contexts, rates)}
+        figures = alternating.load(list(zip(contexts, clusters)), arguments, ALTERNATING_TIMES * options.seconds)
+        return {context.system.name: each for context, each in zip(contexts, figures)}
 
     def plan(self) -> Plan:
         return [(Group((shape,), self.measure, seconds, True, False), [shape]) for shape in SHAPES]
