@@ -1,11 +1,7 @@
 #include "src/http/http1_session.h"
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/match.h>
-
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
-#include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 #include <boost/beast/http/rfc7230.hpp>
 #include <boost/beast/http/status.hpp>
@@ -20,6 +16,7 @@
 #include "src/http/allowed_hosts.h"
 #include "src/http/connection.h"
 #include "src/http/cors.h"
+#include "src/http/http1_parser.h"
 #include "src/http/http2_stream.h"
 #include "src/http/page_policy.h"
 #include "src/http/site_name.h"
@@ -27,154 +24,12 @@
 namespace cairn::http {
 namespace {
 
-namespace beast = boost::beast;
-using ErrorCode = boost::system::error_code;
-
 // The limit for pipelined bytes that wait while a request is served. Above it, the session stops
 // reading.
 constexpr size_t kPipelineBytes = 64 << 10;
 
 // How long a refused client has to read the reason. What it still sends is dropped.
 constexpr env::Duration kLinger = env::seconds(2);
-
-std::string_view View(beast::string_view s) { return {s.data(), s.size()}; }
-
-// Collects one request. For our own errors it also sets an HTTP status.
-class RequestParser final : public beast::http::basic_parser<true> {
- public:
-  // `options` and `router` must outlive the parser.
-  RequestParser(const Options& options, Router& router, std::string listeners_site)
-      : site(std::move(listeners_site)),
-        metadata(options.metadata.size()),
-        options_(options),
-        router_(router),
-        names_(options.metadata) {}
-
-  // The path and query.
-  std::string_view Target() const {
-    std::string_view rest = target;
-    if (const size_t scheme = rest.find("://");
-        !rest.starts_with('/') && scheme != std::string_view::npos) {
-      const size_t slash = rest.find('/', scheme + 3);
-      rest = slash == std::string_view::npos ? std::string_view("/") : rest.substr(slash);
-    }
-    // "*" means the whole server.
-    return verb == "OPTIONS" && rest == "*" ? std::string_view("/") : rest;
-  }
-  HttpRoute* FindRoute() const { return router_.FindHttp(Target().substr(0, Target().find('?'))); }
-
-  // Valid when the parser is done. All except `body` are valid from the end of the header on.
-  std::string verb, target, host, origin, site, body;
-  std::vector<std::string> metadata;
-  // An upload is not collected. Each put() stops after the header or after one piece of the body.
-  bool upload = false;
-  std::string_view upload_piece;  // points into the bytes of the last put()
-  int version = 11;
-  bool expects_continue = false;
-  bool has_host = false;
-  int refusal = 0;  // a status that ends the request; set while parsing
-  std::string why;  // explains it, if the status does not suffice
-
- private:
-  void on_request_impl(beast::http::verb, beast::string_view method, beast::string_view path,
-                       int http_version, ErrorCode&) override {
-    verb = View(method);
-    target = View(path);
-    version = http_version;
-    const HttpRoute* route = FindRoute();
-    upload = route != nullptr && route->body == HttpRoute::Body::kUpload;
-    if (!upload) return;
-    eager(false);
-    body_limit(boost::none);
-  }
-  void on_response_impl(int, beast::string_view, int, ErrorCode&) override {}
-  void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
-                     ErrorCode& error) override {
-    for (size_t i = 0; i < names_.size(); ++i) {
-      if (!absl::EqualsIgnoreCase(names_[i], absl::string_view(name.data(), name.size()))) continue;
-      if (metadata[i].empty()) {
-        metadata[i] = View(value);
-      } else if (!value.empty() && View(value) != metadata[i]) {
-        why = "the field " + names_[i] + " is repeated with different values";
-        return Refuse(400, error);
-      }
-    }
-    if (absl::EqualsIgnoreCase(options_.site_field, absl::string_view(name.data(), name.size()))) {
-      AddSite(View(value), error);
-    }
-    switch (field) {
-      case beast::http::field::host:
-        if (std::exchange(has_host, true)) Refuse(400, error);
-        host = View(value);
-        AddSite(SiteOfHost(options_.site_domain, host), error);
-        break;
-      case beast::http::field::origin:
-        origin = View(value);
-        break;
-      case beast::http::field::expect:
-        if (!absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()),
-                                    "100-continue")) {
-          Refuse(417, error);
-        }
-        expects_continue = true;
-        break;
-      case beast::http::field::transfer_encoding:
-        // If we cannot find the end of the body, the rest of it would be read as the next request.
-        if (!absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()), "chunked")) {
-          Refuse(501, error);
-        }
-        break;
-      default:
-        break;
-    }
-  }
-  void on_header_impl(ErrorCode& error) override {
-    if (version >= 11 && !has_host) Refuse(400, error);
-  }
-  void on_body_init_impl(const boost::optional<uint64_t>& length, ErrorCode&) override {
-    length_ = length.value_or(0);
-  }
-  size_t on_body_impl(beast::string_view piece, ErrorCode&) override {
-    if (upload) {
-      upload_piece = View(piece);
-      return piece.size();
-    }
-    // Reserve the whole length, because growing would copy a large body repeatedly. Wait for 1 MiB
-    // first, because a client may announce a body and never send it.
-    if (body.size() >= kLargeBody && body.capacity() < length_) body.reserve(length_);
-    body.append(piece.data(), piece.size());
-    return piece.size();
-  }
-  void on_chunk_header_impl(uint64_t, beast::string_view, ErrorCode&) override {}
-  size_t on_chunk_body_impl(uint64_t, beast::string_view piece, ErrorCode& error) override {
-    return on_body_impl(piece, error);
-  }
-  void on_finish_impl(ErrorCode&) override {}
-
-  static constexpr size_t kLargeBody = 1 << 20;
-  const Options& options_;
-  Router& router_;
-  const std::vector<std::string>& names_;
-  uint64_t length_ = 0;  // of the body, if known
-
-  void AddSite(std::string_view name, ErrorCode& error) {
-    const Status named = NameSite(name, &site);
-    if (named.ok()) return;
-    why = named.message();
-    Refuse(400, error);
-  }
-  void Refuse(int status, ErrorCode& error) {
-    refusal = status;
-    error = beast::http::error::bad_value;
-  }
-};
-
-int StatusOfParseError(const RequestParser& parser, ErrorCode error) {
-  if (parser.refusal != 0) return parser.refusal;
-  if (error == beast::http::error::header_limit) return 431;
-  if (error == beast::http::error::body_limit) return 413;
-  return 400;
-}
 
 class Http1Session final : public Session {
  public:
@@ -186,11 +41,11 @@ class Http1Session final : public Session {
   bool OnData(std::string_view bytes) override;
   void Fill(std::string& out, size_t limit) override;
   bool finished() const override {
-    return closing_ && !serving_ && out_.bytes() == 0 &&
+    return closing_ && !serving() && out_.bytes() == 0 &&
            linger_until_ <= server_.env.executor.Now();
   }
   void OnConnectionClosed() override {
-    serving_ = false;
+    answer_ = Answer::kNone;
     maker_.reset();
   }
   env::Time NextTimer() const override;
@@ -216,20 +71,41 @@ class Http1Session final : public Session {
   void HttpConsume(CallRef ref, size_t bytes) override;
 
  private:
-  bool Current(CallRef ref) const { return serving_ && ref.stream() == request_number_; }
+  // A request and its answer move on independently, because a handler may take an open body.
+  enum class Request : uint8_t {
+    kNone,      // the last one is answered, and the next has not begun
+    kArriving,  // not dispatched yet
+    kOpenBody,  // dispatched, and the rest of its body will follow
+    kEnded,     // dispatched, and no more of it is read
+  };
+  enum class Answer : uint8_t {
+    kNone,        // no request is being served
+    kAwaited,     // nothing of it is sent
+    kInChunks,    // its pieces are being sent
+    kUntilClose,  // the same for HTTP/1.0: closing the connection marks its end
+  };
+  bool serving() const { return answer_ != Answer::kNone; }
+  bool streaming() const { return answer_ == Answer::kInChunks || answer_ == Answer::kUntilClose; }
+  bool body_open() const { return request_ == Request::kOpenBody; }
+
+  CallRef CurrentRef() const { return slot_.Ref(0, request_number_); }
+  bool Current(CallRef ref) const { return serving() && ref.stream() == request_number_; }
   // A request is served when its body is complete, unless its handler accepts an open body.
-  bool Parses() const { return !serving_ || body_open_; }
+  bool Parses() const { return !serving() || body_open(); }
   // The client has not sent a complete request, or the handler has not started to answer an open
   // body. An upload is awaited unless we hold it back.
   bool AwaitsRequest() const {
-    return !serving_ || (body_open_ && (parser_->upload ? !HoldsBack() : !begun_));
+    return !serving() || (body_open() && (parser_->upload ? !HoldsBack() : !streaming()));
   }
-  bool HoldsBack() const { return body_open_ && parser_->upload && charged_body_ >= kUploadWindow; }
+  bool HoldsBack() const {
+    return body_open() && parser_->upload && charged_body_ >= kUploadWindow;
+  }
   // An upload is answered, and the client may still be sending it.
-  bool DropsUpload() const { return body_open_ && !serving_; }
+  bool DropsUpload() const { return body_open() && !serving(); }
   // Reads requests until one is being served or the bytes are used up. Returns the number of bytes
   // used.
   size_t Parse(std::string_view bytes);
+  void AwaitAnswer();
   void Dispatch();
   // Acts on what the parser has just read of an upload: its header or a piece.
   void ContinueUpload();
@@ -250,20 +126,16 @@ class Http1Session final : public Session {
 
   Connection& connection_;
   ServerContext& server_;
-  std::optional<RequestParser> parser_;  // for the request that is being read or served
-  bool parser_spent_ = true;             // its request is answered, or there was none
-  std::string input_;                    // not parsed yet; charged
-  SendQueue out_;                        // charged
-  std::unique_ptr<AnswerMaker> maker_;   // for the request that is being served
-  size_t charged_body_ = 0;              // of an upload: what its maker has not consumed
+  std::optional<Http1Parser> parser_;   // for the request that is being read or served
+  std::string input_;                   // not parsed yet; charged
+  SendQueue out_;                       // charged
+  std::unique_ptr<AnswerMaker> maker_;  // for the request that is being served
+  size_t charged_body_ = 0;             // of an upload: what its maker has not consumed
   int32_t request_number_ = 0;
-  bool serving_ = false;
-  bool body_open_ = false;  // the request is dispatched, and the rest of its body will follow
-  bool begun_ = false;      // a streamed answer has started
-  bool chunked_ = false;    // its pieces are sent as chunks
+  Request request_ = Request::kNone;
+  Answer answer_ = Answer::kNone;
   bool keep_alive_ = false;
-  bool closing_ = false;    // close after sending the queued output
-  bool continued_ = false;  // 100 Continue was sent
+  bool closing_ = false;  // close after sending the queued output
   env::Time last_progress_;
   env::Time request_since_;
   env::Time serving_since_;
@@ -297,28 +169,28 @@ bool Http1Session::OnData(std::string_view bytes) {
 // unnoticed. It may only mean that the client has no more requests, or that it has gone.
 void Http1Session::UpdateReading() {
   const bool room = input_.size() <= kPipelineBytes;
-  if (body_open_) return connection_.SetReading(!HoldsBack());
-  connection_.SetReading(serving_ ? room && !Patient() : out_.bytes() == 0);
+  if (body_open()) return connection_.SetReading(!HoldsBack());
+  connection_.SetReading(serving() ? room && !Patient() : out_.bytes() == 0);
 }
 
 size_t Http1Session::Parse(std::string_view bytes) {
   const size_t all = bytes.size();
   while (!bytes.empty() && Parses() && !closing_) {
-    if (std::exchange(parser_spent_, false)) {
+    if (request_ == Request::kNone) {
+      request_ = Request::kArriving;
       parser_.emplace(server_.options, server_.router, connection_.site());
       request_since_ = last_progress_;
       parser_->eager(true);
       parser_->header_limit(static_cast<uint32_t>(server_.options.max_header_bytes));
       parser_->body_limit(server_.options.max_body_bytes());
-      continued_ = false;
     }
-    ErrorCode error;
+    Http1Parser::ErrorCode error;
     const size_t used = parser_->put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
     bytes.remove_prefix(used);
     if (!parser_->upload) ChargeBody();
     if (closing_) break;
     if (error && error != beast::http::error::need_more) {
-      Refuse(StatusOfParseError(*parser_, error));
+      Refuse(parser_->StatusOf(error));
       break;
     }
     if (parser_->upload) {
@@ -326,20 +198,20 @@ size_t Http1Session::Parse(std::string_view bytes) {
       ContinueUpload();
       continue;
     }
-    if (body_open_) {
-      body_open_ = !parser_->is_done();
-      if (maker_ != nullptr) maker_->OnBody(parser_->body, !body_open_);
+    if (body_open()) {
+      if (parser_->is_done()) request_ = Request::kEnded;
+      if (maker_ != nullptr) maker_->OnBody(parser_->body, !body_open());
       // That may have ended the answer, and with it the request.
       if (closing_) break;
     } else if (parser_->is_done()) {
       Dispatch();
       continue;
     }
-    if (parser_->is_header_done() && parser_->expects_continue && !continued_) {
-      continued_ = true;
+    if (parser_->is_header_done() && parser_->expects_continue && !parser_->continued) {
+      parser_->continued = true;
       if (bytes.empty()) Push("HTTP/1.1 100 Continue\r\n\r\n");
     }
-    if (!serving_ && !parser_->body.empty()) {
+    if (!serving() && !parser_->body.empty()) {
       const HttpRoute* route = parser_->FindRoute();
       if (route != nullptr && route->body == HttpRoute::Body::kGrowing) Dispatch();
     }
@@ -351,17 +223,17 @@ size_t Http1Session::Parse(std::string_view bytes) {
 void Http1Session::ContinueUpload() {
   const std::string_view piece = std::exchange(parser_->upload_piece, {});
   const bool last = parser_->is_done();
-  if (!body_open_) {
+  if (!body_open()) {
     Dispatch();
-    if (serving_ && !begun_ && !last && parser_->expects_continue && parser_->version >= 11) {
+    if (serving() && !streaming() && !last && parser_->expects_continue && parser_->version >= 11) {
       Push("HTTP/1.1 100 Continue\r\n\r\n");
     }
   } else if (last) {
-    body_open_ = false;
+    request_ = Request::kEnded;
     serving_since_ = server_.env.executor.Now();
     // An answer that began before this has announced the end of the connection.
-    keep_alive_ = serving_ && !begun_ && parser_->keep_alive() && !server_.draining;
-    if (!serving_) closing_ = true;
+    keep_alive_ = serving() && !streaming() && parser_->keep_alive() && !server_.draining;
+    if (!serving()) closing_ = true;
     connection_.MarkDirty();
   }
   if (maker_ == nullptr || (piece.empty() && !last)) return;
@@ -382,7 +254,9 @@ void Http1Session::HttpConsume(CallRef ref, size_t bytes) {
 }
 
 void Http1Session::AbandonBody() {
-  if (std::exchange(body_open_, false)) linger_until_ = server_.env.executor.Now() + kLinger;
+  if (!body_open()) return;
+  request_ = Request::kEnded;
+  linger_until_ = server_.env.executor.Now() + kLinger;
 }
 
 void Http1Session::ChargeBody() {
@@ -395,19 +269,21 @@ void Http1Session::ChargeBody() {
   charged_body_ += grown;
 }
 
-void Http1Session::Dispatch() {
-  serving_ = true;
+void Http1Session::AwaitAnswer() {
+  answer_ = Answer::kAwaited;
   serving_since_ = server_.env.executor.Now();
-  begun_ = false;
   ++request_number_;
+}
+
+void Http1Session::Dispatch() {
+  AwaitAnswer();
   ++server_.stats.requests;
-  body_open_ = !parser_->is_done();
-  keep_alive_ = parser_->keep_alive() && !server_.draining && !body_open_;
+  request_ = parser_->is_done() ? Request::kEnded : Request::kOpenBody;
+  keep_alive_ = parser_->keep_alive() && !server_.draining && !body_open();
   const std::string& verb = parser_->verb;
   if (verb != "GET" && verb != "HEAD" && verb != "POST" && verb != "PUT" && verb != "DELETE" &&
       verb != "OPTIONS" && verb != "PATCH") {
-    HttpReply(slot_.Ref(0, request_number_), 405, "text/plain; charset=utf-8",
-              "method not allowed\n");
+    HttpReply(CurrentRef(), 405, "text/plain; charset=utf-8", "method not allowed\n");
     return;
   }
   if (!connection_.encrypted() && !IsAllowedHost(server_.options.allowed_hosts, parser_->host) &&
@@ -418,7 +294,7 @@ void Http1Session::Dispatch() {
   // A browser asks for permission before a cross-origin request. OPTIONS without an origin is a
   // health check.
   if (verb == "OPTIONS" && !parser_->origin.empty() && !server_.options.cors_origins.empty()) {
-    HttpReply(slot_.Ref(0, request_number_), 200, {}, {});
+    HttpReply(CurrentRef(), 200, {}, {});
     return;
   }
   const std::string_view target = parser_->Target();
@@ -428,16 +304,16 @@ void Http1Session::Dispatch() {
   request.path = target.substr(0, question);
   if (question != std::string_view::npos) request.query = target.substr(question + 1);
   request.body = parser_->body;
-  request.body_whole = !body_open_ && !parser_->upload;
+  request.body_whole = !body_open() && !parser_->upload;
   request.body_stays = true;
   request.metadata = parser_->metadata;
   request.site = parser_->site;
   request.peer = connection_.peer();
   request.common_name = connection_.common_name();
-  const HttpCall call(slot_.Ref(0, request_number_));
+  const HttpCall call(CurrentRef());
   HttpRoute* route = server_.router.FindHttp(request.path);
   if (route == nullptr) {
-    HttpReply(slot_.Ref(0, request_number_), 404, "text/plain; charset=utf-8", "not found\n");
+    HttpReply(CurrentRef(), 404, "text/plain; charset=utf-8", "not found\n");
     return;
   }
   route->handler(request, call);
@@ -449,28 +325,25 @@ void Http1Session::RefuseHost() {
         "refused an HTTP request for an unknown host name",
         {{"host", parser_->host}, {"remote-addr", connection_.peer()}, {"left-out", *left_out}});
   }
-  HttpReply(slot_.Ref(0, request_number_), 421, "text/plain; charset=utf-8",
+  HttpReply(CurrentRef(), 421, "text/plain; charset=utf-8",
             "this server does not know the host name in the Host header, " + Quoted(parser_->host) +
                 "; add it to --host-whitelist, or use TLS\n");
 }
 
 // The request cannot be served, and the start of the next one is unknown.
 void Http1Session::Refuse(int status) {
-  if (begun_) return HttpBreak(slot_.Ref(0, request_number_));  // an error in an open body
+  if (streaming()) return HttpBreak(CurrentRef());  // an error in an open body
   const bool answered = DropsUpload();
   AbandonBody();
   if (answered) return EndAnswer();
-  serving_ = true;
-  serving_since_ = server_.env.executor.Now();
-  begun_ = false;
+  AwaitAnswer();
   keep_alive_ = false;
-  ++request_number_;
   linger_until_ = server_.env.executor.Now() + kLinger;
   std::string text =
       std::to_string(status) + " " +
       std::string(beast::http::obsolete_reason(static_cast<beast::http::status>(status))) + "\n";
   if (parser_.has_value() && !parser_->why.empty()) text = parser_->why + "\n";
-  HttpReply(slot_.Ref(0, request_number_), status, "text/plain; charset=utf-8", std::move(text));
+  HttpReply(CurrentRef(), status, "text/plain; charset=utf-8", std::move(text));
 }
 
 std::string_view Http1Session::Date() const {
@@ -529,7 +402,7 @@ bool Http1Session::Push(std::string bytes) {
 }
 
 void Http1Session::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
-  if (!Current(ref) || begun_) return;
+  if (!Current(ref) || streaming()) return;
   std::string head = Head(status, type);
   head += "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n";
   const bool head_only = parser_.has_value() && parser_->verb == "HEAD";
@@ -538,12 +411,12 @@ void Http1Session::HttpReply(CallRef ref, int status, std::string_view type, std
 }
 
 void Http1Session::HttpBegin(CallRef ref, int status, std::string_view type) {
-  if (!Current(ref) || begun_) return;
-  begun_ = true;
-  chunked_ = parser_->version >= 11;
-  if (!chunked_) keep_alive_ = false;  // closing the connection marks the end of the answer
+  if (!Current(ref) || streaming()) return;
+  const bool chunked = parser_->version >= 11;
+  answer_ = chunked ? Answer::kInChunks : Answer::kUntilClose;
+  if (!chunked) keep_alive_ = false;
   std::string head = Head(status, type);
-  head += chunked_ ? "\r\nTransfer-Encoding: chunked\r\n\r\n" : "\r\n\r\n";
+  head += chunked ? "\r\nTransfer-Encoding: chunked\r\n\r\n" : "\r\n\r\n";
   const bool pushed = Push(std::move(head));
   // Otherwise the client would read the next answer as part of this one.
   if (!pushed) keep_alive_ = false;
@@ -551,8 +424,8 @@ void Http1Session::HttpBegin(CallRef ref, int status, std::string_view type) {
 }
 
 size_t Http1Session::HttpSend(CallRef ref, std::string piece) {
-  if (!Current(ref) || !begun_ || piece.empty()) return UnsentBytes(ref);
-  if (chunked_) {
+  if (!Current(ref) || !streaming() || piece.empty()) return UnsentBytes(ref);
+  if (answer_ == Answer::kInChunks) {
     char size[32];
     const int n = std::snprintf(size, sizeof size, "%zx\r\n", piece.size());
     piece.insert(0, size, static_cast<size_t>(n));
@@ -568,8 +441,8 @@ size_t Http1Session::HttpSend(CallRef ref, std::string piece) {
 }
 
 void Http1Session::HttpEnd(CallRef ref) {
-  if (!Current(ref) || !begun_) return;
-  if (chunked_ && !Push("0\r\n\r\n")) keep_alive_ = false;
+  if (!Current(ref) || !streaming()) return;
+  if (answer_ == Answer::kInChunks && !Push("0\r\n\r\n")) keep_alive_ = false;
   EndAnswer();
 }
 
@@ -581,22 +454,21 @@ void Http1Session::HttpBreak(CallRef ref) {
 }
 
 void Http1Session::EndAnswer() {
-  serving_ = false;
-  if (body_open_ && !parser_->upload) AbandonBody();
+  answer_ = Answer::kNone;
+  if (body_open() && !parser_->upload) AbandonBody();
   server_.Retire(std::move(maker_));
-  begun_ = false;
   last_progress_ = server_.env.executor.Now();
   connection_.Release(std::exchange(charged_body_, 0));
   connection_.MarkDirty();
   // Some clients read nothing until they have sent everything. A reset would lose their answer.
   if (DropsUpload()) return;
   if (!keep_alive_) closing_ = true;
-  parser_spent_ = true;  // the handler may still use its strings
+  request_ = Request::kNone;  // the parser stays, because the handler may still use its strings
 }
 
 void Http1Session::Fill(std::string& out, size_t limit) {
   // The last answer is complete, so start the next pipelined request.
-  while (!serving_ && !closing_ && !input_.empty()) {
+  while (!serving() && !closing_ && !input_.empty()) {
     const size_t used = Parse(input_);
     input_.erase(0, used);
     connection_.Release(used);
@@ -607,9 +479,9 @@ void Http1Session::Fill(std::string& out, size_t limit) {
   connection_.Release(size);
   UpdateReading();
   if (size == 0) return;
-  if (!serving_) last_progress_ = server_.env.executor.Now();
-  if (out_.bytes() == 0 && begun_ && maker_ != nullptr) {
-    server_.env.executor.Post([ref = slot_.Ref(0, request_number_)] {
+  if (!serving()) last_progress_ = server_.env.executor.Now();
+  if (out_.bytes() == 0 && streaming() && maker_ != nullptr) {
+    server_.env.executor.Post([ref = CurrentRef()] {
       Session* session = ref.session();
       if (session != nullptr) static_cast<Http1Session*>(session)->TellDrained(ref);
     });
@@ -617,7 +489,7 @@ void Http1Session::Fill(std::string& out, size_t limit) {
 }
 
 void Http1Session::TellDrained(CallRef ref) {
-  if (Current(ref) && begun_ && maker_ != nullptr && out_.bytes() == 0) maker_->OnDrained();
+  if (Current(ref) && streaming() && maker_ != nullptr && out_.bytes() == 0) maker_->OnDrained();
 }
 
 // A client that is still reading its answer is not idle. If it has stopped reading, the
@@ -626,7 +498,7 @@ env::Time Http1Session::NextTimer() const {
   if (!AwaitsRequest()) return Patient() ? PatientUntil() : env::Time::Never();
   if (out_.bytes() > 0 || connection_.unwritten()) return env::Time::Never();
   if (closing_) return linger_until_;
-  if (parser_spent_) return last_progress_ + server_.options.idle_http1_timeout;
+  if (request_ == Request::kNone) return last_progress_ + server_.options.idle_http1_timeout;
   // The timeout applies to the whole header, but to each pause within a body.
   const env::Time since = parser_->is_header_done() ? last_progress_ : request_since_;
   return since + server_.options.idle_request_timeout;
@@ -637,7 +509,8 @@ bool Http1Session::OnTimer() {
   if (NextTimer() > server_.env.executor.Now()) return true;
   // A client may leave its body open and wait for an answer to the part it has sent. Tell it why
   // the request ends.
-  const bool in_body = AwaitsRequest() && !closing_ && !parser_spent_ && parser_->is_header_done();
+  const bool in_body =
+      AwaitsRequest() && !closing_ && request_ != Request::kNone && parser_->is_header_done();
   if (!in_body) return false;
   Refuse(408);
   UpdateReading();
@@ -646,7 +519,7 @@ bool Http1Session::OnTimer() {
 
 void Http1Session::StartDrain() {
   keep_alive_ = false;
-  if (!serving_ && parser_spent_) closing_ = true;
+  if (!serving() && request_ == Request::kNone) closing_ = true;
 }
 
 }  // namespace
