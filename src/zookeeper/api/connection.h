@@ -1,22 +1,17 @@
-// Connection: the socket and the buffers of one client. Connections: all of them, and their limits.
-// Neither knows what a frame means.
+// Connection: the socket and the buffers of one client. It does not know what a frame means.
 //
-// All output of a turn leaves at its end, in one write for each connection. A closed connection is
-// destroyed then too, so anybody may close one at any time.
+// All output of a turn leaves at its end, in one write. A closed connection is destroyed then too,
+// so anybody may close one at any time.
 #pragma once
 
-#include <absl/container/btree_map.h>
-#include <absl/container/flat_hash_map.h>
-
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "src/base/tally.h"
 #include "src/env/env.h"
-#include "src/env/log_limit.h"
 #include "src/zookeeper/api/facts.h"
 #include "src/zookeeper/api/inbox.h"
 #include "src/zookeeper/api/options.h"
@@ -29,7 +24,7 @@ class Conversation {
   virtual ~Conversation() = default;
   // The client has sent bytes, or has made room for more output.
   virtual void OnHeard() = 0;
-  // Runs every Connections::kTick.
+  // Runs every Connection::kTick.
   virtual void OnTick() = 0;
   // Does what can be done now.
   virtual void Work() = 0;
@@ -38,12 +33,38 @@ class Conversation {
   virtual size_t bytes() const = 0;  // of memory
 };
 
-class Connections;
+// All connections use these together.
+struct ConnectionCommons {
+  env::Executor& executor;
+  const Options& options;
+  Traffic traffic = {};
+  size_t bytes = 0, output_bytes = 0;  // of memory; each connection keeps a Tally of its part
+};
 
 class Connection final : private env::StreamHandler {
  public:
-  Connection(Connections& all, uint64_t id, std::unique_ptr<env::Stream> stream);
+  static constexpr env::Duration kTick = env::milliseconds(200);
 
+  class Owner {
+   public:
+    // Asks for one call of EndTurn.
+    virtual void OnWoken(Connection& connection) = 0;
+    // The connections use more memory than they may. The owner closes some.
+    virtual void OnMemoryExceeded() = 0;
+    virtual void OnFrameTooLarge(const Connection& connection) = 0;
+    virtual std::string AnswerWord(std::string_view word) = 0;
+    // The connection has sent its first frame. Null closes it.
+    virtual std::shared_ptr<Conversation> Converse(Connection& connection) = 0;
+
+   protected:
+    ~Owner() = default;
+  };
+
+  Connection(Owner& owner, ConnectionCommons& all, uint64_t id,
+             std::unique_ptr<env::Stream> stream);
+
+  uint64_t id() const { return id_; }
+  const std::string& peer() const { return peer_; }
   const env::Stream& stream() const { return *stream_; }
   // The client's address without its port.
   std::string_view host() const { return std::string_view(peer_).substr(0, peer_.rfind(':')); }
@@ -70,8 +91,17 @@ class Connection final : private env::StreamHandler {
   void Finish();
   void Close();
 
+  // ---- For the owner
+  void Start() { stream_->Start(this); }
+  void OnTick();
+  void EndTurn();
+  bool closed() const { return stage_ == Stage::kClosed; }
+  bool has_conversation() const { return conversation_ != nullptr; }
+  size_t memory_bytes() const { return charged_.own(); }
+  // Brings the facts up to date that are not counted all the time.
+  void UpdateFacts() { facts_.queued = inbox_.received() - inbox_.popped(); }
+
  private:
-  friend class Connections;
   enum class Stage : uint8_t { kOpen, kFinishing, kClosed };
   static constexpr size_t kCongestedBytes = 256 << 10;
 
@@ -81,13 +111,13 @@ class Connection final : private env::StreamHandler {
   // A client that was refused may still be sending. A reset would keep it from reading why.
   bool lingers() const { return !open() && conversation_ != nullptr && facts_.session == 0; }
   void OnUnframed();
-  void OnTick();
-  void OnTurnEnd();
+  void SendAndListen();
   void Flush();
   void Account();
   void Wake();
 
-  Connections& all_;
+  Owner& owner_;
+  ConnectionCommons& all_;
   const uint64_t id_;
   const std::unique_ptr<env::Stream> stream_;
   const std::string peer_;
@@ -100,55 +130,8 @@ class Connection final : private env::StreamHandler {
   size_t written_ = 0;
   std::optional<env::Time> blocked_since_;  // the socket is full
   bool woken_ = false, work_posted_ = false;
-  size_t charged_ = 0, charged_output_ = 0;
+  Tally charged_{&all_.bytes}, charged_output_{&all_.output_bytes};
   std::shared_ptr<Conversation> conversation_;  // null before the first frame
-};
-
-class Connections {
- public:
-  static constexpr env::Duration kTick = env::milliseconds(200);
-
-  struct Handlers {
-    std::function<std::string(std::string_view word)> word;
-    // A connection has sent its first frame. Null closes it.
-    std::function<std::shared_ptr<Conversation>(Connection&)> converse;
-  };
-  // `options` must outlive this object.
-  Connections(env::Executor& executor, const Options& options, Handlers handlers);
-  ~Connections();
-
-  void Accept(std::unique_ptr<env::Stream> stream);
-  // Destroys all connections that have a conversation, now.
-  void EndConversations();
-
-  // Visits in the order of arrival, until `visit` returns false.
-  void Visit(absl::FunctionRef<bool(Connection&)> visit) const;
-  size_t size() const { return by_id_.size(); }
-  Traffic& traffic() { return traffic_; }
-  const Traffic& traffic() const { return traffic_; }
-
- private:
-  friend class Connection;
-
-  void OnTick();
-  void OnTurnEnd();
-  void Destroy(Connection& connection);
-  // Closes the largest connections until the rest fits.
-  void FreeMemory();
-  void Warn(std::string_view why, std::string_view peer, size_t limit);
-
-  env::Executor& executor_;
-  const Options& options_;
-  const Handlers handlers_;
-  absl::btree_map<uint64_t, std::unique_ptr<Connection>> by_id_;
-  absl::flat_hash_map<std::string, size_t> by_host_;
-  uint64_t last_id_ = 0;
-  size_t bytes_ = 0, output_bytes_ = 0;
-  Traffic traffic_;
-  std::vector<Connection*> woken_;
-  env::TurnTask turn_end_;
-  env::TimerId tick_;
-  env::LogLimit warnings_;
 };
 
 }  // namespace cairn::zookeeper

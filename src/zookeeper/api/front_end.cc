@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "src/zookeeper/api/connection.h"
+#include "src/zookeeper/api/connections.h"
 #include "src/zookeeper/api/pipeline.h"
 #include "src/zookeeper/api/service.h"
 
