@@ -6,6 +6,7 @@
 #include "sim/transactions.h"
 #include "src/command/command.h"
 #include "src/etcd/state/txn_answer.h"
+#include "src/etcd/wiring/store_kind.h"
 #include "src/lease/query.h"
 
 namespace cairn::sim {
@@ -329,7 +330,7 @@ void Clients::Propose(Process& process, member::GroupMember& member, const Opera
 
 // Does in slices what the front end does for its clients.
 Result<std::string> Clients::LateAnswer(Process& process, member::GroupMember& member) {
-  const std::unique_ptr<etcd::LateTxn> late = etcd::TakeLateTxn(member.applier());
+  const std::unique_ptr<etcd::LateTxn> late = etcd::MachineOf(member).TakeLateTxn();
   if (late == nullptr) return std::string();
   return etcd::AnswerInOneGo(member.store(), process, std::move(*late));
 }

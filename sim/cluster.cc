@@ -29,7 +29,6 @@ replica::Settings ReplicaSettingsOf(const RunOptions& run, size_t i, uint64_t li
   }
   o.busy_rate = run.seed % 4 == 1 ? 1000 : 0;  // so low that these loads reach it
   o.lease_drift_percent = run.lease_drift_percent;
-  if (run.with_users) o.refusal = etcd::ToEtcdError;
   o.disk_stall_after = std::min<env::Duration>(o.disk_stall_after, run.election / 2);
   o.max_log_ahead_bytes = run.max_log_ahead_bytes;
   o.least_cut_entries = run.least_cut_entries;
@@ -228,8 +227,10 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.wal.segment_bytes = options_.segment_bytes;
   o.wal.inline_sync_bytes = options_.inline_sync_bytes;
   o.store.window_bytes = options_.window_bytes;
+  o.store.cached_first_windows = i % 2;
   o.watch.many_watches = 2;  // so that the few watches count as many
   o.apply_slice_keys = options_.apply_slice_keys;
+  if (options_.with_users) o.refusal = etcd::ToEtcdError;
   o.replica = ReplicaSettingsOf(options_, i, nodes_[i]->life);
   o.snapshots = SnapshotOptionsOf(options_);
   o.speaks = Speaks(i);

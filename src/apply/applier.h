@@ -57,9 +57,6 @@ class Applier final : public replica::StateMachine {
   // because nobody may see a half-applied entry. If the replica stops within the entry, `work`
   // never runs.
   void BetweenEntries(env::Task work);
-  // Returns null if the reply to the last entry is complete. Otherwise that reply was empty, and
-  // the front end must begin the real one from the returned value, before a later entry is applied.
-  std::unique_ptr<LateReply> TakeLate() { return std::move(context_->late); }
   // The maximum size of a reply with values. A command with a longer reply is done but gets no
   // answer. Each member may have its own limit, because the effect of an entry does not depend on
   // it.

@@ -58,7 +58,7 @@ Status CorruptCluster() { return {StatusCode::kDataLoss, Reason::kCorrupt, "corr
 
 Status OfAnotherTerm() {
   return {StatusCode::kFailedPrecondition, Reason::kOther,
-          "what a leader decided of leases is void"};
+          "the decision about leases is from another term, and is ignored"};
 }
 
 }  // namespace cairn::apply

@@ -23,7 +23,7 @@ class CommonApplier final : public CommandApplier {
   lease::Lessor& lessor_;
 };
 
-// The same one by one, for a state machine whose clients send these commands and expect replies.
+// One function for each command, for a state machine that builds its own replies.
 
 // Returns the alarm that is now raised, even if it was raised before, or the one that was disarmed.
 Result<std::optional<alarm::Alarm>> ApplyAlarm(Context& context, alarm::Alarms& alarms,

@@ -30,12 +30,6 @@ class LongWork {
   virtual replica::StateMachine::Reply Go(Context& context) = 0;
 };
 
-// What a front end needs to finish a reply after its entry, so that later entries need not wait.
-class LateReply {
- public:
-  virtual ~LateReply() = default;
-};
-
 // The state of one entry while it is being applied.
 class Context {
  public:
@@ -61,8 +55,6 @@ class Context {
   // ignored.
   std::unique_ptr<LongWork> rest;
   const raft::ConfState* conf = nullptr;  // the new configuration, if the entry changes it
-  // The part of the answer that must still be made. The reply is then empty.
-  std::unique_ptr<LateReply> late;
   // Set by an applier when the store fails. The entry then counts as neither applied nor refused.
   Status store_failure;
   // Set by an applier if this program must stop before the entry. Says why.

@@ -3,8 +3,8 @@
 #include <map>
 #include <utility>
 
-#include "src/base/proto.h"
 #include "src/etcd/api/errors.h"
+#include "src/etcd/api/login_messages.h"
 #include "src/http/client.h"
 
 namespace cairn::client {
@@ -164,10 +164,8 @@ void Client::LogIn(OnDone next) {
   if (token_) return next(OkStatus());
   awaiting_login_.push_back(std::move(next));
   if (awaiting_login_.size() > 1) return;
-  Request request{.path = "/etcdserverpb.Auth/Authenticate", .message = ""};
-  ProtoWriter writer(&request.message);
-  writer.Bytes(1, options.user);
-  writer.Bytes(2, options.password);
+  const Request request{.path = std::string(etcd::kLoginPath),
+                        .message = etcd::LoginRequest(options.user, options.password)};
   ChannelWith("").Start(request, nullptr,
                         [this](const Result<std::string>& answer) { OnLoggedIn(answer); });
 }
@@ -176,12 +174,7 @@ void Client::OnLoggedIn(const Result<std::string>& answer) {
   Status status = answer.status();
   // As with etcdctl, a user does no harm while authentication is off.
   if (etcd::IsEtcdError(status, Reason::kAuthNotEnabled)) status = OkStatus();
-  if (status.ok()) token_ = "";
-  if (answer.ok()) {
-    for (ProtoReader reader(*answer); reader.Next();) {
-      if (reader.key() == ProtoKey(2, ProtoType::kBytes)) token_ = reader.bytes();
-    }
-  }
+  if (status.ok()) token_ = answer.ok() ? etcd::TokenOfLogin(*answer) : "";
   for (OnDone& next : std::exchange(awaiting_login_, {})) next(status);
 }
 

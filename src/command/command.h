@@ -3,6 +3,10 @@
 //
 // Kinds are part of the log's format: a number never gets a second meaning. All members refuse a
 // command of an unknown kind, or with a malformed body, in the same way. It changes nothing.
+//
+// Members propose some kinds themselves, for their members, alarms and compactions. Those bodies
+// began as etcd's messages, but are frozen formats of the log now. So their encoders need no front
+// end, and do not follow later changes of etcd's API.
 #pragma once
 
 #include <cstdint>

@@ -76,7 +76,7 @@ class EtcdApi {
             std::make_shared<frontend::SliceQueue>(parts_.executor, [this] { return Demand(); })),
         delete_limit_(parts_.store, failures_, limits_, slices_),
         hashes_(parts_.store, member_, failures_, stats_, slices_),
-        kv_(methods_, parts_.replica, parts_.applier, quota_, delete_limit_, freshness_,
+        kv_(methods_, parts_.replica, parts_.machine, quota_, delete_limit_, freshness_,
             {parts_.store, member_, failures_, callers_, limits_.reader_patience, slices_,
              budgets_->answers},
             limits_),

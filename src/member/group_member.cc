@@ -41,7 +41,7 @@ Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
       record.group == kFirstGroup ? host.alone : record.holders == std::vector{host.options.self};
   std::unique_ptr<GroupMember> member(new GroupMember(host, std::move(record), std::move(options)));
   auto state = GroupState::Open(member->env_, member->record_, host.options, member->options_,
-                                host.log.wal(), std::move(files), only_copy);
+                                host.log.wal(), host.budget, std::move(files), only_copy);
   if (!state.ok()) return state.status();
   member->state_ = *std::move(state);
   const version::Version agreed = member->versions().agreed();
@@ -54,12 +54,10 @@ Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
 Status GroupMember::Start(transport::Sender& sender) {
   sender_ = &sender;
   scope_.SendThrough(sender_);
-  pleading_ = is_first() ? host_.log.pleading() : host_.map.Pleads(id());
+  plea_.emplace(host_, id());
   const Status log_length = CheckLogIsLongEnough();
-  if (!log_length.ok()) pleading_ = true;
-  // The first group starts before the others, which then find the plea.
-  if (!log_length.ok() && is_first()) {
-    if (Status s = host_.log.Plead(log_length.message()); !s.ok()) return s;
+  if (!log_length.ok()) {
+    if (Status s = plea_->Begin(log_length.message()); !s.ok()) return s;
   }
   if (Status s = OpenReplica(); !s.ok()) return s;
   StartLeaderDuties();
@@ -68,7 +66,7 @@ Status GroupMember::Start(transport::Sender& sender) {
   UpdateServes();
   if (is_first()) {
     cluster_duties_ = std::make_unique<ClusterDuties>(host_, scope_, *replica_, *state_, options_,
-                                                      [this] { return pleading_; });
+                                                      [this] { return pleading(); });
     return OkStatus();
   }
   mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
@@ -84,7 +82,8 @@ Status GroupMember::Start(transport::Sender& sender) {
 }
 
 // Applied entries were durable in the log. If the log ends earlier now, the disk has lost entries
-// after confirming them. It may also have lost later promises.
+// after confirming them. It may also have lost later promises. Only a start can find such a loss, so
+// it matters whether the member was alone then.
 Status GroupMember::CheckLogIsLongEnough() {
   if (pleading() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
     return OkStatus();
@@ -105,6 +104,8 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica::Options replica{options_.replica};
   replica.self = host_.options.self;
   replica.group = id();
+  replica.neighbours = &host_.neighbours;
+  if (is_first()) replica.refusal = host_.options.refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
   if (!conf.ok()) return conf.status();
   replica.conf = std::move(*conf);
@@ -195,17 +196,12 @@ void GroupMember::Observe() {
 // Nobody may count on this copy before the end of its plea is durable. If it pleaded again after a
 // crash, the others might no longer have a majority that could readmit it.
 void GroupMember::OnReadmitted() {
-  const auto admitted = [this] {
-    scope_.SendThrough(sender_);
-    pleading_ = false;
-    OnConfChanged();
-  };
-  if (is_first()) {
-    if (Status s = host_.log.EndPlea(); !s.ok()) replica_->Stop(s);
-    return admitted();
-  }
   scope_.SendThrough(nullptr);
-  host_.map.EndPlea(id(), scope_.Guard(admitted));
+  plea_->End(scope_, [this](const Status& recorded) {
+    if (!recorded.ok()) replica_->Stop(recorded);
+    scope_.SendThrough(sender_);
+    OnConfChanged();
+  });
 }
 
 void GroupMember::OnConfChanged() {
@@ -219,7 +215,7 @@ void GroupMember::UpdateServes() {
     const NodeId self = host_.options.self;
     const raft::ConfState conf = replica_->status().conf;
     const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
-    serving = !pleading_ && !leaves && std::ranges::binary_search(conf.voters, self);
+    serving = !pleading() && !leaves && std::ranges::binary_search(conf.voters, self);
   }
   if (std::exchange(serves_, serving) != serving) host_.serving_changed();
 }

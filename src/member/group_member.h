@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "src/member/host_parts.h"
 #include "src/member/member_options.h"
 #include "src/member/mover.h"
+#include "src/member/plea.h"
 #include "src/member/snapshots.h"
 #include "src/mvcc/observer_list.h"
 #include "src/replica/replica.h"
@@ -70,13 +72,13 @@ class GroupMember final {
   const lease::Keeper& keeper() const { return leases_->keeper(); }
   FailureHandler& failures() { return *failures_; }
 
-  // They hear what Replica::SetObserver tells: a new leader, or a stopped replica.
+  // Called when the leader changes or the replica stops.
   mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
   // This member has lost its promises, and no leader has readmitted it yet.
-  bool pleading() const { return pleading_; }
+  bool pleading() const { return plea_ && plea_->active(); }
   // Entries whose data the log has lost.
   std::vector<raft::EntryId> lost_entries() const { return host_.log.wal().Lost(id()); }
   // Nothing is damaged as far as this member knows.
@@ -119,7 +121,7 @@ class GroupMember final {
   placement::StoreRecord record_;
   const GroupOptions options_;
   transport::Sender* sender_ = nullptr;  // the process's
-  bool pleading_ = false;
+  std::optional<Plea> plea_;             // from Start on
   bool serves_ = false;
   mvcc::ObserverList<> replica_observers_;
   // Declared in order of creation; each uses only those above it.

@@ -45,12 +45,14 @@ using Opened = Result<std::unique_ptr<GroupState>>;
 class Opener {
  public:
   Opener(env::Env env, const placement::StoreRecord& record, const StoreKind& kind,
-         const HostOptions& host, const GroupOptions& options, const wal::Wal& log)
+         const HostOptions& host, const GroupOptions& options, const wal::Wal& log,
+         mvcc::MemoryBudget& budget)
       : env_(env),
         record_(record),
         kind_(kind),
         host_(host),
         options_(options),
+        budget_(budget),
         log_base_(log.Recovered(record.group).log.base),
         log_lost_entries_(!log.Lost(record.group).empty()) {}
 
@@ -71,6 +73,7 @@ class Opener {
   const StoreKind& kind_;
   const HostOptions& host_;
   const GroupOptions& options_;
+  mvcc::MemoryBudget& budget_;
   const raft::EntryId log_base_;
   const bool log_lost_entries_;
   std::optional<mvcc::FilesHome> home_;  // once it is known
@@ -98,7 +101,7 @@ Opened Opener::FromFiles(GroupFiles found) {
   home_ = std::move(found.home);
   if (!found.status.ok()) return found.status;
   mvcc::SortedFiles* const opened = found.files.get();
-  auto store = mvcc::Store::Open(env_.executor, std::move(found.files), options_.store);
+  auto store = mvcc::Store::Open(env_.executor, std::move(found.files), options_.store, &budget_);
   if (!store.ok()) return store.status();
   const LogIndex durable = (*store)->durable().index;
   LogIndex base = log_base_.index;
@@ -150,7 +153,8 @@ Opened Opener::Empty(const Status& damage) {
   // unreadable mark would also count for the fetched set, so a readable one replaces it.
   if (Status s = home_->MarkDamaged(damage.message()); !s.ok()) return s;
   if (Status s = home_->RemoveIncoming(); !s.ok()) return s;
-  auto store = mvcc::Store::Open(env_.executor, std::make_unique<mvcc::NoFiles>(), options_.store);
+  auto store =
+      mvcc::Store::Open(env_.executor, std::make_unique<mvcc::NoFiles>(), options_.store, &budget_);
   if (!store.ok()) return store.status();
   auto state = std::make_unique<GroupState>(env_, record_.group, kind_, host_, options_, *home_,
                                             std::move(store).value(), /*its_files=*/nullptr);
@@ -189,14 +193,15 @@ GroupFiles GroupFiles::Open(env::FileSystem& system, const GroupOptions& options
 }
 
 Opened GroupState::Open(env::Env env, const placement::StoreRecord& record, const HostOptions& host,
-                        const GroupOptions& options, const wal::Wal& log, GroupFiles files,
-                        bool only_copy) {
+                        const GroupOptions& options, const wal::Wal& log,
+                        mvcc::MemoryBudget& budget, GroupFiles files, bool only_copy) {
   const auto kind = host.kinds.find(record.kind);
   if (kind == host.kinds.end()) {
     return Status(StatusCode::kUnimplemented,
                   "this program does not know stores of the kind " + record.kind + "; upgrade it");
   }
-  return Opener(env, record, kind->second, host, options, log).Open(std::move(files), only_copy);
+  return Opener(env, record, kind->second, host, options, log, budget)
+      .Open(std::move(files), only_copy);
 }
 
 }  // namespace cairn::member

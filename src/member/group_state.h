@@ -41,7 +41,8 @@ struct GroupState {
                                                   const placement::StoreRecord& record,
                                                   const HostOptions& host,
                                                   const GroupOptions& options, const wal::Wal& log,
-                                                  GroupFiles files, bool only_copy);
+                                                  mvcc::MemoryBudget& budget, GroupFiles files,
+                                                  bool only_copy);
   GroupState(env::Env env, GroupId id, const StoreKind& kind, const HostOptions& host,
              const GroupOptions& options, mvcc::FilesHome where,
              std::unique_ptr<mvcc::Store> opened, mvcc::SortedFiles* its_files);

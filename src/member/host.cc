@@ -22,20 +22,13 @@ namespace {
 // One that first dials after this time more likely belongs to a leftover cluster.
 constexpr env::Duration kBeginning = env::seconds(60);
 
-MemberOptions WithShared(MemberOptions options, mvcc::MemoryBudget& budget,
-                         replica::Neighbours& neighbours) {
-  options.store.budget = &budget;
-  options.replica.neighbours = &neighbours;
-  return options;
-}
-
 }  // namespace
 
 Host::Host(env::Env env, MemberOptions options)
     : env_(env),
       budget_(env.executor, options.store),
       neighbours_(env.executor.Now()),
-      options_(WithShared(std::move(options), budget_, neighbours_)),
+      options_(std::move(options)),
       began_(env.executor.Now()),
       scope_(env.executor),
       look_at_members_(env.executor, [this] { LookAtMembers(); }),
@@ -76,6 +69,8 @@ HostParts Host::Parts() {
           .env = {scope_, env_.files, env_.network},
           .options = options_,
           .alone = options_.alone_at_start,
+          .budget = budget_,
+          .neighbours = neighbours_,
           .log = *log_,
           .map = *map_,
           .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
@@ -163,7 +158,7 @@ void Host::Rehearse() {
                                   options_.self, peers, options_.replica.election_timeout);
 }
 
-// A group without its state cannot do without the damaged part of the log, so it decides.
+// A group with a damaged state needs the damaged entries of the log, so its handler decides.
 void Host::OnLogDamaged(const Status& why) {
   const std::vector<GroupMember*> open = OpenGroups();
   if (open.empty()) return;
@@ -211,7 +206,7 @@ void Host::OnOpened(GroupMember& opened) {
   for (GroupObserver* observer : observers_) observer->OnOpened(opened);
 }
 
-// A later observer may have built on what an earlier one has, so it goes first.
+// Notifies in reverse order, because later observers may depend on earlier ones.
 void Host::OnClosing(GroupMember& closing) {
   for (size_t i = observers_.size(); i > 0; --i) observers_[i - 1]->OnClosing(closing);
   scrubber_->Remove(closing.id());

@@ -120,7 +120,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   const env::Env env_;
   mvcc::MemoryBudget budget_;
   replica::Neighbours neighbours_;
-  const MemberOptions options_;  // each group gets the two above from here
+  const MemberOptions options_;
   const env::Time began_;
   GroupScope scope_;  // ends all tasks with this object
   env::TurnTask look_at_members_;

@@ -1,4 +1,4 @@
-// What the process gives to each of its groups. All of it outlives them.
+// HostParts: the parts that the process shares with each of its groups. They outlive the groups.
 #pragma once
 
 #include <functional>
@@ -16,6 +16,8 @@ struct HostParts {
   env::Env env;         // its tasks and timers end with the Host
   const HostOptions& options;
   bool alone = false;  // like HostOptions::alone_at_start, but kept up to date
+  mvcc::MemoryBudget& budget;
+  replica::Neighbours& neighbours;
   MemberLog& log;
   MapFollower& map;
   leader::ConnectedSince connected_since;

@@ -73,7 +73,7 @@ class MapFollower {
   const std::function<void()> on_change_;
   GroupMember* first_ = nullptr;
   Catalog catalog_;         // as the disk holds it
-  bool confirmed_ = false;  // the state of `first_` is newer than what a doubtful catalog has lost
+  bool confirmed_ = false;  // the first group's map is newer than any that the catalog has lost
   bool writing_ = false;    // or waiting to try again
   std::vector<std::pair<GroupId, env::Task>> ended_pleas_;
   std::list<Waiter> waiters_;

@@ -37,7 +37,8 @@ struct LogOptions {
   size_t inline_sync_bytes = wal::Options().inline_sync_bytes;
 };
 
-struct HostOptions {
+// Who this member is, and what its operator has chosen.
+struct HostSettings {
   ClusterId cluster;
   NodeId self;
   std::string name;
@@ -48,23 +49,33 @@ struct HostOptions {
   std::vector<std::string> self_urls;  // where others reach this member, if the caller knows
   version::Range speaks;               // what this program supports: docs/versions.md
   LogOptions wal;
+  ScrubOptions scrub;
+};
+
+// The data directory's record of earlier starts. HostHooks keeps it up to date.
+struct StartFacts {
   // This member had a log before this start. If there is none now, it was lost.
   bool had_log = false;
-  // Durably records which log belongs to this member. Runs before a log is begun.
-  std::function<Status(uint64_t log_id)> note_log = [](uint64_t) { return OkStatus(); };
   // As far as this member last knew, no other member votes, so none could tell it what it has lost.
   bool alone_at_start = false;
-  // Records for later starts whether it is alone. Runs at each start, and when that changes.
-  std::function<void(bool alone)> note_alone = [](bool) {};
-  // Called right before the member listens for peers. Until then something else may hold the ports,
-  // because it takes a while to make a new log.
-  std::function<void()> free_ports = [] {};
-  ScrubOptions scrub;
+};
+
+// The code that the process, or the simulator, gives to its Host.
+struct HostHooks {
   // The kinds of store, by name. All members need all kinds, also those whose front end is switched
   // off here. The first group is of placement::kEtcdKind.
   std::map<std::string, StoreKind, std::less<>> kinds;
   // Changes the options of a group other than the first, whenever it opens. May be empty.
   std::function<void(const placement::StoreRecord&, GroupOptions&)> adjust;
+  // replica::Options::refusal for the first group, whose members clients change.
+  std::function<Status(const Status& why)> refusal = replica::Options().refusal;
+  // Durably records which log belongs to this member. Runs before a log is begun.
+  std::function<Status(uint64_t log_id)> note_log = [](uint64_t) { return OkStatus(); };
+  // Records for later starts whether it is alone. Runs at each start, and when that changes.
+  std::function<void(bool alone)> note_alone = [](bool) {};
+  // Called right before the member listens for peers. Until then something else may hold the ports,
+  // because it takes a while to make a new log.
+  std::function<void()> free_ports = [] {};
   // The whole member must be closed and opened again. The shared log is damaged, or the first group
   // could not be opened again. Runs at most once.
   std::function<void()> restart = [] {};
@@ -75,6 +86,8 @@ struct HostOptions {
   // messages there.
   std::function<std::unique_ptr<transport::Sender>(transport::Sender&)> interpose;
 };
+
+struct HostOptions : HostSettings, StartFacts, HostHooks {};
 
 struct MembershipRules {
   bool strict_reconfig_check = leader::LeaderMembersOptions().strict_reconfig_check;

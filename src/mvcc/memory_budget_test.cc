@@ -14,10 +14,8 @@ class MemoryBudgetTest : public ::testing::Test {
  protected:
   std::unique_ptr<Store> Open(FilesCounts* counts) {
     auto files = SimFiles::Open(process_.env().files, "/data/" + std::to_string(++folders_));
-    StoreOptions options = kSizes;
-    options.budget = &budget_;
     return Store::Open(process_, std::make_unique<CountingFiles>(std::move(files).value(), counts),
-                       options)
+                       kSizes, &budget_)
         .value();
   }
   static std::string Value(int key) { return std::string(500, 'v') + std::to_string(key); }

@@ -49,7 +49,7 @@ class Sealer {
   void FlushCompactionSoon();
   void FlushCompaction();
 
-  // A sealed window is in the files, and still counts.
+  // A sealed window was flushed, but its memory still counts.
   void OnFlushed();
   // How long the last flush may have kept the loop or clients' writes waiting. Flushes run in the
   // background, so this is next to nothing unless the store was overloaded.

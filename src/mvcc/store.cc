@@ -47,13 +47,12 @@ Status CheckEmpty(SortedFiles& files) {
 class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudget::User {
  public:
   StoreImpl(env::Executor& executor, std::unique_ptr<SortedFiles> files,
-            const StoreOptions& options)
+            const StoreOptions& options, MemoryBudget* budget)
       : executor_(executor),
         files_(std::move(files)),
-        memory_(
-            *files_, options,
-            options.budget != nullptr ? *options.budget : own_budget_.emplace(executor, options),
-            executor.random().Next()),
+        memory_(*files_, options,
+                budget != nullptr ? *budget : own_budget_.emplace(executor, options),
+                executor.random().Next()),
         flushed_values_(executor, memory_.view(), options.cached_first_windows),
         counts_(executor, memory_.view(), applied_, options.count_piece_keys),
         reader_(&memory_.view()),
@@ -362,12 +361,12 @@ void StoreImpl::OnRebuilt(int64_t miscounted_keys) {
 }  // namespace
 
 Result<std::unique_ptr<Store>> Store::Open(env::Executor& executor,
-                                           std::unique_ptr<SortedFiles> files,
-                                           StoreOptions options) {
+                                           std::unique_ptr<SortedFiles> files, StoreOptions options,
+                                           MemoryBudget* budget) {
   Result<CheckedFiles> checked = CheckFiles(std::move(files));
   if (!checked.ok()) return checked.status();
   LatestFromVersions* const rebuild = options.rebuilds_latest ? checked->untrusted : nullptr;
-  auto store = std::make_unique<StoreImpl>(executor, std::move(checked->files), options);
+  auto store = std::make_unique<StoreImpl>(executor, std::move(checked->files), options, budget);
   if (Status s = store->Load(checked->latest, rebuild); !s.ok()) return s;
   return std::unique_ptr<Store>(std::move(store));
 }

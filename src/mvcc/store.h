@@ -271,9 +271,6 @@ struct StoreOptions {
   // Rebuilds the family `latest` in the background if the files do not say that it is right. Set
   // this to false if the files are only read. The store then does not use such a family.
   bool rebuilds_latest = true;
-  // If set, the store divides the memory above with the other stores of this budget, which outlives
-  // it.
-  MemoryBudget* budget = nullptr;
 };
 
 struct StoreStats {
@@ -285,16 +282,17 @@ struct StoreStats {
   uint64_t foreseen = 0;     // keys whose metadata was read before they were changed
   uint64_t flushes = 0;
   env::Duration last_flush{0};
-  // For which the last flush may have kept the loop or clients' writes waiting.
+  // How long the last flush may have blocked the loop or clients' writes.
   env::Duration last_flush_wait{0};
 };
 
 class Store {
  public:
-  // Loads the durable point from `files`. Returns DataLoss if the files are damaged.
+  // Loads the durable point from `files`. Returns DataLoss if the files are damaged. With a `budget`,
+  // which outlives it, the store divides the memory of `options` with that budget's other stores.
   static Result<std::unique_ptr<Store>> Open(env::Executor& executor,
                                              std::unique_ptr<SortedFiles> files,
-                                             StoreOptions options);
+                                             StoreOptions options, MemoryBudget* budget = nullptr);
   virtual ~Store() = default;
 
   virtual StoreObservers& observers() = 0;
@@ -419,7 +417,7 @@ class Store {
   // all files have been merged, and is 0 after a restart.
   virtual int64_t removed_revision() const = 0;
 
-  // Compares what the files say of newest versions with the versions themselves. It begins at the
+  // Checks the family `latest` against the stored versions. It begins at the
   // key `from`, and runs on the worker that flushes. `done` gets the key from which to continue, or
   // no value at the end.
   //

@@ -52,16 +52,10 @@ struct Settings {
   uint64_t max_log_behind_bytes = 1ull << 30;
   // Keeps at most this many entries below the state machine's durable point, if set.
   std::optional<uint64_t> max_entries_behind = {};
-  // The error that another member gets when this leader refuses its membership change. Reason is
-  // not sent between members, so this function turns it into the client's code and message.
-  std::function<Status(const Status& why)> refusal = [](const Status& why) { return why; };
   // Cuts of fewer entries are not worth their bookkeeping.
   uint64_t least_cut_entries = 1000;
   // Only the flow-control limits count. Id, ticks, flags and seed follow from the rest.
   raft::Config raft = {};
-  // If set, the replica shares its limits and its time with the others of this process. It outlives
-  // the replica.
-  Neighbours* neighbours = nullptr;
   // While a much quieter neighbour is in use, the replica appends at most this many commands a
   // second, and answers as many reads. 0: no limit.
   uint64_t busy_rate = 0;
@@ -72,6 +66,12 @@ struct Options : Settings {
   GroupId group = kFirstGroup;
   // The configuration as of the last applied entry; at first the group's first configuration.
   raft::ConfState conf = {};
+  // If set, the replica shares its limits and its time with the others of this process. It outlives
+  // the replica.
+  Neighbours* neighbours = nullptr;
+  // The error that another member gets when this leader refuses its membership change. Reason is
+  // not sent between members, so this function turns it into the client's code and message.
+  std::function<Status(const Status& why)> refusal = [](const Status& why) { return why; };
 
   // A snapshot up to this entry has replaced the state machine's files. If the log does not hold
   // the entry, the log begins again after it. `installed_known` runs once the log has durably

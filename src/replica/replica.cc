@@ -238,7 +238,7 @@ bool ReplicaImpl::IsIdle() const {
          options_.election_timeout >= kHeartbeatsToDoze * options_.heartbeat_interval;
 }
 
-// Comes before the event, so that the ticks since the last heartbeat do not count as its age.
+// Call it before handling an event, so that the missed ticks do not age that event.
 void ReplicaImpl::Wake() {
   const bool dozed = ticks_.dozing();
   const uint64_t missed = ticks_.Wake(executor_.Now());

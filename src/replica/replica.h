@@ -1,4 +1,4 @@
-// Replica: one group's copy on this process. It drives one RawNode with the log, the transport and
+// Replica: one group's part in this process. It drives one RawNode with the log, the transport and
 // the state machine. Safety depends on the order between them, which is written down in one place:
 // ReplicaImpl::HandleReady in replica.cc.
 //
@@ -108,7 +108,8 @@ class Replica : public transport::Receiver {
                                                  wal::Wal& wal, transport::Sender& sender,
                                                  StateMachine& machine);
 
-  // Takes a command. `done` runs once, by `deadline` at the latest.
+  // Takes a command. `done` runs once, by `deadline` at the latest. A reply is handed over
+  // before the next entry is applied, so `done` can read the state that the command has left.
   virtual void Propose(std::string_view command, env::Time deadline, ProposeDone done) = 0;
   // Whether commands with this many more bytes could be taken now. A caller can check this before
   // it reads a large request.

@@ -125,6 +125,17 @@ TEST_F(ReplicaTest, ApplyingWaitsWhileTheStateMachineIsOverloaded) {
   EXPECT_TRUE(read);
 }
 
+TEST_F(ReplicaTest, AReplyIsHandedOverBeforeTheNextEntryIsApplied) {
+  Start({NodeId(1)});
+  std::vector<size_t> begun;
+  for (const char* command : {"a", "longer", "b", "c"}) {
+    replica->Propose(command, In(env::seconds(5)),
+                     [&](const Result<std::string>&) { begun.push_back(machine.commands.size()); });
+  }
+  loop.Settle();
+  EXPECT_THAT(begun, ElementsAre(1, 2, 3, 4));
+}
+
 // The log may have another disk, which works.
 TEST_F(ReplicaTest, AStateThatIsNotMadeDurableIsADiskThatHangs) {
   Start({NodeId(1)});

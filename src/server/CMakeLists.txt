@@ -5,7 +5,7 @@ cairn_library(first_start
 
 # The process: a member with its front ends.
 cairn_library(server
-  SOURCES server.cc
+  SOURCES hand_over.cc server.cc
   DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
     cairn_logging cairn_zookeeper_ports)
 

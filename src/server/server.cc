@@ -1,6 +1,7 @@
 #include "src/server/server.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "src/member/host.h"
 #include "src/membership/commands.h"
 #include "src/monitor/page_files.h"
+#include "src/server/hand_over.h"
 #include "src/zookeeper/wiring/ports.h"
 
 namespace cairn::server {
@@ -27,11 +29,7 @@ namespace {
 
 // How long running calls may continue when the process is asked to stop.
 constexpr env::Duration kShutdownGrace = env::seconds(2);
-// How long the transfer of leadership before that may take.
-constexpr env::Duration kTransferPatience = env::seconds(3);
 constexpr env::Duration kPublishRetry = env::milliseconds(500);
-// Room for protobuf and gRPC framing around the largest allowed request, as in etcd.
-constexpr size_t kRequestSlack = 512 << 10;
 
 // Limits what one request deletes to about a quarter of the memory.
 int64_t MostDeletedKeys(const config::Config& config) {
@@ -69,7 +67,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   // Room for at least two of the largest requests.
   const size_t largest =
       std::max<size_t>(config.max_request_bytes, config.zookeeper.options.max_frame_bytes);
-  const size_t commands = std::max(memory.commands, 2 * (largest + kRequestSlack));
+  const size_t commands = std::max(memory.commands, 2 * (largest + etcd::kRequestSlack));
   options.replica.max_pending_bytes = commands;
   raft::Config& raft = options.replica.raft;
   for (size_t* most :
@@ -94,7 +92,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.replica.max_entries_behind = config.snapshot_catchup_entries;
   options.name = dir.identity().name;
   // The other member passes this error on to its client unchanged.
-  options.replica.refusal = etcd::ToEtcdError;
+  options.refusal = etcd::ToEtcdError;
   if (config.advertise_peer_urls_given) options.self_urls = TextsOf(config.advertise_peer_urls);
   if (config.initial_cluster_given) options.listed = config.initial_cluster;
   options.membership.strict_reconfig_check = config.strict_reconfig_check;
@@ -145,7 +143,7 @@ http::Options ToHttpOptions(const config::Config& config, const Share& share) {
   options.server_budget_bytes = share.bytes;
   options.connection_budget_bytes =
       std::min(options.connection_budget_bytes, options.server_budget_bytes / 2);
-  options.max_request_bytes = config.max_request_bytes + kRequestSlack;
+  options.max_request_bytes = config.max_request_bytes + etcd::kRequestSlack;
   options.max_concurrent_streams = config.max_concurrent_streams;
   options.cors_origins = config.cors_origins;
   options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
@@ -169,10 +167,7 @@ class ServerImpl final : public Server {
         restart_(std::move(restart)),
         removed_(std::move(removed)),
         ready_(std::move(ready)) {}
-  ~ServerImpl() override {
-    env_.executor.Cancel(publish_timer_);
-    env_.executor.Cancel(transfer_timer_);
-  }
+  ~ServerImpl() override { env_.executor.Cancel(publish_timer_); }
 
   Status Start();
   void Stop(env::Task done) override {
@@ -189,8 +184,7 @@ class ServerImpl final : public Server {
   Status RegisterServices();
   Status Listen();
   void LogTroubles();
-  void OnTransferred();
-  void EndCalls();
+  void EndCalls(env::Task done);
   void ShutDown(env::Task done);
   void Publish();
   void OnPublished(const Result<std::string>& outcome);
@@ -218,9 +212,7 @@ class ServerImpl final : public Server {
   env::TimerId publish_timer_;
   bool publish_failed_ = false;
   bool stopping_ = false;
-  env::Task stopped_;  // Stop's argument, until leadership is transferred
-  int transfers_ = 2;  // that Stop waits for: of the first group, and of all others
-  env::TimerId transfer_timer_;
+  std::optional<HandOver> hand_over_;
 };
 
 Status ServerImpl::Start() {
@@ -228,7 +220,7 @@ Status ServerImpl::Start() {
   const ClientShares shares = ShareClients(config_);
   const auto for_clients = [this](const Share& share) {
     http::Options options = ToHttpOptions(config_, share);
-    options.allowed_hosts = config_.allowed_hosts;  // etcd does not check them for metrics either
+    options.allowed_hosts = config_.allowed_hosts;  // as in etcd, not on the ports for metrics
     return options;
   };
   if (!config_.zookeeper.listen_urls.empty()) {
@@ -394,40 +386,20 @@ void ServerImpl::OnRemoved() {
   removed_();
 }
 
-// A leader transfers leadership first, while everything still works. Clients then see a change of
-// leader that takes milliseconds, instead of an election timeout.
+// Leadership is handed over first, while everything still works.
 void ServerImpl::HandOverAndStop(env::Task done) {
   stopping_ = true;
   troubles_.reset();
   env_.executor.Cancel(publish_timer_);
   // The first group could not be opened again, and nothing works without it.
   if (api_->first() == nullptr) return done();
-  stopped_ = std::move(done);
-  transfer_timer_ =
-      env_.executor.Schedule(env_.executor.Now() + kTransferPatience, [this] { EndCalls(); });
-  host_->HandOverStores([this] { OnTransferred(); });
-  const bool leads = host_->group().replica().leader() == dir_->identity().self &&
-                     !dir_->identity().alone();  // an only voter has nobody to transfer to
-  host_->group().replica().TransferLeadership(kNobody, [this, leads](const Status& status) {
-    if (!stopped_) return;  // the transfer took too long
-    if (status.ok()) {
-      log::Info("leadership is handed over", {{"leader", host_->group().replica().leader()}});
-    } else if (leads) {
-      log::Warn("leadership is not handed over", {{"reason", status}});
-    }
-    OnTransferred();
-  });
+  hand_over_.emplace(env_.executor, *host_, dir_->identity().self, !dir_->identity().alone(),
+                     [this, then = std::move(done)]() mutable { EndCalls(std::move(then)); });
 }
 
-void ServerImpl::OnTransferred() {
-  if (--transfers_ == 0 && stopped_) EndCalls();
-}
-
-void ServerImpl::EndCalls() {
-  env_.executor.Cancel(transfer_timer_);
-  api_->Stop(
-      env_.executor.Now() + kShutdownGrace,
-      [this, done = std::exchange(stopped_, nullptr)]() mutable { ShutDown(std::move(done)); });
+void ServerImpl::EndCalls(env::Task done) {
+  api_->Stop(env_.executor.Now() + kShutdownGrace,
+             [this, then = std::move(done)]() mutable { ShutDown(std::move(then)); });
 }
 
 void ServerImpl::ShutDown(env::Task done) {

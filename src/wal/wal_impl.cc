@@ -24,7 +24,7 @@ bool IsEmpty(const Write& write) {
   return !write.hard_state && !write.reset && write.entries.empty();
 }
 
-// One write beside those of one busy group makes no crowd.
+// A single write of a second group does not make the batch crowded.
 bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
   size_t changes = 0, entries = 0;
   for (size_t i = 0; i < batch.size(); ++i) {
@@ -325,7 +325,7 @@ bool WalImpl::Mend(GroupId group, const raft::Entry& entry, Done done) {
   segments_.Rewrite(lost->segment, lost->at, entry.data, DurableEnd(lost->segment),
                     [this, group, id = entry.id(), segment = lost->segment,
                      done = std::move(tell)](const Status& outcome) mutable {
-                      if (IsForLater(outcome, segment)) return done(OkStatus());
+                      if (MaybePostponeRepair(outcome, segment)) return done(OkStatus());
                       // NotFound: the segment is no longer needed.
                       if (!outcome.ok() && outcome.code() != StatusCode::kNotFound) {
                         Fail(Status(outcome.code(),
@@ -379,22 +379,23 @@ void WalImpl::MendHead(const DiskCheckResult::DamagedHead& head) {
                     DurableEnd(head.segment),
                     [this, segment = head.segment](const Status& outcome) {
                       if (outcome.ok() || outcome.code() == StatusCode::kNotFound)
-                        return;                                  // retired since
-                      if (IsForLater(outcome, segment)) return;  // the next check finds it again
+                        return;  // retired since
+                      if (MaybePostponeRepair(outcome, segment))
+                        return;  // the next check finds it again
                       Fail(Status(outcome.code(),
                                   "log: a head could not be written again: " + outcome.message()));
                     });
 }
 
-// Below this place, the log itself writes nothing more. Above it, only the log writes.
+// The log never rewrites bytes below this offset. Repairs must not write above it.
 uint64_t WalImpl::DurableEnd(uint64_t segment) const {
   return segment == segments_.active().number ? end_.durable_offset() : UINT64_MAX;
 }
 
-// Whether a repair failed for a reason that says nothing about the disk. Either there is no free
+// Returns true if a repair failed for a reason that says nothing about the disk. Either there is no free
 // descriptor, or a whole block must be written that the next records also need. In the latter case
 // new records go to another segment.
-bool WalImpl::IsForLater(const Status& outcome, uint64_t segment) {
+bool WalImpl::MaybePostponeRepair(const Status& outcome, uint64_t segment) {
   if (outcome.code() == StatusCode::kDataLoss) Leave(segment);
   const bool later =
       outcome.code() == StatusCode::kDataLoss || outcome.code() == StatusCode::kResourceExhausted;

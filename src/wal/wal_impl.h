@@ -86,7 +86,7 @@ class WalImpl final : public Wal {
   void OnChecked(uint64_t from_segment, const DiskCheckResult& found, CheckDone done);
   void NoteLost(const DiskCheckResult::LostEntry& lost);
   void MendHead(const DiskCheckResult::DamagedHead& head);
-  bool IsForLater(const Status& outcome, uint64_t segment);
+  bool MaybePostponeRepair(const Status& outcome, uint64_t segment);
   void Leave(uint64_t segment);
 
   env::Env env_;

@@ -7,7 +7,8 @@ cairn_library(etcd_api
     election_service.cc endpoints.cc fence.cc fragment_reader.cc hash_queue.cc health_service.cc
     held_request.cc inner_call.cc kv_service.cc leader_loss.cc lease_service.cc lock_claims.cc lock_service.cc
     maintenance_service.cc methods.cc metrics.cc metrics_text.cc propose.cc range_job.cc
-    sliced_answer.cc backup_service.cc stream_caller.cc this_member.cc validate.cc watch_service.cc
+    sliced_answer.cc backup_service.cc stream_caller.cc this_member.cc validate.cc waiting_watches.cc
+    watch_output.cc watch_responses.cc watch_service.cc
   DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_errors cairn_etcd_state cairn_frontend
     cairn_transport cairn_wal cairn_http cairn_proto)
 target_compile_definitions(cairn_etcd_api PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")

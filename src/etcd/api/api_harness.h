@@ -232,6 +232,7 @@ struct ServerLife {
             .versions = *versions,
             .lessor = *lessor,
             .keeper = leases->keeper(),
+            .machine = *machine,
             .applier = *applier,
             .login = *login,
             .server = *http,

@@ -165,7 +165,7 @@ class ElectionService::Observer final : public http::StreamHandler, private http
   env::TurnTask find_;
   InnerCall inner_;
   std::unique_ptr<http::LocalCall> watch_;
-  bool watches_ = false;  // false: what the watch still says comes too late
+  bool watches_ = false;  // false: further messages of the watch are ignored
 };
 
 ElectionService::ElectionService(Methods& methods, InnerCalls inner_calls, LockClaims& claims)

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "src/etcd/api/watch_service.h"
+#include "src/etcd/api/watch_responses.h"
 #include "src/etcd/state/watch_event.h"
 
 namespace cairn::etcd {

@@ -116,12 +116,12 @@ class KvService::TxnJob final : public SlicedAnswer {
   BudgetShare share_;
 };
 
-KvService::KvService(Methods& methods, replica::Replica& replica, apply::Applier& applier,
+KvService::KvService(Methods& methods, replica::Replica& replica, Machine& machine,
                      frontend::Quota& quota, DeleteLimit& delete_limit,
                      frontend::Freshness& freshness, RangeJobs jobs, const Limits& limits)
     : methods_(methods),
       replica_(replica),
-      applier_(applier),
+      machine_(machine),
       quota_(quota),
       delete_limit_(delete_limit),
       freshness_(freshness),
@@ -404,8 +404,8 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
                  [this, call](Result<std::string> reply) mutable {
                    if (!reply.ok()) {
                      call.Fail(ToEtcdError(reply.status()));
-                   } else if (reply->empty()) {
-                     AnswerLate(call);
+                   } else if (const std::unique_ptr<LateTxn> late = machine_.TakeLateTxn()) {
+                     AnswerLate(std::move(*late), call);
                    } else {
                      call.ReplyToWrite(*std::move(reply));
                    }
@@ -413,11 +413,9 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
 }
 
 // No later entry has been applied yet, so these reads show the state that the transaction saw.
-void KvService::AnswerLate(http::UnaryCall& call) {
-  const std::unique_ptr<LateTxn> late = TakeLateTxn(applier_);
-  CHECK(late != nullptr, "an empty reply means that the answer is still to be made");
+void KvService::AnswerLate(LateTxn late, http::UnaryCall& call) {
   if (call.cancelled()) return;
-  auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(*late), jobs_.budget);
+  auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(late), jobs_.budget);
   if (!answer.ok()) return call.Fail(NotAnswered(failures_.Report(answer.status())));
   StartTxn(*std::move(answer), call);
 }

@@ -12,7 +12,6 @@
 #include <string_view>
 #include <vector>
 
-#include "src/apply/applier.h"
 #include "src/apply/stats.h"
 #include "src/command/command.h"
 #include "src/etcd/api/callers.h"
@@ -22,6 +21,7 @@
 #include "src/etcd/api/range_job.h"
 #include "src/etcd/api/read_failures.h"
 #include "src/etcd/api/this_member.h"
+#include "src/etcd/state/machine.h"
 #include "src/etcd/state/requests.h"
 #include "src/etcd/state/txn_answer.h"
 #include "src/etcd/state/view.h"
@@ -37,9 +37,9 @@ class KvService {
  public:
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
-  KvService(Methods& methods, replica::Replica& replica, apply::Applier& applier,
-            frontend::Quota& quota, DeleteLimit& delete_limit, frontend::Freshness& freshness,
-            RangeJobs jobs, const Limits& limits);
+  KvService(Methods& methods, replica::Replica& replica, Machine& machine, frontend::Quota& quota,
+            DeleteLimit& delete_limit, frontend::Freshness& freshness, RangeJobs jobs,
+            const Limits& limits);
   KvService(const KvService&) = delete;
   KvService& operator=(const KvService&) = delete;
 
@@ -67,7 +67,7 @@ class KvService {
   void Propose(command::Kind kind, const Conditions& conditions, env::Time deadline,
                std::string_view message, http::UnaryCall call);
   // Reads the ranges of the call's transaction, which has just been applied.
-  void AnswerLate(http::UnaryCall& call);
+  void AnswerLate(LateTxn late, http::UnaryCall& call);
   template <class Request>
   DeleteLimit::Work ToCount(const Request& request, const CallerPtr& caller);
   // Proposes the command after DeleteLimit has counted its keys.
@@ -85,7 +85,7 @@ class KvService {
 
   const Methods& methods_;
   replica::Replica& replica_;
-  apply::Applier& applier_;
+  Machine& machine_;
   frontend::Quota& quota_;
   DeleteLimit& delete_limit_;
   frontend::Freshness& freshness_;

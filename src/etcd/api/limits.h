@@ -10,6 +10,10 @@
 
 namespace cairn::etcd {
 
+// Room for protobuf and gRPC framing around the largest allowed request, as in etcd. Watch responses
+// are cut into fragments at the same size.
+inline constexpr size_t kRequestSlack = 512 << 10;
+
 struct Limits {
   uint64_t max_txn_ops = 128;
   size_t max_request_bytes = 1572864;     // of one write

@@ -16,6 +16,7 @@
 #include "src/env/executor.h"
 #include "src/etcd/api/budgets.h"
 #include "src/etcd/backup/backups.h"
+#include "src/etcd/state/machine.h"
 #include "src/http/server.h"
 #include "src/lease/keeper.h"
 #include "src/lease/lessor.h"
@@ -38,6 +39,7 @@ struct Parts {
   const version::Versions& versions;
   const lease::Lessor& lessor;
   const lease::Keeper& keeper;
+  Machine& machine;
   apply::Applier& applier;
   auth::Login& login;
   http::Routes& server;

@@ -542,7 +542,7 @@ std::pair<std::string, int> InSlices(ApplyHarness& h, command::Kind kind, const 
   }
   EXPECT_EQ(ended, slices - 1);
   EXPECT_TRUE(reply->ok()) << reply->status();
-  if (const auto late = TakeLateTxn(h.applier()); late != nullptr) {
+  if (const auto late = h.machine().TakeLateTxn(); late != nullptr) {
     reply = AnswerInOneGo(h.store(), *h.harness().host().process(), std::move(*late));
   }
   return {**reply, slices};
@@ -690,7 +690,7 @@ TEST(LongCommands, DeletedKeysAreReadAfterTheEntry) {
       const apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, wanted);
       ASSERT_TRUE(reply.has_value() && reply->ok());
       EXPECT_TRUE((*reply)->empty());
-      EXPECT_EQ(TakeLateTxn(h.applier()) != nullptr, wanted);
+      EXPECT_EQ(h.machine().TakeLateTxn() != nullptr, wanted);
     }
   }
 }
@@ -705,7 +705,7 @@ TEST(LongCommands, ABranchNotTakenDoesNotDelayTheAnswer) {
   const apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   ASSERT_TRUE(reply.has_value() && reply->ok());
   EXPECT_FALSE((*reply)->empty());
-  EXPECT_EQ(TakeLateTxn(h.applier()), nullptr);
+  EXPECT_EQ(h.machine().TakeLateTxn(), nullptr);
 }
 
 TEST(LongCommands, ARevokedLeaseLosesItsKeysInSlices) {

@@ -31,6 +31,7 @@ class ApplyHarness {
   mvcc::Store& store() { return store_.store(); }
   mvcc::StoreHarness& harness() { return store_; }
   apply::Applier& applier() { return *applier_; }
+  Machine& machine() { return *machine_; }
   membership::Cluster& cluster() { return *cluster_; }
   alarm::Alarms& alarms() { return *alarms_; }
   auth::Directory& directory() { return *directory_; }
@@ -101,7 +102,7 @@ class ApplyHarness {
   Result<std::string> InOneGo(raft::EntryId entry, std::string_view command, bool reply_wanted) {
     apply::Applier::Reply reply = applier_->Apply(entry, command, reply_wanted);
     while (!reply.has_value()) reply = applier_->Continue();
-    if (const auto late = TakeLateTxn(*applier_); late != nullptr && reply->ok()) {
+    if (const auto late = machine_->TakeLateTxn(); late != nullptr && reply->ok()) {
       return AnswerInOneGo(store(), *store_.host().process(), std::move(*late));
     }
     return *std::move(reply);

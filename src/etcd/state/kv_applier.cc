@@ -59,8 +59,9 @@ Result<std::string> ApplyPut(apply::Context& context, const lease::Lessor& lesso
 class LongDelete final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
-  LongDelete(apply::Context& context, const DeleteRangeRequest& request, std::string_view body)
-      : run_(request, HeaderOf(context), context.reply_wanted ? &answer_ : nullptr) {
+  LongDelete(apply::Context& context, const DeleteRangeRequest& request, std::string_view body,
+             std::unique_ptr<LateTxn>& late)
+      : result_(late), run_(request, HeaderOf(context), context.reply_wanted ? &answer_ : nullptr) {
     if (!context.reply_wanted || !IsAnsweredLate(request)) return;
     late_ = std::make_unique<LateTxn>();
     late_->header = HeaderOf(context);
@@ -74,21 +75,23 @@ class LongDelete final : public apply::LongWork {
     if (late_ == nullptr) return Finish(context, run_.done(), std::move(answer_));
     late_->changes = run_.deleted();
     late_->responses.push_back({.bytes = std::move(answer_), .late = true});
-    context.late = std::move(late_);
+    result_ = std::move(late_);
     return Finish(context, run_.done(), {});
   }
 
  private:
+  std::unique_ptr<LateTxn>& result_;  // gets late_ at the end
   std::string answer_;
   std::unique_ptr<LateTxn> late_;  // if the previous versions must be added to the answer
   DeleteRun run_;
 };
 
-Result<std::string> ApplyDeleteRange(apply::Context& context, std::string_view body) {
+Result<std::string> ApplyDeleteRange(apply::Context& context, std::string_view body,
+                                     std::unique_ptr<LateTxn>& late) {
   DeleteRangeRequest request;
   if (!Parse(body, &request)) [[unlikely]]
     return command::Malformed();
-  return context.Do(std::make_unique<LongDelete>(context, request, body));
+  return context.Do(std::make_unique<LongDelete>(context, request, body, late));
 }
 
 // Decides, checks and executes a transaction. Everything is done in slices except the checks, which
@@ -97,8 +100,12 @@ class LongTxn final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
   LongTxn(apply::Context& context, const lease::Lessor& lessor, TxnRequest request,
-          std::string_view body)
-      : body_(body), request_(std::move(request)), lessor_(lessor), view_(context.txn()) {}
+          std::string_view body, std::unique_ptr<LateTxn>& late)
+      : result_(late),
+        body_(body),
+        request_(std::move(request)),
+        lessor_(lessor),
+        view_(context.txn()) {}
   replica::StateMachine::Reply Go(apply::Context& context) override {
     size_t left = context.slice_keys;
     if (!run_.has_value()) {
@@ -110,7 +117,7 @@ class LongTxn final : public apply::LongWork {
     if (!run_->Go(&left)) return std::nullopt;
     if (late_ != nullptr) {
       late_->path = std::move(path_);
-      context.late = std::move(late_);
+      result_ = std::move(late_);
       return Finish(context, run_->done(), {});
     }
     // The header comes first, but its revision is known only now.
@@ -171,6 +178,7 @@ class LongTxn final : public apply::LongWork {
     return {};
   }
 
+  std::unique_ptr<LateTxn>& result_;  // gets late_ at the end
   const std::string_view body_;
   const TxnRequest request_;
   const lease::Lessor& lessor_;
@@ -185,13 +193,13 @@ class LongTxn final : public apply::LongWork {
 };
 
 Result<std::string> ApplyTxn(apply::Context& context, const lease::Lessor& lessor,
-                             std::string_view body) {
+                             std::string_view body, std::unique_ptr<LateTxn>& late) {
   TxnRequest request;
   // The limit on operations is not checked here. It is a setting of the member that received the
   // request, and all members must apply the entry in the same way.
   if (Parse(body, kNoOperationLimit, &request) != ParseOutcome::kOk) [[unlikely]]
     return command::Malformed();
-  return context.Do(std::make_unique<LongTxn>(context, lessor, std::move(request), body));
+  return context.Do(std::make_unique<LongTxn>(context, lessor, std::move(request), body, late));
 }
 
 Result<std::string> ApplyCompact(apply::Context& context, std::string_view body) {
@@ -209,9 +217,9 @@ Result<std::string> KvApplier::Apply(apply::Context& context, command::Kind kind
     case command::Kind::kPut:
       return ApplyPut(context, lessor_, body);
     case command::Kind::kDeleteRange:
-      return ApplyDeleteRange(context, body);
+      return ApplyDeleteRange(context, body, late_);
     case command::Kind::kTxn:
-      return ApplyTxn(context, lessor_, body);
+      return ApplyTxn(context, lessor_, body, late_);
     case command::Kind::kCompact:
       return ApplyCompact(context, body);
     default:

@@ -6,20 +6,24 @@
 #include <string_view>
 
 #include "src/apply/kind_applier.h"
+#include "src/etcd/state/late_txn.h"
 #include "src/lease/lessor.h"
 
 namespace cairn::etcd {
 
 class KvApplier final : public apply::CommandApplier {
  public:
-  // A put may only use leases that `lessor` knows.
-  KvApplier(const lease::Lessor& lessor, std::unique_ptr<apply::CommandApplier> next)
-      : lessor_(lessor), next_(std::move(next)) {}
+  // A put may only use leases that `lessor` knows. A reply that needs more work is left empty,
+  // and what it needs goes into `late`.
+  KvApplier(const lease::Lessor& lessor, std::unique_ptr<LateTxn>& late,
+            std::unique_ptr<apply::CommandApplier> next)
+      : lessor_(lessor), late_(late), next_(std::move(next)) {}
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override;
 
  private:
   const lease::Lessor& lessor_;
+  std::unique_ptr<LateTxn>& late_;
   std::unique_ptr<apply::CommandApplier> next_;
 };
 

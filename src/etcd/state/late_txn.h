@@ -7,11 +7,9 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
-#include "src/apply/applier.h"
 #include "src/command/command.h"
 #include "src/etcd/state/answer.h"
 #include "src/etcd/state/requests.h"
@@ -19,7 +17,7 @@
 
 namespace cairn::etcd {
 
-struct LateTxn final : apply::LateReply {
+struct LateTxn {
   // The response to one operation, which is not itself a transaction.
   struct Response {
     std::string bytes;
@@ -35,11 +33,6 @@ struct LateTxn final : apply::LateReply {
   int64_t changes = 0;                       // made by the transaction, all in the next revision
   std::vector<Response> responses;           // in the order of execution
 };
-
-// As Applier::TakeLate. The applier must be that of an etcd store.
-inline std::unique_ptr<LateTxn> TakeLateTxn(apply::Applier& applier) {
-  return std::unique_ptr<LateTxn>(static_cast<LateTxn*>(applier.TakeLate().release()));
-}
 
 // Whether a transaction that writes must be answered in this way. That is the case if a branch
 // taken reads a range of many keys. It is also the case if it returns so many values that a single

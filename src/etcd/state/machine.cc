@@ -2,6 +2,7 @@
 
 #include "src/apply/map_applier.h"
 #include "src/apply/version_applier.h"
+#include "src/base/check.h"
 #include "src/etcd/state/alarm_applier.h"
 #include "src/etcd/state/auth_applier.h"
 #include "src/etcd/state/expected_keys.h"
@@ -11,6 +12,7 @@
 #include "src/etcd/state/membership_applier.h"
 
 namespace cairn::etcd {
+
 Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
                  auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
                  GroupId group, std::function<void()> map_changed)
@@ -22,7 +24,7 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }
   chain = std::make_unique<LeaseApplier>(lessor, std::move(chain));
-  chain = std::make_unique<KvApplier>(lessor, std::move(chain));
+  chain = std::make_unique<KvApplier>(lessor, late_, std::move(chain));
   chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
   if (group == kFirstGroup) {
     chain = std::make_unique<apply::VersionApplier>(versions, cluster, std::move(chain));
@@ -34,7 +36,14 @@ Machine::~Machine() = default;
 
 Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
                                    std::string_view body) {
+  late_.reset();
+  last_command_ = context.entry().index;
   return chain_->Apply(context, kind, body);
+}
+
+std::unique_ptr<LateTxn> Machine::TakeLateTxn() {
+  CHECK(late_ == nullptr || store_.applied().index == last_command_, "a later entry is applied");
+  return std::move(late_);
 }
 
 void Machine::Expect(command::Kind kind, std::string_view body) {

@@ -18,6 +18,7 @@
 namespace cairn::etcd {
 
 class GuardApplier;
+struct LateTxn;
 
 class Machine final : public apply::KindApplier {
  public:
@@ -33,8 +34,15 @@ class Machine final : public apply::KindApplier {
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
 
+  // Null if the reply to the last command is complete. Otherwise the front end must begin the real
+  // reply from this, inside the command's completion. The store then still shows what the command
+  // has left (Replica::Propose).
+  std::unique_ptr<LateTxn> TakeLateTxn();
+
  private:
   mvcc::Store& store_;
+  std::unique_ptr<LateTxn> late_;
+  LogIndex last_command_;
   std::unique_ptr<GuardApplier> chain_;  // the first applier of the chain
 };
 

@@ -5,7 +5,9 @@
 #include <gtest/gtest.h>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/alarm/alarms.h"
 #include "src/base/random.h"
+#include "src/command/compaction.h"
 
 namespace cairn::etcd::requests_test {
 namespace {
@@ -246,6 +248,32 @@ void Compare(const std::string& bytes, bool values, Tally* tally) {
   ASSERT_EQ(Parse(bytes, &ours), takes) << ::testing::PrintToString(bytes);
   (takes ? tally->taken : tally->refused)++;
   if (takes && values) ExpectSame(generated, ours);
+}
+
+// These are formats of the log too, so old entries must keep their meaning.
+TEST(Requests, AlarmsAndCompactionsReadTheSame) {
+  Random random(3);
+  for (int i = 0; i < 5000; ++i) {
+    const alarm::Alarm raised{alarm::Type::kNoSpace, NodeId(random.Next())};
+    std::string bytes = (i % 2 == 0 ? alarm::RaiseCommand(raised)
+                                    : command::CompactionCommand(RandomNumber(random)))
+                            .substr(1);
+    if (i % 3 > 0) Mutate(random, &bytes);
+    SCOPED_TRACE(::testing::PrintToString(bytes));
+
+    etcdserverpb::AlarmRequest alarm_request;
+    const std::optional<alarm::Command> our_alarm = alarm::DecodeCommand(bytes);
+    ASSERT_EQ(our_alarm.has_value(), alarm_request.ParseFromString(bytes));
+    etcdserverpb::CompactionRequest compaction_request;
+    const std::optional<command::Compaction> our_compaction = command::DecodeCompaction(bytes);
+    ASSERT_EQ(our_compaction.has_value(), compaction_request.ParseFromString(bytes));
+    if (!our_alarm) continue;
+    EXPECT_EQ(static_cast<int>(our_alarm->action), static_cast<int>(alarm_request.action()));
+    EXPECT_EQ(static_cast<int>(our_alarm->alarm.type), static_cast<int>(alarm_request.alarm()));
+    EXPECT_EQ(our_alarm->alarm.member.value, alarm_request.memberid());
+    EXPECT_EQ(our_compaction->revision, compaction_request.revision());
+    EXPECT_EQ(our_compaction->physical, compaction_request.physical());
+  }
 }
 
 TEST(Requests, WholeMessagesReadTheSame) {

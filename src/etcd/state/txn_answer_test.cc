@@ -166,7 +166,7 @@ std::unique_ptr<TxnAnswer> OpenAfterEntry(ApplyHarness& h, command::Kind kind,
   apply::Applier::Reply reply = h.applier().Apply(h.harness().next(), command, true);
   while (!reply.has_value()) reply = h.applier().Continue();
   EXPECT_TRUE(reply->ok()) << reply->status();
-  std::unique_ptr<LateTxn> late = TakeLateTxn(h.applier());
+  std::unique_ptr<LateTxn> late = h.machine().TakeLateTxn();
   EXPECT_NE(late, nullptr);
   auto answer = TxnAnswer::Open(h.store(), *h.harness().host().process(), std::move(*late),
                                 std::make_shared<IndexBudget>(budget));

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/etcd/wiring/store_kind.h"
 
 namespace cairn::etcd {
 namespace {
@@ -62,6 +63,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .versions = group_.versions(),
       .lessor = group_.lessor(),
       .keeper = group_.keeper(),
+      .machine = MachineOf(group_),
       .applier = group_.applier(),
       .login = *login_,
       .server = site_,

@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "src/etcd/state/machine.h"
+#include "src/base/check.h"
 #include "src/etcd/state/watch_event.h"
 
 namespace cairn::etcd {
@@ -16,6 +16,11 @@ void AddStoreKind(member::HostOptions& options) {
                                   parts.lessor, parts.versions, parts.group, parts.map_changed));
   };
   kind.events = kWatchEvents;
+}
+
+Machine& MachineOf(member::GroupMember& group) {
+  CHECK(group.kind() == placement::kEtcdKind);
+  return static_cast<Machine&>(group.kind_applier());
 }
 
 }  // namespace cairn::etcd

@@ -2,10 +2,13 @@
 // kind.
 #pragma once
 
-#include "src/member/member_options.h"
+#include "src/etcd/state/machine.h"
+#include "src/member/group_member.h"
 
 namespace cairn::etcd {
 
 void AddStoreKind(member::HostOptions& options);
+// `group` must be of etcd's kind.
+Machine& MachineOf(member::GroupMember& group);
 
 }  // namespace cairn::etcd

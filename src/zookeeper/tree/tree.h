@@ -27,7 +27,7 @@ struct TreeTotals {
   friend bool operator==(const TreeTotals&, const TreeTotals&) = default;
 };
 
-// Who writes, and on which terms.
+// The writer's identity, and the conditions of the write.
 struct Author {
   const Caller& caller;
   int64_t session = 0;
