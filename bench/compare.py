@@ -192,7 +192,7 @@ def main(arguments: Sequence[str]) -> int:
         if options.against:
             binaries = {against.OLD: options.against, against.NEW: options.cairn}
             options.chosen_systems = stack.enter_context(against.systems(options.cairn, options.against, options.disk))
-            options.plan = against.plan(options.shapes)
+            options.plan = against.plan(options.chosen_systems, options.shapes)
         if options.secure:
             options.plan = stack.enter_context(secure.Clusters()).plan()
         if options.zookeeper:

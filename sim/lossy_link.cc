@@ -28,11 +28,10 @@ bool LossyLink::Send(NodeId to, transport::Channel channel, transport::Frame fra
 
 void LossyLink::Later(NodeId to, transport::Channel channel, transport::Frame frame) {
   const auto delay = process_.random().Below(static_cast<uint64_t>(faults_.max_delay.count()) + 1);
-  process_.Schedule(
-      process_.Now() + env::Duration(delay),
-      [this, to, channel, frame = std::move(frame), alive = std::weak_ptr<bool>(alive_)]() mutable {
-        if (!alive.expired()) to_.Send(to, channel, std::move(frame));
-      });
+  process_.Schedule(process_.Now() + env::Duration(delay),
+                    lifetime_.Guard([this, to, channel, frame = std::move(frame)]() mutable {
+                      to_.Send(to, channel, std::move(frame));
+                    }));
 }
 
 void LossyLink::Listen(const transport::Frame& frame) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sim/options.h"
+#include "src/base/lifetime.h"
 #include "src/env/sim/process.h"
 #include "src/raft/message.h"
 #include "src/transport/transport.h"
@@ -34,7 +35,7 @@ class LossyLink final : public transport::Sender {
   transport::Sender& to_;
   const LinkFaults& faults_;
   const Listener listener_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // timers hold a weak reference
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::sim

@@ -175,20 +175,20 @@ void Calls::BeginLoad() {
   const env::Time now = executor_.NowExact();
   const env::Time from = now + Seconds(options_.warmup_seconds);
   const env::Time end = options_.total > 0 ? env::Time::Never() : from + Seconds(options_.seconds);
-  const auto begin = [this, end, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired() || phase_ != Phase::kLoad) return;
+  auto begin = lifetime_.Guard([this, end] {
+    if (phase_ != Phase::kLoad) return;
     meter_.Begin(executor_.NowExact(), end);
     shown_ = 0;
-  };
+  });
   if (options_.warmup_seconds > 0) {
     executor_.Schedule(from, begin);
   } else {
     begin();
   }
   if (end != env::Time::Never()) {
-    executor_.Schedule(end, [this, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired() && phase_ == Phase::kLoad) EndLoad();
-    });
+    executor_.Schedule(end, lifetime_.Guard([this] {
+      if (phase_ == Phase::kLoad) EndLoad();
+    }));
   }
   next_progress_ = now + env::seconds(1);
   schedule_ = Schedule(now, options_.rate);
@@ -201,10 +201,9 @@ void Calls::BeginLoad() {
 void Calls::EndLoad() {
   meter_.End(executor_.NowExact());
   phase_ = Phase::kDrain;
-  executor_.Schedule(executor_.NowExact() + kLastAnswers,
-                     [this, alive = std::weak_ptr<bool>(alive_)] {
-                       if (!alive.expired() && phase_ == Phase::kDrain) GiveUp();
-                     });
+  executor_.Schedule(executor_.NowExact() + kLastAnswers, lifetime_.Guard([this] {
+    if (phase_ == Phase::kDrain) GiveUp();
+  }));
   FinishWhenDrained();
 }
 
@@ -233,9 +232,9 @@ void Calls::GiveUp() {
 
 void Calls::Finish() {
   phase_ = Phase::kDone;
-  executor_.Post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired() && done_) std::exchange(done_, nullptr)();
-  });
+  executor_.Post(lifetime_.Guard([this] {
+    if (done_) std::exchange(done_, nullptr)();
+  }));
 }
 
 void Calls::Fail(const Status& why) {
@@ -326,11 +325,10 @@ void Calls::ArmDueTimer() {
   if (due_timer_armed_ || idle_.empty() || !backlog()) return;
   due_timer_armed_ = true;
   const env::Time at = std::max(schedule_.Next(), executor_.NowExact() + kGrain);
-  executor_.Schedule(at, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  executor_.Schedule(at, lifetime_.Guard([this] {
     due_timer_armed_ = false;
     if (phase_ == Phase::kLoad || phase_ == Phase::kDrain) IssueDue();
-  });
+  }));
 }
 
 void Calls::OnAnswer(Link& link, uint32_t s, const Status& status, std::string_view message) {
@@ -391,9 +389,7 @@ void Calls::Tick() {
                 "nothing was answered for 30 s: " + meter_.outcome().first_error));
     return;
   }
-  executor_.Schedule(now + kTick, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) Tick();
-  });
+  executor_.Schedule(now + kTick, lifetime_.Guard([this] { Tick(); }));
 }
 
 void Calls::ShowProgress(env::Time now) {

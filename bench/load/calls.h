@@ -18,6 +18,7 @@
 #include "bench/load/load.h"
 #include "bench/load/login.h"
 #include "bench/load/requests.h"
+#include "src/base/lifetime.h"
 
 namespace cairn::load {
 
@@ -91,7 +92,7 @@ class Calls final : public Load, private LinkOwner {
 
   uint64_t shown_ = 0;
   env::Time next_progress_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for timers
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::load

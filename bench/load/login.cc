@@ -67,9 +67,7 @@ void Login::Try() {
 void Login::OnReply(uint64_t, const Status& status, std::string_view message) {
   const env::Time now = env_.executor.Now();
   if (IsPassing(status) && now - since_ < kLoginPatience) {
-    env_.executor.Schedule(now + kTryAgainAfter, [this, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired()) Try();
-    });
+    env_.executor.Schedule(now + kTryAgainAfter, lifetime_.Guard([this] { Try(); }));
     return;
   }
   busy_ = false;

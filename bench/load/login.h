@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "bench/load/options.h"
+#include "src/base/lifetime.h"
 #include "src/env/env.h"
 #include "src/http/client.h"
 
@@ -62,7 +63,7 @@ class Login final : private http::UnaryReceiver {
   env::Time since_;  // when the login began that is under way
   std::string token_;
   uint64_t number_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for timers
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::load

@@ -86,9 +86,7 @@ Watches::Watches(const env::Env& env, const Options& options)
 Watches::~Watches() = default;
 
 void Watches::At(env::Time at, env::Task what) {
-  executor_.Schedule(at, [alive = std::weak_ptr<bool>(alive_), what = std::move(what)]() mutable {
-    if (!alive.expired()) what();
-  });
+  executor_.Schedule(at, lifetime_.Guard([what = std::move(what)]() mutable { what(); }));
 }
 
 std::unique_ptr<http::GrpcClient> Watches::Open(size_t number) {
@@ -270,9 +268,9 @@ void Watches::Finish() {
                               std::to_string(disorder_) + " events were doubled or out of order");
     }
   }
-  executor_.Post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired() && done_) std::exchange(done_, nullptr)();
-  });
+  executor_.Post(lifetime_.Guard([this] {
+    if (done_) std::exchange(done_, nullptr)();
+  }));
 }
 
 void Watches::Fail(const Status& why) {

@@ -22,6 +22,7 @@
 #include "bench/load/load.h"
 #include "bench/load/login.h"
 #include "bench/load/requests.h"
+#include "src/base/lifetime.h"
 #include "src/http/client.h"
 
 namespace cairn::load {
@@ -86,7 +87,7 @@ class Watches final : public Load, private http::UnaryReceiver {
   uint64_t next_round_ = 0;
   uint64_t whole_rounds_ = 0;  // complete puts in the measured period
   uint64_t disorder_ = 0;      // events reordered, duplicated or not of our puts
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for timers
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::load

@@ -9,6 +9,7 @@ falls into a short run is luck. `mvcc_bench --compact-every 0` measures them.
 
 import argparse
 import contextlib
+import itertools
 import pathlib
 import shutil
 import statistics
@@ -47,23 +48,26 @@ def measure_shape(options: argparse.Namespace, clusters: Sequence[tuple[Context,
     before = [cluster.usage() for _, cluster in clusters]
     figures = alternating.load(clusters, arguments, len(clusters) * options.seconds)
     used = [cluster.usage() - earlier for (_, cluster), earlier in zip(clusters, before)]
-    return [{"rate": each["rate"], "cpu_us_per_op": use.per_operation(each["ops"])["cpu_us_per_op"],
-             FIGURE: use.per_operation(each["ops"])[FIGURE]} for each, use in zip(figures, used)]
+    costs = [use.per_operation(each["ops"]) for each, use in zip(figures, used)]
+    # The disk's count of bytes is that of all three clusters, so it is left out.
+    return [{**each, "cpu_us_per_op": cost["cpu_us_per_op"], FIGURE: cost[FIGURE]}
+            for each, cost in zip(figures, costs)]
 
 
 class Rounds:
     """The first system of a round measures for all. The others report what it has found for them."""
 
-    def __init__(self) -> None:
+    def __init__(self, chosen: Sequence[System]) -> None:
+        self.orders = itertools.cycle(itertools.permutations(chosen))
         self.unreported: dict[str, dict[str, Figures | ShapeFailed]] = {}  # by system and shape
 
     def measure(self, context: Context, shapes: Sequence[str]) -> Outcomes:
         if not self.unreported:
-            self.measure_all(context.options, shapes, context.system)
+            self.measure_all(context.options, shapes)
         yield from self.unreported.pop(context.system.name).items()
 
-    def measure_all(self, options: argparse.Namespace, shapes: Sequence[str], first: System) -> None:
-        order = sorted(options.chosen_systems, key=lambda system: system is not first)
+    def measure_all(self, options: argparse.Namespace, shapes: Sequence[str]) -> None:
+        order = next(self.orders)
         self.unreported = {system.name: {} for system in order}
         try:
             with contextlib.ExitStack() as stack:
@@ -77,9 +81,9 @@ class Rounds:
                 outcomes.update({shape: failure for shape in shapes if shape not in outcomes})
 
 
-def plan(wanted: str) -> Plan:
+def plan(chosen: Sequence[System], wanted: str) -> Plan:
     shapes = [shape for shape in steady.SHAPES if shape in wanted.split(",")]
-    return [(Group(tuple(shapes), Rounds().measure, steady.seconds, True, False), shapes)]
+    return [(Group(tuple(shapes), Rounds(chosen).measure, steady.seconds, True, False), shapes)]
 
 
 @dataclass(frozen=True)

@@ -27,5 +27,6 @@ def load(clusters: Sequence[tuple[Context, Cluster]], arguments: Sequence[str], 
             for i, each in enumerate(loads):
                 each.process.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
             time.sleep(max(0.0, began + turn * TURN_S - time.monotonic()))
-        counts = [each.finish()["ops"] for each in loads]
-    return [{"ops": ops, "rate": ops / (seconds / len(loads))} for ops in counts]
+        runs = [each.finish() for each in loads]
+    # The pauses falsify the latencies, and the generators' doubts about themselves.
+    return [{"ops": run["ops"], "errors": run["errors"], "rate": run["ops"] / (seconds / len(runs))} for run in runs]

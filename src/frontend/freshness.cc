@@ -31,13 +31,11 @@ void Freshness::Await(env::Time deadline, bool serializable, Done done) {
     if (catch_up_.done() || source_.executor.Now() >= deadline)
       return done(Status(StatusCode::kUnavailable, Reason::kNoLeader, "no leader"));
     // A leader may still appear. If not, the local state will soon be accepted.
-    source_.executor.Schedule(
-        source_.executor.Now() + kRetry,
-        [this, alive = std::weak_ptr(alive_), deadline, done = std::move(done)]() mutable {
-          if (alive.expired()) return;
-          if (Fresh()) return done(OkStatus());
-          Await(deadline, true, std::move(done));
-        });
+    source_.executor.Schedule(source_.executor.Now() + kRetry,
+                              lifetime_.Guard([this, deadline, done = std::move(done)]() mutable {
+                                if (Fresh()) return done(OkStatus());
+                                Await(deadline, true, std::move(done));
+                              }));
     return;
   }
   if (most_age_ == env::Duration(0)) {
@@ -58,9 +56,7 @@ void Freshness::AwaitWithOthers(env::Time deadline, Done done) {
   if (waiting_.size() > 1) return;  // the first one has seen to it
   const env::Time now = source_.executor.Now();
   if (now >= next_shared_) return AskForAll();
-  source_.executor.Schedule(next_shared_, [this, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) AskForAll();
-  });
+  source_.executor.Schedule(next_shared_, lifetime_.Guard([this] { AskForAll(); }));
 }
 
 void Freshness::AskForAll() {

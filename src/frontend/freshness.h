@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/env/time.h"
 #include "src/frontend/catch_up.h"
 
@@ -58,7 +59,7 @@ class Freshness {
   bool asking_ = false;           // in the background
   std::vector<Waiting> waiting_;  // for the next question that is shared
   env::Time next_shared_{};
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::frontend

@@ -145,9 +145,7 @@ void GrpcClient::LaunchOrWait(uint32_t index, std::string_view message) {
   if (!open()) {
     refused_.push_back(IdOf(index));
     if (refused_.size() == 1) {
-      env_.executor.Post([this, alive = std::weak_ptr<bool>(alive_)] {
-        if (!alive.expired()) FailRefused();
-      });
+      env_.executor.Post(lifetime_.Guard([this] { FailRefused(); }));
     }
     return;
   }

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
 #include "src/http/client_frames.h"
@@ -145,7 +146,9 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   void SendData(Call& call);
   void SendBlocked();
 
-  bool WasOpened(uint32_t stream) const override { return stream % 2 == 1 && stream < next_stream_; }
+  bool WasOpened(uint32_t stream) const override {
+    return stream % 2 == 1 && stream < next_stream_;
+  }
   void OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
                    bool end_stream) override;
   bool OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) override;
@@ -194,7 +197,7 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   uint32_t received_ = 0;  // on the connection, not yet credited
 
   TimingWheel timers_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for posted tasks
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::http

@@ -26,8 +26,8 @@ class RequestHead {
   size_t kept_bytes() const;
 
   Method* method = nullptr;  // the one that :path names, if any
-  std::string path;  // empty in a gRPC call of a known method
-  std::string verb;  // empty for POST
+  std::string path;          // empty in a gRPC call of a known method
+  std::string verb;          // empty for POST
   std::string origin, site;
   // The values of Options::metadata, or none. A unary call passes the strings on when its handler
   // returns, so that the next call uses their memory (ServerContext::spare_metadata).

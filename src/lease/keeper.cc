@@ -35,8 +35,7 @@ Keeper::Keeper(env::Executor& executor, Lessor& lessor, KeeperLog& log,
       lessor_(lessor),
       log_(log),
       options_(options),
-      restore_turn_(executor, [this] { ProposeRestores(); }),
-      alive_(std::make_shared<Keeper*>(this)) {
+      restore_turn_(executor, [this] { ProposeRestores(); }) {
   lessor_.SetObserver(this);
 }
 
@@ -234,12 +233,10 @@ bool Keeper::MayGoOn() const {
 
 void Keeper::PostWork() {
   if (std::exchange(work_posted_, true)) return;
-  executor_.Post([alive = std::weak_ptr(alive_)] {
-    const auto self = alive.lock();
-    if (self == nullptr) return;
-    (*self)->work_posted_ = false;
-    (*self)->Work();
-  });
+  executor_.Post(lifetime_.Guard([this] {
+    work_posted_ = false;
+    Work();
+  }));
 }
 
 // Collects up to one entry's worth of due work from the shards that are ready.
@@ -337,22 +334,20 @@ void Keeper::Propose(Batch batch) {
     stats_.checkpointed += weight;
     log_.Propose(EntryKind::kCheckpoint,
                  Encode(Checkpoint{term, lessor_.applied(), std::move(batch.checkpoint)}), deadline,
-                 [alive = std::weak_ptr(alive_), term, weight](const Status&) {
+                 lifetime_.Guard([this, term, weight](const Status&) {
                    // Whatever the result, the next checkpoint comes at its usual time.
-                   if (const auto self = alive.lock()) (*self)->OnSettled(term, weight);
-                 });
+                   OnSettled(term, weight);
+                 }));
   }
   if (batch.ending.empty()) return;
   Expire expire{term, lessor_.applied(), std::move(batch.ending)};
   const std::string body = Encode(expire);
   log_.Propose(EntryKind::kExpire, body, deadline,
-               [alive = std::weak_ptr(alive_), term, weight = batch.ending_weight,
-                ids = std::move(expire.ids)](const Status& status) {
-                 const auto self = alive.lock();
-                 if (self == nullptr) return;
-                 (*self)->OnEnded(term, ids, status);
-                 (*self)->OnSettled(term, weight);
-               });
+               lifetime_.Guard([this, term, weight = batch.ending_weight,
+                                ids = std::move(expire.ids)](const Status& status) {
+                 OnEnded(term, ids, status);
+                 OnSettled(term, weight);
+               }));
 }
 
 void Keeper::OnEnded(Term term, const std::vector<int64_t>& ids, const Status& status) {
@@ -453,13 +448,10 @@ void Keeper::ProposeRestores() {
                              all.begin() + static_cast<ptrdiff_t>(end));
     Checkpoint checkpoint{term, lessor_.applied(), {}};
     for (const int64_t id : ids) checkpoint.items.push_back({id, 0});
-    log_.Propose(EntryKind::kCheckpoint, Encode(checkpoint),
-                 executor_.Now() + options_.proposal_timeout,
-                 [alive = std::weak_ptr(alive_), term, decided_at = checkpoint.decided_at,
-                  ids = std::move(ids)](const Status& status) {
-                   const auto self = alive.lock();
-                   if (self != nullptr) (*self)->OnRestored(term, decided_at, ids, status);
-                 });
+    log_.Propose(
+        EntryKind::kCheckpoint, Encode(checkpoint), executor_.Now() + options_.proposal_timeout,
+        lifetime_.Guard([this, term, decided_at = checkpoint.decided_at, ids = std::move(ids)](
+                            const Status& status) { OnRestored(term, decided_at, ids, status); }));
   }
 }
 

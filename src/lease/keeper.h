@@ -54,6 +54,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/executor.h"
 #include "src/lease/entries.h"
@@ -237,7 +238,7 @@ class Keeper final : private LessorObserver {
   bool work_posted_ = false;
   env::TurnTask restore_turn_;
   KeeperStats stats_;
-  std::shared_ptr<Keeper*> alive_;  // lets late completions detect that the keeper is gone
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::lease

@@ -72,7 +72,7 @@ Status GroupMember::Start(transport::Sender& sender) {
   mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
   FollowFirstGroup();
   if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
-  // A new store need not wait for an election timeout. The members take turns in this.
+  // A new store need not wait for an election timeout. The group's id decides who campaigns.
   const std::vector<NodeId>& first = record_.first.members;
   if (replica_->term() == Term() && first[id().value % first.size()] == host_.options.self &&
       options_.replica.election_delay == env::Duration(0)) {

@@ -67,7 +67,7 @@ struct HostHooks {
   std::map<std::string, StoreKind, std::less<>> kinds;
   // Changes the options of a group other than the first, whenever it opens. May be empty.
   std::function<void(const placement::StoreRecord&, GroupOptions&)> adjust;
-  // replica::Options::refusal for the first group, whose members clients change.
+  // replica::Options::refusal for the first group, the only one whose members clients can change.
   std::function<Status(const Status& why)> refusal = replica::Options().refusal;
   // Durably records which log belongs to this member. Runs before a log is begun.
   std::function<Status(uint64_t log_id)> note_log = [](uint64_t) { return OkStatus(); };

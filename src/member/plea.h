@@ -36,7 +36,7 @@ class Plea {
   // unless `scope` closes first. After an error the next start pleads again.
   void End(const GroupScope& scope, std::function<void(const Status&)> done) {
     auto ended = [this, done = std::move(done)](const Status& recorded = OkStatus()) {
-      active_ = false;
+      active_ = !recorded.ok();
       done(recorded);
     };
     if (group_ == kFirstGroup) return ended(host_.log.EndPlea());

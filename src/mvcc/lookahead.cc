@@ -27,11 +27,7 @@ std::optional<Lookahead::Answer> Read(SortedFiles& files, const std::string& key
 }  // namespace
 
 Lookahead::Lookahead(env::Executor& executor, SortedFiles& files, Learned learned)
-    : executor_(executor),
-      files_(files),
-      learned_(std::move(learned)),
-      alive_(std::make_shared<Lookahead*>(this)),
-      threads_(kThreads) {}
+    : executor_(executor), files_(files), learned_(std::move(learned)), threads_(kThreads) {}
 
 void Lookahead::Ask(std::string_view key, int64_t files_revision) {
   (void)Add({{std::string(key), files_revision, /*fetch=*/false, std::nullopt}, nullptr});
@@ -45,12 +41,10 @@ bool Lookahead::Add(Waiting waiting) {
   if (waiting_.size() >= kMostWaiting) return false;
   waiting_.push_back(std::move(waiting));
   if (std::exchange(starting_, true)) return true;
-  executor_.AtTurnEnd([alive = std::weak_ptr(alive_)] {
-    const auto self = alive.lock();
-    if (self == nullptr) return;
-    (*self)->starting_ = false;
-    (*self)->Start();
-  });
+  executor_.AtTurnEnd(lifetime_.Guard([this] {
+    starting_ = false;
+    Start();
+  }));
   return true;
 }
 

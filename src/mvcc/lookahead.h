@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/ring.h"
 #include "src/env/executor.h"
 #include "src/mvcc/codec.h"
@@ -84,7 +85,7 @@ class Lookahead {
   Learned learned_;
   Ring<Waiting> waiting_;
   bool starting_ = false;  // Start runs at the end of this turn
-  const std::shared_ptr<Lookahead*> alive_;
+  Lifetime lifetime_;
   std::vector<Thread> threads_;  // destroyed first: their work reads the files
 };
 

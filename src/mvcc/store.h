@@ -264,8 +264,8 @@ struct StoreOptions {
   size_t key_table_bytes = 96 << 20;
   // For copies of those keys' values, which reads of single keys use.
   size_t value_cache_bytes = 160 << 20;
-  // The values of this many first flushes go into that cache. After a start, they come from the
-  // replayed log, so the warm-up has not found them in the files.
+  // The first flushes after a start, this many, copy their values into that cache. These come from
+  // the replayed log, so the warm-up has not found them in the files.
   size_t cached_first_windows = 0;
   size_t count_piece_keys = 512;  // see KeyCounts
   // Rebuilds the family `latest` in the background if the files do not say that it is right. Set
@@ -425,8 +425,8 @@ class Store {
   // opens the files rebuilds what was wrong. A family that is being rebuilt is not compared.
   using LatestCompared = absl::AnyInvocable<void(Result<std::optional<std::string>> rest)>;
   virtual void CompareLatest(std::string from, size_t about_bytes, LatestCompared done) = 0;
-  // True if what the files said of newest versions was wrong, or may have been, until it was
-  // rebuilt. So the records of leases may name keys that the leases do not hold, and lack others.
+  // True if the family `latest` was rebuilt because it might have been wrong.
+  // So the records of leases may name keys that the leases do not hold, and lack others.
   virtual bool was_rebuilt() const = 0;
 
   // For an owner that reads each key before it writes it. Flushed values then stay in the cache,

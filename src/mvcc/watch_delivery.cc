@@ -123,8 +123,7 @@ bool WatchHub::DeliverLive(Budget& budget) {
 // one.
 void WatchHub::Rest() {
   resting_ = true;
-  executor_.Post([this, alive = alive_] {
-    if (!*alive) return;
+  executor_.Post(lifetime_.Guard([this] {
     const env::Time now = executor_.NowExact();
     const env::Duration rest = std::min(now - live_began_, options_.longest_rest);
     rest_timer_ = executor_.Schedule(now + rest, [this] {
@@ -132,7 +131,7 @@ void WatchHub::Rest() {
       resting_ = false;
       turn_.Request();
     });
-  });
+  }));
 }
 
 // True when the synced watches have everything that the store has.

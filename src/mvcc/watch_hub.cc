@@ -42,7 +42,6 @@ WatchHub::WatchHub(env::Executor& executor, Store& store, const EventFormat& for
 }
 
 WatchHub::~WatchHub() {
-  *alive_ = false;
   executor_.Cancel(rest_timer_);
   store_.observers().commit.Remove(this);
   store_.observers().compaction.Remove(this);
@@ -332,11 +331,10 @@ void WatchHub::RunTurn() {
 void WatchHub::AskForMore() {
   if (more_asked_) return;
   more_asked_ = true;
-  executor_.Post([this, alive = alive_] {
-    if (!*alive) return;
+  executor_.Post(lifetime_.Guard([this] {
     more_asked_ = false;
     turn_.Request();
-  });
+  }));
 }
 
 // False: one more step may be made. Each slice makes at least one.

@@ -40,6 +40,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
 #include "src/mvcc/linear_table.h"
@@ -310,7 +311,7 @@ class WatchHub {
 
   env::TurnTask turn_;
   bool more_asked_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::mvcc

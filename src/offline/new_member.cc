@@ -246,11 +246,11 @@ Status NewMember::PutInPlace() {
 
 // The last step gets a turn of its own, because it ends the object that calls this.
 void NewMember::EndWith(const Status& so_far, Status (NewMember::*last_step)()) {
-  env_.executor.Post([this, alive = std::weak_ptr<bool>(alive_), so_far, last_step] {
-    if (alive.expired() || done_ == nullptr) return;
+  env_.executor.Post(lifetime_.Guard([this, so_far, last_step] {
+    if (done_ == nullptr) return;
     const Status status = so_far.ok() ? (this->*last_step)() : so_far;
     std::exchange(done_, nullptr)(status);
-  });
+  }));
 }
 
 void NewMember::Abandon() {

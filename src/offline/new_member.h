@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/config/data_dir.h"
 #include "src/env/env.h"
@@ -86,7 +87,7 @@ class NewMember {
   std::unique_ptr<History> history_;
   std::unique_ptr<mvcc::Store> store_;
   MemberSummary summary_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::offline

@@ -16,7 +16,7 @@
 
 namespace cairn::relay {
 
-// What is known about the way of one call.
+// The routing state of one call.
 struct Search {
   bool streaming = false;
   // For the guide. A call stays with its group, even if another store gets the name.

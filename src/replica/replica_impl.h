@@ -131,7 +131,7 @@ class ReplicaImpl final : public Replica {
   Ticks ticks_;
   env::TimerId tick_timer_;
   ReadLeaseClock clock_;
-  // The log is being told of Options::installed, and nothing may be promised before that is
+  // Options::installed is being recorded in the log, and nothing may be promised before that is
   // durable.
   bool telling_install_ = false;
   raft::SoftState soft_state_;  // as last reported to the observer

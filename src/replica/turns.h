@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
@@ -31,9 +32,7 @@ class Turns {
   // Wraps `f` for completions that others call. It does nothing once the replica is destroyed.
   template <class F>
   auto Guard(F f) const {
-    return [alive = std::weak_ptr<const bool>(alive_), f = std::move(f)](auto&&... args) mutable {
-      if (!alive.expired()) f(std::forward<decltype(args)>(args)...);
-    };
+    return lifetime_.Guard(std::move(f));
   }
 
   // Requests another turn at the end of the loop's present one.
@@ -56,7 +55,7 @@ class Turns {
     AtEnd([done = std::move(done), status = std::move(status)]() mutable { done(status); });
   }
 
-  // The first is read once a turn, the second now.
+  // Now is read once a turn. NowExact reads the clock.
   env::Time Now() const { return executor_.Now(); }
   env::Time NowExact() const { return executor_.NowExact(); }
 
@@ -85,7 +84,7 @@ class Turns {
   env::Task on_end_;
   bool posted_ = false;
   Status stopped_;
-  std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::replica

@@ -75,10 +75,7 @@ std::vector<env::Address> OtherPeers(const config::Config& config) {
 }
 
 FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
-    : env_(env),
-      config_(config),
-      done_(std::move(done)),
-      alive_(std::make_shared<FirstStart*>(this)) {
+    : env_(env), config_(config), done_(std::move(done)) {
   for (const membership::Member& m : config_.initial_cluster) {
     if (m.id == config_.self) continue;
     Other& other = others_.emplace_back();
@@ -175,14 +172,11 @@ void FirstStart::Finish(Result<bool> result) {
     log::Info("the cluster has begun without this member; a leader is to readmit it",
               {{"member-id", config_.self}, {"cluster-id", config_.cluster}});
   }
-  env_.executor.Post([alive = std::weak_ptr(alive_), result = std::move(result)]() mutable {
-    const auto self = alive.lock();
-    if (self == nullptr) return;
-    FirstStart& first_start = **self;
-    for (Other& other : first_start.others_) other.asking.reset();
-    Done done = std::move(first_start.done_);
+  env_.executor.Post(lifetime_.Guard([this, result = std::move(result)]() mutable {
+    for (Other& other : others_) other.asking.reset();
+    Done done = std::move(done_);
     done(std::move(result));
-  });
+  }));
 }
 
 }  // namespace cairn::server

@@ -27,6 +27,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/config/config.h"
 #include "src/env/env.h"
@@ -85,7 +86,7 @@ class FirstStart : private transport::Receiver {
   env::Time next_warning_;
   std::vector<Other> others_;
   std::unique_ptr<transport::Transport> transport_;
-  std::shared_ptr<FirstStart*> alive_;
+  Lifetime lifetime_;
 };
 
 // The peer addresses of all other members in --initial-cluster.

@@ -69,7 +69,6 @@ PieceServer::PieceServer(env::Env env, GroupId group, Link& link, env::Task unre
       group_(group),
       link_(link),
       unreadable_(std::move(unreadable)),
-      alive_(std::make_shared<PieceServer*>(this)),
       reader_(std::make_shared<Reader>()),
       worker_(env.executor.NewWorker("snapshot-read", env::Priority::kBackground)) {}
 
@@ -132,10 +131,8 @@ void PieceServer::OnRequest(NodeId from, const Request& request) {
   auto read = std::make_shared<Result<SharedBytes>>(SharedBytes());
   worker_->Run([&files = env_.files, reader = reader_, asked = std::move(asked), request,
                 read] { *read = reader->Read(files, asked, request); },
-               [alive = std::weak_ptr(alive_), from, request, read] {
-                 const auto self = alive.lock();
-                 if (self == nullptr) return;
-                 (*self)->reads_ -= 1;
+               lifetime_.Guard([this, from, request, read] {
+                 reads_ -= 1;
                  if (read->status().code() == StatusCode::kResourceExhausted) {
                    // The shortage is temporary and says nothing about the files. The other member
                    // asks again.
@@ -144,12 +141,12 @@ void PieceServer::OnRequest(NodeId from, const Request& request) {
                  }
                  if (!read->ok()) {
                    log::Error("a snapshot cannot be read", {{"error", read->status()}});
-                   (*self)->offered_.clear();
-                   (*self)->Answer(from, request, PieceState::kGone, {});
-                   return (*self)->unreadable_();
+                   offered_.clear();
+                   Answer(from, request, PieceState::kGone, {});
+                   return unreadable_();
                  }
-                 (*self)->Answer(from, request, PieceState::kHere, std::move(**read));
-               });
+                 Answer(from, request, PieceState::kHere, std::move(**read));
+               }));
 }
 
 void PieceServer::Postpone(NodeId from, const Request& request) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/env/env.h"
 #include "src/snapshot/snapshot.h"
 
@@ -61,7 +62,7 @@ class PieceServer {
   std::vector<std::shared_ptr<const FileSet>> offered_;  // the whole one first
   env::Time last_used_;
   size_t reads_ = 0;  // in progress on the worker
-  std::shared_ptr<PieceServer*> alive_;
+  Lifetime lifetime_;
   std::shared_ptr<Reader> reader_;  // used only on the worker
   std::unique_ptr<env::Worker> worker_;
 };

@@ -119,20 +119,18 @@ void Login::LogIn(std::string_view user, std::string_view password, LoggedIn don
   // If the user or its password changes meanwhile, the token is invalid from the beginning.
   const Caller caller{std::string(user), found->since};
   passwords_->Check({realm_ + "/" + caller.name, caller.since}, found->password_hash, password,
-                    [this, alive = std::weak_ptr(alive_), caller,
-                     done = std::move(done)](Status checked) mutable {
-                      if (alive.expired()) return;
+                    lifetime_.Guard([this, caller, done = std::move(done)](Status checked) mutable {
                       if (!checked.ok()) return done(std::move(checked));
                       FollowDirectory();
                       done(tokens_->Issue(caller, directory_.revision()));
-                    });
+                    }));
 }
 
 void Login::HashPassword(std::string_view password, Passwords::Hashed done) {
-  passwords_->Hash(password, [alive = std::weak_ptr(alive_),
-                              done = std::move(done)](Result<std::string> hash) mutable {
-    if (!alive.expired()) done(std::move(hash));
-  });
+  passwords_->Hash(password,
+                   lifetime_.Guard([done = std::move(done)](Result<std::string> hash) mutable {
+                     done(std::move(hash));
+                   }));
 }
 
 std::string Login::ExportTokens() {

@@ -25,6 +25,7 @@
 #include "src/auth/login/signing_key.h"
 #include "src/auth/login/token_cache.h"
 #include "src/auth/login/tokens.h"
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
 
@@ -104,7 +105,7 @@ class Login {
   std::string secret_;
   const std::string realm_;
   const std::shared_ptr<Passwords> passwords_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // Makes a Login for each store of a process. They share the keys, the throttle and the thread for

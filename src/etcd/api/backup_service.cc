@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/proto.h"
 #include "src/etcd/api/errors.h"
@@ -45,16 +46,13 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
     if (std::exchange(asked_, true)) return;  // the method accepts one request, which is empty
     if (service_.catch_up_.done() && Judge().ok()) return Begin();
     // This member may not know yet that the caller has the role, or that anybody needs one.
-    service_.methods_.CatchUp(deadline_,
-                              [this, alive = std::weak_ptr<bool>(alive_)](const Status& caught_up) {
-                                if (alive.expired()) return;
-                                // If there is no leader to ask, what this member knows decides.
-                                if (!caught_up.ok() && !service_.catch_up_.done())
-                                  return End(ToEtcdError(caught_up));
-                                const Status may = Judge();
-                                if (!may.ok()) return End(may);
-                                Begin();
-                              });
+    service_.methods_.CatchUp(deadline_, lifetime_.Guard([this](const Status& caught_up) {
+      // If there is no leader to ask, what this member knows decides.
+      if (!caught_up.ok() && !service_.catch_up_.done()) return End(ToEtcdError(caught_up));
+      const Status may = Judge();
+      if (!may.ok()) return End(may);
+      Begin();
+    }));
   }
   // Over the JSON gateway, no body is an empty request.
   void OnHalfClose() override { OnMessage({}); }
@@ -141,7 +139,7 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
   bool asked_ = false;
   std::weak_ptr<backup::Backup> backup_;
   std::optional<backup::Piece> ready_;  // waits until the client has taken the one before
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 BackupService::BackupService(Methods& methods, const Callers& callers, env::Executor& executor,

@@ -178,14 +178,14 @@ std::unique_ptr<http::StreamHandler> KvService::RangeStream(const http::CallInfo
 // correct.
 void KvService::FetchAndAnswer(const RangeRequest& request, const CallerPtr& caller,
                                http::UnaryCall& call) {
-  const bool fetching = store_.Fetch(
-      request.key, [this, alive = std::weak_ptr(alive_), key = std::string(request.key),
-                    again = request, caller, call]() mutable {
-        if (alive.expired() || call.cancelled()) return;
+  const bool fetching =
+      store_.Fetch(request.key, lifetime_.Guard([this, key = std::string(request.key),
+                                                 again = request, caller, call]() mutable {
+        if (call.cancelled()) return;
         again.key = key;
         again.range_end = {};
         AnswerRange(again, caller, call, StoreView::Waits::kIfNeedBe);
-      });
+      }));
   if (!fetching) AnswerRange(request, caller, call, StoreView::Waits::kIfNeedBe);
 }
 
@@ -317,16 +317,16 @@ void KvService::FetchAndAnswerTxn(std::string_view message, const CallerPtr& cal
   std::set<std::string_view> keys;
   VisitExpectedKeys(command::Kind::kTxn, message, [&](std::string_view key) { keys.insert(key); });
   for (const std::string_view key : keys) {
-    const bool taken = store_.Fetch(key, [alive = std::weak_ptr(alive_), fetching, answer] {
-      if (--fetching->left == 0 && !alive.expired()) answer();
-    });
+    const bool taken = store_.Fetch(key, lifetime_.Guard([fetching, answer] {
+      if (--fetching->left == 0) answer();
+    }));
     if (taken) ++fetching->left;
   }
   if (fetching->left == 0) answer();
 }
 
-// Members propose compactions too, so one without a caller is not refused when it is applied. This
-// asks before.
+// Members propose compactions too, so one without a caller is not refused when it is applied. So
+// this checks the permission before it proposes.
 void KvService::Compact(const http::CallInfo& info, std::string_view message,
                         http::UnaryCall call) {
   const std::optional<command::Compaction> request = command::DecodeCompaction(message);
@@ -404,8 +404,8 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
                  [this, call](Result<std::string> reply) mutable {
                    if (!reply.ok()) {
                      call.Fail(ToEtcdError(reply.status()));
-                   } else if (const std::unique_ptr<LateTxn> late = machine_.TakeLateTxn()) {
-                     AnswerLate(std::move(*late), call);
+                   } else if (reply->empty()) {
+                     AnswerLate(call);
                    } else {
                      call.ReplyToWrite(*std::move(reply));
                    }
@@ -413,9 +413,11 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
 }
 
 // No later entry has been applied yet, so these reads show the state that the transaction saw.
-void KvService::AnswerLate(LateTxn late, http::UnaryCall& call) {
+void KvService::AnswerLate(http::UnaryCall& call) {
+  const std::unique_ptr<LateTxn> late = machine_.TakeLateTxn();
+  CHECK(late != nullptr, "an empty reply means that the answer is still to be made");
   if (call.cancelled()) return;
-  auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(late), jobs_.budget);
+  auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(*late), jobs_.budget);
   if (!answer.ok()) return call.Fail(NotAnswered(failures_.Report(answer.status())));
   StartTxn(*std::move(answer), call);
 }

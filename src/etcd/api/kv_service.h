@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "src/apply/stats.h"
+#include "src/base/lifetime.h"
 #include "src/command/command.h"
 #include "src/etcd/api/callers.h"
 #include "src/etcd/api/delete_limit.h"
@@ -67,7 +68,7 @@ class KvService {
   void Propose(command::Kind kind, const Conditions& conditions, env::Time deadline,
                std::string_view message, http::UnaryCall call);
   // Reads the ranges of the call's transaction, which has just been applied.
-  void AnswerLate(LateTxn late, http::UnaryCall& call);
+  void AnswerLate(http::UnaryCall& call);
   template <class Request>
   DeleteLimit::Work ToCount(const Request& request, const CallerPtr& caller);
   // Proposes the command after DeleteLimit has counted its keys.
@@ -100,7 +101,7 @@ class KvService {
   std::string command_;
   apply::Operations reads_;
   // Later callbacks check it, because the service may be gone by then.
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 
   // Physical compactions that are applied. They are answered when the files are clean too.
   struct AwaitedRemoval {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/base/lifetime.h"
 #include "src/etcd/api/errors.h"
 #include "src/etcd/api/sliced_answer.h"
 #include "src/etcd/api/validate.h"
@@ -104,13 +105,11 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
     if (serializable && freshness_.Fresh()) return Begin(message);
     held_ = HeldRequest::Hold(jobs_.budget, message);
     if (held_ == nullptr) return call_.Finish(TooMuchHeld());
-    freshness_.Await(deadline_, serializable,
-                     [this, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
-                       if (alive.expired()) return;
-                       const auto held = std::move(held_);
-                       if (!status.ok()) return call_.Finish(ToEtcdError(status));
-                       Begin(held->bytes());
-                     });
+    freshness_.Await(deadline_, serializable, lifetime_.Guard([this](const Status& status) {
+      const auto held = std::move(held_);
+      if (!status.ok()) return call_.Finish(ToEtcdError(status));
+      Begin(held->bytes());
+    }));
   }
   void OnHalfClose() override {
     if (!asked_) call_.Finish(MalformedRequest());
@@ -175,7 +174,7 @@ class RangeStreamJob final : public http::StreamHandler, public ReaderWork {
   bool asked_ = false;
   std::unique_ptr<RangeAnswer> answer_;
   // Later callbacks check it, because this object may be gone by then.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace

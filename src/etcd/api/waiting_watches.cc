@@ -85,9 +85,7 @@ void WaitingWatches::AskForRefused(uint64_t stream) {
   refused.asked_for = refused.requests.size();
   // If there is no leader to ask, what this member knows decides.
   methods_.CatchUp(executor_.Now() + limits_.request_timeout,
-                   [this, alive = std::weak_ptr(alive_), stream](const Status&) {
-                     if (!alive.expired()) TakeRefused(stream);
-                   });
+                   lifetime_.Guard([this, stream](const Status&) { TakeRefused(stream); }));
 }
 
 void WaitingWatches::TakeRefused(uint64_t stream) {

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/env/executor.h"
 #include "src/etcd/api/limits.h"
 #include "src/etcd/api/methods.h"
@@ -79,7 +80,7 @@ class WaitingWatches {
   std::map<uint64_t, std::vector<std::string>> held_;  // until the member has caught up
   std::map<uint64_t, Refused> refused_;
   env::TimerId timer_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::etcd

@@ -1,4 +1,4 @@
-// WatchResponses: encodes them. All streams share one encoder, to share its buffers.
+// WatchResponses: encodes the responses of watch streams. They share one encoder and its buffers.
 #pragma once
 
 #include <cstdint>

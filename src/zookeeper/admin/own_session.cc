@@ -25,11 +25,11 @@ OwnSession::OwnSession(Service& service)
 env::Time OwnSession::Deadline() const { return service_.executor.Now() + kOwnWritePatience; }
 
 void OwnSession::Open(Done done) {
-  service_.copy.replica.Propose(Encode(CommandKind::kOpen, session_), Deadline(),
-                                [alive = std::weak_ptr(alive_),
-                                 then = std::move(done)](const Result<std::string>& reply) mutable {
-                                  if (!alive.expired()) then(reply.status());
-                                });
+  service_.copy.replica.Propose(
+      Encode(CommandKind::kOpen, session_), Deadline(),
+      lifetime_.Guard([then = std::move(done)](const Result<std::string>& reply) mutable {
+        then(reply.status());
+      }));
 }
 
 std::string OwnSession::CommandFor(const std::vector<Call>& writes) const {
@@ -56,9 +56,8 @@ void OwnSession::Write(std::vector<Call> writes, Done done) {
   const std::string command = CommandFor(writes);
   service_.copy.replica.Propose(
       command, Deadline(),
-      [this, alive = std::weak_ptr(alive_), left = std::move(writes),
-       then = std::move(done)](const Result<std::string>& replies) mutable {
-        if (alive.expired()) return;
+      lifetime_.Guard([this, left = std::move(writes),
+                       then = std::move(done)](const Result<std::string>& replies) mutable {
         if (!replies.ok()) return then(replies.status());
         auto write = left.begin();
         for (JuteReader frames(*replies); !frames.rest().empty(); ++write) {
@@ -74,7 +73,7 @@ void OwnSession::Write(std::vector<Call> writes, Done done) {
         // A command ends early once it has written much.
         left.erase(left.begin(), write);
         left.empty() ? then(OkStatus()) : Write(std::move(left), std::move(then));
-      });
+      }));
 }
 
 void OwnSession::Close() {

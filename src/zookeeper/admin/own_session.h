@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/zookeeper/api/service.h"
 #include "src/zookeeper/client/calls.h"
 
@@ -37,7 +38,7 @@ class OwnSession {
   Service& service_;
   const SessionCommand session_;
   Error refusal_ = Error::kOk;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::zookeeper

@@ -27,10 +27,9 @@ void Announcer::Look() {
   const std::string command = NextCommand();
   if (command.empty()) return LookAfter(kAnnounceEvery);
   copy_.replica.Propose(command, executor_.Now() + kAnnouncePatience,
-                        [this, alive = std::weak_ptr(alive_)](const Result<std::string>& reply) {
-                          if (alive.expired()) return;
+                        lifetime_.Guard([this](const Result<std::string>& reply) {
                           LookAfter(reply.ok() ? env::Duration(0) : kAnnounceEvery);
-                        });
+                        }));
 }
 
 std::string Announcer::NextCommand() {

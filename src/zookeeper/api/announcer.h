@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "src/base/lifetime.h"
 #include "src/env/executor.h"
 #include "src/zookeeper/api/front_end.h"
 
@@ -27,7 +28,7 @@ class Announcer {
   const Copy& copy_;
   const int64_t number_;
   env::TimerId timer_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::zookeeper

@@ -98,7 +98,7 @@ class Connection final : private env::StreamHandler {
   bool closed() const { return stage_ == Stage::kClosed; }
   bool has_conversation() const { return conversation_ != nullptr; }
   size_t memory_bytes() const { return charged_.own(); }
-  // Brings the facts up to date that are not counted all the time.
+  // Refreshes the facts that are computed on demand.
   void UpdateFacts() { facts_.queued = inbox_.received() - inbox_.popped(); }
 
  private:

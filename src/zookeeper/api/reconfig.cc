@@ -111,11 +111,10 @@ void Reconfig::BeginStep() {
 void Reconfig::ChangeMember() {
   const ReconfigStep& step = plan_.front();
   const env::Time deadline = executor_.Now() + kStepPatience;
-  const auto changed = [this, alive = std::weak_ptr(alive_)](const Result<NodeId>& member) {
-    if (alive.expired()) return;
+  const auto changed = lifetime_.Guard([this](const Result<NodeId>& member) {
     if (!member.ok()) return Fail(member.status());
     WriteLine(*member);
-  };
+  });
   if (step.leaving != kNobody) return copy_.members.Remove(step.leaving, deadline, changed);
   copy_.members.Add(step.peer_address, step.learner, deadline, changed);
 }
@@ -124,12 +123,11 @@ void Reconfig::WriteLine(NodeId member) {
   const ReconfigStep& step = plan_.front();
   const ServerCommand command{member, step.number, UnixMillis(executor_), step.line};
   copy_.replica.Propose(Encode(command), executor_.Now() + kStepPatience,
-                        [this, alive = std::weak_ptr(alive_)](const Result<std::string>& reply) {
-                          if (alive.expired()) return;
+                        lifetime_.Guard([this](const Result<std::string>& reply) {
                           if (!reply.ok()) return Fail(Status::OutcomeUnknown(reply.status()));
                           plan_.pop_front();
                           BeginStep();
-                        });
+                        }));
 }
 
 void Reconfig::Fail(const Status& why) {

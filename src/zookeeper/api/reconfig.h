@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/lifetime.h"
 #include "src/env/executor.h"
 #include "src/zookeeper/api/front_end.h"
 #include "src/zookeeper/machine/ensemble.h"
@@ -56,7 +57,7 @@ class Reconfig {
   Done done_;
   env::Time retry_until_;
   env::TimerId retry_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::zookeeper

@@ -52,23 +52,22 @@ env::Time Session::Deadline() const {
 void Session::AwaitZxid(int64_t seen) {
   connection_.facts().last_zxid = seen;
   if (seen <= service_.copy.machine.zxid()) return Propose();
-  service_.copy.replica.ReadIndex(
-      Deadline(), [this, seen, alive = std::weak_ptr(alive_)](const Status& status) {
-        if (alive.expired() || !connection_.open()) return;
-        if (seen <= service_.copy.machine.zxid()) return Propose();
-        if (status.ok()) service_.WarnOfLaterZxid(connection_.facts().peer, seen);
-        connection_.Close();
-      });
+  service_.copy.replica.ReadIndex(Deadline(), lifetime_.Guard([this, seen](const Status& status) {
+    if (!connection_.open()) return;
+    if (seen <= service_.copy.machine.zxid()) return Propose();
+    if (status.ok()) service_.WarnOfLaterZxid(connection_.facts().peer, seen);
+    connection_.Close();
+  }));
 }
 
 void Session::Propose() {
   service_.copy.replica.Propose(Encode(kind_, command_), Deadline(),
-                                [this, proposed = service_.executor.BootTime(),
-                                 alive = std::weak_ptr(alive_)](const Result<std::string>& reply) {
-                                  if (alive.expired() || !connection_.open()) return;
+                                lifetime_.Guard([this, proposed = service_.executor.BootTime()](
+                                                    const Result<std::string>& reply) {
+                                  if (!connection_.open()) return;
                                   if (!reply.ok()) return connection_.Close();
                                   OnApplied(JuteReader(*reply).Int(), proposed);
-                                });
+                                }));
 }
 
 void Session::OnApplied(int32_t timeout_ms, env::Time proposed) {
@@ -115,15 +114,14 @@ void Session::KeepAlive() {
   if (ended_ || !lease_->MaybeAsk(service_.executor.BootTime())) return;
   service_.copy.replica.AskLeader(
       lease::Encode(lease::Query{command::QueryKind::kKeepAlive, id()}), Deadline(),
-      [this, alive = std::weak_ptr(alive_)](const Result<std::string>& answer) {
-        if (alive.expired()) return;
+      lifetime_.Guard([this](const Result<std::string>& answer) {
         const auto ttl = answer.ok() ? lease::DecodeKeepAliveAnswer(*answer) : std::nullopt;
         if (ttl == 0) return OnSessionLost();
         lease_->OnAnswer(ttl.has_value());
         if (!ttl) return;  // the next tick asks again
         KeepAlive();
         connection_.Send();
-      });
+      }));
 }
 
 bool Session::MaySend() const {

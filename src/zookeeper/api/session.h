@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "src/base/lifetime.h"
 #include "src/zookeeper/api/connection.h"
 #include "src/zookeeper/api/service.h"
 #include "src/zookeeper/api/session_lease.h"
@@ -51,7 +52,7 @@ class Session final : private SessionHolder {
   bool says_read_only_ = false;
   std::optional<SessionLease> lease_;
   bool ending_ = false, ended_ = false;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::zookeeper

@@ -54,12 +54,11 @@ bool Sweeper::RunSlice() {
   if (std::exchange(due_bytes_, 0) == 0) return false;
   proposing_ = true;
   copy_.replica.Propose(Encode(std::exchange(due_, {})), executor_.Now() + kSweepPatience,
-                        [this, alive = std::weak_ptr(alive_)](const Result<std::string>& reply) {
-                          if (alive.expired()) return;
+                        lifetime_.Guard([this](const Result<std::string>& reply) {
                           proposing_ = false;
                           if (!reply.ok()) scan_.reset();  // the next round tries again
                           if (scan_ != nullptr) Continue();
-                        });
+                        }));
   return false;
 }
 

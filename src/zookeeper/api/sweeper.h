@@ -12,6 +12,7 @@
 #include <deque>
 #include <memory>
 
+#include "src/base/lifetime.h"
 #include "src/frontend/sliced_work.h"
 #include "src/zookeeper/api/front_end.h"
 #include "src/zookeeper/machine/commands.h"
@@ -49,7 +50,7 @@ class Sweeper final : private frontend::SlicedWork {
   size_t due_bytes_ = 0;
   bool proposing_ = false;
   env::TimerId timer_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::zookeeper
