@@ -28,5 +28,5 @@ def load(clusters: Sequence[tuple[Context, Cluster]], arguments: Sequence[str], 
                 each.process.send_signal(signal.SIGCONT if i == turn % len(loads) else signal.SIGSTOP)
             time.sleep(max(0.0, began + turn * TURN_S - time.monotonic()))
         runs = [each.finish() for each in loads]
-    # The pauses falsify the latencies, and the generators' doubts about themselves.
+    # The pauses distort the latencies and the generators' warnings, so both are left out.
     return [{"ops": run["ops"], "errors": run["errors"], "rate": run["ops"] / (seconds / len(runs))} for run in runs]

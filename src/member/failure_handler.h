@@ -25,8 +25,8 @@ class FailureHandler {
   FailureHandler(const FailureHandler&) = delete;
   FailureHandler& operator=(const FailureHandler&) = delete;
 
-  // A part other than the log cannot continue. DataLoss: the state is damaged. Aborted: derived data
-  // disagrees with its source, and the next opening rebuilds it.
+  // A part other than the log cannot continue. DataLoss: the state is damaged. Aborted: derived
+  // data disagrees with its source, and the next opening rebuilds it.
   void OnFailure(const Status& why);
   // A half-applied entry or a watch needs data that cannot be read at present.
   void OnUnreadable(const Status& why);

@@ -264,8 +264,8 @@ struct StoreOptions {
   size_t key_table_bytes = 96 << 20;
   // For copies of those keys' values, which reads of single keys use.
   size_t value_cache_bytes = 160 << 20;
-  // The first flushes after a start, this many, copy their values into that cache. These come from
-  // the replayed log, so the warm-up has not found them in the files.
+  // How many flushes after a start copy their values into that cache. These values come from the
+  // replayed log, so the warm-up has not found them in the files.
   size_t cached_first_windows = 0;
   size_t count_piece_keys = 512;  // see KeyCounts
   // Rebuilds the family `latest` in the background if the files do not say that it is right. Set

@@ -34,9 +34,9 @@ class Machine final : public apply::KindApplier {
                             std::string_view body) override;
   void Expect(command::Kind kind, std::string_view body) override;
 
-  // Null if the reply to the last command is complete. Otherwise the front end must begin the real
-  // reply from this, inside the command's completion. The store then still shows what the command
-  // has left (Replica::Propose).
+  // The wanted reply to a KV command is empty exactly if this is not null. The front end must then
+  // begin the real reply from it, inside the command's completion. The store then still shows what
+  // the command has left (Replica::Propose).
   std::unique_ptr<LateTxn> TakeLateTxn();
 
  private:
