@@ -23,7 +23,7 @@ class CommonApplier final : public CommandApplier {
   lease::Lessor& lessor_;
 };
 
-// One function for each command, for a state machine that builds its own replies.
+// A state machine that builds its own replies calls these functions instead.
 
 // Returns the alarm that is now raised, even if it was raised before, or the one that was disarmed.
 Result<std::optional<alarm::Alarm>> ApplyAlarm(Context& context, alarm::Alarms& alarms,

@@ -94,7 +94,7 @@ class ClientFrameReader {
   std::string partial_;  // an incomplete frame
   // An incomplete header block.
   struct Block {
-    uint32_t stream = 0;  // 0: there is none
+    uint32_t stream = 0;  // 0: no block is in progress
     bool end_stream = false;
     std::string bytes;
   } block_;

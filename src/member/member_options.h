@@ -37,7 +37,7 @@ struct LogOptions {
   size_t inline_sync_bytes = wal::Options().inline_sync_bytes;
 };
 
-// Who this member is, and what its operator has chosen.
+// The member's identity and its operator's settings.
 struct HostSettings {
   ClusterId cluster;
   NodeId self;

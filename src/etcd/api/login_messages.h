@@ -1,4 +1,4 @@
-// The messages of Auth/Authenticate, for a client that does not want protobuf's classes.
+// Encodes a login request and reads its response, so that a client needs no protobuf classes.
 #pragma once
 
 #include <string>
