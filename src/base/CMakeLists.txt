@@ -8,12 +8,12 @@ cairn_library(base SOURCES ${sources} checksum.cc log.cc
   DEPS absl::flat_hash_map absl::any_invocable absl::function_ref)
 # These need Boost, so they are no part of the installed library.
 if(CAIRN_SERVER)
-  cairn_library(base_text SOURCES quoted.cc text.cc)
+  cairn_library(base_text SOURCES file_kind.cc quoted.cc text.cc)
   target_link_libraries(cairn_base PUBLIC cairn_base_text)
 endif()
 cairn_library(allocations SOURCES allocations.cc)
 
 cairn_test(base_test
-  SOURCES bytes_test.cc check_test.cc checksum_test.cc duration_histogram_test.cc log_test.cc proto_test.cc random_test.cc status_test.cc
-    types_test.cc wire_test.cc
+  SOURCES bytes_test.cc check_test.cc checksum_test.cc duration_histogram_test.cc file_kind_test.cc log_test.cc proto_test.cc
+    random_test.cc status_test.cc types_test.cc wire_test.cc
   DEPS cairn_base)
