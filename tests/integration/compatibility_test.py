@@ -6,6 +6,8 @@ import unittest
 
 import contents
 import kept_data
+import kept_users
+import kept_witness
 import needs
 import surface
 from cluster import ROOT, encode_json, run_cairn, wait_for
@@ -18,6 +20,7 @@ from znodes import session
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
 FORMAT_VERSION = 3
+RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3}
 OPENING_S = 60  # time until the leases are read
 
 
@@ -60,13 +63,47 @@ class Data(unittest.TestCase):
                 verified = run_cairn("verify", f"--data-dir={stores.member.data_dir}")
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
 
+    def test_users_open_whole_and_keep_their_rights(self):
+        for data in recorded("users.tar.xz"):
+            with self.subTest(data), kept_data.Reopened(data) as members:
+                member = members.members[0]
+                expected = json.loads((data.parent / "users.json").read_text(encoding="utf-8"))
+                self.assertEqual(kept_users.read(member), expected)
+                for user in kept_users.NAMES:
+                    self.assertTrue(kept_users.may_write(member, user, f"{user}/new"))
+                    self.assertFalse(kept_users.may_write(member, user, "foreign"))
+
+    def test_a_witness_remembers_which_machine_has_the_last_writes(self):
+        for record in recorded("witness.json"):
+            expected = json.loads(record.read_text(encoding="utf-8"))
+            pair = kept_witness.Pair()
+            self.addCleanup(pair.end)
+            pair.unpack(record.parent)
+            pair.witness.start()
+            for name, value in expected["witness"].items():
+                pair.wait_until_witness_knows(name, value)
+            pair.behind.start()
+            wait_for(lambda p=pair: "the witness knows of entries" in p.behind.log_text(), "the witness refuses",
+                     explain=pair.logs)
+            self.assertFalse(pair.behind.leads())
+            pair.behind.kill()
+
+            pair.ahead.start()
+            pair.wait_healthy([pair.ahead])
+            self.assertEqual(pair.keys(pair.ahead), expected["keys"])
+            pair.put_into_both("new")
+            pair.behind.start()
+            pair.wait_healthy()
+            self.assertEqual(pair.keys(pair.behind), pair.keys(pair.ahead))
+
     def opens_whole(self, archive):
         for data in recorded(archive):
             with self.subTest(data), kept_data.Reopened(data) as members:
                 expected = json.loads((data.parent / "data.json").read_text(encoding="utf-8"))
                 self.check(members.members[0], expected)
                 self.goes_on(members, members.members[0], expected)
-                self.rises(members.members[0])
+                if RELEASED_FORMATS[data.parent.name] < FORMAT_VERSION:
+                    self.rises(members.members[0])
                 members.members[0].kill()
                 verified = run_cairn("verify", f"--data-dir={members.members[0].data_dir}")
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)

@@ -3,11 +3,14 @@
 
 usage: record_release.py BINARY NAME [AGE_LATEST]
 
-It writes these files to tests/compatibility/NAME:
+BINARY is build/release/cairn in a checkout of the release. This writes to tests/compatibility/NAME those of these files
+that the release's format version has:
 
 - data.tar.xz: a data directory with every kind of record
 - data.json: what BINARY itself says about this data
+- users.tar.xz, users.json: the same two for users of the default store
 - stores.tar.xz, stores.json: the same two for named stores, users and ZooKeeper's tree
+- witness-*.tar.xz, witness.json: and for two machines with a witness
 - surface.json: what BINARY offers to its users
 - the example program of docs/library-core.md
 - latest-behind.tar.xz, only with AGE_LATEST: the same data with a fault that RocksDB could leave behind
@@ -19,6 +22,7 @@ leases have a checkpoint.
 import base64
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -28,6 +32,8 @@ import cluster
 import contents
 import kept_data
 import kept_stores
+import kept_users
+import kept_witness
 import surface
 
 FLUSHES = "etcd_disk_backend_commit_duration_seconds_count"
@@ -221,6 +227,26 @@ def record_data(folder, age_latest):
     write(folder / "data.json", {**found, "seconds left": left})
 
 
+def record_users(folder):
+    with cluster.Cluster(size=1, extra=["--bcrypt-cost=4"]) as members:
+        member = members.members[0]
+        cluster.wait_for(lambda: "has agreed on a version" in member.log_text(), "the formats are agreed on")
+        kept_users.make(members)
+        kept_data.pack(member.data_dir, folder / "users.tar.xz")
+    with kept_data.Reopened(folder / "users.tar.xz") as members:
+        write(folder / "users.json", kept_users.read(members.members[0]))
+
+
+def record_witness(folder):
+    with kept_witness.Pair() as pair:
+        write(folder / "witness.json", pair.make(folder))
+
+
+def format_version():
+    with cluster.Cluster(size=1) as members:
+        return int(re.search(r'formats="[^"]*?(\d+)"', members.members[0].get("/metrics")[1]).group(1))
+
+
 def record_stores(folder):
     members = cluster.Cluster(size=1)
     stores = kept_stores.Stores(members)
@@ -246,10 +272,16 @@ def main(binary, name, age_latest=None):
     cluster.COMMAND = [str(cluster.BINARY), "server"]
     folder = cluster.ROOT / "tests/compatibility" / name
     folder.mkdir(exist_ok=True)
+    surface.ROOT = cluster.BINARY.parents[2]
     write(folder / "surface.json", surface.read())
-    shutil.copy(cluster.ROOT / "examples/raft/replicated_map.cc", folder)
+    shutil.copy(surface.ROOT / "examples/raft/replicated_map.cc", folder)
+    version = format_version()
+    if version >= 2:
+        record_users(folder)
+    if version >= 3:
+        record_stores(folder)
+        record_witness(folder)
     record_data(folder, age_latest)
-    record_stores(folder)
 
 
 if __name__ == "__main__":
