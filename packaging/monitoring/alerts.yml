@@ -146,6 +146,62 @@ groups:
           summary: "The slowest syncs of {{ $labels.instance }} take {{ $value | humanizeDuration }}."
           description: Give the Raft log a faster disk, or one of its own; see docs/operations.md.
 
+      - alert: CairnDiskLow
+        expr: |
+          cairn_disk_free_bytes{job=~".*cairn.*"} < 20 * 2^30
+          and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 10
+          or cairn_disk_free_bytes{job=~".*cairn.*"} < 256 * 2^20
+          and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free for its {{ $labels.dir }}."
+          description: Free space or enlarge the disk, before the member stops; see docs/monitoring.md.
+
+      - alert: CairnCertificateExpiresSoon
+        expr: |
+          cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*"} - time() > 0 < clamp_max(
+            (cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*"}
+            - cairn_certificate_start_timestamp_seconds{job=~".*cairn.*"}) / 10, 30 * 86400)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in {{ $labels.flag }} of {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+          description: Renew it and replace the file; see docs/monitoring.md.
+
+      - alert: CairnCertificateInvalid
+        expr: |
+          cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*", spare="false"} < time()
+          or cairn_certificate_start_timestamp_seconds{job=~".*cairn.*", spare="false"} > time()
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate in {{ $labels.flag }} of {{ $labels.instance }} has expired, or is not yet valid."
+          description: New connections fail. Renew it and replace the file; see docs/monitoring.md.
+
+      - alert: CairnClocksDiffer
+        expr: max by (job) (abs(cairn_clock_ahead_seconds{job=~".*cairn.*"})) >= 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}."
+          description: Synchronise them. cairn status names the member; see docs/monitoring.md.
+
+      - alert: CairnBackupOld
+        expr: time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of the store {{ $labels.store }} is {{ $value | humanizeDuration }} old."
+          description: Check the job that makes backups; see docs/backup.md.
+
+      - alert: CairnBackupMissing
+        expr: max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
+        for: 36h
+        labels: {severity: info}
+        annotations:
+          summary: "No backup of the store {{ $labels.store }} of {{ $labels.job }} is known."
+          description: Run cairn backup regularly; see docs/backup.md.
+
       - alert: CairnFewDescriptors
         expr: process_open_fds{job=~".*cairn.*"} / process_max_fds{job=~".*cairn.*"} > 0.8
         for: 10m

@@ -69,22 +69,45 @@ StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
   return credentials;
 }
 
+void AddClocksAndBackups(const cairnpb::Report& report, etcd::MetricsText* page) {
+  const auto seconds = [](int64_t ms) { return static_cast<double>(ms) / 1000; };
+  for (const cairnpb::Member& member : report.members()) {
+    if (!member.has_clock_ahead_ms()) continue;
+    page->Gauge("cairn_clock_ahead_seconds", "How far that member's time is ahead of ours",
+                seconds(member.clock_ahead_ms()),
+                {{"member", member.name()}, {"member_id", member.id()}});
+  }
+  page->Gauge("cairn_cluster_backup_timestamp_seconds",
+              "The last backup of all stores at once, since 1970; 0: none",
+              seconds(report.cluster_backup_ms()));
+  const auto add_store = [&](std::string_view name, int64_t backup_ms) {
+    page->Gauge("cairn_store_backup_timestamp_seconds",
+                "The last backup that holds this store, since 1970; 0: none", seconds(backup_ms),
+                {{"store", std::string(name)}});
+  };
+  add_store(placement::kDefaultStore, report.default_backup_ms());
+  for (const cairnpb::Store& store : report.stores()) add_store(store.name(), store.backup_ms());
+}
+
 class FrontEnd final : public StatusService {
  public:
-  FrontEnd(env::Executor& executor, member::Host& host, etcd::EtcdFrontEnd& etcd,
-           http::Server& http, const std::string& name, const config::Config& config)
-      : executor_(executor),
+  FrontEnd(env::Env env, member::Host& host, etcd::EtcdFrontEnd& etcd, http::Server& http,
+           const Lookout& lookout, const config::DataDir& dir, const config::Config& config)
+      : executor_(env.executor),
         host_(host),
         etcd_(etcd),
-        monitor_(StatusSource{executor, host, http, etcd, config, name, executor.Now()},
+        lookout_(lookout),
+        backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
+        monitor_(StatusSource{executor_, host, http, etcd, config, lookout, backups_,
+                              dir.identity().name, executor_.Now()},
                  [&host](NodeId peer, const std::string& vitals) {
                    return host.SendNotice(peer, transport::kVitalsNotice, vitals);
                  }),
-        look_(executor, [this] {
+        look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();
         }) {
     host.SetNoticeObserver([this](NodeId from, uint8_t kind, std::string_view payload) {
-      if (kind == transport::kVitalsNotice) monitor_.OnVitals(from, payload, executor_.Now());
+      if (kind == transport::kVitalsNotice) OnVitals(from, payload);
     });
     // A leader may come and go between two ticks.
     etcd.replica_observers().Add(this, [this] { look_.Request(); });
@@ -106,8 +129,21 @@ class FrontEnd final : public StatusService {
     if (copy == nullptr) return {};
     return {copy->client_urls().begin(), copy->client_urls().end()};
   }
+  void AddMetrics(etcd::MetricsText* page) override {
+    lookout_.AddMetrics(page);
+    AddClocksAndBackups(monitor_.Look(), page);
+  }
+  void OnStoreBackupSent(GroupId store) override { backups_.NoteStore(store, host_.stores()); }
+  void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
 
  private:
+  void OnVitals(NodeId from, std::string_view bytes) {
+    monitor_.OnVitals(from, bytes, executor_.Now(), executor_.UnixNanos() / 1'000'000);
+    const monitor::Contact* const contact = monitor_.contacts().Find(from);
+    if (contact != nullptr && contact->vitals)
+      backups_.Merge(contact->vitals->backups(), host_.stores());
+  }
+
   // The page asks every second.
   cairnpb::Report Brief() {
     constexpr int kMostStores = 20;
@@ -216,6 +252,8 @@ class FrontEnd final : public StatusService {
   env::Executor& executor_;
   member::Host& host_;
   etcd::EtcdFrontEnd& etcd_;
+  const Lookout& lookout_;
+  BackupBook backups_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
   env::TurnTask look_;
@@ -224,11 +262,12 @@ class FrontEnd final : public StatusService {
 
 }  // namespace
 
-std::unique_ptr<StatusService> StatusService::Make(env::Executor& executor, member::Host& host,
+std::unique_ptr<StatusService> StatusService::Make(env::Env env, member::Host& host,
                                                    etcd::EtcdFrontEnd& etcd, http::Server& http,
-                                                   const std::string& name,
+                                                   const Lookout& lookout,
+                                                   const config::DataDir& dir,
                                                    const config::Config& config) {
-  return std::make_unique<FrontEnd>(executor, host, etcd, http, name, config);
+  return std::make_unique<FrontEnd>(env, host, etcd, http, lookout, dir, config);
 }
 
 }  // namespace cairn::admin

@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "src/config/config.h"
-#include "src/env/executor.h"
+#include "src/config/data_dir.h"
+#include "src/env/env.h"
 #include "src/etcd/wiring/etcd_front_end.h"
 #include "src/http/server.h"
 #include "src/member/host.h"
@@ -18,19 +19,27 @@ class Report;
 
 namespace cairn::admin {
 
+class Lookout;
+
 class StatusService {
  public:
-  // Registers its routes with the default store. The references must outlive the result. `name` is
-  // the member's.
-  static std::unique_ptr<StatusService> Make(env::Executor& executor, member::Host& host,
+  // Registers its routes with the default store. The references must outlive the result.
+  static std::unique_ptr<StatusService> Make(env::Env env, member::Host& host,
                                              etcd::EtcdFrontEnd& etcd, http::Server& http,
-                                             const std::string& name, const config::Config& config);
+                                             const Lookout& lookout, const config::DataDir& dir,
+                                             const config::Config& config);
   virtual ~StatusService() = default;
 
   // The report, with all stores.
   virtual cairnpb::Report Look() = 0;
   // What another member last told of its addresses for a named store.
   virtual std::vector<std::string> ClientUrls(NodeId member, GroupId group) const = 0;
+  // Certificates, disks, clocks and backups.
+  virtual void AddMetrics(etcd::MetricsText* page) = 0;
+
+  // Call these when a backup has been sent whole: of one store, or of all stores at once.
+  virtual void OnStoreBackupSent(GroupId store) = 0;
+  virtual void OnClusterBackupSent() = 0;
 };
 
 }  // namespace cairn::admin

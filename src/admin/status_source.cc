@@ -42,6 +42,14 @@ std::string DamageOf(const member::GroupMember& group) {
   return lost == 0 ? "" : "its log has lost " + monitor::Counted(lost, "entry", "entries");
 }
 
+// The permissions of its file protect a Unix socket.
+bool IsZooKeeperOpen(const config::Config& config) {
+  return !config.zookeeper.options.require_sasl &&
+         std::ranges::any_of(config.zookeeper.listen_urls, [&](const membership::Url& url) {
+           return !url.port.empty() && !(url.tls() && config.client_tls.AsksForCertificates());
+         });
+}
+
 cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& node,
                          const mvcc::StoreStats& store) {
   member::GroupMember& group = source.host.group();
@@ -67,6 +75,9 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
   if (const auto copies = member::FewestCopies(source.host)) vitals.set_data_copies(*copies);
   vitals.set_pleading(group.pleading());
   *vitals.mutable_work() = WorkOf(source);
+  *vitals.mutable_machine() = source.lookout.machine();
+  *vitals.mutable_backups() = source.backups.times();
+  vitals.set_zookeeper_open(IsZooKeeperOpen(source.config));
   return vitals;
 }
 
@@ -109,6 +120,7 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     copy->set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(id), 0));
     if (group != nullptr) DescribeCopy(source, *group, copy);
     if (record.kind != placement::kEtcdKind) continue;
+    if (group != nullptr) copy->set_users(group->directory().enabled());
     for (const std::string& url : config::ClientUrlsOf(source.config, record.name))
       copy->add_client_urls(monitor::Printable(url));
   }
@@ -141,6 +153,7 @@ monitor::Observation StatusSource::operator()() const {
   seen.revision = store.revision;
   seen.keys = store.keys;
   seen.leases = group.lessor().count();
+  seen.users = group.directory().enabled();
   AddStores(*this, &seen);
   return seen;
 }

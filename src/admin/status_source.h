@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "src/admin/backup_book.h"
+#include "src/admin/lookout.h"
 #include "src/config/config.h"
 #include "src/env/executor.h"
 #include "src/etcd/wiring/etcd_front_end.h"
@@ -18,6 +20,8 @@ struct StatusSource {
   const http::Server& http;
   const etcd::EtcdFrontEnd& etcd;
   const config::Config& config;
+  const Lookout& lookout;
+  const BackupBook& backups;
   std::string name;
   env::Time began;
 

@@ -17,6 +17,7 @@ namespace {
 
 using cairnpb::StoreRequest;
 using http::UnaryCall;
+using offline::Seeder;
 using placement::StoreRecord;
 
 // A list matters most when there is no leader to ask.
@@ -28,12 +29,14 @@ class Service final : public StoresService {
           const Options& options)
       : executor_(env.executor),
         host_(host),
+        etcd_(etcd),
         status_(status),
         options_(options),
         seeder_(env, options.groups_folder, options.files) {
     etcd.ExtendFirst([this](etcd::StoreApi& api) {
       Handle(api, "List", &Service::List, /*reads=*/true);
       Handle(api, "Create", &Service::Create);
+      Handle(api, "CreateClosed", &Service::CreateClosed);
       Handle(api, "Remove", &Service::Remove);
       Handle(api, "Move", &Service::Move);
       Handle(api, "SetQuota", &Service::SetQuota);
@@ -62,6 +65,7 @@ class Service final : public StoresService {
   void AnswerList(const std::string& name, UnaryCall call, const Status& fresh) {
     cairnpb::Report report = status_.Look();
     cairnpb::StoreList list;
+    list.set_outdated(!fresh.ok());
     for (cairnpb::Store& store : *report.mutable_stores()) {
       if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
     }
@@ -72,14 +76,20 @@ class Service final : public StoresService {
     call.Reply(list.SerializeAsString());
   }
 
+  // Runs `again` in a moment, unless the deadline is near. Returns whether it will.
+  bool Postpone(env::Time deadline, const UnaryCall& call, env::Task again) {
+    constexpr env::Duration kLookAgain = env::milliseconds(50);
+    if (executor_.Now() + env::seconds(1) >= deadline) return false;
+    executor_.Schedule(executor_.Now() + kLookAgain, [call, then = std::move(again)]() mutable {
+      if (!call.cancelled()) then();
+    });
+    return true;
+  }
+
   void Create(const StoreRequest& request, env::Time deadline, UnaryCall call) {
     // The members of a new cluster need a moment to agree on their version.
-    constexpr env::Duration kLookAgain = env::milliseconds(50);
     if (!host_.group().versions().Check(version::kManyGroups).ok() &&
-        executor_.Now() + env::seconds(1) < deadline) {
-      executor_.Schedule(executor_.Now() + kLookAgain, [this, request, deadline, call] {
-        if (!call.cancelled()) Create(request, deadline, call);
-      });
+        Postpone(deadline, call, [=, this] { Create(request, deadline, call); })) {
       return;
     }
     const Result<member::Where> where = WhereOf(request);
@@ -89,33 +99,57 @@ class Service final : public StoresService {
     }
     const member::NewStore store{
         .name = request.name(), .where = *where, .quota_bytes = request.quota_bytes()};
-    if (request.upload() == 0)
-      return host_.admin().Create(store, deadline, AnswerTo(call, "a store is created"));
-    seeder_.Build(request.upload(), {!request.skip_hash_check(), request.bump_revision()},
-                  [this, store, call](const Result<uint64_t>& seed) mutable {
-                    if (!seed.ok()) return call.Fail(seed.status());
-                    CreateFromSeed(store, *seed, call);
-                  });
+    const uint64_t upload = request.upload();
+    const Seeder::Options options{!request.skip_hash_check(), request.bump_revision()};
+    if (request.root_password().empty()) {
+      if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
+      return host_.admin().Create(store, deadline, AnswerToCreate(call, /*users=*/false));
+    }
+    // Root is part of the store's first state, so no crash and no race leaves the store open.
+    etcd_.first()->login().HashPassword(request.root_password(), [=,
+                                                                  this](const Result<std::string>&
+                                                                            hash) mutable {
+      if (!hash.ok()) {
+        seeder_.Drop(upload);
+        return call.Fail(hash.status());
+      }
+      BuildSeed(store, upload, {options.check_hash, options.bump_revision, *hash}, deadline, call);
+    });
+  }
+
+  void CreateClosed(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (!request.root_password().empty()) return Create(request, deadline, call);
+    seeder_.Drop(request.upload());
+    call.Fail(Invalid("a closed store needs a password for its root"));
+  }
+
+  void BuildSeed(const member::NewStore& store, uint64_t upload, const Seeder::Options& options,
+                 env::Time deadline, UnaryCall call) {
+    const auto again = [=, this] { BuildSeed(store, upload, options, deadline, call); };
+    if (upload == 0 && seeder_.busy() && Postpone(deadline, call, again)) return;
+    seeder_.Build(upload, options, [this, store, call](const Result<Seeder::Seed>& seed) mutable {
+      if (!seed.ok()) return call.Fail(seed.status());
+      CreateFromSeed(store, *seed, call);
+    });
   }
 
   // The store begins on this member alone, and then moves to its place.
-  void CreateFromSeed(member::NewStore store, uint64_t seed, UnaryCall call) {
-    if (call.cancelled()) return seeder_.Remove(seed);
+  void CreateFromSeed(member::NewStore store, Seeder::Seed seed, UnaryCall call) {
+    if (call.cancelled()) return seeder_.Remove(seed.number);
     const member::Where where = store.where;
-    store.seed = seed;
+    store.seed = seed.number;
     host_.admin().Create(std::move(store), Deadline(),
                          [this, seed, where, call](const Result<StoreRecord>& made) mutable {
                            if (!made.ok()) {
-                             if (!made.status().outcome_unknown()) seeder_.Remove(seed);
+                             if (!made.status().outcome_unknown()) seeder_.Remove(seed.number);
                              return Refuse(call, made.status());
                            }
                            host_.admin().Move(
                                made->name, where, Deadline(),
-                               [this, call](const Result<StoreRecord>& moved) mutable {
-                                 if (moved.ok())
-                                   return AnswerTo(call, "a store is restored")(moved);
+                               [this, seed, call](const Result<StoreRecord>& moved) mutable {
+                                 if (moved.ok()) return AnswerToCreate(call, seed.users)(moved);
                                  call.Fail({StatusCode::kAborted,
-                                            "the store is restored, but may not be on the members "
+                                            "the store is created, but may not be on the members "
                                             "that you asked for; run `cairn store move`: " +
                                                 moved.status().message()});
                                });
@@ -167,12 +201,18 @@ class Service final : public StoresService {
     call.Fail({why.code(), why.message() + "; it may still be done, see `cairn store ls`"});
   }
 
+  member::StoreAdmin::Done AnswerToCreate(UnaryCall call, bool users) {
+    return AnswerTo(std::move(call), "a store is created",
+                    /*open=*/!users && host_.group().directory().enabled());
+  }
+
   // `event` is for the log.
-  member::StoreAdmin::Done AnswerTo(UnaryCall call, const char* event) {
-    return [this, call, event](const Result<StoreRecord>& store) mutable {
+  member::StoreAdmin::Done AnswerTo(UnaryCall call, const char* event, bool open = false) {
+    return [this, call, event, open](const Result<StoreRecord>& store) mutable {
       if (!store.ok()) return Refuse(call, store.status());
       log::Info(event, {{"store", store->name}, {"group", store->group.value}});
       cairnpb::StoreChanged answer;
+      answer.set_open(open);
       for (const NodeId id : store->wanted.members) {
         const auto member = host_.group().cluster().Find(id);
         answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
@@ -185,9 +225,10 @@ class Service final : public StoresService {
 
   env::Executor& executor_;
   member::Host& host_;
+  etcd::EtcdFrontEnd& etcd_;
   StatusService& status_;
   const Options options_;
-  offline::Seeder seeder_;
+  Seeder seeder_;
 };
 
 }  // namespace

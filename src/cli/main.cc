@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/admin/lookout.h"
 #include "src/base/log.h"
 #include "src/cli/command_line.h"
 #include "src/cli/import_command.h"
@@ -138,6 +139,7 @@ class Life {
     first_start_.reset();
     probes_.reset();
     server_.reset();
+    lookout_.reset();
     if (failure_.ok()) log::Info("stopped");
     // The sink uses the loop's clock, which ends with this object.
     log::SetSink(nullptr, log::Level::kWarn);
@@ -172,6 +174,7 @@ class Life {
     network = tls::Wrap(real_.env(), config_.peer_tls, limits);
     if (!network.ok()) return network.status();
     peer_network_ = *std::move(network);
+    lookout_ = std::make_unique<admin::Lookout>(peers(), *client_network_, config_);
     return OkStatus();
   }
 
@@ -242,7 +245,7 @@ class Life {
   void StartServer() {
     const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
     auto started = start(
-        peers(), *client_network_, config_, names_,
+        peers(), *client_network_, config_, names_, *lookout_,
         [this] {
           first_start_.reset();
           probes_.reset();
@@ -272,6 +275,7 @@ class Life {
   env::posix::RealEnv real_;
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
+  std::unique_ptr<admin::Lookout> lookout_;
   std::unique_ptr<server::Joining> joining_;
   std::unique_ptr<server::Belonging> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;

@@ -1,29 +1,36 @@
 #include "src/cli/store_command.h"
 
+#include <absl/strings/escaping.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cli/store_flags.h"
 #include "src/client/client.h"
 #include "src/env/posix/real_env.h"
 #include "src/monitor/json.h"
 #include "src/monitor/screen.h"
+#include "src/monitor/stores.h"
 #include "src/monitor/words.h"
 
 namespace cairn::cli {
 namespace {
 
 using cairnpb::Store;
+using cairnpb::StoreChanged;
 using cairnpb::StoreList;
 
 // Below the least size of a request that a member can be set to.
 constexpr size_t kUploadBytes = 500 << 10;
 constexpr env::Duration kBetweenLooks = env::milliseconds(100);
 constexpr env::Duration kBetweenReports = env::seconds(10);
+constexpr int kMostSilences = 2;
+constexpr size_t kPasswordBytes = 16;
 
 void Show(const std::string& text) {
   std::fputs(text.c_str(), stdout);
@@ -40,6 +47,30 @@ bool IsStarting(const Store& store) {
     return copy.state() == Store::Copy::DOWN || copy.state() == Store::Copy::FAILED;
   };
   return !IsWell(store) && store.alarms().empty() && std::ranges::none_of(store.copies(), broken);
+}
+
+// What keeps the first store of the list from ending its move. Empty: nothing is known to.
+std::string ObstacleTo(const StoreList& list) {
+  const std::vector<std::string> members = monitor::MembersHoldingUp(list.stores(0));
+  if (!members.empty()) {
+    return "it needs " + monitor::Listed(members) + "; bring back or replace " +
+           (members.size() == 1 ? "that member" : "these members");
+  }
+  if (list.outdated()) return "the cluster has no leader; see `cairn status`";
+  return list.stores(0).has_leader() ? "" : "the store has no leader; see docs/stores.md";
+}
+
+// Whether a change with this answer may have been made.
+bool MayBeDone(const Status& answer) {
+  const StatusCode code = answer.code();
+  return answer.ok() || code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded ||
+         code == StatusCode::kAborted;
+}
+
+std::string Place(const StoreChanged& changed) {
+  std::vector<std::string> members(changed.members().begin(), changed.members().end());
+  std::ranges::sort(members);
+  return monitor::Printable(monitor::Listed(members)) + "\n";
 }
 
 class StoreCommand {
@@ -82,37 +113,78 @@ class StoreCommand {
   int ShowStatus(const StoreList& list) const {
     std::vector<std::string> screens;
     for (const Store& store : list.stores())
-      screens.push_back(flags_.json ? monitor::ToJson(store) + "\n" : monitor::StoreScreen(store));
+      screens.push_back(flags_.json ? monitor::ToJson(store) + "\n" : ScreenOf(store));
     Show(Join(screens, flags_.json ? "" : "\n"));
     return std::ranges::all_of(list.stores(), IsWell) ? 0 : 3;
   }
 
+  std::string ScreenOf(const Store& store) const {
+    return monitor::StoreScreen(store, loop_.UnixNanos() / 1'000'000);
+  }
+
   Status Change(const std::string& name) {
     const std::string& verb = flags_.verb;
-    const bool restores = !flags_.backup.empty();
     cairnpb::StoreRequest request = flags_.request;
     request.set_name(name);
-    if (restores) {
-      request.set_upload(loop_.random().Next() | 1);
-      if (Status s = Upload(request.upload()); !s.ok()) return s;
-    }
-    const char* const method = verb == "create" ? "Create"
-                               : verb == "move" ? "Move"
-                               : verb == "rm"   ? "Remove"
-                                                : "SetQuota";
-    const auto changed = Call<cairnpb::StoreChanged>(method, request, /*patient=*/restores);
+    if (verb == "create") return Create(std::move(request));
+    const char* const method = verb == "move" ? "Move" : verb == "rm" ? "Remove" : "SetQuota";
+    const auto changed = Call<StoreChanged>(method, request);
     if (!changed.ok()) return changed.status();
-    std::vector<std::string> members(changed->members().begin(), changed->members().end());
-    std::ranges::sort(members);
-    const std::string place = monitor::Printable(monitor::Listed(members)) + "\n";
-    if (flags_.wait && (restores || verb == "move")) {
+    if (flags_.wait && verb == "move") {
       if (Status s = AwaitMove(name); !s.ok()) return s;
     }
-    if (verb == "create") Show("created " + name + " on " + place);
-    if (verb == "move") Show((flags_.wait ? "moved " : "moving ") + name + " to " + place);
+    if (verb == "move")
+      Show((flags_.wait ? "moved " : "moving ") + name + " to " + Place(*changed));
     if (verb == "rm") Show("removed " + name + "\n");
     if (verb == "quota") Show("set the quota of " + name + "\n");
     return OkStatus();
+  }
+
+  Status Create(cairnpb::StoreRequest request) {
+    const std::string& name = request.name();
+    if (flags_.closed) {
+      const Result<std::string> password = RootPassword();
+      if (!password.ok()) return password.status();
+      request.set_root_password(*password);
+    }
+    if (!flags_.backup.empty()) {
+      request.set_upload(loop_.random().Next() | 1);
+      if (Status s = Upload(request.upload()); !s.ok()) return s;
+    }
+    // Such a store begins on one member, and then moves to its place.
+    const bool seeded = flags_.closed || !flags_.backup.empty();
+    const auto made =
+        Call<StoreChanged>(flags_.closed ? "CreateClosed" : "Create", request, seeded);
+    if (made.status().code() == StatusCode::kUnimplemented)
+      return {StatusCode::kUnimplemented,
+              "this member is too old for --closed; ask an upgraded one"};
+    if (flags_.closed && flags_.password_file.empty() && MayBeDone(made.status()))
+      Show("the password of root in " + name + ": " + request.root_password() + "\n");
+    if (!made.ok()) return made.status();
+    if (made->open()) {
+      std::fprintf(stderr,
+                   "cairn: %s is open to everybody: the cluster's users do not apply there, and "
+                   "anybody can become its root. Switch users on in it now, or remove it and "
+                   "create it with --closed. See docs/stores.md#keeping-tenants-apart\n",
+                   name.c_str());
+    }
+    if (Status s = flags_.wait && seeded ? AwaitMove(name) : OkStatus(); !s.ok()) return s;
+    Show("created " + name + " on " + Place(*made));
+    return OkStatus();
+  }
+
+  Result<std::string> RootPassword() {
+    if (flags_.password_file.empty()) {
+      std::string secret(kPasswordBytes, '\0');
+      loop_.FillSecret(secret);
+      return absl::BytesToHexString(secret);
+    }
+    const Result<std::string> text = env::ReadWholeFile(files_, flags_.password_file);
+    if (!text.ok()) return text.status();
+    std::string password = text->substr(0, text->find_first_of("\r\n"));
+    if (!password.empty()) return password;
+    return Invalid("the first line of " + Quoted(flags_.password_file) +
+                   " is empty; write the password there");
   }
 
   Status Upload(uint64_t id) {
@@ -132,18 +204,29 @@ class StoreCommand {
     return OkStatus();
   }
 
+  // A move takes as long as its data needs. But one that waits for a broken member may never end.
   Status AwaitMove(const std::string& name) {
-    env::Time report = loop_.Now() + kBetweenReports;
+    env::Time report = loop_.Now() + kBetweenReports, last_hope = loop_.Now();
     while (true) {
       const Result<StoreList> list = List(name);
       if (!list.ok())
         return {list.status().code(),
                 "cannot follow the move any longer: " + list.status().message()};
       if (list->stores().empty() || !list->stores(0).moving()) return OkStatus();
+      const Store& store = list->stores(0);
+      const bool serves = store.has_leader() && !monitor::MembersHoldingUp(store).empty();
+      if (flags_.verb == "create" && serves) return OkStatus();  // AwaitReports names the members
+      const std::string obstacle = ObstacleTo(*list);
+      if (obstacle.empty()) last_hope = loop_.Now();
+      if (loop_.Now() - last_hope > 2 * dialer_.options().command_timeout) {
+        std::fputs(ScreenOf(store).c_str(), stderr);
+        return {StatusCode::kUnavailable, "the move of " + name + " cannot end: " + obstacle +
+                                              ". It goes on by itself once that is mended"};
+      }
       if (loop_.Now() >= report) {
         report = loop_.Now() + kBetweenReports;
         std::fprintf(stderr, "%sThe move goes on, also if you end this command.\n\n",
-                     monitor::StoreScreen(list->stores(0)).c_str());
+                     ScreenOf(store).c_str());
       }
       Pause();
     }
@@ -165,8 +248,7 @@ class StoreCommand {
     if (!list.ok()) return;
     for (const Store& store : list->stores()) {
       if (!named(store) || IsWell(store)) continue;
-      std::fprintf(stderr, "cairn: this store needs attention:\n%s",
-                   monitor::StoreScreen(store).c_str());
+      std::fprintf(stderr, "cairn: this store needs attention:\n%s", ScreenOf(store).c_str());
     }
   }
 
@@ -201,7 +283,7 @@ class StoreCommand {
     return Status(StatusCode::kUnavailable, Join(errors, "; "));
   }
 
-  // `patient`: without a timeout.
+  // `patient`: without a timeout, for as long as the member answers other calls.
   template <class Answer>
   Result<Answer> Call(const std::string& method, const google::protobuf::Message& request,
                       bool patient = false) {
@@ -213,6 +295,7 @@ class StoreCommand {
           path, request.SerializeAsString(), client::Client::Requests::kClosed,
           [&](std::string_view message) { bytes = message; },
           [&](const Status& status) { end = status; });
+      AwaitWhileAlive(end);
     } else {
       client_->Call(path, request.SerializeAsString(), [&](const Result<std::string>& message) {
         end = message.status();
@@ -225,6 +308,21 @@ class StoreCommand {
     if (!answer.ParseFromString(bytes))
       return Status(StatusCode::kInternal, "the member's answer is malformed");
     return answer;
+  }
+
+  // A member that hangs, or whose machine is gone, does not even close the connection.
+  void AwaitWhileAlive(std::optional<Status>& end) {
+    for (int silences = 0; silences < kMostSilences;) {
+      const env::Time next = loop_.Now() + env::seconds(1);
+      while (!end && loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
+      if (end) return;
+      silences = Call<StoreList>("List", cairnpb::StoreRequest()).ok() ? 0 : silences + 1;
+    }
+    if (end) return;
+    end = Status(StatusCode::kUnavailable,
+                 client_->endpoint().text +
+                     " no longer answers; the store may still be made, see `cairn store ls`");
+    client_.reset();
   }
 
   env::posix::Loop& loop_;
@@ -255,6 +353,10 @@ std::string StoreUsage() {
          "  --no-wait          create, move: do not wait until all copies work\n"
          "  --quota SIZE       create: room for data, such as 500MB or 8GiB; also none,\n"
          "                     and default for the members' --quota-backend-bytes\n"
+         "  --closed           create: begin with users on, and print a password for root;\n"
+         "                     otherwise a new store is open to everybody\n"
+         "  --root-password-file FILE\n"
+         "                     create: the same, with the password in this file\n"
          "  --from FILE        create: begin with a backup from `etcdctl snapshot save`\n"
          "  --skip-hash-check  create: accept a backup without a hash\n"
          "  --bump-revision N  create: raise the backup's revision by N, and compact there\n"

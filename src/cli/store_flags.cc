@@ -30,6 +30,8 @@ constexpr StoreFlag kStoreFlags[] = {
     {"from", true, "create"},
     {"skip-hash-check", false, "create"},
     {"bump-revision", true, "create"},
+    {"closed", false, "create"},
+    {"root-password-file", true, "create"},
     {"json", false, "ls status"},
     {"yes", false, "rm"},
 };
@@ -68,6 +70,8 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
   if (name == "quota") return ReadQuota(value, &request);
   if (name == "from") {
     to->backup = value;
+  } else if (name == "root-password-file") {
+    to->password_file = value;
   } else if (name == "members") {
     for (const std::string_view member : SplitList(value)) request.add_members(std::string(member));
     if (request.members().empty() || !IsUtf8(value))
@@ -83,6 +87,7 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
     const std::optional<bool> on = config::ParseBool(value);
     if (!on) return Invalid("--" + name + " is true or false");
     if (name == "json") to->json = *on;
+    if (name == "closed") to->closed = *on;
     if (name == "yes") to->yes = *on;
     if (name == "no-wait") to->wait = !*on;
     if (name == "skip-hash-check") request.set_skip_hash_check(*on);
@@ -107,6 +112,7 @@ Status CheckTogether(StoreFlags* flags) {
     return SeeHelp(command + " needs --members or --copies");
   if (flags->backup.empty() && (request.skip_hash_check() || request.bump_revision() > 0))
     return Invalid("--skip-hash-check and --bump-revision need --from");
+  if (!flags->password_file.empty()) flags->closed = true;
   for (const std::string& name : flags->names) {
     if (name == placement::kDefaultStore)
       return Invalid("the default store is always there, on all members; `cairn status` shows it");

@@ -4,6 +4,20 @@
 #include <utility>
 
 namespace cairn::monitor {
+namespace {
+
+constexpr size_t kLeastLeads = 3, kMostLeads = 5;
+// Beyond this, the sender's clock is not even a wrong one, and sums could overflow.
+constexpr int64_t kLatestMs = int64_t{1} << 53;
+
+}  // namespace
+
+// An unexpected delay lowers both bounds, so the highest of each counts.
+std::optional<int64_t> Contact::ClockAheadMs() const {
+  if (!fresh() || leads.size() < kLeastLeads) return std::nullopt;
+  return std::clamp<int64_t>(0, std::ranges::max(leads, {}, &Lead::least_ms).least_ms,
+                             std::ranges::max(leads, {}, &Lead::most_ms).most_ms);
+}
 
 void Contacts::Update(const Observation& seen) {
   std::erase_if(contacts_, [&](const auto& known) {
@@ -17,6 +31,7 @@ void Contacts::Update(const Observation& seen) {
     if (reconnected) {  // perhaps to another program
       contact.older = false;
       contact.silent_ticks = 0;
+      contact.leads.clear();
     }
     contact.link = link;
     const bool reached =
@@ -36,10 +51,20 @@ void Contacts::Tick() {
   }
 }
 
-void Contacts::OnVitals(NodeId from, cairnpb::Vitals vitals, env::Time now) {
+void Contacts::OnVitals(NodeId from, cairnpb::Vitals vitals, env::Time now, int64_t unix_ms) {
   const auto found = contacts_.find(from);
   if (found == contacts_.end()) return;
   Contact& contact = found->second;
+  if (vitals.has_time_ms()) {
+    const int64_t least_ms = std::clamp<int64_t>(vitals.time_ms(), 0, kLatestMs) - unix_ms;
+    const Contact::Lead lead{
+        least_ms, least_ms + std::max<int64_t>(contact.link.round_trip / env::milliseconds(1), 0)};
+    std::deque<Contact::Lead>& leads = contact.leads;
+    // Vitals that have waited somewhere come together, and must not push out the fast ones.
+    if (leads.empty() || contact.silent_ticks > 0) leads.push_back(lead);
+    if (lead.least_ms > leads.back().least_ms) leads.back() = lead;
+    if (leads.size() > kMostLeads) leads.pop_front();
+  }
   contact.vitals = std::move(vitals);
   contact.heard = now;
   contact.older = false;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 
@@ -24,11 +25,19 @@ struct Contact {
   bool reached = false;
   env::Time changed;  // when `reached` did
   uint64_t unchanged_ticks = 0;
+  // How far its clock is ahead. Vitals are on their way for between nothing and a round trip.
+  struct Lead {
+    int64_t least_ms, most_ms;
+  };
+  std::deque<Lead> leads;  // for each of the last ticks with vitals
 
   // Whether `vitals` describe the member as it is now.
   bool fresh() const { return reached && vitals && heard >= *link.connected_since; }
   // Whether the others have had time to notice the last change of `reached` too.
   bool settled() const { return unchanged_ticks >= kPatienceTicks; }
+  // How far its clock is ahead of ours at least; negative: behind. A slow way never looks like a
+  // difference. Not set: too few vitals have told their time.
+  std::optional<int64_t> ClockAheadMs() const;
 };
 
 class Contacts {
@@ -36,7 +45,7 @@ class Contacts {
   // Follows the links, and forgets members that have none any more.
   void Update(const Observation& seen);
   void Tick();
-  void OnVitals(NodeId from, cairnpb::Vitals vitals, env::Time now);
+  void OnVitals(NodeId from, cairnpb::Vitals vitals, env::Time now, int64_t unix_ms);
   // Whether the connection to `peer` took this member's vitals.
   void OnSent(NodeId peer, bool taken);
 

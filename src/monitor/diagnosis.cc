@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/monitor/finding.h"
+#include "src/monitor/risks.h"
 #include "src/monitor/words.h"
 
 namespace cairn::monitor {
@@ -21,16 +24,6 @@ using Names = std::vector<std::string>;
 constexpr uint64_t kNearlyFullPercent = 80;
 constexpr float kSlowSyncMs = 100;
 constexpr int64_t kRecentMinutes = 10;
-
-struct Finding {
-  Problem::Severity severity;
-  const char* code;
-  std::string what;
-  std::string advice;
-  const char* page = "";
-  std::string command = {};
-};
-using Findings = std::vector<Finding>;
 
 std::string Because(const Member& member) {
   return member.reason().empty() ? "." : " (" + member.reason() + ").";
@@ -259,20 +252,12 @@ void CheckStores(const Report& report, Findings& found) {
   using cairnpb::Store;
   const auto warn = [&](const char* code, const std::string& what, const char* advice,
                         auto applies) {
-    constexpr size_t kMostNames = 4;
     Names names;
     for (const Store& store : report.stores()) {
       if (applies(store)) names.push_back(store.name());
     }
-    const size_t count = names.size();
-    if (count == 0) return;
-    if (count > kMostNames) {
-      names.resize(kMostNames);
-      names.back() = Grouped(count - kMostNames + 1) + " more";
-    }
-    found.push_back({Problem::WARNING, code,
-                     (count == 1 ? "The store " : "The stores ") + Listed(names) +
-                         (count == 1 ? " has " : " have ") + what,
+    if (names.empty()) return;
+    found.push_back({Problem::WARNING, code, TheStoresHave(names) + " " + what,
                      std::string(advice) + " For details, run:", "docs/stores.md",
                      "cairn store status " + names.front()});
   };
@@ -289,6 +274,14 @@ void CheckStores(const Report& report, Findings& found) {
          return store.alarms().empty() && store.quota_bytes() > 0 &&
                 store.data_bytes() * 100 / store.quota_bytes() >= kNearlyFullPercent;
        });
+}
+
+void CheckRisks(const Report& report, Findings& found) {
+  for (const Member& member : report.members()) {
+    for (Risk& risk : RisksOfMachine(member.name(), member.machine(), report.time_ms()))
+      found.push_back(std::move(risk.finding));
+  }
+  for (Risk& risk : RisksOfCluster(report)) found.push_back(std::move(risk.finding));
 }
 
 void Add(const Finding& finding, Report* report) {
@@ -329,6 +322,7 @@ void Diagnose(Report* report) {
   CheckSpace(*report, found);
   CheckStores(*report, found);
   CheckVersions(*report, found);
+  CheckRisks(*report, found);
   report->set_health(Report::HEALTHY);
   for (const Finding& finding : found) Add(finding, report);
   report->set_summary(Summary(*report));

@@ -10,20 +10,25 @@ void Monitor::Tick() {
   cairnpb::Vitals vitals = seen.vitals;
   *vitals.mutable_work() = WorkBetween(work_told_, seen.vitals.work());
   work_told_ = seen.vitals.work();
+  vitals.set_time_ms(seen.unix_ms);
   const std::string bytes = vitals.SerializeAsString();
   for (const Link& link : seen.links) contacts_.OnSent(link.peer, send_(link.peer, bytes));
 
   history_.AddWork(seen.self, vitals.work());
-  history_.Tick(ReportOf(seen));
+  const cairnpb::Report report = ReportOf(seen);
+  history_.Tick(report);
+  // A member that catches up has an old picture of the stores and their users.
+  if (report.has_leader() && seen.vitals.applied_index() >= marks_.back().commit_index)
+    risk_log_.Follow(RisksOfCluster(report), seen.now);
   marks_.push_back(Survey(seen, contacts_, marks_.front()).mark());
   marks_.pop_front();
 }
 
-void Monitor::OnVitals(NodeId from, std::string_view bytes, env::Time now) {
+void Monitor::OnVitals(NodeId from, std::string_view bytes, env::Time now, int64_t unix_ms) {
   cairnpb::Vitals vitals;
   if (!vitals.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
   history_.AddWork(from, vitals.work());
-  contacts_.OnVitals(from, std::move(vitals), now);
+  contacts_.OnVitals(from, std::move(vitals), now, unix_ms);
 }
 
 Observation Monitor::See() {

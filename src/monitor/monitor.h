@@ -16,6 +16,7 @@
 #include "src/monitor/history.h"
 #include "src/monitor/journal.h"
 #include "src/monitor/observation.h"
+#include "src/monitor/risk_log.h"
 #include "src/monitor/survey.h"
 
 namespace cairn::monitor {
@@ -35,10 +36,10 @@ class Monitor {
 
   Monitor(Observe observe, Send send) : observe_(std::move(observe)), send_(std::move(send)) {}
 
-  // Call this every kTick.
+  // Call this every kTick. It also logs the risks of the cluster.
   void Tick();
-  // Ignores malformed bytes.
-  void OnVitals(NodeId from, std::string_view bytes, env::Time now);
+  // Ignores malformed bytes. The times are those of their arrival.
+  void OnVitals(NodeId from, std::string_view bytes, env::Time now, int64_t unix_ms);
   // Looks at the cluster now, and notes what has changed.
   cairnpb::Report Look() { return ReportOf(See()); }
 
@@ -54,6 +55,7 @@ class Monitor {
   Contacts contacts_;
   Journal journal_;
   History history_;
+  RiskLog risk_log_;
   std::deque<Mark> marks_ = std::deque<Mark>(kBehindTicks);  // one for each tick, the oldest first
   cairnpb::Work work_told_;                                  // the counters at the last tick
 };

@@ -30,7 +30,8 @@ class MonitorTest : public testing::Test {
           id, [this, id] { return Observe(id); },
           [this, id](NodeId to, const std::string& bytes) {
             if (to == NodeId(older_) || !Connected(id, to.value)) return false;
-            monitors_.at(to.value).OnVitals(NodeId(id), bytes, shared_.now);
+            monitors_.at(to.value).OnVitals(NodeId(id), bytes, shared_.now,
+                                            WallMs(to.value) + delay_ms_);
             return true;
           });
     }
@@ -41,13 +42,15 @@ class MonitorTest : public testing::Test {
   bool Connected(uint64_t a, uint64_t b) const {
     return !cut_.contains({a, b}) && !cut_.contains({b, a});
   }
+  int64_t WallMs(uint64_t id) { return shared_.unix_ms + ahead_ms_[id]; }
   Observation Observe(uint64_t id) {
     Observation seen = shared_;
     seen.self = NodeId(id);
+    seen.unix_ms = WallMs(id);
     seen.vitals = vitals_[id];
     for (const uint64_t peer : {1, 2, 3}) {
       if (peer == id) continue;
-      seen.links.push_back({NodeId(peer)});
+      seen.links.push_back({NodeId(peer), {}, env::milliseconds(2 * delay_ms_)});
       if (Connected(id, peer))
         seen.links.back().connected_since = std::max(began_[id], began_[peer]);
     }
@@ -105,6 +108,8 @@ class MonitorTest : public testing::Test {
   std::map<uint64_t, Monitor> monitors_;
   std::map<uint64_t, env::Time> began_;
   std::set<std::pair<uint64_t, uint64_t>> cut_;
+  std::map<uint64_t, int64_t> ahead_ms_;
+  int64_t delay_ms_ = 0;
   uint64_t paused_ = 0, older_ = 0;
 };
 
@@ -266,9 +271,47 @@ TEST_F(MonitorTest, AHandOverIsOneEvent) {
   EXPECT_EQ(Look().events(1).text(), "m1 leads in term 1");
 }
 
+TEST_F(MonitorTest, AllMembersBlameTheClockThatDiffers) {
+  ahead_ms_[3] = 600'000;
+  Run(6);
+  for (const uint64_t id : {1, 2, 3}) {
+    ASSERT_EQ(Verdict(id), "HEALTHY clocks_differ");
+    EXPECT_EQ(Look(id).problems(0).what(), "The clock of m3 is 10 min ahead of that of m2.");
+  }
+  shared_.users = true;
+  EXPECT_EQ(Verdict(), "DEGRADED clocks_differ");
+  ahead_ms_[3] = 900;
+  Run(6);
+  EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, ASlowWayIsNoDifferenceOfClocks) {
+  for (const int64_t delay_ms : {3000, 0}) {
+    delay_ms_ = delay_ms;
+    for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "HEALTHY");
+  }
+  // These have waited while m2 was paused.
+  cairnpb::Vitals late = vitals_[1];
+  for (int64_t age_ms = 9000; age_ms > 2000; age_ms -= 1000) {
+    late.set_time_ms(WallMs(1) - age_ms);
+    monitors_.at(2).OnVitals(NodeId(1), late.SerializeAsString(), shared_.now, WallMs(2));
+  }
+  EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
+  cairnpb::Machine& machine = *vitals_[3].mutable_machine();
+  machine.add_certificates()->set_ends_ms(-1);
+  machine.add_disks()->set_total_bytes(uint64_t{1} << 30);
+  machine.mutable_disks(0)->set_free_bytes(200 << 20);
+  Run(1);
+  EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
+  EXPECT_NE(Screen(Look(), false).find("on m3: 200 MiB free of 1 GiB"), std::string::npos);
+}
+
 TEST_F(MonitorTest, MalformedVitalsAreIgnored) {
-  monitors_.at(2).OnVitals(NodeId(1), "\xff\xff", shared_.now);
-  monitors_.at(2).OnVitals(NodeId(77), "", shared_.now);
+  monitors_.at(2).OnVitals(NodeId(1), "\xff\xff", shared_.now, 0);
+  monitors_.at(2).OnVitals(NodeId(77), "", shared_.now, 0);
   EXPECT_EQ(Verdict(), "HEALTHY");
 }
 

@@ -52,6 +52,7 @@ struct Observation {
   int64_t revision = 0;
   int64_t keys = 0;
   uint64_t leases = 0;
+  bool users = false;
 };
 
 }  // namespace cairn::monitor

@@ -165,6 +165,43 @@ std::string Load(const cairnpb::Load& load) {
   return failed > 0 ? text + ", " + Rounded(failed) + " failures/s" : text;
 }
 
+std::string Backup(const Report& report) {
+  const auto ago = [&report](int64_t time_ms) { return Ago(time_ms, report.time_ms()); };
+  std::vector<std::string> parts;
+  if (report.has_cluster_backup_ms())
+    parts.push_back("whole cluster " + ago(report.cluster_backup_ms()));
+  if (report.default_backup_ms() > report.cluster_backup_ms())
+    parts.push_back("default store alone " + ago(report.default_backup_ms()));
+  if (!parts.empty()) return Join(parts, "; ");
+  const bool some = std::ranges::any_of(report.stores(), &cairnpb::Store::has_backup_ms);
+  return some ? "only of named stores; see `cairn store status`" : "none is known";
+}
+
+// Of all members: the disk with the least room, and the needed certificate that ends first.
+std::string Reserves(const Report& report) {
+  std::string disk_line, certificate_line;
+  uint64_t least_free = UINT64_MAX;
+  int64_t first_end = INT64_MAX;
+  for (const Member& member : report.members()) {
+    for (const cairnpb::Disk& disk : member.machine().disks()) {
+      if (disk.free_bytes() >= least_free) continue;
+      least_free = disk.free_bytes();
+      disk_line = Paragraph("Disks", "the least space is on " + member.name() + ": " +
+                                         Size(least_free) + " free of " + Size(disk.total_bytes()));
+    }
+    for (const cairnpb::Certificate& certificate : member.machine().certificates()) {
+      if (certificate.spare() || certificate.ends_ms() >= first_end) continue;
+      first_end = certificate.ends_ms();
+      const int64_t left_ms = first_end - report.time_ms();
+      certificate_line =
+          Paragraph("TLS", "the first certificate " +
+                               (left_ms < 0 ? "has ended" : "ends in " + Span(left_ms / 1000)) +
+                               ": " + certificate.flag() + " of " + member.name());
+    }
+  }
+  return disk_line + certificate_line;
+}
+
 std::string Facts(const Report& report) {
   std::vector<std::string> alarms;
   for (const cairnpb::Alarm& alarm : report.alarms()) {
@@ -181,7 +218,12 @@ std::string Facts(const Report& report) {
                                         " beside the default one; see `cairn store ls`")
               : "") +
          (report.has_load() ? Paragraph("Load", Load(report.load())) : "") +
-         Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", "));
+         Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
+         // An older member tells nothing of these. In an outage, the problems need the room.
+         (std::ranges::any_of(report.members(), &Member::has_machine)
+              ? (report.health() == Report::FAILING ? "" : Reserves(report)) +
+                    Paragraph("Backup", Backup(report))
+              : "");
 }
 
 std::string ToDo(const Problem& problem) {
@@ -238,7 +280,7 @@ std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store
   return Table(rows);
 }
 
-std::string StoreScreen(const cairnpb::Store& store) {
+std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms) {
   std::string out = Paragraph("Store", store.name() + ", id " + std::to_string(store.id()) +
                                            ", kind " + store.kind()) +
                     Paragraph("State", Word(cairnpb::Store::State_Name(store.state())));
@@ -251,6 +293,8 @@ std::string StoreScreen(const cairnpb::Store& store) {
                                    ? "none"
                                    : Join({store.alarms().begin(), store.alarms().end()}, ", "));
   }
+  if (store.has_users()) out += Paragraph("Users", store.users() ? "on" : "off");
+  if (store.has_backup_ms()) out += Paragraph("Backup", Ago(store.backup_ms(), now_ms));
   std::vector<std::vector<std::string>> rows = {
       {"MEMBER", "STATE", "APPLIED", "DATA", "ADDRESSES"}};
   for (const cairnpb::Store::Copy& copy : store.copies()) {
@@ -274,8 +318,7 @@ std::string Screen(const Report& report, bool colour) {
   out += Problems(report, colour);
   for (int i = 0; i < std::min(report.events_size(), kMostEvents); ++i) {
     const cairnpb::Event& event = report.events(i);
-    const int64_t ago_ms = std::max<int64_t>(report.time_ms() - event.time_ms(), 0);
-    const std::string text = Span(ago_ms / 1000) + " ago: " + event.text();
+    const std::string text = Ago(event.time_ms(), report.time_ms()) + ": " + event.text();
     const std::string more = i == 0 ? "\n" + Paragraph("Latest", text) : Paragraph("", text);
     if (static_cast<size_t>(std::ranges::count(out + more, '\n')) > kRows) break;
     out += more;

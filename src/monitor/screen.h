@@ -15,6 +15,6 @@ std::string Screen(const cairnpb::Report& report, bool colour);
 
 // For `cairn store`. Scripts read these too, so nothing in their tables is shortened.
 std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store>& stores);
-std::string StoreScreen(const cairnpb::Store& store);
+std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms);
 
 }  // namespace cairn::monitor

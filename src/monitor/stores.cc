@@ -43,6 +43,7 @@ class StoreSurvey {
   // `role`: its state if all is well.
   void AddCopy(NodeId id, Store::Copy::State role) {
     Store::Copy& copy = *to_.add_copies();
+    copy.set_leaves(role == Store::Copy::LEAVING);
     const auto member = members_.find(id);
     copy.set_member(member == members_.end() ? log::Hex(id.value) : member->second.name);
     if (member == members_.end() || !member->second.reached)
@@ -50,6 +51,11 @@ class StoreSurvey {
     const cairnpb::Vitals* const vitals = member->second.vitals;
     const Told* const told = vitals == nullptr ? nullptr : FindCopy(*vitals, record_.group);
     const bool stays = role == Store::Copy::FOLLOWER;
+    // A member that has stopped never hears of a new copy, so it would be opening for ever.
+    if (told == nullptr && vitals != nullptr && !vitals->stopped().empty()) {
+      copy.set_reason(vitals->stopped());
+      return copy.set_state(Store::Copy::FAILED);
+    }
     if (told == nullptr) return copy.set_state(stays ? Store::Copy::OPENING : role);
     copy.set_reason(told->failure());
     if (!told->failure().empty()) return copy.set_state(Store::Copy::FAILED);
@@ -58,6 +64,10 @@ class StoreSurvey {
     copy.set_data_bytes(told->data_bytes());
     *copy.mutable_client_urls() = told->client_urls();
     if (newest_ == nullptr || told->applied_index() > newest_->applied_index()) newest_ = told;
+    if (told->has_users() && told->ready() && told->applied_index() >= users_index_) {
+      to_.set_users(told->users());
+      users_index_ = told->applied_index();
+    }
     working_[id] = {told, &copy};
   }
 
@@ -91,6 +101,7 @@ class StoreSurvey {
   const std::map<NodeId, Holder>& members_;
   Store& to_;
   const Told* newest_ = nullptr;
+  uint64_t users_index_ = 0;  // of the copy that told of users; older programs do not
   struct Working {
     const Told* told;
     Store::Copy* shown;
@@ -107,15 +118,38 @@ const cairnpb::Vitals::Copy* FindCopy(const cairnpb::Vitals& vitals, GroupId gro
   return found != vitals.copies().end() && found->group() == group.value ? &*found : nullptr;
 }
 
+int64_t BackupMsOf(const Observation& seen, GroupId group) {
+  const auto& times = seen.vitals.backups().store_ms();
+  const auto found = times.find(group.value);
+  return found == times.end() ? 0 : found->second;
+}
+
 void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& members,
                     cairnpb::Report* report) {
   report->set_store_count(static_cast<uint32_t>(seen.stores.size()));
-  for (const Observation::Store& store : seen.stores)
-    StoreSurvey(store, members, report->add_stores()).Describe();
+  for (const Observation::Store& store : seen.stores) {
+    Store* const to = report->add_stores();
+    StoreSurvey(store, members, to).Describe();
+    if (const int64_t time = BackupMsOf(seen, store.group)) to->set_backup_ms(time);
+  }
   std::sort(report->mutable_stores()->pointer_begin(), report->mutable_stores()->pointer_end(),
             [](const Store* a, const Store* b) {
               return a->state() != b->state() ? a->state() > b->state() : a->name() < b->name();
             });
+}
+
+std::vector<std::string> MembersHoldingUp(const Store& store) {
+  std::vector<std::string> broken;
+  for (const Store::Copy& copy : store.copies()) {
+    const Store::Copy::State state = copy.state();
+    const bool starts = state == Store::Copy::OPENING || state == Store::Copy::JOINING;
+    if (store.has_leader() && starts) return {};
+    // A leader removes a leaving copy without its help.
+    const bool needed = !store.has_leader() || !copy.leaves();
+    if (needed && (state == Store::Copy::DOWN || state == Store::Copy::FAILED))
+      broken.push_back(copy.member());
+  }
+  return broken;
 }
 
 }  // namespace cairn::monitor

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "src/monitor/observation.h"
 
@@ -17,8 +18,14 @@ struct Holder {
 // Null: the member tells of no such copy.
 const cairnpb::Vitals::Copy* FindCopy(const cairnpb::Vitals& vitals, GroupId group);
 
+// The time of the last backup that holds this store. 0: none is known.
+int64_t BackupMsOf(const Observation& seen, GroupId group);
+
 // Adds all stores to the report, the worst first.
 void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& members,
                     cairnpb::Report* report);
+
+// The members whose copies keep a move from ending, once the other copies have done what they can.
+std::vector<std::string> MembersHoldingUp(const cairnpb::Store& store);
 
 }  // namespace cairn::monitor

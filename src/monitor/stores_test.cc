@@ -48,4 +48,24 @@ TEST(Stores, ACopyThatIsDownOrNotReadyDegradesItsStore) {
   EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}, {5, 1, false}}).state(), cairnpb::Store::DEGRADED);
 }
 
+TEST(Stores, AMoveIsHeldUpOnlyByBrokenCopiesThatItNeeds) {
+  using Names = std::vector<std::string>;
+  EXPECT_EQ(MembersHoldingUp(StoreWhere({{5, 1}, {5, 1, false}})), Names());
+  cairnpb::Store store = StoreWhere({{5, 1}, {5, 1}});
+  EXPECT_EQ(MembersHoldingUp(store), Names{"3"});
+  store.mutable_copies(2)->set_leaves(true);
+  EXPECT_EQ(MembersHoldingUp(store), Names());
+  EXPECT_EQ(MembersHoldingUp(StoreWhere({{5, 0, false}})), (Names{"2", "3"}));
+}
+
+TEST(Stores, AMemberThatHasStoppedOpensNoCopy) {
+  Observation seen;
+  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1)}});
+  cairnpb::Vitals vitals;
+  vitals.set_stopped("the disk is full");
+  cairnpb::Report report;
+  DescribeStores(seen, {{NodeId(1), {"m1", true, &vitals}}}, &report);
+  EXPECT_EQ(MembersHoldingUp(report.stores(0)), std::vector<std::string>{"m1"});
+}
+
 }  // namespace cairn::monitor::stores_test

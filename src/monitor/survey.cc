@@ -168,6 +168,7 @@ void Survey::DescribeLinks(NodeId id, Member* to) const {
   if (contact != nullptr) {
     const Link& link = contact->link;
     to->set_older(contact->older);
+    if (const auto ahead = contact->ClockAheadMs()) to->set_clock_ahead_ms(*ahead);
     if (!contact->reached) {
       to->set_unreached_seconds((seen_.now - contact->changed) / env::seconds(1));
       to->set_reason(link.connected_since ? "it is connected, but sends nothing" : ErrorOf(link));
@@ -201,7 +202,10 @@ Member Survey::Describe(const membership::Member& member) const {
     if (vitals->quota_bytes() > 0) to.set_quota_bytes(vitals->quota_bytes());
     to.set_log_bytes(vitals->log_bytes());
     to.set_uptime_seconds(vitals->uptime_seconds());
+    if (vitals->has_machine()) *to.mutable_machine() = vitals->machine();
+    to.set_zookeeper_open(vitals->zookeeper_open());
   }
+  if (member.id == seen_.self) to.set_clock_ahead_ms(0);
   DescribeLinks(member.id, &to);
   return to;
 }
@@ -226,6 +230,9 @@ cairnpb::Report Survey::Facts() const {
   report.set_revision(seen_.revision);
   report.set_keys(seen_.keys);
   report.set_leases(seen_.leases);
+  report.set_users(seen_.users);
+  if (const int64_t time = seen_.vitals.backups().cluster_ms()) report.set_cluster_backup_ms(time);
+  if (const int64_t time = BackupMsOf(seen_, kFirstGroup)) report.set_default_backup_ms(time);
   for (const membership::Member& member : seen_.members) *report.add_members() = Describe(member);
   std::sort(report.mutable_members()->pointer_begin(), report.mutable_members()->pointer_end(),
             [](const Member* a, const Member* b) { return a->name() < b->name(); });

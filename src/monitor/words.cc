@@ -64,4 +64,18 @@ std::string Listed(const std::vector<std::string>& names) {
   return Join({names.begin(), names.end() - 1}, ", ") + " and " + names.back();
 }
 
+std::string Ago(int64_t time_ms, int64_t now_ms) {
+  return Span(now_ms > time_ms ? (now_ms - time_ms) / 1000 : 0) + " ago";
+}
+
+std::string TheStoresHave(std::vector<std::string> names) {
+  constexpr size_t kMostNames = 4;
+  const size_t count = names.size();
+  if (count > kMostNames) {
+    names.resize(kMostNames);
+    names.back() = Grouped(count - kMostNames + 1) + " more";
+  }
+  return count == 1 ? "The store " + names[0] + " has" : "The stores " + Listed(names) + " have";
+}
+
 }  // namespace cairn::monitor

@@ -17,5 +17,8 @@ std::string Rounded(double number);                         // "0.25", "12.3", "
 std::string Size(uint64_t bytes);                           // "1.5 MiB"
 std::string Span(uint64_t seconds);                         // "3 min"
 std::string Listed(const std::vector<std::string>& names);  // "a, b and c"
+std::string Ago(int64_t time_ms, int64_t now_ms);           // "3 min ago"
+// "The store a has" or "The stores a, b, c and 5 more have".
+std::string TheStoresHave(std::vector<std::string> names);
 
 }  // namespace cairn::monitor

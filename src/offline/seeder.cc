@@ -23,6 +23,15 @@ Status UnknownUpload() {
   return {StatusCode::kAborted, "the member has dropped this upload; try again"};
 }
 
+// Other users and roles stay as they are.
+void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
+  const std::string root(auth::kRoot);
+  std::erase_if(records->users, [&](const auto& user) { return user.name == root; });
+  records->users.push_back({.name = root, .password_hash = password_hash, .roles = {root}});
+  records->auth.enabled = true;
+  records->auth.revision += 1;
+}
+
 }  // namespace
 
 // While it is busy, a step on the worker may use it.
@@ -36,19 +45,24 @@ struct Seeder::Job {
     return (*file)->WriteAt(std::exchange(size, size + bytes.size()), {&bytes, 1});
   }
 
-  Status WriteKeys(env::FileSystem& system, const member::FilesKind& kind, Options options) {
+  Status OpenFiles(env::FileSystem& system, const member::FilesKind& kind) {
+    auto place = mvcc::FilesHome::Open(system, folder);
+    if (!place.ok()) return place.status();
+    home.emplace(*std::move(place));
+    auto opened = kind.open(system, home->incoming());
+    if (opened.ok()) files = *std::move(opened);
+    return opened.status();
+  }
+
+  Status WriteKeys(env::FileSystem& system, const member::FilesKind& kind, const Options& options) {
+    if (upload == 0) return OpenFiles(system, kind);
     const auto backup = BackupFile::Open(system, BackupPath(), options.check_hash);
     if (!backup.ok()) return backup.status();
     if (Status s = system.Remove(BackupPath()); !s.ok()) return s;
     auto read = ReadBackupRecords(backup->database());
     if (!read.ok()) return backup->Explain(read.status());
     records = *std::move(read);
-    auto place = mvcc::FilesHome::Open(system, folder);
-    if (!place.ok()) return place.status();
-    home.emplace(*std::move(place));
-    auto opened = kind.open(system, home->incoming());
-    if (!opened.ok()) return opened.status();
-    files = *std::move(opened);
+    if (Status s = OpenFiles(system, kind); !s.ok()) return s;
     history.emplace(*files, kSeedMemory, seed);
     if (Status s = history->Load(backup->database(), records.compacted_revision); !s.ok())
       return backup->Explain(s);
@@ -77,6 +91,18 @@ Seeder::Seeder(env::Env env, std::string groups_folder, member::FilesKind kind)
 
 Seeder::~Seeder() { env_.executor.Cancel(timer_); }
 
+Status Seeder::Begin(uint64_t upload) {
+  if (busy()) {
+    return {StatusCode::kResourceExhausted,
+            "this member receives another backup; try again in a minute, or ask another member"};
+  }
+  job_ = std::make_unique<Job>();
+  job_->upload = upload;
+  job_->seed = env_.executor.random().Next() | 1;
+  job_->folder = member::SeedFolder(groups_folder_, job_->seed);
+  return OkStatus();
+}
+
 bool Seeder::Awaits(uint64_t upload) const {
   return job_ != nullptr && job_->upload == upload && !job_->busy;
 }
@@ -89,16 +115,7 @@ void Seeder::Run(absl::AnyInvocable<Status()> step, Written then) {
 }
 
 void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written done) {
-  if (offset == 0) {
-    if (job_ != nullptr)
-      return done(
-          {StatusCode::kResourceExhausted,
-           "this member receives another backup; try again in a minute, or ask another member"});
-    job_ = std::make_unique<Job>();
-    job_->upload = upload;
-    job_->seed = env_.executor.random().Next() | 1;
-    job_->folder = member::SeedFolder(groups_folder_, job_->seed);
-  }
+  if (Status s = offset == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
   if (!Awaits(upload) || offset != job_->size) return done(UnknownUpload());
   job_->busy = true;
   env_.executor.Cancel(timer_);
@@ -112,14 +129,16 @@ void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written 
       });
 }
 
-void Seeder::Build(uint64_t upload, Options options, Built done) {
+void Seeder::Build(uint64_t upload, const Options& options, Built done) {
+  if (Status s = upload == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
   if (!Awaits(upload)) return done(UnknownUpload());
   job_->busy = true;
   job_->done = std::move(done);
   env_.executor.Cancel(timer_);
   Run([this, options] { return job_->WriteKeys(env_.files, kind_, options); },
-      [this](const Status& status) {
+      [this, root_hash = options.root_hash](const Status& status) {
         if (!status.ok()) return Finish(status);
+        if (!root_hash.empty()) CloseWithRoot(root_hash, &job_->records);
         WriteRest();
       });
 }
@@ -129,7 +148,8 @@ void Seeder::WriteRest() {
   auto store = mvcc::Store::Open(env_.executor, std::move(job_->files), {});
   if (!store.ok()) return Finish(store.status());
   job_->store = *std::move(store);
-  WriteRecords(job_->records, job_->history->leased_keys(), *job_->store);
+  const LeasedKeys none;
+  WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, *job_->store);
   job_->history.reset();
   job_->store->observers().flush.Add(this, [this](const Status& flushed) {
     const raft::EntryId last = job_->store->applied();
@@ -148,13 +168,13 @@ void Seeder::WriteRest() {
 
 void Seeder::Finish(const Status& status) {
   Built done = std::move(job_->done);
-  const uint64_t seed = job_->seed;
+  const Seed seed{job_->seed, job_->records.auth.enabled};
   // The user knows the file by another name.
   const std::string why =
       absl::StrReplaceAll(status.message(), {{Quoted(job_->BackupPath()), "the file"}});
   job_.reset();
   if (status.ok()) return done(seed);
-  Remove(seed);
+  Remove(seed.number);
   done(Status(status.code(), why));
 }
 

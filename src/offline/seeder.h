@@ -17,13 +17,20 @@ namespace cairn::offline {
 
 class Seeder {
  public:
-  struct Options {  // as in RestoreOptions
+  struct Options {
+    // As in RestoreOptions.
     bool check_hash = true;
     uint64_t bump_revision = 0;
+    // Not empty: users are switched on, and root has the password with this hash.
+    std::string root_hash = {};
+  };
+  struct Seed {
+    uint64_t number;
+    bool users;  // are switched on in it
   };
   // These may run inside the call that takes them. Errors are meant for users.
   using Written = absl::AnyInvocable<void(const Status&)>;
-  using Built = absl::AnyInvocable<void(const Result<uint64_t>& seed)>;
+  using Built = absl::AnyInvocable<void(const Result<Seed>& seed)>;
 
   Seeder(env::Env env, std::string groups_folder, member::FilesKind kind);
   Seeder(const Seeder&) = delete;
@@ -34,15 +41,17 @@ class Seeder {
   // Pieces come in order, each after the answer to the one before. An upload is dropped after an
   // error, and when its sender is silent for half a minute.
   void Write(uint64_t upload, uint64_t offset, std::string bytes, Written done);
-  // Uses the upload up. The seed is durable when `done` runs.
-  void Build(uint64_t upload, Options options, Built done);
+  // Uses the upload up; with 0, the seed has no keys. It is durable when `done` runs.
+  void Build(uint64_t upload, const Options& options, Built done);
   void Drop(uint64_t upload);
+  bool busy() const { return job_ != nullptr; }
   // For a seed that no store will claim.
   void Remove(uint64_t seed);
 
  private:
   struct Job;
 
+  Status Begin(uint64_t upload);
   bool Awaits(uint64_t upload) const;
   void Run(absl::AnyInvocable<Status()> step, Written then);
   void WriteRest();

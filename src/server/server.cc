@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/admin/lookout.h"
 #include "src/admin/status_service.h"
 #include "src/admin/stores_service.h"
 #include "src/base/log.h"
@@ -22,6 +23,7 @@
 #include "src/membership/commands.h"
 #include "src/monitor/page_files.h"
 #include "src/server/hand_over.h"
+#include "src/zookeeper/machine/machine.h"
 #include "src/zookeeper/wiring/ports.h"
 
 namespace cairn::server {
@@ -158,11 +160,13 @@ http::Options ToHttpOptions(const config::Config& config, const Share& share) {
 class ServerImpl final : public Server {
  public:
   ServerImpl(env::Env env, env::Network& clients, config::Config config, logging::LogNames& names,
-             env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
+             admin::Lookout& lookout, env::Task free_ports, env::Task restart, env::Task removed,
+             env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
         config_(std::move(config)),
         names_(names),
+        lookout_(lookout),
         free_ports_(std::move(free_ports)),
         restart_(std::move(restart)),
         removed_(std::move(removed)),
@@ -194,6 +198,7 @@ class ServerImpl final : public Server {
   env::Env client_env_;
   config::Config config_;
   logging::LogNames& names_;
+  admin::Lookout& lookout_;
   env::Task free_ports_;
   env::Task restart_;
   env::Task removed_;
@@ -217,6 +222,7 @@ class ServerImpl final : public Server {
 
 Status ServerImpl::Start() {
   if (Status s = OpenMember(); !s.ok()) return s;
+  lookout_.WatchDisks(env::ParentOf(dir_->store_dir()), dir_->wal_dir());
   const ClientShares shares = ShareClients(config_);
   const auto for_clients = [this](const Share& share) {
     http::Options options = ToHttpOptions(config_, share);
@@ -300,11 +306,18 @@ Status ServerImpl::RegisterServices() {
        .login = config_.login,
        .api = {.limits = limits_, .front_page = monitor::PageFile("index.html")},
        .json_gateway = config_.json_gateway,
-       .client_urls = client_urls});
+       .client_urls = client_urls,
+       .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
+       .more_metrics = [this](etcd::MetricsText* page) { status_->AddMetrics(page); }});
   if (!api.ok()) return api.status();
   api_ = *std::move(api);
-  status_ = admin::StatusService::Make(env_.executor, *host_, *api_, *http_, dir_->identity().name,
-                                       config_);
+  status_ = admin::StatusService::Make(env_, *host_, *api_, *http_, lookout_, *dir_, config_);
+  if (zookeeper_ != nullptr) {
+    zookeeper_->ObserveSnapshots([this] {
+      const placement::StoreRecord* const tree = host_->stores().Find(zookeeper::kStoreName);
+      if (tree != nullptr) status_->OnStoreBackupSent(tree->group);
+    });
+  }
   stores_ = admin::StoresService::Make(
       env_, *host_, *api_, *status_,
       {member::GroupsFolder(dir_->store_dir()), files_, limits_.request_timeout});
@@ -416,11 +429,12 @@ void ServerImpl::ShutDown(env::Task done) {
 
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
                                               config::Config config, logging::LogNames& names,
-                                              env::Task free_ports, env::Task restart,
-                                              env::Task removed, env::Task ready) {
-  auto server =
-      std::make_unique<ServerImpl>(env, clients, std::move(config), names, std::move(free_ports),
-                                   std::move(restart), std::move(removed), std::move(ready));
+                                              admin::Lookout& lookout, env::Task free_ports,
+                                              env::Task restart, env::Task removed,
+                                              env::Task ready) {
+  auto server = std::make_unique<ServerImpl>(env, clients, std::move(config), names, lookout,
+                                             std::move(free_ports), std::move(restart),
+                                             std::move(removed), std::move(ready));
   if (Status s = server->Start(); !s.ok()) return s;
   return std::unique_ptr<Server>(std::move(server));
 }

@@ -11,6 +11,10 @@
 #include "src/http/server.h"
 #include "src/logging/log_names.h"
 
+namespace cairn::admin {
+class Lookout;
+}
+
 namespace cairn::server {
 
 class Server {
@@ -20,7 +24,8 @@ class Server {
   // leader. Aborted: the member was found to be removed at an earlier start.
   //
   // `env` has the network of the peers, `clients` is that of the clients.
-  // `names` outlives the server, which keeps it up to date.
+  // `names` outlives the server, which keeps it up to date. So does `lookout`, which it tells the
+  // directories.
   // `free_ports` runs once everything else is ready: what still listens at the member's addresses
   // must end then.
   // `restart` runs at most once: the process should stop in order and start again, because its
@@ -30,8 +35,9 @@ class Server {
   // `ready` runs once there is a leader and the cluster knows this member.
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
                                                config::Config config, logging::LogNames& names,
-                                               env::Task free_ports, env::Task restart,
-                                               env::Task removed, env::Task ready);
+                                               admin::Lookout& lookout, env::Task free_ports,
+                                               env::Task restart, env::Task removed,
+                                               env::Task ready);
   virtual ~Server() = default;
 
   // Stops in order: accepts no new connections, lets calls finish for a moment, then runs `done`.

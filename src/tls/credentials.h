@@ -20,6 +20,11 @@ class Credentials {
   // that cannot be used are logged, and the earlier ones stay in use.
   const std::shared_ptr<const Context>& ForAccepting();
   const std::shared_ptr<const Context>& ForDialling();
+  // The files that these were made of.
+  const FileContents& InUse() {
+    Refresh();
+    return files_;
+  }
 
  private:
   Credentials(const env::Env& env, const Settings& settings) : env_(env), settings_(settings) {}

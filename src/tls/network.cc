@@ -7,6 +7,7 @@
 #include "src/env/log_limit.h"
 #include "src/tls/connection.h"
 #include "src/tls/credentials.h"
+#include "src/tls/expiry.h"
 
 namespace cairn::tls {
 namespace {
@@ -145,7 +146,7 @@ class SecureListener final : public env::Listener {
   env::LogLimit other_limit_;
 };
 
-class SecureNetwork final : public env::Network {
+class SecureNetwork final : public env::Network, public CredentialsUser {
  public:
   SecureNetwork(const env::Env& env, std::unique_ptr<Credentials> credentials, const Limits& limits)
       : inner_(env.network),
@@ -175,6 +176,8 @@ class SecureNetwork final : public env::Network {
         shared_, std::make_unique<Connection>(shared_, credentials_->ForDialling(),
                                               inner_.Connect(inner), Role::kDials, HostOf(inner)));
   }
+
+  Credentials& credentials() override { return *credentials_; }
 
  private:
   env::Network& inner_;

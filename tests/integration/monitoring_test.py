@@ -11,7 +11,9 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import COMMAND, PATIENCE_S, ROOT, Cluster, Member, free_ports, wait_for
+from certificates import Authority
+from cluster import COMMAND, PATIENCE_S, ROOT, Cluster, Member, free_ports, run_cairn, wait_for
+from witness_faults import Pair
 
 ALERTS = (ROOT / "packaging/monitoring/alerts.yml").read_text()
 BOARD = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
@@ -61,10 +63,66 @@ class Log(unittest.TestCase):
         self.assertRegex(self.first_line(other, environment=environment), r'^\{"level":"info"')
 
 
+class BeforeTheOutage(unittest.TestCase):
+    def report_with(self, cluster, member, codes):
+        """Waits until the problems have exactly these codes."""
+        def report():
+            return json.loads(run_cairn("status", f"--endpoints={member.client}", "--json").stdout)
+
+        def matching():
+            now = report()
+            # The disk of the machine that runs this test may be low.
+            now["problems"] = [p for p in now["problems"] if p["code"] != "disk_low"]
+            return [p["code"] for p in now["problems"]] == codes and now
+        return wait_for(matching, str(codes), explain=lambda: f"{report()}\n{cluster.logs()}")
+
+    def test_certificate_disk_and_clock_of_a_witness_and_the_last_backup(self):
+        pair = Pair()
+        (m1, m2), witness = pair.machines, pair.witness
+        authority = Authority(pair.folder / "tls")
+        authority.sign("member", days=-1)
+        witness.extra += authority.server_flags("member")[:2]
+        with pair:
+            wait_for(lambda: events(witness, "a certificate has expired"), "the warning", explain=pair.logs)
+            report = self.report_with(pair, m1, ["certificate_expired"])
+            self.assertIn('"CN=member" in --cert-file of m3 expired 24 h ago', report["problems"][0]["what"])
+            self.assertEqual((report["health"], report["default_backup_ms"]), ("degraded", None))
+            self.assertEqual([len(m["machine"]["disks"]) for m in report["members"]], [2, 2, 1])
+            self.assertGreater(witness.metric('cairn_disk_free_bytes{dir="data"}'), 0)
+            wait_for(lambda: 'cairn_clock_ahead_seconds{member="m3"' in m1.get("/metrics")[1], "its clock")
+            authority.sign("member")
+            self.assertEqual(self.report_with(pair, m1, [])["health"], "healthy")
+            self.assertEqual(len(events(witness, "a certificate has expired")), 1)
+
+            pair.etcdctl("snapshot", "save", str(pair.folder / "saved.db"), on=m2)
+            metric = 'cairn_store_backup_timestamp_seconds{store="default"}'
+            saved = wait_for(lambda: m1.metric(metric), "m1 hears of the backup", explain=pair.logs)
+            m2.kill()
+            self.assertEqual(m1.terminate(), 0)
+            m1.start()
+            wait_for(lambda: m1.metric_is(metric, lambda time: time == saved), "m1 remembers", explain=pair.logs)
+            self.assertEqual(m1.metric("cairn_cluster_backup_timestamp_seconds"), 0)
+
+    def test_a_member_that_cannot_join_names_its_expired_certificate(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.end)
+        member = cluster.members[0]
+        authority = Authority(cluster.folder / "tls")
+        authority.sign("member", days=-1)
+        member.extra += authority.server_flags("member", "--peer-")
+        member.start()
+        [warning] = wait_for(lambda: events(member, "has expired"), "the warning", explain=member.log_text)
+        self.assertIn("--peer-cert-file", warning["what"])
+
+
 class Metrics(unittest.TestCase):
     def test_every_metric_and_label_of_the_alerts_and_the_board_exists(self):
-        with Cluster() as cluster:
-            member = cluster.members[0]
+        cluster = Cluster()
+        member = cluster.members[0]
+        authority = Authority(cluster.folder / "tls")
+        authority.sign("member")
+        member.extra += authority.server_flags("member")[:2]
+        with cluster:
             cluster.create_store("shop")
             wait_for(lambda: "cairn_copy_keys" in member.get("/metrics")[1], "the store is open", explain=cluster.logs)
 

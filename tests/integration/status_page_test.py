@@ -67,6 +67,8 @@ class Page(unittest.TestCase):
             browser.wait_for_text("#members", "Leader")
             browser.wait_for_text("#events", "leads in term")
             self.assertEqual(browser.text("#members .key").splitlines(), [MARKUP, "m1", "m2"])
+            browser.wait_for_text("#machines", "iB")
+            browser.wait_for_text("#backups", "whole cluster: none is known")
             self.check_charts()
             cluster.create_store("shop")
             browser.wait_for_text("#stores", "(leader)")

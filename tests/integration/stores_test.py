@@ -344,8 +344,59 @@ class Users(unittest.TestCase):
                 self.assertIn("needs the role root", cluster.store("rm", "a", "--yes", *login, status=1))
             cluster.store("rm", "a", "--yes", "--user=root:default")
 
+    def test_a_store_is_closed_from_its_first_moment_or_is_named_as_open(self):
+        cluster = StoresCluster(["shop", "copy"], size=2)
+        m1, m2 = cluster.members
+        m2.extra.append(f"--listen-zookeeper-urls=127.0.0.1:{free_ports(1)[0]}")
+        backup, file, root = cluster.folder / "saved.db", cluster.folder / "password", "--user=root:default"
+        with cluster:
+            cluster.put("k", "v")
+            cluster.etcdctl("snapshot", "save", str(backup), on=m1)
+            cluster.enable_users(m1, "default")
+            self.assertIn("bare is open to everybody", cluster.create("bare", root))
+            self.assertIn("old is open to everybody", cluster.create("old", f"--from={backup}", root))
+            file.write_text("\n")
+            self.assertIn("is empty", cluster.store("create", "copy", f"--root-password-file={file}", root, status=1))
+            file.write_text("given\n")
+            said = cluster.create("copy", f"--from={backup}", f"--root-password-file={file}", root)
+            said += cluster.create("shop", "--closed", root)
+            self.assertNotIn("open", said)
+            [drawn] = re.findall(r"the password of root in \w+: (\w+)", said)
+            for member in cluster.members:
+                member.kill()
+            for member in cluster.members:
+                member.start()
+            cluster.wait_healthy()
+            for name, password in (("shop", drawn), ("copy", "given")):
+                for door in (cluster.doors[name, member] for member in cluster.members):
+                    refusal = wait_for(lambda d=door: (answer := read(d))[0] < 500 and answer, "an answer")
+                    self.assertIn("user name is empty", refusal[1])
+                    got = cluster.etcdctl_until_it_passes(f"--user=root:{password}", "get", "k", on=door)
+                    self.assertEqual(got.stdout + got.stderr, "k\nv\n" if name == "copy" else "")
+
+            def notes():
+                done = cluster.cairn("status", "--json", root)
+                return done.returncode == 0 and " ".join(p["what"] for p in json.loads(done.stdout)["problems"])
+            self.assertRegex(wait_for(notes, "a healthy cluster", explain=cluster.logs),
+                             "The stores bare and old have users switched off.*ZooKeeper's port is open .* on m2")
+            wait_for(lambda: "a store is open to everybody" in m1.log_text(), "a line in the log")
+
 
 class Recovery(unittest.TestCase):
+    def test_no_command_waits_for_ever_for_a_dead_member(self):
+        with StoresCluster(["shop"]) as cluster:
+            m1, _, m3 = cluster.members
+            backup = cluster.folder / "saved.db"
+            cluster.put("k", "v")
+            cluster.etcdctl("snapshot", "save", str(backup), on=m1)
+            m3.kill()
+            cluster.etcdctl_until_it_passes("put", "a leader", "is there")
+            said = cluster.store("create", "shop", f"--from={backup}")
+            self.assertRegex(said, r"(?s)created shop.*needs attention.*\nm3 +down")
+            self.assertEqual(cluster.get("k", on=cluster.doors["shop", m1]), "v")
+            move = ["store", "move", "shop", "--members=m1,m3", f"--endpoints={m1.client}", "--command-timeout=1s"]
+            wait_for(lambda: "cannot end: it needs m3" in run_cairn(*move).stderr, "the command gives up")
+
     def test_an_only_copy_that_must_plead_still_gives_a_backup(self):
         with StoresCluster("a", size=2) as cluster:
             m1, m2 = cluster.members

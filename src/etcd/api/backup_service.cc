@@ -90,6 +90,7 @@ class BackupService::Call final : public http::StreamHandler, private ReaderWork
     }
     if (piece->bytes.empty()) {
       log::Info("a backup is complete");
+      if (service_.sent_ && !call_.cancelled()) service_.sent_();
       return End(OkStatus());
     }
     ready_ = *std::move(piece);
@@ -152,6 +153,7 @@ BackupService::BackupService(Methods& methods, const Callers& callers, env::Exec
       slices_(std::move(slices)),
       patience_(patience),
       check_store_(source.check_store),
+      sent_(source.sent),
       backups_(executor, store, source) {
   // Unlike most methods, learners serve this one too, as in etcd.
   methods.HandleStream("/etcdserverpb.Maintenance/Snapshot", this, &BackupService::Open,

@@ -39,7 +39,7 @@ class BackupService {
   const frontend::CatchUp& catch_up_;
   const std::shared_ptr<frontend::SliceQueue> slices_;
   const env::Duration patience_;
-  const std::function<void()> check_store_;
+  const std::function<void()> check_store_, sent_;
   backup::Backups backups_;
 };
 

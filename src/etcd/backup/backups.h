@@ -41,6 +41,8 @@ struct Source {
       open = {};
   // Called when a backup's files are damaged. The store shares most of them, but not all.
   std::function<void()> check_store = {};
+  // Called when a client has got a whole backup.
+  std::function<void()> sent = {};
 };
 
 struct Piece {

@@ -90,6 +90,7 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
                                 .monitored = {.speaks = options_.speaks, .damage = [this, &group] {
                                                 return DamageOf(host_, group);
                                               }}};
+  around.backup_sent = [this, id] { options_.backup_sent(id); };
   if (id != kFirstGroup) {
     around.options.limits.quota_backend_bytes = QuotaOf(id);
     around.options.front_page = {};
@@ -102,6 +103,7 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
   around.monitored.peers = [this] { return host_.transport().stats(); };
   around.monitored.more = [this](MetricsText* page) {
     AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
+    options_.more_metrics(page);
   };
   around.replica_changed = [this] { replica_observers_.Notify(); };
   return around;

@@ -33,6 +33,10 @@ struct EtcdFrontEndOptions {
   bool json_gateway = true;
   // Where clients reach a named store through a member, as far as this is known.
   std::function<std::vector<std::string>(NodeId, const placement::StoreRecord&)> client_urls = {};
+  // A client has got a whole backup of this store.
+  std::function<void(GroupId)> backup_sent = [](GroupId) {};
+  // Adds to /metrics of the default store.
+  std::function<void(MetricsText*)> more_metrics = [](MetricsText*) {};
 };
 
 class EtcdFrontEnd final : private member::GroupObserver {

@@ -8,10 +8,11 @@
 namespace cairn::etcd {
 namespace {
 
-backup::Source BackupSourceOf(member::GroupMember& group) {
+backup::Source BackupSourceOf(member::GroupMember& group, std::function<void()> sent) {
   backup::Source source{.files = &group.env().files,
                         .folder = group.ScratchFolder("backup"),
-                        .check_store = [&group] { group.CheckStore(); }};
+                        .check_store = [&group] { group.CheckStore(); },
+                        .sent = std::move(sent)};
   if (group.damage().ok()) source.open = group.files_kind().open_to_read;
   return source;
 }
@@ -68,7 +69,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .login = *login_,
       .server = site_,
       .self = around.self,
-      .backup = BackupSourceOf(group_),
+      .backup = BackupSourceOf(group_, around.backup_sent),
       .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
       .budgets = around.budgets,
       .store_name = named() ? group_.name() : "",

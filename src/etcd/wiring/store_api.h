@@ -32,6 +32,7 @@ class StoreApi {
     std::function<bool()> may_begin = [] { return true; };
     // The calls of a named store go to other members from now on.
     std::function<void()> leaving = [] {};
+    std::function<void()> backup_sent = {};
   };
 
   StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login, Surroundings around);

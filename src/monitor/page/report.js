@@ -69,13 +69,40 @@ const COLUMNS = {
   Address: (m) => m.client_urls.map((url) => html("code", {}, url)),
 };
 
-const STORE_COLUMNS = {
-  Store: (s) => [html("strong", {}, s.name), small(s.kind)],
+const backup = (ms, now) => (ms === null ? "none is known" : `${span((now - ms) / 1000)} ago`);
+
+function freeSpace({ machine }, use) {
+  const disk = machine?.disks.find((each) => each.use === use);
+  return disk ? [size(disk.free_bytes), small(`of ${size(disk.total_bytes)}`)] : "–";
+}
+
+function firstEnd({ machine }, now) {
+  const [first] = (machine?.certificates ?? []).filter((c) => !c.spare).sort((a, b) => a.ends_ms - b.ends_ms);
+  if (!first) return "–";
+  return [first.ends_ms < now ? "Expired" : `${span((first.ends_ms - now) / 1000)} left`, small(first.flag)];
+}
+
+function difference(ms) {
+  if (ms === null) return "–";
+  return Math.abs(ms) < 1000 ? "Agrees" : `${span(Math.round(Math.abs(ms) / 1000))} ${ms > 0 ? "ahead" : "behind"}`;
+}
+
+const machineColumns = (now) => ({
+  Member: (m) => html("strong", {}, m.name),
+  Clock: (m) => difference(m.clock_ahead_ms),
+  "Free for data": (m) => freeSpace(m, "data"),
+  "Free for the log": (m) => freeSpace(m, "log"),
+  Certificates: (m) => firstEnd(m, now),
+});
+
+const storeColumns = (now) => ({
+  Store: (s) => [html("strong", {}, s.name), small(s.kind, s.users === false && ", without users")],
   State: (s) => [badge(s.state), small(s.alarms.join(", "))],
   Keys: (s) => [number(s.keys), s.revision !== null && small(`revision ${number(s.revision)}`)],
   Data: COLUMNS.Data,
+  Backup: (s) => backup(s.backup_ms, now),
   Copies: (s) => s.copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", "),
-};
+});
 
 function table(cells, items) {
   const columns = Object.entries(cells);
@@ -102,8 +129,11 @@ export function showReport(report) {
   show(byId("problems"), report.problems.map(problem));
   show(byId("facts"), facts(report));
   show(byId("members"), table(COLUMNS, report.members));
+  show(byId("machines"), table(machineColumns(report.time_ms), report.members));
+  show(byId("backups"), `Last backup of the whole cluster: ${backup(report.cluster_backup_ms, report.time_ms)}. `,
+    `Of the default store: ${backup(report.default_backup_ms, report.time_ms)}.`);
   byId("named").hidden = report.store_count === 0;
-  show(byId("stores"), report.store_count > 0 && table(STORE_COLUMNS, report.stores));
+  show(byId("stores"), report.store_count > 0 && table(storeColumns(report.time_ms), report.stores));
   const more = report.store_count - report.stores.length;
   show(byId("more-stores"), more > 0 && [html("code", {}, "cairn store ls"), ` shows ${number(more)} more.`]);
   show(byId("events"), report.events.map((each) => event(each, report.time_ms)));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "proto/cairn/monitor.pb.h"
+#include "src/admin/lookout.h"
 #include "src/base/log.h"
 #include "src/etcd/api/endpoints.h"
 #include "src/etcd/api/metrics.h"
@@ -40,11 +41,12 @@ Options ToOptions(const config::Config& config, const Directory& directory) {
 
 class Process final : public server::Server {
  public:
-  Process(env::Env env, config::Config config, Directory directory, env::Task restart,
-          env::Task removed, env::Task ready)
+  Process(env::Env env, config::Config config, Directory directory, const admin::Lookout& lookout,
+          env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         config_(std::move(config)),
         directory_(std::move(directory)),
+        lookout_(lookout),
         restart_(std::move(restart)),
         removed_(std::move(removed)),
         ready_(std::move(ready)),
@@ -99,6 +101,7 @@ class Process final : public server::Server {
     gauge("cairn_witness_last_index", "Index of the last entry noted", status.noted.index.value);
     page.Counter("cairn_witness_syncs_total", "Syncs of the log",
                  static_cast<double>(witness_->log_stats().syncs));
+    lookout_.AddMetrics(&page);
     return etcd::MetricsPage(config_.speaks, status.leader != kNobody) + page.Text();
   }
 
@@ -123,6 +126,8 @@ class Process final : public server::Server {
     vitals.set_log_bytes(witness_->log_stats().retained_bytes);
     vitals.set_stopped(monitor::Printable(witness_->stopped().message()));
     vitals.set_pleading(status.pleading > 0);
+    vitals.set_time_ms(env_.executor.UnixNanos() / 1'000'000);
+    *vitals.mutable_machine() = lookout_.machine();
     for (const transport::PeerStats& peer : witness_->transport().stats()) {
       if (peer.connected) vitals.add_reaches(peer.peer.value);
     }
@@ -135,6 +140,7 @@ class Process final : public server::Server {
   const env::Env env_;
   const config::Config config_;
   Directory directory_;
+  const admin::Lookout& lookout_;
   env::Task restart_, removed_;
   env::Task ready_;  // null once it has run
   const env::Time began_;
@@ -159,16 +165,18 @@ Result<bool> MustJoin(env::FileSystem& files, const config::Config& config) {
 
 Result<std::unique_ptr<server::Server>> StartProcess(env::Env env, env::Network& clients,
                                                      config::Config config,
-                                                     logging::LogNames& names, env::Task free_ports,
+                                                     logging::LogNames& names,
+                                                     admin::Lookout& lookout, env::Task free_ports,
                                                      env::Task restart, env::Task removed,
                                                      env::Task ready) {
   auto directory = Directory::Open(env.files, config);
   if (!directory.ok()) return directory.status();
   for (const membership::Member& member : config.initial_cluster) names.Set(member.id, member.name);
   names.SetSelf(directory->identity().self, directory->identity().name);
+  lookout.WatchDisks(env::ParentOf(directory->log_folder()), "");
   auto process =
-      std::make_unique<Process>(env, std::move(config), *std::move(directory), std::move(restart),
-                                std::move(removed), std::move(ready));
+      std::make_unique<Process>(env, std::move(config), *std::move(directory), lookout,
+                                std::move(restart), std::move(removed), std::move(ready));
   free_ports();
   if (Status s = process->Open(clients); !s.ok()) return s;
   return std::unique_ptr<server::Server>(std::move(process));

@@ -17,6 +17,7 @@ struct Admin {
   AdminSettings settings;
   Options options;
   std::function<uint64_t()> log_bytes;  // of the Raft log on disk
+  std::function<void()> snapshot_sent = [] {};
 };
 
 // Empty if there is no such word.

@@ -68,6 +68,7 @@ class AdminServerImpl final : public AdminServer {
     snapshot_.emplace(*service, [this](int64_t zxid) {
       log::Info("sent a snapshot of ZooKeeper's tree", {{"zxid", "0x" + log::Hex(zxid)}});
       last_snapshot_ = {{"zxid", log::Hex(zxid)}, {"timestamp", UnixMillis(executor_) / 1000}};
+      admin_.snapshot_sent();
     });
   }
 

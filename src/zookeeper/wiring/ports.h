@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -23,6 +24,8 @@ class Ports {
   static Result<std::unique_ptr<Ports>> Open(const env::Env& env, member::Host& host, NodeId self,
                                              const config::Config& config, const Limits& limits);
 
+  // `sent` runs whenever the admin pages have sent a whole snapshot.
+  void ObserveSnapshots(std::function<void()> sent) { admin_.snapshot_sent = std::move(sent); }
   void Shutdown(env::Duration grace, env::Task done) {
     front_end_->Shutdown(grace, std::move(done));
   }
