@@ -30,6 +30,8 @@ T At(std::string_view bytes, size_t at) {
 }
 
 // Each page is used once, keys rise, and a branch knows the first key of each page below it.
+// bbolt's rebalancing needs more: all leaves at one depth, two children in each branch, and no
+// empty leaf but a root.
 class CheckedFile {
  public:
   explicit CheckedFile(std::string_view file) : file_(std::move(file)) {}
@@ -66,6 +68,7 @@ class CheckedFile {
   Pairs ReadTree(PageId root, uint32_t flags) {
     Pairs pairs;
     last_key_.clear();
+    leaf_depth_ = 0;
     ReadPage(root, flags, 1, &pairs);
     return pairs;
   }
@@ -79,6 +82,14 @@ class CheckedFile {
     for (PageId each = id; each <= id + header.overflow; ++each) {
       EXPECT_TRUE(used_.insert(each).second) << "page " << each << " is used twice";
     }
+    if (header.flags == kBranchPage) {
+      EXPECT_GE(header.count, 2) << "branch " << id;
+    } else {
+      EXPECT_TRUE(header.count > 0 || depth == 1) << "leaf " << id << " is empty";
+      if (leaf_depth_ == 0) leaf_depth_ = depth;
+      EXPECT_EQ(depth, leaf_depth_) << "leaf " << id;
+    }
+    const size_t page_end = page + (header.overflow + 1) * kPageBytes;
     std::string first;
     for (size_t i = 0; i < header.count; ++i) {
       const size_t at = page + sizeof header + i * sizeof(LeafElement);
@@ -86,6 +97,7 @@ class CheckedFile {
       if (header.flags == kBranchPage) {
         const auto element = At<BranchElement>(file_, at);
         key = file_.substr(std::min(at + element.position, file_.size()), element.key_size);
+        EXPECT_LE(at + element.position + element.key_size, page_end);
         EXPECT_EQ(ReadPage(element.page, flags, depth + 1, pairs), key);
       } else {
         EXPECT_EQ(header.flags, kLeafPage);
@@ -95,7 +107,7 @@ class CheckedFile {
         EXPECT_GT(key, last_key_);
         last_key_ = key;
         const size_t value = at + element.position + element.key_size;
-        EXPECT_LE(value + element.value_size, page + (header.overflow + 1) * kPageBytes);
+        EXPECT_LE(value + element.value_size, page_end);
         (*pairs)[key] = file_.substr(std::min(value, file_.size()), element.value_size);
       }
       if (i == 0) first = key;
@@ -106,7 +118,7 @@ class CheckedFile {
   const std::string_view file_;
   std::set<PageId> used_;
   std::string last_key_;
-  int depth_ = 0;
+  int depth_ = 0, leaf_depth_ = 0;
 };
 
 }  // namespace cairn::bolt

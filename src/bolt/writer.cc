@@ -71,7 +71,9 @@ Writer::Extent Writer::Finish() {
 std::string Writer::TakePages() { return std::exchange(pages_, {}); }
 
 void Writer::AddToLeaf(uint32_t flags, std::string_view key, std::string_view value) {
-  Node& leaf = NodeFor(0, key, value.size());
+  const size_t bytes = sizeof(LeafElement) + key.size() + value.size();
+  MakeRoom(0, bytes);
+  Node& leaf = Count(0, key, bytes);
   if (!keeps_pages_) return;
   Append(LeafElement{flags, static_cast<uint32_t>(leaf.data.size()),
                      static_cast<uint32_t>(key.size()), static_cast<uint32_t>(value.size())},
@@ -81,7 +83,7 @@ void Writer::AddToLeaf(uint32_t flags, std::string_view key, std::string_view va
 }
 
 void Writer::AddToBranch(size_t level, std::string_view key, PageId page) {
-  Node& branch = NodeFor(level, key, 0);
+  Node& branch = Count(level, key, sizeof(BranchElement) + key.size());
   if (!keeps_pages_) return;
   Append(BranchElement{static_cast<uint32_t>(branch.data.size()), static_cast<uint32_t>(key.size()),
                        page},
@@ -89,13 +91,14 @@ void Writer::AddToBranch(size_t level, std::string_view key, PageId page) {
   branch.data += key;
 }
 
-Writer::Node& Writer::NodeFor(size_t level, std::string_view key, size_t value_bytes) {
-  static_assert(sizeof(LeafElement) == sizeof(BranchElement));
-  const size_t bytes = sizeof(LeafElement) + key.size() + value_bytes;
+void Writer::MakeRoom(size_t level, size_t bytes) {
   if (level == path_.size()) path_.emplace_back();
-  if (path_[level].count >= kLeastElements && path_[level].bytes + bytes > kPageBytes) {
-    Close(level);
-  }
+  if (path_[level].count < kLeastElements || path_[level].bytes + bytes <= kPageBytes) return;
+  MakeRoom(level + 1, sizeof(BranchElement) + path_[level].first_key.size());
+  Close(level);
+}
+
+Writer::Node& Writer::Count(size_t level, std::string_view key, size_t bytes) {
   Node& node = path_[level];
   if (node.count == 0) node.first_key = key;
   ++node.count;
@@ -103,10 +106,7 @@ Writer::Node& Writer::NodeFor(size_t level, std::string_view key, size_t value_b
   return node;
 }
 
-void Writer::Close(size_t level) {
-  const std::string first_key = path_[level].first_key;
-  AddToBranch(level + 1, first_key, Write(level));
-}
+void Writer::Close(size_t level) { AddToBranch(level + 1, path_[level].first_key, Write(level)); }
 
 PageId Writer::Write(size_t level) {
   Node& node = path_[level];
@@ -136,7 +136,8 @@ PageId Writer::Write(size_t level) {
 
 PageId Writer::EndTree() {
   if (path_.empty()) path_.emplace_back();  // an empty bucket is an empty leaf
-  // Closing a node may begin another level.
+  // bbolt panics at a branch with one child. Each open branch has at least one, and now takes its
+  // last even if it is full. It then overflows into another page, as bbolt's own branches may.
   for (size_t level = 0; level + 1 < path_.size(); ++level) Close(level);
   const PageId root = Write(path_.size() - 1);
   path_.clear();

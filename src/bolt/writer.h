@@ -62,8 +62,10 @@ class Writer {
 
   void AddToLeaf(uint32_t flags, std::string_view key, std::string_view value);
   void AddToBranch(size_t level, std::string_view key, PageId page);
-  // The node that takes the next element of this level.
-  Node& NodeFor(size_t level, std::string_view key, size_t value_bytes);
+  // Closes the node of this level if an element of this size does not fit in.
+  void MakeRoom(size_t level, size_t bytes);
+  // Counts an element into the node of this level.
+  Node& Count(size_t level, std::string_view key, size_t bytes);
   // Writes the node's page, and adds it to the branch above.
   void Close(size_t level);
   PageId Write(size_t level);

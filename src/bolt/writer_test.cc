@@ -63,6 +63,36 @@ TEST(BoltWriterTest, TreesOfSeveralLevels) {
   EXPECT_LT(file.size(), 100'150 * 47 * 105 / 100) << "pages are filled";
 }
 
+// With keys this long, a page takes 2, 3 or 4 elements. So small trees have many levels.
+TEST(BoltWriterTest, TreesOfEverySize) {
+  for (const size_t key_bytes : {5000, 2000, 1300, 1000}) {
+    Pairs pairs;
+    for (int count = 1; count <= 270 && !HasFailure(); ++count) {
+      SCOPED_TRACE(std::to_string(count) + " keys of " + std::to_string(key_bytes) + " bytes");
+      pairs[std::to_string(1000 + count).append(key_bytes - 4, 'k')] = "";
+      Check({{"b", pairs}});
+    }
+  }
+}
+
+// etcd's revisions have 17 bytes, so a branch takes 123 leaves. Each leaf here has two values.
+TEST(BoltWriterTest, TreesAroundAFullBranchOfRevisions) {
+  Pairs pairs;
+  for (int count = 1; count <= 4 * 125; ++count) {
+    SCOPED_TRACE(std::to_string(count) + " keys");
+    pairs[std::to_string(1000 + count).append(13, 'k')].resize(2000);
+    if ((count + 4) % (2 * 123) <= 8) Check({{"key", pairs}, {"later", {{"k", "v"}}}});
+  }
+}
+
+TEST(BoltWriterTest, EveryNumberOfBuckets) {
+  Buckets buckets;
+  for (int count = 1; count <= 40 && !HasFailure(); ++count) {
+    buckets[std::to_string(1000 + count).append(1200, 'b')] = {};
+    Check(buckets);
+  }
+}
+
 TEST(BoltWriterTest, ValuesOfAllSizes) {
   Pairs pairs = Numbered(50, 1500);
   pairs.merge(Numbered(200, 5000));
