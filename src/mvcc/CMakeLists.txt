@@ -25,6 +25,8 @@ cairn_test(mvcc_files_test
   SOURCES increment_test.cc rocksdb_files_test.cc sorted_files_test.cc store_rocksdb_test.cc
   DEPS cairn_mvcc_rocksdb cairn_env_sim cairn_env_posix)
 cairn_test(mvcc_sharing_test SOURCES memory_budget_test.cc rocksdb_commons_test.cc DEPS cairn_mvcc_rocksdb cairn_env_sim)
+# A program of its own, because it replaces preadv2.
+cairn_test(mvcc_unwaiting_reads_test SOURCES unwaiting_reads_test.cc DEPS cairn_mvcc_rocksdb)
 cairn_test(mvcc_rocksdb_faults_test SOURCES rocksdb_faults_test.cc DEPS cairn_mvcc_rocksdb)
 
 add_executable(mvcc_bench mvcc_bench.cc)

@@ -122,7 +122,11 @@ class RandomFile final : public rocksdb::FSRandomAccessFile {
     if (waiting != Waiting::kAllowed && supported.load(std::memory_order_relaxed)) {
       const iovec part{to, n};
       const ssize_t got = ::preadv2(fd, &part, 1, static_cast<off_t>(offset), RWF_NOWAIT);
-      if (got >= 0 || errno == EAGAIN || errno == EINTR) return got;
+      if (got > 0) return got;
+      // Linux 5.9 and 5.10 also return 0 for data that is not cached (readv(2), BUGS). So only a
+      // read that may wait can find the end of the file.
+      if (got == 0) errno = EAGAIN;
+      if (errno == EAGAIN || errno == EINTR) return -1;
       // The plain read below reports any other error.
       if (errno == EOPNOTSUPP || errno == ENOSYS) supported = false;
     }
