@@ -11,9 +11,12 @@ bool IsIn(const std::string& path, const std::string& folder) {
   return path == folder || path.starts_with(folder == "/" ? folder : folder + "/");
 }
 
-// Remains of an interrupted ReplaceFile.
+// Remains of an interrupted ReplaceFile, or of a segment's copy on Btrfs.
 bool IsUnfinished(std::string_view name) {
-  return name == std::string(wal::kIdentityName) + ".new";
+  constexpr std::string_view kEnding = ".new";
+  if (!name.ends_with(kEnding)) return false;
+  name.remove_suffix(kEnding.size());
+  return name == wal::kIdentityName || wal::ParseSegmentName(name) || wal::ParseSpareName(name);
 }
 
 // Files without value for others: the lock of a process that works here, remains of lost logs, and

@@ -13,7 +13,11 @@ namespace {
 
 Result<std::unique_ptr<env::File>> OpenSegment(env::FileSystem& files, const std::string& directory,
                                                uint64_t number) {
-  return files.Open(directory + "/" + SegmentName(number), env::OpenMode::kReadWrite);
+  auto file = files.Open(directory + "/" + SegmentName(number), env::OpenMode::kReadWrite);
+  if (!file.ok()) return file;
+  // On Btrfs, a segment that was copied here, or made by an earlier version, has no reserved room.
+  if (Status s = (*file)->Allocate(0); !s.ok()) return s;
+  return file;
 }
 
 // Creates the first segment of a new log.

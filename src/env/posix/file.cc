@@ -2,7 +2,11 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -14,6 +18,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/env/posix/error.h"
 
 namespace cairn::env::posix {
@@ -50,6 +55,25 @@ class Descriptor {
 
 int OpenRetry(const std::string& path, int flags) {
   return Retry([&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); });
+}
+
+// Btrfs needs new blocks for each overwrite, unless the file has the flag NOCOW.
+bool CopiesOnWrite(int fd) {
+  struct statfs disk {};
+  int flags = 0;
+  return ::fstatfs(fd, &disk) == 0 && static_cast<uint32_t>(disk.f_type) == BTRFS_SUPER_MAGIC &&
+         ::ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0;
+}
+
+// Works only on an empty file. Flags about compression must go first, in a call of their own.
+Status StopCopyOnWrite(int fd, const std::string& path) {
+  int flags = 0;
+  bool done = ::ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0;
+  flags &= ~(FS_COMPR_FL | FS_NOCOMP_FL);
+  done = done && ::ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0;
+  flags |= FS_NOCOW_FL;
+  done = done && ::ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0;
+  return done ? OkStatus() : FileError("set the flag NOCOW of", path, errno);
 }
 
 class PosixFile final : public File {
@@ -108,7 +132,11 @@ class PosixFile final : public File {
     return ::fdatasync(fd_.get()) == 0 ? OkStatus() : FileError("sync", path_, errno);
   }
 
+  // Overwriting what the file holds must need no room either. So Allocate(0) is of use too.
   Status Allocate(uint64_t size) override {
+    if (CopiesOnWrite(fd_.get())) {
+      if (Status s = WriteInPlaceFromNow(); !s.ok()) return s;
+    }
     if (size == 0) return OkStatus();
     if (Retry([&] { return ::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)); }) == 0) {
       return OkStatus();
@@ -130,6 +158,46 @@ class PosixFile final : public File {
   }
 
  private:
+  // A file with contents cannot get the flag, so a copy takes its place. After a crash, the name
+  // has the old file or the whole copy. If no copy can be made, the old file still works.
+  Status WriteInPlaceFromNow() {
+    const Result<uint64_t> size = Size();
+    if (!size.ok()) return size.status();
+    if (*size == 0) return WarnIfNotInPlace(StopCopyOnWrite(fd_.get(), path_));
+    const std::string beside = path_ + ".new";
+    Descriptor fd(OpenRetry(beside, O_RDWR | O_CREAT | O_TRUNC));
+    if (fd.get() < 0) return WarnIfNotInPlace(FileError("open", beside, errno));
+    PosixFile copy(beside, std::move(fd));
+    Status s = StopCopyOnWrite(copy.fd_.get(), beside);
+    if (s.ok()) s = CopyTo(copy, *size);
+    if (s.ok()) s = PosixFileSystem().Rename(beside, path_);
+    if (!s.ok()) {
+      ::unlink(beside.c_str());
+      return WarnIfNotInPlace(s);
+    }
+    if (Retry([&] { return ::dup3(copy.fd_.get(), fd_.get(), O_CLOEXEC); }) < 0) {
+      return FileError("open", path_, errno);
+    }
+    return PosixFileSystem().SyncDirectory(ParentOf(path_));
+  }
+
+  Status CopyTo(File& copy, uint64_t size) {
+    std::string piece(size_t{1} << 20, '\0');
+    for (uint64_t at = 0; at < size; at += piece.size()) {
+      const Result<size_t> read = ReadAt(at, piece);
+      if (!read.ok()) return read.status();
+      if (Status s = copy.WriteAt(at, std::string_view(piece).substr(0, *read)); !s.ok()) return s;
+    }
+    return copy.Sync();
+  }
+
+  Status WarnIfNotInPlace(const Status& why) const {
+    if (why.ok()) return OkStatus();
+    log::Warn("Btrfs keeps no room for this file, so a full disk will stop its writes",
+              {{"file", path_}, {"error", why}});
+    return OkStatus();
+  }
+
   // For file systems that cannot reserve space. Writing is then the only way to allocate it.
   Status FillWithZeros(uint64_t size) {
     auto have = Size();

@@ -59,6 +59,7 @@ class SimFile final : public File {
   }
 
   Status Allocate(uint64_t size) override {
+    if (size == 0) return OkStatus();
     if (!process_.FileOperation("allocate", size)) return Dead();
     process_.Spend(disk_.options_.write_time);
     return disk_.SetSize(*inode_, size, /*may_shrink=*/false);

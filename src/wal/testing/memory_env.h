@@ -176,6 +176,7 @@ class MemoryDisk final : public env::FileSystem {
       return OkStatus();
     }
     Status Allocate(uint64_t size) override {
+      if (size == 0) return OkStatus();
       if (Status s = disk_.Change("allocate", path_); !s.ok()) return s;
       if (node_->cache.size() < size) node_->cache.resize(size);
       return OkStatus();
