@@ -59,6 +59,18 @@ bool Numeric(const std::string& host, const std::string& port, SocketAddress* a)
 
 }  // namespace
 
+// Both kinds of IP address have the port at the same place.
+static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
+
+uint16_t SocketAddress::port() const {
+  if (family() == AF_UNIX) return 0;
+  return ntohs(reinterpret_cast<const sockaddr_in*>(&storage)->sin_port);
+}
+
+void SocketAddress::set_port(uint16_t port) {
+  if (family() != AF_UNIX) reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
+}
+
 std::string SocketAddress::ToText() const {
   if (family() == AF_UNIX) {
     const auto* from = reinterpret_cast<const sockaddr_un*>(&storage);
@@ -121,6 +133,10 @@ std::vector<SocketAddress> ResolveAtOnce(const ParsedAddress& address, bool to_l
   if (address.host.empty()) {
     hosts = to_listen ? std::vector<std::string>{"::", "0.0.0.0"}
                       : std::vector<std::string>{"127.0.0.1", "::1"};
+  }
+  if (SocketAddress a; to_listen && Numeric(address.host, "0", &a)) {
+    if (a.ToText() == "0.0.0.0:0") hosts = {"0.0.0.0", "::"};  // also ::ffff:0.0.0.0
+    if (a.ToText() == "[::]:0") hosts = {"::", "0.0.0.0"};
   }
   std::vector<SocketAddress> found;
   for (const std::string& host : hosts) {

@@ -3,6 +3,7 @@
 
 #include <sys/socket.h>
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,9 @@ struct SocketAddress {
   int family() const { return storage.ss_family; }
   const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
   sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
+  // 0 for a unix socket, which has none and cannot get one.
+  uint16_t port() const;
+  void set_port(uint16_t port);
   // "127.0.0.1:2379", "[::1]:2379", "unix:/path".
   std::string ToText() const;
 };
@@ -35,7 +39,8 @@ struct ParsedAddress {
 Result<ParsedAddress> ParseAddress(const Address& address);
 
 // The addresses that need no name server: unix paths, numeric addresses and "localhost". Empty for
-// other names. "localhost" is 127.0.0.1, and for connecting also ::1 after it.
+// other names. "localhost" is 127.0.0.1 and ::1. For listening, each of 0.0.0.0 and :: is followed
+// by the other.
 std::vector<SocketAddress> ResolveAtOnce(const ParsedAddress& address, bool to_listen);
 
 // Asks the system's resolver, which may block for seconds.

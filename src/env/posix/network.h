@@ -9,6 +9,7 @@
 
 #include "src/env/network.h"
 #include "src/env/posix/address.h"
+#include "src/env/posix/listener.h"
 #include "src/env/posix/loop.h"
 
 namespace cairn::env::posix {
@@ -38,6 +39,7 @@ class PosixNetwork final : public Network {
   void Begin(const ParsedAddress& address, Lookup& lookup);
 
   Loop& loop_;
+  const AllListeners listeners_ = std::make_shared<AllListeners::element_type>();
   std::map<std::string, Lookup> lookups_;  // by host and port
 };
 

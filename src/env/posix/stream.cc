@@ -1,7 +1,5 @@
 #include "src/env/posix/stream.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -21,27 +19,8 @@ namespace {
 constexpr size_t kReadBytesPerTurn = 512 * 1024;
 // The system's limit for one sendmsg (IOV_MAX).
 constexpr size_t kMaxPieces = 1024;
-constexpr int kUserTimeoutMs = 30'000;
-constexpr int kKeepAliveIdleSeconds = 15;
-constexpr int kKeepAliveIntervalSeconds = 5;
-constexpr int kKeepAliveProbes = 3;
-
-void SetOption(int fd, int level, int option, int value) {
-  // Ignore errors: a socket without the option still works, only less well.
-  (void)::setsockopt(fd, level, option, &value, sizeof value);
-}
 
 }  // namespace
-
-void SetConnectionOptions(int fd, int family) {
-  if (family == AF_UNIX) return;
-  SetOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-  SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, kKeepAliveIdleSeconds);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, kKeepAliveIntervalSeconds);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepAliveProbes);
-  SetOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, kUserTimeoutMs);
-}
 
 SocketStream::SocketStream(Loop& loop, int fd, std::string peer_name)
     : loop_(loop),
@@ -62,33 +41,17 @@ SocketStream::~SocketStream() {
 }
 
 void SocketStream::Dial(std::vector<SocketAddress> candidates) {
-  std::reverse(candidates.begin(), candidates.end());
-  candidates_ = std::move(candidates);
-  TryNext();
+  race_ = std::make_unique<ConnectRace>(loop_, peer_name_, std::move(candidates),
+                                        [this](const Result<int>& fd) { OnDialed(fd); });
 }
 
-void SocketStream::TryNext() {
-  CloseSocket();
-  while (!candidates_.empty()) {
-    const SocketAddress to = candidates_.back();
-    candidates_.pop_back();
-    const int fd = ::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-      broken_ = NetworkError("connect to", peer_name_, errno);
-      continue;
-    }
-    SetConnectionOptions(fd, to.family());
-    if (::connect(fd, to.get(), to.length) == 0 || errno == EINPROGRESS) {
-      fd_ = fd;
-      broken_ = handler_ == nullptr ? OkStatus() : StartWatching();
-      if (broken_.ok()) return;
-      CloseSocket();
-      continue;
-    }
-    broken_ = NetworkError("connect to", peer_name_, errno);
-    ::close(fd);
-  }
-  Fail(broken_);
+void SocketStream::OnDialed(const Result<int>& fd) {
+  race_.reset();
+  if (!fd.ok()) return Fail(fd.status());
+  fd_ = *fd;
+  if (handler_ == nullptr) return;
+  broken_ = StartWatching();
+  OnReady(EPOLLOUT);
 }
 
 void SocketStream::Fail(Status why) {
@@ -144,15 +107,6 @@ void SocketStream::OnReady(uint32_t events) {
 
 bool SocketStream::FinishConnect(uint32_t events) {
   if ((events & (EPOLLOUT | EPOLLERR | EPOLLHUP)) == 0) return false;
-  int error = 0;
-  socklen_t length = sizeof error;
-  if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &length) != 0) error = errno;
-  if (error != 0) {
-    broken_ = NetworkError("connect to", peer_name_, error);
-    TryNext();
-    return false;
-  }
-  candidates_ = {};
   state_ = State::kOpen;
   const FdToken self = token_;
   Loop& loop = loop_;

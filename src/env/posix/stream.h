@@ -9,13 +9,10 @@
 
 #include "src/env/network.h"
 #include "src/env/posix/address.h"
+#include "src/env/posix/connect_race.h"
 #include "src/env/posix/loop.h"
 
 namespace cairn::env::posix {
-
-// The options of all our connections: no delay for small writes, and a dead peer is noticed within
-// about half a minute. Sockets accepted by a listener inherit its options.
-void SetConnectionOptions(int fd, int family);
 
 class SocketStream final : public Stream, private FdHandler {
  public:
@@ -27,7 +24,7 @@ class SocketStream final : public Stream, private FdHandler {
   SocketStream& operator=(const SocketStream&) = delete;
   ~SocketStream() override;
 
-  // Tries the candidates in turn until one connects.
+  // Connects to the first of the candidates that answers.
   void Dial(std::vector<SocketAddress> candidates);
   // The connection cannot be made. The handler gets OnClosed.
   void Fail(Status why);
@@ -42,8 +39,7 @@ class SocketStream final : public Stream, private FdHandler {
   enum class State : uint8_t { kConnecting, kOpen, kClosed };
 
   void OnReady(uint32_t events) override;
-  // Connects to the next candidate that does not fail immediately.
-  void TryNext();
+  void OnDialed(const Result<int>& fd);
   // False if the connection is not established (yet), or if the stream was destroyed.
   bool FinishConnect(uint32_t events);
   void ReadAvailable();
@@ -71,8 +67,8 @@ class SocketStream final : public Stream, private FdHandler {
   bool wants_writable_ = false;  // OnWritable must still be called
   bool watched_ = false;         // registered with epoll
   bool watches_writable_ = false;
-  Status broken_;                          // why the stream is broken, until OnClosed reports it
-  std::vector<SocketAddress> candidates_;  // still to be tried, in reverse order
+  Status broken_;                      // why the stream is broken, until OnClosed reports it
+  std::unique_ptr<ConnectRace> race_;  // from Dial until there is a socket
   std::string peer_name_;
 };
 
