@@ -15,7 +15,7 @@ namespace {
 
 struct ImportFlags {
   zookeeper::ImportOptions options;
-  std::string snapshot;
+  zookeeper::SavedPlace saved;
   tls::Settings tls;
 
   static Status AddServers(std::string_view list, std::vector<env::Address>* to) {
@@ -44,7 +44,12 @@ struct ImportFlags {
       if (!on) return Invalid("--finish is true or false");
       options.finish = *on;
     } else if (name == "snapshot") {
-      snapshot = value;
+      saved.path = value;
+    } else if (name == "data-log-dir") {
+      saved.log_folder = value;
+    } else if (name == "last-zxid") {
+      saved.last_zxid = zookeeper::ParseZxid(value);
+      if (!saved.last_zxid) return Invalid("--last-zxid is hexadecimal, such as 0x10000002a");
     } else if (name == "cacert") {
       tls.ca_file = value;
     } else if (name == "cert") {
@@ -74,10 +79,13 @@ struct ImportFlags {
       if (!flag.value && ++i < arguments.size()) flag.value = arguments[i];
       if (Status s = Set(flag.name, flag.value.value_or("")); !s.ok()) return s;
     }
-    if (!snapshot.empty() && !words.empty()) {
+    if (saved.path.empty() && (!saved.log_folder.empty() || saved.last_zxid)) {
+      return Invalid("--data-log-dir and --last-zxid need --snapshot");
+    }
+    if (!saved.path.empty() && !words.empty()) {
       return Invalid("give either ZooKeeper's servers or --snapshot");
     }
-    if (snapshot.empty() && (words.size() != 1 || SplitList(words[0]).empty())) {
+    if (saved.path.empty() && (words.size() != 1 || SplitList(words[0]).empty())) {
       return Invalid("give ZooKeeper's servers as one word, such as zk1:2181,zk2:2181");
     }
     if (options.target.servers.empty()) {
@@ -94,7 +102,7 @@ struct ImportFlags {
 
 std::string_view ImportUsage() {
   return "usage: cairn import-zookeeper SOURCE --to TARGET [flags]\n"
-         "       cairn import-zookeeper --snapshot FILE --to TARGET [flags]\n"
+         "       cairn import-zookeeper --snapshot PATH --to TARGET [flags]\n"
          "\n"
          "Copies all nodes of a running ZooKeeper into a running Cairn, and follows their "
          "changes.\n"
@@ -108,7 +116,10 @@ std::string_view ImportUsage() {
          "  --finish           compare both trees until they are equal, and then let clients "
          "write\n"
          "                     to Cairn; stop ZooKeeper's writers first\n"
-         "  --snapshot FILE    restore this backup, and finish; see docs/zookeeper-backup.md\n"
+         "  --snapshot PATH    restore this snapshot or dataDir with the logs beside it, and\n"
+         "                     finish; see docs/zookeeper-backup.md\n"
+         "  --data-log-dir DIR where the logs are, if ZooKeeper had a dataLogDir\n"
+         "  --last-zxid ZXID   replay the logs only up to this transaction\n"
          "  --auth USER:PASSWORD\n"
          "                     a digest user for both sides, best the super user; may be "
          "repeated;\n"
@@ -132,8 +143,8 @@ Status RunImport(std::span<const std::string> arguments, std::span<const std::st
   const auto turn = [&real](env::Duration longest) { real.loop().RunTurn(longest); };
   const env::Env env{real.loop(), real.env().files, **network};
   return client::WithClientFlags(
-      flags.snapshot.empty() ? zookeeper::Import(env, turn, flags.options)
-                             : zookeeper::ImportSnapshot(env, turn, flags.snapshot, flags.options));
+      flags.saved.path.empty() ? zookeeper::Import(env, turn, flags.options)
+                               : zookeeper::ImportSnapshot(env, turn, flags.saved, flags.options));
 }
 
 }  // namespace cairn::cli

@@ -65,8 +65,8 @@ def tree(client):
 
 
 @contextlib.contextmanager
-def real_zookeeper(folder):
-    """Runs a single server with its data in this folder, and yields its port."""
+def real_zookeeper(folder, *settings):
+    """Runs a single server with its data in this folder, and yields its port. `settings` are lines of zoo.cfg."""
     port, = free_ports(1)
     (folder / "zoo.cfg").write_text(f"""tickTime=10000
         dataDir={folder}
@@ -75,14 +75,15 @@ def real_zookeeper(folder):
         admin.enableServer=false
         forceSync=no
         extendedTypesEnabled=true
-        DigestAuthenticationProvider.superDigest={SUPER_DIGEST}""")
+        DigestAuthenticationProvider.superDigest={SUPER_DIGEST}\n""" + "\n".join(settings))
 
     def serves():
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 1) as connection:
             connection.sendall(b"srvr")
             return b"Zookeeper version" in connection.recv(100)
 
-    with Lines(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "/usr/share/java/zookeeper.jar",
+    with Lines(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+                "/usr/share/java/zookeeper.jar:/usr/share/java/snappy-java.jar",
                 "org.apache.zookeeper.server.ZooKeeperServerMain", folder / "zoo.cfg"], None) as server:
         wait_for(serves, "ZooKeeper serves", explain=lambda: "\n".join(server.lines))
         yield port

@@ -4,6 +4,7 @@
 import http.client
 import json
 import random
+import re
 import socket
 import unittest
 import urllib.error
@@ -61,10 +62,14 @@ class Backup(unittest.TestCase):
     def restore(self, content, status, text):
         file = self.cluster.folder / "backup"
         file.write_bytes(content)
-        done = run_cairn("import-zookeeper", f"--snapshot={file}", f"--to={self.address}", f"--auth={SUPER}",
-                         "--timeout=3m")
+        self.restore_from(file, status, text)
+
+    def restore_from(self, path, status, text, *flags):
+        done = run_cairn("import-zookeeper", f"--snapshot={path}", f"--to={self.address}", f"--auth={SUPER}",
+                         "--timeout=3m", *flags)
         self.assertIn(text, done.stdout + done.stderr)
         self.assertEqual(done.returncode, status)
+        return done.stdout + done.stderr
 
     def remove_store(self):
         done = self.cluster.cairn("store", "rm", "zookeeper", "--yes")
@@ -169,6 +174,63 @@ class Backup(unittest.TestCase):
             client.delete("/container/child")
             client.delete("/ttl/child")
             wait_for(lambda: not client.exists("/container") and not client.exists("/ttl"), "both are swept")
+
+    @staticmethod
+    def write_all_kinds(address, client, top):
+        """Many requests are under way at once, so that ZooKeeper's snapshots are fuzzy."""
+        client.create(top, None, include_data=True)
+        create_container(client, f"{top}/container")
+        create_with_ttl(client, f"{top}/ttl", 10**9)
+        with session(address) as owner:
+            for i in range(60):
+                path, acl = f"{top}/grüß{i}", [make_digest_acl(f"user{i}", top, all=True)]
+                owner.create_async(f"{top}/lock", ephemeral=True, sequence=True)
+                client.create_async(path, b"first", acl)
+                client.set_async(path, random.randbytes(i))
+                client.set_acls_async(top, acl + [make_digest_acl(*SUPER.split(":"), all=True)])
+                multi = client.transaction()
+                multi.create(f"{path}/child")
+                multi.delete(f"{top}/grüß{i // 2}/child")  # fails every second time
+                multi.check(path, 1)
+                multi.set_data("/", path.encode())
+                multi.commit_async()
+                client.delete_async(f"{top}/grüß{i // 3}")
+            owner.exists(top)
+        client.create(f"{top}/still-held", ephemeral=True)
+
+    def test_a_copy_of_zookeepers_folders_is_restored_with_its_logs(self):
+        self.start("--zookeeper-sweep-interval=1h")
+        data, logs = self.cluster.folder / "data", self.cluster.folder / "logs"
+        data.mkdir()
+        for method in ("snappy", "gz"):
+            with real_zookeeper(data, f"dataLogDir={logs}", "snapCount=100", "preAllocSize=64",
+                                f"snapshot.compression.method={method}") as port:
+                with session(f"127.0.0.1:{port}") as client:
+                    self.write_all_kinds(f"127.0.0.1:{port}", client, f"/{method}")
+                with session(f"127.0.0.1:{port}") as client:
+                    client.create(f"/{method}/last")
+                    before, last_zxid = tree(client), client.last_zxid
+
+        def oldest_first(files):
+            return sorted(files, key=lambda file: int(file.name.split(".")[1], 16))
+
+        def assert_restores(path):
+            said = self.restore_from(path, 0, "has the digest that ZooKeeper logged", f"--data-log-dir={logs}")
+            self.assertNotIn("WARNING", said)
+            with session(self.address) as client:
+                self.assertEqual(tree(client), before)
+                self.assertGreater(client.set("/", b"").mzxid, last_zxid)
+            self.remove_store()
+
+        self.restore_from(data, 1, "give it with --data-log-dir")
+        assert_restores(data)
+        first, fuzzy, *_ = oldest_first(data.glob("version-2/snapshot.*.snappy"))
+        assert_restores(fuzzy)
+
+        oldest_first(logs.glob("version-2/log.*"))[1].unlink()
+        said = self.restore_from(first, 1, "a transaction log is missing", f"--data-log-dir={logs}")
+        advice = re.search(r"--last-zxid=\w+", said)[0]
+        self.restore_from(first, 0, "restored", f"--data-log-dir={logs}", advice)
 
     def test_hashes_and_shedding(self):
         self.start()

@@ -1,8 +1,12 @@
 // ZooKeeper's snapshot files. docs/zookeeper-backup.md has their layout.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
+
+#include "src/base/file_kind.h"
 
 namespace cairn::zookeeper::snapshot_format {
 
@@ -11,6 +15,16 @@ inline constexpr int64_t kOpenAclNumber = -1;  // needs no entry in the table of
 // Follows the last node, and each checksum. So the root's own path is written as "".
 inline constexpr std::string_view kEnd = "/";
 inline constexpr int32_t kDigestVersion = 2;
+// Of a node or a transaction. That is more than any member takes in a request.
+inline constexpr size_t kMaxRecordBytes = 64 << 20;
+
+// The rest of a sentence about a file. `wanted` has its article.
+inline std::string WrongKind(std::string_view wanted, const FileGuess& guess) {
+  std::string text = "is not " + std::string(wanted) + " in ZooKeeper's format";
+  if (guess.kind != FileKind::kUnknown) text.append("; it seems to be ").append(guess.name);
+  if (!guess.advice.empty()) text.append("; ").append(guess.advice);
+  return text;
+}
 
 // RFC 1950.
 class Adler32 {

@@ -5,14 +5,12 @@
 #include <algorithm>
 
 #include "src/zookeeper/backup/snapshot_format.h"
+#include "src/zookeeper/backup/unpacker.h"
 #include "src/zookeeper/tree/path.h"
-#include "src/zookeeper/wire/stored_owner.h"
 
 namespace cairn::zookeeper {
 namespace {
 
-constexpr size_t kReadBytes = 1 << 20;
-constexpr size_t kMaxRecordBytes = 64 << 20;  // more than any member takes in a request
 constexpr size_t kSealBytes = sizeof(int64_t) + sizeof(int32_t) + snapshot_format::kEnd.size();
 
 }  // namespace
@@ -34,7 +32,9 @@ class SnapshotInput {
         return true;
       }
       const size_t had = rest_.size();
-      if (had > kMaxRecordBytes || Peek().size() == had) Fail("is damaged, or its end is missing");
+      if (had > snapshot_format::kMaxRecordBytes || Peek().size() == had) {
+        Fail("is damaged, or its end is missing");
+      }
     }
     return false;
   }
@@ -54,13 +54,13 @@ class SnapshotInput {
 
   // Reads more of the file, and returns all that is not taken yet.
   std::string_view Peek() {
-    const size_t kept = rest_.size();
-    buffer_.erase(0, buffer_.size() - kept);
-    buffer_.resize(kept + kReadBytes);
-    const Result<size_t> read = file_.ReadAt(offset_, std::span(buffer_).subspan(kept));
-    if (status_.ok()) status_ = read.status();
-    buffer_.resize(kept + (read.ok() ? *read : 0));
-    offset_ += buffer_.size() - kept;
+    buffer_.erase(0, buffer_.size() - rest_.size());
+    if (contents_ == nullptr && status_.ok()) {
+      auto contents = Unpacker::For(file_);
+      status_ = contents.status();
+      if (contents.ok()) contents_ = *std::move(contents);
+    }
+    if (status_.ok()) status_ = contents_->AppendSome(&buffer_);
     return rest_ = buffer_;
   }
 
@@ -71,7 +71,7 @@ class SnapshotInput {
 
  private:
   env::File& file_;
-  uint64_t offset_ = 0;
+  std::unique_ptr<Unpacker> contents_;  // from the first read on
   std::string buffer_;
   std::string_view rest_;  // the end of buffer_
   snapshot_format::Adler32 checksum_;
@@ -82,10 +82,12 @@ namespace {
 
 void SkipHeaderAndSessions(SnapshotInput& in) {
   const std::string_view begin = in.Peek();
-  if (begin.starts_with("\x1f\x8b") || begin.starts_with("\x82SNAPPY"))
-    in.Fail("is compressed; unpack it");
-  if (!begin.starts_with(snapshot_format::kMagic))
-    in.Fail("is not a snapshot in ZooKeeper's format");
+  if (!begin.starts_with(snapshot_format::kMagic)) {
+    const FileGuess guess = GuessFileKind(begin);
+    in.Fail(guess.kind == FileKind::kZooKeeperSnapshot
+                ? "is damaged, or is a snapshot of an unknown version"
+                : snapshot_format::WrongKind("a snapshot", guess));
+  }
   in.Take([](JuteReader& r) {
     r.Long();  // the magic
     r.Long();  // the id of the database
@@ -111,11 +113,8 @@ std::map<int64_t, std::string> TakeAcls(SnapshotInput& in) {
 }
 
 Stat ReadStoredStat(JuteReader& r) {
-  Stat stat{r.Long(), r.Long(), r.Long(), r.Long(), r.Int(), r.Int(),
-            r.Int(),  r.Long(), 0,        0,        r.Long()};
-  // The file counts only the creations of children.
-  stat.cversion = static_cast<int32_t>(2 * static_cast<uint32_t>(stat.cversion));
-  return stat;
+  return {r.Long(), r.Long(), r.Long(), r.Long(), r.Int(), r.Int(),
+          r.Int(),  r.Long(), 0,        0,        r.Long()};
 }
 
 // Returns the zxid of the snapshot, or 0. ZooKeeper has a digest since 3.6, and the zxid since 3.9.
@@ -155,17 +154,13 @@ Result<const SnapshotNode*> SnapshotReader::Next() {
     acl_number = r.Long();
     node_.stat = ReadStoredStat(r);
   };
-  while (in_->Take(parse) && node_.path != snapshot_format::kEnd) {
+  if (in_->Take(parse) && node_.path != snapshot_format::kEnd) {
     zxid_ = std::max({zxid_, node_.stat.mzxid, node_.stat.pzxid});
-    if (node_.stat.ephemeral_owner != 0 && !TtlOfOwner(node_.stat.ephemeral_owner)) continue;
     const auto acl = acls_.find(acl_number);
-    if (acl == acls_.end()) {
-      in_->Fail("is damaged: the ACL of a node is missing");
-      break;
-    }
-    node_.acl = acl->second;
+    node_.acl = acl == acls_.end() ? std::string_view() : acl->second;
     if (node_.path.empty()) node_.path = kRootPath;
-    return &node_;
+    if (node_.path.starts_with('/')) return &node_;
+    in_->Fail("is damaged: a path does not begin with a slash");
   }
   zxid_ = std::max(zxid_, TakeTrailer(*in_));
   if (!in_->status().ok()) return in_->status();

@@ -9,31 +9,47 @@
 #include "src/base/status.h"
 #include "src/env/file.h"
 #include "src/zookeeper/wire/protocol.h"
+#include "src/zookeeper/wire/stored_owner.h"
 
 namespace cairn::zookeeper {
+
+// Whether a stored owner makes its node ephemeral.
+inline bool IsSession(int64_t owner) { return owner != 0 && !TtlOfOwner(owner); }
 
 struct SnapshotNode {
   std::string_view path;
   Data data;
-  std::string_view acl;  // a vector<ACL>
-  // As if all children had been deleted. See stored_owner.h for its ephemeral_owner.
+  // A vector<ACL>. Empty if the file lacks it: ZooKeeper writes the ACLs first, and clients may
+  // bring in another one meanwhile.
+  std::string_view acl;
+  // Its cversion counts only the creations of children. See stored_owner.h for its ephemeral_owner.
   Stat stat;
+
+  bool ephemeral() const { return IsSession(stat.ephemeral_owner); }
+};
+
+// One pass over the nodes of a saved tree.
+class NodeSource {
+ public:
+  virtual ~NodeSource() = default;
+  // Returns all nodes, parents first, and then null. Each is valid until the next call.
+  virtual Result<const SnapshotNode*> Next() = 0;
+  // The highest zxid that the tree has seen, once Next has returned null.
+  virtual int64_t zxid() const = 0;
 };
 
 class SnapshotInput;
 
-class SnapshotReader {
+class SnapshotReader final : public NodeSource {
  public:
-  // `file` must outlive the reader.
+  // `file` must outlive the reader. It may be compressed.
   explicit SnapshotReader(env::File& file);
-  ~SnapshotReader();
+  ~SnapshotReader() override;
 
-  // Returns all nodes but the ephemeral ones, parents first, and then null. Each is valid until the
-  // next call. The checksum comes last, so a damaged node may come before the error.
+  // The checksum comes last, so a damaged node may come before the error.
   // DataLoss: the file is damaged, or is not a snapshot.
-  Result<const SnapshotNode*> Next();
-  // The highest zxid in the file, once Next has returned null.
-  int64_t zxid() const { return zxid_; }
+  Result<const SnapshotNode*> Next() override;
+  int64_t zxid() const override { return zxid_; }
 
  private:
   const std::unique_ptr<SnapshotInput> in_;

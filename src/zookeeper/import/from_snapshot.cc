@@ -1,4 +1,4 @@
-// The import of a snapshot file (docs/zookeeper-backup.md).
+// The import of a snapshot file, or of a copy of ZooKeeper's data folder (docs/zookeeper-backup.md).
 #include <absl/functional/function_ref.h>
 
 #include "src/base/log.h"
@@ -43,20 +43,21 @@ Status LoadNodes(Side& target, SnapshotCalls& calls) {
 }  // namespace
 }  // namespace importing
 
-Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const std::string& path,
+Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const SavedPlace& place,
                       const ImportOptions& options) {
-  const auto file = env.files.Open(path, env::OpenMode::kRead);
-  if (!file.ok()) return file.status();
-  importing::SnapshotCalls check(**file);
+  const auto tree = SavedTree::Open(env.files, place, options.say);
+  if (!tree.ok()) return tree.status();
+  importing::SnapshotCalls check((*tree)->NewPass());
   const Status sound = importing::ForEachBatch(check, [](auto) { return OkStatus(); });
-  if (!sound.ok()) return {sound.code(), Quoted(path) + ": " + sound.message()};
-  options.say("the file is sound; it has no change after zxid 0x" + log::Hex(check.zxid()));
+  if (!sound.ok()) return {sound.code(), Quoted(place.path) + ": " + sound.message()};
+  options.say("the backup is sound; it has no change after zxid 0x" + log::Hex(check.zxid()));
   turn(env::Duration(0));  // the loop's clock has stood still meanwhile
   importing::Side target("the target", env, turn, options.target,
                          [&] { return importing::BeginImport(target, check.zxid()); });
-  importing::SnapshotCalls calls(**file);
+  importing::SnapshotCalls calls((*tree)->NewPass());
   if (Status s = importing::LoadNodes(target, calls); !s.ok()) return s;
-  options.say("restored " + std::to_string(calls.nodes()) + " nodes. Clients can write now");
+  options.say("restored " + std::to_string(calls.nodes()) + " nodes. Clients can write now" +
+              ((*tree)->warned() ? ". Read the WARNING above first" : ""));
   return OkStatus();
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "src/base/status.h"
+#include "src/zookeeper/backup/saved_tree.h"
 #include "src/zookeeper/import/side.h"
 
 namespace cairn::zookeeper {
@@ -23,8 +24,8 @@ struct ImportOptions {
 
 // Errors say what to do.
 Status Import(const env::Env& env, const importing::RunTurn& turn, const ImportOptions& options);
-// Copies the nodes of a snapshot file instead, and always finishes. A damaged file changes nothing.
-Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const std::string& path,
+// Copies the nodes of a backup instead, and always finishes. A damaged file changes nothing.
+Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const SavedPlace& place,
                       const ImportOptions& options);
 
 }  // namespace cairn::zookeeper

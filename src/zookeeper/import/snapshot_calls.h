@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <iterator>
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "src/zookeeper/backup/snapshot_reader.h"
@@ -14,20 +16,21 @@ namespace cairn::zookeeper::importing {
 class SnapshotCalls {
  public:
   // `file` must outlive it.
-  explicit SnapshotCalls(env::File& file) : reader_(file) {}
+  explicit SnapshotCalls(env::File& file) : source_(std::make_unique<SnapshotReader>(file)) {}
+  explicit SnapshotCalls(std::unique_ptr<NodeSource> source) : source_(std::move(source)) {}
 
-  // Reads until the batch has `bytes`, or kBatchNodes calls. An empty batch is the end. Errors are
-  // those of SnapshotReader.
+  // Reads until the batch has `bytes`, or kBatchNodes calls. An empty batch is the end. Ephemeral
+  // nodes are left out. DataLoss: the source is damaged.
   Result<std::vector<Call>> Next(size_t bytes);
 
   // These are known at the end.
-  int64_t zxid() const { return reader_.zxid(); }
+  int64_t zxid() const { return source_->zxid(); }
   int64_t nodes() const { return nodes_; }  // that a tree has after these calls
   // Whether a tree with this many nodes holds no others. An earlier import may have left some.
   Status CheckNodes(int64_t in_tree) const;
 
  private:
-  SnapshotReader reader_;
+  std::unique_ptr<NodeSource> source_;
   bool ended_ = false;
   int64_t nodes_ = std::ssize(kFirstPaths);
 };
