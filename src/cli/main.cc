@@ -125,9 +125,7 @@ class Life {
         return Complain("--force-new-cluster: " + s.message(), kCannotStart);
       }
     }
-    // Must come before any thread starts, because threads inherit the signal mask. If the reader of
-    // the log or a client is gone, the write fails with an error instead of a signal.
-    std::signal(SIGPIPE, SIG_IGN);
+    // Must come before any thread starts, because threads inherit the signal mask.
     env::posix::SignalWatcher signals(loop(), {SIGTERM, SIGINT}, [this](int signal) {
       log::Write(config_.log.milestones(), "received signal; shutting down", {{"signal", signal}});
       End(0);
@@ -416,9 +414,24 @@ Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
   return member::CheckLogPlace(env::posix::RealPath(data_dir), env::posix::RealPath(wal_dir));
 }
 
-int Main(std::vector<std::string> arguments, std::vector<std::string> environment) {
+// A member ignores these signals. People send the first three to have files read again or logs
+// reopened. With the last one ignored, a write fails with an error if its reader is gone. This begins
+// before the settings are read, because that may wait for a name server.
+Result<Request> ReadRequest(const std::vector<std::string>& arguments,
+                            const std::vector<std::string>& environment) {
+  std::vector<std::pair<int, void (*)(int)>> before;
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2, SIGPIPE}) {
+    before.emplace_back(signal, std::signal(signal, SIG_IGN));
+  }
   env::posix::PosixFileSystem files;
   auto request = ReadCommandLine(arguments, environment, files, env::posix::AddressesOf);
+  if (request.ok() && request->action == Action::kServe) return request;
+  for (const auto& [signal, handler] : before) std::signal(signal, handler);
+  return request;
+}
+
+int Main(std::vector<std::string> arguments, std::vector<std::string> environment) {
+  auto request = ReadRequest(arguments, environment);
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
   if (request->action == Action::kStatus || request->action == Action::kStore) {
     const auto run = request->action == Action::kStore ? RunStore : RunStatus;
