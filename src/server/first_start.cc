@@ -91,10 +91,7 @@ FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
   for (Other& other : others_) {
     other.asking = std::make_unique<transport::IntroductionClient>(
         env_, other.addresses, [this, &other](std::string_view bytes) { OnAnswer(other, bytes); },
-        [this, &other](const Status&) {
-          ++other.missed;
-          MaybeFinish();
-        });
+        [this, &other](const Status& why) { OnMissed(other, why); });
   }
 }
 
@@ -150,6 +147,16 @@ void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
   MaybeFinish();
 }
 
+void FirstStart::OnMissed(Other& other, const Status& why) {
+  ++other.missed;
+  other.last_error = why.message();
+  // Waiting does not mend this one, so it is told at once.
+  if (why.code() == StatusCode::kUnauthenticated && !std::exchange(other.refused, true)) {
+    log::Warn("refused a certificate", {{"member", other.name}, {"error", why}});
+  }
+  MaybeFinish();
+}
+
 void FirstStart::MaybeFinish() {
   const auto settled = [](const Other& o) { return o.answered || o.missed >= o.addresses.size(); };
   if (!std::ranges::all_of(others_, settled)) return;
@@ -159,11 +166,14 @@ void FirstStart::MaybeFinish() {
   if (env_.executor.Now() < next_warning_) return;
   next_warning_ = env_.executor.Now() + kBetweenWarnings;
   std::vector<std::string> silent;
+  std::vector<std::string> errors;
   for (const Other& o : others_) {
-    if (!o.answered) silent.push_back(o.name);
+    if (o.answered) continue;
+    silent.push_back(o.name);
+    if (!o.last_error.empty()) errors.push_back(o.name + ": " + o.last_error);
   }
   log::Warn("this member has no data yet; it begins once a majority of --initial-cluster answers",
-            {{"no-answer", Join(silent, ",")}});
+            {{"no-answer", Join(silent, ",")}, {"errors", Join(errors, ". ")}});
 }
 
 void FirstStart::Finish(Result<bool> result) {

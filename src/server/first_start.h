@@ -63,6 +63,8 @@ class FirstStart : private transport::Receiver {
     size_t missed = 0;  // addresses that gave no answer
     bool answered = false;
     bool warned_of = false;
+    bool refused = false;  // its certificate was, and the log says so
+    std::string last_error;
     std::unique_ptr<transport::IntroductionClient> asking;
   };
 
@@ -75,6 +77,7 @@ class FirstStart : private transport::Receiver {
   Status Listen();
   std::string OwnIntroduction() const;
   void OnAnswer(Other& from, std::string_view bytes);
+  void OnMissed(Other& other, const Status& why);
   void MaybeFinish();
   void Finish(Result<bool> result);
 
