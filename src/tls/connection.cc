@@ -23,6 +23,21 @@ constexpr size_t kMostClosing = 64;
 // The first bytes of records: an alert, a handshake.
 bool BeginsTls(std::string_view bytes) { return bytes[0] == 0x15 || bytes[0] == 0x16; }
 
+bool IsAboutCertificate(int alert) {
+  return (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
+         alert == SSL_AD_UNKNOWN_CA;
+}
+
+// In TLS 1.2, OpenSSL tells a client without a certificate "handshake failure", which sends people
+// looking at ciphers. etcd says "bad certificate". That alert is not encrypted yet.
+void BlameMissingCertificate(std::string* sealed) {
+  constexpr std::string_view kHandshakeFailure("\x15\x03\x03\x00\x02\x02\x28", 7);
+  if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE &&
+      *sealed == kHandshakeFailure) {
+    sealed->back() = SSL_AD_BAD_CERTIFICATE;
+  }
+}
+
 // The bytes of many pieces, one record at a time.
 class Records {
  public:
@@ -192,6 +207,7 @@ void Connection::ShakeHands() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_.get());
   const int error = SSL_get_error(ssl_.get(), result);
+  BlameMissingCertificate(&shared_.sealed);
   Flush();
   shared_.ShookHands(shared_.executor.NowExact() - begin);
   if (error == SSL_ERROR_WANT_READ) return;
@@ -332,9 +348,9 @@ void Connection::OnClosed(const Status& why) {
 }
 
 Status Connection::WhyBroken() {
-  if (ERR_GET_REASON(ERR_peek_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-    refusal_ = context_->NoneGiven();
-  }
+  const int reason = ERR_GET_REASON(ERR_peek_error());
+  if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) refusal_ = context_->NoneGiven();
+  const bool blamed = IsAboutCertificate(reason - SSL_AD_REASON_OFFSET);
   const std::string error = TakeError();
   if (!refusal_.reason.empty()) {
     return {StatusCode::kUnauthenticated, "refused the certificate of \"" + refusal_.subject +
@@ -347,7 +363,9 @@ Status Connection::WhyBroken() {
                 ? "the other side speaks no TLS; this address needs https://"
                 : "the other side speaks no TLS; its address needs http://, or TLS must be on"};
   }
-  return {StatusCode::kUnavailable, "TLS failed: " + error};
+  return {StatusCode::kUnavailable,
+          "TLS failed: " + error +
+              (blamed ? "; the other side refuses our certificate, and its log says why" : "")};
 }
 
 void Connection::End(const Status& why) {

@@ -6,7 +6,10 @@
 #include "src/base/check.h"
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
+#include "src/tls/chain.h"
 #include "src/tls/ciphers.h"
+#include "src/tls/host_names.h"
+#include "src/tls/pem.h"
 
 namespace cairn::tls {
 namespace {
@@ -20,63 +23,21 @@ constexpr const char* kTls13Suites =
 constexpr const char* kTls12Suites =
     "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES:!AESCCM";
 
-std::vector<CertificatePtr> ReadCertificates(std::string_view pem) {
-  std::vector<CertificatePtr> found;
-  const BioPtr reader = ReadFrom(pem);
-  while (X509* one = PEM_read_bio_X509(reader.get(), nullptr, NoPassphrase, nullptr)) {
-    found.emplace_back(one);
-  }
-  ERR_clear_error();  // the end of the file counts as an error
-  return found;
-}
-
-// If there are several, the last one counts, as in Go.
-std::string CommonNameOf(const X509* certificate) {
-  const X509_NAME* name = X509_get_subject_name(certificate);
-  int at = -1;
-  for (int next = -1; (next = X509_NAME_get_index_by_NID(name, NID_commonName, next)) >= 0;) {
-    at = next;
-  }
-  if (at < 0) return "";
-  unsigned char* text = nullptr;
-  const int length =
-      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
-  if (length < 0) return "";
-  std::string common(reinterpret_cast<char*>(text), static_cast<size_t>(length));
-  OPENSSL_free(text);
-  return common;
-}
-
-// As Go judges names: the common name does not count, and a star stands for one whole label.
-constexpr unsigned kHostRules =
-    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
-
-bool IsFor(X509* certificate, const std::string& host) {
-  if (host.starts_with('.')) return false;  // OpenSSL would accept every name below it
-  return X509_check_ip_asc(certificate, host.c_str(), 0) == 1 ||
-         X509_check_host(certificate, host.data(), host.size(), kHostRules, nullptr) == 1;
-}
-
 int ProtocolNumber(Version version) {
   return version == Version::kTls12 ? TLS1_2_VERSION : TLS1_3_VERSION;
 }
 
 }  // namespace
 
-std::string SubjectOf(X509* certificate) {
-  const BioPtr out(BIO_new(BIO_s_mem()));
-  X509_NAME_print_ex(out.get(), X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253);
-  return TextIn(out).substr(0, 256);
-}
-
 Result<std::shared_ptr<const Context>> Context::Make(const Settings& settings,
-                                                     const FileContents& files, Role role) {
+                                                     const FileContents& files, Role role,
+                                                     env::FileSystem& system) {
   std::shared_ptr<Context> made(new Context(settings, role));
   made->ssl_.reset(SSL_CTX_new(role == Role::kAccepts ? TLS_server_method() : TLS_client_method()));
   CHECK(made->ssl_ != nullptr);
   if (Status s = made->Limit(); !s.ok()) return s;
   if (Status s = made->LoadCertificate(files); !s.ok()) return s;
-  if (Status s = made->LoadAuthorities(files); !s.ok()) return s;
+  if (Status s = made->LoadAuthorities(files, system); !s.ok()) return s;
   if (Status s = made->LoadRevocations(files); !s.ok()) return s;
   return std::shared_ptr<const Context>(std::move(made));
 }
@@ -93,6 +54,10 @@ Status Context::Limit() {
   // A small message could otherwise take 22 MiB (CVE-2025-66199).
   SSL_CTX_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
 #endif
+  usual_security_ = SSL_CTX_get_security_callback(ssl);
+  SSL_CTX_set0_security_ex_data(ssl, this);
+  SSL_CTX_set_security_callback(ssl, OnSecurityQuestion);
+  SSL_CTX_set_cert_verify_callback(ssl, OnCertificates, this);
   // An idle connection keeps no buffers.
   SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_ciphersuites(ssl, kTls13Suites);
@@ -125,78 +90,77 @@ Status Context::Limit() {
 
 Status Context::LoadCertificate(const FileContents& files) {
   const bool other = role_ == Role::kDials && !settings_.client_cert_file.empty();
-  const std::string& cert_file = other ? settings_.client_cert_file : settings_.cert_file;
-  const std::string& key_file = other ? settings_.client_key_file : settings_.key_file;
-  if (cert_file.empty()) return OkStatus();  // only possible for a side that dials
-  const std::string cert_flag = settings_.Flag(other ? "client-cert-file" : "cert-file");
-  const std::string key_flag = settings_.Flag(other ? "client-key-file" : "key-file");
-  const std::vector<CertificatePtr> chain =
-      ReadCertificates(other ? files.client_cert : files.cert);
-  if (chain.empty()) {
-    return Invalid(cert_flag + ": " + cert_file + " holds no certificate in PEM format");
+  const NamedFile cert_file =
+      other ? NamedFile{settings_.Flag("client-cert-file"), settings_.client_cert_file,
+                        files.client_cert}
+            : NamedFile{settings_.Flag("cert-file"), settings_.cert_file, files.cert};
+  const NamedFile key_file =
+      other ? NamedFile{settings_.Flag("client-key-file"), settings_.client_key_file,
+                        files.client_key}
+            : NamedFile{settings_.Flag("key-file"), settings_.key_file, files.key};
+  if (cert_file.path.empty()) return OkStatus();  // only possible for a side that dials
+  const auto chain = DecodeCertificates(cert_file);
+  if (!chain.ok()) return chain.status();
+  const auto key = DecodeKey(key_file);
+  if (!key.ok()) return key.status();
+  // OpenSSL has a place for each type of key, and itself compares only those of one type.
+  const auto own = std::ranges::find_if(*chain, [&](const CertificatePtr& certificate) {
+    return X509_check_private_key(certificate.get(), key->get()) == 1;
+  });
+  ERR_clear_error();
+  if (own == chain->end()) {
+    return Invalid(key_file.flag + ": the key in " + key_file.path +
+                   " does not belong to the certificate in " + cert_file.path);
   }
-  if (SSL_CTX_use_certificate(ssl_.get(), chain[0].get()) != 1) {
-    return Invalid(cert_flag + ": " + cert_file + " cannot be used: " + TakeError());
+  if (own != chain->begin()) {
+    return Invalid(cert_file.Name() + " begins with \"" + SubjectOf(chain->front().get()) +
+                   "\"; put the certificate of the key first, which is \"" + SubjectOf(own->get()) +
+                   "\"");
   }
-  for (size_t i = 1; i < chain.size(); ++i) {
-    SSL_CTX_add1_chain_cert(ssl_.get(), chain[i].get());
+  if (!HasUsableKey(own->get())) {
+    return Invalid(key_file.Name() + " has a key that etcd's clients cannot use; make one of " +
+                   kUsableKeys);
   }
-  const BioPtr reader = ReadFrom(other ? files.client_key : files.key);
-  const KeyPtr key(PEM_read_bio_PrivateKey(reader.get(), nullptr, NoPassphrase, nullptr));
-  if (key == nullptr) {
-    ERR_clear_error();
-    return Invalid(key_flag + ": " + key_file +
-                   " holds no private key in PEM format, or the key has a passphrase");
+  IgnoreKeyUsage(own->get());
+  if (SSL_CTX_use_certificate(ssl_.get(), own->get()) != 1 ||
+      SSL_CTX_use_PrivateKey(ssl_.get(), key->get()) != 1) {
+    return Invalid(cert_file.Name() + " cannot be used: " + TakeError());
   }
-  if (SSL_CTX_use_PrivateKey(ssl_.get(), key.get()) != 1) {
-    ERR_clear_error();
-    return Invalid(key_flag + ": the key in " + key_file +
-                   " does not belong to the certificate in " + cert_file);
+  for (size_t i = 1; i < chain->size(); ++i) {
+    SSL_CTX_add1_chain_cert(ssl_.get(), (*chain)[i].get());
   }
   return OkStatus();
 }
 
-Status Context::LoadAuthorities(const FileContents& files) {
+Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& system) {
   SSL_CTX* ssl = ssl_.get();
   if (role_ == Role::kAccepts ? !settings_.AsksForCertificates() : settings_.self_signed) {
     SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, nullptr);
     return OkStatus();
   }
-  SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, OnVerify);
+  SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   if (settings_.ca_file.empty()) {
-    SSL_CTX_set_default_verify_dir(ssl);  // reads a certificate when it is needed
+    authorities_ = Authorities(system);
     return OkStatus();
   }
-  const std::vector<CertificatePtr> authorities = ReadCertificates(files.ca);
-  if (authorities.empty()) {
-    return Invalid(settings_.Flag("trusted-ca-file") + ": " + settings_.ca_file +
-                   " holds no certificate in PEM format");
-  }
-  X509_STORE* store = SSL_CTX_get_cert_store(ssl);
-  for (const CertificatePtr& authority : authorities) {
-    X509_STORE_add_cert(store, authority.get());
+  auto listed =
+      DecodeCertificates({settings_.Flag("trusted-ca-file"), settings_.ca_file, files.ca});
+  if (!listed.ok()) return listed.status();
+  for (const CertificatePtr& authority : *listed) {
+    // If our own certificate stands alone in its file, OpenSSL adds its issuers from this store.
+    X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), authority.get());
     if (role_ == Role::kAccepts) SSL_CTX_add_client_CA(ssl, authority.get());
   }
-  // As in Go, every listed certificate is trusted, also one that is not self-signed.
-  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  authorities_ = Authorities(*std::move(listed));
   return OkStatus();
 }
 
 Status Context::LoadRevocations(const FileContents& files) {
   if (settings_.crl_file.empty()) return OkStatus();
-  const BioPtr reader = ReadFrom(files.crl);
-  while (X509_CRL* one = PEM_read_bio_X509_CRL(reader.get(), nullptr, NoPassphrase, nullptr)) {
-    revocations_.emplace_back(one);
-  }
-  if (revocations_.empty()) {  // etcd reads DER
-    const auto* at = reinterpret_cast<const unsigned char*>(files.crl.data());
-    X509_CRL* one = d2i_X509_CRL(nullptr, &at, static_cast<long>(files.crl.size()));
-    if (one != nullptr) revocations_.emplace_back(one);
-  }
-  ERR_clear_error();
-  if (!revocations_.empty()) return OkStatus();
-  return Invalid(settings_.CrlFlag() + ": " + settings_.crl_file +
-                 " holds no revocation list in PEM or DER format");
+  auto lists = DecodeRevocationLists({settings_.CrlFlag(), settings_.crl_file, files.crl});
+  if (!lists.ok()) return lists.status();
+  revocations_ = *std::move(lists);
+  return OkStatus();
 }
 
 SslPtr Context::NewSession(Refusal* refusal, const std::string& host) const {
@@ -208,14 +172,9 @@ SslPtr Context::NewSession(Refusal* refusal, const std::string& host) const {
     return session;
   }
   SSL_set_connect_state(session.get());
-  X509_VERIFY_PARAM* rules = SSL_get0_param(session.get());
-  if (IsIpAddress(host)) {
-    X509_VERIFY_PARAM_set1_ip_asc(rules, host.c_str());
-  } else {
-    SSL_set_tlsext_host_name(session.get(), host.c_str());
-    X509_VERIFY_PARAM_set_hostflags(rules, kHostRules);
-    X509_VERIFY_PARAM_set1_host(rules, host.data(), host.size());
-  }
+  if (!IsIpAddress(host)) SSL_set_tlsext_host_name(session.get(), host.c_str());
+  // Only kept there for OnCertificates.
+  X509_VERIFY_PARAM_set1_host(SSL_get0_param(session.get()), host.data(), host.size());
   return session;
 }
 
@@ -246,11 +205,7 @@ std::string Context::CommonName(const SSL* session) {
 
 std::string Context::Subject(const SSL* session) {
   const X509* certificate = UsersCertificate(session);
-  if (certificate == nullptr) return "";
-  const BioPtr text(BIO_new(BIO_s_mem()));
-  const int size = X509_NAME_print_ex(text.get(), X509_get_subject_name(certificate), 0,
-                                      XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
-  return size > 0 ? TextIn(text) : "";
+  return certificate != nullptr ? JavaForm(X509_get_subject_name(certificate)) : "";
 }
 
 Refusal Context::NoneGiven() const {
@@ -258,55 +213,63 @@ Refusal Context::NoneGiven() const {
           settings_.Flag(settings_.ca_file.empty() ? "client-cert-auth" : "trusted-ca-file")};
 }
 
-int Context::OnVerify(int ok, X509_STORE_CTX* store) {
-  const auto* session =
-      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-  auto* refusal = static_cast<Refusal*>(SSL_get_app_data(session));
-  const auto& context =
-      *static_cast<const Context*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(session)));
-  X509* certificate = X509_STORE_CTX_get_current_cert(store);
-  if (ok == 0 && !MUTATION("certificate-without-its-ca")) {
-    const int error = X509_STORE_CTX_get_error(store);
-    refusal->subject = certificate != nullptr ? SubjectOf(certificate) : "";
-    refusal->reason = X509_verify_cert_error_string(error);
-    const bool address =
-        error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH;
-    refusal->flag = address ? "--initial-advertise-peer-urls"  // of the other member
-                            : context.settings_.Flag("trusted-ca-file");
-    return 0;
+// The distribution's security level would refuse own certificates that etcd accepts, such as those
+// with RSA keys of 1024 bits. It still decides about everything else.
+int Context::OnSecurityQuestion(const SSL* session, const SSL_CTX* ssl, int question, int bits,
+                                int algorithm, void* subject, void* context) {
+  if (question == SSL_SECOP_EE_KEY || question == SSL_SECOP_CA_KEY || question == SSL_SECOP_CA_MD) {
+    return 1;
   }
-  if (context.Allows(certificate, X509_STORE_CTX_get_error_depth(store) == 0, refusal)) return 1;
-  X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
-  return 0;
+  return static_cast<const Context*>(context)->usual_security_(session, ssl, question, bits,
+                                                               algorithm, subject, nullptr);
 }
 
-bool Context::Allows(X509* certificate, bool leaf, Refusal* refusal) const {
-  const auto refuse = [&](std::string reason, std::string flag) {
-    *refusal = {SubjectOf(certificate), std::move(reason), std::move(flag)};
-    return false;
-  };
-  // As in etcd, the serial number alone decides. A root is left out: it often has the number of a
-  // certificate that it has signed.
-  const bool root = !leaf && (X509_get_extension_flags(certificate) & EXFLAG_SS) != 0;
-  for (const RevocationListPtr& list : revocations_) {
-    if (root) break;
-    X509_REVOKED* entry = nullptr;
-    if (X509_CRL_get0_by_serial(list.get(), &entry, X509_get_serialNumber(certificate)) == 1) {
-      return refuse("certificate is revoked", settings_.CrlFlag());
-    }
+int Context::OnCertificates(X509_STORE_CTX* store, void* context) {
+  auto* session =
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  // The list begins with the other side's own certificate.
+  const STACK_OF(X509)* list = X509_STORE_CTX_get0_untrusted(store);
+  std::vector<X509*> sent{X509_STORE_CTX_get0_cert(store)};
+  for (int i = 1; i < sk_X509_num(list); ++i) sent.push_back(sk_X509_value(list, i));
+  IgnoreKeyUsage(sent[0]);
+  if (SSL_get_verify_mode(session) == SSL_VERIFY_NONE) return 1;
+  const char* host = X509_VERIFY_PARAM_get0_host(SSL_get0_param(session), 0);
+  const int error = static_cast<const Context*>(context)->Judge(
+      sent, host != nullptr ? host : "", static_cast<Refusal*>(SSL_get_app_data(session)));
+  X509_STORE_CTX_set_error(store, error);
+  return error == X509_V_OK ? 1 : 0;
+}
+
+int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {
+  const bool dials = role_ == Role::kDials;
+  const std::optional<Flaw> flaw = FindChain(sent, {authorities_, revocations_, dials});
+  if (flaw && !MUTATION("certificate-without-its-ca")) {
+    const bool revoked = flaw->error == X509_V_ERR_CERT_REVOKED;
+    *refusal = {SubjectOf(flaw->certificate), flaw->reason,
+                revoked ? settings_.CrlFlag() : settings_.Flag("trusted-ca-file")};
+    return flaw->error;
   }
-  if (!leaf) return true;
+  const X509* leaf = sent[0];
+  const auto refuse = [&](std::string reason, std::string flag) {
+    *refusal = {SubjectOf(leaf), std::move(reason), std::move(flag)};
+    return X509_V_ERR_CERT_REJECTED;  // the alert is "bad certificate", as etcd's
+  };
+  if (dials && !IsFor(leaf, host)) {
+    return refuse(std::string(IsIpAddress(host) ? "IP address" : "hostname") +
+                      " mismatch: it is not for " + host + "; " + WhomItIsFor(leaf),
+                  "--initial-advertise-peer-urls");  // of the other member
+  }
   const std::vector<std::string>& names = settings_.allowed_common_names;
-  if (!names.empty() && std::ranges::find(names, CommonNameOf(certificate)) == names.end()) {
+  if (!names.empty() && std::ranges::find(names, CommonNameOf(leaf)) == names.end()) {
     return refuse("its common name is not allowed", "--peer-cert-allowed-cn");
   }
   const std::vector<std::string>& hosts = settings_.allowed_host_names;
-  if (!hosts.empty() && std::ranges::none_of(hosts, [&](const std::string& host) {
-        return IsFor(certificate, host);
-      })) {
-    return refuse("it is for none of the allowed host names", settings_.HostNamesFlag());
+  if (!hosts.empty() &&
+      std::ranges::none_of(hosts, [&](const std::string& one) { return IsFor(leaf, one); })) {
+    return refuse("it is for none of the allowed host names; " + WhomItIsFor(leaf),
+                  settings_.HostNamesFlag());
   }
-  return true;
+  return X509_V_OK;
 }
 
 int Context::OnProtocols(SSL*, const unsigned char** chosen, unsigned char* length,

@@ -3,12 +3,15 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/tls/authorities.h"
 #include "src/tls/openssl.h"
 #include "src/tls/settings.h"
+#include "src/tls/subject.h"
 
 namespace cairn::tls {
 
@@ -31,9 +34,11 @@ struct Refusal {
 
 class Context {
  public:
-  // InvalidArgument: the message names the flag and the file.
+  // InvalidArgument: the message names the flag and the file. `system` has the system's
+  // authorities, and must outlive the context.
   static Result<std::shared_ptr<const Context>> Make(const Settings& settings,
-                                                     const FileContents& files, Role role);
+                                                     const FileContents& files, Role role,
+                                                     env::FileSystem& system);
   Context(const Context&) = delete;
   Context& operator=(const Context&) = delete;
 
@@ -45,7 +50,7 @@ class Context {
   // The common name of the other side's certificate, which is the user of its calls. Empty without
   // Settings::client_cert_auth.
   static std::string CommonName(const SSL* session);
-  // Its whole subject, likewise.
+  // Its whole subject as Java writes it, likewise.
   static std::string Subject(const SSL* session);
   // For a client that shows no certificate.
   Refusal NoneGiven() const;
@@ -56,23 +61,25 @@ class Context {
   static const X509* UsersCertificate(const SSL* session);
   Status Limit();
   Status LoadCertificate(const FileContents& files);
-  Status LoadAuthorities(const FileContents& files);
+  Status LoadAuthorities(const FileContents& files, env::FileSystem& system);
   Status LoadRevocations(const FileContents& files);
 
-  static int OnVerify(int ok, X509_STORE_CTX* store);
+  static int OnSecurityQuestion(const SSL* session, const SSL_CTX* ssl, int question, int bits,
+                                int algorithm, void* subject, void* context);
+  // Replaces OpenSSL's check of the other side's certificates.
+  static int OnCertificates(X509_STORE_CTX* store, void* context);
   static int OnProtocols(SSL*, const unsigned char** chosen, unsigned char* length,
                          const unsigned char* offered, unsigned offered_length, void* context);
-  // Whether the certificate obeys our own rules. Fills in `refusal` if not.
-  bool Allows(X509* certificate, bool leaf, Refusal* refusal) const;
+  // X509_V_OK, or the error that chooses the alert. In that case it fills in `refusal`.
+  int Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const;
 
   const Settings settings_;
   const Role role_;
   SslContextPtr ssl_;
+  decltype(&OnSecurityQuestion) usual_security_ = nullptr;
+  mutable Authorities authorities_;  // those of the system are read late
   std::vector<RevocationListPtr> revocations_;
   std::string protocols_;  // as ALPN encodes them
 };
-
-// "CN=m1,O=etcd", at most 256 bytes.
-std::string SubjectOf(X509* certificate);
 
 }  // namespace cairn::tls

@@ -65,11 +65,11 @@ Result<FileContents> Credentials::Read() const {
 Status Credentials::Use(FileContents files) {
   std::shared_ptr<const Context> accepting;
   if (settings_.CanListen()) {
-    auto made = Context::Make(settings_, files, Role::kAccepts);
+    auto made = Context::Make(settings_, files, Role::kAccepts, env_.files);
     if (!made.ok()) return made.status();
     accepting = *std::move(made);
   }
-  auto dialling = Context::Make(settings_, files, Role::kDials);
+  auto dialling = Context::Make(settings_, files, Role::kDials, env_.files);
   if (!dialling.ok()) return dialling.status();
   accepting_ = std::move(accepting);
   dialling_ = *std::move(dialling);

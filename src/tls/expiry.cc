@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/tls/credentials.h"
+#include "src/tls/pem.h"
 
 namespace cairn::tls {
 namespace {
@@ -34,10 +35,11 @@ bool HasSigned(X509* issuer, X509* certificate) {
 
 std::vector<Dated> ReadDated(const std::string& pem, const std::string& flag) {
   std::vector<Dated> file;
-  const BioPtr reader = ReadFrom(pem);
-  for (uint32_t number = 1;; ++number) {
-    CertificatePtr next(PEM_read_bio_X509_AUX(reader.get(), nullptr, NoPassphrase, nullptr));
-    if (next == nullptr) return file;
+  uint32_t number = 0;
+  for (const PemBlock& block : PemBlocksIn(pem)) {
+    CertificatePtr next = DecodeCertificate(block.der);
+    if (next == nullptr) continue;
+    ++number;
     Validity validity{flag, number, SubjectOf(next.get()),
                       UnixSecondsOf(X509_get0_notBefore(next.get())),
                       UnixSecondsOf(X509_get0_notAfter(next.get()))};
@@ -51,6 +53,7 @@ std::vector<Dated> ReadDated(const std::string& pem, const std::string& flag) {
     if (validity.ends > twin->validity.ends) twin->validity = validity;
     twin->validity.begins = validity.begins;
   }
+  return file;
 }
 
 // Makes all authorities spare, except those on the way up from the certificates in `chain`.

@@ -188,6 +188,16 @@ TEST_F(TlsTest, AClientWithoutACertificateIsRefused) {
                           HasSubstr("flag=--trusted-ca-file")));
 }
 
+TEST_F(TlsTest, TheAlertForAMissingCertificateNamesItInTls12Too) {
+  Serve(Using("server"));
+  Settings settings;
+  settings.ca_file = Path("ca.pem");
+  settings.max_version = Version::kTls12;
+  Dial(settings);
+  ExpectRefusal();
+  EXPECT_THAT(client_.why.message(), HasSubstr("alert bad certificate"));
+}
+
 TEST_F(TlsTest, ACertificateOfAnotherAuthorityIsRefused) {
   Serve(Using("server"));
   Save("stranger", MakeCertificate({.common_name = "stranger", .ends_in = kDay}));
@@ -305,6 +315,8 @@ TEST_F(TlsTest, NamesAreRestricted) {
   Dial(Using("client"));
   ExpectRefusal();
   EXPECT_THAT(log_, HasSubstr("flag=--peer-cert-allowed-cn"));
+  EXPECT_THAT(client_.why.message(),
+              AllOf(HasSubstr("alert bad certificate"), HasSubstr("refuses our certificate")));
   log_.clear();
   client_ = {};
   settings = Using("server");
@@ -462,6 +474,11 @@ TEST_F(TlsTest, ErrorsNameTheFlagAndTheFile) {
   settings.key_file = Path("client.key");
   EXPECT_THAT(Wrap(real_.env(), settings).status().message(),
               AllOf(HasSubstr("--key-file"), HasSubstr("does not belong")));
+  const KeyPtr rsa(EVP_RSA_gen(1024));
+  const BioPtr rsa_text(BIO_new(BIO_s_mem()));
+  PEM_write_bio_PrivateKey(rsa_text.get(), rsa.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  Write("client.key", TextIn(rsa_text));  // of another type than the certificate's
+  EXPECT_THAT(Wrap(real_.env(), settings).status().message(), HasSubstr("does not belong"));
   settings.key_file = Path("none");
   settings.peers = true;
   EXPECT_THAT(Wrap(real_.env(), settings).status().message(),

@@ -3,14 +3,15 @@
 
 import pathlib
 import shutil
+import signal
 import socket
 import ssl
 import tempfile
 import unittest
 import urllib.request
 
-from certificates import Authority
-from cluster import Cluster, wait_for
+from certificates import Authority, openssl
+from cluster import BINARY, Cluster, wait_for
 
 
 class Tls(unittest.TestCase):
@@ -95,6 +96,84 @@ class Tls(unittest.TestCase):
                 wait_for(lambda m=member: cluster.get("key", on=m) == "other" and
                          "using changed certificate files" in m.log_text(),
                          f"{member.name} uses the new files", explain=cluster.logs)
+
+    def test_an_authority_is_replaced_by_one_of_the_same_name(self):
+        """The steps of docs/tls.md. After each, a member starts again, so that it needs new handshakes."""
+        old, new = self.authority, Authority(self.folder / "new")
+        trusted = self.folder / "ca.pem"
+        shutil.copytree(self.folder, self.folder / "old")
+        for name in ("m1", "m2", "m3", "client"):
+            old.sign(name)
+            new.sign(name)
+        cluster = self.secure_peers(self.secure_clients(Cluster()))
+        for member in cluster.members:
+            member.extra = old.server_flags(member.name) + old.server_flags(member.name, "--peer-")
+
+        def check(member, value):
+            member.ssl_context = old.ssl_context("client")
+            self.assertEqual(member.terminate(), 0)
+            member.start()
+            cluster.wait_healthy([member])
+            cluster.put_again("key", value, on=member)
+
+        def install(name):
+            for kind in ("key", "pem"):
+                shutil.copy(new.path(f"{name}.{kind}"), self.folder)
+
+        def refuses_the_old_client(member):
+            member.ssl_context = ssl.create_default_context(cafile=trusted)
+            member.ssl_context.load_cert_chain(self.folder / "old/client.pem", self.folder / "old/client.key")
+            return member.status("/version") is None and "but with another key" in member.log_text()
+
+        with cluster:
+            trusted.write_text(trusted.read_text() + (new.folder / "ca.pem").read_text())
+            for member in cluster.members:
+                install(member.name)
+                check(member, f"new certificate of {member.name}")
+            install("client")
+            check(cluster.members[0], "new client")
+            shutil.copy(new.path("ca.pem"), trusted)
+            check(cluster.members[1], "only the new authority")
+            for member in cluster.members:
+                wait_for(lambda m=member: refuses_the_old_client(m), "the old client is refused", explain=cluster.logs)
+            self.assertEqual(cluster.get("key"), "only the new authority")
+
+    def test_an_authority_is_renewed_with_its_key(self):
+        openssl("x509", "-in", "ca.pem", "-key", "ca.key", "-days", "3650", "-out", "renewed.pem", folder=self.folder)
+        (self.folder / "renewed.pem").rename(self.folder / "ca.pem")
+        with self.secure_clients(Cluster(size=1)) as cluster:
+            cluster.put("key", "value")
+            self.assertEqual(cluster.get("key"), "value")
+
+    def test_a_first_start_says_that_a_certificate_is_for_another_host(self):
+        self.authority.sign("member", hosts="DNS:elsewhere.example")
+        cluster = self.secure_peers(Cluster(size=2))
+        self.addCleanup(cluster.end)
+        for member in cluster.members:
+            member.start()
+        for member in cluster.members:
+            wait_for(lambda m=member: "not for 127.0.0.1; it is valid for DNS:elsewhere.example" in m.log_text(),
+                     "the reason is in the log", explain=cluster.logs)
+
+    def test_signals_that_ask_for_a_reload_end_nobody(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.end)
+        first, second, witness = cluster.members
+        witness.command = [str(BINARY), "witness"]
+
+        def signal_all():
+            for member in cluster.running():
+                for number in (signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2, signal.SIGPIPE):
+                    member.process.send_signal(number)
+
+        for member in (first, witness):  # without the second, they cannot finish their start
+            member.start()
+            wait_for(lambda m=member: "cairn starts" in m.log_text(), f"{member.name} starts")
+        signal_all()
+        second.start()
+        cluster.wait_healthy()
+        signal_all()
+        self.assertEqual([member.terminate() for member in cluster.members], [0, 0, 0])
 
     def test_certificates_that_members_make(self):
         cluster = Cluster()

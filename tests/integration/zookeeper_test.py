@@ -71,7 +71,7 @@ class ZooKeeper(unittest.TestCase):
         authority = Authority(cluster.folder / "tls")
         authority.sign("server")
         authority.sign("app", subject="/O=Example/CN=app")
-        authority.sign("other")
+        authority.sign("other", subject="/CN=other/emailAddress=a@b.c")
         jaas = cluster.folder / "jaas.conf"
         jaas.write_text('Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="secret"; };')
         cluster.members[0].extra += [*authority.server_flags("server"), f"--zookeeper-jaas-file={jaas}"]
@@ -87,6 +87,11 @@ class ZooKeeper(unittest.TestCase):
             self.assertEqual((app.get("/a")[0], ann.get("/a")[0]), (b"x", b"x"))
             self.assertRaises(NoAuthError, other.get, "/a")
             self.assertRaises(NoAuthError, ann.set, "/a", b"y")
+            # As ZooKeeper writes the subject, and as release 0.2.0 did.
+            for form in ("1.2.840.113549.1.9.1=#16056140622e63,CN=other", "emailAddress=a@b.c,CN=other"):
+                path = app.create("/b", b"x", [make_acl("x509", form, read=True)], sequence=True)
+                self.assertEqual(other.get(path)[0], b"x")
+                self.assertRaises(NoAuthError, app.get, path)
 
     def test_a_single_member_does_not_send_remote_clients_to_their_own_loopback(self):
         cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"])

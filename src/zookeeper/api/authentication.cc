@@ -10,6 +10,7 @@
 #include "src/auth/login/digest.h"
 #include "src/base/check.h"
 #include "src/base/text.h"
+#include "src/tls/subject.h"
 #include "src/zookeeper/wire/protocol.h"
 
 namespace cairn::zookeeper {
@@ -85,7 +86,11 @@ std::optional<SaslLogin> CheckSaslResponse(std::string_view response, std::strin
 Authentication::Authentication(const Options& options, std::string_view host, std::string subject)
     : options_(options) {
   Add({"ip", std::string(host)});
-  if (!subject.empty()) Add({"x509", std::move(subject)});
+  if (subject.empty()) return;
+  // ACLs and members of release 0.2.0 know the client by this form. It is mostly the same.
+  std::string earlier = tls::OpensslForm(subject);
+  Add({"x509", std::move(subject)});
+  if (!earlier.empty()) Add({"x509", std::move(earlier)});
 }
 
 bool Authentication::Has(std::string_view scheme) const {
@@ -127,8 +132,14 @@ bool Authentication::StepSasl(std::string_view token, env::Executor& executor, J
 }
 
 void Authentication::Describe(JuteWriter reply) const {
-  reply.Count(caller_.identities.size());
-  for (const auto& [scheme, id] : caller_.identities) {
+  // The two forms of a subject are one identity.
+  std::vector<Identity> shown = caller_.identities;
+  const auto forms = std::ranges::unique(shown, [](const Identity& a, const Identity& b) {
+    return a.scheme == "x509" && b.scheme == "x509";
+  });
+  shown.erase(forms.begin(), forms.end());
+  reply.Count(shown.size());
+  for (const auto& [scheme, id] : shown) {
     reply.String(scheme);
     reply.String(scheme == "digest" ? id.substr(0, id.find(':')) : id);
   }
