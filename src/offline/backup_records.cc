@@ -5,6 +5,9 @@
 #include <string>
 #include <utility>
 
+#include "src/auth/login/bcrypt.h"
+#include "src/auth/login/bcrypt_cost.h"
+#include "src/base/quoted.h"
 #include "src/lease/lessor.h"
 #include "src/version/versions.h"
 
@@ -59,6 +62,13 @@ std::optional<backup::Lease> DecodeLease(std::string_view key, std::string_view 
   return sound ? lease : std::nullopt;
 }
 
+// etcd 3.4 stores a new password even for a user that cannot have one, and never accepts it.
+std::optional<backup::User> DecodeUser(std::string_view key, std::string_view value) {
+  std::optional<backup::User> user = backup::DecodeUser(key, value);
+  if (user && user->no_password) user->password_hash.clear();
+  return user;
+}
+
 void WriteLeases(const BackupRecords& records, const LeasedKeys& keys, lease::Lessor& lessor,
                  mvcc::LeaseObserver& holder, mvcc::WriteTxn& txn) {
   for (const backup::Lease& lease : records.leases) {
@@ -106,8 +116,7 @@ Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database) {
   }
   if (Status s = ReadAlarms(database, &records.alarms); !s.ok()) return s;
   if (Status s = ReadAuth(database, &records.auth); !s.ok()) return s;
-  if (Status s = ReadAll(database, backup::kUsersBucket, backup::DecodeUser, &records.users);
-      !s.ok()) {
+  if (Status s = ReadAll(database, backup::kUsersBucket, DecodeUser, &records.users); !s.ok()) {
     return s;
   }
   if (Status s = ReadAll(database, backup::kRolesBucket, backup::DecodeRole, &records.roles);
@@ -115,6 +124,20 @@ Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database) {
     return s;
   }
   return records;
+}
+
+std::vector<std::string> WarningsAbout(const BackupRecords& records) {
+  std::vector<std::string> warnings;
+  for (const backup::User& user : records.users) {
+    const int cost = auth::BcryptCostOf(user.password_hash);
+    if (cost <= auth::kMostBcryptCost) continue;
+    warnings.push_back("the user " + Quoted(user.name) +
+                       " cannot log in: its password has the bcrypt cost " + std::to_string(cost) +
+                       ", and the most is " + std::to_string(auth::kMostBcryptCost) +
+                       "; set it again with `etcdctl user passwd` (for root, see \"A lost root "
+                       "password\" in docs/users.md)");
+  }
+  return warnings;
 }
 
 Status ReadAlarms(const bolt::Reader& database, std::vector<alarm::Alarm>* to) {

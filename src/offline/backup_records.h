@@ -33,7 +33,9 @@ struct BackupRecords {
 // DataLoss: the database is damaged, or a part of it is missing. Other errors are those of its
 // file.
 Result<BackupRecords> ReadBackupRecords(const bolt::Reader& database);
-// Two small parts of them.
+// One line for each thing that will not work as it did in etcd, with what to do.
+std::vector<std::string> WarningsAbout(const BackupRecords& records);
+// Two small parts of the records.
 Status ReadAlarms(const bolt::Reader& database, std::vector<alarm::Alarm>* to);
 Status ReadAuth(const bolt::Reader& database, auth::State* to);
 

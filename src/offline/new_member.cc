@@ -221,6 +221,7 @@ void NewMember::Finish(const BackupRecords& records, const mvcc::DurablePoint& p
   summary_.roles = records.roles.size();
   summary_.alarms = records.alarms.size();
   summary_.authentication = records.auth.enabled;
+  summary_.warnings = WarningsAbout(records);
 
   auto store = mvcc::Store::Open(env_.executor, std::move(files_), {});
   if (!store.ok()) return EndWith(store.status(), nullptr);
@@ -272,6 +273,7 @@ std::string Describe(const MemberSummary& member) {
                     Count(member.leases, "lease") + ", " + Count(member.users, "user") + ", " +
                     Count(member.roles, "role") + ", " + Count(member.alarms, "alarm") + "\n";
   if (member.authentication) out += "authentication is on, with the same users as before\n";
+  for (const std::string& warning : member.warnings) out += "warning: " + warning + "\n";
   return out + "member " + identity.name + " (id " + log::Hex(identity.self.value) +
          ") of cluster " + log::Hex(identity.cluster.value) + " is in " + Quoted(member.data_dir) +
          "\n";

@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
@@ -32,6 +33,7 @@ struct MemberSummary {
   mvcc::DurablePoint point;
   size_t leases = 0, users = 0, roles = 0, alarms = 0;
   bool authentication = false;
+  std::vector<std::string> warnings = {};  // WarningsAbout
 };
 // What the member holds, and who it is. For people.
 std::string Describe(const MemberSummary& member);

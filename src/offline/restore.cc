@@ -12,7 +12,7 @@ namespace cairn::offline {
 namespace {
 
 // Must change whenever a program makes another state of the same backup.
-constexpr std::string_view kOriginSalt = "cairn: a restored state without a secret";
+constexpr std::string_view kOriginSalt = "cairn: a restored state without a secret or idle hashes";
 
 class Restoring : public std::enable_shared_from_this<Restoring> {
  public:

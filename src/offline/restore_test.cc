@@ -259,6 +259,22 @@ TEST_F(LoneRestoreTest, UsersRolesAndAlarmsAreBack) {
             version::kGuardedCommands);
 }
 
+TEST_F(LoneRestoreTest, HashesThatCannotLogInAreDroppedOrNamed) {
+  Buckets buckets = Example();
+  const std::string rest(53, 'x');
+  for (const backup::User& user : {backup::User{"none", "$2a$17$" + rest, true, {}},
+                                   backup::User{"slow", "$2a$17$" + rest, false, {}},
+                                   backup::User{"usual", "$2a$16$" + rest, false, {}}}) {
+    buckets["authUsers"][user.name] = backup::Encode(user).value;
+  }
+  const auto restored = RestoreFrom(0, WithHash(WriteBuckets(buckets)));
+  ASSERT_TRUE(restored.ok()) << restored.status();
+  EXPECT_EQ(restored->warnings.size(), 1u);
+  EXPECT_THAT(Describe(*restored), HasSubstr("the user \"slow\" cannot log in"));
+  Begin(0);
+  EXPECT_EQ(auth::Directory(StoreOf(0)).FindUser("none")->password_hash, "");
+}
+
 // Whatever a power failure leaves is not taken for a member, and does not hinder the next try.
 TEST_F(LoneRestoreTest, AnInterruptedRestoreIsRepeated) {
   InterruptEverywhere();

@@ -6,24 +6,13 @@
 #include <array>
 #include <memory>
 
+#include "src/auth/login/bcrypt_cost.h"
 #include "src/base/check.h"
 
 namespace cairn::auth {
 namespace {
 
-// "$2b$10$", then 22 characters of salt.
-constexpr size_t kCostAt = 4;
-constexpr size_t kSettingBytes = 29;
-constexpr size_t kVariantAt = 2;
-
-// The cost of a setting or a hash. -1: it is neither.
-int CostOf(std::string_view setting) {
-  if (setting.size() < kSettingBytes || !setting.starts_with("$2")) return -1;
-  if (setting[kCostAt - 1] != '$' || setting[kCostAt + 2] != '$') return -1;
-  const int tens = setting[kCostAt] - '0';
-  const int ones = setting[kCostAt + 1] - '0';
-  return tens < 0 || tens > 9 || ones < 0 || ones > 9 ? -1 : 10 * tens + ones;
-}
+constexpr size_t kVariantAt = 2;  // the b of "$2b$"
 
 }  // namespace
 
@@ -48,7 +37,7 @@ std::string NewBcryptSetting(int cost, std::span<const char, kSaltBytes> salt) {
 }
 
 std::string Bcrypt(std::string_view password, std::string_view setting) {
-  const int cost = CostOf(setting);
+  const int cost = BcryptCostOf(setting);
   if (cost < kLeastBcryptCost || cost > kMostBcryptCost) return "";
   // A C string would end there, and "a" would be as good as "a\0b".
   if (password.find('\0') != std::string_view::npos) return "";

@@ -112,7 +112,8 @@ void Login::FollowDirectory() {
 
 void Login::LogIn(std::string_view user, std::string_view password, LoggedIn done) {
   const User* const found = directory_.FindUser(user);
-  if (found == nullptr || found->password_hash.empty()) {
+  // Earlier versions have restored users without a password together with a hash from etcd.
+  if (found == nullptr || found->no_password || found->password_hash.empty()) {
     return done(Status(StatusCode::kInvalidArgument, Reason::kAuthFailed,
                        "the user or the password is wrong"));
   }

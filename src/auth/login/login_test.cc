@@ -101,6 +101,11 @@ TEST_F(LoginTest, APasswordGivesATokenAndATokenTheCaller) {
   EXPECT_EQ(login_->Verify(*token, kClient)->get(), caller->get());  // from the cache
 }
 
+TEST_F(LoginTest, AUserWithoutAPasswordIsRefusedEvenIfItHasAHash) {
+  Change([&](mvcc::WriteTxn& txn) { return directory_->AddUser(txn, "b", hash_, true); });
+  EXPECT_EQ(LogIn("b", "secret").status().reason(), Reason::kAuthFailed);
+}
+
 TEST_F(LoginTest, ATokenThatUseHasKeptAliveFollowsAMove) {
   const std::string token = *LogIn("a", "secret");
   for (int i = 0; i < 3; ++i) {

@@ -2,13 +2,23 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
+
+#include "src/auth/login/bcrypt_cost.h"
 
 namespace cairn::auth {
 namespace {
 
 constexpr int kRestFactor = 3;
+
+// The most time that a hash needs on a core of its own. If it took longer, it has waited for other
+// programs. Resting for that time too would make right passwords time out on a busy machine.
+env::Duration MostWorkOf(std::string_view setting) {
+  const int cost = std::clamp(BcryptCostOf(setting), kDefaultBcryptCost, kMostBcryptCost);
+  return env::milliseconds(100) * (1 << (cost - kDefaultBcryptCost));
+}
 
 Status TooMany() {
   return {StatusCode::kUnavailable, Reason::kOther, "too many logins, try again later"};
@@ -93,7 +103,7 @@ void Passwords::RunNext() {
   line->second.pop_front();
   if (line->second.empty()) lines_.erase(line);
   --waiting_;
-  if (worker_ == nullptr) worker_ = executor_.NewWorker("passwords", env::Priority::kBackground);
+  if (worker_ == nullptr) worker_ = executor_.NewWorker("passwords", env::Priority::kOrdinary);
   running_->began = executor_.NowExact();
   worker_->Run([job = running_] { job->hash = Bcrypt(job->password, job->setting); },
                [this] { OnHashed(); });
@@ -106,7 +116,7 @@ void Passwords::OnHashed() {
   Finish(*job);
   if (wrong_) {
     const env::Time now = executor_.NowExact();
-    rests_until_ = now + kRestFactor * (now - job->began);
+    rests_until_ = now + kRestFactor * std::min(now - job->began, MostWorkOf(job->setting));
     executor_.Cancel(rest_);
     rest_ = executor_.Schedule(rests_until_, [this] { RunNext(); });
   }

@@ -1,8 +1,8 @@
 // Passwords: checks and hashes them without holding up the member.
 //
-// A hash costs 80 ms of CPU time by intention. So a thread with low priority computes one after
-// another. After a wrong password it rests three times as long as the hash took, so a flood of them costs
-// a quarter of a core at most.
+// A hash costs 80 ms of CPU time by intention. So a thread computes one after another. It has the
+// normal priority, because clients wait for it. After a wrong password it rests three times as long
+// as a hash needs, so a flood of them costs about a quarter of a core.
 //
 // Each user has a line of its own, and the lines take turns. So wrong passwords for one user delay
 // others by one hash and one rest at most, and never keep them out. A full line refuses at once.
