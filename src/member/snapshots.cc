@@ -12,7 +12,7 @@ Snapshots::Snapshots(env::Env env, GroupId group, const SnapshotOptions& options
                      mvcc::FilesHome& home, mvcc::Store& store, replica::Replica& replica,
                      transport::Sender& sender, raft::ConfState first_conf,
                      std::function<void()> reopen, std::function<void()> check_store)
-    : worker_(env.executor.NewWorker("snapshot", env::Priority::kBackground)),
+    : worker_(env.executor.NewWorker("snapshot", env::Priority::kOrdinary)),
       link_(group, sender),
       member_{.env = env,
               .group = group,

@@ -56,7 +56,8 @@ void Flusher::StartFlush() {
   began_ = executor_.NowExact();
   SealedWindow& sealed = sealed_.front();
   const int64_t bound = owner_.OnFlushBegins(sealed);
-  env::Worker& worker = sealed_.size() > 1 ? *hurried_worker_ : *worker_;
+  const bool awaited = sealed_.size() > 1 || !checkpoints_.empty();
+  env::Worker& worker = awaited ? *hurried_worker_ : *worker_;
   worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
              [this] { OnFlushDone(); });
 }
@@ -76,7 +77,7 @@ void Flusher::OnFlushDone() {
 void Flusher::StartCheckpoint() {
   working_ = true;
   auto result = std::make_shared<Result<Store::CheckpointInfo>>(Store::CheckpointInfo());
-  worker_->Run(
+  hurried_worker_->Run(
       [this, result, job = &checkpoints_.front()] {
         *result = MakeCheckpoint(files_, job->folder, job->system_key);
       },

@@ -85,7 +85,8 @@ class Flusher {
   env::Time began_;
   uint64_t flushes_ = 0;
   env::Duration last_flush_{0};
-  // Writes a window while another one waits already, and so at a higher priority than `worker_`.
+  // Has a higher priority than `worker_`. It makes checkpoints, and writes the windows that a
+  // checkpoint or the next window waits for.
   const std::unique_ptr<env::Worker> hurried_worker_;
   const std::unique_ptr<env::Worker> worker_;  // destroyed first: they use the members above
 };

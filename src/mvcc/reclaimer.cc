@@ -19,7 +19,7 @@ Reclaimer::Reclaimer(env::Executor& executor, SortedFiles& files, Observer obser
     : executor_(executor),
       files_(files),
       observer_(std::move(observer)),
-      worker_(executor.NewWorker("reclaim", env::Priority::kBackground)) {}
+      worker_(executor.NewWorker("reclaim", env::Priority::kOrdinary)) {}
 
 Reclaimer::~Reclaimer() {
   executor_.Cancel(retry_);

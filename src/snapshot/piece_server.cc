@@ -70,7 +70,7 @@ PieceServer::PieceServer(env::Env env, GroupId group, Link& link, env::Task unre
       link_(link),
       unreadable_(std::move(unreadable)),
       reader_(std::make_shared<Reader>()),
-      worker_(env.executor.NewWorker("snapshot-read", env::Priority::kBackground)) {}
+      worker_(env.executor.NewWorker("snapshot-read", env::Priority::kOrdinary)) {}
 
 PieceServer::~PieceServer() = default;
 

@@ -81,7 +81,7 @@ Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source
       folder_(std::move(folder)),
       removed_(std::move(removed)),
       stream_(std::make_unique<Stream>(source, folder_, stop_)),
-      worker_(executor.NewWorker("backup", env::Priority::kBackground)) {}
+      worker_(executor.NewWorker("backup", env::Priority::kOrdinary)) {}
 
 Backup::~Backup() {
   stop_ = true;
