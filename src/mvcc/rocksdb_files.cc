@@ -94,15 +94,13 @@ class RocksDbFiles final : public SortedFiles {
   Status MakeFolders();
   Status CheckNotBeheaded() const;
   Status RemoveLeftovers();
-  uint64_t BytesBesideTables() const;
 
   const std::string folder_;
   const RocksDbOptions options_;
   const std::unique_ptr<rocksdb::Env> env_;
   Database database_;
   RocksDbMerges merges_;
-  BatchHome batches_;           // for the batches' thread only
-  uint64_t beside_tables_ = 0;  // the size of RocksDB's other files at the start
+  BatchHome batches_;  // for the batches' thread only
 };
 
 RocksDbFiles::~RocksDbFiles() {
@@ -150,7 +148,6 @@ Status RocksDbFiles::Load(bool to_read) {
   if (opened.IsCorruption() && !to_read && CutTornManifest(db_folder())) opened = open();
   if (!opened.ok()) return ToStatus(opened);
   database_.db.reset(db);
-  beside_tables_ = BytesBesideTables();
   return to_read ? OkStatus() : RemoveLeftovers();
 }
 
@@ -200,16 +197,6 @@ Status RocksDbFiles::RemoveLeftovers() {
   return OkStatus();
 }
 
-uint64_t RocksDbFiles::BytesBesideTables() const {
-  std::vector<rocksdb::Env::FileAttributes> files;
-  rocksdb::Env::Default()->GetChildrenFileAttributes(db_folder(), &files).PermitUncheckedError();
-  uint64_t total = 0;
-  for (const rocksdb::Env::FileAttributes& file : files) {
-    if (!file.name.ends_with(".sst")) total += file.size_bytes;
-  }
-  return total;
-}
-
 Result<bool> RocksDbFiles::Get(Family family, std::string_view key, std::string* value) {
   const rocksdb::Status s =
       database_->Get(ReadOptions(), database_.handle(family), ToSlice(key), value);
@@ -237,7 +224,9 @@ std::unique_ptr<SortedFiles::Cursor> RocksDbFiles::NewCursor(Family family, Reac
 // Does not count files that a merge has replaced. They are deleted as soon as nobody reads them,
 // and would seem to double the size for a moment.
 uint64_t RocksDbFiles::SizeBytes() const {
-  uint64_t total = beside_tables_;
+  // RocksDB's other files count as one block. They take 50 KB or more, but no compaction frees that,
+  // so a small quota would stay full. And dashboards take a size of 0 for a missing value.
+  uint64_t total = 4096;
   for (size_t i = 0; i < kFamilies; ++i) {
     uint64_t bytes = 0;
     if (database_->GetIntProperty(database_.handles[i], rocksdb::DB::Properties::kLiveSstFilesSize,
