@@ -29,8 +29,9 @@ using ConnectedSince = std::function<std::optional<env::Time>(NodeId)>;
 struct LeaderMembersOptions {
   // Refuses changes that endanger the majority, like etcd's flag of that name.
   bool strict_reconfig_check = true;
-  // As in etcd, that check counts a member only after it has been connected for this long.
-  env::Duration healthy_after = env::seconds(5);
+  // That check counts a member only after it has been connected for this long, so not one that keeps
+  // crashing. A call waits for that, so it must be well below the 5 s that etcdctl gives a call.
+  env::Duration healthy_after = env::seconds(1);
   size_t max_learners = 1;
   // How often the leader checks the members that are catching up.
   env::Duration interval = env::milliseconds(100);

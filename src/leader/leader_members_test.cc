@@ -197,7 +197,7 @@ TEST_F(LeaderMembersTest, ADeadVoterIsNoticedByItsConnection) {
   EXPECT_EQ(Judge(RemoveCommand(kTwo)), membership::Unhealthy().ToString());
   EXPECT_EQ(Judge(RemoveCommand(kThree)), "remove 3");
   connected_[kThree] = executor().Now();
-  RunFor(4900);
+  RunFor(900);
   EXPECT_EQ(Judge(AddCommand(kNew, Url(kNew))), membership::Unhealthy().ToString());
   EXPECT_EQ(Judge(RemoveCommand(kTwo)), membership::Unhealthy().ToString());
   RunFor(200);

@@ -16,6 +16,10 @@
 namespace cairn::etcd {
 namespace {
 
+constexpr env::Duration kBetweenProposals = env::milliseconds(100);
+// The last answer needs time to reach the client, which should learn the reason.
+constexpr env::Duration kLastProposalBefore = env::milliseconds(500);
+
 // Sorted and without duplicates, because member ids are computed from the URLs.
 template <class Urls>
 Result<std::vector<std::string>> ReadUrls(const Urls& texts) {
@@ -88,8 +92,27 @@ void ClusterService::Change(const http::CallInfo& info, command::Kind kind,
                             return Propose(replica_, kind, {.caller = caller}, deadline, bytes,
                                            held);
                           }
-                          ProposeConfChange(replica_, kind, deadline, bytes, held);
+                          std::string command;
+                          command::Encode(kind, bytes, &command);
+                          ProposePatiently(command, deadline, held);
                         });
+}
+
+void ClusterService::ProposePatiently(const std::string& command, env::Time deadline,
+                                      http::UnaryCall call) {
+  auto on_outcome = [this, command, deadline, call](Result<std::string> reply) mutable {
+    if (reply.ok()) return call.ReplyToWrite(*std::move(reply));
+    // If another member leads, only the text of its refusal arrives.
+    const Status error = ToEtcdError(reply.status());
+    const bool may_pass =
+        IsEtcdError(error, Reason::kUnhealthy) || IsEtcdError(error, Reason::kLearnerNotReady);
+    const env::Time next = executor_.Now() + kBetweenProposals;
+    if (!may_pass || next + kLastProposalBefore > deadline) return call.Fail(error);
+    executor_.Schedule(next, lifetime_.Guard([this, command, deadline, call]() mutable {
+      if (!call.cancelled()) ProposePatiently(command, deadline, call);
+    }));
+  };
+  replica_.ProposeConfChange(command, deadline, lifetime_.Guard(std::move(on_outcome)));
 }
 
 void ClusterService::MemberRemove(const http::CallInfo& info, std::string_view message,

@@ -3,9 +3,11 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <string_view>
 #include <vector>
 
+#include "src/base/lifetime.h"
 #include "src/command/command.h"
 #include "src/env/executor.h"
 #include "src/etcd/api/callers.h"
@@ -38,6 +40,9 @@ class ClusterService {
   // longer be refused when it is applied, so this asks first.
   void Change(const http::CallInfo& info, command::Kind kind, std::string_view message,
               http::UnaryCall call);
+  // A member that the change needs may just be starting. So a refusal for that reason counts only
+  // when the deadline is near.
+  void ProposePatiently(const std::string& command, env::Time deadline, http::UnaryCall call);
   void MemberList(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AnswerMemberList(const CallerPtr& caller, http::UnaryCall& call);
 
@@ -48,6 +53,7 @@ class ClusterService {
   const membership::Cluster& cluster_;
   const ThisMember& member_;
   const Copies copies_;
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::etcd

@@ -40,13 +40,6 @@ void Propose(replica::Replica& replica, command::Kind kind, const Conditions& co
   ProposeCommand(replica, kind, conditions, deadline, message, &command, AnswerTo(std::move(call)));
 }
 
-void ProposeConfChange(replica::Replica& replica, command::Kind kind, env::Time deadline,
-                       std::string_view message, http::UnaryCall call) {
-  std::string command;
-  command::Encode(kind, message, &command);
-  replica.ProposeConfChange(command, deadline, AnswerTo(std::move(call)));
-}
-
 bool Admit(frontend::Quota& quota, uint64_t cost, http::UnaryCall& call) {
   if (quota.Admit(cost)) return true;
   quota.Refuse(

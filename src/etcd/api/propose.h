@@ -20,9 +20,6 @@ void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditi
 // Proposes a command and answers the call with the result.
 void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
              env::Time deadline, std::string_view message, http::UnaryCall call);
-// The same for a change of the members, which cannot have conditions (guard.h).
-void ProposeConfChange(replica::Replica& replica, command::Kind kind, env::Time deadline,
-                       std::string_view message, http::UnaryCall call);
 
 // Whether a request that adds `cost` bytes (src/etcd/state/space_cost.h) may be proposed. If not,
 // this takes over the call and fails it once the alarm is raised.

@@ -5,6 +5,8 @@
 #include "proto/grpc/health.pb.h"
 #include "src/base/random.h"
 #include "src/etcd/api/api_harness.h"
+#include "src/etcd/api/errors.h"
+#include "src/membership/errors.h"
 
 namespace cairn::etcd::services_test {
 namespace {
@@ -344,6 +346,27 @@ TEST(ClusterService, AddressesThatNoMemberCanHaveAreRefused) {
                 Status(StatusCode::kInvalidArgument, "etcdserver: given member URLs are invalid"));
     }
   }
+}
+
+TEST(ClusterService, AChangeWaitsForAMemberThatIsStarting) {
+  constexpr char kAdd[] = "/etcdserverpb.Cluster/MemberAdd";
+  ApiHarness h;
+  etcdserverpb::MemberAddRequest add;
+  add.add_peerurls("http://c:1");
+  // The second is the refusal of a leader on another member.
+  for (const Status& refusal : {membership::Unhealthy(), EtcdError(Reason::kLearnerNotReady)}) {
+    h.replica().conf_error = refusal;
+    EXPECT_EQ(h.CallBytes(kAdd, add.SerializeAsString(), {}, env::seconds(3)).status(),
+              ToEtcdError(refusal))
+        << "the client learns the reason before its deadline";
+  }
+  const uint64_t call = h.Begin(kAdd, add.SerializeAsString());
+  h.world().RunFor(env::seconds(3));
+  EXPECT_EQ(h.Answer(call), nullptr);
+  h.replica().conf_error = OkStatus();
+  h.world().RunFor(env::seconds(1));
+  ASSERT_NE(h.Answer(call), nullptr);
+  EXPECT_EQ(h.Answer(call)->status(), OkStatus());
 }
 
 TEST(MaintenanceService, StatusWithAndWithoutALeader) {
