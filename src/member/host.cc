@@ -120,8 +120,9 @@ void Host::StartParts() {
   GroupObserver& observer = *this;
   groups_ =
       std::make_unique<LocalGroups>(*parts_, options_, sender(), observer, [this] { Restart(); });
-  peer_book_ = std::make_unique<PeerBook>(env_.executor, *transport_, options_.self,
-                                          settings.heartbeat_interval, options_.listed);
+  peer_book_ =
+      std::make_unique<PeerBook>(env_.executor, *transport_, options_.self, options_.self_urls,
+                                 settings.heartbeat_interval, options_.listed);
   scrubber_ = std::make_unique<Scrubber>(env_, options_.scrub, log_->wal(),
                                          [this](const Status& why) { OnLogDamaged(why); });
   admin_ = std::make_unique<StoreAdmin>(env_.executor, options_, *map_,

@@ -114,6 +114,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   void OnPeerDisconnected(NodeId peer, const Status& why) override;
   Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override;
+  bool WasRemoved(NodeId node) const override { return peer_book_->WasRemoved(node); }
   void OnRemovedBy(NodeId peer) override;
   void OnSoughtByAnotherCluster(NodeId node) override;
 

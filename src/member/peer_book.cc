@@ -30,10 +30,12 @@ void AddNew(const std::vector<env::Address>& more, std::vector<env::Address>* to
 }  // namespace
 
 PeerBook::PeerBook(env::Executor& executor, transport::Transport& transport, NodeId self,
-                   env::Duration interval, std::vector<membership::Member> listed)
+                   const std::vector<std::string>& self_urls, env::Duration interval,
+                   std::vector<membership::Member> listed)
     : executor_(executor),
       transport_(transport),
       self_(self),
+      own_(AddressesOf(self_urls)),
       interval_(interval),
       listed_(std::move(listed)),
       refresh_(executor, [this] { Refresh(); }) {}
@@ -55,6 +57,8 @@ void PeerBook::Unfollow() {
 std::map<NodeId, PeerBook::Addresses> PeerBook::Wanted() const {
   std::map<NodeId, Addresses> wanted;
   const auto want = [&](NodeId id, Addresses addresses) {
+    // A member that has replaced another one at its address still finds that one in old entries.
+    for (const env::Address& own : own_) std::erase(addresses, own);
     if (id == self_ || id == kNobody || addresses.empty()) return;
     wanted[id] = std::move(addresses);
   };

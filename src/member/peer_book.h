@@ -25,7 +25,8 @@ class PeerBook {
  public:
   // All outlive it. `listed`: members on the command line, matched by name.
   PeerBook(env::Executor& executor, transport::Transport& transport, NodeId self,
-           env::Duration interval, std::vector<membership::Member> listed);
+           const std::vector<std::string>& self_urls, env::Duration interval,
+           std::vector<membership::Member> listed);
   PeerBook(const PeerBook&) = delete;
   PeerBook& operator=(const PeerBook&) = delete;
   ~PeerBook();
@@ -44,6 +45,7 @@ class PeerBook {
   // As transport::Receiver::OnStranger.
   transport::Receiver::Stranger OnStranger(NodeId node, const std::vector<std::string>& urls);
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls);
+  bool WasRemoved(NodeId node) const { return cluster_ != nullptr && cluster_->Removed(node); }
 
  private:
   using Addresses = std::vector<env::Address>;
@@ -55,6 +57,7 @@ class PeerBook {
   const membership::Cluster* cluster_ = nullptr;
   transport::Transport& transport_;
   const NodeId self_;
+  const Addresses own_;
   const env::Duration interval_;
   env::TimerId timer_;                     // runs while a removed member is still connected
   std::map<NodeId, Addresses> peers_;      // as given to the transport

@@ -47,10 +47,12 @@ class Member : public Receiver {
     if (verdict == Stranger::kAdded) transport->AddPeer(node, {env::Address{urls.at(0)}});
     return verdict;
   }
+  bool WasRemoved(NodeId node) const override { return node == removed; }
   void OnRemovedBy(NodeId peer) override { removed_by.push_back(peer); }
   void OnSoughtByAnotherCluster(NodeId node) override { sought_by.push_back(node); }
 
   ClusterId cluster{0xc1};
+  NodeId removed;
   Stranger verdict = Stranger::kUnknown;
   std::unique_ptr<Transport> transport;
   std::vector<std::string> frames, strangers_urls;
@@ -107,6 +109,18 @@ TEST_F(StrangersTest, RemovedMembersAreToldAndUnknownOnesAreNot) {
   ASSERT_TRUE(TurnUntil(loop(), [&] { return !b.removed_by.empty(); }));
   EXPECT_EQ(b.removed_by[0], NodeId(1));
   EXPECT_FALSE(b.transport->stats().at(0).connected);
+}
+
+TEST_F(StrangersTest, LookingForAReplacedMemberIsNotBlamedOnTheUrls) {
+  Member a, b;
+  a.removed = NodeId(3);
+  a.Start(env_.env(), 1, {});
+  b.Start(env_.env(), 2, {"two"});
+  b.transport->AddPeer(NodeId(3), {a.address()});
+  const auto error = [&] { return b.transport->stats().back().last_error; };
+  ASSERT_TRUE(TurnUntil(loop(), [&] { return !error().empty(); }));
+  EXPECT_THAT(error(), testing::EndsWith("3 was removed, and another one has its address now"));
+  EXPECT_THAT(b.removed_by, IsEmpty());
 }
 
 TEST_F(StrangersTest, WhomAnotherClusterLooksForIsToldSoAndHearsNothingOfIt) {

@@ -114,7 +114,9 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     if (answer.verdict != Verdict::kAccepted) {
       from.Refuse(answer);
       from.Close();
-      if (hello.channel != kIntroductionChannel) LogRefusal(from, hello, answer);
+      if (hello.channel != kIntroductionChannel && !SeeksPredecessor(hello)) {
+        LogRefusal(from, hello, answer);
+      }
       Bury(std::move(incoming));
       return false;
     }
@@ -144,6 +146,12 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     return false;
   }
 
+  // A member that joins knows only the first members until it has caught up. That is no mistake.
+  bool SeeksPredecessor(const Hello& hello) const {
+    return hello.cluster == options_.cluster && hello.to != options_.self &&
+           receiver_->WasRemoved(hello.to);
+  }
+
   // Fills in verdict, version and reason.
   void Judge(const Hello& hello, Answer* answer) {
     auto refuse = [answer](Verdict verdict, std::string reason) {
@@ -169,6 +177,10 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                         ", the other of cluster " + log::Hex(hello.cluster.value) +
                         ": check initial-cluster and initial-cluster-token of both, and whether "
                         "one of them has lost its data");
+    }
+    if (SeeksPredecessor(hello)) {
+      return refuse(Verdict::kWrongNode, "member " + log::Hex(hello.to.value) +
+                                             " was removed, and another one has its address now");
     }
     if (hello.to != options_.self) {
       return refuse(Verdict::kWrongNode, "this member is " + log::Hex(options_.self.value) +

@@ -59,6 +59,8 @@ class Receiver {
   virtual Stranger OnStranger(NodeId /*node*/, const std::vector<std::string>& /*urls*/) {
     return Stranger::kUnknown;
   }
+  // Whether this node is known to have left the cluster.
+  virtual bool WasRemoved(NodeId /*node*/) const { return false; }
   // A node of another cluster is looking for this node. It is refused.
   virtual void OnSoughtByAnotherCluster(NodeId /*node*/) {}
   // A known node dials and says where it can be reached, because it may have moved.
