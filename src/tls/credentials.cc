@@ -29,7 +29,11 @@ Status Credentials::MakeOwnFiles() const {
   env::FileSystem& files = env_.files;
   if (files.Exists(settings_.cert_file) && files.Exists(settings_.key_file)) {
     const auto certificate = env::ReadWholeFile(files, settings_.cert_file);
-    if (!certificate.ok() || !HasExpired(*certificate)) return certificate.status();
+    if (!certificate.ok()) return certificate.status();
+    const auto key = env::ReadWholeFile(files, settings_.key_file);
+    if (!key.ok()) return key.status();
+    // A crash may have come between the two files, or have cut short those that etcd made.
+    if (IsPair({*certificate, *key}) && !HasExpired(*certificate)) return OkStatus();
   }
   const KeyPair pair =
       MakeCertificate({.hosts = settings_.own_hosts, .ends_in = settings_.own_validity});

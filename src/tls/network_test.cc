@@ -463,6 +463,14 @@ TEST_F(TlsTest, OwnCertificatesAreMadeAgainWhenTheyHaveExpired) {
   EXPECT_TRUE(made(-kDay));
   EXPECT_TRUE(made(kDay));
   EXPECT_FALSE(made(kDay));
+  // What a crash may leave.
+  for (const auto& [path, text] : std::vector<std::pair<std::string, std::string>>{
+           {settings.cert_file, ""},
+           {settings.key_file, authority_.key.substr(0, 60)},
+           {settings.key_file, authority_.key}}) {
+    ASSERT_TRUE(env::ReplaceFile(real_.env().files, path, text).ok());
+    EXPECT_TRUE(made(kDay));
+  }
   Serve(settings);
   Dial(settings);
   EXPECT_TRUE(Until([&] { return client_.connected; }));

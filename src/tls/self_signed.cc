@@ -95,4 +95,14 @@ bool HasExpired(const std::string& pem) {
          X509_cmp_time(X509_get0_notAfter(certificate.get()), nullptr) < 0;
 }
 
+bool IsPair(const KeyPair& pair) {
+  const CertificatePtr certificate(
+      PEM_read_bio_X509(ReadFrom(pair.certificate).get(), nullptr, nullptr, nullptr));
+  const KeyPtr key(PEM_read_bio_PrivateKey(ReadFrom(pair.key).get(), nullptr, nullptr, nullptr));
+  const bool matches = certificate != nullptr && key != nullptr &&
+                       X509_check_private_key(certificate.get(), key.get()) == 1;
+  ERR_clear_error();
+  return matches;
+}
+
 }  // namespace cairn::tls

@@ -29,4 +29,7 @@ KeyPair MakeCertificate(const CertificateRequest& request, const KeyPair* issuer
 // Whether the first certificate in this text was valid until a moment in the past.
 bool HasExpired(const std::string& pem);
 
+// Whether both texts are whole and belong together.
+bool IsPair(const KeyPair& pair);
+
 }  // namespace cairn::tls
