@@ -1,5 +1,6 @@
 #include "src/client/client.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -11,6 +12,8 @@ namespace cairn::client {
 namespace {
 
 constexpr int kUnauthorized = 401;
+// Any answer to it shows that the server lives, also an error.
+constexpr char kProbePath[] = "/grpc.health.v1.Health/Check";
 
 std::string HostOf(const membership::Url& endpoint) {
   if (endpoint.port.empty()) return "localhost";  // a path is not a valid host
@@ -37,22 +40,25 @@ struct Client::Request {
 };
 
 // One connection. All its calls carry the same token.
-class Client::Channel {
+class Client::Channel final : private http::UnaryReceiver {
  public:
   Channel(Dialer& dialer, const membership::Url& endpoint, const std::string& token)
-      : options_(dialer.options()),
+      : executor_(dialer.env().executor),
+        options_(dialer.options()),
         token_(token),
         grpc_(dialer.env(), dialer.DialGrpc(endpoint), GrpcOptions(endpoint, token), nullptr) {}
+  ~Channel() override { executor_.Cancel(look_); }
 
   bool Takes(const std::string& token) const { return grpc_.open() && !silent_ && token == token_; }
   // A call counts until its callback has returned.
   bool idle() const { return calls_.empty(); }
 
-  void Start(const Request& request, OnMessage on_message, OnReply done) {
-    const auto [method, is_new] = methods_.try_emplace(request.path);
-    if (is_new) method->second = grpc_.AddMethod(request.path);
+  void Start(const Request& request, OnMessage on_message, Client::OnReply done) {
     const auto call = calls_.emplace(calls_.end());
-    call->on_message = std::move(on_message);
+    call->on_message = [this, next = std::move(on_message)](std::string_view message) mutable {
+      heard_ = true;
+      next(message);
+    };
     call->done = [this, call, done = std::move(done)](Result<std::string> answer) mutable {
       answered_ = true;
       if (answer.status().code() == StatusCode::kDeadlineExceeded) silent_ = true;
@@ -60,13 +66,12 @@ class Client::Channel {
       calls_.erase(call);
     };
     if (!request.streaming) {
-      const env::Duration dial = answered_ ? env::Duration(0) : options_.dial_timeout;
-      return grpc_.Unary(method->second, request.message, &*call, 0,
-                         dial + options_.command_timeout);
+      return grpc_.Unary(MethodOf(request.path), request.message, &*call, 0, Timeout());
     }
-    const http::ClientCallId id = grpc_.OpenStream(method->second, &*call);
-    grpc_.Send(id, request.message);
-    if (request.streaming == Requests::kClosed) grpc_.HalfClose(id);
+    call->stream = grpc_.OpenStream(MethodOf(request.path), &*call);
+    grpc_.Send(call->stream, request.message);
+    if (request.streaming == Requests::kClosed) grpc_.HalfClose(call->stream);
+    if (!std::exchange(looking_, true)) LookLater();
   }
 
  private:
@@ -79,7 +84,41 @@ class Client::Channel {
     }
     Client::OnMessage on_message;
     Client::OnReply done;
+    http::ClientCallId stream;  // none for a unary call
   };
+
+  http::ClientMethod MethodOf(const std::string& path) {
+    const auto [method, is_new] = methods_.try_emplace(path);
+    if (is_new) method->second = grpc_.AddMethod(path);
+    return method->second;
+  }
+  env::Duration Timeout() const {
+    return options_.command_timeout + (answered_ ? env::Duration(0) : options_.dial_timeout);
+  }
+  std::list<Call>::iterator FirstStream() {
+    return std::ranges::find_if(calls_, [](const Call& call) { return call.stream.value != 0; });
+  }
+
+  // The connection to a stopped process stays open, and so would its streams.
+  void LookLater() {
+    heard_ = false;
+    look_ = executor_.Schedule(executor_.NowExact() + options_.command_timeout, [this] {
+      looking_ = FirstStream() != calls_.end();
+      if (!looking_) return;
+      if (heard_) return LookLater();
+      grpc_.Unary(MethodOf(kProbePath), "", this, 0, Timeout());
+    });
+  }
+  // The answer to the probe.
+  void OnReply(uint64_t, const Status& status, std::string_view) override {
+    answered_ = true;
+    if (status.code() != StatusCode::kDeadlineExceeded || heard_) return LookLater();
+    silent_ = true;
+    for (auto call = FirstStream(); call != calls_.end(); call = FirstStream()) {
+      grpc_.Cancel(call->stream);
+      call->OnDone({StatusCode::kDeadlineExceeded, "the server has stopped answering"});
+    }
+  }
 
   static http::ClientOptions GrpcOptions(const membership::Url& endpoint,
                                          const std::string& token) {
@@ -89,10 +128,14 @@ class Client::Channel {
     return options;
   }
 
+  env::Executor& executor_;
   const Options& options_;
   const std::string token_;
   bool answered_ = false;
-  bool silent_ = false;  // a call has timed out, so the connection may be dead
+  bool silent_ = false;   // a call has timed out, so the connection may be dead
+  bool looking_ = false;  // look_ runs, or a probe is under way
+  bool heard_ = false;    // a stream has brought a message since the last look
+  env::TimerId look_;
   std::map<std::string, http::ClientMethod> methods_;
   std::list<Call> calls_;
   http::GrpcClient grpc_;

@@ -42,7 +42,8 @@ class Client {
   // `path` is like "/etcdserverpb.KV/Range", and messages are encoded. DeadlineExceeded: there was
   // no answer within the timeouts of the options.
   void Call(std::string path, std::string request, OnReply done);
-  // A streaming call with one request, and without a timeout. With kOpen the server is not told
+  // A streaming call with one request. It may take any time, but while it is silent the server must
+  // answer other calls; otherwise it ends with DeadlineExceeded. With kOpen the server is not told
   // that no other request follows, as a watch needs it.
   enum class Requests : uint8_t { kClosed, kOpen };
   void Stream(std::string path, std::string request, Requests requests, OnMessage on_message,

@@ -88,6 +88,28 @@ class ClientTest : public http::testing::ServerTest {
   std::optional<client::Client> client_;
 };
 
+TEST_F(ClientTest, ASilentStreamLastsAsLongAsTheServerAnswers) {
+  int probes = 0;
+  std::vector<http::UnaryCall> unanswered;
+  server_->HandleUnary("/grpc.health.v1.Health/Check",
+                       [&](const http::CallInfo&, std::string_view, http::UnaryCall call) {
+                         if (++probes > 1) return unanswered.push_back(call);
+                         call.Fail({StatusCode::kPermissionDenied, "any answer will do"});
+                       });
+  Options options;
+  options.dial_timeout = env::seconds(20);
+  options.command_timeout = env::milliseconds(200);
+  const auto dialer = *Dialer::Create(world_.env(), options);
+  client::Client client(*dialer, client_->endpoint());
+  std::optional<Status> end;
+  client.Stream(
+      "/t.T/Record", "", client::Client::Requests::kOpen, [](std::string_view) {},
+      [&](const Status& status) { end = status; });
+  ASSERT_TRUE(Until([&] { return end.has_value(); }));
+  EXPECT_EQ(*end, Status(StatusCode::kDeadlineExceeded, "the server has stopped answering"));
+  EXPECT_TRUE(Until([&] { return probes == 2; }));
+}
+
 TEST_F(ClientTest, ARefusedTokenIsRenewedOnce) {
   EXPECT_EQ(Ask(), "secret");
   EXPECT_EQ(Get("/secret"), "200 page");
