@@ -39,6 +39,7 @@
 #include "src/offline/lone_member.h"
 #include "src/offline/offline.h"
 #include "src/offline/restore.h"
+#include "src/server/conversion.h"
 #include "src/server/first_start.h"
 #include "src/server/joining.h"
 #include "src/server/server.h"
@@ -94,6 +95,22 @@ Status ForceNewCluster(const config::Config& config) {
   return outcome;
 }
 
+// Does nothing unless the data directory holds files of etcd.
+Status ConvertEtcdsData(const config::Config& config) {
+  env::posix::RealEnv real;
+  if (!server::NeedsConversion(real.env().files, config.data_dir)) return OkStatus();
+  offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
+  folder.files = member::RocksDbFilesKind();
+  Status outcome;
+  const auto converting = server::Convert(real.env(), config, folder, [&](const Status& status) {
+    outcome = status;
+    real.loop().Stop();
+  });
+  real.loop().Run();
+  return outcome;
+}
+
 // One run of a member. The process may restart itself, see main().
 class Life {
  public:
@@ -119,12 +136,6 @@ class Life {
     for (const std::string& warning : config_.warnings) log::Warn(warning);
     config_.open_files = env::posix::RaiseOpenFileLimit();
     config_.memory_limit = env::posix::MemoryLimit();
-    if (config_.force_new_cluster && !config_.witness) {
-      if (Status s = ForceNewCluster(config_); !s.ok()) {
-        log::SetSink(nullptr, log::Level::kWarn);
-        return Complain("--force-new-cluster: " + s.message(), kCannotStart);
-      }
-    }
     // Must come before any thread starts, because threads inherit the signal mask.
     env::posix::SignalWatcher signals(loop(), {SIGTERM, SIGINT}, [this](int signal) {
       log::Write(config_.log.milestones(), "received signal; shutting down", {{"signal", signal}});
@@ -176,8 +187,19 @@ class Life {
     return OkStatus();
   }
 
+  // The work on the data directory that must be done before a member opens it.
+  Status PrepareDirectory() {
+    if (config_.witness) return OkStatus();
+    if (Status s = ConvertEtcdsData(config_); !s.ok()) return s;
+    const Status forced = config_.force_new_cluster ? ForceNewCluster(config_) : OkStatus();
+    if (!forced.ok()) return {forced.code(), "--force-new-cluster: " + forced.message()};
+    NameSelf();
+    return OkStatus();
+  }
+
   // A member without data first asks the others: who it is, or whether it has run before.
   void Begin() {
+    if (Status s = PrepareDirectory(); !s.ok()) return Fail(s);
     if (Status s = OpenNetworks(); !s.ok()) return Fail(s);
     const Result<bool> is_new =
         (config_.witness ? witness::MustJoin : config::DataDir::IsNew)(real_.env().files, config_);
@@ -395,6 +417,7 @@ int Migrate(const config::Config& config, const MigrateFlags& flags) {
   const migration::Options options{.identity = NewIdentity(config, real.loop().random()),
                                    .folder = NewFolder(config),
                                    .etcd_data_dir = flags.etcd_data_dir,
+                                   .timeout = flags.timeout,
                                    .say = Say};
   const auto member = migration::Migrate(real.loop(), **dialer, options);
   if (!member.ok()) return Complain(member.status().message(), kCannotStart);

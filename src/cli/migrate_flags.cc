@@ -6,6 +6,7 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/cli/member_flags.h"
+#include "src/config/values.h"
 #include "src/env/file.h"
 
 namespace cairn::cli {
@@ -41,6 +42,7 @@ std::string MigrateUsage() {
          "  --etcd-data-dir DIR\n"
          "                     the data directory of etcd on this machine, which is only read;\n"
          "                     without it, writes pause while a second snapshot is sent\n"
+         "  --timeout TIME     give up if etcd is out of reach for this long; default: 1m\n"
          "  --freeze           make etcd refuse writes, until `etcdctl alarm disarm`\n" +
          std::string(kMemberFlagsHelp) + "\nTo reach etcd:\n" + std::string(client::kOptionsHelp) +
          "\n"
@@ -62,13 +64,19 @@ Result<MigrateFlags> ReadMigrateFlags(std::span<const std::string> arguments,
       flags.freeze = true;
       continue;
     }
-    if (!dashed || (name != "etcd-data-dir" && !IsMemberFlag(name))) {
+    if (!dashed || (name != "etcd-data-dir" && name != "timeout" && !IsMemberFlag(name))) {
       return Invalid("no flag " + Quoted(rest[i]) + "; see `cairn help migrate`");
     }
     if (!value && ++i < rest.size()) value = rest[i];
     if (!value || value->empty()) return Invalid("--" + name + " needs a value");
     if (IsMemberFlag(name)) {
       of_member.push_back("--" + name + "=" + *value);
+    } else if (name == "timeout") {
+      const std::optional<env::Duration> time = config::ParseDuration(*value);
+      if (!time || *time <= env::Duration(0) || *time > std::chrono::hours(24)) {
+        return Invalid("--timeout=" + Quoted(*value) + " is not a time of up to 24h, such as 10m");
+      }
+      flags.timeout = *time;
     } else {
       flags.etcd_data_dir = env::NormalPath(*value);
     }

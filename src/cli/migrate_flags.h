@@ -15,6 +15,7 @@ std::string MigrateUsage();
 struct MigrateFlags {
   client::Options etcd;
   std::string etcd_data_dir;
+  env::Duration timeout = env::seconds(60);
   bool freeze = false;  // makes no member
 };
 

@@ -25,6 +25,7 @@ constexpr uint8_t kAloneNoted = 4;
 constexpr uint8_t kAlone = 8;
 constexpr uint8_t kForced = 16;
 constexpr uint8_t kLogNoted = 32;
+constexpr uint8_t kConverted = 64;
 constexpr size_t kChecksumBytes = 8;
 // More members than any real cluster has. It keeps a damaged file from exhausting memory.
 constexpr uint64_t kMostMembers = 1024;
@@ -56,6 +57,7 @@ uint8_t FlagsOf(const Identity& identity) {
   if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
   if (identity.forced) flags |= kForced;
   if (identity.log) flags |= kLogNoted;
+  if (identity.converted) flags |= kConverted;
   return static_cast<uint8_t>(flags);
 }
 
@@ -125,6 +127,7 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
   identity.removed = (flags & kRemoved) != 0;
   if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
   identity.forced = (flags & kForced) != 0;
+  identity.converted = (flags & kConverted) != 0;
   identity.cluster = ClusterId(in.U64());
   identity.self = NodeId(in.U64());
   identity.name = in.String();
@@ -191,6 +194,23 @@ bool NamesOtherPlaces(const Config& config, const Identity& found) {
   std::ranges::set_intersection(PeerPlaces(config.initial_cluster), PeerPlaces(found.first_members),
                                 std::back_inserter(common));
   return common.empty();
+}
+
+// A restore without flags makes such a member. As in etcd, it becomes the one that starts with it.
+bool IsAnonymous(const Identity& found) {
+  return found.name == "default" && found.alone() &&
+         PeerPlaces(found.first_members) == membership::Places({"http://localhost:2380"});
+}
+
+// What to do for a member whose log is gone for good, if the others cannot simply send it another.
+std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
+  const std::string note = "write why into " +
+                           Quoted(config.wal_dir + "/" + std::string(member::kPleaName)) +
+                           " (make the folder if need be)";
+  if (!found.alone()) return note + ": then the others restore the member";
+  return "restore a backup. Or, to lose only the last writes, " + note +
+         ", and run `cairn recover --data-dir=" + config.data_dir + " --wal-dir=" + config.wal_dir +
+         " --yes`";
 }
 
 ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }
@@ -288,7 +308,7 @@ Status DataDir::RefuseForeignFiles(const std::string& data_dir) {
     if (!files_.Exists(data_dir + std::string(name))) continue;
     return Refused("the data directory " + Quoted(data_dir) + " holds data of etcd (" +
                    Quoted(name.substr(1)) +
-                   "), which is another format; give this member a directory of its own");
+                   "), which is another format; docs/migration.md says how to move it");
   }
   return OkStatus();
 }
@@ -341,8 +361,8 @@ Status DataDir::RefuseRemains() {
   if (!*has_log) return OkStatus();
   return Refused("there is a log in " + Quoted(wal_dir_) + " but " +
                  Quoted(member_dir_ + "/identity") +
-                 " is missing, so it is not known whose it is; restore the file, or give this "
-                 "member an empty directory");
+                 " is missing, so it is not known whose it is; restore the file, or correct "
+                 "--data-dir. If this member is to begin without data, empty the log's folder too");
 }
 
 // The first start, or the first one after starts that ended before the member could begin.
@@ -396,6 +416,10 @@ Status DataDir::Adopt(Identity found, const Config& config) {
                 "member if it is still listed, add it again, and start it with an empty directory "
                 "and --initial-cluster-state=existing"};
   }
+  if (config.name_given && config.name != found.name && IsAnonymous(found)) {
+    found.name = config.name;
+    found.token = config.initial_cluster_token;
+  }
   if (config.name_given && config.name != found.name && config.before.name != found.name) {
     return Refused(whose + ", not to member " + Quoted(config.name) +
                    "; correct --data-dir or --name");
@@ -410,7 +434,7 @@ Status DataDir::Adopt(Identity found, const Config& config) {
   if (NamesOtherPlaces(config, found)) {
     // In a cluster of several, a copy would vote under the same id as the original, and
     // acknowledged entries could be lost.
-    if (!found.alone()) {
+    if (!found.alone() && !found.converted) {
       return Refused(whose + " that began with --initial-cluster=" + ToString(found.first_members) +
                      ", but the flags name none of these places; correct --initial-cluster or "
                      "--data-dir. If all members have moved since, give "
@@ -421,6 +445,14 @@ Status DataDir::Adopt(Identity found, const Config& config) {
         "counts",
         {{"data-dir", config.data_dir}, {"began-with", ToString(found.first_members)}});
   }
+  if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;
+  identity_ = std::move(found);
+  return OkStatus();
+}
+
+// Whether the member that was found may start with what is in the log's folder.
+Status DataDir::CheckLog(const Config& config, const std::string& whose, Identity* identity) {
+  const Identity& found = *identity;
   const auto look = member::LookAtLogFolder(files_, wal_dir_);
   if (!look.ok()) return look.status();
   if (found.complete && !look->has_log()) {
@@ -430,11 +462,10 @@ Status DataDir::Adopt(Identity found, const Config& config) {
   // one.
   if (found.complete && look->empty) {
     return Refused(whose + " but the folder of its log, " + Quoted(wal_dir_) +
-                   ", is empty: is its disk mounted? If the log is gone for good, write why into a "
-                   "file " +
-                   std::string(member::kPleaName) + " there: then the others restore the member");
+                   ", is empty: is its disk mounted? If the log is gone for good, " +
+                   HowToDoWithoutLog(config, found));
   }
-  if (Status s = CheckWhoseLog(files_, wal_dir_, &found); !s.ok()) return s;
+  if (Status s = CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
   // A member of a larger cluster that lost its log begins a new one and is readmitted
   // (docs/damage.md). If the log has a directory of its own, the flag may be wrong and the log may
   // still exist.
@@ -444,10 +475,9 @@ Status DataDir::Adopt(Identity found, const Config& config) {
   const bool may_lose_log = (own_place || plea->has_value()) && !found.alone();
   if (found.complete && !look->has_log() && !may_lose_log) {
     return Refused(whose + " but its log in " + Quoted(wal_dir_) +
-                   " is missing; restore it (is --wal-dir right?), or remove the member, add it "
-                   "again and start it with an empty directory");
+                   " is missing; is --wal-dir right? If the log is gone for good, " +
+                   HowToDoWithoutLog(config, found));
   }
-  identity_ = std::move(found);
   return OkStatus();
 }
 

@@ -43,6 +43,8 @@ struct Identity {
   // The id of this member's log, so that no other member's log is taken for it. 0: no log yet. Not
   // set: not recorded, as in folders of earlier versions.
   std::optional<uint64_t> log = {};
+  // etcd's tool has named the first members (server/conversion.h), so the flags need not.
+  bool converted = false;
 
   // No other member could tell this one what it has lost. Uses the recorded value, or else the
   // first members.
@@ -126,6 +128,7 @@ class DataDir {
   Status RefuseForeignFiles(const std::string& data_dir);
   Status Load(Random& random, const Config& config);
   Status Adopt(Identity found, const Config& config);
+  Status CheckLog(const Config& config, const std::string& whose, Identity* identity);
   Status Begin(Random& random, const Config& config, const std::optional<Identity>& unfinished);
   Result<bool> HasLog();
   Status RefuseRemains();

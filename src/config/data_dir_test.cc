@@ -187,6 +187,16 @@ TEST_F(DataDirTest, AMemberWithoutDataCannotBeginWithFlagsThatContradictEachOthe
   EXPECT_FALSE(files_.Exists(identity_path()));
 }
 
+TEST_F(DataDirTest, TheFlagsNeedNotNameTheMembersOfAConvertedDirectory) {
+  StartOnce(Make("m1", {kTwoMembers}));
+  const Config other = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:9"});
+  EXPECT_THAT(ErrorOf(other).message(), HasSubstr("none of these places"));
+  Identity identity = ReadIdentity(files_, data_dir())->identity;
+  identity.converted = true;
+  ASSERT_TRUE(WriteIdentity(files_, data_dir(), identity).ok());
+  EXPECT_EQ(Open(other).status(), OkStatus());
+}
+
 // etcdctl member add prints no token, and the site's other members are started with theirs.
 TEST_F(DataDirTest, AMemberThatJoinedMayGetTheClustersTokenLater) {
   Config config = Make("m1", {kTwoMembers, "--initial-cluster-state=existing"});

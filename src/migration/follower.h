@@ -1,7 +1,7 @@
 // Follower: watches all keys of etcd, and gives the changes to a Replay. It also keeps asking how
 // far etcd is, what it has compacted, and whether it is frozen.
 //
-// Losing etcd is no error, and never means that etcd has ended. The follower tries again forever.
+// Losing etcd is no error, and never means that etcd has ended. The follower keeps trying.
 #pragma once
 
 #include <cstdint>

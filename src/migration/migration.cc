@@ -26,6 +26,11 @@ constexpr env::Duration kLocalPatience = env::seconds(3);
 
 Status Again(std::string why) { return {StatusCode::kAborted, std::move(why)}; }
 
+Status GaveUp(const Status& why) {
+  return {StatusCode::kUnavailable, "etcd has been out of reach for longer than --timeout: " +
+                                        why.message() + "; start it, and run this command again"};
+}
+
 // What can be read quickly from the local database.
 struct Look {
   std::vector<alarm::Alarm> alarms;
@@ -119,6 +124,7 @@ class Attempt {
     Replay replay(history.revision(), [&](const mvcc::Change& next) { return history.Add(next); });
     std::optional<Follower> follower(std::in_place, dialer_, source_, replay);
     const env::Duration patience = has_local() ? kLocalPatience : env::Duration(0);
+    env::Time reached = loop_.NowExact();
     for (env::Time next_look;;) {
       loop_.RunTurn(kBetweenLooks);
       if (Status s = follower->Step(); !s.ok()) return s;
@@ -128,7 +134,11 @@ class Attempt {
       if (!ended.ok() || *ended) return ended.status();
       const std::optional<env::Time> frozen = follower->frozen_since();
       if (frozen && loop_.Now() >= *frozen + patience) break;
-      if (follower->lag()) Report(replay, *follower->lag());
+      if (!follower->lag()) continue;
+      const Result<int64_t>& lag = *follower->lag();
+      if (lag.ok()) reached = loop_.Now();
+      if (loop_.Now() > reached + options_.timeout) return GaveUp(lag.status());
+      Report(replay, lag);
     }
     follower.reset();
     options_.say("etcd is frozen, but no database on this machine shows it");
@@ -222,11 +232,14 @@ Result<offline::MemberSummary> Migrate(env::posix::Loop& loop, client::Dialer& d
                                        const Options& options) {
   Result<Source> source = Source::Find(loop, dialer);
   if (!source.ok()) return source.status();  // more likely a wrong flag than a failure
-  while (true) {
+  for (env::Time reached;;) {
     if (source.ok()) {
       auto member = Attempt(loop, dialer, *source, options).Run();
       if (member.status().code() != StatusCode::kAborted) return member;
       options.say("beginning again: " + member.status().message());
+      reached = loop.NowExact();
+    } else if (loop.NowExact() > reached + options.timeout) {
+      return GaveUp(source.status());
     } else {
       options.say("waiting: " + source.status().message());
     }

@@ -25,11 +25,12 @@ struct Options {
   offline::OfflineFolder folder;
   // The data directory of any member of etcd. Empty: the last step needs a second snapshot.
   std::string etcd_data_dir;
+  env::Duration timeout;                             // how long etcd may be out of reach
   std::function<void(const std::string& line)> say;  // progress, for people
 };
 
 // Runs the loop until the member is complete. Once it has reached etcd, it outlasts etcd's
-// failures. An error has one line that says what to do, and leaves no member.
+// failures that are shorter than the timeout. An error has one line that says what to do, and leaves no member.
 Result<offline::MemberSummary> Migrate(env::posix::Loop& loop, client::Dialer& dialer,
                                        const Options& options);
 

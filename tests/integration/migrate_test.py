@@ -243,6 +243,16 @@ class Migrate(unittest.TestCase):
         with self.cluster as cluster:
             self.assertEqual(comparable(cluster.members[0])[0], before)
 
+    def test_it_gives_up_on_a_stopped_etcd(self):
+        etcd = self.prepare(1)
+        self.start_etcd()
+        running = self.migrate(0, "--timeout=1s", "--command-timeout=2s")
+        etcd.pause()
+        self.assertEqual(running.wait_for_end(), 1)
+        self.assertIn("out of reach for longer than --timeout", running.lines[-1])
+        etcd.resume()
+        self.migrate(0)
+
     def test_mistakes_change_nothing(self):
         etcd = self.prepare(1)
         self.refused(2, "--from", "migrate", "--freeze")
