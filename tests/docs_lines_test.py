@@ -3,6 +3,8 @@
 
 A row of a table cannot be broken. If it contains code or a link, which cannot be shortened either, it may have 160. A
 line without a space after its indent, such as a long link, cannot be broken at all.
+
+No example gives etcdctl a flag whose variable client.sh sets (docs/operations.md), because etcdctl refuses that.
 """
 
 import pathlib
@@ -15,6 +17,7 @@ MOST_CHARACTERS = 119
 MOST_IN_ROWS = 160
 
 UNBREAKABLE = re.compile(r"\s*(?:(?:[-*>]|\d+\.)\s+)?(?:\[[^]]*\]:\s+)?\S+\Z")
+CLASH = re.compile(r"\betcdctl [^`]*--(?:endpoints|cacert|cert|key)[= ]")
 
 
 def most_in(line):
@@ -36,6 +39,9 @@ def problems_of(pages):
     for path, text in sorted(pages.items()):
         for number, length, most in long_lines(text):
             yield f"{path}:{number} has {length} characters, {most} are allowed: wrap it, or shorten the cells"
+        for number, line in enumerate(text.splitlines(), 1):
+            if CLASH.search(line):
+                yield f"{path}:{number} gives etcdctl a flag that clashes with client.sh: set its variable instead"
 
 
 def try_on_lines():
