@@ -8,6 +8,7 @@
 #include "src/tls/connection.h"
 #include "src/tls/credentials.h"
 #include "src/tls/expiry.h"
+#include "src/tls/shared_port.h"
 
 namespace cairn::tls {
 namespace {
@@ -66,8 +67,13 @@ class SecureListener final : public env::Listener {
   }
 
   Status Listen(env::Network& network, const env::Address& address) {
-    auto inner = network.Listen(
-        Inner(address), [this](std::unique_ptr<env::Stream> stream) { Greet(std::move(stream)); });
+    const auto greet = [this](std::unique_ptr<env::Stream> stream) { Greet(std::move(stream)); };
+    const auto plain = [to = accept_](std::unique_ptr<env::Stream> s) { (*to)(std::move(s)); };
+    auto inner = address.text.starts_with(kSharedPortPrefix)
+                     ? ListenOnSharedPort(shared_.executor, network,
+                                          {address.text.substr(kSharedPortPrefix.size())}, limits_,
+                                          {greet, plain})
+                     : network.Listen(Inner(address), greet);
     if (!inner.ok()) return inner.status();
     inner_ = *std::move(inner);
     return OkStatus();
