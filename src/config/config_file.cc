@@ -14,6 +14,7 @@
 #include "src/base/text.h"
 #include "src/config/flags.h"
 #include "src/config/plain_text.h"
+#include "src/config/settings_kind.h"
 #include "src/config/values.h"
 
 namespace cairn::config {
@@ -230,7 +231,11 @@ void ReadAsBefore(std::string_view text, FlagValues* values) {
 
 Result<FlagValues> ReadConfigFile(std::string_view text, std::string_view path) {
   FlagValues values;
-  if (Status s = FileReader(text, path).Read(&values); !s.ok()) return s;
+  const auto other_kind = OtherKindOfSettings(text, path, SettingsKind::kYaml);
+  if (other_kind) values.doubts.push_back(*other_kind);
+  if (Status s = FileReader(text, path).Read(&values); !s.ok()) {
+    return other_kind ? Invalid(*other_kind) : s;
+  }
   ReadAsBefore(text, &values);
   values.WarnOfNoEffect();
   return values;

@@ -3,6 +3,7 @@
 
 #include <absl/functional/function_ref.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,14 +21,20 @@ struct Config;
 struct ZooKeeperConfig {
   std::vector<membership::Url> listen_urls;  // empty: this member does not speak the protocol
   std::vector<membership::Url> admin_urls;
-  std::string advertise;  // "host:port"; empty: where it listens
+  std::optional<std::string> advertise;  // as in zookeeper::HostedFrontEndOptions
   zookeeper::Options options;
   zookeeper::AdminSettings admin;
 };
 
+// In front of an address that serves clients with and without TLS.
+inline constexpr std::string_view kSharedPortScheme = "tls+plain://";
+
 // Accepts HOST, HOST:PORT and :PORT, alone or behind tcp://, zk://, zookeeper:// or http://. TLS is
-// tls:// or https://. The port is 2181 unless given. InvalidArgument names the text.
+// tls://, https:// or kSharedPortScheme. The port is 2181 unless given. InvalidArgument names the
+// text.
 Result<membership::Url> ParseZooKeeperUrl(std::string_view text);
+// The address to listen on, for one of the URLs in ZooKeeperConfig.
+env::Address ZooKeeperAddress(const membership::Url& url);
 
 // Fills in Config::zookeeper. The folders and the settings for TLS must be there already.
 // InvalidArgument with one line that says what to do.

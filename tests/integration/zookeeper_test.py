@@ -3,8 +3,12 @@
 
 import contextlib
 import logging
+import random
+import re
 import socket
+import subprocess
 import unittest
+import urllib.request
 
 import needs
 from certificates import Authority
@@ -13,7 +17,7 @@ from cluster import PATIENCE_S, Cluster, free_ports, wait_for
 needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import NoAuthError
+from kazoo.exceptions import NoAuthError, NodeExistsError
 from kazoo.security import make_acl
 
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
@@ -92,6 +96,64 @@ class ZooKeeper(unittest.TestCase):
                 path = app.create("/b", b"x", [make_acl("x509", form, read=True)], sequence=True)
                 self.assertEqual(other.get(path)[0], b"x")
                 self.assertRaises(NoAuthError, app.get, path)
+
+    def test_an_operators_zoo_cfg_becomes_a_cluster_by_the_advice(self):
+        cluster = Cluster()
+        host = f"127.{random.randrange(1, 255)}.{random.randrange(255)}.1"  # the advice has fixed ports
+        ports = free_ports(6)
+        servers = "".join(f"server.{n + 1}={host}:{2888 + n}:{3888 + n};127.0.0.1:{ports[n]}\n" for n in range(3))
+        for n, member in enumerate(cluster.members):
+            folder = cluster.folder / f"zookeeper{n}"
+            folder.mkdir()
+            (folder / "myid").write_text(f"{n + 1}\n")
+            (folder / "zoo.cfg").write_text(f"""dataDir={folder}
+                skipACL=yes
+                jute.maxbuffer=31457280
+                metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
+                metricsProvider.httpHost=127.0.0.1
+                metricsProvider.httpPort={ports[3 + n]}
+                {servers}server.4={host}:2891:3891:observer""")
+            flags = [flag for flag in member.flags() if not re.match("--(name|initial|listen-peer)", flag)]
+            flags.append(f"--zookeeper-config-file={folder}/zoo.cfg")
+            refusal = subprocess.run([*member.command, *flags], capture_output=True, text=True, timeout=PATIENCE_S,
+                                     check=False).stderr
+            member.flags = (flags + re.search("--name=.*", refusal)[0].split()).copy
+
+        large = random.randbytes(20_000_000)
+        with cluster, connect(f"127.0.0.1:{ports[0]}") as writer, connect(f"127.0.0.1:{ports[2]}") as reader:
+            with contextlib.suppress(NodeExistsError):
+                writer.retry(writer.create, "/large", large, [make_acl("digest", "nobody:x", all=True)])
+            self.assertTrue(reader.retry(reader.get, "/large")[0] == large)
+            line = f"server.3={host}:2400:0:participant;127.0.0.1:{ports[2]}\n".encode()
+            wait_for(lambda: line in reader.retry(reader.get, "/zookeeper/config")[0], "the member has its line")
+            with urllib.request.urlopen(f"http://127.0.0.1:{ports[3]}/metrics", timeout=PATIENCE_S) as answer:
+                self.assertIn(b"etcd_server_has_leader", answer.read())
+            self.assertIn("skipACL switches ACLs off", cluster.members[0].log_text())
+
+    def test_one_port_serves_clients_with_and_without_tls(self):
+        cluster = Cluster(size=1)
+        authority = Authority(cluster.folder / "tls")
+        authority.sign("server")
+        authority.sign("admin")
+        pages = f"127.0.0.1:{free_ports(1)[0]}"
+        cluster.members[0].extra = [*authority.server_flags("server"), "--zookeeper-super-subject=CN=admin",
+                                    f"--listen-zookeeper-admin-urls=tls+plain://{pages}", "--zookeeper-admin-path=/zk",
+                                    "--zookeeper-admin-pages-off=snapshot"]
+        address = listen(cluster.members[0], "tls+plain://")
+        tls = {"use_ssl": True, "ca": authority.path("ca.pem"), "certfile": authority.path("admin.pem"),
+               "keyfile": authority.path("admin.key")}
+        with cluster, connect(address) as plain, connect(address, **tls) as admin:
+            plain.create("/a", b"x", [make_acl("digest", "nobody:x", all=True)])
+            self.assertRaises(NoAuthError, plain.get, "/a")
+            self.assertEqual(admin.get("/a")[0], b"x")
+            wait_for(lambda: plain.get("/zookeeper/config")[0], "the member has its line")
+            self.assertIn(b":participant\n", plain.get("/zookeeper/config")[0])
+            for scheme in ("http", "https"):
+                with urllib.request.urlopen(f"{scheme}://{pages}/zk/ruok", timeout=PATIENCE_S,
+                                            context=authority.ssl_context("admin")) as answer:
+                    self.assertIn(b"ruok", answer.read())
+            with self.assertRaisesRegex(OSError, "503"):
+                urllib.request.urlopen(f"http://{pages}/zk/snap", timeout=PATIENCE_S)
 
     def test_a_single_member_does_not_send_remote_clients_to_their_own_loopback(self):
         cluster = Cluster(size=1, extra=["--advertise-zookeeper-url=0.0.0.0:2181"])

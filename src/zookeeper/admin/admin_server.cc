@@ -38,13 +38,15 @@ class AdminServerImpl final : public AdminServer {
         admin_(admin),
         facts_(facts),
         http_(http::Server::Create(env, options)) {
-    for (const std::string_view prefix : {"/commands", "/commands/"}) {
-      http_->HandleHttp(std::string(prefix),
+    const std::string& top = admin.settings.path;
+    for (const std::string& prefix : {top, top + "/"}) {
+      if (prefix.empty()) continue;
+      http_->HandleHttp(prefix,
                         [this, prefix](const http::HttpRequest& request, http::HttpCall call) {
                           Answer(MainPageName(request.path.substr(prefix.size())), request, call);
                         });
     }
-    for (const char* const path : {"/commands/restore", "/commands/rest"}) {
+    for (const std::string& path : {top + "/restore", top + "/rest"}) {
       http_->HandleHttpUpload(path, [this](const http::HttpRequest& request, http::HttpCall call) {
         Answer("restore", request, call);
       });
@@ -73,6 +75,9 @@ class AdminServerImpl final : public AdminServer {
   }
 
   void Answer(std::string_view name, const http::HttpRequest& request, http::HttpCall call) {
+    if (std::ranges::count(admin_.settings.pages_off, name) > 0) {
+      return Reply(call, Failure(503, name, "this page is switched off"));
+    }
     if (name == "snapshot" || name == "restore" || name == "shed_connections") {
       if (const auto refusal = RefuseAllButSuper(name, request.metadata[0]))
         return Reply(call, *refusal);
@@ -99,9 +104,8 @@ class AdminServerImpl final : public AdminServer {
     if (!absl::StartsWithIgnoreCase(header, "digest ")) {
       return Failure(401, name, "send the super user as `Authorization: digest USER:PASSWORD`");
     }
-    Authentication client(admin_.options, "", "");
-    client.AddAuth("digest", Trim(std::string_view(header).substr(header.find(' '))));
-    if (client.caller().super) return std::nullopt;
+    const std::string_view credentials = Trim(std::string_view(header).substr(header.find(' ')));
+    if (IsSuperDigest(admin_.options, credentials)) return std::nullopt;
     return Failure(403, name, "this is not the name and password of the super user");
   }
 

@@ -15,6 +15,9 @@ struct AdminSettings {
 
   std::string data_dir{};  // a restore keeps its file there
 
+  std::string path = "/commands";        // of the list of pages; no slash at its end
+  std::vector<std::string> pages_off{};  // by their main names
+
   // These are only shown.
   std::string member_name{}, log_dir{};
   int port = -1, secure_port = -1;

@@ -24,13 +24,16 @@ std::string SaslChallenge(std::string_view nonce);
 std::optional<SaslLogin> CheckSaslResponse(std::string_view response, std::string_view nonce,
                                            const Options& options);
 
+// Whether "USER:PASSWORD" belongs to Options::super_digest.
+bool IsSuperDigest(const Options& options, std::string_view credentials);
+
 class Authentication {
  public:
   // `subject` is that of the client's verified certificate, or empty.
   Authentication(const Options& options, std::string_view host, std::string subject);
 
   const Caller& caller() const { return caller_; }
-  bool lacks_sasl() const { return options_.require_sasl && !Has("sasl"); }
+  bool lacks_required_login() const;
 
   // These two return false if the client has failed. The connection must then be closed.
   bool AddAuth(std::string_view scheme, std::string_view credentials);

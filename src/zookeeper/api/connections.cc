@@ -18,8 +18,8 @@ void Connections::Accept(std::unique_ptr<env::Stream> stream) {
   auto made = std::make_unique<Connection>(owner, all_, ++last_id_, std::move(stream));
   Connection& connection = *made;
   if (size() >= all_.options.max_connections) {
-    return Warn("there are too many connections; raise the limit of open files", connection.peer(),
-                all_.options.max_connections);
+    return Warn("there are too many connections; raise maxCnxns or the limit of open files",
+                connection.peer(), all_.options.max_connections);
   }
   size_t& of_host = by_host_[std::string(connection.host())];
   if (const size_t most = all_.options.max_connections_per_address; most != 0 && of_host >= most) {

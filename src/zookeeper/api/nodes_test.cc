@@ -161,6 +161,25 @@ TEST_F(Nodes, ContainersAndTtlNodesGoButNotEarly) {
   EXPECT_EQ(c.TakeEvents(), (Strings{"deleted /used", "deleted /ttl"}));
 }
 
+TEST_F(Nodes, ADueNodeGoesWithTheNextSweep) {
+  settings_.options.sweep_interval = env::milliseconds(1500);
+  settings_.options.unused_container_age = env::seconds(2);
+  RawClient& c = Begin();
+  for (int i = 0; i < 8; ++i) {
+    c.Do({{Op::kCreateTtl, Create("/ttl", "", CreateMode::kTtl).body + Jute(int64_t{1})},
+          Create("/used", "", CreateMode::kContainer),
+          Create("/used/x"),
+          Delete("/used/x")});
+    world_.RunFor(env::milliseconds(1700));
+    ASSERT_EQ(c.Ask(Children("/")).body, Jute(Strings{"zookeeper"})) << i;
+  }
+  c.Do({Create("/unused", "", CreateMode::kContainer)});
+  world_.RunFor(env::milliseconds(1900));
+  EXPECT_EQ(c.Try(Exists("/unused")), kOk);
+  world_.RunFor(env::milliseconds(1800));
+  EXPECT_EQ(c.Try(Exists("/unused")), kNoNode);
+}
+
 TEST_F(Nodes, QuotasCountWhatWasThereAndRefuseBeyondHardLimits) {
   settings_.options.enforce_quota = true;
   RawClient& c = Begin();

@@ -1,9 +1,11 @@
 #include "src/zookeeper/api/pipeline.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/mutation.h"
 #include "src/replica/replica.h"
+#include "src/zookeeper/api/sasl_super.h"
 #include "src/zookeeper/api/wall_clock.h"
 #include "src/zookeeper/machine/requests_job.h"
 #include "src/zookeeper/tree/acl.h"
@@ -92,12 +94,12 @@ bool Pipeline::Serve(const Request& request) {
   connection_.facts().last_xid = request.xid;
   if (request.op == Op::kAuth || request.op == Op::kSasl) {
     Authenticate(request);
-  } else if (authentication_.lacks_sasl() && request.op != Op::kCloseSession) {
+  } else if (authentication_.lacks_required_login() && request.op != Op::kCloseSession) {
     Refuse(Error::kSaslRequired);
-  } else if (IsWrite(request.op)) {
-    return ProposeWrites();
   } else if (NeedsRound(request.op)) {
     AwaitRound();
+  } else if (IsWrite(request.op)) {
+    return ProposeWrites();
   } else if (IsRead(request.op)) {
     return Read(request);
   } else if (request.op == Op::kReconfig) {
@@ -134,7 +136,8 @@ bool Pipeline::ProposeWrites() {
   size_t size = 0;
   writing_ = 0;
   closing_ = false;
-  for (JuteReader r(frames); !closing_ && writing_ < kCommandRequests && size < kCommandBytes;) {
+  const size_t most = borrows_ids() ? 1 : kCommandRequests;
+  for (JuteReader r(frames); !closing_ && writing_ < most && size < kCommandBytes;) {
     const Op op = ReadRequest(r.String()).op;
     if (!r.ok() || !IsWrite(op)) break;
     closing_ = op == Op::kCloseSession;
@@ -154,6 +157,11 @@ bool Pipeline::ProposeWrites() {
   command.only_super_imports = !service_.options.super_digest.empty();
   command.caller = authentication_.caller();
   command.frames = frames.substr(0, size);
+  std::string rewritten;
+  if (borrows_ids()) {
+    rewritten = LendSaslIds(connection_.inbox().front(), service_.reader, &command.caller);
+    command.frames = rewritten;
+  }
   Encode(command, &service_.command);
   fresh_frames_ = connection_.inbox().received();
   replica.Propose(service_.command, session_.Deadline(),
@@ -176,6 +184,7 @@ void Pipeline::OnWritten(const Result<std::string>& replies) {
 
 bool Pipeline::NeedsRound(Op op) const {
   if (connection_.inbox().popped() < fresh_frames_) return false;
+  if (IsWrite(op)) return borrows_ids();
   if (op == Op::kSync || op == Op::kReconfig) return true;
   return service_.options.linearizable_reads && !MUTATION("zk-read-without-leader");
 }
@@ -256,7 +265,9 @@ void Pipeline::Authenticate(const Request& request) {
     const std::string_view scheme = r.String(), credentials = r.String();
     if (!r.ok() || !authentication_.AddAuth(scheme, credentials)) return Refuse(Error::kAuthFailed);
   } else if (!authentication_.StepSasl(r.String(), service_.executor, JuteWriter(&answer_.body))) {
-    const Error error = service_.options.require_sasl ? Error::kSaslRequired : Error::kAuthFailed;
+    const bool required = service_.options.require_sasl ||
+                          std::ranges::count(service_.options.required_schemes, "sasl") > 0;
+    const Error error = required ? Error::kSaslRequired : Error::kAuthFailed;
     service_.executor.Schedule(service_.executor.Now() + kWrongPasswordPause,
                                Await<>([this, error] { Refuse(error); }));
     return;

@@ -47,6 +47,10 @@ class Pipeline final : public Conversation,
   // Answers the first request, or begins to wait for something. False: there is no room for it now.
   bool Serve(const Request& request);
   bool ProposeWrites();
+  // Whether a write must first read ACLs: see sasl_super.h.
+  bool borrows_ids() const {
+    return authentication_.caller().any_sasl && !authentication_.caller().super;
+  }
   void OnWritten(const Result<std::string>& replies);
   bool NeedsRound(Op op) const;
   void AwaitRound();

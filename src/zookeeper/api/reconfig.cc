@@ -10,6 +10,7 @@
 #include "src/membership/url.h"
 #include "src/replica/replica.h"
 #include "src/zookeeper/api/wall_clock.h"
+#include "src/zookeeper/wire/server_line.h"
 
 namespace cairn::zookeeper {
 namespace {
@@ -27,22 +28,19 @@ int64_t PositiveNumber(std::string_view text) {
 
 bool IsHostAndPort(const std::string& text) { return membership::ParseUrl("http://" + text).ok(); }
 
-// HOST:PEER_PORT:ELECTION_PORT[:ROLE][;[HOST:]CLIENT_PORT]
 std::optional<ReconfigStep> ParseServer(int64_t number, std::string_view text) {
-  const std::vector<std::string_view> sides = Split(text, ';');
-  std::string_view peers = sides[0];
-  ReconfigStep step{.number = number, .learner = peers.ends_with(":observer")};
-  if (step.learner || peers.ends_with(":participant")) peers = peers.substr(0, peers.rfind(':'));
-  const size_t colon = peers.rfind(':');
-  step.peer_address = peers.substr(0, colon);
-  if (number == 0 || sides.size() > 2 || !IsHostAndPort(step.peer_address) ||
-      (PositiveNumber(peers.substr(colon + 1)) == 0 && !peers.ends_with(":0"))) {
-    return std::nullopt;
-  }
-  step.line = std::string(peers) + (step.learner ? ":observer" : ":participant");
-  if (sides.size() == 1) return step;
-  const std::string clients =
-      (PositiveNumber(sides[1]) != 0 ? "0.0.0.0:" : "") + std::string(sides[1]);
+  const std::optional<ServerSpec> spec = ServerSpec::Parse(text);
+  if (number == 0 || !spec || spec->peers.size() > 1) return std::nullopt;
+  const ServerSpec::Place& peers = spec->peers[0];
+  ReconfigStep step{.number = number, .learner = spec->observer};
+  step.peer_address = peers.host + ":" + peers.port;
+  if (peers.election_port.empty() || !IsHostAndPort(step.peer_address)) return std::nullopt;
+  step.line =
+      step.peer_address + ":" + peers.election_port + (step.learner ? ":observer" : ":participant");
+  // Clients with TLS would follow the address without it.
+  if (!spec->clients || spec->tls_clients) return step;
+  const std::string& host = spec->clients->host;
+  const std::string clients = (host.empty() ? "0.0.0.0" : host) + ":" + spec->clients->port;
   if (!IsHostAndPort(clients)) return std::nullopt;
   step.line += ";" + clients;
   return step;

@@ -30,7 +30,7 @@ Service::Service(env::Executor& loop, const Options& settings, Copy own, const T
       watches(slices),
       reconfig(loop, copy),
       announcer_(loop, copy, settings.server_id),
-      sweeper_(slices, copy, settings.sweep_interval) {
+      sweeper_(slices, copy, settings) {
   copy.machine.SetObserver(this);
 }
 
@@ -57,6 +57,7 @@ void Service::OnSessionMoved(const SessionMove& move) {
 }
 
 void Service::OnChanges(const Changes& changes) {
+  sweeper_.Sight();
   for (size_t i = 0; i < changes.size() && !children.empty(); ++i) children.Follow(changes[i]);
   for (size_t i = 0; i < changes.size() && !watches.empty(); ++i) watches.Fire(changes[i]);
 }

@@ -1,4 +1,3 @@
-#include "src/zookeeper/api/authentication.h"
 #include "src/zookeeper/api/ensemble_harness.h"
 
 namespace cairn::zookeeper::harness::session_test {
@@ -184,26 +183,6 @@ TEST_F(Clients, MalformedRequestsAreAnswered) {
   for (int xid = 1; xid <= std::ssize(calls); ++xid) ASSERT_EQ(c.Next().xid, xid);
   const Reply counted = c.Ask({Op::kGetAllChildrenNumber, Jute("/")});
   EXPECT_EQ(counted.body, Jute(static_cast<int32_t>(FactsOf(0).nodes) - 1));
-}
-
-TEST_F(Clients, SaslCanBeRequired) {
-  settings_.options.require_sasl = true;
-  settings_.options.sasl_users = {{"chris", "secret"}};
-  EXPECT_EQ(Begin().Try(Get("/")), kSaslRequired);
-}
-
-// The example of RFC 2831.
-TEST(Sasl, ChecksPasswordAndNonce) {
-  const std::string response =
-      R"(charset=utf-8,username="chris",realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",)"
-      R"(nc=00000001,cnonce="OA6MHXh6VqTrRk",digest-uri="imap/elwood.innosoft.com",)"
-      R"(response=d388dad90d4bbd760a152321f2143af7,qop=auth)";
-  const Options options{.sasl_users = {{"chris", "secret"}}};
-  EXPECT_EQ(CheckSaslResponse(response, "OA6MG9tEQGm2hh", options).value_or(SaslLogin()).proof,
-            "rspauth=ea40f60335c427b5527b84dbabcdfffd");
-  EXPECT_FALSE(CheckSaslResponse(response, "another", options));
-  EXPECT_FALSE(CheckSaslResponse(response, "OA6MG9tEQGm2hh", {.sasl_users = {{"chris", "x"}}}));
-  EXPECT_FALSE(CheckSaslResponse(R"(username="chris",a="\)", "OA6MG9tEQGm2hh", options));
 }
 
 }  // namespace

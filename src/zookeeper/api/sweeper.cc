@@ -12,6 +12,8 @@ namespace cairn::zookeeper {
 namespace {
 
 constexpr env::Duration kSightEvery = env::seconds(1);
+// Sightings that are closer together are merged. So a node may go this much later.
+constexpr env::Duration kSightingGrain = env::milliseconds(50);
 constexpr env::Duration kLongestSighting = env::seconds(3600);
 constexpr env::Duration kSweepPatience = env::seconds(10);
 constexpr size_t kJudgedAtOnce = 64;
@@ -20,27 +22,41 @@ constexpr size_t kSweepBytes = 8 << 10;  // of the paths in one command
 }  // namespace
 
 Sweeper::Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
-                 env::Duration interval)
+                 const Options& options)
     : SlicedWork(slices),
       executor_(slices->executor()),
       copy_(copy),
-      interval_(interval),
+      options_(options),
       reader_(copy.machine.store()),
-      next_round_(executor_.Now() + interval) {
+      next_round_(executor_.Now() + options.sweep_interval) {
   OnTick();
+}
+
+void Sweeper::Sight() {
+  const Sighting now{executor_.Now(), copy_.machine.zxid()};
+  const size_t count = sightings_.size();
+  if (count > 0 && sightings_.back().zxid == now.zxid) return;
+  if (count > 1 && now.time - sightings_[count - 2].time < kSightingGrain) sightings_.pop_back();
+  sightings_.push_back(now);
 }
 
 void Sweeper::OnTick() {
   const env::Time now = executor_.NowExact();
-  timer_ = executor_.Schedule(now + std::min(interval_, kSightEvery), [this] { OnTick(); });
-  const int64_t zxid = copy_.machine.zxid();
-  if (sightings_.empty() || sightings_.back().zxid != zxid) sightings_.push_back({now, zxid});
+  Sight();
   while (sightings_.size() > 1 && now - sightings_[1].time > kLongestSighting) {
     sightings_.pop_front();
   }
-  if (now < next_round_ || scan_ != nullptr || proposing_ || !copy_.replica.health().ok()) return;
-  if (copy_.machine.importer() != 0) return;  // a container may still lack its children
-  next_round_ = now + interval_;
+  // During an import, a container may still lack its children.
+  if (now >= next_round_ && scan_ == nullptr && !proposing_ && copy_.replica.health().ok() &&
+      copy_.machine.importer() == 0) {
+    next_round_ = now + options_.sweep_interval;
+    BeginRound();
+  }
+  const env::Duration pause = next_round_ > now ? next_round_ - now : options_.sweep_interval;
+  timer_ = executor_.Schedule(now + std::min(pause, kSightEvery), [this] { OnTick(); });
+}
+
+void Sweeper::BeginRound() {
   // A scan of the newest revision cannot be refused.
   scan_ = copy_.machine.store().Scan({.keys = kSweptKeys, .keys_only = true}).value();
   Continue();
@@ -80,11 +96,15 @@ Result<bool> Sweeper::JudgeSome() {
 
 bool Sweeper::IsDue(const Node& node) const {
   if (!node.swept || node.counters.children > 0) return false;
-  if (node.ttl_ms == 0) return node.counted;  // a container that has had children
+  const bool container = node.ttl_ms == 0;
+  if (container && node.counted) return true;  // it has had children
+  const int64_t age_ms =
+      container ? options_.unused_container_age / env::milliseconds(1) : node.ttl_ms;
+  if (age_ms == 0) return false;
   const auto seen = std::ranges::lower_bound(sightings_, node.mzxid, {}, &Sighting::zxid);
-  const auto needed = std::min<env::Duration>(env::milliseconds(node.ttl_ms), kLongestSighting);
+  const auto needed = std::min<env::Duration>(env::milliseconds(age_ms), kLongestSighting);
   return seen != sightings_.end() && executor_.Now() - seen->time >= needed &&
-         node.mtime < UnixMillis(executor_) - node.ttl_ms;
+         node.mtime < UnixMillis(executor_) - age_ms;
 }
 
 }  // namespace cairn::zookeeper

@@ -22,10 +22,13 @@ namespace cairn::zookeeper {
 
 class Sweeper final : private frontend::SlicedWork {
  public:
-  // `copy` must outlive the sweeper.
+  // `copy` and `options` must outlive the sweeper.
   Sweeper(const std::shared_ptr<frontend::SliceQueue>& slices, const Copy& copy,
-          env::Duration interval);
+          const Options& options);
   ~Sweeper() override { executor_.Cancel(timer_); }
+
+  // Notes when this member came to its present zxid. Call it after each change of the tree.
+  void Sight();
 
  private:
   struct Sighting {
@@ -34,6 +37,7 @@ class Sweeper final : private frontend::SlicedWork {
   };
 
   void OnTick();
+  void BeginRound();
   bool RunSlice() override;
   // Adds the next few nodes to due_ if their time is over. False: that was all.
   Result<bool> JudgeSome();
@@ -41,9 +45,9 @@ class Sweeper final : private frontend::SlicedWork {
 
   env::Executor& executor_;
   const Copy& copy_;
-  const env::Duration interval_;
+  const Options& options_;
   Reader reader_;
-  std::deque<Sighting> sightings_;  // when this member was first seen at each zxid
+  std::deque<Sighting> sightings_;  // by this time, this member had reached this zxid
   env::Time next_round_;
   std::unique_ptr<mvcc::RangeScan> scan_;  // null between rounds
   SweepCommand due_;

@@ -61,7 +61,7 @@ bool Permits(std::string_view stored, const Caller& caller, int32_t permissions)
   for (size_t n = r.Count(); n > 0; --n) {
     const AclEntry entry = ReadAclEntry(r);
     if ((entry.permissions & permissions) == 0) continue;
-    if (IsEverybody(entry)) return true;
+    if (IsEverybody(entry) || (caller.any_sasl && entry.scheme == "sasl")) return true;
     for (const Identity& identity : caller.identities) {
       if (Matches(entry, identity)) return true;
     }

@@ -15,6 +15,8 @@ struct Identity {
 struct Caller {
   std::vector<Identity> identities{};
   bool super = false;  // passes every ACL
+  // Matches every entry of the scheme sasl. Commands do not carry it: see api/sasl_super.h.
+  bool any_sasl = false;
 };
 
 }  // namespace cairn::zookeeper

@@ -23,10 +23,10 @@ std::string HostMembers::OwnAddress() {
   // Curator replaces a wildcard by the host for peers. On another machine, it would then call
   // itself.
   const bool wildcard = advertise_.starts_with("0.0.0.0:") || advertise_.starts_with("[::]:");
-  const bool loopback =
-      url->host == "localhost" || url->host == "::1" || url->host.starts_with("127.");
+  const bool local = url->host == "localhost" || url->host == "::1" ||
+                     url->host.starts_with("127.") || url->host == "0.0.0.0" || url->host == "::";
   return url->text.substr(url->text.rfind('/') + 1) + ":0:participant" +
-         (advertise_.empty() || (wildcard && loopback) ? "" : ";" + advertise_);
+         (advertise_.empty() || (wildcard && local) ? "" : ";" + advertise_);
 }
 
 void HostMembers::Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) {

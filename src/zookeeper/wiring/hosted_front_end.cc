@@ -32,6 +32,7 @@ class HostedFrontEndImpl final : public HostedFrontEnd, private member::GroupObs
   ~HostedFrontEndImpl() override {
     if (members_) host_.RemoveObserver(this);
     executor_.Cancel(create_timer_);
+    executor_.Cancel(copy_timer_);
   }
 
   Status Start();
@@ -47,6 +48,7 @@ class HostedFrontEndImpl final : public HostedFrontEnd, private member::GroupObs
   // Acts on the present state of the store and of this member's copy.
   void Follow();
   void CreateStore();
+  void WarnIfNoCopyComes();
 
   env::Executor& executor_;
   member::Host& host_;
@@ -57,21 +59,23 @@ class HostedFrontEndImpl final : public HostedFrontEnd, private member::GroupObs
   std::optional<Space> space_;
   bool attached_ = false, creating_ = false;
   env::TurnTask follow_;
-  env::TimerId create_timer_;
+  env::TimerId create_timer_, copy_timer_;
   env::LogLimit warnings_;
 };
 
 Status HostedFrontEndImpl::Start() {
-  std::string advertise = options_.advertise;
+  // Curator replaces the address that it was given by this one, with or without TLS. So a member
+  // with TLS names none.
+  std::string own;
+  bool secure = false;
   for (const env::Address& address : options_.listen) {
     const Result<env::Address> bound = front_end_->Listen(address);
     if (!bound.ok()) return bound.status();
     log::Info("serving ZooKeeper's clients", {{"address", bound->text}});
-    const bool plain =
-        !address.text.starts_with(tls::kPrefix) && !address.text.starts_with("unix:");
-    if (advertise.empty() && plain) advertise = bound->text;
+    secure = secure || address.text.starts_with(tls::kPrefix);
+    if (own.empty() && !address.text.starts_with("unix:")) own = bound->text;
   }
-  members_.emplace(executor_, host_, options_.self, std::move(advertise));
+  members_.emplace(executor_, host_, options_.self, options_.advertise.value_or(secure ? "" : own));
   warnings_.Allow(executor_.Now());  // a new cluster needs a moment, which is worth no warning
   host_.AddObserver(this);
   follow_.Request();
@@ -100,6 +104,7 @@ void HostedFrontEndImpl::Follow() {
     CreateStore();
   } else if (group_ == nullptr) {
     host_.Hurry(store->group);
+    WarnIfNoCopyComes();
   }
   const bool serves = group_ != nullptr && group_->serves();
   if (std::exchange(attached_, serves) == serves) return;
@@ -107,6 +112,17 @@ void HostedFrontEndImpl::Follow() {
   front_end_->Attach({group_->replica(), static_cast<Machine&>(group_->kind_applier()), *members_,
                       options_.self,
                       [this](const Status& why) { group_->failures().OnReadFailed(why); }});
+}
+
+void HostedFrontEndImpl::WarnIfNoCopyComes() {
+  if (copy_timer_ != env::TimerId()) return;
+  copy_timer_ = executor_.Schedule(executor_.Now() + kCreatePatience, [this] {
+    copy_timer_ = {};
+    if (group_ != nullptr) return;
+    log::Warn(
+        "ZooKeeper's clients are refused, because this member has no copy of their store yet; a "
+        "learner gets one after `etcdctl member promote`");
+  });
 }
 
 void HostedFrontEndImpl::CreateStore() {

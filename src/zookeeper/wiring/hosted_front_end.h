@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,9 @@ struct HostedFrontEndOptions {
   NodeId self{};
   Options options{};
   std::vector<env::Address> listen{};
-  std::string advertise{};  // "host:port"; empty: the first address without TLS
+  // "host:port" for /zookeeper/config, or empty for none. Not set: where it listens, if that suits
+  // all of its clients.
+  std::optional<std::string> advertise{};
   FrontEnd::AnswerWord words{};
   int64_t quota_bytes = -1;  // unless the store has its own; negative: no limit
 };

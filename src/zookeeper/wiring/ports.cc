@@ -14,7 +14,7 @@ Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& ho
   Admin& admin = ports->admin_;
   admin = {config.zookeeper.admin, config.zookeeper.options,
            [&host] { return host.wal().stats().retained_bytes; }};
-  admin.options.max_connections = limits.connections;
+  admin.options.max_connections = std::min(admin.options.max_connections, limits.connections);
   // A client with the largest requests and replies must fit.
   admin.options.memory_bytes = std::max(limits.memory_bytes, 8 * admin.options.max_frame_bytes);
 
@@ -27,7 +27,7 @@ Result<std::unique_ptr<Ports>> Ports::Open(const env::Env& env, member::Host& ho
       .quota_bytes = config.quota_backend_bytes != 0 ? config.quota_backend_bytes
                                                      : frontend::kDefaultQuotaBytes};
   for (const membership::Url& url : config.zookeeper.listen_urls) {
-    options.listen.push_back(url.ToAddress());
+    options.listen.push_back(config::ZooKeeperAddress(url));
   }
   auto front_end = HostedFrontEnd::Make(env, host, std::move(options));
   if (!front_end.ok()) return front_end.status();
@@ -41,7 +41,7 @@ Status Ports::ServePages(const env::Env& env, const config::ZooKeeperConfig& con
   if (config.admin_urls.empty()) return OkStatus();
   pages_ = AdminServer::Create(env, options, admin_, front_end_->facts());
   for (const membership::Url& url : config.admin_urls) {
-    const auto bound = pages_->Listen(url.ToAddress());
+    const auto bound = pages_->Listen(config::ZooKeeperAddress(url));
     if (!bound.ok()) return bound.status();
     log::Info("serving ZooKeeper's admin pages", {{"address", bound->text}});
   }
