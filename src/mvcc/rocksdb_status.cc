@@ -28,7 +28,7 @@ Status ToStatus(const rocksdb::Status& s) {
   if (s.IsIOError() && reads && says(std::strerror(EIO))) {
     return {StatusCode::kDataLoss, message};
   }
-  for (const int passes : {EMFILE, ENFILE, ENOMEM}) {
+  for (const int passes : {EMFILE, ENFILE, ENOMEM, ENOBUFS, EAGAIN}) {
     if (s.IsIOError() && says(std::strerror(passes))) {
       return {StatusCode::kResourceExhausted, message};
     }

@@ -59,16 +59,15 @@ bool Numeric(const std::string& host, const std::string& port, SocketAddress* a)
 
 }  // namespace
 
-// Both kinds of IP address have the port at the same place.
-static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
-
 uint16_t SocketAddress::port() const {
-  if (family() == AF_UNIX) return 0;
-  return ntohs(reinterpret_cast<const sockaddr_in*>(&storage)->sin_port);
+  if (family() == AF_INET) return ntohs(reinterpret_cast<const sockaddr_in*>(&storage)->sin_port);
+  if (family() != AF_INET6) return 0;
+  return ntohs(reinterpret_cast<const sockaddr_in6*>(&storage)->sin6_port);
 }
 
 void SocketAddress::set_port(uint16_t port) {
-  if (family() != AF_UNIX) reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
+  if (family() == AF_INET) reinterpret_cast<sockaddr_in*>(&storage)->sin_port = htons(port);
+  if (family() == AF_INET6) reinterpret_cast<sockaddr_in6*>(&storage)->sin6_port = htons(port);
 }
 
 std::string SocketAddress::ToText() const {

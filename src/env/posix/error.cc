@@ -28,6 +28,8 @@ StatusCode FileCode(int error) {
     case EMFILE:
     case ENFILE:
     case ENOMEM:
+    case ENOBUFS:  // these two come from file systems over a network or FUSE
+    case EAGAIN:
       return StatusCode::kResourceExhausted;
     case EACCES:
     case EPERM:

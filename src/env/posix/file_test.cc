@@ -6,9 +6,12 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <string>
 #include <vector>
+
+#include "src/env/posix/error.h"
 
 namespace cairn::env::posix::file_test {
 namespace {
@@ -68,6 +71,14 @@ TEST_F(PosixFileTest, ReadsAreShortOnlyAtTheEnd) {
   EXPECT_EQ(*file->ReadAt(10, buffer), 0u);
   EXPECT_EQ(*file->ReadAt(1000, buffer), 0u);
   EXPECT_EQ(*file->Size(), 10u);
+}
+
+// ReadAround takes only Internal for a bad sector.
+TEST(FileErrorTest, ErrorsThatPassAreNoDamage) {
+  for (const int error : {EAGAIN, ENOBUFS, ENOMEM, EMFILE}) {
+    EXPECT_EQ(FileError("read", "f", error).code(), StatusCode::kResourceExhausted) << error;
+  }
+  EXPECT_EQ(FileError("read", "f", EIO).code(), StatusCode::kInternal);
 }
 
 TEST_F(PosixFileTest, WritesAnyNumberOfPieces) {
