@@ -223,7 +223,9 @@ Status SavedTree::ReplayLog(const Numbered& log) {
     if (Status s = CheckFollows(transaction->zxid, log); !s.ok()) return s;
     replay_->Apply(*transaction, reader);
     reached_ = transaction->zxid;
-    digest_ = transaction->digest;
+    // A request that has failed may be logged without a digest.
+    const bool may_change = !transaction->changes.empty() || transaction->closed_session;
+    if (transaction->digest || may_change) digest_ = transaction->digest;
     ++replayed_;
   }
   // After a crash, ZooKeeper has gone on without that record too.

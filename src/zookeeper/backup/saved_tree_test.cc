@@ -347,7 +347,8 @@ TEST_F(SavedTreeTest, LogsThatDoNotFitTheSnapshot) {
   EXPECT_THAT(said_, HasSubstr("a later log may be missing"));
   Write("log.5", Log(5, 4) + Frame(5, logged::Create("/no/parent", "", 1)));
   EXPECT_THAT(Load(), HasSubstr("do not fit the snapshot at the node \"/no\""));
-  Write("log.5", Log(5, 4) + Frame(5, {Op::kCloseSession, Jute(int32_t{2}, int64_t{1234})}));
+  Write("log.5", Log(5, 4) + Frame(5, {Op::kCloseSession, Jute(int32_t{2}, int64_t{1234})}) +
+                     Frame(6, {Op::kError, Jute(int32_t{-101})}));
   EXPECT_EQ(Load(), "/1/2/3/4 WARNING");
   EXPECT_THAT(said_, HasSubstr("digest is not the one"));
   Write("log.5", Log(5, 4) + Frame(5, {Op::kReconfig, Jute(Data(kConfigPath), "s", int32_t{-1})}));

@@ -53,7 +53,8 @@ Result<Error> Side::Ask(const Call& call) {
 Status Side::Unanswered(const Call& call) const {
   std::string text = name_ + " does not answer";
   if (!client_.trouble().empty()) text += " (" + client_.trouble() + ")";
-  if (call.op == Op::kImportNode) {
+  // A member closes the connection after a request that is too large.
+  if (call.op == Op::kImportNode && greeted_ != 0) {
     text += ". The next node is " + Quoted(JuteReader(call.body).String()) +
             ", which needs a --zookeeper-max-frame-bytes of " +
             std::to_string(kRequestHeaderBytes + call.body.size()) + " at least";
