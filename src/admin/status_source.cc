@@ -42,12 +42,18 @@ std::string DamageOf(const member::GroupMember& group) {
   return lost == 0 ? "" : "its log has lost " + monitor::Counted(lost, "entry", "entries");
 }
 
-// The permissions of its file protect a Unix socket.
 bool IsZooKeeperOpen(const config::Config& config) {
-  return !config.zookeeper.options.require_sasl &&
-         std::ranges::any_of(config.zookeeper.listen_urls, [&](const membership::Url& url) {
-           return !url.port.empty() && !(url.tls() && config.client_tls.AsksForCertificates());
-         });
+  const zookeeper::Options& options = config.zookeeper.options;
+  // Anybody can get an id of the other schemes.
+  const auto is_proof = [](const std::string& id) { return id == "sasl" || id == "x509"; };
+  const std::vector<std::string>& schemes = options.required_schemes;
+  if (options.require_sasl || (!schemes.empty() && std::ranges::all_of(schemes, is_proof)))
+    return false;
+  return std::ranges::any_of(config.zookeeper.listen_urls, [&](const membership::Url& url) {
+    if (url.port.empty()) return false;  // the permissions of its file protect a Unix socket
+    const bool only_tls = url.tls() && !url.text.starts_with(config::kSharedPortScheme);
+    return !only_tls || !config.client_tls.AsksForCertificates();
+  });
 }
 
 cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& node,

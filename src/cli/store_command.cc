@@ -29,7 +29,6 @@ using cairnpb::StoreList;
 constexpr size_t kUploadBytes = 500 << 10;
 constexpr env::Duration kBetweenLooks = env::milliseconds(100);
 constexpr env::Duration kBetweenReports = env::seconds(10);
-constexpr int kMostSilences = 2;
 constexpr size_t kPasswordBytes = 16;
 
 void Show(const std::string& text) {
@@ -160,6 +159,10 @@ class StoreCommand {
               "this member is too old for --closed; ask an upgraded one"};
     if (flags_.closed && flags_.password_file.empty() && MayBeDone(made.status()))
       Show("the password of root in " + name + ": " + request.root_password() + "\n");
+    if (made.status().code() == StatusCode::kDeadlineExceeded) {
+      return {StatusCode::kDeadlineExceeded,
+              "no answer came in time; the store may still be made, see `cairn store ls`"};
+    }
     if (!made.ok()) return made.status();
     if (made->open()) {
       std::fprintf(stderr,
@@ -295,7 +298,6 @@ class StoreCommand {
           path, request.SerializeAsString(), client::Client::Requests::kClosed,
           [&](std::string_view message) { bytes = message; },
           [&](const Status& status) { end = status; });
-      AwaitWhileAlive(end);
     } else {
       client_->Call(path, request.SerializeAsString(), [&](const Result<std::string>& message) {
         end = message.status();
@@ -308,21 +310,6 @@ class StoreCommand {
     if (!answer.ParseFromString(bytes))
       return Status(StatusCode::kInternal, "the member's answer is malformed");
     return answer;
-  }
-
-  // A member that hangs, or whose machine is gone, does not even close the connection.
-  void AwaitWhileAlive(std::optional<Status>& end) {
-    for (int silences = 0; silences < kMostSilences;) {
-      const env::Time next = loop_.Now() + env::seconds(1);
-      while (!end && loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
-      if (end) return;
-      silences = Call<StoreList>("List", cairnpb::StoreRequest()).ok() ? 0 : silences + 1;
-    }
-    if (end) return;
-    end = Status(StatusCode::kUnavailable,
-                 client_->endpoint().text +
-                     " no longer answers; the store may still be made, see `cairn store ls`");
-    client_.reset();
   }
 
   env::posix::Loop& loop_;

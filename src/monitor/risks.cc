@@ -181,7 +181,7 @@ void CheckAccess(const Report& report, Risks& found) {
                    "ZooKeeper",
                    {Problem::NOTE, "zookeeper_open",
                     "ZooKeeper's port is open to everybody on " + Listed(ports) +
-                        ". The cluster's users do not apply there, only the ACLs of its nodes.",
+                        ". The cluster's users do not apply there.",
                     "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
                     "with TLS and --client-cert-auth.",
                     "docs/zookeeper.md#permissions"}});

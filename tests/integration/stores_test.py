@@ -347,7 +347,11 @@ class Users(unittest.TestCase):
     def test_a_store_is_closed_from_its_first_moment_or_is_named_as_open(self):
         cluster = StoresCluster(["shop", "copy"], size=2)
         m1, m2 = cluster.members
-        m2.extra.append(f"--listen-zookeeper-urls=127.0.0.1:{free_ports(1)[0]}")
+        ca = Authority(cluster.folder / "tls")
+        ca.sign("server")
+        for member, scheme in ((m1, "tls"), (m2, "tls+plain")):
+            member.extra += [f"--listen-zookeeper-urls={scheme}://127.0.0.1:{free_ports(1)[0]}",
+                             *ca.server_flags("server")]
         backup, file, root = cluster.folder / "saved.db", cluster.folder / "password", "--user=root:default"
         with cluster:
             cluster.put("k", "v")
@@ -378,7 +382,7 @@ class Users(unittest.TestCase):
                 done = cluster.cairn("status", "--json", root)
                 return done.returncode == 0 and " ".join(p["what"] for p in json.loads(done.stdout)["problems"])
             self.assertRegex(wait_for(notes, "a healthy cluster", explain=cluster.logs),
-                             "The stores bare and old have users switched off.*ZooKeeper's port is open .* on m2")
+                             "The stores bare and old have users switched off.*ZooKeeper's port is open .* on m2\\.")
             wait_for(lambda: "a store is open to everybody" in m1.log_text(), "a line in the log")
 
 
