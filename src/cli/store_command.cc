@@ -305,6 +305,11 @@ class StoreCommand {
       });
     }
     while (!end) loop_.RunTurn(env::seconds(1));
+    if (patient && end->code() == StatusCode::kDeadlineExceeded) {
+      return Status(StatusCode::kUnavailable,
+                    client_->endpoint().text +
+                        " no longer answers; the store may still be made, see `cairn store ls`");
+    }
     if (!end->ok()) return *end;
     Answer answer;
     if (!answer.ParseFromString(bytes))
