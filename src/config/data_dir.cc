@@ -229,7 +229,8 @@ Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::s
 
 std::string_view AsWhom(const Status& why) {
   if (why.code() != StatusCode::kPermissionDenied) return "";
-  return "; run this as the user that the member runs as";
+  return "; run this as the user that the member runs as, and give that user the directory (chown "
+         "-R)";
 }
 
 Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identity* identity) {
