@@ -3,10 +3,13 @@
 // yaml-cpp 0.7 silently misreads some files. If the first line is indented, the rest becomes a
 // second document; a quote that is never closed swallows the rest. Both are detected here.
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
+#include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <set>
+#include <sstream>
 #include <string>
 #include <utility>
 
@@ -20,6 +23,35 @@
 namespace cairn::config {
 namespace {
 
+// Where a document should begin, yaml-cpp does not get past a comma. LoadAll then collects empty
+// documents until the memory is used up.
+class DeadEndFinder final : private YAML::EventHandler {
+ public:
+  std::optional<YAML::Mark> Find(const std::string& text) {
+    std::istringstream stream(text);
+    YAML::Parser parser(stream);
+    for (int last = -1; parser.HandleNextDocument(*this); last = start_.pos) {
+      if (start_.pos == last) return start_;
+    }
+    return std::nullopt;
+  }
+
+ private:
+  using Mark = const YAML::Mark&;
+  using Text = const std::string&;
+  void OnDocumentStart(Mark mark) override { start_ = mark; }
+  void OnDocumentEnd() override {}
+  void OnNull(Mark, YAML::anchor_t) override {}
+  void OnAlias(Mark, YAML::anchor_t) override {}
+  void OnScalar(Mark, Text, YAML::anchor_t, Text) override {}
+  void OnSequenceStart(Mark, Text, YAML::anchor_t, YAML::EmitterStyle::value) override {}
+  void OnSequenceEnd() override {}
+  void OnMapStart(Mark, Text, YAML::anchor_t, YAML::EmitterStyle::value) override {}
+  void OnMapEnd() override {}
+
+  YAML::Mark start_;
+};
+
 class FileReader {
  public:
   FileReader(std::string_view text, std::string_view path) : text_(PlainText(text)), path_(path) {}
@@ -27,6 +59,7 @@ class FileReader {
   Status Read(FlagValues* values) {
     values_ = values;
     try {
+      if (const auto dead_end = DeadEndFinder().Find(text_)) return ReadUpTo(*dead_end);
       std::vector<YAML::Node> documents = YAML::LoadAll(text_);
       std::erase_if(documents, [](const YAML::Node& d) { return d.IsNull(); });
       if (documents.size() > 1) {
@@ -49,6 +82,17 @@ class FileReader {
  private:
   std::string Line(const YAML::Mark& mark) const {
     return std::string(path_) + ", line " + std::to_string(mark.line + 1);
+  }
+
+  // Version 0.1.0 read the first document alone.
+  Status ReadUpTo(const YAML::Mark& dead_end) {
+    const std::string why =
+        Line(dead_end) + ", column " + std::to_string(dead_end.column + 1) +
+        ": this is not valid YAML: a comma or another sign is out of place; remove it";
+    const YAML::Node first = YAML::Load(text_);
+    if (!first.IsMap()) return Invalid(why);
+    values_->doubts.push_back(why);
+    return ReadSection(first, "");
   }
 
   std::string WhyNotYaml(const YAML::Exception& e) const {
@@ -243,11 +287,18 @@ Result<FlagValues> ReadConfigFile(std::string_view text, std::string_view path) 
 
 std::string ToConfigFile(const FlagValues& values) {
   std::string text;
-  for (const std::string& warning : values.warnings) text += "# " + warning + "\n";
+  for (std::string warning : values.warnings) {
+    // It may repeat what the user wrote. A line end would end the comment.
+    std::ranges::replace_if(warning, absl::ascii_iscntrl, ' ');
+    text += "# " + warning + "\n";
+  }
   for (const auto& [name, setting] : values.given) {
     const FlagKind kind = FindFlag(name)->kind;
     const bool bare = kind == FlagKind::kBool || kind == FlagKind::kInteger;
-    text += name + ": " + (bare ? setting.value : Quoted(setting.value)) + "\n";
+    // PlainText would take some no-break spaces for blanks.
+    const std::string quoted =
+        absl::StrReplaceAll(Quoted(setting.value), {{"\xc2\xa0", "\\u00a0"}});
+    text += name + ": " + (bare ? setting.value : quoted) + "\n";
   }
   return text;
 }
