@@ -91,6 +91,9 @@ Result<SegmentImage> CheckSegment(std::string path, uint64_t number, uint64_t lo
                   "segment of the wrong size: its head says " +
                       std::to_string(first->segment_bytes) + " bytes");
   }
+  if (file_bytes % kSectorBytes != 0) {
+    return Damage(path, file_bytes, "segment of the wrong size: it ends within a sector");
+  }
   const uint64_t id = first->prefix.log_id, generation = first->generation;
   return SegmentImage{std::move(path),  id, number,  generation, file_bytes,
                       std::move(bytes), 0,  bad_head};

@@ -268,6 +268,9 @@ Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
     return Damage(image.path, head.offset,
                   "contradiction: first record of a segment in its middle");
   }
+  if (head.first_segment > head.segment) {
+    return Damage(image.path, head.offset, "contradiction: the log begins after this segment");
+  }
   size_t states = 0;
   const size_t groups = out_.groups.size();
   for (const Section& section : record.sections) {
@@ -300,11 +303,16 @@ Status Recovery::ApplySection(const Examined& record, const Section& section) {
     return Status(StatusCode::kDataLoss,
                   std::string(what) + " in group " + std::to_string(section.group.value));
   };
+  // No log gets that far, and the next indexes must not wrap around.
+  if (std::max(section.base.index, section.last) > LogIndex(INT64_MAX)) {
+    return wrong("an impossible index");
+  }
   const bool known = out_.groups.contains(section.group);
   GroupLog& group = out_.groups[section.group];
   switch (section.type) {
     case SectionType::kState:
       if (head.offset != kFirstRecord) return wrong("state in the middle of a segment");
+      if (section.last < section.base.index) return wrong("a log that ends before it begins");
       if (!known) {
         group.SetHardState(*section.hard_state);
         group.StartFrom(section.base, section.last);
@@ -369,6 +377,12 @@ Status Recovery::CheckComplete() {
       return Damage(Path(SegmentName(low_)), 0,
                     "entries missing: group " + std::to_string(id.value) + " from index " +
                         std::to_string(index->value));
+    }
+    // Opening the log would remove them.
+    if (const auto lowest = group.LowestSegment(); lowest && *lowest < out_.first_segment) {
+      return Damage(Path(SegmentName(*lowest)), 0,
+                    "contradiction: entries in a segment that is given up, in group " +
+                        std::to_string(id.value));
     }
   }
   for (const uint64_t number : numbers_) {
