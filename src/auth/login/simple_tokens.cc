@@ -46,8 +46,8 @@ std::optional<Claims> SimpleTokens::Read(std::string_view token) const {
   reader.Bytes(kRandomBytes);
   if (!reader.ok() || format != kFormat) return std::nullopt;
   // The clock of the member that issued it may be ahead of ours.
-  const env::Duration age = env::Duration(executor_.UnixNanos()) - issued;
-  if (age >= life_ || age <= -life_) return std::nullopt;
+  const env::Duration now(executor_.UnixNanos());
+  if (issued <= now - life_ || issued >= now + life_) return std::nullopt;
   return Claims{.user = std::string(reader.rest()),
                 .since = since,
                 .valid_for = life_,

@@ -387,7 +387,12 @@ JsonDecoder::JsonDecoder(const JsonMessage& type, std::string_view text, bool wh
 JsonDecoder::~JsonDecoder() = default;
 
 void JsonDecoder::Grow(std::string_view text, bool whole) {
-  text_ = text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0);
+  constexpr std::string_view kMark = "\xef\xbb\xbf";
+  // The mark may arrive in pieces too.
+  if (text.starts_with(kMark) || (!whole && kMark.starts_with(text))) {
+    text.remove_prefix(std::min(kMark.size(), text.size()));
+  }
+  text_ = text;
   whole_ = whole;
 }
 
