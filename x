@@ -18,6 +18,7 @@ CLIENT_PACKAGES="etcd-client"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
 # node_client.
 LINT_PACKAGES="clang-14 clang-format-14 clang-tidy-22 shellcheck flake8 mypy"
+FUZZ_PACKAGES="clang libclang-rt-dev lld llvm"
 # The server that `./x bench` measures beside ours, the load generator that it measures its own beside, and what makes
 # certificates for both.
 BENCH_PACKAGES="etcd-server nghttp2-client openssl"
@@ -40,6 +41,7 @@ usage: ./x COMMAND
   test REGEX         only the tests whose name matches; builds and installs no more than these need
   sim [options]      run the simulator (./x sim --help)
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
+  fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N (./x fuzz --help)
   model [options]    search small worlds of the core exhaustively (./x model --help)
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside Debian's etcd or ZooKeeper, or beside an older build (./x bench --help)
@@ -155,7 +157,7 @@ Debian 12 has them, this release does not. ./x test works here."
 
 is_preset() {
   case "$1" in
-    release | debug | asan | tsan | clang | mutations) return 0 ;;
+    release | debug | asan | tsan | clang | mutations | fuzz) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -180,6 +182,8 @@ configure() {
   # shellcheck disable=SC2086
   packages $BUILD_PACKAGES
   [ "$1" != clang ] || lint_packages
+  # shellcheck disable=SC2086
+  [ "$1" != fuzz ] || packages $FUZZ_PACKAGES
   prepare_folder "$1"
   if ! configured=$(cmake --preset "$1" 2>&1); then
     say "$configured"
@@ -285,7 +289,8 @@ test_all() {
 
 cmd_test() {
   what=$1
-  if [ -n "$what" ] && is_preset "$what"; then
+  # That preset has no tests; "fuzz" means the test of this name.
+  if [ "$what" != fuzz ] && is_preset "$what"; then
     build "$what"
     run_ctest "$what" -LE integration
     return
@@ -350,6 +355,14 @@ cmd_mutations() {
   build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
     mvcc_files_test replica_test witness_test member_test
   exec python3 tools/mutations.py "$@"
+}
+
+cmd_fuzz() {
+  case " $* " in
+    *" -h "* | *" --help "*) packages python3 ;;
+    *) build fuzz cairn-fuzz ;;
+  esac
+  exec python3 -B tools/fuzz.py "$@"
 }
 
 cmd_bench() {
@@ -423,7 +436,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | package | sim | model | soak | witness | mutations | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
+  run | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}
