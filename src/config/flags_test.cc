@@ -183,6 +183,14 @@ TEST(ConfigFile, KeysAreFlags) {
   EXPECT_THAT(values.warnings, IsEmpty());
 }
 
+TEST(ConfigFile, AStrayCommaIsNamed) {
+  EXPECT_THAT(ReadConfigFile("\n, name: m1", "f.yml").status().message(),
+              AllOf(HasSubstr("f.yml, line 2, column 1"), HasSubstr("comma")));
+  const FlagValues values = ReadConfigFile("{name: m1},", "f.yml").value();
+  EXPECT_EQ(values.Get("name"), "m1");
+  EXPECT_THAT(values.doubts, ElementsAre(HasSubstr("line 1, column 11")));
+}
+
 TEST(ConfigFile, SecuritySectionsAreFlagsToo) {
   const FlagValues values = ReadYaml(
       "client-transport-security: {cert-file: c, crl-file: r, client-cert-auth: false}\n"
