@@ -29,7 +29,8 @@ void ReadMyId(ZooKeys& keys, TextOfFile read) {
   const Result<std::string> text = read(path);
   if (!text.ok()) return;
   // A server by itself needs no number. Debian's package has a sentence there.
-  if (const auto id = ParsePadded(Trim(PlainText(*text)))) {
+  const std::string lines = PlainText(*text);
+  if (const auto id = ParsePadded(Trim(Split(Trim(lines), '\n')[0]))) {
     keys.Set("zookeeper-server-id", {std::to_string(*id), path});
   }
 }

@@ -45,7 +45,7 @@ TEST(ZooCfg, MayHaveQuotesOtherCapitalsAndUtf16) {
 
 TEST(ZooCfg, MayNameTheHostToListenOn) {
   const Files files{{"zoo.cfg", "dataDir=/z\nserver.1=zk1:2888:3888;zk1:2181"},
-                    {"/z/myid", "01\r\n"}};
+                    {"/z/myid", "01\r\nonly the first line counts"}};
   EXPECT_EQ(Addresses(Make({}, files)->zookeeper.listen_urls), "zk1:2181");
 }
 

@@ -40,11 +40,12 @@ class Clients(unittest.TestCase):
             dataDir={cluster.folder}/zookeeper
             clientPortAddress=127.0.0.1
             clientPort={cls.port}
+            server.1=127.0.0.1:2888:3888;{cls.address}
             admin.serverAddress=127.0.0.1
             admin.serverPort={cls.admin_port}
             4lw.commands.whitelist=mntr, ruok
             znode.container.checkIntervalMs=100""")
-        cluster.members[0].extra = [f"--zookeeper-config-file={zoo_cfg}"]
+        cluster.members[0].extra = [f"--zookeeper-config-file={zoo_cfg}", "--zookeeper-server-id=1"]
         cls.enterClassContext(cluster)
         wait_for(lambda: "Mode: " in cls.word("srvr"), "the member serves", explain=cluster.logs)
 
