@@ -68,6 +68,7 @@ set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt sr
   src/replica src/node src/library
   src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/placement src/apply src/leader
   src/http src/frontend src/etcd/state src/etcd/backup src/etcd/api src/etcd/json src/monitor src/relay
+  src/archive
   src/zookeeper/tree src/zookeeper/machine src/zookeeper/api src/zookeeper/admin src/zookeeper/backup
   src/zookeeper/client src/zookeeper/import
   src/witness src/witness/process

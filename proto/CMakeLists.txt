@@ -1,6 +1,7 @@
 # The messages of the APIs that we serve: cairn_proto. Our warning flags do not apply to generated
 # code.
 set(protos
+  proto/cairn/backup.proto
   proto/cairn/monitor.proto
   proto/cairn/stores.proto
   proto/etcd/auth.proto

@@ -51,7 +51,7 @@ add_subdirectory(soak)
 
 # Debian's Python clients only work with Debian's Python, even if the path contains another one.
 find_program(DEBIAN_PYTHON python3 HINTS /usr/bin)
-foreach(name backup btrfs certificate_differential certificate_files cli compatibility etcdctl etcdctl_commands metrics_urls gateway gateway_differential crash damage data descriptors differential first_start leadership lease library locks membership migrate monitoring node_etcd3 package patroni python_etcd3 quota recover restore run runbook snapshot status status_page stores tls upgrade users watch watch_differential witness zookeeper zookeeper_backup zookeeper_clients zookeeper_import)
+foreach(name backup btrfs certificate_differential certificate_files cli cluster_backup compatibility etcdctl etcdctl_commands metrics_urls gateway gateway_differential crash damage data descriptors differential first_start leadership lease library locks membership migrate monitoring node_etcd3 package patroni python_etcd3 quota recover restore run runbook snapshot status status_page stores tls upgrade users watch watch_differential witness zookeeper zookeeper_backup zookeeper_clients zookeeper_import)
   add_test(NAME integration_${name} COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/integration/${name}_test.py)
   # One at a time: under load of the same priority, members would seem dead.
   set_tests_properties(integration_${name} PROPERTIES

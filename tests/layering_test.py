@@ -33,7 +33,7 @@ LAYERS = [
     ["src/apply", "src/leader"],
     ["src/witness"],
     ["src/member", "src/http"],
-    ["src/frontend", "src/monitor", "src/relay"],
+    ["src/archive", "src/frontend", "src/monitor", "src/relay"],
     ["src/etcd/state"],
     ["src/etcd/backup"],
     ["src/etcd/api"],

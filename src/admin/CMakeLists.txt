@@ -1,6 +1,7 @@
-# What `cairn status`, `cairn store` and the status page ask.
+# What `cairn status`, `cairn store`, `cairn backup` and the status page ask.
 cairn_library(admin
-  SOURCES backup_book.cc lookout.cc status_access.cc status_service.cc status_source.cc stores_service.cc
+  SOURCES backup_book.cc backup_readings.cc backup_service.cc lookout.cc status_access.cc
+    status_service.cc status_source.cc stores_service.cc
   DEPS cairn_etcd_wiring cairn_monitor cairn_offline cairn_tls)
 
 cairn_test(admin_test SOURCES backup_book_test.cc DEPS cairn_admin cairn_env_sim)

@@ -1,5 +1,5 @@
-cairn_library(cli SOURCES command_line.cc import_command.cc member_flags.cc migrate_flags.cc restore_flags.cc
-  store_command.cc store_flags.cc
+cairn_library(cli SOURCES backup_command.cc backup_output.cc command_line.cc import_command.cc member_flags.cc
+  migrate_flags.cc restore_command.cc restore_flags.cc store_backup.cc store_command.cc store_flags.cc
   DEPS cairn_config cairn_migration cairn_zookeeper_import)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 cairn_library(status_command SOURCES status_command.cc DEPS cairn_client cairn_monitor)

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "src/base/text.h"
+#include "src/cli/backup_command.h"
 #include "src/cli/import_command.h"
 #include "src/cli/status_command.h"
 #include "src/cli/store_command.h"
@@ -39,6 +40,8 @@ constexpr std::string_view kUsage =
     "  verify [flags]   read a stopped member's data and report damage (--data-dir, --wal-dir)\n"
     "  recover [flags]  after the permanent loss of a majority: turn the survivor into a new\n"
     "                   cluster of one member; shows what may be lost, and needs --yes\n"
+    "  backup FILE [flags]\n"
+    "                   save all stores of a running cluster in one file\n"
     "  restore FILE [flags]\n"
     "                   make a member of a new cluster from a backup, of cairn or of etcd\n"
     "  migrate --from ENDPOINTS [flags]\n"
@@ -155,6 +158,7 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "config") return Print(kConfigUsage);
   if (topic == "verify") return Print(kVerifyUsage);
   if (topic == "recover") return Print(kRecoverUsage);
+  if (topic == "backup") return Print(BackupUsage());
   if (topic == "restore") return Print(RestoreUsage());
   if (topic == "migrate") return Print(MigrateUsage());
   if (topic == "import-zookeeper") return Print(ImportUsage());
@@ -382,8 +386,9 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
   if (command == "server" || command == "config") {
     return ReadServer(rest.subspan(1), environment, files, look_up, kVersion, command == "config");
   }
-  if (command == "status" || command == "store") {
+  if (command == "status" || command == "store" || command == "backup") {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
+    if (command == "backup") return Request{Action::kBackup, "", {}, {}};
     return Request{command == "store" ? Action::kStore : Action::kStatus, "", {}, {}};
   }
   if (command == "witness") return ReadWitness(rest.subspan(1), environment, files, look_up);

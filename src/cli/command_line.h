@@ -18,6 +18,7 @@ enum class Action : uint8_t {
   kServe,
   kStatus,
   kStore,
+  kBackup,
   kVerify,
   kRecover,
   kRestore,

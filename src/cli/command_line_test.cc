@@ -65,7 +65,7 @@ TEST_F(CommandLineTest, ToolsTakeAMembersFolder) {
                      "--initial-advertise-peer-urls=http://10.0.0.2:2380,http://10.0.0.1:2380"});
   ASSERT_TRUE(moved.ok()) << moved.status();
   EXPECT_EQ(moved->folder.peer_urls, (Strings{"http://10.0.0.1:2380", "http://10.0.0.2:2380"}));
-  for (const char* command : {"server", "verify", "recover", "restore", "migrate"}) {
+  for (const char* command : {"server", "verify", "recover", "backup", "restore", "migrate"}) {
     for (const char* help : {"--help", "-help", "-h"}) {
       auto request = Read({"cairn", command, help});
       ASSERT_TRUE(request.ok()) << command << ' ' << help << ": " << request.status();

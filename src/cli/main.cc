@@ -20,8 +20,10 @@
 
 #include "src/admin/lookout.h"
 #include "src/base/log.h"
+#include "src/cli/backup_command.h"
 #include "src/cli/command_line.h"
 #include "src/cli/import_command.h"
+#include "src/cli/restore_command.h"
 #include "src/cli/status_command.h"
 #include "src/cli/store_command.h"
 #include "src/config/data_dir.h"
@@ -385,15 +387,9 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
                                   .bump_revision = flags.bump_revision,
                                   .identity = NewIdentity(config, real.env().executor.random()),
                                   .folder = NewFolder(config)};
-  Result<offline::Restored> outcome = Status(StatusCode::kInternal, "it did not end");
-  const auto restoring =
-      offline::Restore(real.env(), std::move(options), [&](Result<offline::Restored> restored) {
-        outcome = std::move(restored);
-        real.loop().Stop();
-      });
-  real.loop().Run();
-  if (!outcome.ok()) return Complain(outcome.status().message(), kCannotStart);
-  std::fputs(offline::Describe(*outcome).c_str(), stdout);
+  const Result<std::string> told = RunRestore(real, std::move(options), flags);
+  if (!told.ok()) return Complain(told.status().message(), kCannotStart);
+  std::fputs(told->c_str(), stdout);
   return 0;
 }
 
@@ -456,8 +452,11 @@ Result<Request> ReadRequest(const std::vector<std::string>& arguments,
 int Main(std::vector<std::string> arguments, std::vector<std::string> environment) {
   auto request = ReadRequest(arguments, environment);
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
-  if (request->action == Action::kStatus || request->action == Action::kStore) {
-    const auto run = request->action == Action::kStore ? RunStore : RunStatus;
+  const auto run = request->action == Action::kStatus   ? RunStatus
+                   : request->action == Action::kStore  ? RunStore
+                   : request->action == Action::kBackup ? RunBackup
+                                                        : nullptr;
+  if (run != nullptr) {
     const Result<int> status = run(std::span(arguments).subspan(2), environment);
     return status.ok() ? *status : Complain(status.status().message(), kBadCommandLine);
   }

@@ -19,7 +19,8 @@ class Reader {
   Status Read() {
     while (!rest_.empty()) {
       const std::string& argument = Take();
-      if (Status s = argument.starts_with('-') ? ReadFlag(argument) : ReadFile(argument); !s.ok()) {
+      const bool is_flag = argument.starts_with('-') && argument != "-";
+      if (Status s = is_flag ? ReadFlag(argument) : ReadFile(argument); !s.ok()) {
         return s;
       }
     }
@@ -61,11 +62,15 @@ class Reader {
       return OkStatus();
     }
     const bool of_member = IsMemberFlag(name);
-    if (!of_member && name != "bump-revision" && name != "initial-memory-map-size") {
+    const bool is_name = name == "store" || name == "witness";
+    if (!of_member && !is_name && name != "bump-revision" && name != "initial-memory-map-size") {
       return Invalid("no flag " + Quoted(argument) + "; see `cairn help restore`");
     }
     if (!value && !rest_.empty()) value = Take();
-    if (!value) return Invalid("--" + name + " needs a value");
+    if (!value || (is_name && value->empty())) return Invalid("--" + name + " needs a value");
+    if (name == "store") flags_.store = *value;
+    if (name == "witness") flags_.witness = *value == "none" ? "" : *value;
+    if (is_name) return OkStatus();
     if (of_member) {
       member_flags_.push_back("--" + name + "=" + *value);
       return OkStatus();
@@ -89,11 +94,16 @@ class Reader {
 std::string RestoreUsage() {
   return "usage: cairn restore FILE [flags]\n"
          "\n"
-         "Makes a member of a new cluster from a backup that `etcdctl snapshot save` wrote, from\n"
-         "cairn or from etcd. Run this for each member of the new cluster, with the same file,\n"
-         "before you start any of them. See docs/backup.md.\n"
+         "Makes a member of a new cluster from a backup that `cairn backup` wrote, or\n"
+         "`etcdctl snapshot save`, from cairn or from etcd. Run this for each member of the new\n"
+         "cluster, with the same file, before you start any of them. With - as FILE, it reads a\n"
+         "file of `cairn backup` from the standard input. See docs/backup.md.\n"
          "\n" +
          std::string(kMemberFlagsHelp) +
+         "  --store NAME       restore only this store of the file; a named one becomes the\n"
+         "                     default store\n"
+         "  --witness NAME     the member that will be a witness; none if all hold data;\n"
+         "                     default: the member with the name of the old witness\n"
          "  --skip-hash-check  accept a file without a hash: a copy of etcd's member/snap/db\n"
          "  --bump-revision N --mark-compacted\n"
          "                     raise the revision by N, so that it does not go back for programs\n"

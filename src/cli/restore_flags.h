@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -16,6 +17,9 @@ struct RestoreFlags {
   std::string backup;  // path
   bool check_hash = true;
   uint64_t bump_revision = 0;
+  // As in offline::ArchiveOptions.
+  std::string store = {};
+  std::optional<std::string> witness = {};
 };
 
 // `arguments` follow the word `restore`. The flags may stand before and after the file, as for

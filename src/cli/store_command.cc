@@ -10,6 +10,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cli/store_backup.h"
 #include "src/cli/store_flags.h"
 #include "src/client/client.h"
 #include "src/env/posix/real_env.h"
@@ -148,7 +149,7 @@ class StoreCommand {
     }
     if (!flags_.backup.empty()) {
       request.set_upload(loop_.random().Next() | 1);
-      if (Status s = Upload(request.upload()); !s.ok()) return s;
+      if (Status s = Upload(&request); !s.ok()) return s;
     }
     // Such a store begins on one member, and then moves to its place.
     const bool seeded = flags_.closed || !flags_.backup.empty();
@@ -190,21 +191,21 @@ class StoreCommand {
                    " is empty; write the password there");
   }
 
-  Status Upload(uint64_t id) {
-    const auto file = files_.Open(flags_.backup, env::OpenMode::kRead);
-    if (!file.ok()) return file.status();
+  Status Upload(cairnpb::StoreRequest* request) {
     cairnpb::UploadRequest piece;
-    piece.set_upload(id);
-    std::string& data = *piece.mutable_data();
-    do {
-      piece.set_offset(piece.offset() + data.size());
-      data.resize(kUploadBytes);
-      const Result<size_t> read = (*file)->ReadAt(piece.offset(), data);
-      if (!read.ok()) return read.status();
-      data.resize(*read);
-      if (Status s = Call<cairnpb::UploadResponse>("Upload", piece).status(); !s.ok()) return s;
-    } while (!data.empty());
-    return OkStatus();
+    piece.set_upload(request->upload());
+    const auto send = [&](std::string_view bytes) {
+      loop_.RunTurn(env::Duration(0));  // its clock stood still while the file was read
+      for (size_t at = 0; at < bytes.size(); at += kUploadBytes) {
+        piece.set_data(std::string(bytes.substr(at, kUploadBytes)));
+        if (Status s = Call<cairnpb::UploadResponse>("Upload", piece).status(); !s.ok()) return s;
+        piece.set_offset(piece.offset() + piece.data().size());
+      }
+      return OkStatus();
+    };
+    const auto note = SendStoreBackup(files_, flags_.backup, flags_.backup_store, request, send);
+    if (note.ok()) Show(*note);
+    return note.status();
   }
 
   // A move takes as long as its data needs. But one that waits for a broken member may never end.
@@ -349,7 +350,10 @@ std::string StoreUsage() {
          "                     otherwise a new store is open to everybody\n"
          "  --root-password-file FILE\n"
          "                     create: the same, with the password in this file\n"
-         "  --from FILE        create: begin with a backup from `etcdctl snapshot save`\n"
+         "  --from FILE        create: begin with a backup from `cairn backup` or from\n"
+         "                     `etcdctl snapshot save`\n"
+         "  --from-store NAME  create: the store to take from a file of `cairn backup`;\n"
+         "                     default: the one with the new store's name\n"
          "  --skip-hash-check  create: accept a backup without a hash\n"
          "  --bump-revision N  create: raise the backup's revision by N, and compact there\n"
          "  --json             ls, status: print JSON\n"

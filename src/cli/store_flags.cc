@@ -28,6 +28,7 @@ constexpr StoreFlag kStoreFlags[] = {
     {"no-wait", false, "create move"},
     {"quota", true, "create"},
     {"from", true, "create"},
+    {"from-store", true, "create"},
     {"skip-hash-check", false, "create"},
     {"bump-revision", true, "create"},
     {"closed", false, "create"},
@@ -72,6 +73,8 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
     to->backup = value;
   } else if (name == "root-password-file") {
     to->password_file = value;
+  } else if (name == "from-store") {
+    to->backup_store = value;
   } else if (name == "members") {
     for (const std::string_view member : SplitList(value)) request.add_members(std::string(member));
     if (request.members().empty() || !IsUtf8(value))
@@ -113,6 +116,8 @@ Status CheckTogether(StoreFlags* flags) {
   if (flags->backup.empty() && (request.skip_hash_check() || request.bump_revision() > 0))
     return Invalid("--skip-hash-check and --bump-revision need --from");
   if (!flags->password_file.empty()) flags->closed = true;
+  if (flags->backup.empty() && !flags->backup_store.empty())
+    return Invalid("--from-store needs --from");
   for (const std::string& name : flags->names) {
     if (name == placement::kDefaultStore)
       return Invalid("the default store is always there, on all members; `cairn status` shows it");

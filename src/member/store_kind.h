@@ -4,6 +4,8 @@
 
 #include <functional>
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "src/alarm/alarms.h"
 #include "src/apply/kind_applier.h"
@@ -43,6 +45,10 @@ struct StoreKind {
   std::function<void(GroupOptions&)> adjust = {};
   // How the group's WatchHub encodes changes. A kind that never watches leaves it empty.
   mvcc::EventFormat events = {};
+  // `cairn backup` saves all that is in the store. For each system record (SetSystem), this returns
+  // the value that the restored store should have, for example without secrets or old members. It
+  // runs on another thread. Empty: the records are saved as they are.
+  std::function<std::string(std::string_view name, std::string_view value)> save = {};
 };
 
 }  // namespace cairn::member

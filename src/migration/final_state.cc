@@ -59,7 +59,7 @@ Status ApplyTail(const Tail& tail, Replay& replay) {
 }
 
 void Settle(bool among_others, offline::BackupRecords* records) {
-  std::erase_if(records->alarms, [](const alarm::Alarm& one) { return one.member == kFreezer; });
+  offline::DropFreeze(&records->alarms);
   if (!among_others) return;
   // A frozen etcd still makes checkpoints of leases. Without them, no lease ends too early.
   for (backup::Lease& lease : records->leases) lease.remaining = 0;

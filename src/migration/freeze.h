@@ -14,11 +14,11 @@
 
 #include "src/alarm/alarms.h"
 #include "src/base/status.h"
+#include "src/offline/freezer.h"
 
 namespace cairn::migration {
 
-// An alarm names any member. This one is "cairn" in ASCII, and tells the freeze from real alarms.
-inline constexpr NodeId kFreezer{0x636169726e};
+using offline::kFreezer;
 inline constexpr std::array<alarm::Alarm, 2> kFreeze = {
     {{alarm::Type::kNoSpace, kFreezer}, {alarm::Type::kCorrupt, kFreezer}}};
 

@@ -1,8 +1,9 @@
 #include "src/offline/backup_file.h"
 
 #include <algorithm>
-#include <array>
 
+#include "src/archive/file.h"
+#include "src/base/file_kind.h"
 #include "src/base/quoted.h"
 #include "src/etcd/backup/sha256.h"
 
@@ -14,37 +15,16 @@ constexpr size_t kHashBytes = 32;
 constexpr uint64_t kUnit = 512;
 constexpr size_t kBlockBytes = 1 << 20;
 
-// What people may mistake for a backup, by its first bytes.
-struct Look {
-  std::string_view begin;
-  std::string_view what;
-};
-constexpr std::array kLooks = {
-    Look{"\x1f\x8b", "is compressed; unpack it first (gunzip)"},
-    Look{"BZh", "is compressed; unpack it first (bunzip2)"},
-    Look{"\xfd\x37zXZ", "is compressed; unpack it first (unxz)"},
-    Look{"\x28\xb5\x2f\xfd", "is compressed; unpack it first (unzstd)"},
-    Look{"PK\x03\x04", "is an archive; unpack it first (unzip)"},
-};
-
-std::string Describe(std::string_view begin) {
-  for (const Look& look : kLooks) {
-    if (begin.starts_with(look.begin)) return std::string(look.what);
-  }
-  const bool zeros = std::ranges::all_of(begin, [](char c) { return c == '\0'; });
-  return (begin.empty() ? "is empty"
-          : zeros       ? "begins with zeros"
-                        : "is not a backup of etcd") +
-         std::string("; give the file that `etcdctl snapshot save` wrote");
-}
-
 Status NotAFile(env::FileSystem& files, const std::string& path) {
   const std::string database = path + "/member/snap/db";
-  const bool etcd = files.Exists(database);
-  return {StatusCode::kInvalidArgument,
-          Quoted(path) + " is a directory; " +
-              (etcd ? "stop its etcd, and give " + Quoted(database) + " and --skip-hash-check"
-                    : "give the file that `etcdctl snapshot save` wrote")};
+  std::string advice = "give a file that `cairn backup` or `etcdctl snapshot save` wrote";
+  if (files.Exists(path + "/version-2"))
+    advice = "it seems to be ZooKeeper's, and `cairn import-zookeeper --snapshot` reads that";
+  if (files.Exists(path + "/member/identity"))
+    advice = "it seems to be a member's, and `cairn recover` makes a cluster from that";
+  if (files.Exists(database))
+    advice = "stop its etcd, and give " + Quoted(database) + " and --skip-hash-check";
+  return {StatusCode::kInvalidArgument, Quoted(path) + " is a directory; " + advice};
 }
 
 }  // namespace
@@ -62,11 +42,11 @@ Result<BackupFile> BackupFile::Open(env::FileSystem& files, const std::string& p
   const uint64_t bytes = has_hash ? *size - kHashBytes : *size;
   const auto database = bolt::Reader::Open(**file, bytes);
   if (database.status().code() == StatusCode::kInvalidArgument) {
-    std::string begin(kUnit, '\0');
+    std::string begin(kFileKindBytes, '\0');
     const Result<size_t> read = (*file)->ReadAt(0, begin);
     if (!read.ok()) return read.status();
     begin.resize(*read);
-    return Status(StatusCode::kInvalidArgument, Quoted(path) + " " + Describe(begin));
+    return archive::NoBackup(path, begin);
   }
   if (!database.ok()) return Explain(path, database.status());
   BackupFile backup(path, *std::move(file), bytes, *database);

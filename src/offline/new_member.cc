@@ -16,7 +16,7 @@
 namespace cairn::offline {
 namespace {
 
-// The state is that after this entry, which nobody has.
+// The state is that after this entry, which nobody has. FinishWith may name a later one.
 constexpr raft::EntryId kFirstEntry{Term(1), LogIndex(1)};
 
 Status Occupied(const std::string& folder) {
@@ -119,7 +119,9 @@ class NewMember::Place {
     if (IsOwnLog()) {
       if (Status s = RemoveLog(); !s.ok()) return s;
     }
-    if (Status s = env::RemoveTree(files_, member_ + "/store"); !s.ok()) return s;
+    for (const char* name : {"/store", "/groups"}) {
+      if (Status s = env::RemoveTree(files_, member_ + name); !s.ok()) return s;
+    }
     return files_.SyncDirectory(member_);
   }
 
@@ -186,17 +188,20 @@ Status NewMember::BeginLog() {
   auto log = wal::Wal::Open(env_, options);
   if (!log.ok()) return log.status();
   log_ = *std::move(log);
-  wal::Write write;
-  write.group = folder_.group;
-  write.hard_state = raft::HardState{kFirstEntry.term, kNobody, kFirstEntry.index};
-  write.reset = kFirstEntry;
-  log_->Append(std::move(write),
-               [this](const Status& written) { EndWith(written, &NewMember::OpenFiles); });
+  BeginLogAfter(folder_.group, kFirstEntry,
+                [this](const Status& written) { EndWith(written, &NewMember::OpenFiles); });
   return OkStatus();
 }
 
+void NewMember::BeginLogAfter(GroupId group, raft::EntryId last, wal::Wal::Done done) {
+  wal::Write write;
+  write.group = group;
+  write.hard_state = raft::HardState{last.term, kNobody, last.index};
+  write.reset = last;
+  log_->Append(std::move(write), std::move(done));
+}
+
 Status NewMember::OpenFiles() {
-  log_.reset();
   auto home = mvcc::FilesHome::Open(env_.files, folder_.data_dir + "/member/store");
   if (!home.ok()) return home.status();
   set_ = home->current();
@@ -209,12 +214,6 @@ Status NewMember::OpenFiles() {
 
 void NewMember::Finish(const BackupRecords& records, const mvcc::DurablePoint& point,
                        std::string_view origin, Done done) {
-  done_ = std::move(done);
-  etcd::backup::Sha256 mark;
-  mark.Add(origin);
-  uint64_t bits = 0;
-  std::memcpy(&bits, mark.End().data(), sizeof bits);
-  summary_.identity.cluster.value ^= bits;
   summary_.point = point;
   summary_.leases = records.leases.size();
   summary_.users = records.users.size();
@@ -222,13 +221,36 @@ void NewMember::Finish(const BackupRecords& records, const mvcc::DurablePoint& p
   summary_.alarms = records.alarms.size();
   summary_.authentication = records.auth.enabled;
   summary_.warnings = WarningsAbout(records);
+  FinishWith([&](mvcc::Store& store) { WriteRecords(records, history_->leased_keys(), store); }, {},
+             origin, std::move(done));
+}
+
+void NewMember::FinishWith(absl::FunctionRef<void(mvcc::Store&)> write,
+                           const std::map<GroupId, raft::EntryId>& groups, std::string_view origin,
+                           Done done) {
+  done_ = std::move(done);
+  etcd::backup::Sha256 mark;
+  mark.Add(origin);
+  uint64_t bits = 0;
+  std::memcpy(&bits, mark.End().data(), sizeof bits);
+  summary_.identity.cluster.value ^= bits;
 
   auto store = mvcc::Store::Open(env_.executor, std::move(files_), {});
   if (!store.ok()) return EndWith(store.status(), nullptr);
   store_ = *std::move(store);
-  WriteRecords(records, history_->leased_keys(), *store_);
+  write(*store_);
   history_.reset();
-  CHECK(store_->applied() == kFirstEntry);
+  if (groups.empty() && store_->applied() == kFirstEntry) return Flush();
+  const auto on_written =
+      [this, left = std::make_shared<size_t>(groups.size() + 1)](const Status& written) {
+        if (!written.ok()) return EndWith(written, nullptr);
+        if (--*left == 0) Flush();
+      };
+  for (const auto& [group, last] : groups) BeginLogAfter(group, last, on_written);
+  BeginLogAfter(folder_.group, store_->applied(), on_written);
+}
+
+void NewMember::Flush() {
   store_->observers().flush.Add(this, [this](const Status& flushed) {
     if (flushed.ok() && store_->durable() != store_->applied()) return;
     EndWith(flushed, &NewMember::PutInPlace);
@@ -237,6 +259,7 @@ void NewMember::Finish(const BackupRecords& records, const mvcc::DurablePoint& p
 }
 
 Status NewMember::PutInPlace() {
+  log_.reset();
   store_.reset();
   if (Status s = env_.files.SyncDirectory(set_); !s.ok()) return s;
   summary_.identity.complete = true;
@@ -267,16 +290,29 @@ void NewMember::Abandon() {
 }
 
 std::string Describe(const MemberSummary& member) {
-  const config::Identity& identity = member.identity;
   std::string out = "revision " + std::to_string(member.point.revision) + ", " +
                     Count(static_cast<size_t>(member.point.keys), "key") + ", " +
                     Count(member.leases, "lease") + ", " + Count(member.users, "user") + ", " +
                     Count(member.roles, "role") + ", " + Count(member.alarms, "alarm") + "\n";
   if (member.authentication) out += "authentication is on, with the same users as before\n";
   for (const std::string& warning : member.warnings) out += "warning: " + warning + "\n";
-  return out + "member " + identity.name + " (id " + log::Hex(identity.self.value) +
-         ") of cluster " + log::Hex(identity.cluster.value) + " is in " + Quoted(member.data_dir) +
-         "\n";
+  return out + DescribePlace(member);
+}
+
+std::string NextSteps(const config::Identity& identity, const std::string& witness) {
+  std::vector<std::string> others;
+  for (const membership::Member& member : identity.first_members) {
+    if (member.id != identity.self && member.name != witness) others.push_back(member.name);
+  }
+  if (others.empty()) return "Start it with its usual flags.\n";
+  return "Restore the other members (" + Join(others, ", ") +
+         ") from the same file before you start any of them.\n";
+}
+
+std::string DescribePlace(const MemberSummary& member) {
+  const config::Identity& identity = member.identity;
+  return "member " + identity.name + " (id " + log::Hex(identity.self.value) + ") of cluster " +
+         log::Hex(identity.cluster.value) + " is in " + Quoted(member.data_dir) + "\n";
 }
 
 }  // namespace cairn::offline

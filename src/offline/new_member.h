@@ -9,8 +9,10 @@
 #pragma once
 
 #include <absl/functional/any_invocable.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -37,8 +39,12 @@ struct MemberSummary {
 };
 // What the member holds, and who it is. For people.
 std::string Describe(const MemberSummary& member);
+// Only who and where it is.
+std::string DescribePlace(const MemberSummary& member);
+// What to do after a restore. The member called `witness` needs none.
+std::string NextSteps(const config::Identity& identity, const std::string& witness = "");
 
-// Call Begin, fill history(), and call Finish. After any error, call Abandon.
+// Call Begin, fill history(), and call Finish; or fill files(), and call FinishWith. After any error, call Abandon.
 class NewMember {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;  // runs once, in a later turn
@@ -55,8 +61,9 @@ class NewMember {
   // Checks the same. Unavailable: another process uses the folder.
   void Begin(Done done);
 
-  // These two are valid from the end of Begin until Finish.
+  // These three are valid from the end of Begin until Finish.
   History& history() { return *history_; }
+  mvcc::SortedFiles& files() { return *files_; }
   // For a temporary file, which the caller removes before Finish.
   std::string ScratchPath() const;
 
@@ -65,6 +72,11 @@ class NewMember {
   // members of this cluster.
   void Finish(const BackupRecords& records, const mvcc::DurablePoint& point,
               std::string_view origin, Done done);
+  // `write` commits one more entry of the term 1. `groups` has the last entry of each other group
+  // whose folder the caller has made durable.
+  void FinishWith(absl::FunctionRef<void(mvcc::Store&)> write,
+                  const std::map<GroupId, raft::EntryId>& groups, std::string_view origin,
+                  Done done);
   const MemberSummary& summary() const { return summary_; }  // after Finish
 
   // Removes what was written.
@@ -74,7 +86,9 @@ class NewMember {
   class Place;
 
   Status BeginLog();
+  void BeginLogAfter(GroupId group, raft::EntryId last, wal::Wal::Done done);
   Status OpenFiles();
+  void Flush();
   Status PutInPlace();
   void EndWith(const Status& so_far, Status (NewMember::*last_step)());
 

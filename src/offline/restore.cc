@@ -3,10 +3,10 @@
 #include <optional>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "src/base/text.h"
+#include "src/base/quoted.h"
 #include "src/offline/backup_file.h"
+#include "src/offline/freezer.h"
 
 namespace cairn::offline {
 namespace {
@@ -39,6 +39,7 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
     auto records = ReadBackupRecords(backup_->database());
     if (!records.ok()) return backup_->Explain(records.status());
     records_ = *std::move(records);
+    was_frozen_ = DropFreeze(&records_.alarms);
     const auto hash = backup_->Hash(kOriginSalt);
     if (hash.ok()) origin_ = *hash + std::to_string(options_.bump_revision);
     return hash.status();
@@ -61,7 +62,7 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
       const auto self = weak.lock();
       if (self == nullptr) return;
       if (!status.ok()) return self->done_(status);
-      self->done_(Restored{self->member_.summary(), self->options_.backup});
+      self->done_(Restored{self->member_.summary(), self->options_.backup, self->was_frozen_});
     });
   }
 
@@ -71,6 +72,7 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
   RestoreDone done_;
   std::optional<BackupFile> backup_;
   BackupRecords records_;
+  bool was_frozen_ = false;
   std::string origin_;
 };
 
@@ -78,15 +80,13 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
 
 std::string Describe(const Restored& restored) {
   const MemberSummary& summary = restored;
-  const config::Identity& identity = restored.identity;
-  const std::string out = "restored " + Quoted(restored.backup) + ": " + Describe(summary);
-  std::vector<std::string> others;
-  for (const membership::Member& member : identity.first_members) {
-    if (member.id != identity.self) others.push_back(member.name);
-  }
-  if (others.empty()) return out + "Start it with its usual flags.\n";
-  return out + "Restore the other members (" + Join(others, ", ") +
-         ") from the same file before you start any of them.\n";
+  std::string out = "restored " + Quoted(restored.backup) + ": " + Describe(summary);
+  if (restored.was_frozen)
+    out += "The etcd was frozen by `cairn migrate`. The new cluster is not, and takes writes.\n";
+  return out +
+         "This file holds one store. It leaves out any other stores and ZooKeeper's tree; "
+         "`cairn backup` saves them all.\n" +
+         NextSteps(restored.identity);
 }
 
 std::shared_ptr<void> Restore(env::Env env, RestoreOptions options, RestoreDone done) {

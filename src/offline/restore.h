@@ -29,6 +29,7 @@ struct RestoreOptions {
 
 struct Restored : MemberSummary {
   std::string backup;
+  bool was_frozen = false;  // by `cairn migrate`; the new cluster is not
 };
 // What was restored, and what to do next. For people.
 std::string Describe(const Restored& restored);

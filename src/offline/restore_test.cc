@@ -18,6 +18,7 @@
 #include "src/etcd/backup/records.h"
 #include "src/etcd/backup/sha256.h"
 #include "src/offline/folder_members_harness.h"
+#include "src/offline/freezer.h"
 
 namespace cairn::offline::restore_test {
 namespace {
@@ -273,6 +274,19 @@ TEST_F(LoneRestoreTest, HashesThatCannotLogInAreDroppedOrNamed) {
   EXPECT_THAT(Describe(*restored), HasSubstr("the user \"slow\" cannot log in"));
   Begin(0);
   EXPECT_EQ(auth::Directory(StoreOf(0)).FindUser("none")->password_hash, "");
+}
+
+TEST_F(LoneRestoreTest, TheFreezeOfAMigrationIsLeftOut) {
+  Buckets buckets = Example();
+  for (const alarm::Type type : {alarm::Type::kNoSpace, alarm::Type::kCorrupt}) {
+    const backup::Record record = backup::Encode(alarm::Alarm{type, kFreezer});
+    buckets["alarm"][record.key] = record.value;
+  }
+  const auto restored = RestoreFrom(0, WithHash(WriteBuckets(buckets)));
+  EXPECT_THAT(Describe(*restored), HasSubstr("frozen by `cairn migrate`"));
+  Begin(0);
+  EXPECT_EQ(alarm::Alarms(StoreOf(0)).Get(alarm::Type::kNone),
+            (std::vector<alarm::Alarm>{{alarm::Type::kNoSpace, NodeId(5)}}));
 }
 
 // Whatever a power failure leaves is not taken for a member, and does not hinder the next try.

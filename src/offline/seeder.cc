@@ -5,12 +5,16 @@
 #include <optional>
 #include <utility>
 
+#include "src/archive/state.h"
+#include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/member/group_folders.h"
 #include "src/mvcc/files_home.h"
 #include "src/offline/backup_file.h"
 #include "src/offline/backup_history.h"
+#include "src/offline/freezer.h"
+#include "src/placement/store_map.h"
 
 namespace cairn::offline {
 namespace {
@@ -30,6 +34,10 @@ void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
   records->users.push_back({.name = root, .password_hash = password_hash, .roles = {root}});
   records->auth.enabled = true;
   records->auth.revision += 1;
+}
+
+Status NotOneStore() {
+  return Invalid("the file must hold one store of etcd's kind; use a newer `cairn store create`");
 }
 
 }  // namespace
@@ -54,14 +62,40 @@ struct Seeder::Job {
     return opened.status();
   }
 
+  // The client has cut one store out of a file of `cairn backup`. It has all its records already.
+  Status WriteArchived(env::FileSystem& system, const member::FilesKind& kind,
+                       const Options& options) {
+    const auto file = system.Open(BackupPath(), env::OpenMode::kRead);
+    if (!file.ok()) return file.status();
+    if (Status s = system.Remove(BackupPath()); !s.ok()) return s;
+    auto reader = archive::Reader::Open(BackupPath(), archive::InputOf(**file));
+    if (!reader.ok()) return reader.status();
+    const auto first = reader->NextStore();
+    if (!first.ok()) return first.status();
+    if (!*first || (*first)->kind() != placement::kEtcdKind) return NotOneStore();
+    if (Status s = OpenFiles(system, kind); !s.ok()) return s;
+    const auto state = archive::LoadState(*reader, *files, options.bump_revision);
+    if (!state.ok()) return state.status();
+    // The state tells whether the store is open, and CloseWithRoot goes on from it.
+    std::string record;
+    const Result<bool> has_users = files->Get(
+        mvcc::Family::kSystem, mvcc::kSystemRecordPrefix + std::string(auth::kStateKey), &record);
+    if (!has_users.ok()) return has_users.status();
+    if (*has_users) records.auth = auth::DecodeState(record);
+    const auto second = reader->NextStore();
+    return second.ok() && *second ? NotOneStore() : second.status();
+  }
+
   Status WriteKeys(env::FileSystem& system, const member::FilesKind& kind, const Options& options) {
     if (upload == 0) return OpenFiles(system, kind);
+    if (archive::IsArchive(system, BackupPath())) return WriteArchived(system, kind, options);
     const auto backup = BackupFile::Open(system, BackupPath(), options.check_hash);
     if (!backup.ok()) return backup.status();
     if (Status s = system.Remove(BackupPath()); !s.ok()) return s;
     auto read = ReadBackupRecords(backup->database());
     if (!read.ok()) return backup->Explain(read.status());
     records = *std::move(read);
+    DropFreeze(&records.alarms);
     if (Status s = OpenFiles(system, kind); !s.ok()) return s;
     history.emplace(*files, kSeedMemory, seed);
     if (Status s = history->Load(backup->database(), records.compacted_revision); !s.ok())

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/admin/backup_service.h"
 #include "src/admin/lookout.h"
 #include "src/admin/status_service.h"
 #include "src/admin/stores_service.h"
@@ -211,7 +212,9 @@ class ServerImpl final : public Server {
   std::unique_ptr<etcd::EtcdFrontEnd> api_;
   std::unique_ptr<admin::StatusService> status_;
   std::unique_ptr<admin::StoresService> stores_;
+  std::unique_ptr<admin::BackupService> backups_;
   member::FilesKind files_;
+  decltype(member::HostOptions::kinds) kinds_;
   etcd::Limits limits_;
   std::unique_ptr<logging::TroubleLog> troubles_;
   env::TimerId publish_timer_;
@@ -269,6 +272,7 @@ Status ServerImpl::OpenMember() {
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
   files_ = options.files;
+  kinds_ = options.kinds;
   options.removed = [this] { OnRemoved(); };
   options.note_log = [this](uint64_t log_id) { return dir_->NoteLog(log_id); };
   options.note_alone = [this](bool alone) {
@@ -321,6 +325,9 @@ Status ServerImpl::RegisterServices() {
   stores_ = admin::StoresService::Make(
       env_, *host_, *api_, *status_,
       {member::GroupsFolder(dir_->store_dir()), files_, limits_.request_timeout});
+  backups_ = admin::BackupService::Make(env_.executor, *host_, *api_,
+                                        {dir_->identity().self, kinds_, limits_.request_timeout,
+                                         [this] { status_->OnClusterBackupSent(); }});
   return OkStatus();
 }
 

@@ -196,7 +196,7 @@ class Stores(unittest.TestCase):
                                    ("ls --yes", 2, "has no flag"), ("rm default --yes", 2, "always there"),
                                    ("create ok --members=m9", 1, "no member"),
                                    ("create zookeeper", 1, "reserved"), ("create files", 1, "reserved"),
-                                   (f"create ok --from={__file__}", 1, "the file"), ("status ok", 1, "no store")):
+                                   (f"create ok --from={__file__}", 1, "a text file"), ("status ok", 1, "no store")):
             self.assertIn(text, self.cluster.store(*line.split(), status=status))
         for flag in ("--listen-store=http://127.0.0.1:1", "--listen-store=a=https://127.0.0.1:1", "--store-domain=a:1"):
             result = run_cairn("config", flag)

@@ -30,6 +30,7 @@ class Backup::Stream {
     if (database_ == nullptr) {
       if (Status s = Open(); !s.ok()) return s;
     }
+    if (content_ != nullptr) return false;
     Result<bool> more = database_->Plan(kPieceBytes);
     if (!more.ok() || *more) return more;
     remaining_ = database_->bytes();
@@ -39,8 +40,9 @@ class Backup::Stream {
 
   Result<Piece> Next() {
     if (ended_) return Piece{};
-    Result<std::string> bytes = database_->Read(kPieceBytes);
+    Result<std::string> bytes = content_ ? content_->Next() : database_->Read(kPieceBytes);
     if (!bytes.ok()) return bytes.status();
+    if (content_ != nullptr) return Piece{*std::move(bytes), 0};
     if (bytes->empty()) {
       ended_ = true;
       return Piece{sha256_.End(), 0};
@@ -52,6 +54,7 @@ class Backup::Stream {
 
   Status Remove() {
     database_.reset();
+    content_.reset();
     return env::RemoveTree(*source_.files, folder_);
   }
 
@@ -59,6 +62,10 @@ class Backup::Stream {
   Status Open() {
     auto state = source_.open(*source_.files, folder_);
     if (!state.ok()) return state.status();
+    if (source_.content) {
+      content_ = source_.content(*std::move(state));
+      return OkStatus();
+    }
     auto database = Database::Open(*std::move(state), *source_.files, folder_, stop_);
     if (!database.ok()) return database.status();
     database_ = *std::move(database);
@@ -69,6 +76,7 @@ class Backup::Stream {
   const std::string folder_;
   const std::atomic<bool>& stop_;
   std::unique_ptr<Database> database_;
+  std::unique_ptr<Content> content_;  // instead of the database
   Sha256 sha256_;
   uint64_t remaining_ = 0;
   bool ended_ = false;
@@ -159,6 +167,10 @@ Result<std::weak_ptr<Backup>> Backups::Begin() {
   if (running_.size() >= kMost) {
     return Status(StatusCode::kResourceExhausted, Reason::kTooManyRequests,
                   "too many backups at a time");
+  }
+  if (const std::string others = source_.left_out ? source_.left_out() : ""; !others.empty()) {
+    log::Warn("this backup holds one store, and leaves out the others",
+              {{"left-out", others}, {"what-to-do", "`cairn backup` saves the whole cluster"}});
   }
   const uint64_t id = ++last_;
   auto backup = std::make_shared<Backup>(executor_, store_, source_,

@@ -1,8 +1,9 @@
-// Backups: makes etcd databases of the state of a running member, as streams of bytes.
+// Backups: makes etcd databases, or another Content, of the state of a running member, as streams of
+// bytes.
 //
 // Each backup has a folder of its own, with hard links to the store's files. So the member goes on
 // writing meanwhile, and the disk keeps what its merges replace until the backup ends. The reading
-// is done on a thread of low priority, only when the reader asks for the next piece.
+// is done on a thread of its own, only when the reader asks for the next piece.
 //
 //   a crash     leaves the folder, which the next start removes
 //   an error    ends the stream, so its reader never has a complete file
@@ -29,6 +30,15 @@
 
 namespace cairn::etcd::backup {
 
+// A backup in another format than etcd's. It is made, used and destroyed off the loop's thread, unless
+// the store closes.
+class Content {
+ public:
+  virtual ~Content() = default;
+  // The next piece. Empty: there are no more.
+  virtual Result<std::string> Next() = 0;
+};
+
 // Where a member's backups come from.
 struct Source {
   env::FileSystem* files = nullptr;
@@ -43,6 +53,10 @@ struct Source {
   std::function<void()> check_store = {};
   // Called when a client has got a whole backup.
   std::function<void()> sent = {};
+  // The names of the cluster's other stores, for the log.
+  std::function<std::string()> left_out = {};
+  // Empty: the backups are etcd databases.
+  std::function<std::unique_ptr<Content>(std::unique_ptr<mvcc::SortedFiles>)> content = {};
 };
 
 struct Piece {
@@ -59,7 +73,7 @@ class Backup : public std::enable_shared_from_this<Backup> {
   ~Backup();
 
   // Gets the next piece of the database. After the last one come its SHA-256, as etcd's clients
-  // expect it, and an empty piece. Call it again only after `done` got a piece. `done` does not run
+  // expect it, and an empty piece. A Content gets no hash. Call it again only after `done` got a piece. `done` does not run
   // after End.
   //
   // DataLoss: the store's files are damaged.

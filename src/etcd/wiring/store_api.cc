@@ -1,18 +1,33 @@
 #include "src/etcd/wiring/store_api.h"
 
 #include <utility>
+#include <vector>
 
-#include "src/base/quoted.h"
+#include "src/base/text.h"
 #include "src/etcd/wiring/store_kind.h"
 
 namespace cairn::etcd {
 namespace {
 
-backup::Source BackupSourceOf(member::GroupMember& group, std::function<void()> sent) {
+std::string OtherStores(const member::Host& host, GroupId own) {
+  constexpr size_t kMostNames = 20;
+  std::vector<std::string> names;
+  if (own != kFirstGroup) names.emplace_back(placement::kDefaultStore);
+  for (const auto& [group, store] : host.stores().all()) {
+    if (group == own) continue;
+    if (names.size() == kMostNames) return Join(names, ", ") + " and more";
+    names.push_back(store.name);
+  }
+  return Join(names, ", ");
+}
+
+backup::Source BackupSourceOf(const member::Host& host, member::GroupMember& group,
+                              std::function<void()> sent) {
   backup::Source source{.files = &group.env().files,
                         .folder = group.ScratchFolder("backup"),
                         .check_store = [&group] { group.CheckStore(); },
-                        .sent = std::move(sent)};
+                        .sent = std::move(sent),
+                        .left_out = [&host, &group] { return OtherStores(host, group.id()); }};
   if (group.damage().ok()) source.open = group.files_kind().open_to_read;
   return source;
 }
@@ -69,7 +84,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .login = *login_,
       .server = site_,
       .self = around.self,
-      .backup = BackupSourceOf(group_, around.backup_sent),
+      .backup = BackupSourceOf(host_, group_, around.backup_sent),
       .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
       .budgets = around.budgets,
       .store_name = named() ? group_.name() : "",

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "src/auth/records.h"
 #include "src/base/check.h"
 #include "src/etcd/state/watch_event.h"
 
@@ -16,6 +17,13 @@ void AddStoreKind(member::HostOptions& options) {
                                   parts.lessor, parts.versions, parts.group, parts.map_changed));
   };
   kind.events = kWatchEvents;
+  // With the secret, a reader of the backup could make tokens. The first login draws a new one.
+  kind.save = [](std::string_view name, std::string_view value) {
+    if (name != auth::kStateKey) return std::string(value);
+    auth::State state = auth::DecodeState(value);
+    state.token_secret.clear();
+    return auth::Encode(state);
+  };
 }
 
 Machine& MachineOf(member::GroupMember& group) {

@@ -69,6 +69,8 @@ class AdminServerImpl final : public AdminServer {
     hash_.emplace(*service);
     snapshot_.emplace(*service, [this](int64_t zxid) {
       log::Info("sent a snapshot of ZooKeeper's tree", {{"zxid", "0x" + log::Hex(zxid)}});
+      log::Warn("this backup leaves out the default store and all named stores",
+                {{"what-to-do", "`cairn backup` saves the whole cluster"}});
       last_snapshot_ = {{"zxid", log::Hex(zxid)}, {"timestamp", UnixMillis(executor_) / 1000}};
       admin_.snapshot_sent();
     });

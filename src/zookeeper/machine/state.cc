@@ -1,8 +1,11 @@
 #include "src/zookeeper/machine/state.h"
 
+#include <openssl/sha.h>
+
 #include <utility>
 
 #include "src/base/wire.h"
+#include "src/zookeeper/machine/saved_record.h"
 
 namespace cairn::zookeeper {
 namespace {
@@ -11,8 +14,28 @@ constexpr std::string_view kNumbersRecord = "zk/numbers";
 constexpr std::string_view kEnsembleRecord = "zk/ensemble";
 // A key of etcd's takes about as long as this many of RecordTxn's units.
 constexpr size_t kWorkForAKey = 6;
+// More zxids than a cluster uses between a backup and its restore.
+constexpr uint64_t kZxidsSkippedByRestore = uint64_t{1} << 42;
 
 }  // namespace
+
+std::string SavedRecord(std::string_view name, std::string_view value) {
+  if (name == kNumbersRecord) {
+    WireReader r(value);
+    std::string record;
+    WireWriter(&record).Varint(r.Varint() + kZxidsSkippedByRestore);
+    return record.append(r.rest());
+  }
+  Ensemble ensemble;
+  if (name != kEnsembleRecord || !Decode(value, &ensemble)) return std::string(value);
+  ensemble.servers.clear();
+  // The passwords of sessions depend on the secret, and its hash tells nothing about them.
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
+  SHA256(reinterpret_cast<const unsigned char*>(ensemble.secret.data()), ensemble.secret.size(),
+         hash.data());
+  ensemble.secret.assign(hash.begin(), hash.end());
+  return Encode(ensemble);
+}
 
 Status State::Load(const mvcc::Store& store) {
   const std::optional<std::string> record = store.System(kNumbersRecord);

@@ -8,6 +8,7 @@
 #include "src/env/log_limit.h"
 #include "src/tls/network.h"
 #include "src/zookeeper/machine/machine.h"
+#include "src/zookeeper/machine/saved_record.h"
 #include "src/zookeeper/wiring/host_members.h"
 #include "src/zookeeper/wiring/space.h"
 
@@ -153,6 +154,7 @@ void AddStoreKind(member::HostOptions& options) {
     if (!machine.ok()) return machine.status();
     return std::unique_ptr<apply::KindApplier>(*std::move(machine));
   };
+  kind.save = SavedRecord;
   kind.adjust = [](member::GroupOptions& group) {
     group.auto_compaction = {.period = kZooKeeperHistory};
     // The memory is of more use for values, because each write reads its node.
