@@ -25,15 +25,12 @@ class ClusterBackups final : public BackupService {
         readings_(executor, host, options.kinds, options.request_timeout),
         last_tag_(executor.random().Next()) {
     etcd.ExtendFirst([this, saved = options.saved](etcd::StoreApi& api) {
-      api.services().HandleForRoot("/cairnpb.Backup/Plan", /*reads=*/false,
-                                   std::bind_front(&ClusterBackups::Plan, this));
-      api.services().HandleForRoot("/cairnpb.Backup/Read", /*reads=*/true,
-                                   std::bind_front(&ClusterBackups::Read, this));
-      api.services().HandleForRoot("/cairnpb.Backup/Done", /*reads=*/true,
-                                   [saved](std::string_view, env::Time, http::UnaryCall call) {
-                                     saved();
-                                     call.Reply({});
-                                   });
+      Handle(api, "Plan", std::bind_front(&ClusterBackups::Plan, this));
+      Handle(api, "Read", std::bind_front(&ClusterBackups::Read, this));
+      Handle(api, "Done", [saved](std::string_view, env::Time, http::UnaryCall call) {
+        saved();
+        call.Reply({});
+      });
     });
     host.SetFrameHandler(kBackupReadFrame, kBackupPieceFrame,
                          [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
@@ -50,6 +47,14 @@ class ClusterBackups final : public BackupService {
     http::UnaryCall call;
     env::TimerId timer;
   };
+
+  // Learners serve these too. Each call is judged by the newest users, because a member with old
+  // ones could hand out the newest data of the others.
+  static void Handle(etcd::StoreApi& api, const std::string& method,
+                     etcd::RootMethod::Handler handler) {
+    api.services().HandleForRoot("/cairnpb.Backup/" + method, /*reads=*/false, std::move(handler),
+                                 etcd::Methods::Needs::kWorking);
+  }
 
   void Plan(std::string_view, env::Time deadline, http::UnaryCall call) {
     host_.admin().Refresh(deadline, lifetime_.Guard([this, call](const Status& fresh) mutable {
@@ -70,6 +75,7 @@ class ClusterBackups final : public BackupService {
       if (member.is_witness) head.set_witness(member.name);
       if (!member.is_witness) first.holders.push_back(member.id);
     }
+    first.wanted.members = first.holders;
     Describe(first, plan.add_sources());
     for (const auto& [group, store] : host_.stores().all()) Describe(store, plan.add_sources());
     return plan;

@@ -128,8 +128,9 @@ class EtcdApi {
   // Whether work for a lock goes on, perhaps after the end of its call.
   bool has_claims() const { return claims_.size() > 0; }
 
-  void HandleForRoot(std::string_view path, bool reads, RootMethod::Handler handler) {
-    added_.emplace_back(methods_, callers_, path, reads, std::move(handler));
+  void HandleForRoot(std::string_view path, bool reads, RootMethod::Handler handler,
+                     Methods::Needs needs = Methods::Needs::kReady) {
+    added_.emplace_back(methods_, callers_, path, reads, std::move(handler), needs);
   }
   // Call this from the replica's observer.
   void OnReplicaChanged() {

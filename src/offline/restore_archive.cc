@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -81,6 +82,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
       const auto store = reader_->NextStore();
       if (!store.ok()) return store.status();
       if (!*store) break;
+      old_names_.insert((*store)->members().begin(), (*store)->members().end());
       if (archive_.store.empty() || archive_.store == (*store)->name()) {
         if (Status s = WriteStore(**store); !s.ok()) return s;
       } else {
@@ -129,14 +131,16 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     return state.status();
   }
 
-  // Prefers members with the old names, and then those with few copies. A witness joins its stores
-  // once the cluster has admitted it.
+  // Prefers the store's old members, then other old members, then those with few copies. A member
+  // with a new name may be a witness that nobody has told of. A witness joins its stores once the
+  // cluster has admitted it.
   placement::Placement Place(const cairnpb::BackupStore& store, uint32_t copies) {
     std::vector<NodeId> members;
     members.reserve(copies_.size());
     for (const auto& [id, count] : copies_) members.push_back(id);
     std::ranges::sort(members, {}, [&](NodeId id) {
-      return std::tuple(std::ranges::count(store.members(), NameOf(id)) == 0, copies_.at(id), id);
+      return std::tuple(std::ranges::count(store.members(), NameOf(id)) == 0,
+                        !old_names_.contains(NameOf(id)), copies_.at(id), id);
     });
     if (copies != placement::kEverywhere && copies < members.size()) members.resize(copies);
     for (const NodeId id : members) ++copies_.at(id);
@@ -197,6 +201,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
   std::unique_ptr<env::File> file_;  // null for a pipe
   std::optional<archive::Reader> reader_;
   std::map<NodeId, size_t> copies_;  // how many each member with data has so far
+  std::set<std::string> old_names_;
   placement::StoreMap map_;
   std::map<GroupId, raft::EntryId> groups_;  // this member's other copies, with their last entries
   RestoredArchive restored_;

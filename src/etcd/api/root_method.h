@@ -18,9 +18,9 @@ class RootMethod {
 
   // Registers the method. One that only `reads` also works without a leader.
   RootMethod(Methods& methods, const Callers& callers, std::string_view path, bool reads,
-             Handler handler)
+             Handler handler, Methods::Needs needs)
       : methods_(methods), callers_(callers), reads_(reads), handler_(std::move(handler)) {
-    methods.HandleUnary(path, this, &RootMethod::Call);
+    methods.HandleUnary(path, this, &RootMethod::Call, needs);
   }
   RootMethod(const RootMethod&) = delete;
   RootMethod& operator=(const RootMethod&) = delete;
