@@ -27,6 +27,14 @@ void AddNew(const std::vector<env::Address>& more, std::vector<env::Address>* to
   }
 }
 
+// Whether a member has one of these addresses.
+bool IsTaken(const std::vector<env::Address>& addresses,
+             const std::map<NodeId, std::vector<env::Address>>& members) {
+  return std::ranges::any_of(members, [&](const auto& member) {
+    return std::ranges::find_first_of(addresses, member.second) != addresses.end();
+  });
+}
+
 }  // namespace
 
 PeerBook::PeerBook(env::Executor& executor, transport::Transport& transport, NodeId self,
@@ -101,7 +109,7 @@ void PeerBook::Refresh() {
   bool somebody_goes = false;
   for (const auto& [id, addresses] : peers_) {
     if (wanted.contains(id)) continue;
-    if (!MayStay(id)) {
+    if (!MayStay(id) || (cluster_->Removed(id) && IsTaken(addresses, wanted))) {
       gone.push_back(id);
     } else if (cluster_->Removed(id)) {
       somebody_goes = true;

@@ -114,7 +114,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     if (answer.verdict != Verdict::kAccepted) {
       from.Refuse(answer);
       from.Close();
-      if (hello.channel != kIntroductionChannel && !SeeksPredecessor(hello)) {
+      // Only the other side can tell whether it has a wrong address, or an old one. It logs that.
+      if (hello.channel != kIntroductionChannel && answer.verdict != Verdict::kWrongNode) {
         LogRefusal(from, hello, answer);
       }
       Bury(std::move(incoming));
@@ -146,12 +147,6 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     return false;
   }
 
-  // A member that joins knows only the first members until it has caught up. That is no mistake.
-  bool SeeksPredecessor(const Hello& hello) const {
-    return hello.cluster == options_.cluster && hello.to != options_.self &&
-           receiver_->WasRemoved(hello.to);
-  }
-
   // Fills in verdict, version and reason.
   void Judge(const Hello& hello, Answer* answer) {
     auto refuse = [answer](Verdict verdict, std::string reason) {
@@ -178,7 +173,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                         ": check initial-cluster and initial-cluster-token of both, and whether "
                         "one of them has lost its data");
     }
-    if (SeeksPredecessor(hello)) {
+    // A member that joins knows only the first members until it has caught up. That is no mistake.
+    if (hello.to != options_.self && receiver_->WasRemoved(hello.to)) {
       return refuse(Verdict::kWrongNode, "member " + log::Hex(hello.to.value) +
                                              " was removed, and another one has its address now");
     }

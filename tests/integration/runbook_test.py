@@ -132,9 +132,9 @@ class Runbook(unittest.TestCase):
                 cluster.wait_healthy()
                 wait_for(lambda m=member: cluster.all_published(m), f"{member.name} has joined", explain=cluster.logs)
             for member in cluster.members:
-                dialled_itself = [line for line in member.log_text().splitlines()
-                                  if "cannot connect" in line and member.peer in line]
-                self.assertEqual(dialled_itself, [])
+                blamed = [line for line in member.log_text().splitlines()
+                          if "check the peer URLs" in line and (member.peer in line or "refused a peer" in line)]
+                self.assertEqual(blamed, [])
 
     def test_a_small_quota_has_room_again(self):
         with Cluster(1, extra=["--quota-backend-bytes=53248"]) as cluster:
