@@ -1,12 +1,12 @@
 # docs/fuzzing.md
-set(targets bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jute.cc jwt.cc log.cc peer.cc protobuf.cc
-  sasl.cc zookeeper_files.cc)
+set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jute.cc jwt.cc log.cc peer.cc
+  protobuf.cc sasl.cc zookeeper_files.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
   cairn_proto cairn_transport cairn_wal cairn_zookeeper_backup)
 
 if(NOT CAIRN_SANITIZE MATCHES fuzzer)
   cairn_test(fuzz_test SOURCES ${targets} replay_test.cc
-    DEPS ${libraries} cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client)
+    DEPS ${libraries} cairn_archive cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client)
   return()
 endif()
 
@@ -31,6 +31,7 @@ endfunction()
 
 cairn_fuzzed_files(settings config/config.cc config/flag_table.cc config/flags.cc config/log_flags.cc
   config/login_flags.cc config/tls_flags.cc config/zookeeper_flags.cc member/log_folder.cc placement/store_map.cc)
+cairn_fuzzed_files(archive archive/file.cc archive/state.cc)
 cairn_fuzzed_files(tls tls/ciphers.cc tls/host_names.cc tls/pem.cc tls/self_signed.cc tls/subject.cc)
 cairn_fuzzed_files(config config/config_file.cc config/jaas.cc config/plain_text.cc config/properties.cc
   config/settings_kind.cc config/values.cc config/zoo_cfg.cc config/zoo_cfg_access.cc config/zoo_cfg_keys.cc

@@ -91,14 +91,16 @@ Status BackupReadings::Begin(uint64_t id, GroupId group_id) {
     tick_ = executor_.Schedule(executor_.Now() + kReadingTick, [this] { Tick(); });
   }
   readings_[id].group = group_id;
-  readings_[id].backup = *std::move(backup);
-  group->replica().ReadIndex(
-      executor_.Now() + patience_, lifetime_.Guard([this, id](const Status& fresh) {
-        if (fresh.ok()) return Prepare(id);
-        OnReady(id,
-                BackupPieceOf(BackupPiece::FAILED,
+  readings_[id].backup = *backup;
+  const auto on_fresh = [this, id, own = *backup](const Status& fresh) {
+    // It may have been dropped, and even begun again.
+    const auto found = readings_.find(id);
+    if (found == readings_.end() || found->second.backup.lock() != own.lock()) return;
+    if (fresh.ok()) return Prepare(id);
+    OnReady(id, BackupPieceOf(BackupPiece::FAILED,
                               "no leader confirms that its copy is recent: " + fresh.message()));
-      }));
+  };
+  group->replica().ReadIndex(executor_.Now() + patience_, lifetime_.Guard(on_fresh));
   return OkStatus();
 }
 
@@ -113,10 +115,8 @@ etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const 
 }
 
 void BackupReadings::Prepare(uint64_t id) {
-  const auto found = readings_.find(id);
-  if (found == readings_.end()) return;
-  const auto backup = found->second.backup.lock();
-  backup->Next([this, id, group = found->second.group](Result<etcd::backup::Piece> piece) {
+  const Reading& reading = readings_.at(id);
+  reading.backup.lock()->Next([this, id, group = reading.group](Result<etcd::backup::Piece> piece) {
     if (piece.ok()) {
       const auto outcome = piece->bytes.empty() ? BackupPiece::END : BackupPiece::PIECE;
       return OnReady(id, BackupPieceOf(outcome, std::move(piece->bytes)));
@@ -129,9 +129,7 @@ void BackupReadings::Prepare(uint64_t id) {
 }
 
 void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
-  const auto found = readings_.find(id);
-  if (found == readings_.end()) return;
-  found->second.ready = std::move(piece);
+  readings_.at(id).ready = std::move(piece);
   Give(id);
 }
 

@@ -90,7 +90,8 @@ class ClusterBackups final : public BackupService {
     store.set_copies(record.copies);
     for (const NodeId id : record.wanted.members) store.add_members(NameOf(id));
     std::vector<NodeId> holders = record.holders;
-    std::ranges::stable_partition(holders, [this](NodeId id) { return id == self_; });
+    std::stable_partition(holders.begin(), holders.end(),
+                          [this](NodeId id) { return id == self_; });
     for (const NodeId id : holders) {
       cairnpb::BackupPlan::Holder& holder = *to->add_holders();
       holder.set_id(id.value);

@@ -86,7 +86,7 @@ Status Reader::ReadStart() {
   std::string format;
   if (Status s = Read(1, &format); !s.ok()) return s;
   checksum_ = Checksum(start + format);
-  if (format.front() == kArchiveFormat) return OkStatus();
+  if (WireReader(format).U8() == kArchiveFormat) return OkStatus();
   return {StatusCode::kDataLoss,
           Quoted(name_) + " is damaged, or from a newer release of Cairn; restore it with that"};
 }

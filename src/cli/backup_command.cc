@@ -65,8 +65,8 @@ class BackupCommand {
     const env::Time until = Now() + kStorePatience * dialer_.options().command_timeout;
     while (true) {
       std::vector<BackupPlan::Holder> holders(source.holders().begin(), source.holders().end());
-      std::ranges::stable_partition(holders,
-                                    [&](const auto& h) { return !failed_.contains(h.id()); });
+      std::stable_partition(holders.begin(), holders.end(),
+                            [&](const auto& h) { return !failed_.contains(h.id()); });
       std::vector<std::string> errors;
       for (const BackupPlan::Holder& holder : holders) {
         const Result<std::string> failure = SaveFrom(source.store(), holder);

@@ -240,14 +240,16 @@ void NewMember::FinishWith(absl::FunctionRef<void(mvcc::Store&)> write,
   store_ = *std::move(store);
   write(*store_);
   history_.reset();
-  if (groups.empty() && store_->applied() == kFirstEntry) return Flush();
-  const auto on_written =
-      [this, left = std::make_shared<size_t>(groups.size() + 1)](const Status& written) {
-        if (!written.ok()) return EndWith(written, nullptr);
-        if (--*left == 0) Flush();
-      };
-  for (const auto& [group, last] : groups) BeginLogAfter(group, last, on_written);
-  BeginLogAfter(folder_.group, store_->applied(), on_written);
+  std::map<GroupId, raft::EntryId> logs = groups;
+  if (store_->applied() != kFirstEntry) logs[folder_.group] = store_->applied();
+  if (logs.empty()) return Flush();
+  const auto left = std::make_shared<size_t>(logs.size());
+  for (const auto& [group, last] : logs) {
+    BeginLogAfter(group, last, [this, left](const Status& written) {
+      if (!written.ok()) return EndWith(written, nullptr);
+      if (--*left == 0) Flush();
+    });
+  }
 }
 
 void NewMember::Flush() {

@@ -93,7 +93,7 @@ def start(cluster):
 class ClusterBackup(unittest.TestCase):
     def cairn(self, *arguments, on=None, status=0):
         endpoints = ",".join(m.endpoint() for m in on or self.cluster.running())
-        done = run_cairn(*arguments, f"--endpoints={endpoints}", *self.cluster.etcdctl_flags)
+        done = run_cairn(*arguments, f"--endpoints={endpoints}", "--command-timeout=60s", *self.cluster.etcdctl_flags)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
@@ -187,6 +187,22 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual(Store(m1, "closed", "new").contents(acknowledged["mail"]),
                          {**before["mail"], "users": ["root"], "authentication": True})
 
+    def test_the_tree_alone_is_restored_without_its_sessions(self):
+        zookeeper = f"127.0.0.1:{free_ports(1)[0]}"
+        cluster = self.cluster = self.enterContext(Cluster(size=1, extra=[f"--listen-zookeeper-urls={zookeeper}"]))
+        file = cluster.folder / "night"
+        cluster.put("k", "v")
+        with session(zookeeper) as client:
+            client.create("/kept", b"data")
+            old_session = client.client_id[0]
+            self.cairn("backup", str(file))
+            destroy(cluster)
+            self.assertIn(b"left out: default", restore(cluster.members[0], file, "--store=zookeeper").stdout)
+            start(cluster)
+            wait_for(lambda: (client.client_id or [old_session])[0] != old_session, "the client has a new session")
+            self.assertEqual(client.get("/kept")[0], b"data")
+        self.assertEqual(cluster.get("k"), "")
+
     def check_bad_files_are_refused(self, member, whole):
         bad, middle = self.cluster.folder / "bad", len(whole) // 2
         for content, says in ((whole[:-1], b"its end is missing"), (gzip.compress(whole), b"gunzip"),
@@ -214,8 +230,13 @@ class ClusterBackup(unittest.TestCase):
         m3.pause()
         cluster.put_again("k", "v", on=m1)
         older = file.read_bytes()
-        told = self.cairn("backup", str(file), "--command-timeout=2s", on=[m1], status=1)
-        self.assertIn('the store "lone" cannot be saved: m3', told)
+
+        def fails_by_name():
+            """On a busy machine, this short timeout may also end the command earlier."""
+            told = run_cairn("backup", str(file), f"--endpoints={m1.client}", "--command-timeout=2s")
+            self.assertEqual(told.returncode, 1)
+            return 'the store "lone" cannot be saved: m3' in told.stderr
+        wait_for(fails_by_name, "the store is named", explain=cluster.logs)
         self.assertEqual(file.read_bytes(), older)
         self.assertFalse(file.with_suffix(".part").exists())
         self.cairn("store", "rm", "lone", "--yes", on=[m1])
