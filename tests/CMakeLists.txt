@@ -40,6 +40,9 @@ foreach(example ${examples})
   get_filename_component(release ${example} DIRECTORY)
   cairn_released_program(raft_example_${release} compatibility/${example} cairn::raft)
 endforeach()
+foreach(release a67cd22 d9d8fd8 c1a4816)
+  cairn_released_program(replica_names_${release} compatibility/${release}/replica_names.cc cairn_replica)
+endforeach()
 
 # Damages data for record_release.py. Built by hand from the release that is recorded.
 add_executable(age_latest EXCLUDE_FROM_ALL compatibility/age_latest.cc)

@@ -23,6 +23,7 @@
 #include <span>
 #include <string_view>
 
+#include "src/base/check.h"
 #include "src/base/random.h"
 #include "src/env/time.h"
 
@@ -83,7 +84,10 @@ class Executor {
   virtual Random& random() = 0;
   // Fills `bytes` with random bytes that nobody can guess: for keys, salts and tokens. The numbers
   // of random() can be computed from earlier ones. Simulated runs can be replayed here too.
-  virtual void FillSecret(std::span<char> bytes) = 0;
+  // Only the server needs it, so the executor of another program may leave it out.
+  virtual void FillSecret(std::span<char> /*bytes*/) {
+    CHECK(false, "this executor has no source of secrets");
+  }
 };
 
 // A piece of work that runs at most once per turn, at its end, however often it is requested. The

@@ -105,6 +105,7 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica.self = host_.options.self;
   replica.group = id();
   replica.neighbours = &host_.neighbours;
+  replica.advice.alone = "see `cairn help recover`";
   if (is_first()) replica.refusal = host_.options.refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
   if (!conf.ok()) return conf.status();

@@ -34,9 +34,7 @@ namespace {
 
 Status LogAndStateDisagree(const std::string& detail) {
   return {StatusCode::kDataLoss,
-          "the log and the state machine in the data directory do not match: " + detail +
-              "; restore the member's data directory as a whole, or remove the member and add it "
-              "again"};
+          "the log and the state machine in the data directory do not match: " + detail};
 }
 
 std::optional<Term> TermIn(const raft::LogShape& log, LogIndex index) {
@@ -89,7 +87,10 @@ Result<std::unique_ptr<Replica>> Replica::Create(env::Env env, const Options& op
       options.installed && TermIn(state.log, options.installed->index) != options.installed->term;
   if (begin_anew) BeginAnew(*options.installed, &state);
   CHECK_EQ(machine.applied().index, durable.index);
-  if (Status s = CheckFit(state.log, durable); !s.ok()) return s;
+  if (Status s = CheckFit(state.log, durable); !s.ok()) {
+    const std::string& advice = options.advice.mismatch;
+    return advice.empty() ? s : Status(s.code(), s.message() + "; " + advice);
+  }
   raft::Restored restored{state.hard_state, options.conf, state.log, durable.index};
   restored.plea = options.plea;
   restored.clock = ReadLeaseClock::Read(env.executor);

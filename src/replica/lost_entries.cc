@@ -78,7 +78,7 @@ void LostEntries::Report(bool first) const {
               {"state-lacks-them", needed ? "yes" : "no"},
               {"group", options_.group.value}});
   if (needed && Peers().empty()) {
-    log::Error("there is no other member to ask: this one cannot lead; see `cairn help recover`",
+    log::Error("there is no other member to ask: this one cannot lead; " + options_.advice.alone,
                {{"member", options_.self}, {"group", options_.group.value}});
   }
 }

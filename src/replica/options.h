@@ -1,11 +1,14 @@
-// What a replica is created with. Settings are chosen by a program or its operator. The other
-// options can only be known by the code that creates the replica.
+// What a replica is created with.
+//
+// Released programs initialize these structs in several ways, which tests/compatibility keeps. So
+// Options has no base class, the order of the fields stays, and a new field goes to its end.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "src/base/status.h"
 #include "src/env/time.h"
@@ -15,7 +18,8 @@ namespace cairn::replica {
 
 class Neighbours;
 
-struct Settings {
+// The options that a program or its operator chooses, with their defaults.
+struct Tuning {
   env::Duration heartbeat_interval = env::milliseconds(100);
   env::Duration election_timeout = env::milliseconds(1000);
   uint32_t ticks_per_heartbeat = 10;
@@ -61,7 +65,10 @@ struct Settings {
   uint64_t busy_rate = 0;
 };
 
-struct Options : Settings {
+struct Options {
+  // Only gives the fields of the same names their first values, as in Options{settings, self}.
+  Tuning initial = {};
+
   NodeId self = {};
   GroupId group = kFirstGroup;
   // The configuration as of the last applied entry; at first the group's first configuration.
@@ -92,7 +99,52 @@ struct Options : Settings {
   // plead. The replica stops for `why` when this returns. The callback may have stopped it for
   // another reason before, for instance because the plea cannot be written.
   std::function<void(const Status& why)> promises_lost = {};
+
+  // Tuning describes these.
+  env::Duration heartbeat_interval = initial.heartbeat_interval;
+  env::Duration election_timeout = initial.election_timeout;
+  uint32_t ticks_per_heartbeat = initial.ticks_per_heartbeat;
+  bool pre_vote = initial.pre_vote;
+  bool check_quorum = initial.check_quorum;
+  env::Duration election_delay = initial.election_delay;
+  bool leader_leases = initial.leader_leases;
+  uint32_t lease_drift_percent = initial.lease_drift_percent;
+  env::Duration disk_stall_after = initial.disk_stall_after;
+  std::optional<env::Duration> witness_after = initial.witness_after;
+  size_t max_pending_commands = initial.max_pending_commands;
+  size_t max_pending_bytes = initial.max_pending_bytes;
+  uint64_t max_log_ahead_bytes = initial.max_log_ahead_bytes;
+  std::optional<uint64_t> flush_entries = initial.flush_entries;
+  uint64_t least_log_behind_bytes = initial.least_log_behind_bytes;
+  uint64_t max_log_behind_bytes = initial.max_log_behind_bytes;
+  std::optional<uint64_t> max_entries_behind = initial.max_entries_behind;
+  uint64_t least_cut_entries = initial.least_cut_entries;
+  raft::Config raft = initial.raft;
+  uint64_t busy_rate = initial.busy_rate;
+
+  // What messages tell the operator to do. That depends on the program around the replica.
+  struct Advice {
+    // The log and the state machine do not match. Empty: the caller of Create adds its own.
+    std::string mismatch =
+        "restore the member's data directory as a whole, or remove the member and add it again";
+    // The only member has lost an entry that it needs.
+    std::string alone = "restore its data directory from a copy";
+  };
+  Advice advice = {};
+
+  operator Tuning() const {  // NOLINT(google-explicit-constructor)
+    // clang-format off
+    return {heartbeat_interval, election_timeout, ticks_per_heartbeat, pre_vote, check_quorum,
+            election_delay, leader_leases, lease_drift_percent, disk_stall_after, witness_after,
+            max_pending_commands, max_pending_bytes, max_log_ahead_bytes, flush_entries,
+            least_log_behind_bytes, max_log_behind_bytes, max_entries_behind, least_cut_entries,
+            raft, busy_rate};
+    // clang-format on
+  }
 };
+
+// Options of which only the tuning is set. Several replicas can begin with the same settings.
+using Settings = Options;
 
 // The core's configuration that follows from these options.
 raft::Config CoreConfig(const Options& options, uint64_t seed);

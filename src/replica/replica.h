@@ -30,6 +30,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "src/base/status.h"
@@ -95,7 +96,8 @@ class Replica : public transport::Receiver {
   using QueryHandler =
       absl::AnyInvocable<void(Term term, std::string_view query, QueryDone answer)>;
   // Says what a command means for the configuration, given the present state. An error says why the
-  // change is not allowed. Called at the leader, right before the entry is appended.
+  // change is not allowed. Called at the leader, right before the entry is appended. With no
+  // changes the configuration stays as it is, and only the command reaches ApplyConf.
   using ConfHandler =
       absl::AnyInvocable<Result<std::vector<raft::ConfChange>>(std::string_view command)>;
   // The leader or role has changed, or the replica has stopped.
@@ -151,7 +153,12 @@ class Replica : public transport::Receiver {
   // query arrived. It does not answer the query. It only lets the handler's owner treat the asker
   // as heard now, and not after the entries are applied.
   using DelayedQueryObserver = absl::AnyInvocable<void(Term, std::string_view query)>;
-  virtual void SetDelayedQueryObserver(DelayedQueryObserver observer) = 0;
+  virtual void SetDelayedQueryObserver(DelayedQueryObserver /*observer*/) {}
+  // The same under the names of version 0.1.
+  using QueryWitness = DelayedQueryObserver;
+  virtual void SetQueryWitness(QueryWitness witness) {
+    SetDelayedQueryObserver(std::move(witness));
+  }
   // Starts an election now.
   virtual void Campaign() = 0;
   // Transfers leadership to `to`, a voter with data. kNobody: tries the voter with the longest matching log

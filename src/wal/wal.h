@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/check.h"
 #include "src/env/env.h"
 #include "src/raft/types.h"
 
@@ -100,16 +101,17 @@ class Wal {
   // The groups that were written and have not ended, in order of id.
   virtual std::vector<GroupId> Groups() const = 0;
   // The most groups that may exist at once. Each segment begins with the states of all.
-  virtual size_t max_groups() const = 0;
+  virtual size_t max_groups() const { return SIZE_MAX; }
   // The state from which a group's replica starts; empty for an unknown group. It includes all
   // writes and cuts so far. So a group that was written since Open must be closed first.
   virtual GroupState Recovered(GroupId group) const = 0;
   // The group's replica is gone. Its writes go on, but no completion of an earlier Append or Mend
   // runs any more. `done` runs, as for Append, when all its writes are durable.
-  virtual void Close(GroupId group, Done done) = 0;
+  // A replica calls neither this nor End, so the log of another program may leave them out.
+  virtual void Close(GroupId /*group*/, Done /*done*/) { CHECK(false, "this log closes no group"); }
   // Closes the group, and forgets its entries and its hard state. `done` runs when that is durable;
   // a crash before it may leave the group as it was. Only then may the id be written again.
-  virtual void End(GroupId group, Done done) = 0;
+  virtual void End(GroupId /*group*/, Done /*done*/) { CHECK(false, "this log ends no group"); }
 
   // `done` never runs inside the call, and must not destroy the Wal. Entries follow the log without
   // a gap, and their terms never fall. An entry has at most max_entry_bytes() of data.
@@ -148,8 +150,8 @@ class Wal {
   virtual void Cut(GroupId group, raft::EntryId upto) = 0;
 
   // The disk space of the group's own writes, from the first segment that it needs.
-  virtual uint64_t RetainedBytes(GroupId group) const = 0;
-  virtual Reach ReachOf(GroupId group) const = 0;
+  virtual uint64_t RetainedBytes(GroupId /*group*/) const { return stats().retained_bytes; }
+  virtual Reach ReachOf(GroupId group) const { return {.bytes = RetainedBytes(group)}; }
 
   virtual Stats stats() const = 0;
   virtual void SetSyncObserver(SyncObserver observer) = 0;
