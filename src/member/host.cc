@@ -12,6 +12,7 @@
 #include "src/member/urgent_groups.h"
 #include "src/member/witness_keeper.h"
 #include "src/membership/introduction.h"
+#include "src/membership/peer_advice.h"
 #include "src/transport/notice.h"
 #include "src/version/versions.h"
 
@@ -93,6 +94,7 @@ Status Host::Listen(const membership::Cluster& cluster) {
   options.cluster = options_.cluster;
   options.self = options_.self;
   options.self_name = options_.name;
+  options.advice = membership::PeerAdvice();
   options.listen = options_.listen_peers;
   // The member's present address by the command line, and the one that the cluster has recorded.
   options.self_urls = options_.self_urls;

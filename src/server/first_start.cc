@@ -8,6 +8,7 @@
 #include "src/base/text.h"
 #include "src/member/lost_log.h"
 #include "src/membership/addresses.h"
+#include "src/membership/peer_advice.h"
 
 namespace cairn::server {
 namespace {
@@ -102,6 +103,7 @@ Status FirstStart::Listen() {
   options.cluster = config_.cluster;
   options.self = config_.self;
   options.self_name = config_.name;
+  options.advice = membership::PeerAdvice();
   options.self_urls = TextsOf(config_.advertise_peer_urls);
   options.formats = {config_.speaks.lowest.value, config_.speaks.highest.value};
   options.introduction = [this] { return OwnIntroduction(); };

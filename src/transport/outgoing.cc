@@ -109,7 +109,7 @@ void Outgoing::OnData(std::string_view bytes) {
   if (Status s = CheckAnswer(answer); !s.ok()) {
     const bool removed = answer.verdict == Verdict::kRemovedNode &&
                          answer.cluster == options_.cluster && answer.node == peer_;
-    Break(s);
+    Break(s, /*expected=*/answer.verdict == Verdict::kNoClusterYet);
     if (removed) owner_->OnRemovedByPeer();
     return;
   }
@@ -125,11 +125,20 @@ void Outgoing::OnData(std::string_view bytes) {
   owner_->OnOutgoingOpen(channel_);
 }
 
+std::string Outgoing::ReasonOf(const Answer& answer) const {
+  if (answer.verdict == Verdict::kWrongCluster) {
+    return WrongClusterReason(answer.cluster, options_.cluster, options_.advice);
+  }
+  // This verdict has another reason too, which needs no advice.
+  const std::string wrong_node = WrongNodeReason(answer.node, peer_, {.wrong_node = ""});
+  if (answer.reason.starts_with(wrong_node)) return wrong_node + options_.advice.wrong_node;
+  return answer.reason.empty() ? "no reason given" : answer.reason;
+}
+
 Status Outgoing::CheckAnswer(const Answer& answer) const {
   if (answer.verdict != Verdict::kAccepted) {
     return Status(StatusCode::kFailedPrecondition,
-                  "refused by the other side: " +
-                      (answer.reason.empty() ? std::string("no reason given") : answer.reason));
+                  "refused by the other side: " + ReasonOf(answer));
   }
   if (answer.version < kMinVersion || answer.version > kMaxVersion) {
     return Status(StatusCode::kFailedPrecondition, "the other side chose format version " +
@@ -184,7 +193,7 @@ void Outgoing::Flush() {
   stats_->frames_sent += frames_before - queue_.frames();
 }
 
-void Outgoing::Break(const Status& why) {
+void Outgoing::Break(const Status& why, bool expected) {
   if (state_ == State::kWaiting || state_ == State::kClosed) return;
   // `why` may belong to the stream, which ends here.
   const Status reason = why;
@@ -193,7 +202,7 @@ void Outgoing::Break(const Status& why) {
   queue_.Clear();
   stream_.reset();
   state_ = State::kWaiting;
-  LogBroken(reason, was_open);
+  if (!expected) LogBroken(reason, was_open);
   stats_->last_error = dialled_.text + ": " + reason.message();
   DialAt(NextDial());
   if (was_open) owner_->OnOutgoingBroken(channel_, reason);

@@ -51,8 +51,8 @@ class Outgoing final : private env::StreamHandler {
   bool Push(FrameClass frame_class, Frame frame);
   // Writes as much of the queue as the stream accepts.
   void Flush();
-  // Drops the connection and dials again.
-  void Break(const Status& why);
+  // Drops the connection and dials again. An `expected` break is not logged.
+  void Break(const Status& why, bool expected = false);
   // Closes the connection for good. The owner gets no calls afterwards.
   void Close();
 
@@ -67,6 +67,7 @@ class Outgoing final : private env::StreamHandler {
   void Dial();
   void DialAt(env::Time at);
   Status CheckAnswer(const Answer& answer) const;
+  std::string ReasonOf(const Answer& answer) const;
   // When to dial after the current connection ended. Also moves to the next address and increases
   // the backoff.
   env::Time NextDial();

@@ -88,6 +88,8 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     return all;
   }
 
+  void SetCluster(ClusterId cluster) override { options_.cluster = cluster; }
+
  private:
   void OnAccept(std::unique_ptr<env::Stream> stream) {
     if (pending_.size() == kMaxPending) {
@@ -115,7 +117,9 @@ class TransportImpl final : public Transport, private Incoming::Owner {
       from.Refuse(answer);
       from.Close();
       // Only the other side can tell whether it has a wrong address, or an old one. It logs that.
-      if (hello.channel != kIntroductionChannel && answer.verdict != Verdict::kWrongNode) {
+      const bool quiet =
+          answer.verdict == Verdict::kWrongNode || answer.verdict == Verdict::kNoClusterYet;
+      if (hello.channel != kIntroductionChannel && !quiet) {
         LogRefusal(from, hello, answer);
       }
       Bury(std::move(incoming));
@@ -165,13 +169,13 @@ class TransportImpl final : public Transport, private Incoming::Owner {
     if (hello.channel >= kChannels) {
       return refuse(Verdict::kMalformed, "the hello is too short or names an unknown channel");
     }
-    if (hello.cluster != options_.cluster) {
-      if (hello.to == options_.self) receiver_->OnSoughtByAnotherCluster(hello.from);
+    if (options_.seeks_cluster || hello.cluster != options_.cluster) {
+      if (hello.to == options_.self) receiver_->OnSought(hello.cluster, hello.from, hello.urls);
+      if (options_.seeks_cluster) {
+        return refuse(Verdict::kNoClusterYet, "this member has no data yet, and asks the others");
+      }
       return refuse(Verdict::kWrongCluster,
-                    "this member is of cluster " + log::Hex(options_.cluster.value) +
-                        ", the other of cluster " + log::Hex(hello.cluster.value) +
-                        ": check initial-cluster and initial-cluster-token of both, and whether "
-                        "one of them has lost its data");
+                    WrongClusterReason(options_.cluster, hello.cluster, options_.advice));
     }
     // A member that joins knows only the first members until it has caught up. That is no mistake.
     if (hello.to != options_.self && receiver_->WasRemoved(hello.to)) {
@@ -179,9 +183,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
                                              " was removed, and another one has its address now");
     }
     if (hello.to != options_.self) {
-      return refuse(Verdict::kWrongNode, "this member is " + log::Hex(options_.self.value) +
-                                             ", the other looks for " + log::Hex(hello.to.value) +
-                                             ": check the peer URLs of both");
+      return refuse(Verdict::kWrongNode, WrongNodeReason(options_.self, hello.to, options_.advice));
     }
     if (hello.from == options_.self) {
       return refuse(Verdict::kUnknownNode, "the other member uses this member's own id " +
@@ -300,7 +302,7 @@ class TransportImpl final : public Transport, private Incoming::Owner {
   env::LogLimit& Limit(Log kind) { return log_limits_[static_cast<size_t>(kind)]; }
 
   const env::Env env_;
-  const Options options_;
+  Options options_;
   Receiver* const receiver_;
   std::map<NodeId, std::unique_ptr<Peer>> peers_;
   std::vector<std::unique_ptr<Incoming>> pending_;  // no hello yet, oldest first

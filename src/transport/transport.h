@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "src/base/bytes.h"
+#include "src/base/check.h"
 #include "src/base/duration_histogram.h"
 #include "src/base/types.h"
 #include "src/env/env.h"
@@ -67,12 +68,24 @@ class Receiver {
   virtual void OnAnnounced(NodeId /*node*/, const std::vector<std::string>& /*urls*/) {}
   // `peer` says that this member was removed from the cluster.
   virtual void OnRemovedBy(NodeId /*peer*/) {}
+  // OnSoughtByAnotherCluster, with all that the node says of itself.
+  virtual void OnSought(ClusterId /*cluster*/, NodeId node,
+                        const std::vector<std::string>& /*urls*/) {
+    OnSoughtByAnotherCluster(node);
+  }
 };
 
 // The range of format versions in which members write data for each other: docs/versions.md.
 struct FormatRange {
   uint32_t lowest = 1;
   uint32_t highest = 1;
+};
+
+// What messages tell the operator to do, in the words of the program's own settings.
+struct Advice {
+  std::string wrong_cluster =
+      "check the members' addresses at both, and whether one of them has lost its data";
+  std::string wrong_node = "check the members' addresses at both";
 };
 
 struct Options {
@@ -98,6 +111,10 @@ struct Options {
   // version that the cluster has agreed on. A peer that does not know it is refused.
   FormatRange formats = {};
   std::function<uint32_t()> agreed_format = [] { return 1u; };
+  Advice advice = {};
+  // This node does not know its cluster yet. It reports every dialler to OnSought, and refuses it.
+  // That is no fault, so neither side warns.
+  bool seeks_cluster = false;
 };
 
 struct PeerStats {
@@ -141,6 +158,8 @@ class Transport : public Sender {
   virtual std::vector<PeerStats> stats() const = 0;
   // The bound addresses of Options::listen. A port 0 is replaced by the port that the system chose.
   virtual std::vector<env::Address> BoundTo() const = 0;
+  // The cluster has another id from now on. Open connections stay.
+  virtual void SetCluster(ClusterId /*cluster*/) { CHECK(false, "this transport keeps its id"); }
 };
 
 }  // namespace cairn::transport

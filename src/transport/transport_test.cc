@@ -312,10 +312,14 @@ TEST_F(TransportTest, AddressesAreTriedInTurn) {
 TEST_F(TransportTest, WrongClusterIsRefusedAndBothSidesSaySo) {
   Options other = OptionsOf(2);
   other.cluster = ClusterId(0xbad);
+  other.advice.wrong_cluster = "check initial-cluster";
   StartPair(OptionsOf(1), other);
   ASSERT_TRUE(TurnUntil(loop(), [&] {
-    return a_.transport->stats().at(0).last_error.find("is of cluster bad") != std::string::npos;
+    return a_.transport->stats().at(0).last_error.find("is of cluster bad") != std::string::npos &&
+           !b_.transport->stats().at(0).last_error.empty();
   }));
+  // Each side gives its own advice, whatever the other has sent.
+  EXPECT_THAT(a_.transport->stats().at(0).last_error, HasSubstr("check the members' addresses"));
   EXPECT_FALSE(a_.transport->stats().at(0).connected);
   EXPECT_THAT(log_, Contains(HasSubstr("refused a peer connection")));
   EXPECT_THAT(log_, Contains(testing::AllOf(HasSubstr("cannot connect to a peer"),

@@ -6,6 +6,7 @@
 
 #include "src/base/check.h"
 #include "src/base/checksum.h"
+#include "src/base/log.h"
 #include "src/base/wire.h"
 
 namespace cairn::transport {
@@ -44,6 +45,16 @@ std::string WithPrelude(std::string_view magic, VersionRange versions, const std
 }
 
 }  // namespace
+
+std::string WrongClusterReason(ClusterId acceptor, ClusterId dialler, const Advice& advice) {
+  return "this member is of cluster " + log::Hex(acceptor.value) + ", the other of cluster " +
+         log::Hex(dialler.value) + ": " + advice.wrong_cluster;
+}
+
+std::string WrongNodeReason(NodeId acceptor, NodeId sought, const Advice& advice) {
+  return "this member is " + log::Hex(acceptor.value) + ", the other looks for " +
+         log::Hex(sought.value) + ": " + advice.wrong_node;
+}
 
 std::string EncodeHello(const Hello& hello) {
   std::string body;

@@ -30,6 +30,7 @@ enum class Verdict : uint8_t {
   kUnknownNode = 5,
   kOldFormats = 6,
   kRemovedNode = 7,
+  kNoClusterYet = 8,
 };
 
 // A hello with this channel asks who is in the cluster. Anyone may send it.
@@ -60,6 +61,11 @@ struct Answer {
   NodeId node;
   std::string reason;
 };
+
+// The reasons for two verdicts, in the acceptor's words. The dialler makes them again with its own
+// advice, because the acceptor may be another kind of program.
+std::string WrongClusterReason(ClusterId acceptor, ClusterId dialler, const Advice& advice);
+std::string WrongNodeReason(NodeId acceptor, NodeId sought, const Advice& advice);
 
 std::string EncodeHello(const Hello& hello);
 std::string EncodeAnswer(const Answer& answer);

@@ -6,6 +6,7 @@
 #include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/membership/addresses.h"
+#include "src/membership/peer_advice.h"
 #include "src/raft/codec.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replica/frame_kind.h"
@@ -55,6 +56,7 @@ Status Witness::Listen() {
   options.cluster = options_.cluster;
   options.self = options_.replica.self;
   options.self_name = options_.name;
+  options.advice = membership::PeerAdvice();
   options.self_urls = options_.self_urls;
   options.listen = options_.listen;
   options.formats = {version::kManyGroups.value, options_.highest_version.value};
