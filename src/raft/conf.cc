@@ -64,10 +64,16 @@ Result<EntryId> RawNode::Core::ProposeConfChange(const ConfProposal& proposal) {
   if (l->transfer.has_value()) return Refused("leadership is being handed over");
   if (!confs.committed()) return Refused("a change of the members is not committed yet");
   if (conf_change::IsJoint(conf())) {
-    if (!proposal.changes.empty()) return Refused("a change of the members is not finished yet");
+    if (!proposal.changes.empty() || proposal.only_context) {
+      return Refused("a change of the members is not finished yet");
+    }
     return AppendConf(*l, {conf_change::Leave(conf()), {}, proposal.context});
   }
-  if (proposal.changes.empty()) return Refused("the configuration is not joint");
+  if (proposal.changes.empty()) {
+    if (!proposal.only_context) return Refused("the configuration is not joint");
+    // An entry without changes would mean an undoing. So it lists one that holds already.
+    return AppendConf(*l, {conf(), {{ConfChangeKind::kAddVoter, config.id}}, proposal.context});
+  }
   Result<ConfState> next = conf_change::Enter(conf(), proposal.changes, proposal.transition);
   if (!next.ok()) return next.status();
   if (conf_change::IsWitness(*next, config.id))

@@ -205,6 +205,9 @@ struct ConfProposal {
   std::vector<ConfChange> changes;
   Transition transition = Transition::kShortest;
   SharedBytes context;  // for the state machine
+  // With empty `changes`: the configuration stays as it is, and the entry only carries `context`.
+  // This orders a member's new address, for example, with the changes of the members.
+  bool only_context = false;
 };
 
 // ---- Outputs ----

@@ -52,7 +52,10 @@ Result<raft::EntryId> ConfProposer::Propose(const SharedBytes& command) {
   }
   auto changes = handler_(CommandOf(command.view()));
   if (!changes.ok()) return changes.status();
-  auto id = node_.ProposeConfChange({*changes, TransitionOf(*changes, status.conf), command});
+  auto id = node_.ProposeConfChange({.changes = *changes,
+                                     .transition = TransitionOf(*changes, status.conf),
+                                     .context = command,
+                                     .only_context = changes->empty()});
   if (!id.ok()) return CannotChangeMembers(id.status().message());
   return id;
 }

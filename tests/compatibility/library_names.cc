@@ -170,6 +170,11 @@ class Node {
     Work();
     CHECK(conf_.learners.empty() && conf_.voters == std::vector<NodeId>{kSelf});
     CHECK(!node_.UndoConfChange(SharedBytes()).ok(), "nothing is under way");
+    change.changes.clear();
+    change.only_context = true;
+    const Result<raft::EntryId> note = node_.ProposeConfChange(change);
+    Work();
+    CHECK(note.ok() && last_ == *note && conf_.voters == std::vector<NodeId>{kSelf});
   }
 
   // Encodes and decodes each message.
