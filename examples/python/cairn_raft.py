@@ -90,6 +90,7 @@ _read = _declare("node_read", c_int32, c_void_p, _Reader, c_void_p, c_void_p)
 _add_learner = _declare("node_add_learner", c_int32, c_void_p, c_uint64, c_char_p, c_void_p)
 _promote = _declare("node_promote", c_int32, c_void_p, c_uint64, c_void_p)
 _remove = _declare("node_remove", c_int32, c_void_p, c_uint64, c_void_p)
+_change_address = _declare("node_change_address", c_int32, c_void_p, c_uint64, c_char_p, c_void_p)
 _transfer = _declare("node_transfer_leadership", c_int32, c_void_p, c_uint64, c_void_p)
 _inspect = _declare("node_inspect", None, c_void_p, _Observer, c_void_p)
 
@@ -162,6 +163,9 @@ class Node:
 
     def remove(self, node_id: int) -> None:
         _call(_remove, self._node, node_id)
+
+    def change_address(self, node_id: int, address: str) -> None:
+        _call(_change_address, self._node, node_id, address.encode())
 
     def transfer_leadership(self, node_id: int = 0) -> None:
         _call(_transfer, self._node, node_id)

@@ -87,11 +87,13 @@ struct NodeOptions {
   std::string directory = {};
   // The address, "host:port", of each member, this node included. Nodes without data found a new
   // group once all of these run, with the same ids. If one of these is in a group already, they
-  // join that. From then on the log says who is a member, and this only overrides addresses.
+  // join that when it calls them. From then on the log says who is a member, and this only
+  // overrides addresses.
   std::map<uint64_t, std::string> members = {};
   // Where to listen, if not at this node's address in `members`.
   std::string listen = {};
-  // A name that keeps a node without data from joining the wrong group.
+  // A name that the directory and the other members must have too. Groups that were founded apart
+  // do not mix even with the same name.
   std::string group = {};
 
   // A follower that hears no leader for this long starts an election. A leader sends ten heartbeats
@@ -147,6 +149,9 @@ class Node {
   Reply AddLearner(uint64_t id, std::string_view address);
   Reply Promote(uint64_t id);
   Reply Remove(uint64_t id);
+  // Records a member's new address, before or after the member is started there. From then on that
+  // address comes first on all nodes, whatever their options say.
+  Reply ChangeAddress(uint64_t id, std::string_view address);
 
   // At the leader: hands leadership to the voter `id`, or with 0 to any other.
   Reply TransferLeadership(uint64_t id);

@@ -20,7 +20,7 @@
 // A program works with every library of the same major and at least the same minor version. Minor
 // versions add functions, and fields at the ends of the structs of options, info and ready.
 #define CAIRN_RAFT_VERSION_MAJOR 1
-#define CAIRN_RAFT_VERSION_MINOR 0
+#define CAIRN_RAFT_VERSION_MINOR 1
 #define CAIRN_RAFT_VERSION (CAIRN_RAFT_VERSION_MAJOR * 1000 + CAIRN_RAFT_VERSION_MINOR)
 
 #ifdef __cplusplus
@@ -144,6 +144,9 @@ cairn_outcome cairn_node_add_learner(cairn_node* node, uint64_t id, const char* 
                                      cairn_buffer* out) CAIRN_NOEXCEPT;
 cairn_outcome cairn_node_promote(cairn_node* node, uint64_t id, cairn_buffer* out) CAIRN_NOEXCEPT;
 cairn_outcome cairn_node_remove(cairn_node* node, uint64_t id, cairn_buffer* out) CAIRN_NOEXCEPT;
+// Since version 1.1: records a member's new address, before or after it has moved there.
+cairn_outcome cairn_node_change_address(cairn_node* node, uint64_t id, const char* address,
+                                        cairn_buffer* out) CAIRN_NOEXCEPT;
 // At the leader: hands leadership to the voter `id`, or with 0 to any other.
 cairn_outcome cairn_node_transfer_leadership(cairn_node* node, uint64_t id,
                                              cairn_buffer* out) CAIRN_NOEXCEPT;

@@ -174,6 +174,11 @@ cairn_outcome cairn_node_remove(cairn_node* node, uint64_t id, cairn_buffer* out
   return library::Deliver(node->node.Remove(id), out);
 }
 
+cairn_outcome cairn_node_change_address(cairn_node* node, uint64_t id, const char* address,
+                                        cairn_buffer* out) noexcept {
+  return library::Deliver(node->node.ChangeAddress(id, library::TextOf(address)), out);
+}
+
 cairn_outcome cairn_node_transfer_leadership(cairn_node* node, uint64_t id,
                                              cairn_buffer* out) noexcept {
   return library::Deliver(node->node.TransferLeadership(id), out);

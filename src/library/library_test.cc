@@ -183,6 +183,10 @@ TEST_F(Library, NodeInC) {
   };
   cairn_node_inspect(node, note_last, &last);
   EXPECT_EQ(last, absent);
+  EXPECT_EQ(cairn_node_change_address(node, 2, "no port", out_), CAIRN_INVALID);
+  EXPECT_EQ(cairn_node_change_address(node, 2, (absent + "2").c_str(), out_), CAIRN_OK) << Out();
+  cairn_node_inspect(node, note_last, &last);
+  EXPECT_EQ(last, absent + "2");
   EXPECT_EQ(cairn_node_transfer_leadership(node, 2, out_), CAIRN_REFUSED);
   EXPECT_EQ(cairn_node_remove(node, 2, out_), CAIRN_OK) << Out();
   EXPECT_EQ(cairn_node_promote(node, 2, out_), CAIRN_REFUSED);

@@ -213,17 +213,23 @@ Reply Node::Read(Reader reader, Done done) {
 }
 
 Reply Node::AddLearner(uint64_t id, std::string_view address) {
-  const node::Change change{{raft::ConfChangeKind::kAddLearner, NodeId(id)}, std::string(address)};
+  const node::Change change{node::Change::Kind::kAddLearner, NodeId(id), std::string(address)};
   Reply checked = CheckMember(id, change.address);
   return checked.ok() ? impl_->Await(change) : checked;
 }
 
 Reply Node::Promote(uint64_t id) {
-  return impl_->Await(node::Change{{raft::ConfChangeKind::kAddVoter, NodeId(id)}, {}});
+  return impl_->Await(node::Change{node::Change::Kind::kPromote, NodeId(id)});
 }
 
 Reply Node::Remove(uint64_t id) {
-  return impl_->Await(node::Change{{raft::ConfChangeKind::kRemove, NodeId(id)}, {}});
+  return impl_->Await(node::Change{node::Change::Kind::kRemove, NodeId(id)});
+}
+
+Reply Node::ChangeAddress(uint64_t id, std::string_view address) {
+  const node::Change change{node::Change::Kind::kMove, NodeId(id), std::string(address)};
+  Reply checked = CheckMember(id, change.address);
+  return checked.ok() ? impl_->Await(change) : checked;
 }
 
 Reply Node::TransferLeadership(uint64_t id) { return impl_->Await(node::Transfer{NodeId(id)}); }

@@ -1,6 +1,7 @@
 # The ready node on any env::Env. src/library gives it a thread and the real system.
 cairn_library(node
-  SOURCES directory.cc driver.cc founding.cc machine.cc members.cc roster.cc session.cc snapshot_transfer.cc
+  SOURCES directory.cc driver.cc founding.cc introduction.cc machine.cc members.cc other_groups.cc own_id.cc roster.cc
+    session.cc snapshot_transfer.cc
   DEPS cairn_replica cairn_snapshot)
 
-cairn_test(node_sim_test BACKGROUND SOURCES node_sim_test.cc DEPS cairn_node cairn_env_sim)
+cairn_test(node_sim_test BACKGROUND SOURCES addresses_sim_test.cc groups_sim_test.cc node_sim_test.cc DEPS cairn_node cairn_env_sim)

@@ -11,6 +11,7 @@ namespace {
 
 constexpr uint32_t kFileVersion = 1;
 constexpr std::string_view kIdentityMagic = "CAIRNNOD";
+constexpr std::string_view kProposedIdMagic = "CAIRNPID";
 constexpr std::string_view kSnapshotMagic = "CAIRNSNP";
 constexpr std::string_view kTaken = ".taken";
 constexpr std::string_view kFetched = ".fetched";
@@ -92,6 +93,24 @@ Status Directory::WriteIdentity(const Identity& identity) const {
   to.U8(identity.pleading ? 1 : 0);
   identity.charter.Put(to);
   return env::ReplaceFile(*files_, identity_path(), Seal(kIdentityMagic, body));
+}
+
+Result<ClusterId> Directory::ReadProposedId() const {
+  const std::string path = proposed_id_path();
+  if (!files_->Exists(path)) return ClusterId();
+  auto contents = env::ReadWholeFile(*files_, path);
+  if (!contents.ok()) return contents.status();
+  auto from = Unseal(path, kProposedIdMagic, *contents);
+  if (!from.ok()) return from.status();
+  const ClusterId id(from->U64());
+  if (!from->done()) return Damaged(path);
+  return id;
+}
+
+Status Directory::WriteProposedId(ClusterId id) const {
+  std::string body;
+  WireWriter(&body).U64(id.value);
+  return env::ReplaceFile(*files_, proposed_id_path(), Seal(kProposedIdMagic, body));
 }
 
 Result<LoadedSnapshot> Directory::Recover(const Charter& charter) const {

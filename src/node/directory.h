@@ -53,6 +53,9 @@ class Directory {
   // nullopt: the node has no data yet. Write the first identity after the log is created.
   Result<std::optional<Identity>> ReadIdentity() const;
   Status WriteIdentity(const Identity& identity) const;
+  // The id that is to replace the shared one (OwnId). 0: there is none.
+  Result<ClusterId> ReadProposedId() const;
+  Status WriteProposedId(ClusterId id) const;
 
   // The newest snapshot, or else the state before the first entry. Removes all other snapshots.
   Result<LoadedSnapshot> Recover(const Charter& charter) const;
@@ -67,6 +70,7 @@ class Directory {
       : files_(&files), path_(std::move(path)), lock_(std::move(lock)) {}
 
   std::string identity_path() const { return path_ + "/node"; }
+  std::string proposed_id_path() const { return path_ + "/proposed-id"; }
   Result<LoadedSnapshot> Load(const std::string& path, bool fetched) const;
 
   env::FileSystem* files_;

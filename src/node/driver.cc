@@ -170,7 +170,7 @@ void Driver::Attempt(CallPtr call) {
   if (read != nullptr && read->stale && (serving || founding_)) {
     Result<std::string> answer = CallUser("the reader", read->reader);
     Settle(std::move(call), std::move(answer));
-  } else if (serving) {
+  } else if (serving && !session_->misplaced()) {
     PassToReplica(std::move(call));
   } else {
     waiting_.push_back(std::move(call));
@@ -227,9 +227,12 @@ Reply Driver::ReplyForTimeout(const Call& call) const {
   if (call.refusal.code() == StatusCode::kFailedPrecondition) {
     return Failure(Outcome::kRefused, call.refusal.message());
   }
+  if (founding_) {
+    return Failure(Outcome::kUnavailable,
+                   "this node has no data yet, and waits for " + founding_->Obstacles());
+  }
   return Failure(Outcome::kUnavailable,
-                 founding_ ? "this node has no data yet, and waits for " + founding_->Obstacles()
-                           : "no leader with a majority has answered in time");
+                 session_ ? session_->Obstacles() : "the node is restarting");
 }
 
 }  // namespace cairn::node

@@ -1,30 +1,34 @@
 // Founding: how a node without data finds its group.
 //
 // Its directory is empty because it is new, or because it has lost its data, and with it votes and
-// acknowledgements. It cannot know which, so it asks all nodes that its options list:
+// acknowledgements. It cannot know which, so it asks all nodes that its options list.
 //
-//   - One has seen a term, or pleads itself: the group has begun. The node takes that one's charter
-//     and pleads, so it counts for nothing until a leader has readmitted it (docs/damage.md).
-//   - All answer that they have not: nobody relies on a promise, and they found the group.
+// It joins a group only if a listed node is in that group, and the group also calls this node. So
+// both sides have the other's address, and one wrong address cannot lead into a foreign group.
+//
+//   - The group has begun: the node pleads. So it counts for nothing until a leader has readmitted
+//     it (docs/damage.md).
+//   - All answer that they have not begun: nobody relies on a promise, so nobody pleads. If none of
+//     them has a group, the lowest id founds one with a random id. It saves that id before anybody
+//     hears of it. Then it calls the others, and they join.
 //   - Otherwise it waits. A majority would not do: two of three may have lost their data.
 #pragma once
 
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "src/env/env.h"
 #include "src/node/directory.h"
+#include "src/node/introduction.h"
 #include "src/node/settings.h"
 #include "src/node/timer.h"
 #include "src/transport/introduction_client.h"
 
 namespace cairn::node {
-
-// The answer to a node that asks.
-std::string EncodeIntroduction(NodeId self, bool begun, const Charter& charter);
 
 class Founding final : private transport::Receiver {
  public:
@@ -39,27 +43,39 @@ class Founding final : private transport::Receiver {
 
  private:
   struct Other {
-    std::string obstacle = "no answer yet";  // empty: it would found the same group
+    bool tried = false;                   // the first question has ended
+    std::optional<Introduction> answer;   // the last one, if it fits the options
+    std::string fault = "no answer yet";  // why there is none
     std::unique_ptr<transport::IntroductionClient> asking;
   };
 
   void OnFrame(NodeId, uint8_t, SharedBytes) override {}
   void OnPeerConnected(NodeId) override {}
   void OnPeerDisconnected(NodeId, const Status&) override {}
-  Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
+  void OnSought(ClusterId cluster, NodeId node, const std::vector<std::string>& urls) override;
 
   void Ask(NodeId node);
-  void OnAnswer(NodeId node, std::string_view introduction);
-  void Finish(Identity identity);
+  void OnAnswer(NodeId node, std::string_view bytes);
+  void OnFault(NodeId node, std::string fault);
+
+  void Decide();
+  std::optional<Identity> Join() const;
+  std::optional<Identity> Found() const;
+  bool Calls(const Introduction& said) const;
+  bool IsCofounder(const Other& other) const;
+  std::string ObstacleOf(const Other& other) const;
   void WarnLater();
 
   const env::Env env_;
   const Settings& settings_;
-  const Charter charter_;  // of the group that it would found
+  Charter charter_;  // of the group that it would found, with the shared id
   Done done_;
   std::map<NodeId, Other> others_;
+  std::vector<ClusterId> callers_;  // the groups that have called this node, oldest first
+  bool patient_ = true;             // a second group may still answer or call
   std::unique_ptr<transport::Transport> transport_;
   Timer timer_;
+  Timer patience_;
 };
 
 }  // namespace cairn::node

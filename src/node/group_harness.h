@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/env/sim/process.h"
 #include "src/node/driver.h"
@@ -99,10 +100,14 @@ class Group {
 
   void Start(uint64_t id) { StartAs(id, id); }
   void StartAs(uint64_t at, uint64_t id) {
-    if (host(at).process() != nullptr) return;
     settings.id = id;
-    host(at).Start([this, at, own = settings](env::sim::Process& process) {
-      Life& life = lives.try_emplace(at, oracle, process).first->second;
+    StartWith(at, settings, oracle);
+  }
+  // A host is only a disk and a power switch. The node may listen at any address.
+  void StartWith(uint64_t at, const Settings& own, Oracle& judge) {
+    if (host(at).process() != nullptr) return;
+    host(at).Start([this, at, own, &judge](env::sim::Process& process) {
+      Life& life = lives.try_emplace(at, judge, process).first->second;
       process.OnDeath([this, at] { lives.erase(at); });
       life.driver = std::make_unique<Driver>(process.env(), own, life);
       (void)life.driver->Start();  // Info tells
@@ -188,11 +193,85 @@ class Group {
 
   Settings settings;  // for the next start
   Oracle oracle;
+  Oracle other_oracle;  // for a second group in the same world
   std::map<uint64_t, Life> lives;
   env::sim::World world;  // last, because its end ends the lives
 
  private:
   int commands_ = 0;
 };
+
+inline Change Add(uint64_t id) {
+  return {Change::Kind::kAddLearner, NodeId(id), Group::AddressOf(id)};
+}
+inline Change Promote(uint64_t id) { return {Change::Kind::kPromote, NodeId(id)}; }
+inline Change Remove(uint64_t id) { return {Change::Kind::kRemove, NodeId(id)}; }
+inline Change Move(uint64_t id, std::string to) {
+  return {Change::Kind::kMove, NodeId(id), std::move(to)};
+}
+
+inline void ExpectFailure(const Reply& reply, Outcome outcome, const std::string& text) {
+  EXPECT_EQ(reply.outcome, outcome) << reply.error;
+  EXPECT_PRED_FORMAT2(testing::IsSubstring, text, reply.error);
+}
+
+inline void WriteSealed(Group& group, uint64_t id, const std::string& path, std::string bytes) {
+  WireWriter(&bytes).U64(Checksum(bytes));
+  env::sim::Process& process = group.lives.at(id).process;
+  process.Post([&] { EXPECT_TRUE(env::ReplaceFile(process.env().files, path, bytes).ok()); });
+  group.world.RunFor(Group::kElection);
+}
+
+// Three nodes, of which node 1 leads.
+struct Trio : Group {
+  explicit Trio(uint64_t seed = 1) : Group(seed) {
+    StartAll();
+    EXPECT_TRUE(Call(Settle(), Transfer{NodeId(1)}).ok());
+    EXPECT_TRUE(Write(2).ok());
+    EXPECT_EQ(Settle(), 1u);
+  }
+
+  // Writes until the leader's log has lost all that it holds now.
+  void OutgrowTheLog() {
+    const uint64_t last = Info(1).commit_index;
+    EXPECT_TRUE(Await([&] {
+      BeginWrite(1);
+      return Info(1).first_index > last + 10;
+    }));
+    world.RunFor(kElection);
+  }
+
+  std::vector<std::string> Snapshots(uint64_t id) {
+    std::vector<std::string> paths = host(id).disk().Paths();
+    std::erase_if(paths, [](const auto& path) { return !path.starts_with("/data/snapshots/"); });
+    return paths;
+  }
+};
+
+// Where the charter begins in the file of the identity.
+inline constexpr size_t kCharterAt = 21;
+
+inline Charter CharterOf(Group& group, uint64_t at) {
+  const std::string bytes = group.host(at).disk().Contents().at("/data/node");
+  WireReader from(std::string_view(bytes).substr(kCharterAt));
+  return Charter::Read(from);
+}
+
+// Gives a running node the identity that version 0.2 wrote. Restart it afterwards.
+inline void WriteSharedId(Group& group, uint64_t at) {
+  Charter charter = CharterOf(group, at);
+  charter.cluster = charter.SharedId();
+  std::string bytes = group.host(at).disk().Contents().at("/data/node").substr(0, kCharterAt);
+  WireWriter to(&bytes);
+  charter.Put(to);
+  WriteSealed(group, at, "/data/node", bytes);
+}
+
+// Makes it a group that version 0.2 has founded, and stops it.
+inline void ShareTheId(Group& group) {
+  ASSERT_NE(group.Settle(), 0u);
+  for (uint64_t id = 1; id <= group.size(); ++id) WriteSharedId(group, id);
+  for (uint64_t id = 1; id <= group.size(); ++id) group.Kill(id);
+}
 
 }  // namespace cairn::node

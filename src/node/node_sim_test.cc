@@ -1,7 +1,6 @@
 // The ready node in simulated time: stories, and random faults over many seeds.
 #include <cstdlib>
 
-#include "src/base/checksum.h"
 #include "src/node/group_harness.h"
 
 namespace cairn::node::node_sim_test {
@@ -9,51 +8,6 @@ namespace {
 
 using namespace std::string_literals;
 using env::sim::CrashKind;
-using testing::IsSubstring;
-
-Change Add(uint64_t id) {
-  return {{raft::ConfChangeKind::kAddLearner, NodeId(id)}, Group::AddressOf(id)};
-}
-Change Promote(uint64_t id) { return {{raft::ConfChangeKind::kAddVoter, NodeId(id)}, {}}; }
-Change Remove(uint64_t id) { return {{raft::ConfChangeKind::kRemove, NodeId(id)}, {}}; }
-
-void ExpectFailure(const Reply& reply, Outcome outcome, const std::string& text) {
-  EXPECT_EQ(reply.outcome, outcome) << reply.error;
-  EXPECT_PRED_FORMAT2(IsSubstring, text, reply.error);
-}
-
-void WriteSealed(Group& group, uint64_t id, const std::string& path, std::string bytes) {
-  WireWriter(&bytes).U64(Checksum(bytes));
-  env::sim::Process& process = group.lives.at(id).process;
-  process.Post([&] { EXPECT_TRUE(env::ReplaceFile(process.env().files, path, bytes).ok()); });
-  group.world.RunFor(Group::kElection);
-}
-
-// Three nodes, of which node 1 leads.
-struct Trio : Group {
-  explicit Trio(uint64_t seed = 1) : Group(seed) {
-    StartAll();
-    EXPECT_TRUE(Call(Settle(), Transfer{NodeId(1)}).ok());
-    EXPECT_TRUE(Write(2).ok());
-    EXPECT_EQ(Settle(), 1u);
-  }
-
-  // Writes until the leader's log has lost all that it holds now.
-  void OutgrowTheLog() {
-    const uint64_t last = Info(1).commit_index;
-    EXPECT_TRUE(Await([&] {
-      BeginWrite(1);
-      return Info(1).first_index > last + 10;
-    }));
-    world.RunFor(kElection);
-  }
-
-  std::vector<std::string> Snapshots(uint64_t id) {
-    std::vector<std::string> paths = host(id).disk().Paths();
-    std::erase_if(paths, [](const auto& path) { return !path.starts_with("/data/snapshots/"); });
-    return paths;
-  }
-};
 
 TEST(NodeSim, FoundersWaitForAllAndSayForWhom) {
   Group group(1);
@@ -190,6 +144,28 @@ TEST(NodeSim, ADamagedCommandComesBackFromTheOthers) {
   EXPECT_EQ(trio.Settle(), 1u) << trio.Info(3).health.error;
 }
 
+TEST(NodeSim, ALoneNodeWithADamagedCommandGivesWhatIsLeft) {
+  Group group(1, /*founders=*/1);
+  group.Start(1);
+  for (const char* command : {"<first>", "<needle>", "<last>"}) {
+    ASSERT_TRUE(group.Call(1, Command{command}).ok());
+  }
+  group.world.RunFor(env::seconds(2));
+  group.Kill(1);
+  for (const auto& [path, bytes] : group.host(1).disk().Contents()) {
+    const size_t at = bytes.find("needle");
+    if (at != std::string::npos) group.host(1).disk().FlipBit(path, at, 0);
+  }
+  static std::string errors;
+  log::SetSink([](log::Level, std::string_view message, auto) { errors += message; },
+               log::Level::kError);
+  group.Start(1);
+  group.world.RunFor(env::seconds(2));
+  EXPECT_PRED_FORMAT2(testing::IsSubstring, "save what is left with ReadStale", errors);
+  const Read left{[&] { return group.lives.at(1).state; }, /*stale=*/true};
+  EXPECT_EQ(group.Call(1, left).value, "<first>");
+}
+
 TEST(NodeSim, OtherDamageStopsTheStartAndTheAdviceWorks) {
   Trio trio;
   trio.OutgrowTheLog();
@@ -204,6 +180,7 @@ TEST(NodeSim, OtherDamageStopsTheStartAndTheAdviceWorks) {
     ASSERT_TRUE(damage());
     trio.Start(3);
     ExpectFailure(trio.Info(3).health, Outcome::kDamaged, "move /data away");
+    EXPECT_PRED_FORMAT2(testing::IsNotSubstring, "add it again", trio.Info(3).health.error);
     trio.Wipe(3);
     trio.Start(3);
     ASSERT_NE(trio.Settle(), 0u);
@@ -242,6 +219,7 @@ TEST(NodeSim, FormatOneIsRead) {
   ExpectFailure(group.Call(1, Add(2)), Outcome::kRefused, "was removed");
   EXPECT_EQ(group.Info(1).term, 6u);
   EXPECT_EQ(Add(2).Encode(), "\1" + u64(2) + "\7n2:7000");
+  EXPECT_EQ(Move(2, "n:1").Encode(), "\3" + u64(2) + "\3n:1");
 }
 
 TEST(NodeSim, AFailedSyncStopsTheNode) {
@@ -315,6 +293,9 @@ void ChangeMembers(Group& group, uint64_t at) {
   if (members.size() > 3 && members.back().voter) {
     return group.Submit(at, Remove(members.front().id));
   }
+  const uint64_t mover = members[group.world.random().Below(members.size())].id;
+  if (group.world.random().Chance(0.2))
+    return group.Submit(at, Move(mover, Group::AddressOf(mover)));
   group.Submit(at, members.back().voter ? Add(group.size()) : Promote(members.back().id));
 }
 
@@ -354,6 +335,7 @@ TEST(NodeSim, RandomFaults) {
     SCOPED_TRACE("CAIRN_FIRST_SEED=" + std::to_string(seed) + " CAIRN_SEEDS=1");
     Group group(seed, seed % 4 == 0 ? 5 : 3);
     group.StartAll();
+    if (seed % 3 == 0) ShareTheId(group);
     for (const Round round :
          {Round::kPlain, Round::kLostDisk, Round::kNewMember, Round::kLostDisk}) {
       RunRound(group, round);
@@ -364,6 +346,11 @@ TEST(NodeSim, RandomFaults) {
       }
       ASSERT_NE(leader, 0u);
     }
+    const auto has_own_id = [&](const MemberInfo& m) {
+      return CharterOf(group, m.id).has_own_id();
+    };
+    const std::vector<MemberInfo> members = group.Info(group.Settle()).members;
+    EXPECT_TRUE(group.Await([&] { return std::ranges::all_of(members, has_own_id); }));
     for (const auto& [outcome, count] : group.oracle.outcomes) outcomes[outcome] += count;
   }
   EXPECT_GT(outcomes[Outcome::kOk], outcomes[Outcome::kUnknown]);

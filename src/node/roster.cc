@@ -2,23 +2,28 @@
 
 #include <algorithm>
 
+#include "src/base/checksum.h"
 #include "src/raft/conf_change/conf_change.h"
 
 namespace cairn::node {
 namespace {
 
-void PutAddresses(WireWriter& to, const Addresses& addresses) {
-  to.Varint(addresses.size());
+// A member that has moved is listed twice. Version 0.2 reads that as one member.
+void PutAddresses(WireWriter& to, const Addresses& addresses, const std::set<NodeId>& moved = {}) {
+  to.Varint(addresses.size() + moved.size());
   for (const auto& [id, address] : addresses) {
-    to.U64(id.value);
-    to.String(address);
+    for (size_t copy = 0; copy <= moved.count(id); ++copy) {
+      to.U64(id.value);
+      to.String(address);
+    }
   }
 }
 
-Addresses ReadAddresses(WireReader& from) {
+Addresses ReadAddresses(WireReader& from, std::set<NodeId>* moved = nullptr) {
   Addresses addresses;
   for (uint64_t left = from.Varint(); left > 0 && from.ok(); --left) {
     const NodeId id(from.U64());
+    if (moved != nullptr && addresses.contains(id)) moved->insert(id);
     addresses[id] = from.String();
   }
   return addresses;
@@ -27,6 +32,14 @@ Addresses ReadAddresses(WireReader& from) {
 }  // namespace
 
 std::string NameOf(NodeId id) { return "node " + std::to_string(id.value); }
+
+ClusterId Charter::SharedId() const {
+  std::string key;
+  WireWriter to(&key);
+  to.String(name);
+  for (const auto& [id, address] : founders) to.U64(id.value);
+  return ClusterId(Checksum(key));
+}
 
 void Charter::Put(WireWriter& to) const {
   to.U64(cluster.value);
@@ -41,16 +54,16 @@ Charter Charter::Read(WireReader& from) {
 std::string Change::Encode() const {
   std::string command;
   WireWriter to(&command);
-  to.U8(static_cast<uint8_t>(what.kind));
-  to.U64(what.node.value);
+  to.U8(static_cast<uint8_t>(kind));
+  to.U64(node.value);
   to.String(address);
   return command;
 }
 
 std::optional<Change> Change::Decode(std::string_view command) {
   WireReader from(command);
-  Change change{{raft::ConfChangeKind{from.U8()}, NodeId(from.U64())}, std::string(from.String())};
-  if (!from.done() || change.what.kind > raft::ConfChangeKind::kRemove) return std::nullopt;
+  Change change{Kind{from.U8()}, NodeId(from.U64()), std::string(from.String())};
+  if (!from.done() || change.kind > Kind::kMove) return std::nullopt;
   return change;
 }
 
@@ -64,12 +77,17 @@ Roster Roster::First(const Charter& charter) {
 void Roster::Apply(const raft::ConfState& next, std::string_view command) {
   conf = next;
   if (const auto change = Change::Decode(command)) {
-    addresses.try_emplace(change->what.node, change->address);
+    addresses.try_emplace(change->node, change->address);
+    if (change->kind == Change::Kind::kMove) {
+      addresses[change->node] = change->address;
+      moved.insert(change->node);
+    }
   }
   for (const auto& [id, address] : addresses) {
     if (!raft::conf_change::Holds(conf, id)) removed.insert(id);
   }
   std::erase_if(addresses, [this](const auto& member) { return removed.contains(member.first); });
+  std::erase_if(moved, [this](NodeId id) { return removed.contains(id); });
 }
 
 bool Roster::IsVoter(NodeId id) const {
@@ -79,7 +97,7 @@ bool Roster::IsVoter(NodeId id) const {
 
 void Roster::Put(WireWriter& to) const {
   raft::conf_change::PutConfState(to, conf);
-  PutAddresses(to, addresses);
+  PutAddresses(to, addresses, moved);
   to.Varint(removed.size());
   for (const NodeId id : removed) to.U64(id.value);
 }
@@ -87,7 +105,9 @@ void Roster::Put(WireWriter& to) const {
 Result<Roster> Roster::Read(WireReader& from) {
   auto conf = raft::conf_change::ReadConfState(from);
   if (!conf.ok()) return conf.status();
-  Roster roster{*std::move(conf), ReadAddresses(from), {}};
+  Roster roster;
+  roster.conf = *std::move(conf);
+  roster.addresses = ReadAddresses(from, &roster.moved);
   for (uint64_t left = from.Varint(); left > 0 && from.ok(); --left) {
     roster.removed.emplace(from.U64());
   }

@@ -18,11 +18,15 @@ using Addresses = std::map<NodeId, std::string>;
 // "node 3", for messages.
 std::string NameOf(NodeId id);
 
-// How a group began. It never changes, and is the same on all its nodes.
+// How a group began. It is the same on all its nodes. Only a shared id changes, once: see OwnId.
 struct Charter {
-  ClusterId cluster;
+  ClusterId cluster;  // random, so that groups that were founded apart never mix
   std::string name;
   Addresses founders;
+
+  // The id that version 0.2 gave to every group with this name and these founders' ids.
+  ClusterId SharedId() const;
+  bool has_own_id() const { return cluster != SharedId(); }
 
   void Put(WireWriter& to) const;
   static Charter Read(WireReader& from);
@@ -30,8 +34,11 @@ struct Charter {
 
 // The command of an entry that changes the members.
 struct Change {
-  raft::ConfChange what;
-  std::string address;  // of a new learner
+  enum class Kind : uint8_t { kPromote = 0, kAddLearner = 1, kRemove = 2, kMove = 3 };
+
+  Kind kind;
+  NodeId node;
+  std::string address = {};  // for kAddLearner and kMove
 
   std::string Encode() const;
   static std::optional<Change> Decode(std::string_view command);
@@ -42,6 +49,7 @@ struct Roster {
   raft::ConfState conf;
   Addresses addresses;  // of all in `conf`
   std::set<NodeId> removed;
+  std::set<NodeId> moved;  // members whose address a kMove has set
 
   static Roster First(const Charter& charter);
   // `command` is a Change, or empty if the leader finishes or undoes one.

@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/node/founding.h"
+#include "src/base/log.h"
+#include "src/node/introduction.h"
 
 namespace cairn::node {
 
@@ -13,12 +14,15 @@ Session::Session(env::Env env, const Settings& settings, const Directory& direct
       settings_(settings),
       directory_(directory),
       identity_(std::move(identity)),
-      on_change_(std::move(on_change)) {}
+      on_change_(std::move(on_change)),
+      other_groups_(env, settings, identity_.charter,
+                    [this](const Status& why) { replica_->Stop(why); }) {}
 
 Status Session::Open(UserState& user, bool first) {
   // The port comes first, so that a start which finds it taken leaves the user's state empty.
   if (Status s = Listen(); !s.ok()) return s;
   if (Status s = OpenLog(first); !s.ok()) return s;
+  if (Status s = OpenOwnId(); !s.ok()) return s;
   if (Status s = OpenMachine(user); !s.ok()) return s;
   return OpenReplica();
 }
@@ -27,7 +31,12 @@ Status Session::Listen() {
   transport::Options options = settings_.TransportOptions(identity_.charter.cluster);
   options.introduction = [this] {
     const bool begun = identity_.pleading || replica_->term() > Term(0);
-    return EncodeIntroduction(identity_.self, begun, identity_.charter);
+    return Introduction{.sender = identity_.self,
+                        .begun = begun,
+                        .charter = identity_.charter,
+                        .has_group = true,
+                        .proposed_id = own_id_ ? own_id_->proposed() : ClusterId()}
+        .Encode();
   };
   auto transport = transport::Transport::Create(env_, std::move(options), this);
   if (!transport.ok()) return transport.status();
@@ -54,6 +63,14 @@ Status Session::OpenLog(bool first) {
   return directory_.WriteIdentity(identity_);
 }
 
+Status Session::OpenOwnId() {
+  if (identity_.charter.has_own_id()) return OkStatus();
+  const auto proposed = directory_.ReadProposedId();
+  if (!proposed.ok()) return proposed.status();
+  own_id_.emplace(env_, directory_, identity_.charter.cluster, *proposed);
+  return OkStatus();
+}
+
 Status Session::OpenMachine(UserState& user) {
   const auto loaded = directory_.Recover(identity_.charter);
   if (!loaded.ok()) return loaded.status();
@@ -77,6 +94,8 @@ replica::Options Session::ReplicaOptions() {
   options.max_log_ahead_bytes = UINT64_MAX;  // the machine decides when to take a snapshot
   options.least_log_behind_bytes = settings_.snapshot_after_bytes;
   options.least_cut_entries = 1;
+  options.advice = {.mismatch = "",  // Driver::ReplyForEnd has the advice
+                    .alone = "save what is left with ReadStale, and propose it to a new group"};
   if (machine_->newest().fetched) options.installed = machine_->durable();
   if (identity_.pleading) options.plea = env_.executor.random().Next() | 1;
   options.readmitted = [this] { NotePleading(false); };
@@ -92,7 +111,7 @@ Status Session::OpenReplica() {
   auto replica = replica::Replica::Create(env_, ReplicaOptions(), *wal_, *transport_, *machine_);
   if (!replica.ok()) return replica.status();
   replica_ = *std::move(replica);
-  members_.emplace(settings_, machine_->roster(), *replica_, *transport_);
+  members_.emplace(settings_, identity_.charter, machine_->roster(), *replica_, *transport_);
   transfer_.emplace(env_, settings_, directory_, *machine_, *replica_, *transport_,
                     [this](const std::string& name, const SnapshotFile& file) {
                       EndFor({name, file});
@@ -108,8 +127,22 @@ Status Session::OpenReplica() {
 void Session::Tick() {
   if (!replica_->stopped().ok()) return;
   if (machine_->roster().removed.contains(identity_.self)) return EndAsRemoved();
-  members_->Tick();
+  members_->Tick(misplaced());
   transfer_->Tick();
+  if (Status s = MaybeAdoptOwnId(); !s.ok()) replica_->Stop(s);
+}
+
+Status Session::MaybeAdoptOwnId() {
+  if (!own_id_) return OkStatus();
+  const Result<bool> agreed = own_id_->Tick(replica_->status(), members_->peers());
+  if (!agreed.ok() || !*agreed) return agreed.status();
+  identity_.charter.cluster = own_id_->proposed();
+  own_id_.reset();
+  if (Status s = directory_.WriteIdentity(identity_); !s.ok()) return s;
+  transport_->SetCluster(identity_.charter.cluster);
+  log::Info("the group has an id of its own now",
+            {{"member", identity_.self}, {"cluster", identity_.charter.cluster}});
+  return OkStatus();
 }
 
 void Session::OnReplicaChanged() {
@@ -136,15 +169,24 @@ void Session::EndAsRemoved() {
   replica_->End({StatusCode::kCancelled, NameOf(identity_.self) + " was removed from its group"});
 }
 
-// A lone founder could ask nobody whether it has run before. This is how it finds out.
-void Session::OnSoughtByAnotherCluster(NodeId node) {
+void Session::OnSought(ClusterId cluster, NodeId node, const std::vector<std::string>& urls) {
+  // A member may be a step ahead or behind in adopting the group's own id.
+  const bool maybe_ours =
+      cluster == identity_.charter.SharedId() || (own_id_ && cluster == own_id_->proposed());
+  if (maybe_ours || urls.empty()) return;
   const bool alone = identity_.charter.founders.size() == 1 && !identity_.pleading &&
                      replica_->status().conf == Roster::First(identity_.charter).conf;
-  if (!alone) return;
-  replica_->Stop({StatusCode::kInvalidArgument,
-                  "this node has founded a group alone, but " + NameOf(node) +
-                      " of another group knows it. If it has lost its data, start it with an empty "
-                      "directory and list all members; otherwise stop that node"});
+  other_groups_.OnCall(cluster, node, urls.front(), alone);
+}
+
+std::string Session::Obstacles() const {
+  if (misplaced()) return other_groups_.Misplaced();
+  std::string all = "no leader with a majority has answered in time";
+  for (const transport::PeerStats& link : transport_->stats()) {
+    if (link.connected || link.last_error.empty()) continue;
+    all += "; " + NameOf(link.peer) + " at " + link.last_error;
+  }
+  return all;
 }
 
 NodeInfo Session::Info() const {
@@ -159,9 +201,7 @@ NodeInfo Session::Info() const {
   info.first_index = status.first_index.value;
   info.voting = !identity_.pleading && roster.IsVoter(identity_.self);
   for (const auto& [id, address] : roster.addresses) {
-    const auto listed = settings_.members.find(id.value);
-    info.members.push_back({id.value, listed == settings_.members.end() ? address : listed->second,
-                            roster.IsVoter(id)});
+    info.members.push_back({id.value, members_->AddressOf(id), roster.IsVoter(id)});
   }
   return info;
 }

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "src/node/members.h"
+#include "src/node/other_groups.h"
+#include "src/node/own_id.h"
 #include "src/node/snapshot_transfer.h"
 
 namespace cairn::node {
@@ -35,13 +37,19 @@ class Session final : private transport::Receiver {
   // nullopt: the node stops.
   const std::optional<Sequel>& sequel() const { return sequel_; }
   NodeInfo Info() const;
+  // A misplaced node must take no calls: their answers would come from the wrong group.
+  bool misplaced() const { return !other_groups_.Misplaced().empty(); }
+  // Why calls find no majority, as far as this node knows.
+  std::string Obstacles() const;
 
  private:
   Status OpenLog(bool first);
   Status OpenMachine(UserState& user);
+  Status OpenOwnId();
   Status Listen();
   Status OpenReplica();
   replica::Options ReplicaOptions();
+  Status MaybeAdoptOwnId();
   void NotePleading(bool pleading);
   void EndFor(Sequel sequel);
   void EndAsRemoved();
@@ -50,7 +58,10 @@ class Session final : private transport::Receiver {
   void OnFrame(NodeId from, uint8_t kind, SharedBytes payload) override {
     replica_->OnFrame(from, kind, std::move(payload));
   }
-  void OnPeerConnected(NodeId peer) override { replica_->OnPeerConnected(peer); }
+  void OnPeerConnected(NodeId peer) override {
+    other_groups_.OnConnected(peer);
+    replica_->OnPeerConnected(peer);
+  }
   void OnPeerDisconnected(NodeId peer, const Status& why) override {
     replica_->OnPeerDisconnected(peer, why);
   }
@@ -58,7 +69,10 @@ class Session final : private transport::Receiver {
     return members_->OnStranger(node, urls);
   }
   void OnRemovedBy(NodeId /*peer*/) override { EndAsRemoved(); }
-  void OnSoughtByAnotherCluster(NodeId node) override;
+  void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override {
+    members_->OnAnnounced(node, urls);
+  }
+  void OnSought(ClusterId cluster, NodeId node, const std::vector<std::string>& urls) override;
 
   const env::Env env_;
   const Settings& settings_;
@@ -67,6 +81,8 @@ class Session final : private transport::Receiver {
   const std::function<void()> on_change_;
   bool lacked_entries_ = false;  // when the log was opened
   std::optional<Sequel> sequel_;
+  std::optional<OwnId> own_id_;  // while the group has the shared id
+  OtherGroups other_groups_;
 
   // Each uses those above it.
   std::unique_ptr<wal::Wal> wal_;

@@ -9,6 +9,9 @@
 
 namespace cairn::node {
 
+// A group that runs calls a missing member at least once a second. So after this time it has.
+inline constexpr env::Duration kTimeToBeCalled = env::seconds(3);
+
 struct Settings : NodeOptions {
   // The same on all nodes, because it limits the size of an entry. Only tests change it.
   uint64_t segment_bytes = 4 * Node::kMaxCommandBytes;
@@ -29,6 +32,10 @@ struct Settings : NodeOptions {
     options.self_name = NameOf(self());
     options.self_urls = {members.at(id)};
     options.listen = {{listen.empty() ? members.at(id) : listen}};
+    options.advice.wrong_cluster =
+        "check the options `members` and `directory` of both. A node of an abandoned group joins "
+        "the new one with an empty directory";
+    options.advice.wrong_node = "check the addresses in the option `members` of both";
     return options;
   }
 };

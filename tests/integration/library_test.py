@@ -4,6 +4,7 @@
 import contextlib
 import ctypes
 import io
+import json
 import os
 import pathlib
 import re
@@ -92,6 +93,10 @@ class LibraryTest(unittest.TestCase):
         run(compiler, f"-std={standard}", *STRICT, EXAMPLES / source, *flags, "-o", self.folder / "program")
         return self.folder / "program"
 
+    def import_the_python_example(self):
+        ctypes.CDLL(str(self.lib / "libcairn-c.so.1"))  # from now on its name finds it
+        sys.path.append(str(EXAMPLES / "python"))
+
     def check_counter(self, program):
         with Counters(program, self.folder) as group:
             def expect(acknowledged, *ids):
@@ -156,8 +161,7 @@ class LibraryTest(unittest.TestCase):
         self.assertEqual(said.splitlines()[1:], [f'node {i} reads {{"before": 1, "meanwhile": 2}}' for i in (1, 2, 3)])
 
     def test_python_restores_a_snapshot_and_stops_at_an_exception(self):
-        ctypes.CDLL(str(self.lib / "libcairn-c.so.1"))  # from now on its name finds it
-        sys.path.append(str(EXAMPLES / "python"))
+        self.import_the_python_example()
         from three_nodes import Dictionary, Error, Node, Outcome
 
         def start(state):
@@ -174,6 +178,60 @@ class LibraryTest(unittest.TestCase):
                 with self.assertRaises(Error) as raised:
                     node.propose(b"no JSON")
                 self.assertEqual(raised.exception.outcome, outcome)
+
+    def test_two_groups_of_version_0_2_open_and_then_refuse_each_other(self):
+        self.import_the_python_example()
+        from three_nodes import Dictionary, Error, Node, insist
+
+        # Two nodes have taken two commands with the library of c1a4816, and a snapshot between them. Their copy has
+        # the same id, as every other such group had.
+        members = {}
+        for group in "ab":
+            (self.folder / group).mkdir()
+            run("tar", "-xf", ROOT / "tests/compatibility/c1a4816/nodes.tar.xz", "-C", self.folder / group)
+            members[group] = dict(enumerate(addresses()[:2], start=1))
+        nodes, states = {}, {}
+
+        def start(group, i, listed, **options):
+            states[group, i] = Dictionary()
+            nodes[group, i] = self.enterContext(
+                Node(i, str(self.folder / group / str(i)), listed, states[group, i], **options))
+
+        def read(group, i):
+            return nodes[group, i].read(states[group, i].snapshot)
+
+        def expect_own_commands():
+            for group, i in nodes:
+                self.assertEqual(json.loads(insist(lambda: read(group, i))), {"saved": 1, "logged": 2, group: 3})
+
+        def cluster_ids(group):
+            """docs/formats/node.md"""
+            return {(self.folder / group / i / "node").read_bytes()[21:29] for i in "12"}
+
+        shared = cluster_ids("a")
+        for group, listed in members.items():
+            for i in listed:
+                start(group, i, listed)
+            insist(lambda: nodes[group, 1].propose(json.dumps({group: 3}).encode()))
+        expect_own_commands()
+        wait_for(lambda: not (cluster_ids("a") | cluster_ids("b")) & shared, "ids of their own")
+
+        # B's node 1 moves, and has the address of A's node 2 in its list.
+        moved = addresses()[0]
+        nodes["b", 1].stop()
+        start("b", 1, members["a"] | {1: moved}, request_timeout_ms=300)
+
+        def is_told_why():
+            with self.assertRaises(Error) as raised:
+                read("b", 1)
+            return "check the options `members`" in str(raised.exception)
+
+        wait_for(is_told_why, "the advice")
+        nodes["b", 1].stop()
+        start("b", 1, members["b"] | {1: moved})
+        insist(lambda: nodes["b", 2].change_address(1, moved))
+        self.assertEqual(nodes["b", 2].info().members[1], moved)
+        expect_own_commands()
 
     def test_the_shared_library_exports_the_c_interface_alone(self):
         declared = re.findall(r"^\w[\w *]* (cairn_\w+)\(", (self.prefix / "include/cairn/raft.h").read_text(), re.M)
