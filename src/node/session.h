@@ -69,6 +69,7 @@ class Session final : private transport::Receiver {
     return members_->OnStranger(node, urls);
   }
   void OnRemovedBy(NodeId /*peer*/) override { EndAsRemoved(); }
+  bool WasRemoved(NodeId node) const override { return machine_->roster().removed.contains(node); }
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override {
     members_->OnAnnounced(node, urls);
   }
