@@ -10,9 +10,7 @@
 #include "src/transport/introduction.h"
 #include "src/transport/log_limit.h"
 
-namespace {
-
-using namespace cairn;  // NOLINT(google-build-using-namespace)
+namespace cairn::released {
 
 // These implement what that release required, and nothing more.
 struct OwnExecutor : env::Executor {
@@ -87,13 +85,18 @@ static_assert(!std::is_abstract_v<OwnExecutor> && !std::is_abstract_v<OwnLog> &&
 static_assert(std::is_constructible_v<transport::Introduction, env::Env, std::vector<env::Address>,
                                       transport::Introduction::Done>);
 
-[[maybe_unused]] void Listen(replica::Replica& replica) {
+void Listen(replica::Replica& replica) {
   replica.SetQueryWitness([](Term, std::string_view) {});
 }
 
-}  // namespace
+}  // namespace cairn::released
 
 int main() {
+  using cairn::kFirstGroup;
+  using cairn::NodeId;
+  namespace env = cairn::env;
+  namespace replica = cairn::replica;
+  namespace transport = cairn::transport;
   const replica::Options options{.self = NodeId(1),
                                  .group = kFirstGroup,
                                  .conf = {},
