@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(cairn VERSION 0.1.0 LANGUAGES C CXX)
+project(cairn VERSION 0.3.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -11,7 +11,7 @@ endif()
 
 # "", "address,undefined" or "thread".
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers to build with")
-option(CAIRN_EXPENSIVE_CHECKS "Invariants that cost more than the work they guard" OFF)
+option(CAIRN_EXPENSIVE_CHECKS "Check costly invariants in every program, and not only in tests" OFF)
 # Never in a build that anybody uses: src/base/mutation.h.
 option(CAIRN_MUTATIONS "Known bugs that the simulator can switch on, to show that it finds them" OFF)
 option(CAIRN_JOIN_SOURCES "Compile the sources of each target as one file" ON)
