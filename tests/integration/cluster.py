@@ -34,8 +34,8 @@ CUT_EARLY = ("--snapshot-count=200", "--snapshot-catchup-entries=50")
 PASSING = ("leader changed", "no leader", "timed out", "deadline exceeded", "connection refused", "Unavailable", "EOF",
            "too many requests", "unhealthy cluster", "not enough started", "cannot change now")
 # Below the range from which the system chooses ports for connections (32768 and above). Otherwise a connection could
-# take a port before its member listens there. Browsers refuse some ports up to 10080.
-UNUSED_PORTS = iter(random.sample(range(11_000, 32_000), 21_000))
+# take a port before its member listens there. Browsers refuse some ports up to 10080. `./x run` uses 22181 and up.
+PORT_BLOCKS = range(11_000, 22_000, 50)
 
 
 def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):
@@ -50,11 +50,27 @@ def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):
         time.sleep(0.02)
 
 
+def own_ports():
+    """Ports that no other test takes while this one runs. It claims each block by binding a socket of that name."""
+    with contextlib.ExitStack() as claims:
+        for first in random.sample(PORT_BLOCKS, len(PORT_BLOCKS)):
+            try:
+                claims.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0cairn-test-ports-{first}")
+            except OSError:
+                continue
+            yield from range(first, first + PORT_BLOCKS.step)
+
+
+UNUSED_PORTS = own_ports()
+PORTS_LOCK = threading.Lock()
+
+
 def free_ports(count):
     """Ports that are not in use. No port is given out twice, because it looks free while its member is down."""
     ports = []
     while len(ports) < count:
-        port = next(UNUSED_PORTS)
+        with PORTS_LOCK:
+            port = next(UNUSED_PORTS)
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind(("127.0.0.1", port))
             ports.append(port)
