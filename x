@@ -26,6 +26,7 @@ BENCH_PACKAGES="etcd-server nghttp2-client openssl"
 SHIELD=/usr/sbin/policy-rc.d
 shielded=""
 as_root=""
+gently=""
 
 help() {
   cat <<'END'
@@ -49,7 +50,7 @@ usage: ./x COMMAND
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
-  ci                 lint, and all tests with sanitizers
+  ci [--all]         lint and all tests; those of changed folders with sanitizers (--all: of all folders)
   deps               install the Debian packages that building and testing need
   clean              remove build/ (data/ stays)
 END
@@ -212,7 +213,8 @@ build() {
 run_ctest() {
   preset=$1
   shift
-  ctest --test-dir "build/$preset" --output-on-failure -j "$(jobs)" "$@"
+  # shellcheck disable=SC2086
+  $gently ctest --test-dir "build/$preset" --output-on-failure -j "$(jobs)" "$@"
 }
 
 cmd_run() {
@@ -253,37 +255,56 @@ node_client() {
   fi
 }
 
-# The build with the costly checks, whose tests run.
-checked=debug
-
 # What these integration tests need beside the binary that ships.
 test_packages() { sed -n 's/^needs\.[a-z]*("\([^"]*\)".*/\1/p' "$@"; }
 
+# The programs of a build folder, as targets of Ninja.
+programs_of() { ninja -C "build/$1" -t targets all | sed -n 's/: CXX_EXECUTABLE_LINKER.*//p'; }
+
+# Builds the programs of all tests, each in one of the two builds.
+build_tests() {
+  # shellcheck disable=SC2046,SC2086
+  $gently ninja -C build/release -j "$(jobs)" $(programs_of release | grep -vxF "${sanitized_programs:-none}") || return
+  # shellcheck disable=SC2086
+  [ -z "$sanitized_programs" ] || $gently ninja -C build/asan -j "$(jobs)" $sanitized_programs
+}
+
+# ctest_each OPTION...: runs the matching tests, each in the build that has its program.
+ctest_each() {
+  all_passed=true
+  if [ -n "$sanitized_programs" ]; then
+    run_ctest asan -R "$sanitized" "$@" || all_passed=false
+  fi
+  run_ctest release -E "$sanitized" "$@" || all_passed=false
+  $all_passed
+}
+
+# test_all [REGEX]: the tests whose names match run with sanitizers. All others link the objects that ship.
 test_all() {
+  sanitized=${1:-^$}
+  sanitized_programs=$([ $# -eq 0 ] || python3 -B tools/test_files.py build/asan "$sanitized")
   # shellcheck disable=SC2046,SC2086
   packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
   node_client
   build release cairn cairn-next cairn-portable cairn_libraries
-  configure "$checked"
   # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
-  meanwhile="build/$checked/background.log"
+  meanwhile=build/release/background.log
   rm -f "$meanwhile"
   {
-    nice -n 19 ninja -C "build/$checked" -j "$(jobs)" >/dev/null &&
-      env --default-signal=INT nice -n 19 ctest --test-dir "build/$checked" --output-on-failure -j "$(jobs)" \
-        --no-tests=error -L background >"$meanwhile"
+    gently="nice -n 19 env --default-signal=INT"
+    build_tests >/dev/null && ctest_each -L background >"$meanwhile" 2>&1
   } &
   passed=true
   # In its own folder, this ctest shares no files with the other one.
-  run_ctest "$checked/tests" --no-tests=error -L integration || passed=false
-  say "building build/$checked, and running its long tests"
+  run_ctest release/tests --no-tests=error -L integration || passed=false
+  say "building the other tests, and running the long ones"
   wait $! || passed=false
   if [ ! -e "$meanwhile" ]; then
-    build "$checked" # once more, to show the error
+    build_tests # once more, to show the error
     die "the compiler has failed once, perhaps for lack of memory: run this again"
   fi
   cat "$meanwhile"
-  run_ctest "$checked" -LE 'integration|background'
+  ctest_each -LE 'integration|background' || passed=false
   $passed || die "tests have failed: see above"
 }
 
@@ -295,15 +316,14 @@ cmd_test() {
     run_ctest "$what" -LE integration
     return
   fi
-  # Integration tests drive the binary that ships; everything else runs with the costly checks on.
   if [ -z "$what" ]; then
     test_all
     return
   fi
-  configure debug
+  configure release
   programs=""
   scripts=""
-  files=$(python3 -B tools/test_files.py build/debug "$what") || die "nothing was tested"
+  files=$(python3 -B tools/test_files.py build/release "$what") || die "nothing was tested"
   for file in $files; do
     case "$file" in
       tests/integration/*.py) scripts="$scripts $file" ;;
@@ -319,8 +339,8 @@ cmd_test() {
     build release cairn $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
-  [ -z "$programs" ] || build debug $programs
-  run_ctest debug --no-tests=error -R "$what"
+  [ -z "$programs" ] || build release $programs
+  run_ctest release --no-tests=error -R "$what"
 }
 
 cmd_package() {
@@ -331,8 +351,8 @@ cmd_package() {
 }
 
 cmd_sim() {
-  build debug cairn-sim
-  exec build/debug/sim/cairn-sim "$@"
+  build release cairn-sim
+  exec build/release/sim/cairn-sim "$@"
 }
 
 cmd_model() {
@@ -347,8 +367,8 @@ cmd_witness() {
 }
 
 cmd_soak() {
-  build debug files-soak
-  exec build/debug/tests/soak/files-soak "$@"
+  build release files-soak
+  exec build/release/tests/soak/files-soak "$@"
 }
 
 cmd_mutations() {
@@ -387,7 +407,7 @@ cmd_fmt() {
   sources | xargs -r clang-format-14 -i
 }
 
-# Files to give to clang-tidy: those that differ from the main branch elsewhere, or, on the main branch itself, those
+# changed_sources PATTERN...: the files that differ from the main branch elsewhere, or, on the main branch itself, those
 # that its last four hours of commits have changed.
 changed_sources() {
   base=$(git merge-base HEAD origin/main 2>/dev/null || true)
@@ -395,8 +415,8 @@ changed_sources() {
     base=$(git rev-list -1 --before="$(($(git log -1 --format=%ct) - 4 * 3600))" HEAD)
     [ -n "$base" ] || base=$(git rev-parse HEAD)
   fi
-  { git diff --name-only --diff-filter=d "$base" -- '*.cc'
-    git ls-files --others --exclude-standard -- '*.cc'; } | sort -u
+  { git diff --name-only --diff-filter=d "$base" -- "$@"
+    git ls-files --others --exclude-standard -- "$@"; } | sort -u
 }
 
 cmd_lint() {
@@ -417,7 +437,7 @@ cmd_lint() {
   if [ "$1" = --all ]; then
     files=$(git ls-files -- 'src/*.cc' 'sim/*.cc')
   else
-    files=$(changed_sources | grep -E '^(src|sim)/' || true)
+    files=$(changed_sources '*.cc' | grep -E '^(src|sim)/' || true)
   fi
   [ -n "$files" ] || return 0
   say "lint: clang-tidy on $(echo "$files" | wc -l) files"
@@ -427,10 +447,16 @@ cmd_lint() {
 }
 
 cmd_ci() {
+  case "$*" in
+    "") changed=$(changed_sources '*.cc' '*.h') ;;
+    --all) changed=$(sources) ;;
+    *) die "ci takes no option but --all" ;;
+  esac
   cmd_lint ""
-  # One build serves for the sanitizers and for all tests.
-  checked=asan
-  cmd_test ""
+  configure asan
+  names=$(echo "$changed" | python3 -B tools/tests_of.py build/asan)
+  # shellcheck disable=SC2086  # no word, if nothing has changed
+  test_all $names
 }
 
 command=${1:-help}

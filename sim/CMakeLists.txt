@@ -15,7 +15,7 @@ set(sim_environment ASAN_OPTIONS=malloc_context_size=2:allocator_release_to_os_i
 add_subdirectory(zookeeper)
 
 add_executable(cairn-sim main.cc)
-target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_sim_zookeeper cairn_flags CLI11::CLI11)
+target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_sim_zookeeper cairn_checked CLI11::CLI11)
 
 cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
 

@@ -3,6 +3,10 @@
 set(CAIRN_BINARY ${PROJECT_SOURCE_DIR}/build/release/cairn CACHE FILEPATH "What the integration tests run")
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
+# A program that links this runs with the expensive checks, also in the release build.
+add_library(cairn_checked OBJECT expensive_checks.cc)
+target_link_libraries(cairn_checked PUBLIC cairn_flags)
+
 foreach(name layering file_length docs_lines library_page mutations_page raft_rules)
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
@@ -10,7 +14,7 @@ endforeach()
 
 # The Raft core as a library (docs/library.md).
 add_executable(raft_example ${PROJECT_SOURCE_DIR}/examples/raft/replicated_map.cc)
-target_link_libraries(raft_example PRIVATE cairn::raft cairn_flags)
+target_link_libraries(raft_example PRIVATE cairn::raft cairn_checked)
 add_dependencies(cairn_units raft_example)
 add_test(NAME raft_example COMMAND raft_example)
 set_tests_properties(raft_example PROPERTIES TIMEOUT 60 LABELS unit)
@@ -29,7 +33,7 @@ set_tests_properties(integration_raft_library PROPERTIES TIMEOUT 600 LABELS inte
 # of each release.
 function(cairn_released_program name source)
   add_executable(${name} ${source})
-  target_link_libraries(${name} PRIVATE ${ARGN} cairn_flags)
+  target_link_libraries(${name} PRIVATE ${ARGN} cairn_checked)
   add_dependencies(cairn_units ${name})
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES TIMEOUT 60 LABELS unit)
@@ -56,8 +60,7 @@ add_subdirectory(soak)
 find_program(DEBIAN_PYTHON python3 HINTS /usr/bin)
 foreach(name backup btrfs certificate_differential certificate_files cli cluster_backup compatibility etcdctl etcdctl_commands metrics_urls gateway gateway_differential crash damage data descriptors differential first_start leadership lease library locks membership migrate monitoring node_etcd3 package patroni python_etcd3 quota recover restore run runbook snapshot status status_page stores tls upgrade users watch watch_differential witness zookeeper zookeeper_backup zookeeper_clients zookeeper_import)
   add_test(NAME integration_${name} COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/integration/${name}_test.py)
-  # One at a time: under load of the same priority, members would seem dead.
   set_tests_properties(integration_${name} PROPERTIES
-    TIMEOUT 1800 LABELS integration RUN_SERIAL TRUE
+    TIMEOUT 1800 LABELS integration
     ENVIRONMENT "CAIRN_BINARY=${CAIRN_BINARY};PYTHONDONTWRITEBYTECODE=1")
 endforeach()

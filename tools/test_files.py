@@ -31,6 +31,11 @@ def files_of(command: str, build: pathlib.Path) -> list[str]:
     return [os.path.relpath(word) for word in words[1:2] if word.endswith(".py")]
 
 
+def files_by_test(build: pathlib.Path) -> dict[str, list[str]]:
+    return {test["quoted"] or test["bare"]: files_of(test["command"], build)
+            for listing in build.glob("**/CTestTestfile.cmake") for test in ADD_TEST.finditer(listing.read_text())}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path, help="a build folder that CMake has configured")
@@ -38,8 +43,7 @@ def main() -> None:
     options = parser.parse_args()
     build = options.build.resolve()
     names = matching_tests(build, options.pattern)
-    files = {test["quoted"] or test["bare"]: files_of(test["command"], build)
-             for listing in build.glob("**/CTestTestfile.cmake") for test in ADD_TEST.finditer(listing.read_text())}
+    files = files_by_test(build)
     unknown = sorted(name for name in names if not files.get(name))
     if unknown:
         sys.exit(f"{build} does not say which files these tests run: {', '.join(unknown)}")

@@ -51,13 +51,22 @@ inline void CheckOp(Op holds, const A& a, const B& b, const char* file, int line
 #define CHECK_GT(a, b) CAIRN_CHECK_OP(>, a, b)
 #define CHECK_GE(a, b) CAIRN_CHECK_OP(>=, a, b)
 
-// Expensive checks, enabled in debug, sanitizer and simulation builds (CAIRN_EXPENSIVE_CHECKS).
 #ifdef CAIRN_EXPENSIVE_CHECKS
 inline constexpr bool kExpensiveChecks = true;
 #else
 inline constexpr bool kExpensiveChecks = false;
 #endif
-#define DCHECK(condition, ...)                                                     \
-  do {                                                                             \
-    if constexpr (::kExpensiveChecks) CHECK(condition __VA_OPT__(, ) __VA_ARGS__); \
+
+namespace cairn::base {
+
+// Whether to check invariants that cost more than the work they guard. Tests and the simulator set
+// it before they start a thread, so they can link the objects that ship.
+inline bool expensive_checks = kExpensiveChecks;
+
+}  // namespace cairn::base
+
+#define DCHECK(condition, ...)                        \
+  do {                                                \
+    if (::cairn::base::expensive_checks) [[unlikely]] \
+      CHECK(condition __VA_OPT__(, ) __VA_ARGS__);    \
   } while (false)

@@ -25,12 +25,11 @@ TEST(CheckDeathTest, FalseConditionsStopWithExpressionPlaceAndValues) {
   EXPECT_DEATH(CHECK_LT(three, 3), "three < 3.*3 against 3");
 }
 
-TEST(CheckDeathTest, DcheckFollowsTheBuild) {
-  if (kExpensiveChecks) {
-    EXPECT_DEATH(DCHECK(false, "costly"), "costly");
-  } else {
-    DCHECK(false);
-  }
+TEST(CheckDeathTest, TestsHaveTheExpensiveChecksAndTheProductNeedNot) {
+  EXPECT_DEATH(DCHECK(false, "costly"), "costly");
+  base::expensive_checks = false;
+  DCHECK(false);
+  base::expensive_checks = true;
 }
 
 }  // namespace

@@ -880,8 +880,8 @@ TEST(StoreTest, HeldKeysAreDeletedWithoutAQuestion) {
   WriteTxn& txn = h.store().Begin(h.next());
   ASSERT_TRUE(txn.DeleteHeld(held).ok());
   txn.Commit();
-  // A debug build asks the files for each unknown key, to check it.
-  EXPECT_EQ(TimesAsked(h.counts()), kExpensiveChecks ? 199 : 0);
+  // Only the expensive check asks the files, once for each unknown key.
+  EXPECT_EQ(TimesAsked(h.counts()), 199);
   EXPECT_EQ(h.store().stats().keys, 100);
   for (const bool flushed : {false, true}) {
     if (flushed) h.FlushAll();

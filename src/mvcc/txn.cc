@@ -247,7 +247,7 @@ Status Txn::DeleteHeldKey(const HeldKey& held, uint64_t hash) {
     if (!state->live() || state->meta.lease != held.lease) return OkStatus();
   }
   if (state == nullptr) {
-    if constexpr (kExpensiveChecks) {
+    if (base::expensive_checks) [[unlikely]] {
       const Result<LatestMeta> latest = store_.reader.FindLatestInFiles(held.key);
       if (!latest.ok()) return Fail(latest.status());
       CHECK(latest->meta.live() && latest->meta.lease == held.lease, "a key is held by its lease");

@@ -79,7 +79,7 @@ struct Config {
   // How much a follower keeps of AppendEntries that arrived before their predecessors. 0: nothing.
   size_t max_early_bytes = 4 << 20;
   uint32_t max_pending_reads = 65536;  // reads that wait for a round or for the leader's answer
-  bool check_invariants = kExpensiveChecks;  // after every call, see invariants.h
+  bool check_invariants = base::expensive_checks;  // after every call, see invariants.h
 
   // This node is a witness (docs/witness.md). It never leads and takes no entries. Its whole log is
   // one id, which it stores with Persist::reset and gets back as Restored::log.base. It needs no
