@@ -180,10 +180,11 @@ bool Authentication::StepSasl(std::string_view token, env::Executor& executor, J
 void Authentication::Describe(JuteWriter reply) const {
   // The two forms of a subject are one identity.
   std::vector<Identity> shown = caller_.identities;
-  const auto forms = std::ranges::unique(shown, [](const Identity& a, const Identity& b) {
-    return a.scheme == "x509" && b.scheme == "x509";
-  });
-  shown.erase(forms.begin(), forms.end());
+  const auto end =
+      std::unique(shown.begin(), shown.end(), [](const Identity& a, const Identity& b) {
+        return a.scheme == "x509" && b.scheme == "x509";
+      });
+  shown.erase(end, shown.end());
   reply.Count(shown.size());
   for (const auto& [scheme, id] : shown) {
     reply.String(scheme);
