@@ -51,7 +51,8 @@ if(NOT absl_FOUND OR NOT CAIRN_HAS_XXHASH)
 endif()
 
 if(NOT CAIRN_SERVER)
-  foreach(folder base env env/posix env/sim raft wal snapshot transport replica node library)
+  foreach(folder base env env/posix env/sim net/transport raft replication/wal replication/snapshot replication/replica
+      library/node library)
     add_subdirectory(src/${folder} EXCLUDE_FROM_ALL)
   endforeach()
   include(cmake/library.cmake)
@@ -64,16 +65,16 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(OpenSSL REQUIRED)
 
-set(folders proto src/base src/env src/env/posix src/env/sim src/tls src/bolt src/raft src/wal src/snapshot src/transport
-  src/replica src/node src/library
-  src/mvcc src/alarm src/auth src/auth/login src/lease src/membership src/version src/placement src/apply src/leader
-  src/http src/frontend src/etcd/state src/etcd/backup src/etcd/api src/etcd/json src/monitor src/relay
-  src/archive
-  src/zookeeper/tree src/zookeeper/machine src/zookeeper/api src/zookeeper/admin src/zookeeper/backup
-  src/zookeeper/client src/zookeeper/import
-  src/witness src/witness/process
-  src/etcd/wiring src/zookeeper/wiring
-  src/member src/config src/offline src/admin src/logging src/server src/client src/migration src/cli)
+set(folders proto src/base src/env src/env/posix src/env/sim src/net/tls src/services/etcd/bolt src/raft src/replication/wal src/replication/snapshot src/net/transport
+  src/replication/replica src/library/node src/library
+  src/store/mvcc src/store/alarm src/store/auth src/store/auth/login src/store/lease src/cluster/membership src/cluster/version src/cluster/placement src/cluster/apply src/cluster/leader
+  src/net/http src/services/common src/services/etcd/state src/services/etcd/backup src/services/etcd/api src/services/etcd/json src/cluster/monitor src/net/relay
+  src/cluster/archive
+  src/services/zookeeper/tree src/services/zookeeper/machine src/services/zookeeper/api src/services/zookeeper/admin src/services/zookeeper/backup
+  src/services/zookeeper/client src/services/zookeeper/import
+  src/cluster/witness src/program/witness
+  src/services/etcd/wiring src/services/zookeeper/wiring
+  src/cluster/member src/program/config src/program/offline src/program/admin src/program/logging src/program/server src/program/client src/program/migration src/program/cli)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()

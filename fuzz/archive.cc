@@ -2,10 +2,10 @@
 // pieces of one store, each as a string. The target sets the checksums of those.
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/archive/file.h"
-#include "src/archive/state.h"
 #include "src/base/wire.h"
-#include "src/mvcc/sim_files.h"
+#include "src/cluster/archive/file.h"
+#include "src/cluster/archive/state.h"
+#include "src/store/mvcc/files/sim_files.h"
 
 namespace cairn::archive::archive_target {
 

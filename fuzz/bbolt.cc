@@ -5,8 +5,8 @@
 
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/bolt/reader.h"
-#include "src/bolt/writer.h"
+#include "src/services/etcd/bolt/reader.h"
+#include "src/services/etcd/bolt/writer.h"
 
 namespace cairn::bolt::bbolt_target {
 

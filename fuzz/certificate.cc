@@ -1,10 +1,10 @@
 // The target certificate: a file in PEM or DER format, or a subject as Java writes it. OpenSSL
 // parses DER. We find the blocks, and judge and print the names.
 #include "fuzz/target.h"
-#include "src/tls/host_names.h"
-#include "src/tls/pem.h"
-#include "src/tls/self_signed.h"
-#include "src/tls/subject.h"
+#include "src/net/tls/host_names.h"
+#include "src/net/tls/pem.h"
+#include "src/net/tls/self_signed.h"
+#include "src/net/tls/subject.h"
 
 namespace cairn::tls::certificate_target {
 

@@ -1,10 +1,10 @@
 // The target config: the first byte says whether the rest is a YAML file, flags, a zoo.cfg or a JAAS
 // file. Values that name files or hosts stay text: nothing is opened or looked up.
-#include "src/config/config.h"
+#include "src/program/config/config.h"
 
 #include "fuzz/target.h"
 #include "src/base/text.h"
-#include "src/config/zoo_cfg.h"
+#include "src/program/config/zoo_cfg.h"
 
 namespace cairn::config::config_target {
 

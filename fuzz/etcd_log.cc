@@ -1,9 +1,9 @@
 // The target etcd_log: the log that etcd's tools write at a restore. It is read as it is, and again
 // with the right checksums.
-#include "src/server/etcd_log.h"
+#include "src/program/server/etcd_log.h"
 
 #include "fuzz/target.h"
-#include "src/server/etcd_log_harness.h"
+#include "src/program/server/etcd_log_harness.h"
 
 namespace cairn::server::etcd_log_target {
 

@@ -2,9 +2,9 @@
 // sends. Whatever that is, calls end and all memory comes back.
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/http/client.h"
-#include "src/http/server.h"
-#include "src/http/test_http2.h"
+#include "src/net/http/client.h"
+#include "src/net/http/server.h"
+#include "src/net/http/test_http2.h"
 
 namespace cairn::http::http_target {
 

@@ -2,7 +2,7 @@
 #include "fuzz/messages.h"
 #include "fuzz/target.h"
 #include "src/base/text.h"
-#include "src/etcd/json/json_decoder.h"
+#include "src/services/etcd/json/json_decoder.h"
 
 namespace cairn::etcd::json_target {
 

@@ -3,14 +3,14 @@
 #include "fuzz/target.h"
 #include "fuzz/tree.h"
 #include "src/base/check.h"
-#include "src/zookeeper/api/inbox.h"
-#include "src/zookeeper/api/reconfig.h"
-#include "src/zookeeper/client/calls.h"
-#include "src/zookeeper/machine/requests_job.h"
-#include "src/zookeeper/tree/acl.h"
-#include "src/zookeeper/tree/operation.h"
-#include "src/zookeeper/tree/path.h"
-#include "src/zookeeper/tree/records.h"
+#include "src/services/zookeeper/api/inbox.h"
+#include "src/services/zookeeper/api/reconfig.h"
+#include "src/services/zookeeper/client/calls.h"
+#include "src/services/zookeeper/machine/requests_job.h"
+#include "src/services/zookeeper/tree/acl.h"
+#include "src/services/zookeeper/tree/operation.h"
+#include "src/services/zookeeper/tree/path.h"
+#include "src/services/zookeeper/tree/records.h"
 
 namespace cairn::zookeeper::jute_target {
 

@@ -1,14 +1,14 @@
 // The target jwt: tokens of both kinds. The first byte says what the rest is. The target signs it,
 // because nothing is parsed before the signature is verified.
-#include "src/auth/login/jwt.h"
+#include "src/store/auth/login/jwt.h"
 
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/auth/login/base64.h"
-#include "src/auth/login/digest.h"
-#include "src/auth/login/simple_tokens.h"
-#include "src/auth/login/test_keys.h"
 #include "src/base/text.h"
+#include "src/store/auth/login/base64.h"
+#include "src/store/auth/login/digest.h"
+#include "src/store/auth/login/simple_tokens.h"
+#include "src/store/auth/login/test_keys.h"
 
 namespace cairn::auth::jwt_target {
 

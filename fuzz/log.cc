@@ -7,9 +7,9 @@
 #include "fuzz/target.h"
 #include "src/base/checksum.h"
 #include "src/base/wire.h"
-#include "src/wal/record_builder.h"
-#include "src/wal/segment_files.h"
-#include "src/wal/wal.h"
+#include "src/replication/wal/record_builder.h"
+#include "src/replication/wal/segment_files.h"
+#include "src/replication/wal/wal.h"
 
 namespace cairn::wal::log_target {
 

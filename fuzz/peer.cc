@@ -4,15 +4,15 @@
 
 #include "fuzz/target.h"
 #include "src/base/checksum.h"
-#include "src/membership/introduction.h"
+#include "src/cluster/membership/introduction.h"
+#include "src/cluster/witness/frames.h"
+#include "src/net/transport/wire.h"
 #include "src/raft/codec.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replica/forward.h"
-#include "src/replica/lost_entry_frames.h"
-#include "src/replica/query_frames.h"
-#include "src/snapshot/snapshot.h"
-#include "src/transport/wire.h"
-#include "src/witness/frames.h"
+#include "src/replication/replica/forward.h"
+#include "src/replication/replica/lost_entry_frames.h"
+#include "src/replication/replica/query_frames.h"
+#include "src/replication/snapshot/snapshot.h"
 
 namespace cairn::transport::peer_target {
 

@@ -1,9 +1,9 @@
 // The target protobuf: each of our own readers of protobuf gets the input as its message.
 #include "fuzz/messages.h"
 #include "fuzz/target.h"
-#include "src/etcd/backup/records.h"
-#include "src/etcd/state/guard.h"
-#include "src/etcd/state/requests.h"
+#include "src/services/etcd/backup/records.h"
+#include "src/services/etcd/state/guard.h"
+#include "src/services/etcd/state/requests.h"
 
 namespace cairn::etcd::protobuf_target {
 

@@ -6,7 +6,7 @@
 #include "fuzz/target.h"
 #include "src/base/check.h"
 #include "src/base/text.h"
-#include "src/zookeeper/api/authentication.h"
+#include "src/services/zookeeper/api/authentication.h"
 
 namespace cairn::zookeeper::sasl_target {
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "fuzz/machine.h"
-#include "src/apply/applier.h"
-#include "src/mvcc/sim_files.h"
-#include "src/zookeeper/api/reads.h"
+#include "src/cluster/apply/applier.h"
+#include "src/services/zookeeper/api/reads.h"
+#include "src/store/mvcc/files/sim_files.h"
 
 namespace cairn::zookeeper::jute_target {
 

@@ -10,9 +10,9 @@
 
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/zookeeper/backup/files_harness.h"
-#include "src/zookeeper/backup/saved_tree.h"
-#include "src/zookeeper/tree/path.h"
+#include "src/services/zookeeper/backup/files_harness.h"
+#include "src/services/zookeeper/backup/saved_tree.h"
+#include "src/services/zookeeper/tree/path.h"
 
 namespace cairn::zookeeper::files_target {
 

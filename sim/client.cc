@@ -4,10 +4,10 @@
 
 #include "sim/checkers/operation_tag.h"
 #include "sim/transactions.h"
-#include "src/command/command.h"
-#include "src/etcd/state/txn_answer.h"
-#include "src/etcd/wiring/store_kind.h"
-#include "src/lease/query.h"
+#include "src/services/etcd/state/txn_answer.h"
+#include "src/services/etcd/wiring/store_kind.h"
+#include "src/store/command/command.h"
+#include "src/store/lease/query.h"
 
 namespace cairn::sim {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "sim/connection.h"
-#include "src/etcd/wiring/store_kind.h"
-#include "src/member/lost_log.h"
-#include "src/membership/url.h"
+#include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/membership/url.h"
+#include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::sim {
 

@@ -13,12 +13,12 @@
 #include "sim/group_checks.h"
 #include "sim/lossy_link.h"
 #include "sim/options.h"
+#include "src/cluster/member/host.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/etcd/wiring/etcd_front_end.h"
-#include "src/http/server.h"
-#include "src/member/host.h"
-#include "src/server/first_start.h"
+#include "src/net/http/server.h"
+#include "src/program/server/first_start.h"
+#include "src/services/etcd/wiring/etcd_front_end.h"
 
 namespace cairn::sim {
 

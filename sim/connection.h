@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "src/env/sim/process.h"
-#include "src/http/client.h"
+#include "src/net/http/client.h"
 
 namespace cairn::sim {
 

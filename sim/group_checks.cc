@@ -6,7 +6,7 @@
 
 #include "src/base/checksum.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replica/command_tag.h"
+#include "src/replication/replica/command_tag.h"
 
 namespace cairn::sim {
 

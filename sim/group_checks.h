@@ -20,8 +20,8 @@
 #include "sim/checkers/reference.h"
 #include "sim/checkers/replica_hashes.h"
 #include "sim/checkers/violations.h"
+#include "src/cluster/member/group_member.h"
 #include "src/env/sim/process.h"
-#include "src/member/group_member.h"
 
 namespace cairn::sim {
 

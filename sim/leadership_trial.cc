@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "src/membership/commands.h"
+#include "src/cluster/membership/commands.h"
 
 namespace cairn::sim {
 

@@ -10,8 +10,8 @@
 #include "sim/options.h"
 #include "src/base/lifetime.h"
 #include "src/env/sim/process.h"
+#include "src/net/transport/transport.h"
 #include "src/raft/message.h"
-#include "src/transport/transport.h"
 
 namespace cairn::sim {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/command/command.h"
+#include "src/store/command/command.h"
 
 namespace cairn::sim {
 

@@ -12,7 +12,7 @@
 
 #include "sim/checkers/watch_streams.h"
 #include "sim/cluster.h"
-#include "src/mvcc/watch_hub.h"
+#include "src/store/mvcc/watch/watch_hub.h"
 
 namespace cairn::sim {
 

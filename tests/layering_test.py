@@ -18,46 +18,47 @@ FOLDERS = ["include", "src", "sim", "tests", "bench", "fuzz", "examples"]
 LAYERS = [
     ["src/base"],
     ["src/env"],
-    ["src/tls", "src/bolt"],
+    ["src/net/tls", "src/services/etcd/bolt"],
     ["src/raft"],
-    ["src/wal"],
-    ["src/snapshot"],
-    ["src/transport"],
-    ["src/replica"],
-    ["src/node"],
+    ["src/replication/wal"],
+    ["src/replication/snapshot"],
+    ["src/net/transport"],
+    ["src/replication/replica"],
+    ["src/library/node"],
     ["src/library"],
-    ["src/mvcc", "src/command"],
-    ["src/lease", "src/auth", "src/alarm", "src/membership"],
-    ["src/version"],
-    ["src/placement"],
-    ["src/apply", "src/leader"],
-    ["src/witness"],
-    ["src/member", "src/http"],
-    ["src/archive", "src/frontend", "src/monitor", "src/relay"],
-    ["src/etcd/state"],
-    ["src/etcd/backup"],
-    ["src/etcd/api"],
-    ["src/etcd/json"],
-    ["src/etcd"],
-    ["src/zookeeper"],
-    ["src/config"],
-    ["src/etcd/wiring", "src/zookeeper/wiring"],
-    ["src/offline"],
-    ["src/admin", "src/logging"],
-    ["src/server"],
-    ["src/witness/process"],
-    ["src/client"],
-    ["src/migration"],
-    ["src/cli"],
+    ["src/store/mvcc", "src/store/command"],
+    ["src/store/lease", "src/store/auth", "src/store/alarm", "src/cluster/membership"],
+    ["src/cluster/version"],
+    ["src/cluster/placement"],
+    ["src/cluster/apply", "src/cluster/leader"],
+    ["src/cluster/witness"],
+    ["src/cluster/member", "src/net/http"],
+    ["src/cluster/archive", "src/services/common", "src/cluster/monitor", "src/net/relay"],
+    ["src/services/etcd/state"],
+    ["src/services/etcd/backup"],
+    ["src/services/etcd/api"],
+    ["src/services/etcd/json"],
+    ["src/services/etcd"],
+    ["src/services/zookeeper"],
+    ["src/program/config"],
+    ["src/services/etcd/wiring", "src/services/zookeeper/wiring"],
+    ["src/program/offline"],
+    ["src/program/admin", "src/program/logging"],
+    ["src/program/server"],
+    ["src/program/witness"],
+    ["src/program/client"],
+    ["src/program/migration"],
+    ["src/program/cli"],
 ]
 RANK = {folder: rank for rank, folders in enumerate(LAYERS) for folder in folders}
 
 # No front end includes another. What two of them need belongs in a folder below both.
-FRONT_ENDS = ["src/etcd/", "src/zookeeper/"]
+FRONT_ENDS = ["src/services/etcd/", "src/services/zookeeper/"]
 
-# Only the code that starts a process or a node (src/cli, src/library, sim, tests) chooses an implementation of src/env.
+# Only the code that starts a process or a node (src/program/cli, src/library, sim, tests) chooses an implementation of
+# src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix", "src/env/sim")
-IMPLEMENTATION_USERS = ("src/cli", "src/client", "src/library", "src/migration", "sim", "bench", "fuzz", "tests")
+IMPLEMENTATION_USERS = ("src/program/cli", "src/program/client", "src/library", "src/program/migration", "sim", "bench", "fuzz", "tests")
 
 PURE = ["src/raft"]
 # Standard headers that the core must not include, because it could then not be replayed.
@@ -80,30 +81,30 @@ SYSTEM_HEADERS = re.compile(
 )
 # Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
 SYSTEM_ALLOWED = {
-    "src/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
-    "src/frontend/process_stats.cc": ({"dirent.h", "sys/resource.h", "unistd.h", "fstream"},
+    "src/program/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
+    "src/services/common/process_stats.cc": ({"dirent.h", "sys/resource.h", "unistd.h", "fstream"},
                                       "what the process uses, for metrics; no decision depends on it"),
-    "src/cli/main.cc": ({"sys/resource.h", "unistd.h", "csignal"},
+    "src/program/cli/main.cc": ({"sys/resource.h", "unistd.h", "csignal"},
                         "the process itself: limit of open files, environment, names of signals"),
-    "src/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
-    "src/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
+    "src/net/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
+    "src/net/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
     "src/library/mailbox.h": ({"condition_variable", "mutex"}, "the way from the user's threads to a node"),
-    "src/mvcc/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/mvcc/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/mvcc/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/mvcc/rocksdb_merges.cc": ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
-    "src/mvcc/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/mvcc/unwaiting_reads.cc": ({"fcntl.h", "sys/uio.h", "unistd.h"},
+    "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_merges.cc": ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/unwaiting_reads.cc": ({"fcntl.h", "sys/uio.h", "unistd.h"},
                                     "RocksDB opens its files itself, through this"),
-    "src/mvcc/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
-    "src/logging/log_file.cc": ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
-    "src/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
-    "src/logging/log_names.h": ({"mutex"}, "any thread may log"),
-    "src/logging/log_sink.cc": ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
-    "src/logging/log_output.cc": ({"poll.h", "sys/eventfd.h", "unistd.h", "csignal"},
+    "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
+    "src/program/logging/log_file.cc": ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
+    "src/program/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
+    "src/program/logging/log_names.h": ({"mutex"}, "any thread may log"),
+    "src/program/logging/log_sink.cc": ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/program/logging/log_output.cc": ({"poll.h", "sys/eventfd.h", "unistd.h", "csignal"},
                                   "the process's own log, written by a thread so that nobody waits for its reader"),
-    "src/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
+    "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
 }
 
 CXX_HEADERS = {
@@ -127,7 +128,7 @@ def without_comments_and_strings(text):
 
 
 def layer_of(path):
-    """'src/env' of 'src/env/posix/loop.cc', 'src/etcd/api' of a file there; None outside src/."""
+    """'src/env' of 'src/env/posix/loop.cc', 'src/services/etcd/api' of a file there; None outside src/."""
     parts = path.split("/")
     if parts[0] != "src" or len(parts) < 3:
         return None
@@ -219,17 +220,17 @@ BAD_EXAMPLES = [
     ("src/raft/x.cc", "auto t = std::chrono::steady_clock::now();\n"),
     ("src/raft/x.cc", "std::random_device device;\n"),
     ("src/base/x.h", '#include "src/env/env.h"\n'),
-    ("src/wal/x.cc", '#include "src/replica/replica.h"\n'),
-    ("src/lease/x.cc", '#include "src/auth/auth.h"\n'),
-    ("src/zookeeper/wiring/x.cc", '#include "src/etcd/state/machine.h"\n'),
-    ("src/http/x.cc", "  #  include   <sys/socket.h>\n"),
-    ("src/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
-    ("src/mvcc/x.cc", "#include <thread>\n"),
-    ("src/server/x.cc", "#include <unistd.h>\n"),
-    ("src/replica/x.cc", '#include "src/env/posix/loop.h"\n'),
+    ("src/replication/wal/x.cc", '#include "src/replication/replica/replica.h"\n'),
+    ("src/store/lease/x.cc", '#include "src/store/auth/auth.h"\n'),
+    ("src/services/zookeeper/wiring/x.cc", '#include "src/services/etcd/state/machine.h"\n'),
+    ("src/net/http/x.cc", "  #  include   <sys/socket.h>\n"),
+    ("src/store/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
+    ("src/store/mvcc/x.cc", "#include <thread>\n"),
+    ("src/program/server/x.cc", "#include <unistd.h>\n"),
+    ("src/replication/replica/x.cc", '#include "src/env/posix/loop.h"\n'),
     ("src/env/x.cc", '#include "src/env/sim/world.h"\n'),
-    ("src/wal/x.cc", '#include "sim/world.h"\n'),
-    ("src/wal/x.cc", '#include "../env/env.h"\n'),
+    ("src/replication/wal/x.cc", '#include "sim/world.h"\n'),
+    ("src/replication/wal/x.cc", '#include "../env/env.h"\n'),
     ("src/odd/x.cc", '#include "src/base/types.h"\n'),
     ("include/cairn/x.h", "#include <boost/asio.hpp>\n"),
     ("include/cairn/x.h", "#include <sys/types.h>\n"),
@@ -240,8 +241,8 @@ GOOD_EXAMPLES = [
     ("src/raft/x.cc", 'auto a = node.time(3); auto b = election_time(); auto c = "rand()";\n'),
     ("src/raft/x_test.cc", "#include <random>\n"),
     ("src/env/posix/x.cc", '#include <sys/epoll.h>\n#include "src/env/posix/loop.h"\n'),
-    ("src/wal/x.cc", '#include "src/wal/wal.h"\n#include "src/env/env.h"\n#include <xxhash.h>\n'),
-    ("src/cli/main.cc", '#include "src/env/posix/real_env.h"\n'),
+    ("src/replication/wal/x.cc", '#include "src/replication/wal/wal.h"\n#include "src/env/env.h"\n#include <xxhash.h>\n'),
+    ("src/program/cli/main.cc", '#include "src/env/posix/real_env.h"\n'),
     ("sim/x.cc", "#include <random>\n"),
     ("include/cairn/x.h", '#include <string>\n#include "cairn/status.h"\n'),
 ]

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "src/env/posix/real_env.h"
-#include "src/http/server.h"
+#include "src/net/http/server.h"
 
 namespace {
 

@@ -29,11 +29,11 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
-#include "src/command/command.h"
+#include "src/cluster/member/host.h"
 #include "src/env/posix/real_env.h"
-#include "src/etcd/wiring/store_kind.h"
-#include "src/member/host.h"
-#include "src/mvcc/rocksdb_files.h"
+#include "src/services/etcd/wiring/store_kind.h"
+#include "src/store/command/command.h"
+#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 
 namespace cairn::bench {
 namespace {

@@ -15,7 +15,7 @@
 #include "src/base/check.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/http/server.h"
+#include "src/net/http/server.h"
 
 namespace cairn::load::testing {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "src/base/proto.h"
-#include "src/tls/network.h"
+#include "src/net/tls/network.h"
 
 namespace cairn::load {
 namespace {

@@ -8,7 +8,7 @@
 #include "bench/load/load.h"
 #include "bench/load/report.h"
 #include "src/env/posix/real_env.h"
-#include "src/tls/network.h"
+#include "src/net/tls/network.h"
 
 namespace cairn::load {
 namespace {

@@ -5,7 +5,7 @@
 #include <map>
 #include <sstream>
 
-#include "src/tls/network.h"
+#include "src/net/tls/network.h"
 
 namespace cairn::load {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "bench/load/keys.h"
 #include "bench/load/load.h"
-#include "src/zookeeper/client/client.h"
+#include "src/services/zookeeper/client/client.h"
 
 namespace cairn::load {
 

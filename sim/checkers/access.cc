@@ -4,7 +4,7 @@
 #include <map>
 #include <optional>
 
-#include "src/auth/login/bcrypt.h"
+#include "src/store/auth/login/bcrypt.h"
 
 namespace cairn::sim {
 namespace {

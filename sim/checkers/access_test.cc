@@ -6,8 +6,8 @@
 
 #include <array>
 
-#include "src/auth/login/bcrypt.h"
-#include "src/etcd/state/guard.h"
+#include "src/services/etcd/state/guard.h"
+#include "src/store/auth/login/bcrypt.h"
 
 namespace cairn::sim::access_test {
 namespace {

@@ -10,8 +10,8 @@
 #include "sim/checkers/revisions.h"
 #include "sim/checkers/transactions.h"
 #include "src/base/random.h"
-#include "src/command/command.h"
-#include "src/lease/entries.h"
+#include "src/store/command/command.h"
+#include "src/store/lease/entries.h"
 
 namespace cairn::sim::history_checkers_test {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/command/command.h"
+#include "src/store/command/command.h"
 
 namespace cairn::sim {
 

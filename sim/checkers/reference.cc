@@ -3,7 +3,7 @@
 #include <set>
 
 #include "src/base/check.h"
-#include "src/lease/entries.h"
+#include "src/store/lease/entries.h"
 
 namespace cairn::sim {
 namespace {

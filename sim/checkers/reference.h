@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/command/command.h"
-#include "src/etcd/state/model.h"
 #include "src/raft/types.h"
+#include "src/services/etcd/state/model.h"
+#include "src/store/command/command.h"
 
 namespace cairn::sim {
 

@@ -5,7 +5,7 @@
 #include "sim/checkers/leases.h"
 #include "sim/checkers/reference.h"
 #include "sim/checkers/watch_streams.h"
-#include "src/lease/entries.h"
+#include "src/store/lease/entries.h"
 
 namespace cairn::sim::stream_checkers_test {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "src/base/check.h"
-#include "src/etcd/state/guard.h"
+#include "src/services/etcd/state/guard.h"
 
 namespace cairn::sim {
 

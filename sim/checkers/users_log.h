@@ -14,7 +14,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "sim/checkers/reference.h"
-#include "src/command/command.h"
+#include "src/store/command/command.h"
 
 namespace cairn::sim {
 

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "src/zookeeper/client/calls.h"
-#include "src/zookeeper/machine/commands.h"
+#include "src/services/zookeeper/client/calls.h"
+#include "src/services/zookeeper/machine/commands.h"
 
 namespace cairn::sim::zk::checkers_test {
 namespace {

@@ -1,5 +1,6 @@
 // Model: ZooKeeper's tree, written plainly from the rules of its protocol. It shares only the
-// encoding with src/zookeeper. It keeps every version, so it can answer a read at any zxid.
+// encoding with src/services/zookeeper. It keeps every version, so it can answer a read at any
+// zxid.
 //
 // It knows what the simulated clients do: their paths are valid, and each ACL is one entry for
 // everybody that includes READ and ADMIN.
@@ -11,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "src/zookeeper/wire/protocol.h"
+#include "src/services/zookeeper/wire/protocol.h"
 
 namespace cairn::sim::zk {
 

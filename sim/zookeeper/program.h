@@ -8,7 +8,7 @@
 
 #include "sim/zookeeper/ledger.h"
 #include "src/env/sim/process.h"
-#include "src/zookeeper/client/client.h"
+#include "src/services/zookeeper/client/client.h"
 
 namespace cairn::sim::zk {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "src/command/command.h"
-#include "src/lease/entries.h"
-#include "src/zookeeper/machine/commands.h"
+#include "src/services/zookeeper/machine/commands.h"
+#include "src/store/command/command.h"
+#include "src/store/lease/entries.h"
 
 namespace cairn::sim::zk {
 namespace {

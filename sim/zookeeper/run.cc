@@ -4,7 +4,7 @@
 #include "sim/nemesis.h"
 #include "sim/zookeeper/checkers.h"
 #include "sim/zookeeper/clients.h"
-#include "src/zookeeper/wiring/hosted_front_end.h"
+#include "src/services/zookeeper/wiring/hosted_front_end.h"
 
 namespace cairn::sim {
 namespace zk {

@@ -1,6 +1,6 @@
 #include "sim/zookeeper/tap.h"
 
-#include "src/zookeeper/wire/jute.h"
+#include "src/services/zookeeper/wire/jute.h"
 
 namespace cairn::sim::zk {
 namespace {

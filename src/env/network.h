@@ -1,5 +1,5 @@
 // Network: ordered byte streams between processes, with events on the executor's loop. In posix/ a
-// Stream is TCP or a unix socket; in sim/ it is a pair of queues. src/tls wraps either of them.
+// Stream is TCP or a unix socket; in sim/ it is a pair of queues. src/net/tls wraps either of them.
 //
 // A stream has no buffer beyond the kernel's. Received data is passed to the handler in a buffer
 // that the whole loop shares. Data that does not fit into the socket stays with the caller. So an

@@ -1,5 +1,5 @@
-// Threads, bad input and the C interface, with one real node. Groups are tested in src/node, and by
-// tests/integration/library_test.py.
+// Threads, bad input and the C interface, with one real node. Groups are tested in
+// src/library/node, and by tests/integration/library_test.py.
 #include <gtest/gtest.h>
 
 #include <atomic>

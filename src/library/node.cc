@@ -13,7 +13,7 @@
 #include "src/env/posix/address.h"
 #include "src/env/posix/real_env.h"
 #include "src/library/mailbox.h"
-#include "src/node/driver.h"
+#include "src/library/node/driver.h"
 #include "src/raft/conf_change/conf_change.h"
 
 namespace cairn {

@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "src/base/check.h"
-#include "src/mvcc/codec.h"
-#include "src/mvcc/rocksdb_files.h"
+#include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 
 namespace cairn::mvcc {
 namespace {

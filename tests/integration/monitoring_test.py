@@ -145,7 +145,7 @@ class Metrics(unittest.TestCase):
                         self.assertTrue(re.search(rf'\n{name}\{{.*{label}="{value}"', page), (name, label, value))
 
     def test_every_page_that_an_alert_or_a_warning_names_exists(self):
-        for page in re.findall(r"docs/[\w-]+\.md", ALERTS + (ROOT / "src/logging/trouble_log.cc").read_text()):
+        for page in re.findall(r"docs/[\w-]+\.md", ALERTS + (ROOT / "src/program/logging/trouble_log.cc").read_text()):
             self.assertTrue((ROOT / page).exists(), page)
 
 

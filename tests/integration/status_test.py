@@ -132,7 +132,7 @@ class Status(unittest.TestCase):
             wait_for_status(NO_REPORT, "damaged", endpoints(member))
 
     def test_advice_names_pages_that_exist(self):
-        sources = "".join((ROOT / "src/monitor" / name).read_text() for name in ("diagnosis.cc", "risks.cc"))
+        sources = "".join((ROOT / "src/cluster/monitor" / name).read_text() for name in ("diagnosis.cc", "risks.cc"))
         pages = re.findall(r'"(docs/[\w.-]+)#?([\w-]*)"', sources)
         self.assertGreater(len(pages), 10)
         for page, anchor in pages:

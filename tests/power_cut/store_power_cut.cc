@@ -27,9 +27,9 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/mvcc/rocksdb_files.h"
-#include "src/mvcc/sim_files.h"
-#include "src/mvcc/store.h"
+#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/rocksdb/rocksdb_files.h"
+#include "src/store/mvcc/store.h"
 #include "tests/power_cut/cut_files.h"
 
 namespace cairn::tests {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <optional>
 
-#include "src/mvcc/codec.h"
+#include "src/store/mvcc/codec.h"
 
 namespace cairn::tests {
 namespace {

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/mvcc/sorted_files.h"
+#include "src/store/mvcc/files/sorted_files.h"
 
 namespace cairn::tests {
 

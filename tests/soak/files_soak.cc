@@ -26,8 +26,8 @@
 
 #include "src/base/check.h"
 #include "src/base/random.h"
-#include "src/mvcc/codec.h"
-#include "src/mvcc/rocksdb_files.h"
+#include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "tests/soak/files_model.h"
 
 namespace cairn::tests {

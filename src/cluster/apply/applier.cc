@@ -1,0 +1,123 @@
+#include "src/cluster/apply/applier.h"
+
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/base/mutation.h"
+#include "src/base/wire.h"
+#include "src/raft/conf_change/conf_change.h"
+#include "src/replication/replica/conf_record.h"
+
+namespace cairn::apply {
+
+Applier::Applier(mvcc::Store& store, membership::Cluster& cluster, KindApplier& kind, NodeId self,
+                 size_t slice_keys, GroupId group)
+    : store_(store),
+      cluster_(cluster),
+      kind_(kind),
+      self_(self),
+      slice_keys_(slice_keys),
+      first_group_(group == kFirstGroup) {}
+
+replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view command,
+                                            bool reply_wanted) {
+  CHECK(!busy_, "one entry at a time");
+  if (!failed_.ok()) [[unlikely]]
+    return failed_;
+  context_.emplace(store_, id, cluster_.id(), self_, reply_wanted, slice_keys_, answer_bytes_,
+                   stats_);
+  if (command.empty()) [[unlikely]] {
+    return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
+  }
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
+  return End(kind_.Apply(*context_, kind, command.substr(1)));
+}
+
+Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& conf,
+                                       std::string_view command, bool reply_wanted) {
+  CHECK(!busy_, "one entry at a time");
+  if (!failed_.ok()) [[unlikely]]
+    return failed_;
+  context_.emplace(store_, id, cluster_.id(), self_, reply_wanted, slice_keys_, answer_bytes_,
+                   stats_);
+  context_->conf = &conf;
+  if (first_group_) RemoveDeparted(conf);
+  std::string record;
+  WireWriter writer(&record);
+  raft::conf_change::PutConfState(writer, conf);
+  if (!MUTATION("conf-not-durable")) context_->txn().SetSystem(replica::kConfRecord, record);
+  Reply reply =
+      End(command.empty() ? Result<std::string>(std::string())
+                          : kind_.Apply(*context_, command::Kind{static_cast<uint8_t>(command[0])},
+                                        command.substr(1)));
+  CHECK(reply.has_value(), "what changes the members is done in one go");
+  return *std::move(reply);
+}
+
+// A removed voter stays a member until the joint configuration ends. The entry that ends it has no
+// command, so the removal happens here.
+void Applier::RemoveDeparted(const raft::ConfState& now) {
+  const std::optional<std::string> record = store_.System(replica::kConfRecord);
+  if (!record) return;
+  const Result<raft::ConfState> before = replica::ReadConfRecord(record, {});
+  CHECK(before.ok(), before.status().ToString());
+  for (const NodeId id : before->voters_outgoing) {
+    if (!raft::conf_change::Holds(now, id)) cluster_.Remove(context_->txn(), id);
+  }
+}
+
+replica::StateMachine::Reply Applier::Continue() {
+  CHECK(busy_, "an entry is being applied");
+  Reply reply = context_->rest->Go(*context_);
+  if (!reply.has_value()) return std::nullopt;
+  context_->rest.reset();
+  return End(*std::move(reply));
+}
+
+replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
+  busy_ = context_->rest != nullptr;
+  if (busy_) return std::nullopt;
+  if (!context_->store_failure.ok() || !context_->halt.ok()) [[unlikely]] {
+    failed_ = Status::OutcomeUnknown(Status(
+        StatusCode::kUnavailable, Reason::kOther,
+        "server stopped: " +
+            (context_->halt.ok() ? "the store cannot be read: " + context_->store_failure.ToString()
+                                 : context_->halt.message())));
+    if (failure_observer_) {
+      failure_observer_(context_->halt.ok() ? context_->store_failure : failed_);
+    }
+    return failed_;
+  }
+  if (!reply.ok()) ++stats_.refused;
+  if (context_->begun()) {
+    context_->txn().Commit();
+  } else {
+    store_.Skip(context_->entry());
+  }
+  kind_.Committed();
+  if (!between_entries_.empty()) [[unlikely]] {
+    for (env::Task& work : std::exchange(between_entries_, {})) work();
+  }
+  if (stats_.SpaceCost() > tell_beyond_) [[unlikely]] {
+    tell_beyond_ = UINT64_MAX;
+    std::exchange(growth_observer_, {})();
+  }
+  return reply;
+}
+
+void Applier::BetweenEntries(env::Task work) {
+  if (!busy_) return work();
+  between_entries_.push_back(std::move(work));
+}
+
+void Applier::Skip(raft::EntryId id) {
+  if (failed_.ok()) store_.Skip(id);
+}
+
+void Applier::Expect(std::string_view command) {
+  if (command.empty()) return;
+  const command::Kind kind{static_cast<uint8_t>(command[0])};
+  kind_.Expect(kind, command.substr(1));
+}
+
+}  // namespace cairn::apply

@@ -1,0 +1,33 @@
+// VersionApplier: stores the versions that the members publish. When the log proposes a version, it
+// accepts it only if all members support it as of this entry. It stops the replica before a version
+// that this program does not support. docs/versions.md gives the reasons.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "src/cluster/apply/kind_applier.h"
+#include "src/cluster/membership/cluster.h"
+#include "src/cluster/version/versions.h"
+
+namespace cairn::apply {
+
+class VersionApplier final : public CommandApplier {
+ public:
+  VersionApplier(version::Versions& versions, const membership::Cluster& cluster,
+                 std::unique_ptr<CommandApplier> next)
+      : versions_(versions), cluster_(cluster), next_(std::move(next)) {}
+  Result<std::string> Apply(Context& context, command::Kind kind, std::string_view body) override;
+
+ private:
+  Result<std::string> Publish(Context& context, std::string_view body);
+  Result<std::string> Agree(Context& context, std::string_view body);
+  Result<std::string> Rehearse(Context& context, std::string_view body);
+
+  version::Versions& versions_;
+  const membership::Cluster& cluster_;
+  std::unique_ptr<CommandApplier> next_;
+};
+
+}  // namespace cairn::apply

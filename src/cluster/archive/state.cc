@@ -1,0 +1,216 @@
+#include "src/cluster/archive/state.h"
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/wire.h"
+#include "src/store/alarm/alarms.h"
+#include "src/store/auth/records.h"
+#include "src/store/mvcc/files/latest_family.h"
+
+namespace cairn::archive {
+namespace {
+
+using mvcc::Family;
+
+// The first byte of a piece. The parts come in this order.
+constexpr uint8_t kVersionsPart = 1, kRevisionsPart = 2, kRecordsPart = 3, kPointPart = 4;
+constexpr size_t kLoadBatchBytes = 64 << 20;
+constexpr uint64_t kMostNumber = std::numeric_limits<int64_t>::max() / 2;
+
+Family FamilyOf(uint8_t part) {
+  return part == kVersionsPart    ? Family::kVersions
+         : part == kRevisionsPart ? Family::kRevisions
+                                  : Family::kSystem;
+}
+
+// The records of members, versions and the map (docs/formats/commands.md). A restored cluster gets
+// new ones.
+bool IsOfCluster(std::string_view name) {
+  constexpr std::array<std::string_view, 5> kPrefixes = {"member/", "removed/", "version/",
+                                                         "group/", "store/"};
+  return name == "conf" || name == "stores" ||
+         std::ranges::any_of(kPrefixes, [&](std::string_view p) { return name.starts_with(p); });
+}
+
+Status Malformed() { return {StatusCode::kDataLoss, "a piece of a store cannot be decoded"}; }
+
+class Loader {
+ public:
+  explicit Loader(mvcc::SortedFiles& files) : files_(files) {}
+
+  Status Add(std::string_view piece) {
+    WireReader r(piece);
+    const uint8_t part = r.U8();
+    if (part < part_ || part > kPointPart || part_ == kPointPart) return Malformed();
+    if (std::exchange(part_, part) != part) last_key_.clear();
+    if (part == kPointPart) return ReadPoint(r) ? OkStatus() : Malformed();
+    while (!r.rest().empty()) {
+      const std::string_view key = r.String();
+      const std::string_view value = r.String();
+      if (!r.ok() || key <= last_key_ || !Admit(key, value)) return Malformed();
+      Put(FamilyOf(part), key, value);
+      last_key_ = key;
+    }
+    return batch_bytes_ < kLoadBatchBytes ? OkStatus() : Commit();
+  }
+
+  Result<LoadedState> Finish(uint64_t bump_revision) {
+    if (part_ != kPointPart) return Status(StatusCode::kDataLoss, "the end of a store is missing");
+    mvcc::DurablePoint& point = state_.point;
+    if (bump_revision > kMostNumber - static_cast<uint64_t>(point.revision))
+      return Invalid("--bump-revision is too large");
+    point.revision += static_cast<int64_t>(bump_revision);
+    if (bump_revision > 0) point.compacted_revision = point.revision;
+    // The next two keys sort before the records.
+    if (Status s = Commit(); !s.ok()) return s;
+    Put(Family::kSystem, mvcc::kDurablePointKey, mvcc::EncodeDurablePoint(point));
+    Put(Family::kSystem, mvcc::kLatestMarkKey, mvcc::EncodeLatestMark(latest_, point));
+    if (Status s = Commit(); !s.ok()) return s;
+    return state_;
+  }
+
+ private:
+  bool Admit(std::string_view key, std::string_view value) {
+    if (part_ == kVersionsPart) return AdmitVersion(key, value);
+    if (part_ == kRevisionsPart) {
+      return mvcc::DecodeRevision(key) &&
+             mvcc::VisitRevisionChunk(value, [](mvcc::Revision, std::string_view) {});
+    }
+    if (key.front() != mvcc::kSystemRecordPrefix) return key.front() == mvcc::kOwnedRecordPrefix;
+    const std::string_view name = key.substr(1);
+    state_.users += name.starts_with(auth::kUserPrefix) ? 1 : 0;
+    state_.alarms += name.starts_with(alarm::kRecordPrefix) ? 1 : 0;
+    return !IsOfCluster(name);
+  }
+
+  // The first version of each key is its newest one, which the family `latest` repeats.
+  bool AdmitVersion(std::string_view key, std::string_view stored) {
+    std::string_view value;
+    const std::optional<mvcc::VersionKey> version = mvcc::DecodeVersionKey(key, &unescaped_);
+    const std::optional<mvcc::VersionMeta> meta = mvcc::DecodeVersion(stored, &value);
+    if (!version || !meta) return false;
+    newest_ = std::max(newest_, version->revision.main);
+    if (!meta->live() || last_key_.starts_with(mvcc::VersionKeyPrefix(key))) return true;
+    mvcc::EncodeLatest({version->revision, *meta}, &encoded_);
+    Put(Family::kLatest, version->key, encoded_);
+    ++state_.point.keys;
+    return true;
+  }
+
+  bool ReadPoint(WireReader& r) {
+    const uint64_t index = r.Varint(), revision = r.Varint(), compacted = r.Varint();
+    latest_ = r.U8() == 0 ? mvcc::LatestState::kRight : mvcc::LatestState::kRebuilt;
+    mvcc::DurablePoint& point = state_.point;
+    point.applied = {Term(1), LogIndex(std::max<uint64_t>(index, 1))};
+    point.revision = static_cast<int64_t>(revision);
+    point.compacted_revision = static_cast<int64_t>(compacted);
+    return r.done() && index <= kMostNumber && revision <= kMostNumber && compacted <= revision &&
+           point.revision >= newest_;
+  }
+
+  void Put(Family family, std::string_view key, std::string_view value) {
+    if (batch_ == nullptr) batch_ = files_.NewBatch();
+    batch_->Put(family, key, value);
+    batch_bytes_ += key.size() + value.size();
+  }
+
+  Status Commit() {
+    batch_bytes_ = 0;
+    const auto batch = std::exchange(batch_, nullptr);
+    return batch == nullptr ? OkStatus() : batch->Commit();
+  }
+
+  mvcc::SortedFiles& files_;
+  std::unique_ptr<mvcc::SortedFiles::Batch> batch_;
+  size_t batch_bytes_ = 0;
+  uint8_t part_ = kVersionsPart;
+  std::string last_key_, unescaped_, encoded_;
+  int64_t newest_ = 1;  // the highest revision so far
+  mvcc::LatestState latest_ = mvcc::LatestState::kRight;
+  LoadedState state_;
+};
+
+}  // namespace
+
+StateSaver::StateSaver(mvcc::SortedFiles& files, SaveRecord save, size_t piece_bytes)
+    : files_(files), save_(std::move(save)), piece_bytes_(piece_bytes) {}
+
+Status StateSaver::Begin() {
+  const auto point = mvcc::ReadDurablePoint(files_);
+  if (!point.ok()) return point.status();
+  point_ = point->value_or(mvcc::DurablePoint());
+  const Result<mvcc::LatestState> latest = mvcc::ReadLatestState(files_);
+  if (!latest.ok()) return latest.status();
+  rebuilt_ = *latest != mvcc::LatestState::kRight;
+  hidden_.emplace(point_.compacted_revision, /*whole=*/true);
+  part_ = kVersionsPart;
+  return OkStatus();
+}
+
+Result<std::string> StateSaver::Next() {
+  if (Status s = part_ == 0 ? Begin() : OkStatus(); !s.ok()) return s;
+  std::string piece;
+  if (part_ > kPointPart) return piece;
+  WireWriter w(&piece);
+  w.U8(part_);
+  if (part_ == kPointPart) {
+    w.Varint(point_.applied.index.value);
+    w.Varint(static_cast<uint64_t>(point_.revision));
+    w.Varint(static_cast<uint64_t>(point_.compacted_revision));
+    w.U8(rebuilt_ ? 1 : 0);
+    ++part_;
+    return piece;
+  }
+  if (cursor_ == nullptr) {
+    cursor_ = files_.NewCursor(FamilyOf(part_));
+    cursor_->Seek("");
+  }
+  // What is left out counts too, so that no call takes long.
+  for (size_t seen = 0; cursor_->Valid() && seen < piece_bytes_; cursor_->Next()) {
+    seen += cursor_->key().size() + cursor_->value().size();
+    Add(cursor_->key(), cursor_->value(), &piece);
+  }
+  if (Status s = cursor_->status(); !s.ok()) return s;
+  if (!cursor_->Valid()) {
+    cursor_.reset();
+    ++part_;
+  }
+  return piece;
+}
+
+void StateSaver::Add(std::string_view key, std::string_view value, std::string* piece) {
+  std::string saved;
+  if (part_ == kVersionsPart) {
+    if (hidden_->Drops(key, value)) return;
+  } else if (part_ == kRevisionsPart) {
+    const std::optional<mvcc::Revision> last = mvcc::DecodeRevision(key);
+    if (last && last->main < point_.compacted_revision) return;
+  } else if (key.starts_with(mvcc::kSystemRecordPrefix)) {
+    if (IsOfCluster(key.substr(1))) return;
+    if (save_) value = saved = save_(key.substr(1), value);
+  } else if (!key.starts_with(mvcc::kOwnedRecordPrefix)) {
+    return;
+  }
+  WireWriter w(piece);
+  w.String(key);
+  w.String(value);
+}
+
+Result<LoadedState> LoadState(Reader& reader, mvcc::SortedFiles& files, uint64_t bump_revision) {
+  Loader loader(files);
+  while (true) {
+    const Result<std::string_view> piece = reader.NextPiece();
+    if (!piece.ok()) return piece.status();
+    if (piece->empty()) break;
+    if (Status s = loader.Add(*piece); !s.ok()) return reader.Explain(s);
+  }
+  Result<LoadedState> state = loader.Finish(bump_revision);
+  if (!state.ok()) return reader.Explain(state.status());
+  return state;
+}
+
+}  // namespace cairn::archive

@@ -1,0 +1,61 @@
+// AutoCompactor: regularly compacts old revisions, as set by etcd's flags --auto-compaction-mode
+// and --auto-compaction-retention. Every member has one, but only the leader's proposes
+// compactions. A compaction is a command in the log, like a client's.
+//
+// - Mode "periodic" removes revisions that are older than the period. It records the current
+//   revision ten times per period, or per hour if that is shorter. Once a recorded revision is a
+//   period old, it compacts to it. The first compaction comes after a whole period, the next ones
+//   after each period or hour. All members record revisions, so a new leader can continue
+//   immediately.
+// - Mode "revision" keeps a fixed number of revisions and removes older ones every 5 minutes.
+//
+// Use on the executor's thread only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/cluster/leader/auto_compaction.h"
+#include "src/env/executor.h"
+#include "src/replication/replica/replica.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::leader {
+
+class AutoCompactor {
+ public:
+  // Requires options.on(). The other arguments must outlive the compactor. After its destruction,
+  // the loop must not run completions of the replica any more.
+  AutoCompactor(env::Executor& executor, replica::Replica& replica, const mvcc::Store& store,
+                NodeId self, AutoCompaction options);
+  ~AutoCompactor();
+  AutoCompactor(const AutoCompactor&) = delete;
+  AutoCompactor& operator=(const AutoCompactor&) = delete;
+
+ private:
+  void Note();
+  void OnTimer();
+  // The revision to compact to now, or 0 for none.
+  int64_t Due() const;
+  void Compact(int64_t revision);
+  void OnCompacted(int64_t revision, const Status& status);
+  void Wait();
+
+  env::Executor& executor_;
+  replica::Replica& replica_;
+  const mvcc::Store& store_;
+  const NodeId self_;
+  const AutoCompaction options_;
+  const env::Duration interval_;  // time between two checks
+
+  std::deque<int64_t> noted_;  // periodic: the revisions at the last checks, oldest first
+  env::Time last_success_;     // periodic: initially the start time
+  env::Duration pause_;        // periodic: from the last success to the next compaction
+  int64_t last_revision_ = 0;  // of the last compaction
+  env::TimerId timer_;
+};
+
+}  // namespace cairn::leader

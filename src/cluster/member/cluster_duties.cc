@@ -1,0 +1,38 @@
+#include "src/cluster/member/cluster_duties.h"
+
+#include <utility>
+
+#include "src/cluster/placement/map_records.h"
+#include "src/cluster/placement/planner.h"
+
+namespace cairn::member {
+namespace {
+
+leader::LeaderMembersOptions RulesForMembers(const HostParts& host, const GroupState& state,
+                                             const GroupOptions& options) {
+  const auto may_remove = [&host, &state](NodeId member) {
+    return placement::CheckStoresSurvive(placement::MapRecords(*state.store).Read(), state.cluster,
+                                         member,
+                                         [&host](NodeId other) { return host.Reaches(other); });
+  };
+  return {.strict_reconfig_check = options.membership.strict_reconfig_check,
+          .healthy_after = options.membership.healthy_after,
+          .max_learners = options.membership.max_learners,
+          .interval = options.replica.heartbeat_interval,
+          .undo_after = options.replica.election_timeout / 2,
+          .may_remove = may_remove};
+}
+
+}  // namespace
+
+ClusterDuties::ClusterDuties(const HostParts& host, env::Executor& executor,
+                             replica::Replica& replica, const GroupState& state,
+                             const GroupOptions& options, std::function<bool()> pleading)
+    : versions_(
+          executor, replica, state.versions, state.cluster, host.options.self,
+          options.replica.election_timeout,
+          [&host, pleads = std::move(pleading)] { return !pleads() && !host.map.doubtful(); }),
+      members_(executor, replica, state.cluster, host.options.self, host.connected_since,
+               RulesForMembers(host, state, options)) {}
+
+}  // namespace cairn::member

@@ -1,0 +1,255 @@
+#include "src/cluster/member/group_member.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/cluster/member/groups/group_frames.h"
+#include "src/cluster/version/versions.h"
+#include "src/replication/replica/conf_record.h"
+
+namespace cairn::member {
+namespace {
+
+raft::ConfState FirstConf(const HostOptions& host) {
+  raft::ConfState conf;
+  for (const membership::Member& m : host.members) conf.voters.push_back(m.id);
+  std::ranges::sort(conf.voters);
+  return conf;
+}
+
+}  // namespace
+
+placement::StoreRecord FirstRecord() {
+  return {.group = kFirstGroup,
+          .name = std::string(placement::kDefaultStore),
+          .kind = std::string(placement::kEtcdKind)};
+}
+
+GroupMember::GroupMember(const HostParts& host, placement::StoreRecord record, GroupOptions options)
+    : host_(host),
+      record_(std::move(record)),
+      options_(std::move(options)),
+      scope_(host.loop),
+      env_{scope_, host.env.files, host.env.network} {}
+
+Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
+                                                       placement::StoreRecord record,
+                                                       GroupOptions options, GroupFiles files) {
+  const bool only_copy =
+      record.group == kFirstGroup ? host.alone : record.holders == std::vector{host.options.self};
+  std::unique_ptr<GroupMember> member(new GroupMember(host, std::move(record), std::move(options)));
+  auto state = GroupState::Open(member->env_, member->record_, host.options, member->options_,
+                                host.log.wal(), host.budget, std::move(files), only_copy);
+  if (!state.ok()) return state.status();
+  member->state_ = *std::move(state);
+  const version::Version agreed = member->versions().agreed();
+  if (member->is_first() && !host.options.speaks.Contains(agreed)) {
+    return version::DoesNotSpeak(agreed, host.options.speaks);
+  }
+  return member;
+}
+
+Status GroupMember::Start(transport::Sender& sender) {
+  sender_ = &sender;
+  scope_.SendThrough(sender_);
+  plea_.emplace(host_, id());
+  const Status log_length = CheckLogIsLongEnough();
+  if (!log_length.ok()) {
+    if (Status s = plea_->Begin(log_length.message()); !s.ok()) return s;
+  }
+  if (Status s = OpenReplica(); !s.ok()) return s;
+  StartLeaderDuties();
+  AnswerQuestions();
+  Observe();
+  UpdateServes();
+  if (is_first()) {
+    cluster_duties_ = std::make_unique<ClusterDuties>(host_, scope_, *replica_, *state_, options_,
+                                                      [this] { return pleading(); });
+    return OkStatus();
+  }
+  mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
+  FollowFirstGroup();
+  if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
+  // A new store need not wait for an election timeout. The group's id decides who campaigns.
+  const std::vector<NodeId>& first = record_.first.members;
+  if (replica_->term() == Term() && first[id().value % first.size()] == host_.options.self &&
+      options_.replica.election_delay == env::Duration(0)) {
+    replica_->Campaign();
+  }
+  return OkStatus();
+}
+
+// Applied entries were durable in the log. If the log ends earlier now, the disk has lost entries
+// after confirming them. It may also have lost later promises. Only a start can find such a loss, so
+// it matters whether the member was alone then.
+Status GroupMember::CheckLogIsLongEnough() {
+  if (pleading() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
+    return OkStatus();
+  }
+  const LogIndex last = host_.log.wal().Recovered(id()).log.last;
+  if (store().durable().index <= last) return OkStatus();
+  const std::string why = "the state holds entries up to " +
+                          std::to_string(store().durable().index.value) + ", but the log ends at " +
+                          std::to_string(last.value);
+  log::Error(
+      "the log has lost entries; this member neither votes nor acknowledges until a leader "
+      "has readmitted it",
+      {{"error", why}});
+  return {StatusCode::kDataLoss, why};
+}
+
+Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& first) {
+  replica::Options replica{options_.replica};
+  replica.self = host_.options.self;
+  replica.group = id();
+  replica.neighbours = &host_.neighbours;
+  replica.advice.alone = "see `cairn help recover`";
+  if (is_first()) replica.refusal = host_.options.refusal;
+  auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
+  if (!conf.ok()) return conf.status();
+  replica.conf = std::move(*conf);
+  if (damage().ok()) replica.installed = state_->home.installed();
+  replica.installed_known = [this] {
+    if (Status s = state_->home.Confirm(); !s.ok()) replica_->Stop(s);
+  };
+  if (!MUTATION("damaged-store-used")) replica.damage = damage();
+  replica.promises_lost = [this](const Status& why) { failures_->OnPromisesLost(why.message()); };
+  if (!pleading()) return replica;
+  if (!MUTATION("plea-forgotten")) replica.plea = host_.env.executor.random().Next() | 1;
+  replica.readmitted = [this] { OnReadmitted(); };
+  // A new log begins after the last entry of the state.
+  const LogIndex last = host_.log.wal().Recovered(id()).log.last;
+  if (damage().ok() && last < store().durable().index) replica.installed = store().durable();
+  return replica;
+}
+
+Status GroupMember::OpenReplica() {
+  const raft::ConfState first =
+      is_first() ? FirstConf(host_.options) : placement::ConfOf(record_.first);
+  const auto options = ReplicaOptions(first);
+  if (!options.ok()) return options.status();
+  wal::Wal& wal = host_.log.wal();
+  auto opened = replica::Replica::Create(env_, *options, wal, scope_, state_->machine());
+  if (!opened.ok()) return opened.status();
+  replica_ = std::move(opened).value();
+  failures_ = std::make_unique<FailureHandler>(env_, host_, options_, *state_, *replica_);
+  snapshots_ = std::make_unique<Snapshots>(
+      env_, id(), options_.snapshots, options_.files, state_->home, store(), *replica_, scope_,
+      first, [this] { host_.reopen(id()); }, [this] { CheckStore(); });
+  replica_->SetSnapshotHooks(snapshots_.get());
+  if (!damage().ok()) snapshots_->Repair(wal.Recovered(id()).log.base.index);
+  return OkStatus();
+}
+
+// The parts that work while this member leads, and those that ask the leader.
+void GroupMember::StartLeaderDuties() {
+  env::Executor& executor = scope_;
+  const NodeId self = host_.options.self;
+  const env::Duration election_timeout = options_.replica.election_timeout;
+
+  lease::KeeperOptions leases;
+  leases.allowance = election_timeout;
+  leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
+  leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
+  if (damage().ok()) {
+    comparison_ = std::make_unique<leader::StateComparison>(
+        executor, *replica_, store(), cluster(), self, options_.comparison,
+        [this](const Status& why) { failures_->OnFailure(why); });
+  }
+  if (options_.auto_compaction.on()) {
+    auto_compactor_ = std::make_unique<leader::AutoCompactor>(executor, *replica_, store(), self,
+                                                              options_.auto_compaction);
+  }
+}
+
+// Answers what members ask their leader.
+void GroupMember::AnswerQuestions() {
+  replica_->SetQueryHandler(
+      [this](Term term, std::string_view query, replica::Replica::QueryDone answer) {
+        if (comparison_ && leader::IsComparisonQuestion(query)) {
+          return comparison_->Answer(term, query, std::move(answer));
+        }
+        leases_->keeper().Handle(term, query, std::move(answer));
+      });
+  replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {
+    if (!leader::IsComparisonQuestion(query)) leases_->keeper().OnDelayedQuery(term, query);
+  });
+}
+
+void GroupMember::Observe() {
+  replica_->SetObserver([this] {
+    leases_->OnReplicaChanged();
+    if (cluster_duties_) cluster_duties_->OnReplicaChanged();
+    UpdateServes();
+    if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
+    replica_observers_.Notify();
+  });
+  replica_->SetConfObserver([this] { OnConfChanged(); });
+  applier().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
+  watch_hub().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
+  store().observers().flush.Add(this, [this](const Status& flushed) {
+    if (!flushed.ok()) failures_->OnFlushFailed(flushed);
+  });
+}
+
+// Nobody may count on this copy before the end of its plea is durable. If it pleaded again after a
+// crash, the others might no longer have a majority that could readmit it.
+void GroupMember::OnReadmitted() {
+  scope_.SendThrough(nullptr);
+  plea_->End(scope_, [this](const Status& recorded) {
+    if (!recorded.ok()) replica_->Stop(recorded);
+    scope_.SendThrough(sender_);
+    OnConfChanged();
+  });
+}
+
+void GroupMember::OnConfChanged() {
+  UpdateServes();
+  host_.conf_changed(id());
+}
+
+void GroupMember::UpdateServes() {
+  bool serving = replica_->health().ok();
+  if (serving && !is_first()) {
+    const NodeId self = host_.options.self;
+    const raft::ConfState conf = replica_->status().conf;
+    const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
+    serving = !pleading() && !leaves && std::ranges::binary_search(conf.voters, self);
+  }
+  if (std::exchange(serves_, serving) != serving) host_.serving_changed();
+}
+
+void GroupMember::SetRecord(const placement::StoreRecord& record) {
+  if (record == record_) return;
+  record_ = record;
+  FollowFirstGroup();
+  UpdateServes();
+  mover_->OnRecordChanged();
+}
+
+void GroupMember::FollowFirstGroup() {
+  if (is_first()) return;
+  GroupMember* first = host_.map.first();
+  state_->versions.Follow(version::kManyGroups);
+  if (first != nullptr) state_->versions.Follow(first->versions().agreed());
+  std::vector<membership::Member> members;
+  for (const NodeId holder : record_.holders) {
+    const auto known = (first != nullptr ? first : this)->cluster().Find(holder);
+    membership::Member& member = members.emplace_back(known.value_or(membership::Member()));
+    member.id = holder;
+    member.is_learner = member.joining = false;  // the first group's state may be old
+    snapshots_->OnStranger(holder);              // a damaged state does not know whom to ask
+  }
+  cluster().Assign(members);
+}
+
+void GroupMember::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (kind != kDrainedFrame || is_first()) return replica_->OnFrame(from, kind, std::move(payload));
+  WireReader reader(payload.view());
+  reader.Varint();  // the group
+  mover_->OnDrained(from, reader.Varint());
+}
+
+}  // namespace cairn::member

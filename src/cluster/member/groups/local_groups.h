@@ -1,0 +1,93 @@
+// LocalGroups: the groups of this process. It opens, closes and deletes them, so that the process
+// has the copies that its catalog names.
+//
+//   stage      what happens                                          next
+//   kOpening   a worker opens the files                              kOpen, kFailed
+//   kOpen                                                            kClosing
+//   kClosing   the replica has ended; its writes become durable      kOpening
+//   kFailed    a pause                                               kOpening
+//   kDeleting  the log forgets the group; a worker deletes the files
+//
+// A copy that the catalog no longer names goes to kDeleting at the end of its stage. The first
+// group's files are opened on the loop, so that nobody finds it missing.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/group_observer.h"
+#include "src/cluster/member/groups/open_queue.h"
+#include "src/cluster/member/host_parts.h"
+
+namespace cairn::member {
+
+class LocalGroups {
+ public:
+  // All outlive it. `options` are the first group's. `first_lost` runs if that group has closed and
+  // cannot be opened again.
+  LocalGroups(const HostParts& host, const GroupOptions& options, transport::Sender& sender,
+              GroupObserver& observer, std::function<void()> first_lost);
+
+  // `first` has been started, and the catalog is loaded.
+  Status Start(std::unique_ptr<GroupMember> first);
+  void OnMapChanged();
+  void Reopen(GroupId id);
+  // Ends all replicas. No group opens or closes any more.
+  void Halt(const Status& why);
+
+  // As in Host. A group that is closing is still found.
+  GroupMember* Find(GroupId id) const;
+  std::vector<GroupMember*> OpenGroups() const;
+  CopyStatus StatusOf(GroupId id) const;
+  void Hurry(GroupId id) { queue_.Hurry(id, OpenQueue::Asker::kClient); }
+  // A frame for a group that is not here is dropped.
+  void Deliver(GroupId id, NodeId from, uint8_t kind, SharedBytes payload);
+
+ private:
+  enum class Stage : uint8_t { kOpening, kOpen, kClosing, kFailed, kDeleting };
+  struct EarlyFrame {
+    NodeId from;
+    uint8_t kind = 0;
+    std::string payload;
+  };
+  struct Copy {
+    Stage stage = Stage::kOpening;
+    bool unwanted = false;                // stays set even if a later map wants a copy here again
+    std::unique_ptr<GroupMember> member;  // in kOpen and kClosing
+    Status failure;                       // of the last attempt to open it
+    std::vector<EarlyFrame> early;        // in kOpening
+  };
+
+  const placement::StoreRecord* Wanted(GroupId id) const;
+  void Continue(GroupId id);
+  void Open(GroupId id);
+  void OnFilesOpen(GroupId id, GroupOptions options, GroupFiles files);
+  Status Begin(const placement::StoreRecord& record, GroupOptions options, GroupFiles files);
+  void Adopt(std::unique_ptr<GroupMember> member);
+  void Fail(GroupId id, const Status& why);
+  void Close(GroupId id, const std::string& why);
+  void OnLogClosed(GroupId id);
+  void OnLogFailed(const Status& why);
+  void Delete(GroupId id);
+  void DeleteUnusedSeeds(const std::set<uint64_t>& seeds);
+  env::Worker& deleter();
+
+  const HostParts& host_;
+  const GroupOptions& options_;
+  transport::Sender& sender_;
+  GroupObserver& observer_;
+  const std::function<void()> first_lost_;
+  const std::string folder_;
+  bool halted_ = false;
+  std::set<GroupId> found_;  // on the disk at the start, until the catalog can judge them
+  std::map<GroupId, Copy> copies_;
+  OpenQueue queue_;
+  std::unique_ptr<env::Worker> deleter_;  // made when it is first needed
+};
+
+}  // namespace cairn::member

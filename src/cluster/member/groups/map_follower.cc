@@ -1,0 +1,185 @@
+#include "src/cluster/member/groups/map_follower.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/groups/group_folders.h"
+#include "src/cluster/placement/map_records.h"
+#include "src/replication/replica/errors.h"
+
+namespace cairn::member {
+
+MapFollower::MapFollower(env::Env env, const MemberOptions& options,
+                         std::function<void()> on_change)
+    : executor_(env.executor),
+      files_(env.files),
+      options_(options),
+      folder_(GroupsFolder(options.store_folder)),
+      on_change_(std::move(on_change)),
+      write_(executor_, [this] { MaybeWrite(); }) {}
+
+Status MapFollower::Load(const MemberLog& log) {
+  bool whole = true;
+  auto read = ReadCatalog(files_, folder_, &whole);
+  const StatusCode code = read.status().code();
+  if (code == StatusCode::kDataLoss) {
+    log::Error("the catalog of stores is lost; they open once the cluster has confirmed its map",
+               {{"error", read.status()}});
+  }
+  // A new member has none either. It gets no store before it has written one: see VersionKeeper.
+  if (code == StatusCode::kDataLoss || code == StatusCode::kNotFound) {
+    catalog_.doubtful = options_.speaks.Contains(version::kManyGroups);
+    return OkStatus();
+  }
+  if (!read.ok()) return read.status();
+  catalog_ = *std::move(read);
+  if (log.pleading()) catalog_.Doubt(options_.self);
+  if (log.pleading() || !whole) return WriteCatalog(files_, folder_, catalog_);
+  // What was read may only be in the page cache. So may the names of the groups' folders.
+  return files_.SyncDirectory(folder_);
+}
+
+void MapFollower::Follow(GroupMember* first) {
+  first_ = first;
+  confirmed_ = false;
+  if (first_ == nullptr) return;
+  first_->SetMapObserver([this] { write_.Request(); });
+  write_.Request();
+  if (catalog_.doubtful) Confirm();
+}
+
+GroupMember* MapFollower::first() const {
+  return first_ != nullptr && first_->replica().health().ok() ? first_ : nullptr;
+}
+
+uint64_t MapFollower::AppliedVersion() const {
+  return first_ == nullptr ? 0 : placement::MapRecords(first_->store()).version();
+}
+
+void MapFollower::Confirm() {
+  if (first() == nullptr) return;  // it is opened again if it can be repaired
+  const auto again = [this] {
+    first_->env().executor.Schedule(executor_.Now() + options_.replica.heartbeat_interval / 2,
+                                    [this] { Confirm(); });
+  };
+  // A read that waits for an election would count as slow in the metrics.
+  if (first_->replica().leader() == kNobody) return again();
+  const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
+  first_->replica().ReadIndex(deadline, [this, again](const Status& read) {
+    confirmed_ = read.ok();
+    confirmed_ ? write_.Request() : again();
+  });
+}
+
+// ---- Writing the catalog ----
+
+void MapFollower::EndPlea(GroupId group, env::Task done) {
+  ended_pleas_.emplace_back(group, std::move(done));
+  write_.Request();
+}
+
+void MapFollower::MaybeWrite() {
+  if (writing_) return;
+  bool advance = catalog_.doubtful ? confirmed_ : AppliedVersion() > map().version();
+  if (MUTATION("map-goes-back") && first_ != nullptr) advance |= AppliedVersion() < map().version();
+  if (!advance && ended_pleas_.empty()) return;
+  const auto next = std::make_shared<Catalog>(catalog_);
+  // These come first: the newer map may bring another copy of the same group, with its own plea.
+  for (const auto& [group, done] : ended_pleas_) next->pleading.erase(group);
+  if (advance) Advance(next.get());
+  writing_ = true;
+  if (worker_ == nullptr) worker_ = executor_.NewWorker("catalog", env::Priority::kOrdinary);
+  const auto written = std::make_shared<Status>();
+  worker_->Run(
+      [this, next, written] { *written = WriteCatalog(files_, folder_, *next); },
+      [this, next, written, ended = ended_pleas_.size()] {
+        if (written->ok()) return OnWritten(std::move(*next), ended);
+        log::Error("the catalog of stores cannot be written; will retry", {{"error", *written}});
+        executor_.Schedule(executor_.Now() + options_.replica.election_timeout, [this] {
+          writing_ = false;
+          MaybeWrite();
+        });
+      });
+}
+
+void MapFollower::Advance(Catalog* catalog) const {
+  const bool catalog_lost = catalog->doubtful && catalog->map.version() == 0;
+  catalog->Advance(placement::MapRecords(first_->store()).Read(), options_.self);
+  if (!catalog_lost || !options_.alone_at_start) return;
+  // A member that is alone does not start without its log, so the log still has all promises.
+  std::erase_if(catalog->pleading, [&](GroupId group) {
+    return catalog->map.Find(group)->holders == std::vector{options_.self};
+  });
+}
+
+void MapFollower::OnWritten(Catalog catalog, size_t ended_pleas) {
+  writing_ = false;
+  write_.Request();
+  catalog_.pleading = std::move(catalog.pleading);
+  for (size_t i = 0; i < ended_pleas; ++i) ended_pleas_[i].second();
+  ended_pleas_.erase(ended_pleas_.begin(),
+                     ended_pleas_.begin() + static_cast<std::ptrdiff_t>(ended_pleas));
+  if (catalog.map.version() == map().version() && catalog.doubtful == doubtful()) return;
+  catalog_.map = std::move(catalog.map);
+  catalog_.doubtful = catalog.doubtful;
+  on_change_();
+  for (auto waiter = waiters_.begin(); waiter != waiters_.end();) {
+    if (waiter->version > map().version()) {
+      ++waiter;
+      continue;
+    }
+    executor_.Cancel(waiter->timer);
+    waiter->done(OkStatus());
+    waiter = waiters_.erase(waiter);
+  }
+}
+
+// ---- Requests ----
+
+// Waits until the catalog has the map that the first group has applied by now.
+void MapFollower::AwaitApplied(env::Time deadline, Done done) {
+  if (AppliedVersion() <= map().version()) {
+    // The replica is still on the stack.
+    return executor_.AtTurnEnd([done = std::move(done)]() mutable { done(OkStatus()); });
+  }
+  const auto waiter = waiters_.insert(waiters_.end(), {AppliedVersion(), std::move(done)});
+  waiter->timer = executor_.Schedule(deadline, [this, waiter] {
+    waiter->done(replica::TimedOut());
+    waiters_.erase(waiter);
+  });
+}
+
+// A replica that works answers before its group closes. A stopped one may not.
+void MapFollower::Refresh(env::Time deadline, Done done) {
+  if (first() == nullptr) {
+    return executor_.Post([done = std::move(done)]() mutable { done(replica::ServerStopped()); });
+  }
+  first_->replica().ReadIndex(deadline,
+                              [this, deadline, done = std::move(done)](const Status& read) mutable {
+                                read.ok() ? AwaitApplied(deadline, std::move(done)) : done(read);
+                              });
+}
+
+void MapFollower::Propose(const placement::MapCommand& command, env::Time deadline, Changed done) {
+  const Status refusal = first() == nullptr ? replica::ServerStopped()
+                                            : first_->versions().Check(version::kManyGroups);
+  if (!refusal.ok()) {
+    return executor_.Post([done = std::move(done), refusal]() mutable { done(refusal); });
+  }
+  std::string bytes;
+  command::Encode(command::Kind::kStoreMap, placement::EncodeMapCommand(command), &bytes);
+  auto applied = [this, deadline,
+                  done = std::move(done)](const Result<std::string>& reply) mutable {
+    if (!reply.ok()) return done(reply.status());
+    AwaitApplied(deadline, [done = std::move(done), record = *reply](const Status& known) mutable {
+      if (!known.ok()) return done(Status::OutcomeUnknown(known));
+      done(placement::DecodeRecord(record).value());
+    });
+  };
+  first_->replica().Propose(bytes, deadline, std::move(applied));
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,84 @@
+// MapFollower: this member's link to the map of stores. It follows the first group's state, and
+// makes each newer map durable in the catalog before anybody here acts on it. It outlives the first
+// group's closings.
+//
+// Each `done` runs once, and never inside the call.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/cluster/member/group_scope.h"
+#include "src/cluster/member/groups/catalog.h"
+#include "src/cluster/member/member_log.h"
+#include "src/cluster/member/member_options.h"
+#include "src/cluster/placement/map_commands.h"
+#include "src/env/env.h"
+
+namespace cairn::member {
+
+class GroupMember;
+
+class MapFollower {
+ public:
+  using Done = absl::AnyInvocable<void(const Status&)>;
+  using Changed = absl::AnyInvocable<void(Result<placement::StoreRecord>)>;
+
+  // `options` outlives it. `on_change` runs when the map has changed or is no longer doubtful.
+  MapFollower(env::Env env, const MemberOptions& options, std::function<void()> on_change);
+  // Reads the catalog. Call it before the first group can end the plea of `log`.
+  Status Load(const MemberLog& log);
+
+  // Null: the first group closes.
+  void Follow(GroupMember* first);
+  // Null unless it is open and works.
+  GroupMember* first() const;
+
+  const placement::StoreMap& map() const { return catalog_.map; }
+  bool doubtful() const { return catalog_.doubtful; }
+  bool Pleads(GroupId group) const { return catalog_.pleading.contains(group); }
+  // A leader has readmitted the copy. `done` runs when that is durable.
+  void EndPlea(GroupId group, env::Task done);
+
+  // Ok: map() shows all changes that any member acknowledged before this call.
+  void Refresh(env::Time deadline, Done done);
+  // Ok: map() shows this change. Errors are those of the command and of Replica::Propose.
+  void Propose(const placement::MapCommand& command, env::Time deadline, Changed done);
+
+ private:
+  struct Waiter {
+    uint64_t version = 0;
+    Done done;
+    env::TimerId timer = {};
+  };
+
+  uint64_t AppliedVersion() const;
+  void Confirm();
+  void MaybeWrite();
+  void Advance(Catalog* catalog) const;
+  void OnWritten(Catalog catalog, size_t ended_pleas);
+  void AwaitApplied(env::Time deadline, Done done);
+
+  GroupScope executor_;  // ends all tasks with this object
+  env::FileSystem& files_;
+  const MemberOptions& options_;
+  const std::string folder_;
+  const std::function<void()> on_change_;
+  GroupMember* first_ = nullptr;
+  Catalog catalog_;         // as the disk holds it
+  bool confirmed_ = false;  // the first group's map is newer than any that the catalog has lost
+  bool writing_ = false;    // or waiting to try again
+  std::vector<std::pair<GroupId, env::Task>> ended_pleas_;
+  std::list<Waiter> waiters_;
+  env::TurnTask write_;
+  std::unique_ptr<env::Worker> worker_;  // made for the first write
+};
+
+}  // namespace cairn::member

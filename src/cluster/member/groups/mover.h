@@ -1,0 +1,71 @@
+// Mover: brings the configuration of a named store's group to what the map wants. Each copy has
+// one, which is idle unless the store is moving. docs/groups.md says why the steps are safe.
+//
+//   who            step
+//   a new copy     announces itself in the map
+//   the leader     adds it as a learner, and promotes it when it has caught up
+//   the leader     hands over, if it is not wanted itself
+//   an old copy    takes no more calls, and tells the leader when it has answered the last one
+//   the leader     removes it, and then ends the move in the map
+//
+// Each step follows from the map and the configuration, so any leader can take the next one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+
+#include "src/cluster/member/group_scope.h"
+#include "src/cluster/member/host_parts.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/replication/replica/replica.h"
+
+namespace cairn::member {
+
+// Whether all wanted members with data vote, so that the others are no longer needed.
+bool AllWantedVote(const placement::StoreRecord& record, const raft::ConfState& conf);
+
+class Mover {
+ public:
+  // All outlive it. It becomes the replica's conf handler.
+  Mover(const HostParts& host, GroupScope& scope, replica::Replica& replica,
+        const placement::StoreRecord& record, const replica::Settings& settings);
+  Mover(const Mover&) = delete;
+  Mover& operator=(const Mover&) = delete;
+
+  void OnRecordChanged();
+  void OnDrained(NodeId member, uint64_t generation);
+
+ private:
+  void OnTimer();
+  void Lead(const raft::NodeStatus& status);
+  std::optional<raft::ConfChange> NextChange(const raft::NodeStatus& status) const;
+  std::optional<raft::ConfChange> NextRemoval(const raft::NodeStatus& status) const;
+  bool IsUpToDate(const raft::NodeStatus& status, NodeId id) const;
+  bool CanSpare(const raft::NodeStatus& status, NodeId id) const;
+  bool Arrived(const raft::NodeStatus& status) const;
+  void HandOver(const raft::NodeStatus& status);
+  void EndMove();
+  void Tell(const placement::MapCommand& command);
+  env::Time Deadline() const;
+
+  const HostParts& host_;
+  GroupScope& scope_;
+  replica::Replica& replica_;
+  const placement::StoreRecord& record_;
+  const replica::Settings& settings_;
+  const NodeId self_;
+  bool ticking_ = false;
+  bool busy_ = false;  // a request is under way
+  Term fresh_in_;      // the map was refreshed while this member led in this term
+
+  // Of the copies that leave in one generation.
+  struct Leaving {
+    uint64_t generation = 0;
+    std::set<NodeId> drained = {};
+    std::optional<env::Time> since = {};  // when this leader first saw all wanted members vote
+  };
+  Leaving leaving_;
+};
+
+}  // namespace cairn::member

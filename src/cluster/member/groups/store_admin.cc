@@ -1,0 +1,118 @@
+#include "src/cluster/member/groups/store_admin.h"
+
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/placement/planner.h"
+#include "src/replication/replica/errors.h"
+
+namespace cairn::member {
+namespace {
+
+// Every member rewrites its catalog for each change of the map.
+constexpr size_t kMaxStores = 4096;
+// For a planned front end. Once a user has a name, it can no longer be reserved.
+constexpr std::string_view kFilesStore = "files";
+
+uint32_t CopiesOf(const Where& where, const placement::Placement& chosen) {
+  return where.members.empty() ? where.copies : static_cast<uint32_t>(chosen.members.size());
+}
+
+}  // namespace
+
+using placement::MapCommand;
+using placement::StoreRecord;
+
+StoreAdmin::StoreAdmin(env::Executor& executor, const HostOptions& options, MapFollower& map,
+                       std::function<bool(NodeId)> reachable)
+    : executor_(executor), options_(options), map_(map), reachable_(std::move(reachable)) {}
+
+void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
+  Submit(deadline, std::move(done), [this, store = std::move(store)]() -> Result<MapCommand> {
+    if (!options_.kinds.contains(store.kind)) {
+      return Invalid("there is no kind of store called " + Quoted(store.kind));
+    }
+    const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;
+    if (reserved && store.name != store.kind) {
+      return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
+    }
+    if (map_.map().all().size() >= kMaxStores && map_.map().Find(store.name) == nullptr) {
+      return Status(StatusCode::kResourceExhausted,
+                    "a cluster can have at most " + std::to_string(kMaxStores) + " named stores");
+    }
+    GroupMember& group = *map_.first();
+    for (const NodeId id : store.where.members) {
+      // Its copy would plead, and a new group may have no majority without it.
+      if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
+          !group.versions().Of(id)) {
+        return Status(
+            StatusCode::kUnavailable,
+            "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
+      }
+    }
+    const placement::Placement wanted = Place(store.where, {});
+    const placement::Placement first =
+        store.seed == 0 ? wanted : Place({.members = {options_.self}}, {});
+    return MapCommand(placement::Create{store.name, store.kind, first,
+                                        CopiesOf(store.where, wanted), store.quota_bytes,
+                                        store.seed});
+  });
+}
+
+void StoreAdmin::Remove(std::string name, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done),
+         [](const StoreRecord& store) { return placement::Remove{store.group}; });
+}
+
+void StoreAdmin::Move(std::string name, Where where, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done),
+         [this, where = std::move(where)](const StoreRecord& store) {
+           const placement::Placement wanted = Place(where, store.wanted.members);
+           return placement::Move{store.group, 0, wanted, CopiesOf(where, wanted)};
+         });
+}
+
+void StoreAdmin::SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done), [bytes](const StoreRecord& store) {
+    return placement::SetQuota{store.group, bytes};
+  });
+}
+
+// The command is made from a fresh map, and fresh members.
+void StoreAdmin::Submit(env::Time deadline, Done done, MakeCommand make) {
+  map_.Refresh(deadline, [this, deadline, done = std::move(done),
+                          make = std::move(make)](const Status& fresh) mutable {
+    if (!fresh.ok()) return done(fresh);
+    if (map_.first() == nullptr) return done(replica::ServerStopped());
+    const Result<MapCommand> command = make();
+    if (!command.ok()) return done(command.status());
+    map_.Propose(*command, deadline, std::move(done));
+  });
+}
+
+void StoreAdmin::Change(std::string name, env::Time deadline, Done done, MakeChange make) {
+  Submit(
+      deadline, std::move(done),
+      [this, name = std::move(name), make = std::move(make)]() mutable -> Result<MapCommand> {
+        if (const StoreRecord* store = map_.map().Find(name)) return make(*store);
+        if (name != placement::kDefaultStore) {
+          return Status(StatusCode::kNotFound, "there is no store " + Quoted(name));
+        }
+        return Invalid(
+            "the default store is always on all members, and --quota-backend-bytes is its quota");
+      });
+}
+
+placement::Placement StoreAdmin::Place(const Where& where,
+                                       const std::vector<NodeId>& present) const {
+  GroupMember& first = *map_.first();
+  placement::Planner planner(map_.map(), first.cluster(), first.versions(), reachable_,
+                             executor_.random());
+  return where.members.empty() ? planner.Choose(where.copies, present)
+                               : planner.Exactly(where.members);
+}
+
+}  // namespace cairn::member

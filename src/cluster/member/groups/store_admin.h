@@ -1,0 +1,78 @@
+// StoreAdmin: changes the map of stores. Any member can do that. The caller checks permissions.
+//
+// Each `done` runs once, by the deadline, and never inside the call. After Ok, Host::stores() of
+// this member shows the change. The messages of errors are meant for users. Besides those of
+// Replica::Propose there are:
+//
+//   FailedPrecondition  the cluster has not agreed on version::kManyGroups yet
+//   InvalidArgument     a bad name, kind or member
+//   AlreadyExists, NotFound, ResourceExhausted (too many stores)
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "src/cluster/member/groups/map_follower.h"
+#include "src/cluster/member/member_options.h"
+#include "src/cluster/placement/store_map.h"
+
+namespace cairn::member {
+
+// Where the copies of a store should be.
+struct Where {
+  std::vector<NodeId> members = {};             // empty: the cluster chooses, and `copies` counts
+  uint32_t copies = placement::kDefaultCopies;  // or placement::kEverywhere
+};
+
+struct NewStore {
+  std::string name;
+  std::string kind = std::string(placement::kEtcdKind);
+  Where where = {};
+  int64_t quota_bytes = 0;  // as in StoreRecord
+  // Not 0: the store begins on this member alone, with the state in SeedFolder(..., seed)
+  // (group_folders.h). The caller should move it to `where`. If that never happens, the controller
+  // still gives it as many copies.
+  uint64_t seed = 0;
+};
+
+class StoreAdmin {
+ public:
+  // Gets the store's record as the command left it.
+  using Done = absl::AnyInvocable<void(Result<placement::StoreRecord>)>;
+
+  // All outlive it.
+  StoreAdmin(env::Executor& executor, const HostOptions& options, MapFollower& map,
+             std::function<bool(NodeId)> reachable);
+
+  // The copies open and elect a leader shortly after `done`.
+  void Create(NewStore store, env::Time deadline, Done done);
+  // Each member deletes its copy when it learns of this.
+  void Remove(std::string name, env::Time deadline, Done done);
+  // Begins a move, or gives a running one another goal. It has ended when the record is no longer
+  // moving().
+  void Move(std::string name, Where where, env::Time deadline, Done done);
+  void SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done);
+  // Ok: Host::stores() shows all changes that any member acknowledged before this call. Use it
+  // before a list of stores, and before telling a client that a store is unknown.
+  void Refresh(env::Time deadline, MapFollower::Done done) {
+    map_.Refresh(deadline, std::move(done));
+  }
+
+ private:
+  using MakeCommand = absl::AnyInvocable<Result<placement::MapCommand>()>;
+  using MakeChange = absl::AnyInvocable<placement::MapCommand(const placement::StoreRecord&)>;
+  void Submit(env::Time deadline, Done done, MakeCommand make);
+  void Change(std::string name, env::Time deadline, Done done, MakeChange make);
+  placement::Placement Place(const Where& where, const std::vector<NodeId>& present) const;
+
+  env::Executor& executor_;
+  const HostOptions& options_;
+  MapFollower& map_;
+  const std::function<bool(NodeId)> reachable_;
+};
+
+}  // namespace cairn::member

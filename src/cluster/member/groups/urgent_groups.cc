@@ -1,0 +1,29 @@
+#include "src/cluster/member/groups/urgent_groups.h"
+
+#include "src/cluster/member/groups/group_frames.h"
+
+namespace cairn::member {
+
+void UrgentGroups::Add(GroupId id) {
+  const env::Time until = host_.env.executor.Now() + 5 * settings_.election_timeout;
+  if (until_.insert_or_assign(id, until).second) Ask(id);
+}
+
+void UrgentGroups::Ask(GroupId id) {
+  env::Executor& executor = host_.env.executor;
+  const placement::StoreRecord* store = host_.map.map().Find(id);
+  GroupMember* group = groups_.Find(id);
+  const bool led = group != nullptr && group->replica().leader() != kNobody;
+  if (store == nullptr || led || executor.Now() > until_.at(id)) {
+    until_.erase(id);
+    return;
+  }
+  groups_.Hurry(id);
+  for (const NodeId holder : store->holders) {
+    if (holder == host_.options.self || !host_.Reaches(holder)) continue;
+    SendNumbers(sender_, holder, kHurryFrame, {id.value});
+  }
+  executor.Schedule(executor.Now() + settings_.heartbeat_interval, [this, id] { Ask(id); });
+}
+
+}  // namespace cairn::member

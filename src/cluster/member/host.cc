@@ -1,0 +1,350 @@
+#include "src/cluster/member/host.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/cluster/member/groups/controller.h"
+#include "src/cluster/member/groups/group_frames.h"
+#include "src/cluster/member/groups/leader_spread.h"
+#include "src/cluster/member/groups/local_groups.h"
+#include "src/cluster/member/groups/urgent_groups.h"
+#include "src/cluster/member/repair/lost_log.h"
+#include "src/cluster/member/witness_keeper.h"
+#include "src/cluster/membership/introduction.h"
+#include "src/cluster/membership/peer_advice.h"
+#include "src/cluster/version/versions.h"
+#include "src/net/transport/notice.h"
+
+namespace cairn::member {
+namespace {
+
+// While they run, members of an earlier cluster with this member dial it at least once a second.
+// One that first dials after this time more likely belongs to a leftover cluster.
+constexpr env::Duration kBeginning = env::seconds(60);
+
+}  // namespace
+
+Host::Host(env::Env env, MemberOptions options)
+    : env_(env),
+      budget_(env.executor, options.store),
+      neighbours_(env.executor.Now()),
+      options_(std::move(options)),
+      began_(env.executor.Now()),
+      scope_(env.executor),
+      look_at_members_(env.executor, [this] { LookAtMembers(); }),
+      tell_of_stores_(env.executor, [this] { OnStoresChanged(); }) {}
+
+Host::~Host() = default;
+
+Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options) {
+  std::unique_ptr<Host> host(new Host(env, std::move(options)));
+  if (Status s = host->Start(); !s.ok()) return s;
+  return host;
+}
+
+Status Host::Start() {
+  auto log = MemberLog::Open(env_, options_);
+  if (!log.ok()) return log.status();
+  log_ = std::move(log).value();
+  map_ = std::make_unique<MapFollower>(env_, options_, [this] { OnMapChanged(); });
+  parts_.emplace(Parts());
+  auto first =
+      GroupMember::Load(*parts_, FirstRecord(), options_, GroupFiles::Open(env_.files, options_));
+  if (!first.ok()) return first.status();
+  if (Status s = Listen((*first)->cluster()); !s.ok()) return s;
+  StartParts();
+  // This may find that the log has lost something, which the catalog must then record.
+  if (Status s = (*first)->Start(sender()); !s.ok()) return s;
+  if (Status s = map_->Load(*log_); !s.ok()) return s;
+  if (stores().version() > 0 && !options_.speaks.Contains(version::kManyGroups)) {
+    return version::DoesNotSpeak(version::kManyGroups, options_.speaks);
+  }
+  if (Status s = groups_->Start(*std::move(first)); !s.ok()) return s;
+  LookAtStores();
+  return OkStatus();
+}
+
+HostParts Host::Parts() {
+  return {.loop = env_.executor,
+          .env = {scope_, env_.files, env_.network},
+          .options = options_,
+          .alone = options_.alone_at_start,
+          .budget = budget_,
+          .neighbours = neighbours_,
+          .log = *log_,
+          .map = *map_,
+          .connected_since = [this](NodeId peer) { return ConnectedSince(peer); },
+          .check_store = [this](GroupId id) { scrubber_->CheckStoreNow(id); },
+          .reopen = [this](GroupId id) { Reopen(id); },
+          .conf_changed =
+              [this](GroupId id) {
+                if (id != kFirstGroup) return;
+                peer_book_->Refresh();
+                NoteWhetherAlone();
+              },
+          .serving_changed = [this] { tell_of_stores_.Request(); },
+          .has_open_calls = [this](GroupId id) { return HasOpenCalls(*Find(id)); },
+          .halt = [this](const Status& why) { groups_->Halt(why); },
+          .restart = [this] { scope_.Post([this] { Restart(); }); }};
+}
+
+Status Host::Listen(const membership::Cluster& cluster) {
+  transport::Options options;
+  options.cluster = options_.cluster;
+  options.self = options_.self;
+  options.self_name = options_.name;
+  options.advice = membership::PeerAdvice();
+  options.listen = options_.listen_peers;
+  // The member's present address by the command line, and the one that the cluster has recorded.
+  options.self_urls = options_.self_urls;
+  if (const auto me = cluster.Find(options_.self)) {
+    for (const std::string& url : me->peer_urls) {
+      if (std::ranges::count(options.self_urls, url) == 0) options.self_urls.push_back(url);
+    }
+  }
+  options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
+  options.agreed_format = [this] { return group().versions().agreed().value; };
+  options.introduction = [this] {
+    const bool begun = log_->pleading() || group().replica().status().last_index > LogIndex(0);
+    return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
+  };
+  options_.free_ports();
+  auto transport = transport::Transport::Create(env_, std::move(options), this);
+  if (!transport.ok()) return transport.status();
+  transport_ = std::move(transport).value();
+  if (options_.interpose) interposed_ = options_.interpose(*transport_);
+  return OkStatus();
+}
+
+void Host::StartParts() {
+  const replica::Settings& settings = options_.replica;
+  GroupObserver& observer = *this;
+  groups_ =
+      std::make_unique<LocalGroups>(*parts_, options_, sender(), observer, [this] { Restart(); });
+  peer_book_ =
+      std::make_unique<PeerBook>(env_.executor, *transport_, options_.self, options_.self_urls,
+                                 settings.heartbeat_interval, options_.listed);
+  scrubber_ = std::make_unique<Scrubber>(env_, options_.scrub, log_->wal(),
+                                         [this](const Status& why) { OnLogDamaged(why); });
+  admin_ = std::make_unique<StoreAdmin>(env_.executor, options_, *map_,
+                                        [this](NodeId id) { return parts_->Reaches(id); });
+  controller_ = std::make_unique<Controller>(*parts_, settings.election_timeout);
+  spread_ = std::make_unique<LeaderSpread>(*parts_, *groups_, sender(), settings);
+  urgent_ = std::make_unique<UrgentGroups>(*parts_, *groups_, sender(), settings);
+  if (!options_.speaks.Contains(version::kManyGroups)) return;
+  SetFrameHandler(
+      kLeadsFrame, kHurryFrame, [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
+        const uint64_t number = WireReader(payload.view()).Varint();
+        kind == kLeadsFrame ? spread_->OnReport(from, number) : groups_->Hurry(GroupId(number));
+      });
+  witnesses_ = std::make_unique<WitnessKeeper>(*parts_, options_, sender());
+  SetFrameHandler(witness::kGreetingFrame, witness::kGreetingFrame,
+                  [this](NodeId from, uint8_t, const SharedBytes& payload) {
+                    const auto greeting = witness::DecodeGreeting(payload.view());
+                    if (greeting) witnesses_->OnGreeting(from, *greeting);
+                  });
+}
+
+void Host::Restart() {
+  if (!std::exchange(restarts_, true)) options_.restart();
+}
+
+void Host::Rehearse() {
+  const auto peers = [this] {
+    std::vector<NodeId> ids;
+    for (const transport::PeerStats& peer : transport_->stats()) ids.push_back(peer.peer);
+    return ids;
+  };
+  rehearsal_ =
+      std::make_unique<Rehearsal>(env_.executor, group().replica(), sender(), group().versions(),
+                                  options_.self, peers, options_.replica.election_timeout);
+}
+
+// A group with a damaged state needs the damaged entries of the log, so its handler decides.
+void Host::OnLogDamaged(const Status& why) {
+  const std::vector<GroupMember*> open = OpenGroups();
+  if (open.empty()) return;
+  const auto damaged = std::ranges::find_if(open, [](GroupMember* g) { return !g->damage().ok(); });
+  (damaged != open.end() ? *damaged : open.front())->failures().OnLogDamaged(why);
+}
+
+// ---- Groups ----
+
+GroupMember& Host::group() {
+  GroupMember* first = Find(kFirstGroup);
+  CHECK(first != nullptr, "the member goes on although it was told to restart");
+  return *first;
+}
+
+GroupMember* Host::Find(GroupId id) { return groups_->Find(id); }
+std::vector<GroupMember*> Host::OpenGroups() { return groups_->OpenGroups(); }
+CopyStatus Host::StatusOf(GroupId id) const { return groups_->StatusOf(id); }
+void Host::Hurry(GroupId id) { urgent_->Add(id); }
+void Host::HandOverStores(env::Task done) { spread_->HandOverAll(std::move(done)); }
+
+void Host::Reopen(GroupId id) { groups_->Reopen(id); }
+
+void Host::AddObserver(GroupObserver* observer) {
+  observers_.push_back(observer);
+  for (GroupMember* open : OpenGroups()) observer->OnOpened(*open);
+}
+
+void Host::RemoveObserver(GroupObserver* observer) { std::erase(observers_, observer); }
+
+void Host::OnOpened(GroupMember& opened) {
+  if (opened.files() != nullptr) {
+    scrubber_->Add(opened.id(), opened.store(), *opened.files(),
+                   [&opened](const Status& why) { opened.failures().OnFailure(why); });
+  }
+  if (opened.id() == kFirstGroup) {
+    if (options_.speaks.Contains(version::kRehearsal)) Rehearse();
+    map_->Follow(&opened);
+    peer_book_->Follow(opened.replica(), opened.cluster());
+    opened.cluster().SetObserver([this] { look_at_members_.Request(); });
+    NoteWhetherAlone();
+    LookAtMembers();
+    for (const NodeId stranger : peer_book_->strangers()) opened.OnStranger(stranger);
+  }
+  for (GroupObserver* observer : observers_) observer->OnOpened(opened);
+}
+
+// Notifies in reverse order, because later observers may depend on earlier ones.
+void Host::OnClosing(GroupMember& closing) {
+  for (size_t i = observers_.size(); i > 0; --i) observers_[i - 1]->OnClosing(closing);
+  scrubber_->Remove(closing.id());
+  if (closing.id() != kFirstGroup) return;
+  rehearsal_.reset();
+  peer_book_->Unfollow();
+  map_->Follow(nullptr);
+}
+
+void Host::OnStoresChanged() {
+  if (restarts_) return;
+  for (GroupObserver* observer : observers_) observer->OnStoresChanged();
+}
+
+bool Host::HasOpenCalls(GroupMember& leaving) {
+  return std::ranges::any_of(observers_,
+                             [&](GroupObserver* o) { return o->HasOpenCalls(leaving); });
+}
+
+void Host::OnMapChanged() {
+  groups_->OnMapChanged();
+  OnStoresChanged();
+  if (!looks_at_stores_) LookAtStores();
+}
+
+void Host::LookAtStores() {
+  looks_at_stores_ = !stores().all().empty() && !restarts_;
+  if (!looks_at_stores_) return;
+  scope_.Schedule(scope_.Now() + options_.replica.election_timeout, [this] { LookAtStores(); });
+  if (followed_ < group().versions().agreed()) look_at_members_.Request();
+  controller_->Look();
+  spread_->Look();
+}
+
+// ---- Membership ----
+
+void Host::LookAtMembers() {
+  if (restarts_) return;
+  if (group().cluster().Removed(options_.self)) {
+    return OnRemoved("it has applied the entry that says so");
+  }
+  peer_book_->Refresh();
+  followed_ = group().versions().agreed();
+  for (GroupMember* open : OpenGroups()) open->FollowFirstGroup();
+}
+
+// Uses the configuration in force. A damaged member may only know an old one.
+void Host::NoteWhetherAlone() {
+  if (!group().whole() || !group().replica().stopped().ok()) return;
+  const raft::ConfState conf = group().replica().status().conf;
+  const auto another = [this](NodeId voter) { return voter != options_.self; };
+  parts_->alone = std::ranges::none_of(conf.voters, another) &&
+                  std::ranges::none_of(conf.voters_outgoing, another);
+  options_.note_alone(parts_->alone);
+}
+
+void Host::OnRemoved(const std::string& how) {
+  if (removed_) return;
+  log::Warn("this member was removed from the cluster and stops for good",
+            {{"member", options_.self}, {"known-because", how}});
+  EndForGood("this member was removed from the cluster");
+}
+
+void Host::EndForGood(std::string_view why) {
+  removed_ = true;
+  groups_->Halt(Status(StatusCode::kUnavailable, std::string(why)));
+  env_.executor.Post([removed = options_.removed] { removed(); });
+}
+
+transport::Receiver::Stranger Host::OnStranger(NodeId node, const std::vector<std::string>& urls) {
+  const Stranger stranger = peer_book_->OnStranger(node, urls);
+  if (stranger == Stranger::kAdded) group().OnStranger(node);
+  return stranger;
+}
+
+void Host::OnAnnounced(NodeId node, const std::vector<std::string>& urls) {
+  peer_book_->OnAnnounced(node, urls);
+}
+
+void Host::OnRemovedBy(NodeId peer) { OnRemoved("member " + log::Hex(peer.value) + " says so"); }
+
+// Ids are derived from URLs and the cluster's token. Suppose that a cluster has just begun with
+// this member alone, and a member of another cluster knows it. Then this member has run before and
+// lost its data, and would serve an empty state. Later on, the other cluster is more likely a
+// leftover, so its member is only refused.
+void Host::OnSoughtByAnotherCluster(NodeId node) {
+  const bool founder = options_.alone_at_start && !options_.had_log;
+  if (!founder || removed_ || env_.executor.Now() - began_ > kBeginning) return;
+  const membership::Member& self = options_.members.front();  // and the only one
+  log::Error(
+      "this member has just begun a cluster alone, but a member of another cluster knows it. So it "
+      "has run before and lost its data, and stops for good. (If the other member is left over "
+      "from an abandoned cluster, stop it or use another --initial-cluster-token, and start with "
+      "an empty directory.)",
+      {{"known-by", node}, {"what-to-do", HowToAddAnew(self.id, self.name, self.peer_urls)}});
+  EndForGood("this member has run before and lost its data");
+}
+
+// ---- Messages and events for the groups ----
+
+void Host::SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) {
+  for (int kind = first; kind <= last; ++kind) {
+    frame_handlers_[static_cast<uint8_t>(kind)] = handler;
+  }
+}
+
+void Host::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {
+  if (const std::optional<GroupId> id = GroupOfFrame(kind, payload.view())) {
+    return groups_->Deliver(*id, from, kind, std::move(payload));
+  }
+  if (const auto handler = frame_handlers_.find(kind); handler != frame_handlers_.end()) {
+    if (handler->second) handler->second(from, kind, std::move(payload));
+    return;
+  }
+  if (transport::IsNotice(kind)) {
+    if (notice_observer_) notice_observer_(from, kind, payload.view());
+    return;
+  }
+  if (kind == kRehearsalFrame && rehearsal_) return;
+  groups_->Deliver(kFirstGroup, from, kind, std::move(payload));  // which reports it as unknown
+}
+
+std::optional<env::Time> Host::ConnectedSince(NodeId peer) const {
+  for (const transport::PeerStats& stats : transport_->stats()) {
+    if (stats.peer == peer && stats.connected) return stats.connected_since;
+  }
+  return std::nullopt;
+}
+
+void Host::OnPeerConnected(NodeId peer) {
+  for (GroupMember* open : OpenGroups()) open->replica().OnPeerConnected(peer);
+}
+
+void Host::OnPeerDisconnected(NodeId peer, const Status& why) {
+  for (GroupMember* open : OpenGroups()) open->replica().OnPeerDisconnected(peer, why);
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,153 @@
+// Host: the parts that a process has once, whatever its groups: the log, the transport, the
+// addresses of its peers and the scrubber. It passes each frame to its group. The first group holds
+// the default store, the cluster's members and the map of the other stores (docs/groups.md).
+//
+// The process makes one Host on the real world, and the simulator makes several on simulated ones.
+// So simulations run the code that ships.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/group_observer.h"
+#include "src/cluster/member/groups/store_admin.h"
+#include "src/cluster/member/member_log.h"
+#include "src/cluster/member/member_options.h"
+#include "src/cluster/member/peer_book.h"
+#include "src/cluster/member/rehearsal.h"
+#include "src/cluster/member/repair/scrubber.h"
+#include "src/env/env.h"
+#include "src/net/transport/transport.h"
+#include "src/replication/replica/neighbours.h"
+#include "src/store/mvcc/memory/memory_budget.h"
+
+namespace cairn::member {
+
+class Controller;
+class LeaderSpread;
+class LocalGroups;
+class UrgentGroups;
+class WitnessKeeper;
+
+class Host final : private transport::Receiver, private GroupObserver {
+ public:
+  // Opens the log and the state, listens for peers and begins to take part. A damaged state is
+  // replaced while the member runs (docs/damage.md). DataLoss: the disk has damage that this member
+  // cannot repair, and nothing was changed.
+  static Result<std::unique_ptr<Host>> Open(env::Env env, MemberOptions options);
+  ~Host() override;
+
+  // The first group. It closes and opens again within one turn, so it is always there, but not
+  // always the same object. If it cannot be opened again, HostOptions::restart has been called.
+  GroupMember& group();
+  // Null: the group is not open here. Valid until GroupObserver::OnClosing.
+  GroupMember* Find(GroupId id);
+  // In order of id, so the first group is first.
+  std::vector<GroupMember*> OpenGroups();
+  CopyStatus StatusOf(GroupId id) const;
+  // A client waits for this group, which is not open or has no leader. All members open their
+  // copies of it before others. Cheap enough to call for each such request.
+  void Hurry(GroupId id);
+  // Closes the group and opens it again from the disk, as after a snapshot.
+  void Reopen(GroupId id);
+  // AddObserver calls OnOpened for the groups that are open. Call neither from an observer.
+  void AddObserver(GroupObserver* observer);
+  void RemoveObserver(GroupObserver* observer);
+
+  // The newest map that this member knows. It never goes back, and is there while the first group
+  // is damaged or has no leader. Pointers into it are valid until OnStoresChanged.
+  const placement::StoreMap& stores() const { return map_->map(); }
+  StoreAdmin& admin() { return *admin_; }
+  // Before the process stops: hands over all groups but the first, and asks for no others. `done`
+  // runs in a later turn, when all attempts have ended.
+  void HandOverStores(env::Task done);
+
+  wal::Wal& wal() { return log_->wal(); }
+  const transport::Transport& transport() const { return *transport_; }
+  const ScrubStats& scrub_stats() const { return scrubber_->stats(); }
+
+  // See src/net/transport/notice.h. They also flow when the replica has stopped.
+  using NoticeObserver = std::function<void(NodeId from, uint8_t kind, std::string_view payload)>;
+  void SetNoticeObserver(NoticeObserver observer) { notice_observer_ = std::move(observer); }
+  bool SendNotice(NodeId to, uint8_t kind, std::string payload) {
+    return sender().Send(to, transport::Channel::kControl, {kind, std::move(payload), {}});
+  }
+  // Frames of the kinds from `first` to `last` go to `handler`, and not to a group. Null: they are
+  // dropped.
+  using FrameHandler = std::function<void(NodeId from, uint8_t kind, SharedBytes payload)>;
+  void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler);
+  transport::Sender& sender() { return interposed_ ? *interposed_ : *transport_; }
+
+ private:
+  Host(env::Env env, MemberOptions options);
+  Status Start();
+  HostParts Parts();
+  Status Listen(const membership::Cluster& cluster);
+  void StartParts();
+  void Restart();
+  std::optional<env::Time> ConnectedSince(NodeId peer) const;
+  void Rehearse();
+  void OnLogDamaged(const Status& why);
+
+  void OnOpened(GroupMember& opened) override;
+  void OnClosing(GroupMember& closing) override;
+  void OnStoresChanged() override;
+  bool HasOpenCalls(GroupMember& leaving) override;
+  void OnMapChanged();
+  void LookAtStores();
+
+  // Checks whether this process is still a member, and whether others vote.
+  void LookAtMembers();
+  void NoteWhetherAlone();
+  void OnRemoved(const std::string& how);
+  void EndForGood(std::string_view why);
+
+  void OnFrame(NodeId from, uint8_t kind, SharedBytes payload) override;
+  void OnPeerConnected(NodeId peer) override;
+  void OnPeerDisconnected(NodeId peer, const Status& why) override;
+  Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
+  void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override;
+  bool WasRemoved(NodeId node) const override { return peer_book_->WasRemoved(node); }
+  void OnRemovedBy(NodeId peer) override;
+  void OnSoughtByAnotherCluster(NodeId node) override;
+
+  const env::Env env_;
+  mvcc::MemoryBudget budget_;
+  replica::Neighbours neighbours_;
+  const MemberOptions options_;
+  const env::Time began_;
+  GroupScope scope_;  // ends all tasks with this object
+  env::TurnTask look_at_members_;
+  env::TurnTask tell_of_stores_;
+  bool removed_ = false;
+  bool restarts_ = false;
+  bool looks_at_stores_ = false;  // the timer for that runs
+  version::Version followed_;     // the agreed version, as the other groups were told
+  NoticeObserver notice_observer_;
+  std::map<uint8_t, FrameHandler> frame_handlers_;
+  std::vector<GroupObserver*> observers_;
+  // Declared in order of creation.
+  std::unique_ptr<MemberLog> log_;
+  std::unique_ptr<MapFollower> map_;
+  std::optional<HostParts> parts_;
+  std::unique_ptr<transport::Transport> transport_;
+  std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it
+  std::unique_ptr<LocalGroups> groups_;
+  std::unique_ptr<PeerBook> peer_book_;
+  std::unique_ptr<Scrubber> scrubber_;
+  std::unique_ptr<StoreAdmin> admin_;
+  std::unique_ptr<Controller> controller_;
+  std::unique_ptr<LeaderSpread> spread_;
+  std::unique_ptr<UrgentGroups> urgent_;
+  std::unique_ptr<WitnessKeeper> witnesses_;
+  std::unique_ptr<Rehearsal> rehearsal_;  // null: there is no version to rehearse
+};
+
+}  // namespace cairn::member

@@ -1,0 +1,94 @@
+#include "src/cluster/member/member_log.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/cluster/member/log_folder.h"
+#include "src/cluster/member/repair/lost_log.h"
+
+namespace cairn::member {
+
+Result<std::unique_ptr<MemberLog>> MemberLog::Open(env::Env env, const HostOptions& options) {
+  std::unique_ptr<MemberLog> log(new MemberLog(env, options));
+  if (Status s = log->Start(); !s.ok()) return s;
+  return log;
+}
+
+Status MemberLog::Start() {
+  const std::string& folder = options_.wal.directory;
+  const auto plea = FindPlea(env_.files, folder);
+  if (!plea.ok()) return plea.status();
+  pleading_ = plea->has_value();
+  if (pleading_) {
+    // At a first start this is normal.
+    log::Write(options_.had_log ? log::Level::kWarn : log::Level::kInfo,
+               "this member votes and acknowledges once a leader has admitted it",
+               {{"reason", **plea}});
+    if (Status s = FinishPuttingAside(env_.files, folder); !s.ok()) return s;
+  }
+  const auto look = LookAtLogFolder(env_.files, folder);
+  if (!look.ok()) return look.status();
+  if (options_.had_log && !pleading_ && !look->has_head)
+    return Replace("the log is gone: " + folder);
+  if (!look->has_log()) return Begin();
+  const Status opened = OpenWal(/*log_id=*/0);
+  return opened.code() == StatusCode::kDataLoss ? Replace(opened.message()) : opened;
+}
+
+// The owner is recorded before the log exists. Otherwise this log could be taken for another
+// member's, or another member's log for this one.
+Status MemberLog::Begin() {
+  const uint64_t log_id = wal::DrawLogId(env_.executor.random());
+  if (Status s = options_.note_log(log_id); !s.ok()) return s;
+  return OpenWal(log_id);
+}
+
+Status MemberLog::OpenWal(uint64_t log_id) {
+  wal::Options options;
+  options.directory = options_.wal.directory;
+  options.log_id = log_id;
+  options.segment_bytes = options_.wal.segment_bytes;
+  options.inline_sync_bytes = options_.wal.inline_sync_bytes;
+  options.go_on_without_data = true;
+  auto wal = wal::Wal::Open(env_, options);
+  if (!wal.ok()) return wal.status();
+  wal_ = std::move(wal).value();
+  return OkStatus();
+}
+
+// Nobody knows what the old log held and promised.
+Status MemberLog::Replace(const std::string& why) {
+  if (options_.alone_at_start) {
+    return {StatusCode::kDataLoss,
+            why +
+                "; there is no other member to learn from what was promised: restore the data "
+                "directory from a copy, or see `cairn help recover`"};
+  }
+  log::Error(
+      "the log is damaged beyond repair; it is put aside, and this member neither votes nor "
+      "acknowledges until a leader has readmitted it",
+      {{"error", why}, {"put-aside", options_.wal.directory + "/" + std::string(kAsideName)}});
+  if (Status s = PutLogAside(env_.files, options_.wal.directory, why, FurtherLog::kRemove);
+      !s.ok()) {
+    return s;
+  }
+  pleading_ = true;
+  return Begin();
+}
+
+Status MemberLog::Plead(const std::string& why) {
+  if (Status s = PleadAtNextStart(why); !s.ok()) return s;
+  pleading_ = true;
+  return OkStatus();
+}
+
+Status MemberLog::PleadAtNextStart(const std::string& why) {
+  return NotePlea(env_.files, options_.wal.directory, why);
+}
+
+Status MemberLog::EndPlea() {
+  pleading_ = false;
+  return ForgetPlea(env_.files, options_.wal.directory);
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,87 @@
+#include "src/cluster/member/repair/failure_handler.h"
+
+#include "src/base/log.h"
+
+namespace cairn::member {
+namespace {
+
+// The pause before retrying something that other processes may have prevented.
+constexpr env::Duration kPause = env::seconds(5);
+// With this much free space, a flush did not fail for lack of it.
+constexpr uint64_t kEnoughFreeBytes = 1 << 30;
+
+}  // namespace
+
+void FailureHandler::OnFailure(const Status& why) {
+  if (!replica_.stopped().ok()) return;
+  if (why.code() == StatusCode::kAborted) return host_.reopen(state_.group);
+  if (why.code() == StatusCode::kDataLoss && state_.damage.ok()) {
+    if (Status s = state_.home.MarkDamaged(why.message()); !s.ok()) {
+      log::Error("could not record that the state is damaged", {{"error", s}});
+      return replica_.Stop(s);
+    }
+  }
+  state_failed_ = true;
+  replica_.Stop(why);
+}
+
+// A lack of descriptors or memory is temporary, and closing the group releases those that it holds.
+void FailureHandler::OnUnreadable(const Status& why) {
+  const bool worked = replica_.stopped().ok();
+  OnFailure(why);
+  if (!worked || why.code() != StatusCode::kResourceExhausted) return;
+  env_.executor.Schedule(env_.executor.Now() + kPause, [this] { host_.reopen(state_.group); });
+}
+
+// Resources are exhausted: if the disk has room, descriptors or memory are lacking.
+void FailureHandler::OnFlushFailed(const Status& why) {
+  if (why.code() == StatusCode::kResourceExhausted) {
+    const auto space = env_.files.Space(options_.store_folder);
+    if (space.ok() && space->free_bytes > kEnoughFreeBytes) return OnUnreadable(why);
+  }
+  OnFailure(why);
+}
+
+// Runs in its own turn, because the reader is still on the stack.
+void FailureHandler::OnReadFailed(const Status& why) {
+  if (why.code() != StatusCode::kDataLoss) return;
+  env_.executor.Post([this, why] { OnFailure(why); });
+}
+
+// The log stays, because its contents are correct. It may have lost promises of any group, so all
+// stop at once. A restarted member that does not find the plea would vote. So if the plea cannot be
+// written (the disk may be full), the member stays stopped and tries again.
+void FailureHandler::OnPromisesLost(const std::string& why) {
+  const Status s = host_.log.PleadAtNextStart(why);
+  const Status stop =
+      s.ok()
+          ? Status(StatusCode::kDataLoss, why)
+          : Status(s.code(), why + "; the member restarts once it can record this: " + s.message());
+  replica_.Stop(stop);
+  host_.halt(stop);
+  if (s.ok()) return host_.restart();
+  env_.executor.Schedule(env_.executor.Now() + kPause, [this, why] { OnPromisesLost(why); });
+}
+
+// The running member still knows everything that the log said. The log no longer writes to the
+// damaged segment, and the replica cuts it away once the state's files hold its entries
+// (Wal::DamagedUpTo). A member whose state is damaged too cannot do that.
+void FailureHandler::OnLogDamaged(const Status& why) {
+  if (why.code() == StatusCode::kDataLoss && state_.damage.ok()) {
+    log::Error(
+        "the log is damaged; the state's files take over the damaged part, and the log continues "
+        "without it",
+        {{"error", why}});
+    return;
+  }
+  log::Error("the log is damaged; the member is opened anew", {{"error", why}});
+  host_.restart();
+}
+
+// The next opening finds out what is damaged, and what the member may still promise.
+void FailureHandler::OnReplicaStopped() {
+  if (replica_.stopped().code() != StatusCode::kDataLoss) return;
+  state_failed_ ? host_.reopen(state_.group) : host_.restart();
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,125 @@
+#include "src/cluster/member/repair/lost_log.h"
+
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/base/text.h"
+#include "src/cluster/member/log_folder.h"
+
+namespace cairn::member {
+namespace {
+
+std::string PleaPath(const std::string& log_folder) {
+  return log_folder + "/" + std::string(kPleaName);
+}
+std::string AsidePath(const std::string& log_folder) {
+  return log_folder + "/" + std::string(kAsideName);
+}
+std::string MovingPath(const std::string& log_folder) { return AsidePath(log_folder) + ".new"; }
+
+// The first free name for a log that is put aside.
+std::string FreeAsidePath(env::FileSystem& files, const std::string& log_folder) {
+  const std::string first = AsidePath(log_folder);
+  if (!files.Exists(first)) return first;
+  for (uint64_t number = 2;; ++number) {
+    const std::string path = first + "." + std::to_string(number);
+    if (!files.Exists(path)) return path;
+  }
+}
+
+// Moves the files into one folder, which gets its final name when it is complete.
+Status MoveAside(env::FileSystem& files, const std::string& log_folder, const LogFolderLook& look) {
+  const std::string moving = MovingPath(log_folder);
+  if (Status s = files.CreateDirectories(moving); !s.ok()) return s;
+  // Must be durable before the folder has files.
+  if (Status s = files.SyncDirectory(log_folder); !s.ok()) return s;
+  for (const std::string& name : look.files) {
+    const Status s = files.Rename(log_folder + "/" + name, moving + "/" + name);
+    if (!s.ok()) return s;
+  }
+  if (Status s = files.SyncDirectory(moving); !s.ok()) return s;
+  if (Status s = files.SyncDirectory(log_folder); !s.ok()) return s;
+  if (Status s = files.Rename(moving, FreeAsidePath(files, log_folder)); !s.ok()) return s;
+  return files.SyncDirectory(log_folder);
+}
+
+Status RemoveLog(env::FileSystem& files, const std::string& log_folder, const LogFolderLook& look) {
+  for (const std::string& name : look.files) {
+    if (Status s = files.Remove(log_folder + "/" + name); !s.ok()) return s;
+  }
+  return files.SyncDirectory(log_folder);
+}
+
+}  // namespace
+
+Result<std::optional<std::string>> FindPlea(env::FileSystem& files, const std::string& log_folder) {
+  const std::string path = PleaPath(log_folder);
+  if (const std::string beside = log_folder + ".plea"; files.Exists(beside)) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "an earlier version of cairn has noted in " + Quoted(beside) +
+                      " that this member must be readmitted; move that file to " + Quoted(path));
+  }
+  auto why = env::ReadWholeFile(files, path);
+  if (why.ok()) return std::optional(*std::move(why));
+  if (files.Exists(path)) return std::optional<std::string>("its reason cannot be read");
+  if (why.status().code() == StatusCode::kNotFound) return std::optional<std::string>();
+  return Status(why.status().code(),
+                "cannot tell whether this member must be readmitted: " + why.status().message());
+}
+
+// An empty folder would be mistaken for a disk that is not mounted. So the folder gets its name
+// only when the plea is in it.
+Status BeginWithPlea(env::FileSystem& files, const std::string& log_folder, std::string_view why) {
+  const std::string fresh = log_folder + ".new";
+  if (Status s = files.CreateDirectories(fresh); !s.ok()) return s;
+  if (Status s = env::ReplaceFile(files, PleaPath(fresh), why); !s.ok()) return s;
+  if (Status s = files.Rename(fresh, log_folder); !s.ok()) return s;
+  return env::SyncFoldersAbove(files, log_folder);
+}
+
+// While there is a plea, the log under the first name belongs to it. So a log that an earlier plea
+// put aside is renamed first.
+Status NotePlea(env::FileSystem& files, const std::string& log_folder, std::string_view why) {
+  if (!files.Exists(log_folder)) return BeginWithPlea(files, log_folder, why);
+  const std::string aside = AsidePath(log_folder);
+  if (!files.Exists(PleaPath(log_folder)) && files.Exists(aside)) {
+    const Status s = files.Rename(aside, FreeAsidePath(files, log_folder));
+    if (!s.ok()) return s;
+    if (Status synced = files.SyncDirectory(log_folder); !synced.ok()) return synced;
+  }
+  return env::ReplaceFile(files, PleaPath(log_folder), why);
+}
+
+Status PutLogAside(env::FileSystem& files, const std::string& log_folder, std::string_view why,
+                   FurtherLog further) {
+  if (Status s = NotePlea(files, log_folder, why); !s.ok()) return s;
+  if (Status s = FinishPuttingAside(files, log_folder); !s.ok()) return s;
+  const auto look = LookAtLogFolder(files, log_folder);
+  if (!look.ok()) return look.status();
+  if (look->files.empty()) return OkStatus();
+  const bool remove = files.Exists(AsidePath(log_folder)) && further == FurtherLog::kRemove;
+  return remove ? RemoveLog(files, log_folder, *look) : MoveAside(files, log_folder, *look);
+}
+
+Status FinishPuttingAside(env::FileSystem& files, const std::string& log_folder) {
+  if (!files.Exists(MovingPath(log_folder))) return OkStatus();
+  const auto look = LookAtLogFolder(files, log_folder);
+  return look.ok() ? MoveAside(files, log_folder, *look) : look.status();
+}
+
+Status ForgetPlea(env::FileSystem& files, const std::string& log_folder) {
+  if (!files.Exists(PleaPath(log_folder))) return OkStatus();
+  if (Status s = files.Remove(PleaPath(log_folder)); !s.ok()) return s;
+  return files.SyncDirectory(log_folder);
+}
+
+std::string HowToAddAnew(NodeId member, const std::string& name,
+                         const std::vector<std::string>& peer_urls) {
+  return "it must not return without the promises that it made to the others. Correct --data-dir "
+         "(is its disk mounted?), or remove the member and add it again (etcdctl member remove " +
+         log::Hex(member.value) + "; etcdctl member add " + name +
+         " --peer-urls=" + Join(peer_urls, ",") +
+         "), and start it with an empty directory and --initial-cluster-state=existing. Where the "
+         "others have no majority without it, see `cairn help recover`";
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,44 @@
+// IncomingSet: the set of files that this member fetches, on the disk, until it replaces the set in
+// use.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <string>
+
+#include "src/cluster/member/background_work.h"
+#include "src/cluster/member/snapshots/snapshot_member.h"
+
+namespace cairn::member {
+
+class IncomingSet {
+ public:
+  explicit IncomingSet(const SnapshotMember& member);
+
+  // Where a fetch stores it. `have`: as in FetchTarget.
+  snapshot::FetchTarget Target(uint64_t have) const;
+
+  // Turns the fetched files into a usable set, and tells `done` whether that succeeded. Everything
+  // new in it is read, and it must hold the state after the manifest's last entry. DataLoss: it
+  // does not. Internal: the disk has failed.
+  //
+  // An increment is added to a copy of the files in use. The originals keep changing meanwhile,
+  // because the member may also advance by its log.
+  using Done = absl::AnyInvocable<void(const Status&)>;
+  void Complete(const snapshot::Manifest& fetched, Done done);
+
+  // Removes as much of it as possible.
+  void Remove(env::Task done);
+
+ private:
+  void CompleteWhole(raft::EntryId last, Done done);
+  void CompleteIncrement(raft::EntryId last, Done done);
+  void AddIncrement(raft::EntryId last, Done done);
+
+  const SnapshotMember& member_;
+  const std::string folder_;
+  const std::string increment_folder_;
+  BackgroundWork work_;
+};
+
+}  // namespace cairn::member

@@ -1,0 +1,82 @@
+#include "src/cluster/member/snapshots/snapshots.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::member {
+
+using replica::FrameKind;
+
+Snapshots::Snapshots(env::Env env, GroupId group, const SnapshotOptions& options, FilesKind kind,
+                     mvcc::FilesHome& home, mvcc::Store& store, replica::Replica& replica,
+                     transport::Sender& sender, raft::ConfState first_conf,
+                     std::function<void()> reopen, std::function<void()> check_store)
+    : worker_(env.executor.NewWorker("snapshot", env::Priority::kOrdinary)),
+      link_(group, sender),
+      member_{.env = env,
+              .group = group,
+              .options = options,
+              .kind = std::move(kind),
+              .home = home,
+              .store = store,
+              .replica = replica,
+              .first_conf = std::move(first_conf),
+              .link = link_,
+              .worker = *worker_,
+              .reopen = std::move(reopen),
+              .check_store = std::move(check_store)},
+      source_(member_),
+      search_(member_, [this] { return !fetcher_.idle(); }),
+      fetcher_(member_, search_) {}
+
+void Snapshots::Repair(LogIndex least) {
+  damaged_ = true;
+  search_.Begin(least);
+}
+
+void Snapshots::OnWanted(NodeId peer) {
+  if (!damaged_) source_.OnNeeded(peer);
+}
+
+void Snapshots::OnOffered(const raft::Snapshot& offered, NodeId from) {
+  fetcher_.OnOffered(offered.last, from);
+}
+
+// The log lacks an entry, or has it again. The files in use are intact, so this member keeps
+// offering snapshots of them. If they are damaged, they need another set in any case.
+void Snapshots::OnStateNeeded(std::optional<LogIndex> least) {
+  if (least) return search_.Begin(*least);
+  if (damaged_) return;
+  search_.End();
+  fetcher_.OnSearchEnded();
+}
+
+void Snapshots::OnFrame(NodeId from, FrameKind kind, const SharedBytes& payload) {
+  switch (kind) {
+    case FrameKind::kSnapshotWanted: {
+      const auto wanted = snapshot::DecodeWanted(payload.view());
+      if (!wanted.ok() || wanted->group != member_.group || damaged_) return;
+      return source_.OnAsked(from, wanted->least);
+    }
+    case FrameKind::kSnapshotOffered: {
+      const auto offered = snapshot::DecodeOffered(payload.view());
+      if (!offered.ok() || offered->group != member_.group) return;
+      return fetcher_.OnFound(offered->id, from);
+    }
+    case FrameKind::kSnapshotDamaged: {
+      const auto damaged = snapshot::DecodeOffered(payload.view());
+      if (!damaged.ok() || damaged->group != member_.group) return;
+      return source_.OnDamageReported(from, damaged->id);
+    }
+    case FrameKind::kSnapshotRequest: {
+      const auto request = snapshot::DecodeRequest(payload.view());
+      if (request.ok()) return source_.OnRequest(from, *request);
+      return log::Warn("a request for a snapshot is not understood", {{"peer", from}});
+    }
+    default:
+      return fetcher_.OnPiece(from, payload);
+  }
+}
+
+}  // namespace cairn::member

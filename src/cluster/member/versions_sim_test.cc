@@ -1,0 +1,149 @@
+// Three members as shipped, in simulated time. They run different versions and are replaced one
+// after another: docs/versions.md.
+#include <gtest/gtest.h>
+
+#include <array>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/cluster/member/trio_harness.h"
+
+namespace cairn::member::versions_sim_test {
+namespace {
+
+using env::milliseconds;
+using env::seconds;
+using version::Range;
+using version::Version;
+
+constexpr Range kOld{Version(1), Version(1)};
+constexpr Range kNew{Version(1), version::kRehearsal};
+
+class VersionsTest : public ::testing::Test, public TrioBase {
+ protected:
+  VersionsTest() : TrioBase(1) {}
+  ~VersionsTest() override { End(); }
+
+  // Ends the member's process, if there is one, and starts a program in its place.
+  void Start(size_t i, Range speaks) {
+    hosts_[i]->Kill(env::sim::CrashKind::kProcess);
+    TrioBase::Start(i, [speaks](MemberOptions& o, env::sim::Process&) {
+      o.replica.heartbeat_interval = milliseconds(50);
+      o.replica.election_timeout = milliseconds(500);
+      o.speaks = speaks;
+    });
+  }
+  void StartAll(Range speaks) {
+    for (size_t i = 0; i < kMembers; ++i) Start(i, speaks);
+  }
+  void Run() { world_.RunFor(seconds(10)); }
+
+  // The version that the running members agree on, once all have applied the same entries.
+  Version Agreed() {
+    Run();
+    Version agreed{0};
+    for (const auto& member : members_) {
+      if (member == nullptr) continue;
+      EXPECT_TRUE(member->replica().health().ok()) << member->replica().health();
+      EXPECT_EQ(member->replica().stats().frames_not_understood, 0u);
+      EXPECT_TRUE(agreed.value == 0 || member->versions().agreed() == agreed);
+      agreed = member->versions().agreed();
+    }
+    return agreed;
+  }
+  // Whether the log has anything of the rehearsed version.
+  bool Rehearsed() { return members_[2]->store().revision() > 1; }
+};
+
+TEST_F(VersionsTest, TheVersionRisesWithTheLastMemberThatIsReplaced) {
+  StartAll(kOld);
+  EXPECT_EQ(Agreed(), Version(1));
+  Start(0, kNew);
+  EXPECT_EQ(Agreed(), Version(1));
+  Start(1, kNew);
+  EXPECT_EQ(Agreed(), Version(1));
+  // Until then each member may be downgraded.
+  Start(0, kOld);
+  Run();
+  Start(2, kNew);
+  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_FALSE(Rehearsed());
+  Start(0, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+  EXPECT_TRUE(Rehearsed());
+  const auto hash = members_[0]->store().Hash();
+  ASSERT_TRUE(hash.ok());
+}
+
+TEST_F(VersionsTest, AClusterOfNewProgramsAgreesByItself) {
+  StartAll(kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+TEST_F(VersionsTest, TheVersionMayRiseInSteps) {
+  constexpr Range kBetween{Version(1), version::kGuardedCommands};
+  StartAll(kOld);
+  EXPECT_EQ(Agreed(), Version(1));
+  for (size_t i = 0; i < kMembers; ++i) Start(i, kBetween);
+  EXPECT_EQ(Agreed(), kBetween.highest);
+  EXPECT_FALSE(Rehearsed());
+  for (size_t i = 0; i < kMembers; ++i) Start(i, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+TEST_F(VersionsTest, AVersionIsPublishedOnce) {
+  StartAll(kOld);
+  Run();
+  const LogIndex before = members_[0]->replica().status().commit_index;
+  const Term term = members_[0]->replica().term();
+  Run();
+  EXPECT_EQ(members_[0]->replica().status().commit_index, before);
+  Start(1, kOld);
+  Run();
+  // Only the no-op of a new leader is added, if the restarted member was the leader.
+  const uint64_t terms = members_[0]->replica().term().value - term.value;
+  EXPECT_LE(members_[0]->replica().status().commit_index, before + terms);
+}
+
+TEST_F(VersionsTest, AMemberThatIsAwayCountsAsWhatItPublishedLast) {
+  StartAll(kOld);
+  Run();
+  Start(0, kNew);
+  Start(1, kNew);
+  Run();
+  hosts_[2]->Kill(env::sim::CrashKind::kPower);
+  EXPECT_EQ(Agreed(), Version(1));
+  Start(2, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+  // From now on an absent member does not delay anything, and returns with the version it had.
+  hosts_[2]->Kill(env::sim::CrashKind::kPower);
+  Run();
+  Start(2, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+TEST_F(VersionsTest, AnOlderProgramIsRefusedOnceTheVersionHasRisen) {
+  StartAll(kNew);
+  ASSERT_EQ(Agreed(), kNew.highest);
+  // This member's files hold the agreed version, so the old program refuses to start.
+  members_[0]->store().Flush();
+  Run();
+  Start(0, kOld);
+  Run();
+  EXPECT_EQ(opened_[0].code(), StatusCode::kFailedPrecondition) << opened_[0];
+  // This member only finds it in its log.
+  Start(1, kOld);
+  Run();
+  ASSERT_TRUE(opened_[1].ok()) << opened_[1];
+  const Status health = members_[1]->replica().health();
+  EXPECT_NE(health.message().find("this program speaks 1: start"), std::string::npos) << health;
+  // With the right programs, all continue.
+  Start(0, kNew);
+  Start(1, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+}  // namespace
+}  // namespace cairn::member::versions_sim_test

@@ -1,0 +1,44 @@
+// WitnessKeeper: answers the greetings of witnesses (docs/witness.md).
+//
+// A witness is listed or added like any member, and then says what it is. It cannot propose. So the
+// leader of the first group marks it and publishes its versions, one step for each greeting. The
+// leader also tells it which groups exist.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/cluster/member/host_parts.h"
+#include "src/cluster/witness/frames.h"
+#include "src/env/log_limit.h"
+
+namespace cairn::member {
+
+class WitnessKeeper {
+ public:
+  // All outlive it.
+  WitnessKeeper(const HostParts& host, const GroupOptions& options, transport::Sender& sender)
+      : host_(host), options_(options), sender_(sender) {}
+
+  void OnGreeting(NodeId from, const witness::Greeting& greeting);
+
+ private:
+  void Admit(GroupMember& first, const membership::Member& member,
+             const witness::Greeting& greeting);
+  void WarnOfRefusal(NodeId id, const std::string& why);
+  void MaybeSendRoster(GroupMember& first, NodeId to, const witness::Greeting& greeting);
+  std::string Roster(GroupMember& first, uint64_t incarnation) const;
+  void KeepLastWord(GroupMember& first, raft::EntryId noted);
+  env::Time Deadline() const;
+
+  const HostParts& host_;
+  const GroupOptions& options_;
+  transport::Sender& sender_;
+  bool proposing_ = false;
+  bool refreshing_ = false;
+  int greetings_without_leader_ = 0;
+  raft::EntryId last_word_;  // written since the start
+  env::LogLimit refusal_limit_;
+};
+
+}  // namespace cairn::member

@@ -1,0 +1,340 @@
+#include "src/cluster/monitor/diagnosis.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/text.h"
+#include "src/cluster/monitor/finding.h"
+#include "src/cluster/monitor/risks.h"
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::monitor {
+namespace {
+
+using cairnpb::Event;
+using cairnpb::Member;
+using cairnpb::Problem;
+using cairnpb::Report;
+using Names = std::vector<std::string>;
+
+// Members make room by themselves from 75% on.
+constexpr uint64_t kNearlyFullPercent = 80;
+constexpr float kSlowSyncMs = 100;
+constexpr int64_t kRecentMinutes = 10;
+
+std::string Because(const Member& member) {
+  return member.reason().empty() ? "." : " (" + member.reason() + ").";
+}
+
+bool Votes(const Member& member) {
+  return member.role() != Member::LEARNER && member.role() != Member::JOINING;
+}
+
+bool IsAway(const Member& member) {
+  return member.state() == Member::DOWN || member.state() == Member::UNSTARTED;
+}
+
+Finding NoMajority(const Report& report) {
+  Names away;
+  for (const Member& member : report.members()) {
+    if (Votes(member) && (IsAway(member) || member.state() == Member::STOPPED)) {
+      away.push_back(member.name());
+    }
+  }
+  const std::string first =
+      away.empty() ? "Members without a vote need a leader to admit them. If none appears"
+                   : "Bring back " + Listed(away) +
+                         ". If only the network is broken, the other side may still serve: ask "
+                         "there. Only if a majority is gone for good";
+  return {Problem::CRITICAL, "no_majority",
+          "There is no majority: " + report.seen_from() + " finds " +
+              Grouped(report.working_voters()) + " of " +
+              Counted(report.voters(), "voter", "voters") + " working.",
+          first + ", use cairn recover.", "docs/recovery.md"};
+}
+
+void CheckLeader(const Report& report, Findings& found) {
+  if (!report.has_majority()) {
+    found.push_back(NoMajority(report));
+  } else if (!report.has_leader()) {
+    found.push_back({Problem::CRITICAL, "no_leader", "A majority runs, but it has no leader.",
+                     "An election takes a few seconds. If this lasts, look for slow disks, lost "
+                     "connections and damage in the members' logs.",
+                     "docs/leadership.md"});
+  } else if (report.stalled()) {
+    found.push_back({Problem::CRITICAL, "stalled",
+                     report.leader() + " leads, but its writes are not committed.",
+                     "Check the disks of the voters, and the network between them.",
+                     "docs/leadership.md#leaders-that-are-not-fit"});
+  }
+  const uint64_t elections = std::ranges::count_if(report.events(), [&](const Event& event) {
+    return event.kind() == Event::LEADER &&
+           report.time_ms() - event.time_ms() < kRecentMinutes * 60'000;
+  });
+  // The first leader and a rolling restart explain this many.
+  if (elections > report.voters() + 1) {
+    found.push_back({Problem::NOTE, "many_elections",
+                     "There were " + Grouped(elections) + " elections within " +
+                         Grouped(kRecentMinutes) + " minutes.",
+                     "Unless you caused them, check disks, CPUs and network, or raise "
+                     "--election-timeout.",
+                     "docs/leadership.md"});
+  }
+}
+
+void CheckCopies(const Report& report, Findings& found) {
+  if (report.data_copies() == 1) {
+    found.push_back({Problem::WARNING, "one_copy",
+                     "New writes have only one copy. The other one is away or behind.",
+                     "Bring it back or let it catch up. Do not stop the leader meanwhile.",
+                     "docs/witness.md#one-copy"});
+  }
+  if (report.has_leader() || !report.has_majority()) return;
+  const Member* best = nullptr;
+  bool witness = false;
+  for (const Member& member : report.members()) {
+    if (IsAway(member) || !Votes(member)) continue;
+    witness = witness || member.role() == Member::WITNESS;
+    if (member.has_lag() && (best == nullptr || member.lag() < best->lag())) best = &member;
+  }
+  if (!witness || best == nullptr || best->lag() == 0) return;
+  found.push_back(
+      {Problem::CRITICAL, "copy_out_of_date",
+       best->name() + " is " + Counted(best->lag(), "entry", "entries") +
+           " behind what the witness knows.",
+       "If this lasts, bring back the member that ran last. Only if it is gone for good, "
+       "use cairn recover.",
+       "docs/witness.md#what-happens-when-something-fails"});
+}
+
+void CheckAlarms(const Report& report, Findings& found) {
+  std::map<std::string, Names> by_type;
+  for (const cairnpb::Alarm& alarm : report.alarms())
+    by_type[alarm.type()].push_back(alarm.member());
+  for (const auto& [type, members] : by_type) {
+    const std::string raised = "The alarm " + type + " is raised for " + Listed(members) + ".";
+    if (type == "NOSPACE") {
+      found.push_back({Problem::CRITICAL, "no_space",
+                       raised + " Puts and new leases fail; reads and deletes work.",
+                       "Delete keys and compact, or raise --quota-backend-bytes. Then run:",
+                       "docs/capacity.md#make-room", "etcdctl alarm disarm"});
+    } else if (type == "CORRUPT") {
+      found.push_back({Problem::CRITICAL, "corrupt", raised + " The members' states differ.",
+                       "Decide which member is right, make it the leader, and replace the others. "
+                       "Disarm the alarm only after that.",
+                       "docs/repair.md#the-alarm-corrupt"});
+    } else {
+      found.push_back({Problem::WARNING, "alarm", raised + " It makes /health fail.",
+                       "A client has raised it. To end all alarms, run:", "",
+                       "etcdctl alarm disarm"});
+    }
+  }
+}
+
+Finding Away(const Report& report, const Member& member) {
+  const bool down = member.state() == Member::DOWN;
+  Finding finding{Problem::WARNING, down ? "member_down" : "member_unstarted",
+                  down
+                      ? report.seen_from() + " has not reached " + member.name() + " for " +
+                            Span(member.unreached_seconds()) + Because(member)
+                      : "The member " + member.name() + " has not taken part yet" + Because(member),
+                  "Start the member, or check its machine and the network."};
+  if (!report.has_majority()) return finding;  // the members cannot be changed
+  if (down) {
+    finding.advice += " If it is gone for good, replace it.";
+    finding.page = "docs/changing-members.md#replace-a-member";
+  } else {
+    finding.advice += " If it was added by mistake, run:";
+    finding.command = "etcdctl member remove " + member.id();
+    finding.page = "docs/changing-members.md#add-a-member";
+  }
+  return finding;
+}
+
+void CheckState(const Report& report, const Member& member, Findings& found) {
+  const auto warn = [&](const char* code, const std::string& what, const char* advice,
+                        const char* page) {
+    found.push_back({Problem::WARNING, code, member.name() + what, advice, page});
+  };
+  switch (member.state()) {
+    case Member::DOWN:
+    case Member::UNSTARTED:
+      return found.push_back(Away(report, member));
+    case Member::STOPPED:
+      return warn("member_stopped", " has stopped serving" + Because(member),
+                  "Read the end of its log. If its disk is full or has failed, repair that before "
+                  "you restart it.",
+                  "docs/operations.md#when-a-disk-fails-or-is-full");
+    case Member::DAMAGED:
+      return warn("member_damaged", " has damaged data" + Because(member),
+                  "Leave it running and delete nothing. It repairs itself from the others.",
+                  "docs/repair.md");
+    case Member::NO_VOTE:
+      return warn("member_without_vote", " is new or has lost its log, and may not vote yet.",
+                  "Wait until a leader has admitted it. Stop no other member meanwhile.",
+                  "docs/repair.md");
+    case Member::LEADERLESS:
+      return warn("member_leaderless", " knows no leader, so its clients cannot write.",
+                  "If this lasts, check its connection to the leader.", "");
+    case Member::BEHIND:
+      return warn("member_behind",
+                  member.has_lag() ? " is " + Counted(member.lag(), "entry", "entries") + " behind."
+                                   : " is behind.",
+                  "It catches up by itself. If its lag does not fall, check its disk and network.",
+                  "docs/snapshots.md");
+    case Member::CONNECTING:
+      return warn("member_connecting", " has just connected, and its state is not known yet.",
+                  "Ask again in a second.", "");
+    default:
+      return;
+  }
+}
+
+void CheckMember(const Report& report, const Member& member, Findings& found) {
+  CheckState(report, member, found);
+  if (!member.cannot_reach().empty()) {
+    found.push_back({Problem::WARNING, "broken_link",
+                     member.name() + " cannot reach " +
+                         Listed({member.cannot_reach().begin(), member.cannot_reach().end()}) +
+                         ", although others can.",
+                     "Check firewalls, peer URLs and certificates. Its log has the error."});
+  }
+  if (member.sync_ms() >= kSlowSyncMs) {
+    found.push_back(
+        {Problem::WARNING, "slow_disk",
+         "The disk of " + member.name() + " takes " + Rounded(member.sync_ms()) + " ms for a sync.",
+         "Find what else uses the disk, or give the log its own with --wal-dir.",
+         "docs/operations.md#a-directory-for-the-log"});
+  }
+  if (member.role() == Member::LEARNER && member.state() == Member::OK && report.has_leader()) {
+    found.push_back({Problem::NOTE, "learner_ready",
+                     "The learner " + member.name() + " has caught up.",
+                     "If it should vote, run:", "", "etcdctl member promote " + member.id()});
+  }
+}
+
+void CheckSpace(const Report& report, Findings& found) {
+  if (std::ranges::count(report.alarms(), "NOSPACE", &cairnpb::Alarm::type) > 0) return;
+  Names full;
+  for (const Member& member : report.members()) {
+    if (member.quota_bytes() == 0) continue;
+    const uint64_t percent = member.data_bytes() * 100 / member.quota_bytes();
+    if (percent >= kNearlyFullPercent)
+      full.push_back(member.name() + " (" + Grouped(percent) + "%)");
+  }
+  if (full.empty()) return;
+  found.push_back({Problem::WARNING, "nearly_full",
+                   "The quota is nearly used up on " + Listed(full) + ".",
+                   "Delete keys and compact, or raise --quota-backend-bytes, before puts fail.",
+                   "docs/capacity.md#make-room"});
+}
+
+void CheckVersions(const Report& report, Findings& found) {
+  std::map<std::string, Names> by_version;
+  for (const Member& member : report.members()) {
+    if (member.older()) by_version["an older one that reports no details"].push_back(member.name());
+    if (member.has_version()) by_version[member.version()].push_back(member.name());
+  }
+  if (by_version.size() < 2) return;
+  Names groups;
+  for (const auto& [version, names] : by_version)
+    groups.push_back(version + " on " + Listed(names));
+  found.push_back({Problem::NOTE, "mixed_versions",
+                   "The versions differ: " + Join(groups, "; ") + ".",
+                   "Finish the upgrade, one member after another.", "docs/versions.md#upgrading"});
+}
+
+// These are only warnings, because the cluster and its other stores go on.
+void CheckStores(const Report& report, Findings& found) {
+  using cairnpb::Store;
+  const auto warn = [&](const char* code, const std::string& what, const char* advice,
+                        auto applies) {
+    Names names;
+    for (const Store& store : report.stores()) {
+      if (applies(store)) names.push_back(store.name());
+    }
+    if (names.empty()) return;
+    found.push_back({Problem::WARNING, code, TheStoresHave(names) + " " + what,
+                     std::string(advice) + " For details, run:", "docs/stores.md",
+                     "cairn store status " + names.front()});
+  };
+  warn("store_no_leader", "no leader, so writes fail there.",
+       "An election takes a few seconds, and needs a majority of the copies.",
+       [](const Store& store) { return store.state() == Store::NO_LEADER; });
+  warn("store_alarm", "an alarm.", "Remove its cause, and disarm it in that store.",
+       [](const Store& store) { return !store.alarms().empty(); });
+  warn("store_degraded", "a copy that does not work.",
+       "If this lasts, repair that member or move the store.",
+       [](const Store& store) { return store.state() == Store::DEGRADED; });
+  warn("store_nearly_full", "nearly used up the quota.",
+       "Delete keys and compact, or use cairn store quota.", [](const Store& store) {
+         return store.alarms().empty() && store.quota_bytes() > 0 &&
+                store.data_bytes() * 100 / store.quota_bytes() >= kNearlyFullPercent;
+       });
+}
+
+void CheckRisks(const Report& report, Findings& found) {
+  for (const Member& member : report.members()) {
+    for (Risk& risk : RisksOfMachine(member.name(), member.machine(), report.time_ms()))
+      found.push_back(std::move(risk.finding));
+  }
+  for (Risk& risk : RisksOfCluster(report)) found.push_back(std::move(risk.finding));
+}
+
+void Add(const Finding& finding, Report* report) {
+  Problem* problem = report->add_problems();
+  problem->set_severity(finding.severity);
+  problem->set_code(finding.code);
+  problem->set_what(finding.what);
+  problem->set_advice(finding.advice);
+  problem->set_command(finding.command);
+  problem->set_page(finding.page);
+  auto& problems = *report->mutable_problems();
+  for (int i = problems.size() - 1; i > 0 && problems[i - 1].severity() < finding.severity; --i) {
+    problems.SwapElements(i - 1, i);
+  }
+  if (problems[0].severity() == Problem::WARNING) report->set_health(Report::DEGRADED);
+  if (problems[0].severity() == Problem::CRITICAL) report->set_health(Report::FAILING);
+}
+
+std::string Summary(const Report& report) {
+  if (!report.has_leader() || report.stalled()) return "Writes and linearizable reads fail.";
+  if (report.health() == Report::FAILING) return "An alarm stops writes.";
+  if (report.voters() == 1) return "The cluster serves. It depends on its only voter.";
+  if (report.data_copies() == 1) return "The cluster serves, but has only one copy of new writes.";
+  const uint32_t needed = report.voters() / 2 + 1;
+  if (report.working_voters() <= needed) return "The cluster serves, but cannot spare a voter.";
+  return "The cluster serves, and can spare " + Grouped(report.working_voters() - needed) +
+         " of its " + Grouped(report.working_voters()) + " working voters.";
+}
+
+}  // namespace
+
+void Diagnose(Report* report) {
+  Findings found;
+  CheckLeader(*report, found);
+  CheckCopies(*report, found);
+  CheckAlarms(*report, found);
+  for (const Member& member : report->members()) CheckMember(*report, member, found);
+  CheckSpace(*report, found);
+  CheckStores(*report, found);
+  CheckVersions(*report, found);
+  CheckRisks(*report, found);
+  report->set_health(Report::HEALTHY);
+  for (const Finding& finding : found) Add(finding, report);
+  report->set_summary(Summary(*report));
+}
+
+void WarnOfOtherCluster(const std::string& endpoint, const std::string& cluster_id,
+                        Report* report) {
+  Add({Problem::WARNING, "other_cluster",
+       endpoint + " belongs to another cluster, " + cluster_id + ", with other data.",
+       "Correct the list of endpoints. If it should be a member of this cluster, add it anew.",
+       "docs/changing-members.md#it-has-begun-a-cluster-of-its-own-by-mistake"},
+      report);
+}
+
+}  // namespace cairn::monitor

@@ -1,0 +1,123 @@
+#include "src/cluster/monitor/history.h"
+
+#include <algorithm>
+
+#include "src/base/log.h"
+#include "src/cluster/monitor/json.h"
+
+namespace cairn::monitor {
+namespace {
+
+using cairnpb::Calls;
+using cairnpb::Work;
+
+// `sign` is 1 or -1.
+void Add(const Calls& calls, int sign, Calls* to) {
+  to->set_count(to->count() + sign * calls.count());
+  to->set_failed(to->failed() + sign * calls.failed());
+  to->set_seconds(to->seconds() + sign * calls.seconds());
+}
+
+void Add(const Work& work, int sign, Work* to) {
+  to->set_seconds(to->seconds() + sign * work.seconds());
+  Add(work.writes(), sign, to->mutable_writes());
+  Add(work.reads(), sign, to->mutable_reads());
+  Add(work.syncs(), sign, to->mutable_syncs());
+}
+
+float MeanMs(const Calls& calls) {
+  return static_cast<float>(1000 * calls.seconds() / static_cast<double>(calls.count()));
+}
+
+}  // namespace
+
+Work WorkBetween(const Work& earlier, const Work& later) {
+  Work between = later;
+  Add(earlier, -1, &between);
+  return between;
+}
+
+void History::AddWork(NodeId member, const Work& work) {
+  Add(work, 1, &gathered_[log::Hex(member.value)].work);
+}
+
+void History::Tick(const cairnpb::Report& report) {
+  worst_ = std::max(worst_, report.health());
+  for (const cairnpb::Member& member : report.members()) {
+    uint64_t& highest = gathered_[member.id()].highest_lag;
+    highest = std::max(highest, member.lag());
+  }
+  if (++ticks_ < kTicksPerSample) return;
+  TakeSample(report);
+  ticks_ = 0;
+  worst_ = cairnpb::Report::UNKNOWN;
+  gathered_.clear();
+}
+
+// Each member's rate is over its own seconds. So vitals that come late make no dip and no peak.
+cairnpb::Load History::SumLoad() const {
+  cairnpb::Load load;
+  Work all;
+  for (const auto& [id, gathered] : gathered_) {
+    const Work& work = gathered.work;
+    if (work.seconds() <= 0) continue;
+    Add(work, 1, &all);
+    const auto rate = [&work](uint64_t count) {
+      return static_cast<float>(static_cast<double>(count) / work.seconds());
+    };
+    const Calls &writes = work.writes(), &reads = work.reads();
+    load.set_writes_per_second(load.writes_per_second() + rate(writes.count() - writes.failed()));
+    load.set_reads_per_second(load.reads_per_second() + rate(reads.count() - reads.failed()));
+    load.set_failed_writes_per_second(load.failed_writes_per_second() + rate(writes.failed()));
+    load.set_failed_reads_per_second(load.failed_reads_per_second() + rate(reads.failed()));
+  }
+  if (all.writes().count() > 0) load.set_write_ms(MeanMs(all.writes()));
+  if (all.reads().count() > 0) load.set_read_ms(MeanMs(all.reads()));
+  return load;
+}
+
+void History::TakeSample(const cairnpb::Report& report) {
+  latest_.Clear();
+  latest_.set_time_ms(report.time_ms());
+  latest_.set_health(worst_);
+  latest_.set_keys(report.keys());
+  *latest_.mutable_load() = SumLoad();
+  for (const cairnpb::Member& member : report.members()) {
+    const Gathered& gathered = gathered_.at(member.id());
+    cairnpb::Sample::OfMember* to = latest_.add_members();
+    to->set_id(member.id());
+    if (member.has_lag()) to->set_lag(gathered.highest_lag);
+    if (member.has_data_bytes()) to->set_data_bytes(member.data_bytes());
+    if (member.has_log_bytes()) to->set_log_bytes(member.log_bytes());
+    if (gathered.work.syncs().count() > 0) to->set_sync_ms(MeanMs(gathered.work.syncs()));
+  }
+  // The clock may have been set back.
+  while (!samples_.empty() && samples_.back().time_ms >= report.time_ms()) samples_.pop_back();
+  if (samples_.size() == kMostSamples) samples_.pop_front();
+  samples_.push_back({report.time_ms(), ToJson(latest_)});
+  samples_.back().json.shrink_to_fit();
+}
+
+void History::Describe(cairnpb::Report* report) const {
+  if (latest_.has_load()) *report->mutable_load() = latest_.load();
+  for (cairnpb::Member& member : *report->mutable_members()) {
+    if (member.has_unreached_seconds()) continue;
+    for (const cairnpb::Sample::OfMember& sampled : latest_.members()) {
+      if (sampled.id() == member.id() && sampled.has_sync_ms())
+        member.set_sync_ms(sampled.sync_ms());
+    }
+  }
+}
+
+std::string History::Json(int64_t after_ms) const {
+  std::string json = "[";
+  for (const Kept& sample : samples_) {
+    if (sample.time_ms <= after_ms) continue;
+    if (json.size() > 1) json += ',';
+    json += sample.json;
+  }
+  json += ']';
+  return json;
+}
+
+}  // namespace cairn::monitor

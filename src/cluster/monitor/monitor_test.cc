@@ -1,0 +1,344 @@
+#include "src/cluster/monitor/monitor.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "src/base/text.h"
+#include "src/cluster/monitor/json.h"
+#include "src/cluster/monitor/screen.h"
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::monitor::monitor_test {
+namespace {
+
+using cairnpb::Event;
+using cairnpb::Member;
+using cairnpb::Report;
+
+// Three monitors in virtual time. m1 leads.
+class MonitorTest : public testing::Test {
+ protected:
+  MonitorTest() {
+    for (const int id : {1, 2, 3}) {
+      shared_.members.push_back({NodeId(id), "m" + std::to_string(id), {}, {}});
+      shared_.voters.emplace_back(id);
+      vitals_[id].set_version("1.0");
+      monitors_.try_emplace(
+          id, [this, id] { return Observe(id); },
+          [this, id](NodeId to, const std::string& bytes) {
+            if (to == NodeId(older_) || !Connected(id, to.value)) return false;
+            monitors_.at(to.value).OnVitals(NodeId(id), bytes, shared_.now,
+                                            WallMs(to.value) + delay_ms_);
+            return true;
+          });
+    }
+    Elect(1);
+    Run(10);
+  }
+
+  bool Connected(uint64_t a, uint64_t b) const {
+    return !cut_.contains({a, b}) && !cut_.contains({b, a});
+  }
+  int64_t WallMs(uint64_t id) { return shared_.unix_ms + ahead_ms_[id]; }
+  Observation Observe(uint64_t id) {
+    Observation seen = shared_;
+    seen.self = NodeId(id);
+    seen.unix_ms = WallMs(id);
+    seen.vitals = vitals_[id];
+    for (const uint64_t peer : {1, 2, 3}) {
+      if (peer == id) continue;
+      seen.links.push_back({NodeId(peer), {}, env::milliseconds(2 * delay_ms_)});
+      if (Connected(id, peer))
+        seen.links.back().connected_since = std::max(began_[id], began_[peer]);
+    }
+    return seen;
+  }
+  void Run(int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      shared_.now = shared_.now + env::seconds(1);
+      shared_.unix_ms += 1000;
+      for (auto& [id, monitor] : monitors_) {
+        vitals_[id].mutable_work()->set_seconds(vitals_[id].work().seconds() + 1);
+        if (id != paused_ && id != older_) monitor.Tick();
+      }
+    }
+  }
+  void Elect(uint64_t leader) {
+    for (auto& [id, vitals] : vitals_) {
+      vitals.set_leader(leader);
+      vitals.set_term(vitals.term() + 1);
+    }
+  }
+  void Commit(uint64_t index, std::initializer_list<uint64_t> on) {
+    for (const uint64_t id : on) {
+      vitals_[id].set_last_index(index);
+      vitals_[id].set_commit_index(index);
+      vitals_[id].set_applied_index(index);
+    }
+    vitals_[1].clear_followers();
+    for (const auto& [id, vitals] : vitals_) {
+      auto* follower = vitals_[1].add_followers();
+      follower->set_id(id);
+      follower->set_match_index(vitals.last_index());
+    }
+  }
+  void Kill(uint64_t id) { cut_.insert({{id, 1}, {id, 2}, {id, 3}}); }
+  void Restart(uint64_t id) {
+    cut_.clear();
+    began_[id] = shared_.now + env::milliseconds(1);
+  }
+
+  // As a follower sees it.
+  Report Look(uint64_t id = 2) { return monitors_.at(id).Look(); }
+  std::string Verdict(uint64_t id = 2) {
+    const Report report = Look(id);
+    std::string text = Report::Health_Name(report.health());
+    for (const auto& problem : report.problems()) text += " " + problem.code();
+    return text;
+  }
+  int64_t Samples(int64_t after_ms) {
+    return std::ranges::count(monitors_.at(2).history().Json(after_ms), '[') - 1;
+  }
+
+  Observation shared_;
+  std::map<uint64_t, cairnpb::Vitals> vitals_;
+  std::map<uint64_t, Monitor> monitors_;
+  std::map<uint64_t, env::Time> began_;
+  std::set<std::pair<uint64_t, uint64_t>> cut_;
+  std::map<uint64_t, int64_t> ahead_ms_;
+  int64_t delay_ms_ = 0;
+  uint64_t paused_ = 0, older_ = 0;
+};
+
+TEST_F(MonitorTest, AMemberThatDiesAndReturnsNeverLooksLikeABrokenLink) {
+  Kill(3);
+  for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "DEGRADED member_down");
+  EXPECT_EQ(Look().members(2).unreached_seconds(), 10u);
+  EXPECT_EQ(Look().summary(), "The cluster serves, but cannot spare a voter.");
+  Restart(3);
+  EXPECT_EQ(Verdict(), "DEGRADED member_connecting");
+  Run(1);
+  for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "HEALTHY");
+  EXPECT_EQ(Look().events(0).text(), "m3 is back");
+}
+
+TEST_F(MonitorTest, ALeaderCountsOnlyWhileItIsReachedAndHasAMajority) {
+  Kill(1);
+  EXPECT_EQ(Verdict(), "FAILING no_leader member_down");
+  Elect(2);
+  EXPECT_EQ(Look().leader(), "m2");
+  Kill(3);
+  EXPECT_EQ(Verdict(), "FAILING no_majority member_down member_down");
+  EXPECT_FALSE(Look().has_leader());
+}
+
+TEST_F(MonitorTest, AJointConfigurationNeedsBothMajorities) {
+  shared_.voters_outgoing = {NodeId(1), NodeId(3)};
+  Kill(3);
+  EXPECT_EQ(Verdict(), "FAILING no_majority member_down");
+}
+
+TEST_F(MonitorTest, AMemberThatHangsIsDownAndDoesNotBlameTheOthers) {
+  paused_ = 3;
+  Run(30);
+  EXPECT_EQ(Verdict(), "DEGRADED member_down");
+  EXPECT_EQ(Look(3).working_voters(), 3u);
+}
+
+TEST_F(MonitorTest, AllMembersSeeABrokenLink) {
+  cut_ = {{1, 2}};
+  vitals_[2].set_leader(0);
+  Run(10);
+  EXPECT_EQ(Verdict(2), "DEGRADED member_leaderless broken_link");
+  EXPECT_EQ(Look(2).leader(), "m1");
+  EXPECT_EQ(Look(2).members(0).state(), Member::CUT_OFF);
+  EXPECT_EQ(Verdict(3), "DEGRADED broken_link member_leaderless broken_link");
+}
+
+TEST_F(MonitorTest, TheAgeOfVitalsIsNoLag) {
+  for (uint64_t i = 1; i < 20; ++i) {
+    Run(1);
+    Commit(i * 50'000, {1, 2, 3});
+    EXPECT_EQ(Verdict(), "HEALTHY");
+    const Report report = Look();
+    for (const Member& member : report.members()) EXPECT_EQ(member.lag(), 0u);
+  }
+}
+
+TEST_F(MonitorTest, LagIsAProblemOnlyIfItLasts) {
+  Commit(10, {1, 2, 3});
+  Commit(510, {1, 2});
+  Run(2);
+  EXPECT_EQ(Look().members(2).lag(), 500u);
+  EXPECT_EQ(Verdict(), "HEALTHY");
+  Run(Monitor::kBehindTicks);
+  EXPECT_EQ(Verdict(), "DEGRADED member_behind");
+}
+
+TEST_F(MonitorTest, ALeaderThatCommitsNothing) {
+  vitals_[1].set_last_index(5);
+  Run(2);
+  EXPECT_EQ(Verdict(), "HEALTHY");
+  Run(Monitor::kBehindTicks);
+  EXPECT_EQ(Verdict(), "FAILING stalled");
+}
+
+TEST_F(MonitorTest, AnOlderProgramMayFollowOrLead) {
+  Restart(older_ = 3);
+  Commit(10, {1, 2, 3});
+  Run(20);
+  EXPECT_EQ(Verdict(), "HEALTHY mixed_versions");
+  EXPECT_TRUE(Look().members(2).has_lag());
+  EXPECT_FALSE(Look().members(2).has_version());
+  Elect(3);
+  Run(20);
+  EXPECT_EQ(Verdict(), "HEALTHY mixed_versions");
+  EXPECT_EQ(Look().leader(), "m3");
+}
+
+TEST_F(MonitorTest, MembersThatRunButDoNotWork) {
+  vitals_[3].set_damage("a checksum is wrong");
+  Run(1);
+  EXPECT_EQ(Verdict(), "DEGRADED member_damaged");
+  vitals_[3].set_stopped("the disk is full");
+  Run(1);
+  EXPECT_EQ(Look().problems(0).what(), "m3 has stopped serving (the disk is full).");
+  vitals_[2].set_pleading(true);
+  EXPECT_EQ(Verdict(), "FAILING no_majority member_without_vote member_stopped");
+}
+
+TEST_F(MonitorTest, SpaceAndAlarms) {
+  vitals_[2].set_quota_bytes(1000);
+  vitals_[2].set_data_bytes(850);
+  EXPECT_EQ(Verdict(), "DEGRADED nearly_full");
+  shared_.alarms = {{"NOSPACE", NodeId(2)}, {"NOSPACE", NodeId(3)}, {"CORRUPT", NodeId(9)}};
+  EXPECT_EQ(Verdict(), "FAILING corrupt no_space");
+  shared_.alarms.pop_back();
+  EXPECT_EQ(Look().events(0).text(), "The alarm CORRUPT was disarmed for 9");
+}
+
+TEST_F(MonitorTest, Learners) {
+  shared_.members[2].is_learner = true;
+  shared_.voters.pop_back();
+  shared_.members.push_back({NodeId(0xab), "", {"http://new:2380"}, {}, true});
+  EXPECT_EQ(Verdict(), "DEGRADED member_unstarted learner_ready");
+  EXPECT_EQ(Look().problems(0).command(), "etcdctl member remove ab");
+  shared_.members.back().name = "m4";
+  EXPECT_EQ(Look().events(0).text(), "m4 was added");
+}
+
+TEST_F(MonitorTest, LoadIsTheSumOverAllMembers) {
+  for (int i = 1; i <= 15; ++i) {
+    for (auto& [id, vitals] : vitals_) {
+      cairnpb::Calls* writes = vitals.mutable_work()->mutable_writes();
+      writes->set_count(100 * i);
+      writes->set_failed(10 * i);
+      writes->set_seconds(0.2 * i);
+    }
+    vitals_[3].mutable_work()->mutable_syncs()->set_count(2 * i);
+    vitals_[3].mutable_work()->mutable_syncs()->set_seconds(0.5 * i);
+    Run(1);
+  }
+  EXPECT_EQ(ToJson(Look().load()),
+            R"({"writes_per_second":270,"reads_per_second":0,"failed_writes_per_second":30,)"
+            R"("failed_reads_per_second":0,"write_ms":2,"read_ms":null})");
+  EXPECT_EQ(Verdict(), "DEGRADED slow_disk");
+}
+
+TEST_F(MonitorTest, HistoryHoldsAnHour) {
+  Run(3700);
+  EXPECT_EQ(Samples(0), 720);
+  EXPECT_EQ(Samples(shared_.unix_ms - 60'000), 12);
+  shared_.unix_ms -= 600'000;
+  Run(5);
+  EXPECT_EQ(Samples(shared_.unix_ms), 0);
+}
+
+TEST_F(MonitorTest, ElectionsPushOutNoOtherEvents) {
+  for (int i = 0; i < 40; ++i, Run(1)) Elect(1 + i % 3);
+  EXPECT_EQ(Verdict(), "HEALTHY many_elections");
+  ASSERT_EQ(Look().events_size(), int{Journal::kMostEvents + 1});
+  EXPECT_EQ(Look().events(Journal::kMostEvents).kind(), Event::STARTED);
+}
+
+TEST_F(MonitorTest, AHandOverIsOneEvent) {
+  Elect(0);
+  EXPECT_EQ(Look().events(0).kind(), Event::NO_LEADER);
+  Elect(3);
+  EXPECT_EQ(Look().events(1).text(), "m1 leads in term 1");
+}
+
+TEST_F(MonitorTest, AllMembersBlameTheClockThatDiffers) {
+  ahead_ms_[3] = 600'000;
+  Run(6);
+  for (const uint64_t id : {1, 2, 3}) {
+    ASSERT_EQ(Verdict(id), "HEALTHY clocks_differ");
+    EXPECT_EQ(Look(id).problems(0).what(), "The clock of m3 is 10 min ahead of that of m2.");
+  }
+  shared_.users = true;
+  EXPECT_EQ(Verdict(), "DEGRADED clocks_differ");
+  ahead_ms_[3] = 900;
+  Run(6);
+  EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, ASlowWayIsNoDifferenceOfClocks) {
+  for (const int64_t delay_ms : {3000, 0}) {
+    delay_ms_ = delay_ms;
+    for (int i = 0; i < 10; ++i, Run(1)) EXPECT_EQ(Verdict(), "HEALTHY");
+  }
+  // These have waited while m2 was paused.
+  cairnpb::Vitals late = vitals_[1];
+  for (int64_t age_ms = 9000; age_ms > 2000; age_ms -= 1000) {
+    late.set_time_ms(WallMs(1) - age_ms);
+    monitors_.at(2).OnVitals(NodeId(1), late.SerializeAsString(), shared_.now, WallMs(2));
+  }
+  EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
+  cairnpb::Machine& machine = *vitals_[3].mutable_machine();
+  machine.add_certificates()->set_ends_ms(-1);
+  machine.add_disks()->set_total_bytes(uint64_t{1} << 30);
+  machine.mutable_disks(0)->set_free_bytes(200 << 20);
+  Run(1);
+  EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
+  EXPECT_NE(Screen(Look(), false).find("on m3: 200 MiB free of 1 GiB"), std::string::npos);
+}
+
+TEST_F(MonitorTest, MalformedVitalsAreIgnored) {
+  monitors_.at(2).OnVitals(NodeId(1), "\xff\xff", shared_.now, 0);
+  monitors_.at(2).OnVitals(NodeId(77), "", shared_.now, 0);
+  EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, TheScreenFitsAndShowsOnlyText) {
+  Kill(1);
+  Kill(3);
+  EXPECT_LE(std::ranges::count(Screen(Look(), false), '\n'), 23);
+  Report report = Look();
+  report.mutable_members(0)->set_name("begin" + std::string(200, 'x') + "end");
+  report.mutable_members(1)->set_name("a\x1b[2J\r\n\xc2\x9b\xff");
+  report.set_summary(std::string(200, 'y') + " \x1b]0;title\a");
+  const std::string screen = Screen(report, false);
+  for (const std::string_view line : Split(screen, '\n'))
+    EXPECT_LE(line.size(), kScreenColumns) << line;
+  EXPECT_TRUE(
+      std::ranges::all_of(screen, [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); }));
+  EXPECT_NE(screen.find("xxend  voter"), std::string::npos) << screen;
+}
+
+TEST(Words, Examples) {
+  EXPECT_EQ(Grouped(1234567), "1,234,567");
+  EXPECT_EQ(Rounded(99.99), "100");
+  EXPECT_EQ(Size(1536), "1.5 KiB");
+  EXPECT_EQ(Span(7199), "119 min");
+  EXPECT_EQ(Listed({"a", "b", "c"}), "a, b and c");
+  EXPECT_EQ(Printable("Zürich\t"), "Zürich?");
+}
+
+}  // namespace
+}  // namespace cairn::monitor::monitor_test

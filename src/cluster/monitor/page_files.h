@@ -1,0 +1,11 @@
+// The files in src/cluster/monitor/page. The build puts them into the program (embed.cmake).
+#pragma once
+
+#include <string_view>
+
+namespace cairn::monitor {
+
+// The content of the file with this name. Empty if there is none.
+std::string_view PageFile(std::string_view name);
+
+}  // namespace cairn::monitor

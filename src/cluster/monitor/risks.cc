@@ -1,0 +1,211 @@
+#include "src/cluster/monitor/risks.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::monitor {
+namespace {
+
+using cairnpb::Certificate;
+using cairnpb::Disk;
+using cairnpb::Member;
+using cairnpb::Problem;
+using cairnpb::Report;
+using cairnpb::Store;
+
+// packaging/monitoring/alerts.yml has the same limits.
+constexpr int64_t kHourMs = 3'600'000;
+constexpr int64_t kCertificateNoticeMs = kHourMs * 24 * 30;
+constexpr int64_t kClockNoticeMs = 1000;
+constexpr int64_t kClockWarningMs = 60'000;
+constexpr int64_t kBackupNoticeMs = 36 * kHourMs;  // a nightly job has missed a night
+constexpr uint64_t kMiB = 1 << 20;
+
+std::string LifeOf(const Certificate& certificate, int64_t now_ms) {
+  if (now_ms > certificate.ends_ms()) return "expired " + Ago(certificate.ends_ms(), now_ms);
+  if (now_ms < certificate.begins_ms())
+    return "is valid only in " + Span((certificate.begins_ms() - now_ms) / 1000);
+  return "expires in " + Span((certificate.ends_ms() - now_ms) / 1000);
+}
+
+std::string RenewalOf(const Certificate& certificate) {
+  if (certificate.flag().ends_with("auto-tls"))
+    return "Restart the member once it has expired. That makes a new one.";
+  if (certificate.spare())
+    return "Renew this authority, or take it out of the file if nobody needs it.";
+  return "Renew it and replace the file. The member needs no restart.";
+}
+
+void CheckCertificate(const std::string& name, const Certificate& certificate, int64_t now_ms,
+                      Risks& found) {
+  const auto add = [&](Problem::Severity severity, const char* code, const char* headline,
+                       std::string advice) {
+    const bool fails = severity == Problem::WARNING;
+    found.push_back({headline,
+                     certificate.flag() + " " + certificate.subject(),
+                     {severity, code,
+                      "The certificate \"" + certificate.subject() + "\" in " + certificate.flag() +
+                          " of " + name + " " + LifeOf(certificate, now_ms) +
+                          (fails ? ". New connections that need it fail." : "."),
+                      std::move(advice), "docs/monitoring.md#certificates"}});
+  };
+  // Programs that renew short-lived certificates do so before the last tenth.
+  const int64_t notice_ms =
+      std::min(kCertificateNoticeMs, (certificate.ends_ms() - certificate.begins_ms()) / 10);
+  if (now_ms > certificate.ends_ms()) {
+    add(certificate.spare() ? Problem::NOTE : Problem::WARNING, "certificate_expired",
+        "a certificate has expired", RenewalOf(certificate));
+  } else if (now_ms < certificate.begins_ms()) {
+    if (certificate.spare()) return;  // the next authority, put there in good time
+    add(Problem::WARNING, "certificate_not_yet_valid", "a certificate is not yet valid",
+        "Check the time on this machine and at the issuer, or put the earlier file back.");
+  } else if (certificate.ends_ms() - now_ms < notice_ms) {
+    add(Problem::NOTE, "certificate_expiring", "a certificate expires soon",
+        RenewalOf(certificate));
+  }
+}
+
+void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
+  const uint64_t total = disk.total_bytes();
+  // A tenth is too little on a small disk, where the log alone needs more, and too much on a huge one.
+  const uint64_t low = std::clamp(total / 10, std::min(total / 2, 256 * kMiB), 20'480 * kMiB);
+  if (disk.free_bytes() >= low) return;
+  const bool full = disk.free_bytes() < std::min(total / 20, 128 * kMiB);
+  found.push_back({full ? "a disk is nearly full" : "a disk is low on space",
+                   disk.path(),
+                   {full ? Problem::WARNING : Problem::NOTE, full ? "disk_nearly_full" : "disk_low",
+                    "The disk of " + name + " has only " + Size(disk.free_bytes()) + " of " +
+                        Size(total) + " free, for " + disk.path() + ".",
+                    "Free space there, or enlarge the disk. A member stops when its disk is full. "
+                    "Delete none of the member's own files.",
+                    "docs/monitoring.md#disk-space"}});
+}
+
+// Each disk is measured by itself, and others write meanwhile.
+bool SeemOneDisk(const Disk& a, const Disk& b) {
+  const uint64_t apart =
+      std::max(a.free_bytes(), b.free_bytes()) - std::min(a.free_bytes(), b.free_bytes());
+  return a.total_bytes() == b.total_bytes() && apart < kMiB;
+}
+
+// The clock in the middle counts as right, so all members blame the same one.
+void CheckClocks(const Report& report, Risks& found) {
+  std::vector<const Member*> members;
+  for (const Member& member : report.members()) {
+    if (member.has_clock_ahead_ms()) members.push_back(&member);
+  }
+  if (members.empty()) return;
+  std::ranges::sort(members, {},
+                    [](const Member* m) { return std::pair(m->clock_ahead_ms(), m->name()); });
+  const Member& middle = *members[(members.size() - 1) / 2];
+  for (const Member* member : members) {
+    const int64_t ahead_ms = member->clock_ahead_ms() - middle.clock_ahead_ms();
+    if (std::abs(ahead_ms) < kClockNoticeMs) continue;
+    const bool tokens = report.users() && std::abs(ahead_ms) >= kClockWarningMs;
+    found.push_back(
+        {"the members' clocks differ",
+         member->id(),
+         {tokens ? Problem::WARNING : Problem::NOTE, "clocks_differ",
+          "The clock of " + member->name() + " is " + Span((std::abs(ahead_ms) + 500) / 1000) +
+              (ahead_ms > 0 ? " ahead of" : " behind") + " that of " + middle.name() +
+              (tokens ? ". One member may refuse the tokens of another." : "."),
+          "Synchronise the clocks of all members, for example with chrony.",
+          "docs/monitoring.md#clocks"}});
+  }
+}
+
+void CheckBackups(const Report& report, Risks& found) {
+  std::vector<std::string> old, missing;
+  int64_t oldest_ms = report.time_ms(), newest_ms = 0;
+  const auto look_at = [&](const std::string& name, int64_t backup_ms) {
+    newest_ms = std::max(newest_ms, backup_ms);
+    if (backup_ms == 0) return missing.push_back(name);
+    if (report.time_ms() - backup_ms > kBackupNoticeMs) old.push_back(name);
+    oldest_ms = std::min(oldest_ms, backup_ms);
+  };
+  look_at("default", report.default_backup_ms());
+  for (const Store& store : report.stores()) look_at(store.name(), store.backup_ms());
+  const auto add = [&](const char* code, const char* headline, std::string what,
+                       const std::string& advice) {
+    found.push_back({headline,
+                     "backups",
+                     {Problem::NOTE, code, std::move(what),
+                      advice + " This saves all stores:", "docs/backup.md", "cairn backup FILE"}});
+  };
+  if (!old.empty()) {
+    const std::string age = Ago(oldest_ms, report.time_ms());
+    add("backup_old", "the last backup is old",
+        report.stores().empty() || oldest_ms == newest_ms
+            ? "The last backup was made " + age + "."
+            : TheStoresHave(old) + " no recent backup. The oldest was made " + age + ".",
+        "Check the job that makes backups.");
+  }
+  const bool young = std::ranges::none_of(report.members(), [](const Member& member) {
+    return member.uptime_seconds() > uint64_t{kBackupNoticeMs / 1000};
+  });
+  // The next backup of the whole cluster will take a new store along. That of one store will not.
+  if (newest_ms == 0 ? young : missing.empty() || newest_ms == report.cluster_backup_ms()) return;
+  add("backup_missing", "there is data without a backup",
+      newest_ms == 0 ? "No backup of this cluster is known."
+                     : TheStoresHave(missing) + " no backup, although another store has.",
+      "Make backups regularly.");
+}
+
+void CheckAccess(const Report& report, Risks& found) {
+  std::vector<std::string> open, ports;
+  bool users = report.users();
+  for (const Store& store : report.stores()) {
+    if (store.has_users() && !store.users()) open.push_back(store.name());
+    users = users || store.users();
+  }
+  if (!users) return;
+  if (!report.users()) open.insert(open.begin(), "default");
+  if (!open.empty()) {
+    found.push_back({"a store is open to everybody",
+                     "stores",
+                     {Problem::NOTE, "store_open",
+                      TheStoresHave(open) +
+                          " users switched off. Such a store is open to everybody, and anybody can "
+                          "become its root.",
+                      "Switch users on there. Make new stores with `cairn store create --closed`.",
+                      "docs/stores.md#keeping-tenants-apart"}});
+  }
+  for (const Member& member : report.members()) {
+    if (member.zookeeper_open()) ports.push_back(member.name());
+  }
+  if (ports.empty()) return;
+  found.push_back({"ZooKeeper's port is open to everybody",
+                   "ZooKeeper",
+                   {Problem::NOTE, "zookeeper_open",
+                    "ZooKeeper's port is open to everybody on " + Listed(ports) +
+                        ". The cluster's users do not apply there.",
+                    "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
+                    "with TLS and --client-cert-auth.",
+                    "docs/zookeeper.md#permissions"}});
+}
+
+}  // namespace
+
+Risks RisksOfMachine(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms) {
+  Risks found;
+  for (const Certificate& certificate : machine.certificates())
+    CheckCertificate(name, certificate, now_ms, found);
+  for (int i = 0; i < machine.disks_size(); ++i) {
+    if (i == 0 || !SeemOneDisk(machine.disks(0), machine.disks(i)))
+      CheckDisk(name, machine.disks(i), found);
+  }
+  return found;
+}
+
+Risks RisksOfCluster(const Report& report) {
+  Risks found;
+  CheckClocks(report, found);
+  CheckBackups(report, found);
+  CheckAccess(report, found);
+  return found;
+}
+
+}  // namespace cairn::monitor

@@ -1,0 +1,71 @@
+#include "src/cluster/monitor/stores.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <string>
+#include <vector>
+
+namespace cairn::monitor::stores_test {
+
+struct Says {
+  uint64_t term, leader;
+  bool ready = true;
+};
+
+// A store on the members 1 to 3. Those that say nothing are down.
+cairnpb::Store StoreWhere(const std::vector<Says>& says) {
+  Observation seen;
+  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1), NodeId(2), NodeId(3)}});
+  std::deque<cairnpb::Vitals> vitals;
+  std::map<NodeId, Holder> members;
+  for (const Says& each : says) {
+    cairnpb::Vitals::Copy& copy = *vitals.emplace_back().add_copies();
+    copy.set_group(2);
+    copy.set_term(each.term);
+    copy.set_leader(each.leader);
+    copy.set_ready(each.ready);
+    members[NodeId(vitals.size())] = {std::to_string(vitals.size()), true, &vitals.back()};
+  }
+  cairnpb::Report report;
+  DescribeStores(seen, members, &report);
+  return report.stores(0);
+}
+
+TEST(Stores, AHandoverDoesNotLookLikeALostLeader) {
+  const cairnpb::Store store = StoreWhere({{6, 2}, {5, 1}, {5, 1}});
+  EXPECT_EQ(store.state(), cairnpb::Store::OK);
+  EXPECT_EQ(store.leader(), "2");
+}
+
+TEST(Stores, AMemberThatIsDownOrHasSteppedDownDoesNotLead) {
+  EXPECT_EQ(StoreWhere({{5, 3}, {5, 3}}).state(), cairnpb::Store::NO_LEADER);
+  EXPECT_EQ(StoreWhere({{5, 3}, {5, 3}, {5, 0}}).state(), cairnpb::Store::NO_LEADER);
+}
+
+TEST(Stores, ACopyThatIsDownOrNotReadyDegradesItsStore) {
+  EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}}).state(), cairnpb::Store::DEGRADED);
+  EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}, {5, 1, false}}).state(), cairnpb::Store::DEGRADED);
+}
+
+TEST(Stores, AMoveIsHeldUpOnlyByBrokenCopiesThatItNeeds) {
+  using Names = std::vector<std::string>;
+  EXPECT_EQ(MembersHoldingUp(StoreWhere({{5, 1}, {5, 1, false}})), Names());
+  cairnpb::Store store = StoreWhere({{5, 1}, {5, 1}});
+  EXPECT_EQ(MembersHoldingUp(store), Names{"3"});
+  store.mutable_copies(2)->set_leaves(true);
+  EXPECT_EQ(MembersHoldingUp(store), Names());
+  EXPECT_EQ(MembersHoldingUp(StoreWhere({{5, 0, false}})), (Names{"2", "3"}));
+}
+
+TEST(Stores, AMemberThatHasStoppedOpensNoCopy) {
+  Observation seen;
+  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1)}});
+  cairnpb::Vitals vitals;
+  vitals.set_stopped("the disk is full");
+  cairnpb::Report report;
+  DescribeStores(seen, {{NodeId(1), {"m1", true, &vitals}}}, &report);
+  EXPECT_EQ(MembersHoldingUp(report.stores(0)), std::vector<std::string>{"m1"});
+}
+
+}  // namespace cairn::monitor::stores_test

@@ -1,0 +1,64 @@
+// The commands that change the map of stores (docs/formats/groups.md). Changes of a store name its
+// group, so a late one cannot hit a newer store of the same name.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "src/cluster/placement/store_map.h"
+
+namespace cairn::placement {
+
+struct Create {
+  std::string name;
+  std::string kind;
+  Placement first;
+  uint32_t copies = kDefaultCopies;
+  int64_t quota_bytes = 0;
+  uint64_t seed = 0;
+};
+
+struct Remove {
+  GroupId group;
+};
+
+struct SetQuota {
+  GroupId group;
+  int64_t bytes = 0;
+};
+
+struct Move {
+  GroupId group;
+  uint64_t generation = 0;  // only if the store still has this one; 0: in any case
+  Placement wanted;
+  uint32_t copies = kDefaultCopies;
+};
+
+// A wanted member has opened its copy, and will keep it for as long as this generation wants it.
+struct Announce {
+  GroupId group;
+  uint64_t generation = 0;
+  NodeId member;
+};
+
+// The group's leader has committed the configuration that this generation wants.
+struct Settle {
+  GroupId group;
+  uint64_t generation = 0;
+};
+
+// Sets the whole map, with its version. Only `cairn recover` writes this.
+struct Replace {
+  StoreMap map;
+};
+
+using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace>;
+
+std::string EncodeMapCommand(const MapCommand& command);
+// Nothing if the bytes are malformed.
+std::optional<MapCommand> DecodeMapCommand(std::string_view bytes);
+
+}  // namespace cairn::placement

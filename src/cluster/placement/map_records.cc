@@ -1,0 +1,169 @@
+#include "src/cluster/placement/map_records.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/base/quoted.h"
+
+namespace cairn::placement {
+namespace {
+
+using membership::Cluster;
+
+constexpr std::string_view kHeadKey = "stores";
+constexpr std::string_view kGroupPrefix = "group/";
+
+std::string GroupKey(GroupId id) { return std::string(kGroupPrefix) + std::to_string(id.value); }
+std::string NameKey(std::string_view name) { return "store/" + std::string(name); }
+
+// The files are checksummed and only Save writes records, so an unreadable one is our own bug.
+StoreRecord Decoded(std::string_view bytes) {
+  std::optional<StoreRecord> record = DecodeRecord(bytes);
+  CHECK(record.has_value(), "record of a store");
+  return *std::move(record);
+}
+
+Status CheckMembers(const Placement& placement, const Cluster& cluster) {
+  for (const NodeId id : placement.members) {
+    const std::optional<membership::Member> member = cluster.Find(id);
+    const std::string who = "member " + log::Hex(id.value);
+    if (!member) return Invalid("the cluster has no " + who);
+    if (member->is_witness) return Invalid(who + " is a witness, which holds no data");
+    if (member->is_learner) return Invalid(who + " is a learner; promote it first");
+    if (member->joining) return Invalid(who + " has not finished joining the cluster");
+  }
+  if (placement.witness == kNobody || cluster.Find(placement.witness)) return OkStatus();
+  return Invalid("the witness has just been removed; try again");
+}
+
+Status Overtaken() {
+  return {StatusCode::kAborted, "the store has been given another place since"};
+}
+
+Status Edit(const Remove&, const Cluster&, StoreRecord*) { return OkStatus(); }
+
+Status Edit(const SetQuota& quota, const Cluster&, StoreRecord* record) {
+  record->quota_bytes = quota.bytes;
+  return OkStatus();
+}
+
+Status Edit(const Move& move, const Cluster& cluster, StoreRecord* record) {
+  if (move.generation != 0 && move.generation != record->generation) return Overtaken();
+  if (Status s = CheckMembers(move.wanted, cluster); !s.ok()) return s;
+  record->generation += 1;
+  record->copies = move.copies;
+  if (move.wanted == record->wanted) return OkStatus();
+  // A move adds all wanted members before it removes one.
+  const size_t before = record->moving() ? record->least_voters : record->wanted.voters();
+  record->least_voters = static_cast<uint32_t>(std::min(before, move.wanted.members.size()));
+  record->wanted = move.wanted;
+  return OkStatus();
+}
+
+Status Edit(const Announce& announce, const Cluster&, StoreRecord* record) {
+  const NodeId member = announce.member;
+  if (announce.generation != record->generation || !record->wanted.Has(member)) return Overtaken();
+  if (record->IsHolder(member)) return OkStatus();
+  record->holders.insert(std::ranges::upper_bound(record->holders, member), member);
+  return OkStatus();
+}
+
+Status Edit(const Settle& settle, const Cluster&, StoreRecord* record) {
+  if (settle.generation != record->generation && !MUTATION("move-ended-by-an-earlier-one")) {
+    return Overtaken();
+  }
+  record->holders = record->wanted.members;
+  record->least_voters = 0;
+  return OkStatus();
+}
+
+}  // namespace
+
+StoreMap MapRecords::ReadHead() const {
+  const std::optional<std::string> bytes = store_.System(kHeadKey);
+  if (!bytes) return {};
+  std::optional<StoreMap> head = DecodeMap(*bytes);
+  CHECK(head.has_value(), "head of the map of stores");
+  return *std::move(head);
+}
+
+StoreMap MapRecords::Read() const {
+  StoreMap map = ReadHead();
+  store_.VisitSystem(kGroupPrefix, [&map](std::string_view, std::string_view bytes) {
+    CHECK(map.Add(Decoded(bytes)), "two stores with one name");
+  });
+  return map;
+}
+
+Result<StoreRecord> MapRecords::After(const Create& create, const Cluster& cluster) const {
+  if (Status s = CheckName(create.name); !s.ok()) return s;
+  if (create.name == kDefaultStore || store_.System(NameKey(create.name))) {
+    return Status(StatusCode::kAlreadyExists,
+                  "the store " + Quoted(create.name) + " already exists");
+  }
+  if (Status s = CheckMembers(create.first, cluster); !s.ok()) return s;
+  GroupId group(ReadHead().last_group().value + 1);
+  if (MUTATION("group-id-reused")) {
+    for (group.value = 2; store_.System(GroupKey(group));) group.value += 1;
+  }
+  return StoreRecord{.group = group,
+                     .name = create.name,
+                     .kind = create.kind,
+                     .first = create.first,
+                     .seed = create.seed,
+                     .quota_bytes = create.quota_bytes,
+                     .copies = create.copies,
+                     .wanted = create.first,
+                     .holders = create.first.members};
+}
+
+template <class Change>
+Result<StoreRecord> MapRecords::After(const Change& change, const Cluster& cluster) const {
+  const std::optional<std::string> bytes = store_.System(GroupKey(change.group));
+  if (!bytes) return Status(StatusCode::kNotFound, "the store has been removed");
+  StoreRecord record = Decoded(*bytes);
+  if (Status s = Edit(change, cluster, &record); !s.ok()) return s;
+  return record;
+}
+
+Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& cluster,
+                                      mvcc::WriteTxn& txn) const {
+  Result<StoreRecord> record =
+      std::visit([&](const auto& c) { return After(c, cluster); }, command);
+  if (!record.ok()) return record;
+  if (std::holds_alternative<Remove>(command)) {
+    Erase(*record, txn);
+  } else if (const auto* replace = std::get_if<Replace>(&command)) {
+    const StoreMap before = Read();
+    for (const auto& [group, store] : before.all()) Erase(store, txn);
+    for (const auto& [group, store] : replace->map.all()) Save(store, txn);
+    txn.SetSystem(kHeadKey, EncodeMap({replace->map.version(), replace->map.last_group()}));
+  } else {
+    Save(*record, txn);
+  }
+  return record;
+}
+
+void MapRecords::Save(const StoreRecord& record, mvcc::WriteTxn& txn) const {
+  txn.SetSystem(GroupKey(record.group), EncodeRecord(record));
+  txn.SetSystem(NameKey(record.name), std::to_string(record.group.value));
+  CountChange(record.group, txn);
+}
+
+void MapRecords::Erase(const StoreRecord& record, mvcc::WriteTxn& txn) const {
+  txn.EraseSystem(GroupKey(record.group));
+  txn.EraseSystem(NameKey(record.name));
+  CountChange(record.group, txn);
+}
+
+void MapRecords::CountChange(GroupId group, mvcc::WriteTxn& txn) const {
+  const StoreMap head = ReadHead();
+  txn.SetSystem(kHeadKey, EncodeMap({head.version() + 1, std::max(head.last_group(), group)}));
+}
+
+}  // namespace cairn::placement

@@ -1,0 +1,93 @@
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "src/cluster/placement/map_records.h"
+#include "src/cluster/placement/planner.h"
+#include "src/store/mvcc/store_harness.h"
+
+namespace cairn::placement::placement_test {
+
+constexpr GroupId kGroup{2};
+
+Placement On(std::initializer_list<uint64_t> ids) {
+  Placement placement;
+  for (const uint64_t id : ids) placement.members.emplace_back(id);
+  return placement;
+}
+
+// A cluster of the members 1 to 5, with one store on the first three.
+class PlacementTest : public ::testing::Test {
+ protected:
+  PlacementTest() {
+    mvcc::WriteTxn& txn = store_.store().Begin(store_.next());
+    for (uint64_t id = 1; id <= 5; ++id) {
+      membership::Member member;
+      member.id = NodeId(id);
+      cluster_.Save(txn, member);
+      version::Versions::Publish(txn, member.id, speaks_);
+    }
+    txn.Commit();
+    EXPECT_TRUE(Apply(Create{"a", "etcd", On({1, 2, 3})}).ok());
+  }
+
+  Result<StoreRecord> Apply(const MapCommand& command) {
+    mvcc::WriteTxn& txn = store_.store().Begin(store_.next());
+    Result<StoreRecord> record = records_.Apply(command, cluster_, txn);
+    txn.Commit();
+    return record;
+  }
+  Status MayRemove(uint64_t id) {
+    return CheckStoresSurvive(records_.Read(), cluster_, NodeId(id), reachable_);
+  }
+  Placement Choose(uint32_t copies, const Placement& present = {}) {
+    Random random(1);
+    const version::Versions versions(store_.store(), speaks_);
+    return Planner(records_.Read(), cluster_, versions, reachable_, random)
+        .Choose(copies, present.members);
+  }
+
+  const version::Range speaks_{version::kFirst, version::kManyGroups};
+  mvcc::StoreHarness store_{1};
+  membership::Cluster cluster_{ClusterId(7), store_.store(), {}};
+  MapRecords records_{store_.store()};
+  std::set<uint64_t> down_;
+  const std::function<bool(NodeId)> reachable_ = [this](NodeId id) {
+    return !down_.contains(id.value);
+  };
+};
+
+TEST_F(PlacementTest, ThePlannerPrefersPresentThenReachableThenEmptyMembers) {
+  EXPECT_EQ(Choose(2), On({4, 5}));
+  down_ = {1, 4};
+  EXPECT_EQ(Choose(3), On({2, 3, 5}));
+  EXPECT_EQ(Choose(2, On({1})), On({1, 5}));
+  EXPECT_EQ(Choose(kEverywhere), On({1, 2, 3, 4, 5}));
+}
+
+TEST_F(PlacementTest, StepsOfAnEarlierMoveAreRefused) {
+  const uint64_t earlier = Apply(Move{kGroup, 0, On({4})})->generation;
+  const uint64_t later = Apply(Move{kGroup, 0, On({4, 5})})->generation;
+  EXPECT_FALSE(Apply(Announce{kGroup, earlier, NodeId(4)}).ok());
+  EXPECT_FALSE(Apply(Settle{kGroup, earlier}).ok());
+  EXPECT_FALSE(Apply(Move{kGroup, earlier, On({1})}).ok());
+  EXPECT_EQ(Apply(Announce{kGroup, later, NodeId(5)})->holders, On({1, 2, 3, 5}).members);
+  EXPECT_EQ(Apply(Settle{kGroup, later})->holders, On({4, 5}).members);
+}
+
+// The cluster could spare both members, but the store cannot.
+TEST_F(PlacementTest, AMemberStaysWhileAnotherOneOfItsStoreIsDown) {
+  EXPECT_TRUE(MayRemove(2).ok());
+  down_ = {1};
+  EXPECT_TRUE(MayRemove(2).message().ends_with("members that are down"));
+  EXPECT_TRUE(MayRemove(1).ok() && MayRemove(4).ok());
+}
+
+TEST_F(PlacementTest, NobodyIsToldToWaitForAMoveToTheMemberThatShouldLeave) {
+  const uint64_t generation = Apply(Move{kGroup, 0, On({4})})->generation;
+  ASSERT_TRUE(Apply(Announce{kGroup, generation, NodeId(4)}).ok());
+  EXPECT_TRUE(MayRemove(1).message().ends_with("wait until its move has ended"));
+  EXPECT_TRUE(MayRemove(4).message().ends_with("(cairn store move), or remove it"));
+}
+
+}  // namespace cairn::placement::placement_test

@@ -1,0 +1,44 @@
+// The version of all formats in which members write for each other: docs/versions.md.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/base/types.h"
+
+// Builds with this set to 4 are for upgrade tests: docs/versions.md, "How it is tested".
+#ifndef CAIRN_FORMAT_VERSION
+#define CAIRN_FORMAT_VERSION 3
+#endif
+
+namespace cairn::version {
+
+struct Version : StrongInt<Version, uint32_t> {
+  using StrongInt::StrongInt;
+};
+
+// Every cluster starts with this version.
+inline constexpr Version kFirst{1};
+// Users, roles, and commands with a guard (src/services/etcd/state/guard.h).
+inline constexpr Version kGuardedCommands{2};
+// More groups than the first, stores of other kinds, and witnesses.
+inline constexpr Version kManyGroups{3};
+// Stands in for the next version in upgrade tests. Never released.
+inline constexpr Version kRehearsal{4};
+
+// The versions that a program supports.
+struct Range {
+  Version lowest = kFirst;
+  Version highest = kFirst;
+  bool Contains(Version v) const { return lowest <= v && v <= highest; }
+  friend bool operator==(const Range&, const Range&) = default;
+};
+
+// "1" or "1 to 2".
+inline std::string ToString(Range range) {
+  const std::string lowest = std::to_string(range.lowest.value);
+  if (range.lowest == range.highest) return lowest;
+  return lowest + " to " + std::to_string(range.highest.value);
+}
+
+}  // namespace cairn::version

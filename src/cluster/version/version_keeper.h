@@ -1,0 +1,50 @@
+// VersionKeeper: publishes the versions that this member supports, once and after every change. The
+// leader's keeper also proposes the highest version that all members support. See docs/versions.md.
+//
+// Use on the executor's thread only.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/cluster/membership/cluster.h"
+#include "src/cluster/version/versions.h"
+#include "src/env/executor.h"
+#include "src/replication/replica/replica.h"
+
+namespace cairn::version {
+
+class VersionKeeper {
+ public:
+  // Checks every `interval` whether there is something to do. All arguments must outlive the
+  // keeper. After its destruction, the loop must not run completions of the replica any more.
+  //
+  // A member that has published its versions may be given new stores. So the keeper waits until the
+  // member is `ready` to begin one without a plea.
+  VersionKeeper(env::Executor& executor, replica::Replica& replica, const Versions& versions,
+                const membership::Cluster& cluster, NodeId self, env::Duration interval,
+                std::function<bool()> ready);
+  ~VersionKeeper();
+  VersionKeeper(const VersionKeeper&) = delete;
+  VersionKeeper& operator=(const VersionKeeper&) = delete;
+
+ private:
+  void Wait();
+  // Proposes the next command, if one is necessary and none is in progress.
+  void Look();
+  std::string NextCommand() const;
+
+  env::Executor& executor_;
+  replica::Replica& replica_;
+  const Versions& versions_;
+  const membership::Cluster& cluster_;
+  const NodeId self_;
+  const env::Duration interval_;
+  const std::function<bool()> ready_;
+  bool under_way_ = false;
+  env::TimerId timer_;
+};
+
+}  // namespace cairn::version

@@ -1,0 +1,51 @@
+#include "src/library/node/own_id.h"
+
+#include <vector>
+
+#include "src/raft/conf_change/conf_change.h"
+
+namespace cairn::node {
+
+void OwnId::Ask(const raft::NodeStatus& status, const Addresses& peers) {
+  Addresses wanted = peers;
+  std::erase_if(wanted, [&](const auto& peer) {
+    if (status.role == raft::Role::kLeader)
+      return !raft::conf_change::Holds(status.conf, peer.first);
+    return status.leader != kNobody && status.leader != peer.first;
+  });
+  std::erase_if(others_, [&](const auto& other) { return !wanted.contains(other.first); });
+  for (const auto& [id, address] : wanted) {
+    Other& other = others_[id];
+    if (other.address == address) continue;
+    other.address = address;
+    other.answer.reset();
+    other.asking = std::make_unique<transport::IntroductionClient>(
+        env_, std::vector<env::Address>{{address}},
+        [&other](std::string_view bytes) { other.answer = Introduction::Decode(bytes); },
+        [&other](const Status&) { other.answer.reset(); });
+  }
+}
+
+Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers) {
+  constexpr ClusterId kNone;
+  Ask(status, peers);
+  bool unanimous = status.role == raft::Role::kLeader && status.conf_committed;
+  ClusterId lowest = proposed_;
+  for (const auto& [id, other] : others_) {
+    const std::optional<Introduction>& said = other.answer;
+    if (said && proposed_ != kNone && said->charter.cluster == proposed_) return true;
+    const bool takes_part = said && said->sender == id && said->has_group &&
+                            said->charter.cluster == shared_ && said->proposed_id;
+    unanimous &= takes_part && *said->proposed_id == proposed_;
+    if (!takes_part || *said->proposed_id == kNone) continue;
+    if (lowest == kNone || *said->proposed_id < lowest) lowest = *said->proposed_id;
+  }
+  if (unanimous && proposed_ != kNone) return true;
+  if (unanimous) lowest = DrawId(env_.executor.random());
+  if (lowest == proposed_) return false;
+  if (Status s = directory_.WriteProposedId(lowest); !s.ok()) return s;
+  proposed_ = lowest;
+  return false;
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,209 @@
+#include "src/library/node/session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/library/node/introduction.h"
+
+namespace cairn::node {
+
+Session::Session(env::Env env, const Settings& settings, const Directory& directory,
+                 Identity identity, std::function<void()> on_change)
+    : env_(env),
+      settings_(settings),
+      directory_(directory),
+      identity_(std::move(identity)),
+      on_change_(std::move(on_change)),
+      other_groups_(env, settings, identity_.charter,
+                    [this](const Status& why) { replica_->Stop(why); }) {}
+
+Status Session::Open(UserState& user, bool first) {
+  // The port comes first, so that a start which finds it taken leaves the user's state empty.
+  if (Status s = Listen(); !s.ok()) return s;
+  if (Status s = OpenLog(first); !s.ok()) return s;
+  if (Status s = OpenOwnId(); !s.ok()) return s;
+  if (Status s = OpenMachine(user); !s.ok()) return s;
+  return OpenReplica();
+}
+
+Status Session::Listen() {
+  transport::Options options = settings_.TransportOptions(identity_.charter.cluster);
+  options.introduction = [this] {
+    const bool begun = identity_.pleading || replica_->term() > Term(0);
+    return Introduction{.sender = identity_.self,
+                        .begun = begun,
+                        .charter = identity_.charter,
+                        .has_group = true,
+                        .proposed_id = own_id_ ? own_id_->proposed() : ClusterId()}
+        .Encode();
+  };
+  auto transport = transport::Transport::Create(env_, std::move(options), this);
+  if (!transport.ok()) return transport.status();
+  transport_ = *std::move(transport);
+  return OkStatus();
+}
+
+Status Session::OpenLog(bool first) {
+  // Keeps the segments that one snapshot frees. Reusing a file delays syncs less than making one.
+  constexpr uint64_t kMaxSpares = 8;
+  const uint64_t spares =
+      std::min(kMaxSpares, 2 + settings_.snapshot_after_bytes / settings_.segment_bytes);
+  auto wal = wal::Wal::Open(env_, {.directory = directory_.log(),
+                                   .segment_bytes = settings_.segment_bytes,
+                                   .spare_segments = static_cast<uint32_t>(spares),
+                                   .go_on_without_data = true});
+  if (!wal.ok()) return wal.status();
+  wal_ = *std::move(wal);
+  lacked_entries_ = !wal_->Lost(kFirstGroup).empty();
+  if (!first) return OkStatus();
+  if (wal_->Recovered(kFirstGroup).hard_state.term > Term(0)) {
+    return {StatusCode::kDataLoss, "nothing says whose log " + directory_.log() + " is"};
+  }
+  return directory_.WriteIdentity(identity_);
+}
+
+Status Session::OpenOwnId() {
+  if (identity_.charter.has_own_id()) return OkStatus();
+  const auto proposed = directory_.ReadProposedId();
+  if (!proposed.ok()) return proposed.status();
+  own_id_.emplace(env_, directory_, identity_.charter.cluster, *proposed);
+  return OkStatus();
+}
+
+Status Session::OpenMachine(UserState& user) {
+  const auto loaded = directory_.Recover(identity_.charter);
+  if (!loaded.ok()) return loaded.status();
+  if (Status s = user.Restore(loaded->image.last.index, loaded->image.state); !s.ok()) return s;
+  machine_.emplace(
+      env_.executor, directory_, user, *loaded, settings_.snapshot_after_bytes,
+      Machine::Callbacks{.on_roster = on_change_, .on_failure = [this](const Status& why) {
+                           sequel_.reset();
+                           replica_->Stop(why);
+                         }});
+  return OkStatus();
+}
+
+replica::Options Session::ReplicaOptions() {
+  replica::Options options;
+  options.self = identity_.self;
+  options.conf = machine_->roster().conf;
+  options.heartbeat_interval = settings_.heartbeat();
+  options.election_timeout = settings_.election_timeout;
+  options.disk_stall_after = std::max(options.disk_stall_after, options.election_timeout / 2);
+  options.max_log_ahead_bytes = UINT64_MAX;  // the machine decides when to take a snapshot
+  options.least_log_behind_bytes = settings_.snapshot_after_bytes;
+  options.least_cut_entries = 1;
+  options.advice = {.mismatch = "",  // Driver::ReplyForEnd has the advice
+                    .alone = "save what is left with ReadStale, and propose it to a new group"};
+  if (machine_->newest().fetched) options.installed = machine_->durable();
+  if (identity_.pleading) options.plea = env_.executor.random().Next() | 1;
+  options.readmitted = [this] { NotePleading(false); };
+  options.promises_lost = [this](const Status&) {
+    NotePleading(true);
+    // The replica goes on to log why it stops.
+    if (replica_->stopped().ok()) sequel_.emplace();
+  };
+  return options;
+}
+
+Status Session::OpenReplica() {
+  auto replica = replica::Replica::Create(env_, ReplicaOptions(), *wal_, *transport_, *machine_);
+  if (!replica.ok()) return replica.status();
+  replica_ = *std::move(replica);
+  members_.emplace(settings_, identity_.charter, machine_->roster(), *replica_, *transport_);
+  transfer_.emplace(env_, settings_, directory_, *machine_, *replica_, *transport_,
+                    [this](const std::string& name, const SnapshotFile& file) {
+                      EndFor({name, file});
+                    });
+  replica_->SetSnapshotHooks(&*transfer_);
+  replica_->SetConfHandler([this](std::string_view command) { return members_->Judge(command); });
+  replica_->SetConfObserver([this] { members_->Connect(); });
+  replica_->SetObserver([this] { OnReplicaChanged(); });
+  members_->Connect();
+  return replica_->stopped();
+}
+
+void Session::Tick() {
+  if (!replica_->stopped().ok()) return;
+  if (machine_->roster().removed.contains(identity_.self)) return EndAsRemoved();
+  members_->Tick(misplaced());
+  transfer_->Tick();
+  if (Status s = MaybeAdoptOwnId(); !s.ok()) replica_->Stop(s);
+}
+
+Status Session::MaybeAdoptOwnId() {
+  if (!own_id_) return OkStatus();
+  const Result<bool> agreed = own_id_->Tick(replica_->status(), members_->peers());
+  if (!agreed.ok() || !*agreed) return agreed.status();
+  identity_.charter.cluster = own_id_->proposed();
+  own_id_.reset();
+  if (Status s = directory_.WriteIdentity(identity_); !s.ok()) return s;
+  transport_->SetCluster(identity_.charter.cluster);
+  log::Info("the group has an id of its own now",
+            {{"member", identity_.self}, {"cluster", identity_.charter.cluster}});
+  return OkStatus();
+}
+
+void Session::OnReplicaChanged() {
+  // A replica that began without some entries stops when the others have sent them all.
+  if (replica_->stopped().code() == StatusCode::kDataLoss && lacked_entries_ &&
+      wal_->Lost(kFirstGroup).empty()) {
+    sequel_.emplace();
+  }
+  on_change_();
+}
+
+void Session::NotePleading(bool pleading) {
+  identity_.pleading = pleading;
+  if (Status s = directory_.WriteIdentity(identity_); !s.ok()) replica_->Stop(s);
+  on_change_();
+}
+
+void Session::EndFor(Sequel sequel) {
+  sequel_ = std::move(sequel);
+  replica_->End({StatusCode::kUnavailable, "a snapshot takes the place of this node's state"});
+}
+
+void Session::EndAsRemoved() {
+  replica_->End({StatusCode::kCancelled, NameOf(identity_.self) + " was removed from its group"});
+}
+
+void Session::OnSought(ClusterId cluster, NodeId node, const std::vector<std::string>& urls) {
+  // A member may be a step ahead or behind in adopting the group's own id.
+  const bool maybe_ours =
+      cluster == identity_.charter.SharedId() || (own_id_ && cluster == own_id_->proposed());
+  if (maybe_ours || urls.empty()) return;
+  const bool alone = identity_.charter.founders.size() == 1 && !identity_.pleading &&
+                     replica_->status().conf == Roster::First(identity_.charter).conf;
+  other_groups_.OnCall(cluster, node, urls.front(), alone);
+}
+
+std::string Session::Obstacles() const {
+  if (misplaced()) return other_groups_.Misplaced();
+  std::string all = "no leader with a majority has answered in time";
+  for (const transport::PeerStats& link : transport_->stats()) {
+    if (link.connected || link.last_error.empty()) continue;
+    all += "; " + NameOf(link.peer) + " at " + link.last_error;
+  }
+  return all;
+}
+
+NodeInfo Session::Info() const {
+  const raft::NodeStatus status = replica_->status();
+  const Roster& roster = machine_->roster();
+  NodeInfo info;
+  info.leader = status.leader.value;
+  info.term = status.term.value;
+  info.commit_index = status.commit_index.value;
+  info.applied_index = machine_->applied().index.value;
+  info.snapshot_index = machine_->durable().index.value;
+  info.first_index = status.first_index.value;
+  info.voting = !identity_.pleading && roster.IsVoter(identity_.self);
+  for (const auto& [id, address] : roster.addresses) {
+    info.members.push_back({id.value, members_->AddressOf(id), roster.IsVoter(id)});
+  }
+  return info;
+}
+
+}  // namespace cairn::node

@@ -1,0 +1,133 @@
+// Connection: one client's byte stream. It detects HTTP/2 or HTTP/1.1 and passes bytes between the
+// stream and the session. It also keeps the connection's timer and its share of the memory budget.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "src/env/env.h"
+#include "src/env/log_limit.h"
+#include "src/net/http/admission.h"
+#include "src/net/http/router.h"
+#include "src/net/http/server.h"
+#include "src/net/http/session.h"
+#include "src/net/http/timing_wheel.h"
+
+namespace cairn::http {
+
+class Connection;
+class Http2Shared;
+
+// Shared by the connections of one server.
+struct ServerContext {
+  ServerContext(const env::Env& e, const Options& o);
+  ServerContext(const ServerContext&) = delete;
+  ServerContext& operator=(const ServerContext&) = delete;
+  ~ServerContext();
+
+  // Much of the memory budget is in use. Clients that do not read are disconnected.
+  bool UnderPressure() const { return stats.budget_used > options.server_budget_bytes / 4; }
+  // Answers have nearly used up their part of the budget. Clients that do not read are disconnected
+  // much sooner.
+  bool Full() const { return stats.budget_used > options.server_budget_bytes / 8 * 5; }
+
+  env::Env env;
+  const Options options;
+  const std::vector<std::string> no_metadata =
+      std::vector<std::string>(options.metadata.size());  // what most calls bring
+  // Goes from call to call, so that each one's token lands in memory that the CPU has cached.
+  std::vector<std::string> spare_metadata = {};
+  Router router;
+  ServerStats stats;
+  TimingWheel call_timers;        // deadlines of calls
+  TimingWheel connection_timers;  // idle connections; coarse
+  std::unique_ptr<Http2Shared> http2;
+  bool draining = false;
+  Gatekeeper gatekeeper;  // may be empty
+  env::LogLimit tls_limit;
+  env::LogLimit host_limit;
+  Admission admission{*this};
+  // Takes the makers of calls that have ended. They are destroyed at the end of the turn, because
+  // one of them may be calling this.
+  void Retire(std::unique_ptr<AnswerMaker> maker) {
+    if (maker == nullptr) return;
+    retired.push_back(std::move(maker));
+    request_flush();
+  }
+  std::vector<std::unique_ptr<AnswerMaker>> retired;
+  // Requests Connection::Flush at the end of the turn.
+  env::Task request_flush;
+  std::vector<Connection*> dirty;
+};
+
+class Connection final : public env::StreamHandler, private TimingWheel::Timer {
+ public:
+  Connection(ServerContext& server, std::unique_ptr<env::Stream> stream, std::string site);
+  ~Connection() override;
+
+  void OnData(std::string_view bytes) override;
+  void OnWritable() override;
+  void OnClosed(const Status& why) override;
+
+  // Writes the session's output. Runs at the end of a turn if MarkDirty was called.
+  void Flush(std::string& scratch);
+  void StartDrain();
+  // Cancels the calls and drops unsent data. The owner destroys the connection at the end of the
+  // turn.
+  void Close();
+  bool closed() const { return closed_; }
+
+  // ---- For the session.
+
+  ServerContext& server() { return server_; }
+  const std::string& peer() const { return peer_; }
+  const std::string& common_name() const { return common_name_; }
+  const std::string& site() const { return site_; }  // that of its listener
+  bool encrypted() const { return stream_->IsEncrypted(); }
+  // Call this when Fill has something to write or finished() has become true.
+  void MarkDirty();
+  // Charges memory that a client causes. Returns false, and charges nothing, if that exceeds the
+  // connection's or the server's budget.
+  bool TryCharge(size_t bytes) { return TryCharge(bytes, server_.options.server_budget_bytes); }
+  // The same for an answer. If it is `alone` in waiting, it may exceed the connection's budget.
+  bool TryChargeAnswer(size_t bytes, bool alone);
+  // Charges the memory unconditionally.
+  void Charge(size_t bytes);
+  void Release(size_t bytes);
+  size_t charged() const { return charged_; }
+  // Whether the socket has not accepted all output yet.
+  bool unwritten() const { return !unwritten_.empty(); }
+  // Backpressure by the session: an HTTP/1.1 session pauses while it serves a request.
+  void SetReading(bool on);
+
+ private:
+  bool TryCharge(size_t bytes, size_t most);
+  void OnTimer() override;
+  void UpdateTimer();
+  env::Time NextTimer() const;
+  // Creates the session once the protocol is known. Until then it waits for the rest of the
+  // preface.
+  void Detect(std::string_view bytes);
+  void WarnOfTls();
+  void UpdateReading();
+
+  ServerContext& server_;
+  std::unique_ptr<env::Stream> stream_;
+  std::string peer_;
+  std::string common_name_;  // of the client's verified certificate
+  const std::string site_;
+  std::unique_ptr<Session> session_;
+  std::string preface_;    // received before the protocol was known
+  std::string unwritten_;  // not accepted by the socket yet; charged
+  size_t unwritten_begin_ = 0;
+  size_t charged_ = 0;
+  env::Time opened_;
+  env::Time write_progress_;  // the last time that unwritten_ got shorter
+  bool dirty_ = false;
+  bool closed_ = false;
+  bool session_wants_reading_ = true;
+  bool reading_ = true;
+};
+
+}  // namespace cairn::http

@@ -1,0 +1,163 @@
+// Http1Parser: collects one HTTP/1.1 request, and checks its header.
+#pragma once
+
+#include <absl/strings/match.h>
+
+#include <boost/beast/http/basic_parser.hpp>
+#include <boost/beast/http/error.hpp>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "src/net/http/router.h"
+#include "src/net/http/server.h"
+#include "src/net/http/site_name.h"
+
+namespace cairn::http {
+
+namespace beast = boost::beast;
+
+class Http1Parser final : public beast::http::basic_parser<true> {
+ public:
+  using ErrorCode = boost::system::error_code;
+
+  // `options` and `router` must outlive the parser.
+  Http1Parser(const Options& options, Router& router, std::string listeners_site)
+      : site(std::move(listeners_site)),
+        metadata(options.metadata.size()),
+        options_(options),
+        router_(router),
+        names_(options.metadata) {}
+
+  // The path and query.
+  std::string_view Target() const {
+    std::string_view rest = target;
+    if (const size_t scheme = rest.find("://");
+        !rest.starts_with('/') && scheme != std::string_view::npos) {
+      const size_t slash = rest.find('/', scheme + 3);
+      rest = slash == std::string_view::npos ? std::string_view("/") : rest.substr(slash);
+    }
+    // "*" means the whole server.
+    return verb == "OPTIONS" && rest == "*" ? std::string_view("/") : rest;
+  }
+  HttpRoute* FindRoute() const { return router_.FindHttp(Target().substr(0, Target().find('?'))); }
+
+  // The status that answers an error of put().
+  int StatusOf(ErrorCode error) const {
+    if (refusal_ != 0) return refusal_;
+    if (error == beast::http::error::header_limit) return 431;
+    if (error == beast::http::error::body_limit) return 413;
+    return 400;
+  }
+
+  // Valid when the parser is done. All except `body` are valid from the end of the header on.
+  std::string verb, target, host, origin, site, body;
+  std::vector<std::string> metadata;
+  // An upload is not collected. Each put() stops after the header or after one piece of the body.
+  bool upload = false;
+  std::string_view upload_piece;  // points into the bytes of the last put()
+  int version = 11;
+  bool expects_continue = false;
+  bool continued = false;  // the session has answered that with 100 Continue
+  std::string why;         // explains an error, if its status does not suffice
+
+ private:
+  static std::string_view View(beast::string_view s) { return {s.data(), s.size()}; }
+
+  void on_request_impl(beast::http::verb, beast::string_view method, beast::string_view path,
+                       int http_version, ErrorCode&) override {
+    verb = View(method);
+    target = View(path);
+    version = http_version;
+    const HttpRoute* route = FindRoute();
+    upload = route != nullptr && route->body == HttpRoute::Body::kUpload;
+    if (!upload) return;
+    eager(false);
+    body_limit(boost::none);
+  }
+  void on_response_impl(int, beast::string_view, int, ErrorCode&) override {}
+  void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
+                     ErrorCode& error) override {
+    for (size_t i = 0; i < names_.size(); ++i) {
+      if (!absl::EqualsIgnoreCase(names_[i], absl::string_view(name.data(), name.size()))) continue;
+      if (metadata[i].empty()) {
+        metadata[i] = View(value);
+      } else if (!value.empty() && View(value) != metadata[i]) {
+        why = "the field " + names_[i] + " is repeated with different values";
+        return Refuse(400, error);
+      }
+    }
+    if (absl::EqualsIgnoreCase(options_.site_field, absl::string_view(name.data(), name.size()))) {
+      AddSite(View(value), error);
+    }
+    switch (field) {
+      case beast::http::field::host:
+        if (std::exchange(has_host_, true)) Refuse(400, error);
+        host = View(value);
+        AddSite(SiteOfHost(options_.site_domain, host), error);
+        break;
+      case beast::http::field::origin:
+        origin = View(value);
+        break;
+      case beast::http::field::expect:
+        if (!absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()),
+                                    "100-continue")) {
+          Refuse(417, error);
+        }
+        expects_continue = true;
+        break;
+      case beast::http::field::transfer_encoding:
+        // If we cannot find the end of the body, the rest of it would be read as the next request.
+        if (!absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()), "chunked")) {
+          Refuse(501, error);
+        }
+        break;
+      default:
+        break;
+    }
+  }
+  void on_header_impl(ErrorCode& error) override {
+    if (version >= 11 && !has_host_) Refuse(400, error);
+  }
+  void on_body_init_impl(const boost::optional<uint64_t>& length, ErrorCode&) override {
+    length_ = length.value_or(0);
+  }
+  size_t on_body_impl(beast::string_view piece, ErrorCode&) override {
+    if (upload) {
+      upload_piece = View(piece);
+      return piece.size();
+    }
+    // Reserve the whole length, because growing would copy a large body repeatedly. Wait for 1 MiB
+    // first, because a client may announce a body and never send it.
+    if (body.size() >= kLargeBody && body.capacity() < length_) body.reserve(length_);
+    body.append(piece.data(), piece.size());
+    return piece.size();
+  }
+  void on_chunk_header_impl(uint64_t, beast::string_view, ErrorCode&) override {}
+  size_t on_chunk_body_impl(uint64_t, beast::string_view piece, ErrorCode& error) override {
+    return on_body_impl(piece, error);
+  }
+  void on_finish_impl(ErrorCode&) override {}
+
+  static constexpr size_t kLargeBody = 1 << 20;
+  const Options& options_;
+  Router& router_;
+  const std::vector<std::string>& names_;
+  uint64_t length_ = 0;  // of the body, if known
+  bool has_host_ = false;
+  int refusal_ = 0;  // a status that ends the request
+
+  void AddSite(std::string_view name, ErrorCode& error) {
+    const Status named = NameSite(name, &site);
+    if (named.ok()) return;
+    why = named.message();
+    Refuse(400, error);
+  }
+  void Refuse(int status, ErrorCode& error) {
+    refusal_ = status;
+    error = beast::http::error::bad_value;
+  }
+};
+
+}  // namespace cairn::http

@@ -1,0 +1,165 @@
+#include "src/net/http/server.h"
+
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/base/log.h"
+#include "src/net/http/connection.h"
+#include "src/net/http/http2_session.h"
+#include "src/net/http/local_call.h"
+
+namespace cairn::http {
+namespace {
+
+class ServerImpl final : public Server {
+ public:
+  ServerImpl(const env::Env& env, const Options& options)
+      : context_(env, options), flush_(env.executor, [this] { Flush(); }) {
+    context_.request_flush = [this] { flush_.Request(); };
+  }
+
+  ~ServerImpl() override {
+    if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
+    for (Connection* connection : InOrder()) connections_.erase(connection);
+  }
+
+  void HandleUnary(std::string path, UnaryHandler handler) override {
+    context_.router.AddUnary(path, std::move(handler));
+  }
+  void HandleStream(std::string path, StreamFactory factory) override {
+    context_.router.AddStream(path, std::move(factory));
+  }
+  void HandleHttp(std::string prefix, HttpHandler handler) override {
+    context_.router.AddHttp(std::move(prefix), {std::move(handler)});
+  }
+  void HandleHttpStream(std::string path, HttpHandler handler) override {
+    context_.router.AddHttp(std::move(path), {std::move(handler), HttpRoute::Body::kGrowing});
+  }
+  void HandleHttpUpload(std::string path, HttpHandler handler) override {
+    context_.router.AddHttp(std::move(path), {std::move(handler), HttpRoute::Body::kUpload});
+  }
+
+  void SetGatekeeper(Gatekeeper gatekeeper) override {
+    context_.gatekeeper = std::move(gatekeeper);
+  }
+
+  Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
+                                                LocalReceiver* receiver) override {
+    Method* method = context_.router.FindMethod(info.path);
+    if (method == nullptr) return Router::WhyMissing(info.path);
+    return std::unique_ptr<LocalCall>(std::make_unique<LocalSession>(
+        context_.env.executor, context_.options, *method, info, receiver));
+  }
+
+  Result<env::Address> ListenFor(std::string site, const env::Address& address) override {
+    Result<std::unique_ptr<env::Listener>> listener = context_.env.network.Listen(
+        address, [this, site = std::move(site)](std::unique_ptr<env::Stream> stream) {
+          Accept(std::move(stream), site);
+        });
+    if (!listener.ok()) return listener.status();
+    listeners_.push_back(*std::move(listener));
+    return listeners_.back()->BoundTo();
+  }
+
+  void Shutdown(env::Duration grace, env::Task done) override {
+    CHECK(!context_.draining, "Shutdown was called twice");
+    context_.draining = true;
+    shutdown_done_ = std::move(done);
+    listeners_.clear();
+    for (Connection* connection : InOrder()) connection->StartDrain();
+    grace_timer_ = context_.env.executor.Schedule(context_.env.executor.Now() + grace, [this] {
+      grace_timer_ = {};
+      for (Connection* connection : InOrder()) connection->Close();
+    });
+    flush_.Request();  // needed if there is no connection
+  }
+
+  void DestroyRetired() override { std::exchange(context_.retired, {}).clear(); }
+
+  const Options& options() const override { return context_.options; }
+  ServerStats stats() const override { return context_.stats; }
+  std::vector<MethodStats> method_stats() const override { return context_.router.method_stats(); }
+
+ private:
+  void Accept(std::unique_ptr<env::Stream> stream, const std::string& site) {
+    if (context_.draining) return;
+    if (connections_.size() >= context_.options.max_connections) {
+      if (!std::exchange(crowded_, true)) {
+        log::Warn("there are as many connections as may be; those that come are closed",
+                  {{"connections", connections_.size()}});
+      }
+      return;
+    }
+    auto connection = std::make_unique<Connection>(context_, std::move(stream), site);
+    Connection* key = connection.get();
+    connections_.emplace(key, Accepted{++accepted_, std::move(connection)});
+  }
+
+  // In the order of acceptance. The table's own order depends on addresses, which differ between
+  // processes. The output must not depend on it.
+  std::vector<Connection*> InOrder() const {
+    std::vector<std::pair<uint64_t, Connection*>> numbered;
+    for (const auto& [key, accepted] : connections_) numbered.emplace_back(accepted.number, key);
+    std::sort(numbered.begin(), numbered.end());
+    std::vector<Connection*> connections;
+    connections.reserve(numbered.size());
+    for (const auto& [number, connection] : numbered) connections.push_back(connection);
+    return connections;
+  }
+
+  // Runs at the end of a turn, so that each connection needs only one write.
+  void Flush() {
+    DestroyRetired();
+    context_.admission.Review();
+    flushing_.swap(context_.dirty);
+    for (Connection* connection : flushing_) {
+      connection->Flush(scratch_);
+      if (connection->closed()) doomed_.push_back(connection);
+    }
+    flushing_.clear();
+    for (Connection* connection : doomed_) connections_.erase(connection);
+    if (!doomed_.empty()) {  // they may have requested another flush too
+      std::ranges::sort(doomed_);
+      std::erase_if(context_.dirty,
+                    [this](Connection* c) { return std::ranges::binary_search(doomed_, c); });
+      doomed_.clear();
+    }
+    // Log the warning again only after there was some room.
+    if (crowded_ && connections_.size() < context_.options.max_connections * 9 / 10) {
+      crowded_ = false;
+      log::Warn("there is room for connections again", {{"connections", connections_.size()}});
+    }
+    if (!context_.dirty.empty()) flush_.Request();
+    if (context_.draining && connections_.empty() && shutdown_done_) {
+      if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
+      grace_timer_ = {};
+      context_.env.executor.Post(std::exchange(shutdown_done_, nullptr));
+    }
+  }
+
+  ServerContext context_;
+  std::vector<std::unique_ptr<env::Listener>> listeners_;
+  struct Accepted {
+    uint64_t number = 0;
+    std::unique_ptr<Connection> connection;
+  };
+  absl::flat_hash_map<Connection*, Accepted> connections_;
+  uint64_t accepted_ = 0;
+  std::vector<Connection*> flushing_, doomed_;
+  std::string scratch_;
+  bool crowded_ = false;  // the warning is already logged
+  env::Task shutdown_done_;
+  env::TimerId grace_timer_;
+  env::TurnTask flush_;
+};
+
+}  // namespace
+
+std::unique_ptr<Server> Server::Create(env::Env env, const Options& options) {
+  return std::make_unique<ServerImpl>(env, options);
+}
+
+}  // namespace cairn::http

@@ -1,0 +1,115 @@
+// Session: the protocol of one connection, HTTP/2 or HTTP/1.1. It connects the bytes with the
+// calls. A CallRef finds its session through a slot, or learns there that the session is gone.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "src/net/http/server.h"
+
+namespace cairn::http {
+
+// Slots are reused and never freed, so a CallRef may outlive everything. Read the generation before
+// `session`: it differs if the slot has a new owner.
+struct SessionSlot {
+  std::atomic<uint32_t> generation{0};
+  Session* session = nullptr;
+};
+
+// Owns a slot during the lifetime of a session.
+class SessionSlotHolder {
+ public:
+  explicit SessionSlotHolder(Session* session);
+  SessionSlotHolder(const SessionSlotHolder&) = delete;
+  SessionSlotHolder& operator=(const SessionSlotHolder&) = delete;
+  ~SessionSlotHolder();
+
+  CallRef Ref(uint32_t index, int32_t stream) const {
+    return CallRef(slot_, generation_, index, stream);
+  }
+
+ private:
+  SessionSlot* slot_;
+  uint32_t generation_;
+};
+
+inline Session* CallRef::session() const {
+  if (slot_ == nullptr || slot_->generation.load(std::memory_order_relaxed) != generation_) {
+    return nullptr;
+  }
+  return slot_->session;
+}
+
+class Session {
+ public:
+  Session() : slot_(this) {}
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+  virtual ~Session() = default;
+
+  // ---- For the connection. None of these destroys the session. ----
+
+  // False if the connection must be closed. The output of Fill is still sent.
+  virtual bool OnData(std::string_view bytes) = 0;
+  // Appends data to send until `out` has `limit` bytes or slightly more.
+  virtual void Fill(std::string& out, size_t limit) = 0;
+  // Whether the session is complete. Close the connection once everything is written.
+  virtual bool finished() const = 0;
+  // The connection is gone. Ends every call. The session must not be used afterwards.
+  virtual void OnConnectionClosed() = 0;
+  // The time for the next OnTimer if nothing happens before. Ask again after each event.
+  virtual env::Time NextTimer() const = 0;
+  // False if the connection must be closed now because it was idle or silent for too long.
+  virtual bool OnTimer() = 0;
+  // Finishes the calls in progress and accepts no new ones.
+  virtual void StartDrain() = 0;
+  // Requests another call of Fill.
+  virtual void WantFlush() = 0;
+  // Refers to the session itself, not to a call.
+  CallRef self() const { return slot_.Ref(0, 0); }
+
+  // ---- For calls. These do nothing if the call of `ref` is over. ----
+
+  virtual void Reply(CallRef ref, std::string message, bool wrote) = 0;
+  virtual size_t Send(CallRef ref, std::string message) = 0;
+  // Like StreamCall's. Sessions override it if they can avoid copies.
+  virtual bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent);
+  // Like StreamCall's. Sessions override it if OnDrained does not always follow by itself.
+  virtual bool AwaitDrained(CallRef ref) { return UnsentBytes(ref) > 0; }
+  virtual void Finish(CallRef ref, const Status& status) = 0;  // also for a unary call that fails
+  // Ends the call and drops unsent data.
+  virtual void Abort(CallRef ref, const Status& status) { Finish(ref, status); }
+  virtual size_t UnsentBytes(CallRef ref) const = 0;
+  virtual bool Cancelled(CallRef ref) const = 0;
+  virtual void Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) = 0;
+  virtual void Begin(CallRef ref, uint64_t size, bool wrote) = 0;
+  virtual size_t SendPiece(CallRef ref, std::string piece) = 0;
+  virtual void HttpReply(CallRef ref, int status, std::string_view type, std::string body) = 0;
+  virtual void HttpBegin(CallRef ref, int status, std::string_view type) = 0;
+  virtual size_t HttpSend(CallRef ref, std::string piece) = 0;
+  virtual void HttpEnd(CallRef ref) = 0;
+  virtual void HttpBreak(CallRef ref) = 0;
+  virtual void HttpConsume(CallRef, size_t /*bytes*/) {}
+  // The call's deadline has passed.
+  virtual void Expire(CallRef) {}
+
+  // ---- For the site that serves a call. No handler or maker of the call may be running. ----
+
+  // Whether the call is open, or its handler or maker still belongs to this session.
+  virtual bool Holds(CallRef ref) const { return !Cancelled(ref); }
+  // Suspends the call and starts it again. False: its handler does not give it up.
+  virtual bool HandOver(CallRef) { return false; }
+  // Ends the call if it is open. Its handler is destroyed, and its maker destroyed or retired.
+  virtual void Evict(CallRef ref, const Status& why) {
+    HttpReply(ref, 503, "text/plain; charset=utf-8", why.message() + "\n");
+    HttpBreak(ref);
+  }
+
+ protected:
+  SessionSlotHolder slot_;
+};
+
+}  // namespace cairn::http

@@ -1,0 +1,188 @@
+#include "src/net/relay/detour.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/quoted.h"
+
+namespace cairn::relay {
+namespace {
+
+// The pause between attempts grows by a millisecond each time, up to this many.
+constexpr uint32_t kLongestPauseMs = 50;
+// A quiet call that comes back after this time was served, not declined.
+constexpr env::Duration kServedAfter = env::seconds(1);
+
+}  // namespace
+
+class Detour::Passage final : public http::StreamHandler,
+                              public http::AnswerMaker,
+                              private http::FollowingReceiver {
+ public:
+  Passage(Detour& detour, const http::CallInfo& info, http::CallRef call, bool streaming)
+      : detour_(&detour),
+        number_(++detour.last_),
+        unary_(call),
+        stream_(call),
+        path_(info.path),
+        peer_(info.peer),
+        common_name_(info.common_name),
+        site_(info.site),
+        metadata_(info.metadata.begin(), info.metadata.end()),
+        deadline_(info.deadline),
+        search_{.streaming = streaming},
+        since_(detour.executor_.Now()),
+        waiting_{std::string(info.resumed), {}} {
+    detour.passages_.emplace(number_, this);
+  }
+  ~Passage() override { Leave(); }
+
+  void Try() {
+    next_.reset();
+    tried_ = Now();
+    auto next = detour_->guide_.Lead({.path = path_,
+                                      .peer = peer_,
+                                      .common_name = common_name_,
+                                      .deadline = deadline_,
+                                      .metadata = metadata_,
+                                      .site = site_,
+                                      .resumed = waiting_.state},
+                                     search_, this);
+    if (detour_ == nullptr) return;  // it was refused there
+    if (!next.ok()) return OnDone(next.status());
+    if (*next == nullptr) return TryLater();
+    next_ = *std::move(next);
+    placed_ = true;
+    detour_->held_bytes_ -= std::exchange(held_bytes_, 0);
+    const http::Suspended waiting = std::exchange(waiting_, {});
+    for (const std::string& message : waiting.messages) next_->Send(message);
+    if (half_closed_) next_->HalfClose();
+  }
+
+  // ---- From the client.
+  void OnMessage(std::string_view message) override {
+    if (detour_ == nullptr) return;
+    if (placed_) return next_->Send(message);
+    if (detour_->held_bytes_ > detour_->options_.most_bytes) {
+      return OnDone({StatusCode::kResourceExhausted, Reason::kTooManyRequests,
+                     "too many requests wait for a store"});
+    }
+    Charge(waiting_.messages.emplace_back(message));
+  }
+  void OnHalfClose() override {
+    half_closed_ = true;
+    if (placed_) next_->HalfClose();
+  }
+  void OnCancelled() override {
+    Leave();
+    next_.reset();
+  }
+  void OnDrained() override {
+    if (placed_) next_->Drained();
+  }
+
+  bool streaming() const { return search_.streaming; }
+  void End(const Status& why) {
+    OnDone(why);
+    next_.reset();
+  }
+
+ private:
+  // ---- From the place that serves it.
+  size_t OnMessage(std::string message) override {
+    answered_ = true;
+    if (streaming()) return stream_.Send(std::move(message));
+    unary_.ReplyToWrite(std::move(message));
+    return 0;
+  }
+  void OnBegin(uint64_t size) override { unary_.Begin(size, /*wrote=*/true); }
+  size_t OnPiece(std::string piece) override { return unary_.Send(std::move(piece)); }
+  size_t unsent_bytes() const override { return stream_.unsent_bytes(); }
+  void OnDone(const Status& status) override {
+    if (detour_ == nullptr) return;
+    stream_.Finish(detour_->guide_.Translate(status));
+    Leave();
+  }
+  void OnSuspended(http::Suspended suspended) override {
+    if (detour_ == nullptr) return;
+    placed_ = false;
+    waiting_ = std::move(suspended);
+    for (const std::string& message : waiting_.messages) Charge(message);
+    if (!std::exchange(answered_, false) && Now() - tried_ < kServedAfter) return TryLater();
+    since_ = Now();
+    attempts_ = 0;
+    TryAfter(0);
+  }
+
+  env::Time Now() const { return detour_->executor_.Now(); }
+  void TryLater() {
+    if (Now() - since_ < detour_->options_.patience)
+      return TryAfter(std::min(attempts_++, kLongestPauseMs));
+    OnDone({StatusCode::kUnavailable, "cairn: this member finds no working copy of the store " +
+                                          Quoted(site_) + "; see `cairn store status`"});
+  }
+  void TryAfter(uint32_t ms) {
+    timer_ = detour_->executor_.Schedule(Now() + env::milliseconds(ms), [this] {
+      if (!stream_.cancelled()) Try();
+    });
+  }
+  void Charge(const std::string& message) {
+    held_bytes_ += message.size() + sizeof(std::string);
+    detour_->held_bytes_ += message.size() + sizeof(std::string);
+  }
+  void Leave() {
+    if (detour_ == nullptr) return;
+    placed_ = false;
+    detour_->executor_.Cancel(timer_);
+    detour_->held_bytes_ -= held_bytes_;
+    std::exchange(detour_, nullptr)->passages_.erase(number_);
+  }
+
+  Detour* detour_;  // null: the call has ended
+  const uint64_t number_;
+  // Two faces of the same call.
+  http::UnaryCall unary_;
+  http::StreamCall stream_;
+  const std::string path_, peer_, common_name_, site_;
+  const std::vector<std::string> metadata_;
+  const env::Time deadline_;
+  Search search_;
+  uint32_t attempts_ = 0;
+  env::Time since_, tried_;  // the first and the last attempt of this search
+  http::Suspended waiting_;  // while the call has no place
+  size_t held_bytes_ = 0;
+  bool placed_ = false, answered_ = false, half_closed_ = false;
+  env::TimerId timer_;
+  std::unique_ptr<http::LocalCall> next_;
+};
+
+Detour::~Detour() {
+  while (!passages_.empty()) passages_.begin()->second->OnCancelled();
+}
+
+void Detour::Unary(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
+  if (call.cancelled()) return;
+  auto made = std::make_unique<Passage>(*this, info, call.ref(), /*streaming=*/false);
+  Passage& passage = *made;
+  call.Attach(std::move(made));
+  passage.Try();
+  passage.OnMessage(message);
+}
+
+std::unique_ptr<http::StreamHandler> Detour::Stream(const http::CallInfo& info,
+                                                    http::StreamCall call) {
+  auto passage = std::make_unique<Passage>(*this, info, call.ref(), /*streaming=*/true);
+  passage->Try();
+  return passage;
+}
+
+void Detour::EndStreams(const Status& why) {
+  for (auto at = passages_.begin(); at != passages_.end();) {
+    Passage& passage = *(at++)->second;
+    if (passage.streaming()) passage.End(why);
+  }
+}
+
+}  // namespace cairn::relay

@@ -1,0 +1,60 @@
+// IncomingCalls: the end of a link at the member that has the store.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/types.h"
+#include "src/net/http/server.h"
+#include "src/net/relay/link.h"
+
+namespace cairn::relay {
+
+// The stores of this member.
+class Destination {
+ public:
+  // Null: this member does not serve the group now. A call is never passed on a second time.
+  virtual Result<std::unique_ptr<http::LocalCall>> Take(GroupId group, const http::CallInfo& info,
+                                                        http::FollowingReceiver* receiver) = 0;
+  virtual void OnNote(NodeId from, GroupId group, std::string_view note) = 0;
+
+ protected:
+  ~Destination() = default;
+};
+
+class IncomingCalls final : public Link {
+ public:
+  // The references must outlive this object. `most_bytes`: of answers that wait to be sent.
+  IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, SendFrame send,
+                const std::vector<std::string>& metadata, size_t most_bytes,
+                Destination& destination);
+  ~IncomingCalls() override;
+
+  bool busy() const { return !broken() && (!calls_.empty() || backlog() > 0); }
+  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
+  // Call this now and then for the requests that have none.
+  void ConfirmRequests();
+
+ private:
+  class Call;
+
+  void OnRecord(Record record, uint64_t call, WireReader& body) override;
+  void OnBroken() override;
+  void Open(uint64_t id, WireReader& body);
+
+  env::Executor& executor_;
+  const NodeId from_;
+  const std::vector<std::string>& metadata_;
+  const size_t most_bytes_;
+  Destination& destination_;
+  std::vector<uint64_t> unconfirmed_;  // calls that may owe a confirmation
+  std::vector<uint64_t> ended_;        // they are destroyed at the end of the turn
+  env::TurnTask sweep_;
+  std::map<uint64_t, std::unique_ptr<Call>> calls_;
+};
+
+}  // namespace cairn::relay

@@ -1,0 +1,106 @@
+#include "src/net/relay/link.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::relay {
+namespace {
+
+constexpr size_t kFrameBytes = 256 << 10;
+constexpr size_t kWindowBytes = 8 * kFrameBytes;
+// Frames are refused for a moment while Raft fills the queue, or while the other member has
+// connected to this one but not the other way round.
+constexpr int kMostRefusedTicks = 3;
+
+}  // namespace
+
+Link::Link(env::Executor& executor, uint64_t id, SendFrame send)
+    : id_(id), send_(std::move(send)), flush_(executor, [this] { Flush(); }) {}
+
+void Link::Write(Record record, uint64_t call, std::string_view head, std::string_view rest) {
+  if (broken_) return;
+  std::string prefix;
+  WireWriter writer(&prefix);
+  writer.U8(static_cast<uint8_t>(record));
+  writer.Varint(call);
+  writer.Varint(head.size() + rest.size());
+  for (const std::string_view bytes : {std::string_view(prefix), head, rest}) Append(bytes);
+  flush_.Request();
+}
+
+void Link::Append(std::string_view bytes) {
+  written_ += bytes.size();
+  while (!bytes.empty()) {
+    if (out_.empty() || out_.back().size() == kFrameBytes) out_.emplace_back();
+    const std::string_view part = bytes.substr(0, kFrameBytes - out_.back().size());
+    out_.back().append(part);
+    bytes.remove_prefix(part.size());
+  }
+}
+
+void Link::Flush() {
+  while (!out_.empty() && sent_ - confirmed_ < kWindowBytes) {
+    if (!Send(out_.front())) {
+      if (!HasCallsToLose()) Break();  // those that wait can go to another member
+      return;
+    }
+    out_.pop_front();
+  }
+  if (received_ - told_ >= kFrameBytes) Send({});
+}
+
+bool Link::Send(std::string_view bytes) {
+  if (broken_) return false;
+  std::string frame;
+  WireWriter writer(&frame);
+  writer.U64(id_);
+  writer.Varint(sent_);
+  writer.Varint(received_);
+  writer.Bytes(bytes);
+  if (!send_(std::move(frame))) return false;
+  sent_ += bytes.size();
+  told_ = received_;
+  return true;
+}
+
+void Link::OnFrame(std::string_view frame) {
+  if (broken_) return;
+  WireReader reader(frame);
+  const uint64_t position = reader.Varint();
+  const uint64_t confirmed = reader.Varint();
+  if (!reader.ok() || position > received_ || confirmed > sent_) return Break();
+  if (position < received_) return;  // it has come before
+  silent_ticks_ = 0;
+  confirmed_ = std::max(confirmed_, confirmed);
+  received_ += reader.rest().size();
+  flush_.Request();
+  in_.append(reader.rest());
+  std::string_view rest = in_;
+  while (!broken_) {
+    WireReader next(rest);
+    const auto record = static_cast<Record>(next.U8());
+    const uint64_t call = next.Varint();
+    WireReader body(next.String());
+    if (!next.ok()) break;
+    rest = next.rest();
+    OnRecord(record, call, body);
+  }
+  if (rest.size() < in_.size()) std::string(rest).swap(in_);
+}
+
+void Link::Tick() {
+  Flush();
+  refused_ticks_ = Send({}) ? 0 : refused_ticks_ + 1;
+  if (++silent_ticks_ >= kMostSilentTicks || refused_ticks_ >= kMostRefusedTicks) Break();
+}
+
+void Link::Break() {
+  if (std::exchange(broken_, true)) return;
+  out_.clear();
+  std::string frame;
+  WireWriter(&frame).U64(id_);
+  send_(std::move(frame));
+  OnBroken();
+}
+
+}  // namespace cairn::relay

@@ -1,0 +1,154 @@
+#include "src/net/relay/outgoing_calls.h"
+
+#include <algorithm>
+#include <list>
+
+namespace cairn::relay {
+
+// It keeps each request until the other member has taken it, because the call may come back before.
+class OutgoingCalls::Call final : public http::LocalCall {
+ public:
+  Call(OutgoingCalls& link, bool streaming, std::string_view resumed,
+       http::FollowingReceiver* receiver)
+      : link_(&link),
+        id_(++link.last_call_),
+        position_(link.written()),
+        streaming_(streaming),
+        receiver_(receiver),
+        resumed_(resumed) {
+    link.calls_.emplace(id_, this);
+  }
+  ~Call() override { Cancel(); }
+
+  bool streaming() const override { return streaming_; }
+  void Send(std::string_view message) override {
+    if (link_ == nullptr) return;
+    if (const Status room = link_->CheckRoom(); !room.ok()) {
+      Cancel();
+      return receiver_->OnDone(room);
+    }
+    link_->kept_bytes_ += Cost(untaken_.emplace_back(message));
+    link_->Write(Record::kRequest, id_, message);
+  }
+  void HalfClose() override {
+    if (link_ != nullptr) link_->Write(Record::kHalfClose, id_);
+  }
+  void Drained() override {
+    if (link_ != nullptr && unread_ > 0)
+      link_->Write(Record::kRead, id_, VarintOf(std::exchange(unread_, 0)));
+  }
+
+  void OnRecord(Record record, WireReader& body) {
+    if (record == Record::kDeclined) return GiveBack({std::move(resumed_), {}});
+    std::string().swap(resumed_);
+    for (uint64_t taken = body.Varint(); taken > 0 && !untaken_.empty(); --taken) {
+      link_->kept_bytes_ -= Cost(untaken_.front());
+      untaken_.pop_front();
+    }
+    if (record == Record::kSize) return receiver_->OnBegin(body.Varint());
+    if (record == Record::kAnswer || record == Record::kPiece)
+      return Pass(record, std::string(body.rest()));
+    if (record == Record::kDone) {
+      const auto code = std::min(static_cast<StatusCode>(body.U8()), StatusCode::kUnauthenticated);
+      Leave();
+      receiver_->OnDone({code, std::string(body.rest())});
+    } else if (record == Record::kSuspended) {
+      http::Suspended suspended{std::string(body.String()), {}};
+      while (!body.rest().empty()) suspended.messages.emplace_back(body.String());
+      GiveBack(std::move(suspended));
+    }
+  }
+  bool was_sent() const { return link_->sent() > position_; }
+  void OnBroken() {
+    if (!was_sent()) return GiveBack({std::move(resumed_), {}});
+    Leave();
+    receiver_->OnDone(
+        Status::OutcomeUnknown({StatusCode::kUnavailable, Reason::kConnectionLost,
+                                "lost the connection to the member that has this store"}));
+  }
+  void Leave() {
+    for (const std::string& message : untaken_) link_->kept_bytes_ -= Cost(message);
+    std::exchange(link_, nullptr)->calls_.erase(id_);
+  }
+
+ private:
+  static size_t Cost(const std::string& message) {
+    return message.size() + 2 * sizeof(std::string);
+  }
+
+  void Pass(Record record, std::string bytes) {
+    if (streaming_ || record == Record::kPiece) unread_ += bytes.size();
+    const size_t unsent = record == Record::kPiece ? receiver_->OnPiece(std::move(bytes))
+                                                   : receiver_->OnMessage(std::move(bytes));
+    if (unsent == 0) Drained();
+  }
+  void Cancel() {
+    if (link_ == nullptr) return;
+    link_->Write(Record::kCancel, id_);
+    Leave();
+  }
+  void GiveBack(http::Suspended suspended) {
+    Leave();
+    for (std::string& message : untaken_) suspended.messages.push_back(std::move(message));
+    receiver_->OnSuspended(std::move(suspended));
+  }
+
+  OutgoingCalls* link_;  // null: the call has ended
+  const uint64_t id_;
+  const uint64_t position_;  // of its first record
+  const bool streaming_;
+  http::FollowingReceiver* const receiver_;
+  std::string resumed_;  // until the first answer
+  std::list<std::string> untaken_;
+  uint64_t unread_ = 0;  // bytes of answers that the other member counts as unsent
+};
+
+OutgoingCalls::~OutgoingCalls() {
+  while (!calls_.empty()) calls_.begin()->second->Leave();
+}
+
+Status OutgoingCalls::CheckRoom() const {
+  if (kept_bytes_ <= most_bytes_ && backlog() <= most_bytes_) return OkStatus();
+  return {StatusCode::kResourceExhausted,
+          "cairn: too many requests wait for the member that has this store"};
+}
+
+Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,
+                                                              const http::CallInfo& info,
+                                                              bool streaming,
+                                                              http::FollowingReceiver* receiver) {
+  if (Status s = CheckRoom(); !s.ok()) return s;
+  std::unique_ptr<http::LocalCall> call =
+      std::make_unique<Call>(*this, streaming, info.resumed, receiver);
+  std::string body;
+  WireWriter writer(&body);
+  writer.Varint(group.value);
+  const bool timed = info.deadline != env::Time::Never();
+  writer.Varint(
+      timed ? static_cast<uint64_t>(std::max<int64_t>((info.deadline - executor_.Now()).count(), 1))
+            : 0);
+  for (const std::string_view text : {info.path, info.peer, info.common_name, info.resumed})
+    writer.String(text);
+  for (size_t i = 0; i < info.metadata.size(); ++i) {
+    if (info.metadata[i].empty()) continue;
+    writer.String(metadata_[i]);
+    writer.String(info.metadata[i]);
+  }
+  Write(Record::kOpen, last_call_, body);
+  return call;
+}
+
+void OutgoingCalls::OnRecord(Record record, uint64_t call, WireReader& body) {
+  if (const auto found = calls_.find(call); found != calls_.end())
+    found->second->OnRecord(record, body);
+}
+
+bool OutgoingCalls::HasCallsToLose() const {
+  return !calls_.empty() && calls_.begin()->second->was_sent();
+}
+
+void OutgoingCalls::OnBroken() {
+  while (!calls_.empty()) calls_.begin()->second->OnBroken();
+}
+
+}  // namespace cairn::relay

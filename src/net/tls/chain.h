@@ -1,0 +1,43 @@
+// Decides whether a certificate leads to a trusted authority, by the rules of Go's crypto/x509, and
+// so of etcd. OpenSSL checks the signatures, but its own search differs too much:
+//
+//   - It tries only one issuer of a name. Go tries all, so an authority can be replaced.
+//   - It wants certain key usages in a leaf. Go looks only at the extended ones.
+//   - It takes key identifiers as binding, and its limits for keys depend on the distribution.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "src/net/tls/authorities.h"
+#include "src/net/tls/openssl.h"
+
+namespace cairn::tls {
+
+struct Flaw {
+  X509* certificate;  // the leaf, or one of its authorities
+  int error;          // X509_V_ERR_...; OpenSSL chooses the alert by it
+  std::string reason;
+};
+
+struct ChainRules {
+  Authorities& authorities;
+  std::span<const RevocationListPtr> revocations;
+  bool of_server;  // the other side accepts the connection
+};
+
+// `sent` is what the other side has sent: its own certificate, and then others in any order. Returns
+// nothing if there is a chain without a flaw. Otherwise returns the flaw that says most.
+std::optional<Flaw> FindChain(std::span<X509* const> sent, const ChainRules& rules);
+
+// Whether Go can use the certificate's key. kUsableKeys says which it can.
+bool HasUsableKey(const X509* certificate);
+inline constexpr const char* kUsableKeys =
+    "RSA with at least 1024 bits, ECDSA with the named curve P-256, P-384 or P-521, or Ed25519";
+
+// In TLS 1.2, OpenSSL's handshake wants the key usage digitalSignature in a server's ECDSA
+// certificate. This makes it believe so. Call it before any other use of the certificate.
+void IgnoreKeyUsage(X509* certificate);
+
+}  // namespace cairn::tls

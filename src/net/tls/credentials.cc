@@ -1,0 +1,118 @@
+#include "src/net/tls/credentials.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/net/tls/self_signed.h"
+
+namespace cairn::tls {
+namespace {
+
+constexpr env::Duration kBetweenLooks = env::seconds(1);
+
+}  // namespace
+
+Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
+                                                       const Settings& settings) {
+  std::unique_ptr<Credentials> credentials(new Credentials(env, settings));
+  if (settings.self_signed && settings.CanListen()) {
+    if (Status s = credentials->MakeOwnFiles(); !s.ok()) return s;
+  }
+  auto files = credentials->Read();
+  if (!files.ok()) return files.status();
+  if (Status s = credentials->Use(*std::move(files)); !s.ok()) return s;
+  credentials->next_look_ = env.executor.Now() + kBetweenLooks;
+  return credentials;
+}
+
+Status Credentials::MakeOwnFiles() const {
+  env::FileSystem& files = env_.files;
+  if (files.Exists(settings_.cert_file) && files.Exists(settings_.key_file)) {
+    const auto certificate = env::ReadWholeFile(files, settings_.cert_file);
+    if (!certificate.ok()) return certificate.status();
+    const auto key = env::ReadWholeFile(files, settings_.key_file);
+    if (!key.ok()) return key.status();
+    // A crash may have come between the two files, or have cut short those that etcd made.
+    if (IsPair({*certificate, *key}) && !HasExpired(*certificate)) return OkStatus();
+  }
+  const KeyPair pair =
+      MakeCertificate({.hosts = settings_.own_hosts, .ends_in = settings_.own_validity});
+  if (Status s = files.CreateDirectories(env::ParentOf(settings_.key_file)); !s.ok()) return s;
+  if (Status s = env::ReplaceFile(files, settings_.key_file, pair.key); !s.ok()) return s;
+  if (Status s = env::ReplaceFile(files, settings_.cert_file, pair.certificate); !s.ok()) return s;
+  log::Info("made a certificate", {{"path", settings_.cert_file}});
+  return OkStatus();
+}
+
+Result<FileContents> Credentials::Read() const {
+  FileContents files;
+  Status wrong;
+  const auto read = [&](const std::string& path, const std::string& flag, std::string* to) {
+    if (path.empty() || !wrong.ok()) return;
+    auto contents = env::ReadWholeFile(env_.files, path);
+    if (contents.ok()) {
+      *to = *std::move(contents);
+    } else {
+      wrong = Status(StatusCode::kInvalidArgument, flag + ": " + contents.status().message());
+    }
+  };
+  read(settings_.cert_file, settings_.Flag("cert-file"), &files.cert);
+  read(settings_.key_file, settings_.Flag("key-file"), &files.key);
+  read(settings_.client_cert_file, settings_.Flag("client-cert-file"), &files.client_cert);
+  read(settings_.client_key_file, settings_.Flag("client-key-file"), &files.client_key);
+  read(settings_.ca_file, settings_.Flag("trusted-ca-file"), &files.ca);
+  read(settings_.crl_file, settings_.CrlFlag(), &files.crl);
+  if (!wrong.ok()) return wrong;
+  return files;
+}
+
+Status Credentials::Use(FileContents files) {
+  std::shared_ptr<const Context> accepting;
+  if (settings_.CanListen()) {
+    auto made = Context::Make(settings_, files, Role::kAccepts, env_.files);
+    if (!made.ok()) return made.status();
+    accepting = *std::move(made);
+  }
+  auto dialling = Context::Make(settings_, files, Role::kDials, env_.files);
+  if (!dialling.ok()) return dialling.status();
+  accepting_ = std::move(accepting);
+  dialling_ = *std::move(dialling);
+  files_ = std::move(files);
+  return OkStatus();
+}
+
+void Credentials::Refresh() {
+  const env::Time now = env_.executor.Now();
+  if (now < next_look_) return;
+  next_look_ = now + kBetweenLooks;
+  auto files = Read();
+  if (files.ok() && *files == files_) {
+    if (!last_error_.empty()) log::Warn("the certificate files are those in use again");
+    last_error_.clear();
+    return;
+  }
+  const Status status = files.ok() ? Use(*std::move(files)) : files.status();
+  if (status.ok()) {
+    log::Write(last_error_.empty() ? log::Level::kInfo : log::Level::kWarn,
+               "using changed certificate files",
+               {{"port", settings_.peers ? "peers" : "clients"}});
+    last_error_.clear();
+    return;
+  }
+  // While somebody replaces the files one by one, they do not match for a moment.
+  if (std::exchange(last_error_, status.message()) == status.message()) return;
+  log::Warn("changed certificate files cannot be used; the earlier ones stay in use",
+            {{"error", status}});
+}
+
+const std::shared_ptr<const Context>& Credentials::ForAccepting() {
+  Refresh();
+  return accepting_;
+}
+
+const std::shared_ptr<const Context>& Credentials::ForDialling() {
+  Refresh();
+  return dialling_;
+}
+
+}  // namespace cairn::tls

@@ -1,0 +1,108 @@
+#include "src/net/tls/expiry.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "src/net/tls/credentials.h"
+#include "src/net/tls/pem.h"
+
+namespace cairn::tls {
+namespace {
+
+struct Dated {
+  CertificatePtr certificate;
+  Validity validity;
+};
+
+int64_t UnixSecondsOf(const ASN1_TIME* time) {
+  const std::unique_ptr<ASN1_TIME, Freer<ASN1_TIME_free>> epoch(ASN1_TIME_set(nullptr, 0));
+  int days = 0, seconds = 0;
+  ASN1_TIME_diff(&days, &seconds, epoch.get(), time);
+  return int64_t{days} * 86'400 + seconds;
+}
+
+// Whether either can take the other's place in a chain.
+bool AreTwins(X509* a, X509* b) {
+  return X509_subject_name_cmp(a, b) == 0 &&
+         X509_PUBKEY_eq(X509_get_X509_PUBKEY(a), X509_get_X509_PUBKEY(b)) == 1;
+}
+
+bool HasSigned(X509* issuer, X509* certificate) {
+  return X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(certificate)) == 0 &&
+         X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
+}
+
+std::vector<Dated> ReadDated(const std::string& pem, const std::string& flag) {
+  std::vector<Dated> file;
+  uint32_t number = 0;
+  for (const PemBlock& block : PemBlocksIn(pem)) {
+    CertificatePtr next = DecodeCertificate(block.der);
+    if (next == nullptr) continue;
+    ++number;
+    Validity validity{flag, number, SubjectOf(next.get()),
+                      UnixSecondsOf(X509_get0_notBefore(next.get())),
+                      UnixSecondsOf(X509_get0_notAfter(next.get()))};
+    const auto twin = std::ranges::find_if(
+        file, [&](const Dated& known) { return AreTwins(known.certificate.get(), next.get()); });
+    if (twin == file.end()) {
+      file.push_back({std::move(next), std::move(validity)});
+      continue;
+    }
+    validity.begins = std::min(validity.begins, twin->validity.begins);
+    if (validity.ends > twin->validity.ends) twin->validity = validity;
+    twin->validity.begins = validity.begins;
+  }
+  return file;
+}
+
+// Makes all authorities spare, except those on the way up from the certificates in `chain`.
+void MarkSpareAuthorities(std::vector<X509*> chain, std::vector<Dated>& authorities) {
+  for (Dated& authority : authorities) authority.validity.spare = authorities.size() > 1;
+  while (!chain.empty()) {
+    X509* const below = chain.back();
+    chain.pop_back();
+    for (Dated& authority : authorities) {
+      if (!authority.validity.spare || !HasSigned(authority.certificate.get(), below)) continue;
+      authority.validity.spare = false;
+      chain.push_back(authority.certificate.get());
+    }
+  }
+}
+
+}  // namespace
+
+const std::vector<Validity>& Expiry::Look() {
+  if (user_ == nullptr) return found_;
+  const Settings& settings = user_->credentials().settings();
+  const FileContents& files = user_->credentials().InUse();
+  std::vector<std::string> texts = {files.cert, files.client_cert, files.ca};
+  if (texts == texts_) return found_;
+  texts_ = std::move(texts);
+
+  auto shown =
+      ReadDated(files.cert, settings.Flag(settings.self_signed ? "auto-tls" : "cert-file"));
+  auto dialling = ReadDated(files.client_cert, settings.Flag("client-cert-file"));
+  auto authorities = ReadDated(files.ca, settings.Flag("trusted-ca-file"));
+  std::vector<X509*> own;
+  for (std::vector<Dated>* file : {&shown, &dialling}) {
+    for (Dated& each : *file) {
+      own.push_back(each.certificate.get());
+      each.validity.spare = settings.self_signed && settings.peers;  // no member checks these
+    }
+  }
+  MarkSpareAuthorities(std::move(own), authorities);
+  ERR_clear_error();
+
+  found_.clear();
+  for (std::vector<Dated>* file : {&shown, &dialling, &authorities}) {
+    std::ranges::sort(*file, {}, [](const Dated& each) {
+      return std::tuple(each.validity.spare, each.validity.ends, each.validity.number);
+    });
+    file->resize(std::min(file->size(), kMostPerFile));
+    for (Dated& each : *file) found_.push_back(std::move(each.validity));
+  }
+  return found_;
+}
+
+}  // namespace cairn::tls

@@ -1,0 +1,25 @@
+// The alternative names of a certificate, judged as Go's crypto/x509 does, and so as etcd does. The
+// common name never counts.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "src/net/tls/openssl.h"
+
+namespace cairn::tls {
+
+// Whether the certificate is for this name or IP address.
+bool IsFor(const X509* certificate, std::string_view host);
+
+// "it is valid for DNS:a.example, IP Address:10.0.0.1", for messages.
+std::string WhomItIsFor(const X509* certificate);
+
+// Whether the name constraints of `authority` allow all alternative names of `certificate`.
+bool ConstraintsAllow(const X509* authority, const X509* certificate);
+
+// Whether it constrains other names than hosts, IP addresses, email addresses and URIs.
+// ConstraintsAllow ignores those.
+bool HasOtherConstraints(const X509* authority);
+
+}  // namespace cairn::tls

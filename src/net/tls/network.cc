@@ -1,0 +1,205 @@
+#include "src/net/tls/network.h"
+
+#include <map>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/env/log_limit.h"
+#include "src/net/tls/connection.h"
+#include "src/net/tls/credentials.h"
+#include "src/net/tls/expiry.h"
+#include "src/net/tls/shared_port.h"
+
+namespace cairn::tls {
+namespace {
+
+env::Address Inner(const env::Address& address) { return {address.text.substr(kPrefix.size())}; }
+
+// Whom the certificate at an address must name. Certificates have neither the zone of an IPv6
+// address nor the dot at the end of a full name.
+std::string HostOf(const env::Address& address) {
+  const std::string& text = address.text;
+  if (text.starts_with("unix:")) return "localhost";
+  if (text.starts_with('[')) return text.substr(1, text.find_first_of("%]") - 1);
+  std::string host = text.substr(0, text.rfind(':'));
+  if (host.size() > 1 && host.ends_with('.')) host.pop_back();
+  return host;
+}
+
+class SecureStream final : public env::Stream {
+ public:
+  SecureStream(Shared& shared, std::unique_ptr<Connection> connection)
+      : shared_(shared), connection_(std::move(connection)) {}
+  SecureStream(const SecureStream&) = delete;
+  SecureStream& operator=(const SecureStream&) = delete;
+  ~SecureStream() override {
+    connection_->Close();
+    shared_.Bury(std::move(connection_));
+  }
+
+  void Start(env::StreamHandler* handler) override { connection_->Start(handler); }
+  size_t Write(std::span<const std::string_view> pieces) override {
+    return connection_->Write(pieces);
+  }
+  void SetReading(bool on) override { connection_->SetReading(on); }
+  std::string PeerName() const override { return connection_->PeerName(); }
+  std::string PeerCommonName() const override { return connection_->PeerCommonName(); }
+  std::string PeerSubject() const override { return connection_->PeerSubject(); }
+  bool IsEncrypted() const override { return true; }
+
+ private:
+  Shared& shared_;
+  std::unique_ptr<Connection> connection_;
+};
+
+class SecureListener final : public env::Listener {
+ public:
+  SecureListener(Shared& shared, Credentials& credentials, const Limits& limits,
+                 env::Network::AcceptHandler accept)
+      : shared_(shared),
+        credentials_(credentials),
+        limits_(limits),
+        accept_(std::make_shared<env::Network::AcceptHandler>(std::move(accept))) {}
+  SecureListener(const SecureListener&) = delete;
+  SecureListener& operator=(const SecureListener&) = delete;
+  ~SecureListener() override {
+    while (!handshakes_.empty()) Drop(Take(handshakes_.begin()->first));
+  }
+
+  Status Listen(env::Network& network, const env::Address& address) {
+    const auto greet = [this](std::unique_ptr<env::Stream> stream) { Greet(std::move(stream)); };
+    const auto plain = [to = accept_](std::unique_ptr<env::Stream> s) { (*to)(std::move(s)); };
+    auto inner = address.text.starts_with(kSharedPortPrefix)
+                     ? ListenOnSharedPort(shared_.executor, network,
+                                          {address.text.substr(kSharedPortPrefix.size())}, limits_,
+                                          {greet, plain})
+                     : network.Listen(Inner(address), greet);
+    if (!inner.ok()) return inner.status();
+    inner_ = *std::move(inner);
+    return OkStatus();
+  }
+  env::Address BoundTo() const override { return {std::string(kPrefix) + inner_->BoundTo().text}; }
+
+ private:
+  struct Handshake {
+    std::unique_ptr<Connection> connection;
+    env::TimerId timeout;
+  };
+
+  void Greet(std::unique_ptr<env::Stream> stream) {
+    if (handshakes_.size() >= limits_.handshakes) {
+      Fail(handshakes_.begin()->first,
+           Status(StatusCode::kResourceExhausted, "too many TLS handshakes at a time"));
+    }
+    const uint64_t id = ++last_id_;
+    Handshake& handshake = handshakes_[id];
+    handshake.connection = std::make_unique<Connection>(shared_, credentials_.ForAccepting(),
+                                                        std::move(stream), Role::kAccepts);
+    handshake.timeout =
+        shared_.executor.Schedule(shared_.executor.Now() + limits_.handshake_timeout, [this, id] {
+          Fail(id, Status(StatusCode::kDeadlineExceeded, "no TLS handshake in time"));
+        });
+    handshake.connection->Accept([this, id](const Status& result) {
+      if (!result.ok()) return Fail(id, result);
+      const auto accept = accept_;  // the handler may destroy the listener
+      (*accept)(std::make_unique<SecureStream>(shared_, Take(id)));
+    });
+  }
+
+  std::unique_ptr<Connection> Take(uint64_t id) {
+    auto node = handshakes_.extract(id);
+    shared_.executor.Cancel(node.mapped().timeout);
+    return std::move(node.mapped().connection);
+  }
+
+  void Drop(std::unique_ptr<Connection> connection) {
+    connection->Close();
+    shared_.Bury(std::move(connection));
+  }
+
+  void Fail(uint64_t id, const Status& why) {
+    std::unique_ptr<Connection> connection = Take(id);
+    if (why.code() == StatusCode::kCancelled) return Drop(std::move(connection));
+    const bool certificate = why.code() == StatusCode::kUnauthenticated;
+    env::LogLimit& limit = certificate ? certificate_limit_ : other_limit_;
+    if (const auto left_out = limit.Allow(shared_.executor.Now())) {
+      const Refusal& refusal = connection->refusal();
+      if (certificate) {
+        log::Warn("refused a certificate", {{"remote-addr", connection->PeerName()},
+                                            {"listener", inner_->BoundTo().text},
+                                            {"subject", refusal.subject},
+                                            {"reason", refusal.reason},
+                                            {"flag", refusal.flag},
+                                            {"left-out", *left_out}});
+      } else {
+        log::Warn("refused a connection", {{"remote-addr", connection->PeerName()},
+                                           {"listener", inner_->BoundTo().text},
+                                           {"error", why},
+                                           {"left-out", *left_out}});
+      }
+    }
+    Drop(std::move(connection));
+  }
+
+  Shared& shared_;
+  Credentials& credentials_;
+  const Limits limits_;
+  const std::shared_ptr<env::Network::AcceptHandler> accept_;
+  std::unique_ptr<env::Listener> inner_;
+  std::map<uint64_t, Handshake> handshakes_;  // the oldest first
+  uint64_t last_id_ = 0;
+  env::LogLimit certificate_limit_;
+  env::LogLimit other_limit_;
+};
+
+class SecureNetwork final : public env::Network, public CredentialsUser {
+ public:
+  SecureNetwork(const env::Env& env, std::unique_ptr<Credentials> credentials, const Limits& limits)
+      : inner_(env.network),
+        limits_(limits),
+        credentials_(std::move(credentials)),
+        shared_(env.executor, limits.bytes_per_key) {}
+
+  Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
+                                                AcceptHandler accept) override {
+    if (!address.text.starts_with(kPrefix)) return inner_.Listen(address, std::move(accept));
+    const Settings& settings = credentials_->settings();
+    if (!settings.CanListen()) {
+      return Status(StatusCode::kInvalidArgument, "cannot listen on " + address.text + " without " +
+                                                      settings.Flag("cert-file") + " and " +
+                                                      settings.Flag("key-file"));
+    }
+    auto listener =
+        std::make_unique<SecureListener>(shared_, *credentials_, limits_, std::move(accept));
+    if (Status s = listener->Listen(inner_, address); !s.ok()) return s;
+    return std::unique_ptr<env::Listener>(std::move(listener));
+  }
+
+  std::unique_ptr<env::Stream> Connect(const env::Address& address) override {
+    if (!address.text.starts_with(kPrefix)) return inner_.Connect(address);
+    const env::Address inner = Inner(address);
+    return std::make_unique<SecureStream>(
+        shared_, std::make_unique<Connection>(shared_, credentials_->ForDialling(),
+                                              inner_.Connect(inner), Role::kDials, HostOf(inner)));
+  }
+
+  Credentials& credentials() override { return *credentials_; }
+
+ private:
+  env::Network& inner_;
+  const Limits limits_;
+  std::unique_ptr<Credentials> credentials_;
+  Shared shared_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& settings,
+                                           const Limits& limits) {
+  auto credentials = Credentials::Load(env, settings);
+  if (!credentials.ok()) return credentials.status();
+  return std::unique_ptr<env::Network>(
+      std::make_unique<SecureNetwork>(env, *std::move(credentials), limits));
+}
+
+}  // namespace cairn::tls

@@ -1,0 +1,94 @@
+#include "src/net/transport/introduction_client.h"
+
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/base/log.h"
+
+namespace cairn::transport {
+namespace {
+
+constexpr env::Duration kPatience = env::seconds(5);
+constexpr env::Duration kBetweenTries = env::milliseconds(200);
+constexpr size_t kMaxIntroductionBytes = 1 << 20;
+
+}  // namespace
+
+IntroductionClient::IntroductionClient(env::Env env, std::vector<env::Address> addresses, Done done,
+                                       Missed missed)
+    : env_(env),
+      addresses_(std::move(addresses)),
+      done_(std::move(done)),
+      missed_(std::move(missed)) {
+  CHECK(!addresses_.empty());
+  timer_ = env_.executor.Schedule(env_.executor.Now(), [this] { Dial(); });
+}
+
+IntroductionClient::~IntroductionClient() { env_.executor.Cancel(timer_); }
+
+void IntroductionClient::Dial() {
+  answer_ = HandshakeReader(HandshakeReader::Kind::kAnswer);
+  answered_ = false;
+  frame_ = std::make_unique<FrameReader>(kMaxIntroductionBytes);
+  hello_.Clear();
+  timer_ = env_.executor.Schedule(env_.executor.Now() + kPatience, [this] {
+    Failed(Status(StatusCode::kDeadlineExceeded, "no answer in time"));
+  });
+  stream_ = env_.network.Connect(addresses_[next_]);
+  stream_->Start(this);
+}
+
+void IntroductionClient::Failed(const Status& why) {
+  if (missed_) {
+    missed_(why);
+  } else if (const auto left_out = log_limit_.Allow(env_.executor.Now())) {
+    log::Warn("cannot get the list of members, trying the next address",
+              {{"address", addresses_[next_].text}, {"error", why}, {"left-out", *left_out}});
+  }
+  stream_.reset();
+  env_.executor.Cancel(timer_);
+  next_ = (next_ + 1) % addresses_.size();
+  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenTries, [this] { Dial(); });
+}
+
+void IntroductionClient::OnConnected() {
+  Hello hello;
+  hello.channel = kIntroductionChannel;
+  hello_.PushRaw(EncodeHello(hello));
+  hello_.WriteTo(*stream_);
+}
+
+void IntroductionClient::OnData(std::string_view bytes) {
+  if (!answered_) {
+    const auto whole = answer_.Take(&bytes);
+    if (!whole.ok()) return Failed(whole.status());
+    if (!*whole) return;
+    Answer answer;
+    if (!answer_.DecodeAnswer(&answer)) {
+      return Failed(Status(StatusCode::kDataLoss, "the answer is malformed"));
+    }
+    if (answer.verdict != Verdict::kAccepted) {
+      return Failed(Status(StatusCode::kFailedPrecondition, "refused: " + answer.reason));
+    }
+    answered_ = true;
+  }
+  ReceivedFrame frame;
+  const auto whole = frame_->Take(&bytes, &frame);
+  if (!whole.ok()) return Failed(whole.status());
+  if (!*whole) return;
+  env_.executor.Cancel(timer_);
+  const std::string introduction(frame.payload.view());
+  // Asks the next member, unless `done` ends the search.
+  timer_ = env_.executor.Schedule(env_.executor.Now() + kBetweenTries, [this] {
+    stream_.reset();
+    next_ = (next_ + 1) % addresses_.size();
+    Dial();
+  });
+  done_(introduction);
+}
+
+void IntroductionClient::OnClosed(const Status& why) {
+  Failed(why.ok() ? Status(StatusCode::kUnavailable, "closed by the other side") : why);
+}
+
+}  // namespace cairn::transport

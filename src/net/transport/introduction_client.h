@@ -1,0 +1,59 @@
+// IntroductionClient: a process that is not a member yet asks members, at their peer ports, who is
+// in the cluster. Format: docs/formats/peer.md, "Introduction". The caller interprets the answer.
+//
+// Use it on the executor's thread.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/env/env.h"
+#include "src/env/log_limit.h"
+#include "src/net/transport/send_queue.h"
+#include "src/net/transport/wire.h"
+
+namespace cairn::transport {
+
+class IntroductionClient final : private env::StreamHandler {
+ public:
+  // An answer arrived. This call may destroy the object.
+  using Done = absl::AnyInvocable<void(std::string_view introduction)>;
+  // An address gave no answer. This call must not destroy the object.
+  using Missed = absl::AnyInvocable<void(const Status& why)>;
+
+  // Starts immediately and tries one address after another. It continues after each answer, until
+  // `done` destroys the object. Without `missed`, it logs failures itself.
+  IntroductionClient(env::Env env, std::vector<env::Address> addresses, Done done,
+                     Missed missed = nullptr);
+  IntroductionClient(const IntroductionClient&) = delete;
+  IntroductionClient& operator=(const IntroductionClient&) = delete;
+  ~IntroductionClient() override;
+
+ private:
+  void OnConnected() override;
+  void OnData(std::string_view bytes) override;
+  void OnWritable() override { hello_.WriteTo(*stream_); }
+  void OnClosed(const Status& why) override;
+
+  void Dial();
+  void Failed(const Status& why);
+
+  env::Env env_;
+  const std::vector<env::Address> addresses_;
+  Done done_;
+  Missed missed_;
+  size_t next_ = 0;
+  env::TimerId timer_;
+  std::unique_ptr<env::Stream> stream_;
+  SendQueue hello_;
+  HandshakeReader answer_{HandshakeReader::Kind::kAnswer};
+  bool answered_ = false;
+  std::unique_ptr<FrameReader> frame_;
+  env::LogLimit log_limit_;
+};
+
+}  // namespace cairn::transport

@@ -1,0 +1,16 @@
+// Notices: frames that only inform, so a member may drop them. They are sent like other frames, but
+// only to programs that know notices. For older ones Send returns false, and counts no lost frame.
+#pragma once
+
+#include <cstdint>
+
+namespace cairn::transport {
+
+// The version of connections that notices came with.
+inline constexpr uint16_t kNoticesVersion = 2;
+
+inline constexpr uint8_t kVitalsNotice = 128;  // src/cluster/monitor
+
+constexpr bool IsNotice(uint8_t kind) { return kind >= 128; }
+
+}  // namespace cairn::transport

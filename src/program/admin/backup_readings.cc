@@ -1,0 +1,182 @@
+#include "src/program/admin/backup_readings.h"
+
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/cluster/archive/state.h"
+
+namespace cairn::admin {
+namespace {
+
+using cairnpb::BackupPiece;
+
+constexpr env::Duration kReadingTick = env::milliseconds(250);
+// A reading keeps files from being removed. But its client may be waiting for a slow pipe.
+constexpr env::Duration kLongestSilence = env::seconds(300);
+// After this time it makes room for a new reading, if that is needed.
+constexpr env::Duration kLongestSilenceInTheWay = env::seconds(5);
+
+class SavedState final : public etcd::backup::Content {
+ public:
+  SavedState(std::unique_ptr<mvcc::SortedFiles> files, archive::StateSaver::SaveRecord save)
+      : files_(std::move(files)), saver_(*files_, std::move(save)) {}
+  Result<std::string> Next() override { return saver_.Next(); }
+
+ private:
+  const std::unique_ptr<mvcc::SortedFiles> files_;
+  archive::StateSaver saver_;
+};
+
+}  // namespace
+
+BackupPiece BackupPieceOf(BackupPiece::Outcome outcome, std::string data) {
+  BackupPiece piece;
+  piece.set_outcome(outcome);
+  piece.set_data(std::move(data));
+  return piece;
+}
+
+BackupReadings::BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds,
+                               env::Duration patience)
+    : executor_(executor), host_(host), kinds_(std::move(kinds)), patience_(patience) {
+  host_.AddObserver(this);
+}
+
+BackupReadings::~BackupReadings() {
+  executor_.Cancel(tick_);
+  host_.RemoveObserver(this);
+}
+
+void BackupReadings::Read(const cairnpb::BackupReadRequest& request, Answer answer) {
+  const uint64_t id = request.reading();
+  if (request.number() == 0 && !readings_.contains(id)) {
+    const Status begun = Begin(id, GroupId(request.group()));
+    if (!begun.ok()) return answer(BackupPieceOf(BackupPiece::FAILED, begun.message()));
+  }
+  const auto found = readings_.find(id);
+  if (found == readings_.end()) {
+    return answer(BackupPieceOf(BackupPiece::FAILED,
+                                "it has dropped this backup after a restart, a move or a pause"));
+  }
+  Reading& reading = found->second;
+  reading.asked = executor_.Now();
+  if (reading.given > 0 && request.number() == reading.given - 1) return answer(reading.latest);
+  if (request.number() != reading.given)
+    return answer(BackupPieceOf(BackupPiece::FAILED, "pieces must be read in order"));
+  if (Answer before = std::exchange(reading.waiting, std::move(answer)))
+    before(BackupPieceOf(BackupPiece::PENDING));
+  Give(id);
+}
+
+Status BackupReadings::Begin(uint64_t id, GroupId group_id) {
+  member::GroupMember* const group = host_.Find(group_id);
+  if (group == nullptr || group->replica().leader() == kNobody) host_.Hurry(group_id);
+  if (group == nullptr) return {StatusCode::kUnavailable, "its copy is not open"};
+  if (!group->serves())
+    return {StatusCode::kUnavailable, "its copy is damaged, is moving or has not caught up"};
+  auto backups = backups_.find(group_id);
+  if (backups == backups_.end()) {
+    backups =
+        backups_.try_emplace(group_id, group->env().executor, group->store(), SourceOf(*group))
+            .first;
+  }
+  auto backup = backups->second.Begin();
+  if (!backup.ok()) {
+    DropSilent(kLongestSilenceInTheWay, group_id);
+    return backup.status();
+  }
+  if (readings_.empty()) {
+    executor_.Cancel(tick_);
+    tick_ = executor_.Schedule(executor_.Now() + kReadingTick, [this] { Tick(); });
+  }
+  readings_[id].group = group_id;
+  readings_[id].backup = *backup;
+  const auto on_fresh = [this, id, own = *backup](const Status& fresh) {
+    // It may have been dropped, and even begun again.
+    const auto found = readings_.find(id);
+    if (found == readings_.end() || found->second.backup.lock() != own.lock()) return;
+    if (fresh.ok()) return Prepare(id);
+    OnReady(id, BackupPieceOf(BackupPiece::FAILED,
+                              "no leader confirms that its copy is recent: " + fresh.message()));
+  };
+  group->replica().ReadIndex(executor_.Now() + patience_, lifetime_.Guard(on_fresh));
+  return OkStatus();
+}
+
+etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const {
+  auto content = [save = kinds_.at(group.kind()).save](std::unique_ptr<mvcc::SortedFiles> files) {
+    return std::make_unique<SavedState>(std::move(files), save);
+  };
+  return {.files = &group.env().files,
+          .folder = group.ScratchFolder("archive"),
+          .open = group.files_kind().open_to_read,
+          .content = content};
+}
+
+void BackupReadings::Prepare(uint64_t id) {
+  const Reading& reading = readings_.at(id);
+  reading.backup.lock()->Next([this, id, group = reading.group](Result<etcd::backup::Piece> piece) {
+    if (piece.ok()) {
+      const auto outcome = piece->bytes.empty() ? BackupPiece::END : BackupPiece::PIECE;
+      return OnReady(id, BackupPieceOf(outcome, std::move(piece->bytes)));
+    }
+    member::GroupMember& copy = *host_.Find(group);
+    log::Error("a backup has failed", {{"store", copy.name()}, {"error", piece.status()}});
+    if (piece.status().code() == StatusCode::kDataLoss) copy.CheckStore();
+    OnReady(id, BackupPieceOf(BackupPiece::FAILED, piece.status().message()));
+  });
+}
+
+void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
+  readings_.at(id).ready = std::move(piece);
+  Give(id);
+}
+
+void BackupReadings::Give(uint64_t id) {
+  Reading& reading = readings_.at(id);
+  if (!reading.ready || !reading.waiting) return;
+  reading.latest = *std::exchange(reading.ready, std::nullopt);
+  ++reading.given;
+  std::exchange(reading.waiting, nullptr)(reading.latest);
+  reading.latest.outcome() == BackupPiece::PIECE ? Prepare(id) : Drop(id);
+}
+
+// The answers tell clients that this member lives.
+void BackupReadings::Tick() {
+  for (auto& [id, reading] : readings_) {
+    if (reading.waiting)
+      std::exchange(reading.waiting, nullptr)(BackupPieceOf(BackupPiece::PENDING));
+  }
+  DropSilent(kLongestSilence, std::nullopt);
+  if (!readings_.empty())
+    tick_ = executor_.Schedule(executor_.Now() + kReadingTick, [this] { Tick(); });
+}
+
+void BackupReadings::DropSilent(env::Duration silence, std::optional<GroupId> only) {
+  std::vector<uint64_t> silent;
+  for (const auto& [id, reading] : readings_) {
+    if (reading.group == only.value_or(reading.group) && executor_.Now() - reading.asked > silence)
+      silent.push_back(id);
+  }
+  for (const uint64_t id : silent) Drop(id);
+}
+
+void BackupReadings::Drop(uint64_t id) {
+  auto dropped = readings_.extract(id);
+  Reading& reading = dropped.mapped();
+  reading.backup.lock()->End();
+  if (reading.waiting) reading.waiting(BackupPieceOf(BackupPiece::PENDING));
+}
+
+// The group removes the folders of its readings when it opens again.
+void BackupReadings::OnClosing(member::GroupMember& group) {
+  for (auto& [id, reading] : readings_) {
+    if (reading.group == group.id() && reading.waiting)
+      reading.waiting(BackupPieceOf(BackupPiece::FAILED, "its copy has closed"));
+  }
+  std::erase_if(readings_, [&](const auto& each) { return each.second.group == group.id(); });
+  backups_.erase(group.id());
+}
+
+}  // namespace cairn::admin

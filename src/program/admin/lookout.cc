@@ -1,0 +1,97 @@
+#include "src/program/admin/lookout.h"
+
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::admin {
+namespace {
+
+using Disks = google::protobuf::RepeatedPtrField<cairnpb::Disk>;
+
+constexpr env::Duration kBetweenLooks = env::seconds(1);
+
+// Leaves out a file system that does not tell its size.
+Disks Measure(env::FileSystem& files,
+              const std::vector<std::pair<std::string, std::string>>& folders) {
+  Disks disks;
+  for (const auto& [use, path] : folders) {
+    const Result<env::DiskSpace> space = files.Space(path);
+    if (!space.ok() || space->total_bytes == 0) continue;
+    cairnpb::Disk* const disk = disks.Add();
+    disk->set_use(use);
+    disk->set_path(monitor::Printable(path));
+    disk->set_free_bytes(space->free_bytes);
+    disk->set_total_bytes(space->total_bytes);
+  }
+  return disks;
+}
+
+}  // namespace
+
+Lookout::Lookout(env::Env env, env::Network& clients, const config::Config& config)
+    : env_(env), name_(config.name), clients_(clients), peers_(env.network) {
+  Look();
+}
+
+void Lookout::WatchDisks(const std::string& data, const std::string& log) {
+  folders_ = {{"data", data}};
+  if (!log.empty()) folders_.emplace_back("log", log);
+  *machine_.mutable_disks() = Measure(env_.files, folders_);
+  worker_ = env_.executor.NewWorker("lookout", env::Priority::kOrdinary);
+}
+
+void Lookout::Look() {
+  const env::Time now = env_.executor.Now();
+  ReadCertificates();
+  MeasureLater();
+  log_.Follow(monitor::RisksOfMachine(name_, machine_, env_.executor.UnixNanos() / 1'000'000), now);
+  timer_ = env_.executor.Schedule(now + kBetweenLooks, [this] { Look(); });
+}
+
+void Lookout::ReadCertificates() {
+  machine_.clear_certificates();
+  for (tls::Expiry* const network : {&clients_, &peers_}) {
+    for (const tls::Validity& validity : network->Look()) {
+      cairnpb::Certificate* const to = machine_.add_certificates();
+      to->set_flag(validity.flag);
+      to->set_number(validity.number);
+      to->set_subject(monitor::Printable(validity.subject));
+      to->set_begins_ms(validity.begins * 1000);
+      to->set_ends_ms(validity.ends * 1000);
+      to->set_spare(validity.spare);
+    }
+  }
+}
+
+void Lookout::MeasureLater() {
+  if (worker_ == nullptr || std::exchange(measuring_, true)) return;
+  const auto disks = std::make_shared<Disks>();
+  worker_->Run([this, disks] { *disks = Measure(env_.files, folders_); },
+               [this, disks] {
+                 measuring_ = false;
+                 machine_.mutable_disks()->Swap(disks.get());
+               });
+}
+
+void Lookout::AddMetrics(etcd::MetricsText* page) const {
+  const auto add_times = [&](const char* name, const char* help, auto time_ms) {
+    for (const cairnpb::Certificate& each : machine_.certificates()) {
+      page->Gauge(name, help, static_cast<double>((each.*time_ms)()) / 1000,
+                  {{"flag", each.flag()},
+                   {"number", std::to_string(each.number())},
+                   {"spare", each.spare() ? "true" : "false"},
+                   {"subject", each.subject()}});
+    }
+  };
+  add_times("cairn_certificate_start_timestamp_seconds", "When it becomes valid, since 1970",
+            &cairnpb::Certificate::begins_ms);
+  add_times("cairn_certificate_expiry_timestamp_seconds", "Its last valid moment, since 1970",
+            &cairnpb::Certificate::ends_ms);
+  const auto add_sizes = [&](const char* name, const char* help, auto bytes) {
+    for (const cairnpb::Disk& disk : machine_.disks())
+      page->Gauge(name, help, static_cast<double>((disk.*bytes)()), {{"dir", disk.use()}});
+  };
+  add_sizes("cairn_disk_free_bytes", "Free space for this directory", &cairnpb::Disk::free_bytes);
+  add_sizes("cairn_disk_total_bytes", "Size of its file system", &cairnpb::Disk::total_bytes);
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,242 @@
+#include "src/program/admin/stores_service.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "proto/cairn/stores.pb.h"
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/program/offline/seeder.h"
+#include "src/services/etcd/api/message.h"
+
+namespace cairn::admin {
+namespace {
+
+using cairnpb::StoreRequest;
+using http::UnaryCall;
+using offline::Seeder;
+using placement::StoreRecord;
+
+// A list matters most when there is no leader to ask.
+constexpr env::Duration kListPatience = env::seconds(2);
+
+class Service final : public StoresService {
+ public:
+  Service(env::Env env, member::Host& host, etcd::EtcdFrontEnd& etcd, StatusService& status,
+          const Options& options)
+      : executor_(env.executor),
+        host_(host),
+        etcd_(etcd),
+        status_(status),
+        options_(options),
+        seeder_(env, options.groups_folder, options.files) {
+    etcd.ExtendFirst([this](etcd::StoreApi& api) {
+      Handle(api, "List", &Service::List, /*reads=*/true);
+      Handle(api, "Create", &Service::Create);
+      Handle(api, "CreateClosed", &Service::CreateClosed);
+      Handle(api, "Remove", &Service::Remove);
+      Handle(api, "Move", &Service::Move);
+      Handle(api, "SetQuota", &Service::SetQuota);
+      Handle(api, "Upload", &Service::Upload);
+    });
+  }
+
+ private:
+  template <class Request>
+  void Handle(etcd::StoreApi& api, const std::string& method,
+              void (Service::*handler)(const Request&, env::Time, UnaryCall), bool reads = false) {
+    api.services().HandleForRoot(
+        "/cairnpb.Stores/" + method, reads,
+        [this, handler](std::string_view message, env::Time deadline, UnaryCall call) {
+          Request request;
+          if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
+          (this->*handler)(request, deadline, call);
+        });
+  }
+
+  void List(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    host_.admin().Refresh(std::min(deadline, executor_.Now() + kListPatience),
+                          std::bind_front(&Service::AnswerList, this, request.name(), call));
+  }
+
+  void AnswerList(const std::string& name, UnaryCall call, const Status& fresh) {
+    cairnpb::Report report = status_.Look();
+    cairnpb::StoreList list;
+    list.set_outdated(!fresh.ok());
+    for (cairnpb::Store& store : *report.mutable_stores()) {
+      if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
+    }
+    if (!name.empty() && list.stores().empty())
+      return call.Fail(fresh.ok() ? etcd::NoSuchStore(name) : fresh);
+    std::sort(list.mutable_stores()->pointer_begin(), list.mutable_stores()->pointer_end(),
+              [](const auto* a, const auto* b) { return a->name() < b->name(); });
+    call.Reply(list.SerializeAsString());
+  }
+
+  // Runs `again` in a moment, unless the deadline is near. Returns whether it will.
+  bool Postpone(env::Time deadline, const UnaryCall& call, env::Task again) {
+    constexpr env::Duration kLookAgain = env::milliseconds(50);
+    if (executor_.Now() + env::seconds(1) >= deadline) return false;
+    executor_.Schedule(executor_.Now() + kLookAgain, [call, then = std::move(again)]() mutable {
+      if (!call.cancelled()) then();
+    });
+    return true;
+  }
+
+  void Create(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    // The members of a new cluster need a moment to agree on their version.
+    if (!host_.group().versions().Check(version::kManyGroups).ok() &&
+        Postpone(deadline, call, [=, this] { Create(request, deadline, call); })) {
+      return;
+    }
+    const Result<member::Where> where = WhereOf(request);
+    if (!where.ok()) {
+      seeder_.Drop(request.upload());
+      return call.Fail(where.status());
+    }
+    const member::NewStore store{
+        .name = request.name(), .where = *where, .quota_bytes = request.quota_bytes()};
+    const uint64_t upload = request.upload();
+    const Seeder::Options options{!request.skip_hash_check(), request.bump_revision()};
+    if (request.root_password().empty()) {
+      if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
+      return host_.admin().Create(store, deadline, AnswerToCreate(call, /*users=*/false));
+    }
+    // Root is part of the store's first state, so no crash and no race leaves the store open.
+    etcd_.first()->login().HashPassword(request.root_password(), [=,
+                                                                  this](const Result<std::string>&
+                                                                            hash) mutable {
+      if (!hash.ok()) {
+        seeder_.Drop(upload);
+        return call.Fail(hash.status());
+      }
+      BuildSeed(store, upload, {options.check_hash, options.bump_revision, *hash}, deadline, call);
+    });
+  }
+
+  void CreateClosed(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (!request.root_password().empty()) return Create(request, deadline, call);
+    seeder_.Drop(request.upload());
+    call.Fail(Invalid("a closed store needs a password for its root"));
+  }
+
+  void BuildSeed(const member::NewStore& store, uint64_t upload, const Seeder::Options& options,
+                 env::Time deadline, UnaryCall call) {
+    const auto again = [=, this] { BuildSeed(store, upload, options, deadline, call); };
+    if (upload == 0 && seeder_.busy() && Postpone(deadline, call, again)) return;
+    seeder_.Build(upload, options, [this, store, call](const Result<Seeder::Seed>& seed) mutable {
+      if (!seed.ok()) return call.Fail(seed.status());
+      CreateFromSeed(store, *seed, call);
+    });
+  }
+
+  // The store begins on this member alone, and then moves to its place.
+  void CreateFromSeed(member::NewStore store, Seeder::Seed seed, UnaryCall call) {
+    if (call.cancelled()) return seeder_.Remove(seed.number);
+    const member::Where where = store.where;
+    store.seed = seed.number;
+    host_.admin().Create(std::move(store), Deadline(),
+                         [this, seed, where, call](const Result<StoreRecord>& made) mutable {
+                           if (!made.ok()) {
+                             if (!made.status().outcome_unknown()) seeder_.Remove(seed.number);
+                             return Refuse(call, made.status());
+                           }
+                           host_.admin().Move(
+                               made->name, where, Deadline(),
+                               [this, seed, call](const Result<StoreRecord>& moved) mutable {
+                                 if (moved.ok()) return AnswerToCreate(call, seed.users)(moved);
+                                 call.Fail({StatusCode::kAborted,
+                                            "the store is created, but may not be on the members "
+                                            "that you asked for; run `cairn store move`: " +
+                                                moved.status().message()});
+                               });
+                         });
+  }
+
+  void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
+  }
+
+  void Move(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    const Result<member::Where> where = WhereOf(request);
+    if (!where.ok()) return call.Fail(where.status());
+    host_.admin().Move(request.name(), *where, deadline, AnswerTo(call, "a store begins to move"));
+  }
+
+  void SetQuota(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    host_.admin().SetQuota(request.name(), request.quota_bytes(), deadline,
+                           AnswerTo(call, "a store has a new quota"));
+  }
+
+  void Upload(const cairnpb::UploadRequest& request, env::Time, UnaryCall call) {
+    seeder_.Write(request.upload(), request.offset(), request.data(),
+                  [call](const Status& status) mutable {
+                    if (!status.ok()) return call.Fail(status);
+                    call.Reply({});
+                  });
+  }
+
+  Result<member::Where> WhereOf(const StoreRequest& request) {
+    member::Where where;
+    if (request.has_copies()) where.copies = request.copies();
+    const std::vector<membership::Member> members = host_.group().cluster().Members();
+    for (const std::string& name : request.members()) {
+      const auto is_meant = [&](const membership::Member& m) {
+        return m.name == name || log::Hex(m.id.value) == name;
+      };
+      const auto count = std::ranges::count_if(members, is_meant);
+      if (count == 0) return Invalid("there is no member " + Quoted(name) + "; see `cairn status`");
+      if (count > 1)
+        return Invalid("several members are called " + Quoted(name) + "; give the id of one");
+      where.members.push_back(std::ranges::find_if(members, is_meant)->id);
+    }
+    return where;
+  }
+
+  static void Refuse(UnaryCall call, const Status& why) {
+    if (!why.outcome_unknown()) return call.Fail(why);
+    call.Fail({why.code(), why.message() + "; it may still be done, see `cairn store ls`"});
+  }
+
+  member::StoreAdmin::Done AnswerToCreate(UnaryCall call, bool users) {
+    return AnswerTo(std::move(call), "a store is created",
+                    /*open=*/!users && host_.group().directory().enabled());
+  }
+
+  // `event` is for the log.
+  member::StoreAdmin::Done AnswerTo(UnaryCall call, const char* event, bool open = false) {
+    return [this, call, event, open](const Result<StoreRecord>& store) mutable {
+      if (!store.ok()) return Refuse(call, store.status());
+      log::Info(event, {{"store", store->name}, {"group", store->group.value}});
+      cairnpb::StoreChanged answer;
+      answer.set_open(open);
+      for (const NodeId id : store->wanted.members) {
+        const auto member = host_.group().cluster().Find(id);
+        answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
+      }
+      call.ReplyToWrite(answer.SerializeAsString());
+    };
+  }
+
+  env::Time Deadline() const { return executor_.NowExact() + options_.request_timeout; }
+
+  env::Executor& executor_;
+  member::Host& host_;
+  etcd::EtcdFrontEnd& etcd_;
+  StatusService& status_;
+  const Options options_;
+  Seeder seeder_;
+};
+
+}  // namespace
+
+std::unique_ptr<StoresService> StoresService::Make(env::Env env, member::Host& host,
+                                                   etcd::EtcdFrontEnd& etcd, StatusService& status,
+                                                   const Options& options) {
+  return std::make_unique<Service>(env, host, etcd, status, options);
+}
+
+}  // namespace cairn::admin

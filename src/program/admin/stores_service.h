@@ -1,0 +1,29 @@
+// cairnpb.Stores (proto/cairn/stores.proto): what `cairn store` calls.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "src/cluster/member/host.h"
+#include "src/env/env.h"
+#include "src/program/admin/status_service.h"
+#include "src/services/etcd/wiring/etcd_front_end.h"
+
+namespace cairn::admin {
+
+class StoresService {
+ public:
+  struct Options {
+    std::string groups_folder;
+    member::FilesKind files;
+    env::Duration request_timeout;
+  };
+  // Registers its methods with the default store. The references must outlive the result, and the loop
+  // must not run in between.
+  static std::unique_ptr<StoresService> Make(env::Env env, member::Host& host,
+                                             etcd::EtcdFrontEnd& etcd, StatusService& status,
+                                             const Options& options);
+  virtual ~StoresService() = default;
+};
+
+}  // namespace cairn::admin

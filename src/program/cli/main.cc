@@ -1,0 +1,506 @@
+// cairn: the one binary. Its exit status:
+//
+//     0   SIGTERM or SIGINT stopped it
+//     1   a member cannot start, `verify` finds damage, or another command does nothing
+//     2   wrong command line, or `verify` and `recover` find no stopped member
+//     3   the member was removed from its cluster, or has run before and lost its data; 0 if the
+//         program is called etcd
+//
+// `cairn status` and `cairn store` have exit statuses of their own: see their help.
+#include <google/protobuf/stubs/logging.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/cluster/member/log_folder.h"
+#include "src/cluster/version/version.h"
+#include "src/env/posix/address.h"
+#include "src/env/posix/file.h"
+#include "src/env/posix/limits.h"
+#include "src/env/posix/real_env.h"
+#include "src/env/posix/signals.h"
+#include "src/env/posix/supervisor.h"
+#include "src/net/tls/network.h"
+#include "src/program/admin/lookout.h"
+#include "src/program/cli/backup_command.h"
+#include "src/program/cli/command_line.h"
+#include "src/program/cli/import_command.h"
+#include "src/program/cli/restore_command.h"
+#include "src/program/cli/status_command.h"
+#include "src/program/cli/store_command.h"
+#include "src/program/config/data_dir.h"
+#include "src/program/config/descriptors.h"
+#include "src/program/logging/log_sink.h"
+#include "src/program/migration/migration.h"
+#include "src/program/migration/source.h"
+#include "src/program/offline/lone_member.h"
+#include "src/program/offline/offline.h"
+#include "src/program/offline/restore.h"
+#include "src/program/server/conversion.h"
+#include "src/program/server/first_start.h"
+#include "src/program/server/joining.h"
+#include "src/program/server/server.h"
+#include "src/program/witness/process.h"
+
+namespace cairn::cli {
+namespace {
+
+constexpr int kCannotStart = 1;
+constexpr int kBadCommandLine = 2;
+constexpr int kRemoved = 3;
+// Never an exit status. It tells main() to restart the program in this process.
+constexpr int kBeginAnew = -1;
+
+int Complain(const std::string& message, int exit_status) {
+  std::fprintf(stderr, "cairn: %s\n", message.c_str());
+  return exit_status;
+}
+
+// Does the same as `cairn recover`, but keeps the cluster's id and asks for no confirmation. Does
+// nothing if there is no member yet. It also does nothing if the previous start had the flag too. A
+// supervisor or this process itself may repeat the start, and by then the members added since are
+// the majority.
+Status ForceNewCluster(const config::Config& config) {
+  env::posix::RealEnv real;
+  const offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
+  auto identity = config::ReadIdentity(real.env().files, config.data_dir);
+  if (identity.status().code() == StatusCode::kNotFound) return OkStatus();
+  if (!identity.ok()) return identity.status();
+  // The very first start was interrupted and continues now. There are no other members to remove.
+  if (!identity->identity.complete) return OkStatus();
+  if (identity->identity.forced) {
+    log::Warn(
+        "--force-new-cluster is ignored, because the previous start had it too. Remove the flag. "
+        "It takes effect again after a start without it");
+    return OkStatus();
+  }
+  auto plan = offline::PlanLoneMember(real.env(), folder);
+  if (!plan.ok()) return plan.status();
+  log::Warn("--force-new-cluster: remove this flag before the next start",
+            {{"plan", offline::Describe(*plan)}});
+  if (plan->alone_already) return OkStatus();
+  Status outcome;
+  const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/false,
+                                              [&](const Status& status) {
+                                                outcome = status;
+                                                real.loop().Stop();
+                                              });
+  real.loop().Run();
+  return outcome;
+}
+
+// Does nothing unless the data directory holds files of etcd.
+Status ConvertEtcdsData(const config::Config& config) {
+  env::posix::RealEnv real;
+  if (!server::NeedsConversion(real.env().files, config.data_dir)) return OkStatus();
+  offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
+  folder.files = member::RocksDbFilesKind();
+  Status outcome;
+  const auto converting = server::Convert(real.env(), config, folder, [&](const Status& status) {
+    outcome = status;
+    real.loop().Stop();
+  });
+  real.loop().Run();
+  return outcome;
+}
+
+// One run of a member. The process may restart itself, see main().
+class Life {
+ public:
+  explicit Life(config::Config config) : config_(std::move(config)) {
+    config_.speaks.highest = version::Version(CAIRN_FORMAT_VERSION);
+  }
+
+  int Run() {
+    const logging::UnixClock clock = [this] { return loop().UnixNanos(); };
+    NameSelf();
+    auto sink = logging::MakeLogSink(config_.log, clock, names_);
+    if (!sink.ok()) return Complain(sink.status().message(), kBadCommandLine);
+    log::SetSink(*std::move(sink), config_.log.level);
+    // Protobuf logs every invalid UTF-8 text from clients, in its own format. Clients could flood
+    // the log.
+    google::protobuf::SetLogHandler(nullptr);
+    log::Write(config_.log.milestones(), "cairn starts",
+               {{"version", CAIRN_VERSION},
+                {"formats", version::ToString(config_.speaks)},
+                {"name", config_.name},
+                {"data-dir", config_.data_dir},
+                {"initial-cluster", config::ToString(config_.initial_cluster)}});
+    for (const std::string& warning : config_.warnings) log::Warn(warning);
+    config_.open_files = env::posix::RaiseOpenFileLimit();
+    config_.memory_limit = env::posix::MemoryLimit();
+    // Must come before any thread starts, because threads inherit the signal mask.
+    env::posix::SignalWatcher signals(loop(), {SIGTERM, SIGINT}, [this](int signal) {
+      log::Write(config_.log.milestones(), "received signal; shutting down", {{"signal", signal}});
+      End(0);
+    });
+    Begin();
+    if (failure_.ok()) loop().Run();
+    joining_.reset();
+    belonging_.reset();
+    first_start_.reset();
+    probes_.reset();
+    server_.reset();
+    lookout_.reset();
+    if (failure_.ok()) log::Info("stopped");
+    // The sink uses the loop's clock, which ends with this object.
+    log::SetSink(nullptr, log::Level::kWarn);
+    if (failure_.ok()) return status_;
+    const int status = failure_.code() == StatusCode::kAborted ? kRemoved : kCannotStart;
+    // The log has the reason already, but the last line on stderr must be one for people.
+    return logging::LogsTextToStderr(config_.log) ? status : Complain(failure_.message(), status);
+  }
+
+ private:
+  env::posix::Loop& loop() { return real_.loop(); }
+  env::Env With(env::Network& network) { return {loop(), real_.env().files, network}; }
+  env::Env clients() { return With(*client_network_); }
+  env::Env peers() { return With(*peer_network_); }
+
+  // For the lines before the data directory is open. A member that joins has no id yet.
+  void NameSelf() {
+    const auto found = config::ReadIdentity(real_.env().files, config_.data_dir);
+    if (found.ok()) return names_.SetSelf(found->identity.self, found->identity.name);
+    names_.SetSelf(config_.initial_cluster_state_existing ? kNobody : config_.self, config_.name);
+  }
+
+  // Reads the certificates.
+  Status OpenNetworks() {
+    // Connections that have not finished their handshake must leave descriptors for the log.
+    tls::Limits limits;
+    const size_t clients = config::ShareDescriptors(config_.open_files).clients;
+    limits.handshakes = std::clamp<size_t>(clients / 16, 1, limits.handshakes);
+    auto network = tls::Wrap(real_.env(), config_.client_tls, limits);
+    if (!network.ok()) return network.status();
+    client_network_ = *std::move(network);
+    network = tls::Wrap(real_.env(), config_.peer_tls, limits);
+    if (!network.ok()) return network.status();
+    peer_network_ = *std::move(network);
+    lookout_ = std::make_unique<admin::Lookout>(peers(), *client_network_, config_);
+    return OkStatus();
+  }
+
+  // The work on the data directory that must be done before a member opens it.
+  Status PrepareDirectory() {
+    if (config_.witness) return OkStatus();
+    if (Status s = ConvertEtcdsData(config_); !s.ok()) return s;
+    const Status forced = config_.force_new_cluster ? ForceNewCluster(config_) : OkStatus();
+    if (!forced.ok()) return {forced.code(), "--force-new-cluster: " + forced.message()};
+    NameSelf();
+    return OkStatus();
+  }
+
+  // A member without data first asks the others: who it is, or whether it has run before.
+  void Begin() {
+    if (Status s = PrepareDirectory(); !s.ok()) return Fail(s);
+    if (Status s = OpenNetworks(); !s.ok()) return Fail(s);
+    const Result<bool> is_new =
+        (config_.witness ? witness::MustJoin : config::DataDir::IsNew)(real_.env().files, config_);
+    if (!is_new.ok()) return Fail(is_new.status());
+    if (!*is_new) return GoOn();
+    auto probes = server::AnswerProbes(clients(), config_);
+    if (!probes.ok()) return Fail(probes.status());
+    probes_ = *std::move(probes);
+    // A witness takes no part in the beginning of a cluster, and joins it afterwards.
+    if (!config_.initial_cluster_state_existing && !config_.witness) {
+      first_start_ =
+          std::make_unique<server::FirstStart>(peers(), config_, [this](Result<bool> begun) {
+            if (!begun.ok()) return Fail(begun.status());
+            config_.others_have_begun = *begun;
+            if (!stopping_) StartServer();
+          });
+      return;
+    }
+    joining_ =
+        std::make_unique<server::Joining>(peers(), config_, [this](Result<config::Joined> joined) {
+          if (!joined.ok()) return Fail(joined.status());
+          config_.joined = *std::move(joined);
+          loop().Post([this] {
+            joining_.reset();
+            if (!stopping_) StartServer();
+          });
+        });
+  }
+
+  // Starts with the existing data. If nothing was ever written to this cluster, it may exist by
+  // mistake. In that case, first ask the others whether this member should join theirs.
+  void GoOn() {
+    env::FileSystem& files = real_.env().files;
+    auto found = config::ReadIdentity(files, config_.data_dir);
+    if (!found.ok() || !server::MayBelongElsewhere(config_, found->identity)) return StartServer();
+    const bool unused = offline::IsUnused(
+        files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit));
+    if (unused) {
+      auto probes = server::AnswerProbes(clients(), config_);
+      if (!probes.ok()) return Fail(probes.status());
+      probes_ = *std::move(probes);
+    } else {
+      StartServer();
+      if (!failure_.ok()) return;
+    }
+    const config::Identity& identity = found->identity;
+    belonging_ = std::make_unique<server::Belonging>(
+        peers(), config_, identity, [this, identity](const Status& objection) {
+          if (stopping_) return;
+          if (server_ != nullptr) return WarnOfOthers(objection);
+          if (objection.ok()) return StartServer();
+          Fail({objection.code(),
+                objection.message() + ". " + server::HowToJoinInstead(config_, identity)});
+        });
+  }
+
+  static void WarnOfOthers(const Status& objection) {
+    if (objection.ok()) return;
+    log::Warn("this member continues with its data; correct --initial-cluster",
+              {{"reason", objection}});
+  }
+
+  void StartServer() {
+    const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
+    auto started = start(
+        peers(), *client_network_, config_, names_, *lookout_,
+        [this] {
+          first_start_.reset();
+          probes_.reset();
+        },
+        [this] { End(stopping_ ? status_ : kBeginAnew); }, [this] { End(kRemoved); },
+        [] { env::posix::TellSupervisorReady(); });
+    if (!started.ok()) return Fail(started.status());
+    server_ = *std::move(started);
+  }
+
+  void Fail(const Status& why) {
+    log::Error("cannot start", {{"error", why}});
+    failure_ = why;
+    loop().Stop();
+  }
+
+  // Shuts down in order. The last caller sets the exit status.
+  void End(int status) {
+    status_ = status;
+    if (std::exchange(stopping_, true)) return;
+    if (server_ == nullptr) return loop().Stop();
+    server_->Stop([this] { loop().Stop(); });
+  }
+
+  config::Config config_;
+  logging::LogNames names_;
+  env::posix::RealEnv real_;
+  std::unique_ptr<env::Network> client_network_;
+  std::unique_ptr<env::Network> peer_network_;
+  std::unique_ptr<admin::Lookout> lookout_;
+  std::unique_ptr<server::Joining> joining_;
+  std::unique_ptr<server::Belonging> belonging_;
+  std::unique_ptr<server::FirstStart> first_start_;
+  std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
+  std::unique_ptr<server::Server> server_;
+  Status failure_;
+  int status_ = 0;
+  bool stopping_ = false;
+};
+
+int Serve(config::Config config) { return Life(std::move(config)).Run(); }
+
+// A missing folder, or a member that runs in it, is the caller's mistake.
+int CannotLookAt(const Status& why) {
+  const bool mistake =
+      why.code() == StatusCode::kNotFound || why.code() == StatusCode::kUnavailable;
+  return Complain(why.message(), mistake ? kBadCommandLine : kCannotStart);
+}
+
+// Returns 0 if nothing is damaged.
+int Verify(const FolderFlags& flags) {
+  env::posix::RealEnv real;
+  const offline::OfflineFolder folder =
+      offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
+  auto lock = offline::LockFolder(real.env().files, folder);
+  if (!lock.ok()) return CannotLookAt(lock.status());
+  auto found = offline::Inspect(real.env(), folder);
+  if (!found.ok()) return CannotLookAt(found.status());
+  std::fputs(offline::Describe(*found).c_str(), stdout);
+  return found->whole() ? 0 : kCannotStart;
+}
+
+// Returns 0 if it is done or there is nothing to do.
+int Recover(const FolderFlags& flags) {
+  env::posix::RealEnv real;
+  const offline::OfflineFolder folder =
+      offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
+  auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls);
+  if (!plan.ok()) return CannotLookAt(plan.status());
+  std::fputs(offline::Describe(*plan).c_str(), stdout);
+  const std::string place = offline::DescribePlace(*plan);
+  if (plan->alone_already) {
+    std::fputs(place.c_str(), stdout);
+    return 0;
+  }
+  if (!flags.yes) {
+    std::fputs("Nothing was changed. Give --yes to do it.\n", stdout);
+    return kCannotStart;
+  }
+  Status outcome;
+  const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/true,
+                                              [&](const Status& status) {
+                                                outcome = status;
+                                                real.loop().Stop();
+                                              });
+  real.loop().Run();
+  if (!outcome.ok()) return Complain(outcome.message(), kCannotStart);
+  std::fputs(
+      "This member is a cluster of its own now. Start it without --initial-cluster, or with "
+      "--initial-cluster-state=existing.\n",
+      stdout);
+  std::fputs(place.c_str(), stdout);
+  return 0;
+}
+
+// The same member as at a first start with these settings.
+config::Identity NewIdentity(const config::Config& config, Random& random) {
+  const bool alone = config.initial_cluster.size() == 1;
+  return {.cluster = alone ? config::DrawClusterId(random) : config.cluster,
+          .self = config.self,
+          .name = config.name,
+          .token = config.initial_cluster_token,
+          .first_members = config.initial_cluster};
+}
+
+offline::OfflineFolder NewFolder(const config::Config& config) {
+  offline::OfflineFolder folder =
+      offline::RealFolder(config.data_dir, config.wal_dir, env::posix::MemoryLimit());
+  folder.files = member::RocksDbFilesKind();
+  return folder;
+}
+
+int Restore(const config::Config& config, const RestoreFlags& flags) {
+  env::posix::RealEnv real;
+  offline::RestoreOptions options{.backup = flags.backup,
+                                  .check_hash = flags.check_hash,
+                                  .bump_revision = flags.bump_revision,
+                                  .identity = NewIdentity(config, real.env().executor.random()),
+                                  .folder = NewFolder(config)};
+  const Result<std::string> told = RunRestore(real, std::move(options), flags);
+  if (!told.ok()) return Complain(told.status().message(), kCannotStart);
+  std::fputs(told->c_str(), stdout);
+  return 0;
+}
+
+void Say(const std::string& line) {
+  std::puts(line.c_str());
+  std::fflush(stdout);
+}
+
+int Migrate(const config::Config& config, const MigrateFlags& flags) {
+  env::posix::RealEnv real;
+  const auto dialer = client::Dialer::Create(real.env(), flags.etcd);
+  if (!dialer.ok()) return Complain(dialer.status().message(), kBadCommandLine);
+  if (flags.freeze) {
+    const auto source = migration::Source::Find(real.loop(), **dialer);
+    const Status frozen = source.ok() ? source->Freeze() : source.status();
+    if (!frozen.ok()) return Complain(frozen.message(), kCannotStart);
+    Say("etcd is frozen: it refuses writes, and each `cairn migrate` finishes now");
+    return 0;
+  }
+  env::posix::RaiseOpenFileLimit();
+  const migration::Options options{.identity = NewIdentity(config, real.loop().random()),
+                                   .folder = NewFolder(config),
+                                   .etcd_data_dir = flags.etcd_data_dir,
+                                   .timeout = flags.timeout,
+                                   .say = Say};
+  const auto member = migration::Migrate(real.loop(), **dialer, options);
+  if (!member.ok()) return Complain(member.status().message(), kCannotStart);
+  Say("migrated: " + offline::Describe(*member) + "Stop etcd, and start this member.");
+  return 0;
+}
+
+int Import(std::span<const std::string> flags, std::span<const std::string> environment) {
+  const Status status = RunImport(flags, environment, Say);
+  const bool mistake = status.code() == StatusCode::kInvalidArgument;
+  return status.ok() ? 0 : Complain(status.message(), mistake ? kBadCommandLine : kCannotStart);
+}
+
+// Compares resolved paths, so that spelling and links do not matter.
+Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
+  if (wal_dir.empty()) return OkStatus();
+  return member::CheckLogPlace(env::posix::RealPath(data_dir), env::posix::RealPath(wal_dir));
+}
+
+// A member ignores these signals. People send the first three to have files read again or logs
+// reopened. With the last one ignored, a write fails with an error if its reader is gone. This begins
+// before the settings are read, because that may wait for a name server.
+Result<Request> ReadRequest(const std::vector<std::string>& arguments,
+                            const std::vector<std::string>& environment) {
+  std::vector<std::pair<int, void (*)(int)>> before;
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2, SIGPIPE}) {
+    before.emplace_back(signal, std::signal(signal, SIG_IGN));
+  }
+  env::posix::PosixFileSystem files;
+  auto request = ReadCommandLine(arguments, environment, files, env::posix::AddressesOf);
+  if (request.ok() && request->action == Action::kServe) return request;
+  for (const auto& [signal, handler] : before) std::signal(signal, handler);
+  return request;
+}
+
+int Main(std::vector<std::string> arguments, std::vector<std::string> environment) {
+  auto request = ReadRequest(arguments, environment);
+  if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
+  const auto run = request->action == Action::kStatus   ? RunStatus
+                   : request->action == Action::kStore  ? RunStore
+                   : request->action == Action::kBackup ? RunBackup
+                                                        : nullptr;
+  if (run != nullptr) {
+    const Result<int> status = run(std::span(arguments).subspan(2), environment);
+    return status.ok() ? *status : Complain(status.status().message(), kBadCommandLine);
+  }
+  const bool serve = request->action == Action::kServe;
+  const bool restore = request->action == Action::kRestore;
+  const bool migrate = request->action == Action::kMigrate;
+  const Status places = serve || restore || migrate
+                            ? CheckPlaces(request->config.data_dir, request->config.wal_dir)
+                            : CheckPlaces(request->folder.data_dir, request->folder.wal_dir);
+  if (!places.ok()) return Complain(places.message(), kBadCommandLine);
+  if (serve) {
+    const int status = Serve(std::move(request->config));
+    // As etcd does. Supervisors do not start such a member again.
+    return status == kRemoved && request->as_etcd ? 0 : status;
+  }
+  if (restore) return Restore(request->config, request->restore);
+  if (migrate) return Migrate(request->config, request->migrate);
+  if (request->action == Action::kVerify) return Verify(request->folder);
+  if (request->action == Action::kRecover) return Recover(request->folder);
+  if (request->action == Action::kImport)
+    return Import(std::span(arguments).subspan(2), environment);
+  std::fputs(request->text.c_str(), stdout);
+  return 0;
+}
+
+}  // namespace
+}  // namespace cairn::cli
+
+// Settings for jemalloc. It returns free memory to the system after about a second, even if the
+// process is idle. A background thread does this, so no request has to wait for it.
+extern "C" {
+extern const char* malloc_conf;
+const char* malloc_conf = "background_thread:true,dirty_decay_ms:1000";
+}
+
+int main(int argc, char** argv) {
+  std::vector<std::string> environment;
+  for (char** variable = environ; *variable != nullptr; ++variable)
+    environment.emplace_back(*variable);
+  const int status = cairn::cli::Main({argv, argv + argc}, std::move(environment));
+  if (status != cairn::cli::kBeginAnew) return status;
+  // exec keeps the process id, so a supervisor does not notice. Nothing of the previous run
+  // remains.
+  ::execv("/proc/self/exe", argv);
+  std::perror("cairn: cannot restart itself; start it again");
+  return cairn::cli::kCannotStart;
+}

@@ -1,0 +1,96 @@
+#include "src/program/cli/migrate_flags.h"
+
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/quoted.h"
+#include "src/env/file.h"
+#include "src/program/cli/member_flags.h"
+#include "src/program/config/values.h"
+
+namespace cairn::cli {
+namespace {
+
+// --from is the client's --endpoints without a default: nobody should freeze a cluster that only a
+// variable names.
+Result<client::Options> ReadEtcd(std::vector<std::string> arguments,
+                                 std::span<const std::string> environment,
+                                 std::vector<std::string>* rest) {
+  bool named = false;
+  for (std::string& argument : arguments) {
+    const Flag flag = SplitFlag(argument);
+    if (!argument.starts_with('-') || (flag.name != "from" && flag.name != "endpoints")) continue;
+    named = flag.value || &argument != &arguments.back();
+    argument = flag.value ? "--endpoints=" + *flag.value : "--endpoints";
+  }
+  if (!named) return Invalid("give etcd's client URLs with --from; see `cairn help migrate`");
+  return client::ReadOptions(arguments, environment, rest);
+}
+
+}  // namespace
+
+std::string MigrateUsage() {
+  return "usage: cairn migrate --from ENDPOINTS [flags]\n"
+         "       cairn migrate --from ENDPOINTS --freeze\n"
+         "\n"
+         "Makes a member of a new cluster from a running etcd. Run the first form for each new\n"
+         "member. It copies etcd and follows its changes. When all have caught up, run the second\n"
+         "form once. Then they finish, and you stop etcd and start cairn. See docs/migration.md.\n"
+         "\n"
+         "  --from ENDPOINTS   client URLs of etcd, with commas\n"
+         "  --etcd-data-dir DIR\n"
+         "                     the data directory of etcd on this machine, which is only read;\n"
+         "                     without it, writes pause while a second snapshot is sent\n"
+         "  --timeout TIME     give up if etcd is out of reach for this long; default: 1m\n"
+         "  --freeze           make etcd refuse writes, until `etcdctl alarm disarm`\n" +
+         std::string(kMemberFlagsHelp) + "\nTo reach etcd:\n" + std::string(client::kOptionsHelp) +
+         "\n"
+         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
+}
+
+Result<MigrateFlags> ReadMigrateFlags(std::span<const std::string> arguments,
+                                      std::span<const std::string> environment,
+                                      const membership::LookUp& look_up, config::Config* config) {
+  std::vector<std::string> rest, of_member;
+  auto etcd = ReadEtcd({arguments.begin(), arguments.end()}, environment, &rest);
+  if (!etcd.ok()) return etcd.status();
+  MigrateFlags flags;
+  flags.etcd = *std::move(etcd);
+  for (size_t i = 0; i < rest.size(); ++i) {
+    const bool dashed = rest[i].starts_with('-');
+    auto [name, value] = SplitFlag(rest[i]);
+    if (dashed && name == "freeze" && value.value_or("true") == "true") {
+      flags.freeze = true;
+      continue;
+    }
+    if (!dashed || (name != "etcd-data-dir" && name != "timeout" && !IsMemberFlag(name))) {
+      return Invalid("no flag " + Quoted(rest[i]) + "; see `cairn help migrate`");
+    }
+    if (!value && ++i < rest.size()) value = rest[i];
+    if (!value || value->empty()) return Invalid("--" + name + " needs a value");
+    if (IsMemberFlag(name)) {
+      of_member.push_back("--" + name + "=" + *value);
+    } else if (name == "timeout") {
+      const std::optional<env::Duration> time = config::ParseDuration(*value);
+      if (!time || *time <= env::Duration(0) || *time > std::chrono::hours(24)) {
+        return Invalid("--timeout=" + Quoted(*value) + " is not a time of up to 24h, such as 10m");
+      }
+      flags.timeout = *time;
+    } else {
+      flags.etcd_data_dir = env::NormalPath(*value);
+    }
+  }
+  if (flags.freeze && rest.size() > 1) {
+    return Invalid("--freeze makes no member; give only --from and the flags to reach etcd");
+  }
+  auto made = ReadMemberFlags(of_member, look_up);
+  if (!made.ok()) return made.status();
+  *config = *std::move(made);
+  if (env::NormalPath(config->data_dir) == flags.etcd_data_dir) {
+    return Invalid("--data-dir must be a new directory, not that of etcd");
+  }
+  return flags;
+}
+
+}  // namespace cairn::cli

@@ -1,0 +1,43 @@
+#include "src/program/cli/restore_command.h"
+
+#include <memory>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/quoted.h"
+#include "src/env/posix/pipe.h"
+#include "src/program/offline/backup_file.h"
+#include "src/program/offline/restore_archive.h"
+
+namespace cairn::cli {
+
+Result<std::string> RunRestore(env::posix::RealEnv& real, offline::RestoreOptions options,
+                               const RestoreFlags& flags) {
+  using env::posix::Pipe;
+  offline::ArchiveOptions archive{.store = flags.store, .witness = flags.witness};
+  std::unique_ptr<Pipe> pipe;
+  if (Pipe::IsNamedBy(flags.backup)) {
+    auto opened = Pipe::Open(flags.backup, Pipe::Direction::kIn);
+    if (!opened.ok()) return opened.status();
+    pipe = *std::move(opened);
+    archive.pipe = [&pipe](std::span<char> into) { return pipe->Read(into); };
+  }
+  const bool whole = pipe != nullptr || archive::IsArchive(real.env().files, flags.backup);
+  if (!whole && !flags.store.empty()) {
+    const auto file = offline::BackupFile::Open(real.env().files, flags.backup, false);
+    if (!file.ok()) return file.status();
+    return Invalid(Quoted(flags.backup) + " is a backup of a single store; leave out --store");
+  }
+  Result<std::string> outcome = Status(StatusCode::kInternal, "it did not end");
+  const auto done = [&](const auto& restored) {
+    outcome = restored.ok() ? Result<std::string>(offline::Describe(*restored)) : restored.status();
+    real.loop().Stop();
+  };
+  const auto restoring =
+      whole ? offline::RestoreArchive(real.env(), std::move(options), std::move(archive), done)
+            : offline::Restore(real.env(), std::move(options), done);
+  real.loop().Run();
+  return outcome;
+}
+
+}  // namespace cairn::cli

@@ -1,0 +1,17 @@
+// `cairn restore`: chooses between the two kinds of backups, and runs the restore.
+#pragma once
+
+#include <string>
+
+#include "src/base/status.h"
+#include "src/env/posix/real_env.h"
+#include "src/program/cli/restore_flags.h"
+#include "src/program/offline/restore.h"
+
+namespace cairn::cli {
+
+// Returns what to tell the user.
+Result<std::string> RunRestore(env::posix::RealEnv& real, offline::RestoreOptions options,
+                               const RestoreFlags& flags);
+
+}  // namespace cairn::cli

@@ -1,0 +1,156 @@
+#include "src/program/cli/store_flags.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+#include <string_view>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/program/cli/member_flags.h"
+#include "src/program/config/values.h"
+
+namespace cairn::cli {
+namespace {
+
+struct StoreFlag {
+  std::string_view name;
+  bool takes_value;
+  std::string_view verbs;
+};
+constexpr StoreFlag kStoreFlags[] = {
+    {"members", true, "create move"},
+    {"copies", true, "create move"},
+    {"no-wait", false, "create move"},
+    {"quota", true, "create"},
+    {"from", true, "create"},
+    {"from-store", true, "create"},
+    {"skip-hash-check", false, "create"},
+    {"bump-revision", true, "create"},
+    {"closed", false, "create"},
+    {"root-password-file", true, "create"},
+    {"json", false, "ls status"},
+    {"yes", false, "rm"},
+};
+
+bool IsAmong(std::string_view word, std::string_view words) {
+  return std::ranges::count(Split(words, ' '), word) > 0;
+}
+
+Status SeeHelp(const std::string& what) { return Invalid(what + "; see `cairn help store`"); }
+
+// "500MB", "1.5GiB", "8Gi" or bytes.
+Status ReadQuota(const std::string& given, cairnpb::StoreRequest* to) {
+  std::string text = absl::AsciiStrToLower(given);
+  if (text == "none" || text == "default") {
+    to->set_quota_bytes(text == "none" ? -1 : 0);
+    return OkStatus();
+  }
+  if (text.ends_with('b')) text.pop_back();
+  const bool binary = text.ends_with('i');
+  if (binary) text.pop_back();
+  const size_t power = text.empty() ? 0 : std::string_view("kmgt").find(text.back()) + 1;
+  if (power > 0) text.pop_back();
+  double bytes = 0;
+  const bool valid = absl::SimpleAtod(text, &bytes) && (power > 0 || !binary);
+  bytes *= std::pow(binary ? 1024 : 1000, power);
+  if (!valid || !(bytes >= 1 && bytes < 1e18))
+    return Invalid(Quoted(given) +
+                   " is no quota; give a size such as 500MB or 8GiB, none or default");
+  to->set_quota_bytes(static_cast<int64_t>(bytes));
+  return OkStatus();
+}
+
+Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* to) {
+  cairnpb::StoreRequest& request = to->request;
+  const int64_t number = config::ParseInteger(value).value_or(0);
+  if (name == "quota") return ReadQuota(value, &request);
+  if (name == "from") {
+    to->backup = value;
+  } else if (name == "root-password-file") {
+    to->password_file = value;
+  } else if (name == "from-store") {
+    to->backup_store = value;
+  } else if (name == "members") {
+    for (const std::string_view member : SplitList(value)) request.add_members(std::string(member));
+    if (request.members().empty() || !IsUtf8(value))
+      return Invalid("--members needs names of members, with commas");
+  } else if (name == "copies") {
+    if (value != "all" && (number < 1 || number > UINT8_MAX))
+      return Invalid("--copies=" + Quoted(value) + ": give a number such as 3, or all");
+    request.set_copies(static_cast<uint32_t>(number));
+  } else if (name == "bump-revision") {
+    if (number < 1) return Invalid("--bump-revision=" + Quoted(value) + ": give a number above 0");
+    request.set_bump_revision(static_cast<uint64_t>(number));
+  } else {
+    const std::optional<bool> on = config::ParseBool(value);
+    if (!on) return Invalid("--" + name + " is true or false");
+    if (name == "json") to->json = *on;
+    if (name == "closed") to->closed = *on;
+    if (name == "yes") to->yes = *on;
+    if (name == "no-wait") to->wait = !*on;
+    if (name == "skip-hash-check") request.set_skip_hash_check(*on);
+  }
+  return OkStatus();
+}
+
+Status CheckTogether(StoreFlags* flags) {
+  const cairnpb::StoreRequest& request = flags->request;
+  const std::string command = "`cairn store " + flags->verb + "`";
+  if (flags->verb == "quota") {
+    if (flags->names.size() != 2) return SeeHelp(command + " needs a name and a size");
+    if (Status s = ReadQuota(flags->names.back(), &flags->request); !s.ok()) return s;
+    flags->names.pop_back();
+  }
+  if (flags->verb == "ls")
+    return flags->names.empty() ? OkStatus() : SeeHelp(command + " takes no name");
+  if (flags->names.empty()) return SeeHelp(command + " needs the name of a store");
+  if (request.has_copies() && !request.members().empty())
+    return Invalid("give --members or --copies, not both");
+  if (flags->verb == "move" && !request.has_copies() && request.members().empty())
+    return SeeHelp(command + " needs --members or --copies");
+  if (flags->backup.empty() && (request.skip_hash_check() || request.bump_revision() > 0))
+    return Invalid("--skip-hash-check and --bump-revision need --from");
+  if (!flags->password_file.empty()) flags->closed = true;
+  if (flags->backup.empty() && !flags->backup_store.empty())
+    return Invalid("--from-store needs --from");
+  for (const std::string& name : flags->names) {
+    if (name == placement::kDefaultStore)
+      return Invalid("the default store is always there, on all members; `cairn status` shows it");
+    if (Status s = placement::CheckName(name); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
+}  // namespace
+
+Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments) {
+  StoreFlags flags;
+  flags.verb = arguments.empty() ? "" : arguments.front();
+  if (flags.verb == "list") flags.verb = "ls";
+  if (flags.verb == "remove" || flags.verb == "delete") flags.verb = "rm";
+  if (!IsAmong(flags.verb, "create ls status move quota rm"))
+    return SeeHelp("`cairn store` needs create, ls, status, move, quota or rm first");
+  for (size_t i = 1; i < arguments.size(); ++i) {
+    if (!arguments[i].starts_with('-')) {
+      flags.names.push_back(arguments[i]);
+      continue;
+    }
+    auto [name, value] = SplitFlag(arguments[i]);
+    const StoreFlag* const flag = std::ranges::find(kStoreFlags, name, &StoreFlag::name);
+    if (flag == std::end(kStoreFlags) || !IsAmong(flags.verb, flag->verbs))
+      return SeeHelp("`cairn store " + flags.verb + "` has no flag " + Quoted(arguments[i]));
+    if (!value && !flag->takes_value) value = "true";
+    if (!value && ++i < arguments.size()) value = arguments[i];
+    if (!value || value->empty()) return Invalid("--" + name + " needs a value");
+    if (Status s = TakeFlag(name, *value, &flags); !s.ok()) return s;
+  }
+  if (Status s = CheckTogether(&flags); !s.ok()) return s;
+  return flags;
+}
+
+}  // namespace cairn::cli

@@ -1,0 +1,147 @@
+// Config: the checked configuration of one member. Code that receives it may rely on its values.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/cluster/leader/auto_compaction.h"
+#include "src/cluster/membership/member.h"
+#include "src/cluster/membership/url.h"
+#include "src/cluster/version/version.h"
+#include "src/env/time.h"
+#include "src/net/tls/settings.h"
+#include "src/program/config/flags.h"
+#include "src/program/config/log_flags.h"
+#include "src/program/config/zookeeper_flags.h"
+#include "src/store/auth/login/login_options.h"
+
+namespace cairn::config {
+
+// The identity of this member in a cluster that it was added to, as the cluster's members report
+// it.
+struct Joined {
+  ClusterId cluster;
+  NodeId self;
+  std::vector<membership::Member> first_members;  // in order of id
+};
+
+struct StoreUrl {
+  std::string store;
+  membership::Url url;
+};
+
+struct Config {
+  version::Range speaks;      // what this program supports; not set by a flag
+  uint64_t open_files = 0;    // the system's limit; 0: unknown. Not set by a flag
+  uint64_t memory_limit = 0;  // the same, in bytes; 0: no limit
+  bool witness = false;       // the command is `cairn witness`
+  std::string name;
+  std::string data_dir;
+  std::string wal_dir;  // `<data_dir>/member/wal` unless given
+
+  std::vector<membership::Url> listen_peer_urls;
+  std::vector<membership::Url> listen_client_urls;   // those of --listen-client-http-urls included
+  std::vector<membership::Url> listen_metrics_urls;  // may be empty
+  std::vector<StoreUrl> listen_stores;
+  std::string store_domain;  // in lower case; may be empty
+  uint64_t busy_store_rate = 0;
+  std::vector<membership::Url> advertise_peer_urls;
+  std::vector<membership::Url> advertise_client_urls;
+
+  // The first members with their ids, in order of id. The one named `name` has the id `self` and
+  // the URLs of advertise_peer_urls.
+  std::vector<membership::Member> initial_cluster;
+  // The id of a new cluster with several first members: each of them computes the same one. A
+  // member that starts a cluster alone draws a random id (DataDir). So nobody can mistake the
+  // remains of an earlier cluster for it.
+  ClusterId cluster;
+  NodeId self;
+  std::string initial_cluster_token;
+  bool initial_cluster_state_existing = false;
+  // InvalidArgument: why a member without data cannot start with these flags. A member that has
+  // data ignores it: its data directory holds its identity.
+  Status first_start;
+  // Resolves names in URLs where a member without data compares them. May be null.
+  membership::LookUp look_up;
+  // Set by Join, for a member without data that joins an existing cluster.
+  std::optional<Joined> joined;
+  // Set by FirstStart, for a member without data in a new cluster: the others have begun without
+  // it. It may have lost its data, so it must not vote or acknowledge before it is readmitted.
+  bool others_have_begun = false;
+  // Refuse membership changes that endanger the majority.
+  bool strict_reconfig_check = true;
+  uint64_t max_learners = 1;
+  // Values that the command line omits are taken from the data directory, if it has them.
+  bool name_given = false;
+  bool initial_cluster_given = false;
+  bool initial_cluster_token_given = false;
+  bool advertise_peer_urls_given = false;
+
+  env::Duration heartbeat_interval{0};
+  env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s
+  bool pre_vote = true;
+  env::Duration election_delay{0};
+  std::optional<env::Duration> witness_after;  // not set: never
+  bool leader_lease = false;
+  uint32_t leader_lease_drift_percent = 0;
+  env::Duration corrupt_check_time{0};  // 0: the member's default
+  // 0: unlimited; otherwise at least a heartbeat interval
+  env::Duration serializable_max_staleness{0};
+  // Log entries after which the state is made durable. Not set: by size.
+  std::optional<uint64_t> snapshot_count;
+  std::optional<uint64_t> snapshot_catchup_entries;
+
+  int64_t quota_backend_bytes = 0;  // 0: etcd's default of 2 GiB; below 0: no limit
+  leader::AutoCompaction auto_compaction;
+  uint64_t max_txn_ops = 0;
+  uint64_t max_request_bytes = 0;
+  uint32_t max_concurrent_streams = 0;
+  env::Duration grpc_keepalive_min_time{0};
+  // gRPC's own defaults, unless both flags are above 0.
+  env::Duration grpc_keepalive_interval = env::seconds(7200);
+  env::Duration grpc_keepalive_timeout = env::seconds(20);
+
+  auth::LoginOptions login;
+
+  bool force_new_cluster = false;
+  bool json_gateway = true;
+  std::vector<std::string> cors_origins;     // "*": all
+  std::vector<std::string> allowed_hosts;    // empty: all
+  env::Duration watch_progress_interval{0};  // at least 100 ms
+
+  LogConfig log;
+  ZooKeeperConfig zookeeper;
+
+  tls::Settings client_tls;
+  tls::Settings peer_tls;
+
+  // How version 0.1.0 understood the same flags (FlagValues::before). A member that began with that
+  // version may have this name and these directories.
+  struct Before {
+    std::string name;
+    std::string initial_cluster_token;
+    std::string data_dir;
+    std::string wal_dir;  // empty if it was not given
+  };
+  Before before;
+  // FlagValues::doubts.
+  std::vector<std::string> doubts;
+  // One line each, logged once the log is open.
+  std::vector<std::string> warnings;
+};
+
+// Checks the values and fills in the rest. InvalidArgument has one line that says what to do.
+Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up = nullptr);
+
+// The URLs at which clients reach a named store through this member, by port or by host name.
+std::vector<std::string> ClientUrlsOf(const Config& config, const std::string& store);
+
+// In the format of --initial-cluster: "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380".
+std::string ToString(std::span<const membership::Member> members);
+
+}  // namespace cairn::config

@@ -1,0 +1,558 @@
+#include "src/program/config/data_dir.h"
+
+#include <algorithm>
+#include <array>
+#include <iterator>
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/base/checksum.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/base/wire.h"
+#include "src/cluster/member/log_folder.h"
+#include "src/cluster/member/repair/lost_log.h"
+#include "src/replication/wal/segment_files.h"
+
+namespace cairn::config {
+namespace {
+
+constexpr std::string_view kMagic = "cairn-id";
+constexpr uint32_t kVersion = 1;
+constexpr uint8_t kComplete = 1;
+constexpr uint8_t kRemoved = 2;
+constexpr uint8_t kAloneNoted = 4;
+constexpr uint8_t kAlone = 8;
+constexpr uint8_t kForced = 16;
+constexpr uint8_t kLogNoted = 32;
+constexpr uint8_t kConverted = 64;
+constexpr size_t kChecksumBytes = 8;
+// More members than any real cluster has. It keeps a damaged file from exhausting memory.
+constexpr uint64_t kMostMembers = 1024;
+constexpr uint64_t kMostUrls = 64;
+
+Status Refused(std::string message) {
+  return {StatusCode::kFailedPrecondition, std::move(message)};
+}
+
+Status Damaged(std::string_view why) {
+  return {StatusCode::kDataLoss, "the identity file is damaged: " + std::string(why)};
+}
+
+bool ReadMember(WireReader& in, membership::Member* member) {
+  member->id = NodeId(in.U64());
+  member->name = in.String();
+  const uint64_t urls = in.Varint();
+  if (!in.ok() || urls == 0 || urls > kMostUrls) return false;
+  for (uint64_t i = 0; i < urls; ++i) {
+    member->peer_urls.emplace_back(in.String());
+  }
+  return in.ok();
+}
+
+uint8_t FlagsOf(const Identity& identity) {
+  int flags = 0;
+  if (identity.complete) flags |= kComplete;
+  if (identity.removed) flags |= kRemoved;
+  if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
+  if (identity.forced) flags |= kForced;
+  if (identity.log) flags |= kLogNoted;
+  if (identity.converted) flags |= kConverted;
+  return static_cast<uint8_t>(flags);
+}
+
+std::string IdentityPath(const std::string& data_dir) { return data_dir + "/member/identity"; }
+
+Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
+  auto bytes = ReadWholeFile(files, path);
+  if (bytes.status().code() == StatusCode::kNotFound && !files.Exists(path)) {
+    return Status(StatusCode::kNotFound, "there is no " + Quoted(path));
+  }
+  if (bytes.status().code() == StatusCode::kNotFound) {
+    return Status(StatusCode::kFailedPrecondition,
+                  Quoted(path) + " is a link whose target is missing");
+  }
+  if (!bytes.ok()) {
+    return Status(bytes.status().code(), Quoted(path) + ": " + bytes.status().message());
+  }
+  auto found = DecodeIdentity(*bytes);
+  if (found.ok()) return found;
+  return Status(found.status().code(), Quoted(path) + ": " + found.status().message());
+}
+
+}  // namespace
+
+bool Identity::alone() const {
+  return noted_alone.value_or(std::ranges::all_of(
+      first_members, [this](const membership::Member& m) { return m.id == self; }));
+}
+
+std::string EncodeIdentity(const Identity& identity) {
+  std::string bytes(kMagic);
+  WireWriter out(&bytes);
+  out.U32(kVersion);
+  out.U8(FlagsOf(identity));
+  out.U64(identity.cluster.value);
+  out.U64(identity.self.value);
+  out.String(identity.name);
+  out.String(identity.token);
+  out.Varint(identity.first_members.size());
+  for (const membership::Member& member : identity.first_members) {
+    out.U64(member.id.value);
+    out.String(member.name);
+    out.Varint(member.peer_urls.size());
+    for (const std::string& url : member.peer_urls) out.String(url);
+  }
+  if (identity.log) out.U64(*identity.log);
+  out.U64(Checksum(bytes));
+  return bytes;
+}
+
+Result<Identity> DecodeIdentity(std::string_view bytes) {
+  if (bytes.size() < kMagic.size() + kChecksumBytes || !bytes.starts_with(kMagic)) {
+    return Damaged("it does not begin like one");
+  }
+  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
+  if (WireReader(bytes.substr(body.size())).U64() != Checksum(body)) {
+    return Damaged("its checksum is wrong");
+  }
+  WireReader in(body.substr(kMagic.size()));
+  if (const uint32_t version = in.U32(); version != kVersion) {
+    return Damaged("its version is " + std::to_string(version) + ", this program reads version " +
+                   std::to_string(kVersion));
+  }
+  Identity identity;
+  const uint8_t flags = in.U8();
+  identity.complete = (flags & kComplete) != 0;
+  identity.removed = (flags & kRemoved) != 0;
+  if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
+  identity.forced = (flags & kForced) != 0;
+  identity.converted = (flags & kConverted) != 0;
+  identity.cluster = ClusterId(in.U64());
+  identity.self = NodeId(in.U64());
+  identity.name = in.String();
+  identity.token = in.String();
+  const uint64_t members = in.Varint();
+  if (!in.ok() || members == 0 || members > kMostMembers) return Damaged("a list is too long");
+  for (uint64_t i = 0; i < members; ++i) {
+    if (!ReadMember(in, &identity.first_members.emplace_back()))
+      return Damaged("a member is malformed");
+  }
+  if ((flags & kLogNoted) != 0) identity.log = in.U64();
+  if (!in.done()) return Damaged("bytes are left over");
+  return identity;
+}
+
+Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& data_dir) {
+  const std::string path = IdentityPath(data_dir);
+  auto first = ReadOne(files, path);
+  auto copy = ReadOne(files, path + ".copy");
+  // Folders of earlier versions have no copy.
+  if (first.ok() && (copy.ok() || copy.status().code() == StatusCode::kNotFound)) {
+    return FoundIdentity{*std::move(first), OkStatus()};
+  }
+  if (first.ok())
+    return FoundIdentity{*std::move(first), Status(StatusCode::kDataLoss, copy.status().message())};
+  // A copy alone is also what remains when a first start crashes between the two writes. Then there
+  // is nothing to lose.
+  const bool begun = first.status().code() == StatusCode::kNotFound && copy.ok() && !copy->complete;
+  if (!copy.ok() || begun) return first.status();
+  return FoundIdentity{*std::move(copy), Status(StatusCode::kDataLoss, first.status().message())};
+}
+
+// The copy is written first, so it is never older than the file.
+Status WriteIdentity(env::FileSystem& files, const std::string& data_dir,
+                     const Identity& identity) {
+  const std::string path = IdentityPath(data_dir);
+  const std::string bytes = EncodeIdentity(identity);
+  if (Status s = ReplaceFile(files, path + ".copy", bytes); !s.ok()) return s;
+  return ReplaceFile(files, path, bytes);
+}
+
+std::vector<std::string> PeerPlaces(const std::vector<membership::Member>& members) {
+  std::vector<std::string> urls;
+  for (const membership::Member& member : members) {
+    urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return membership::Places(urls);
+}
+
+// The --initial flags say how a cluster begins, and etcd ignores them afterwards. An operator may
+// update them, leave them, or rewrite them when the member moves. Only a different token means a
+// different cluster.
+bool DescribesAnotherCluster(const Config& config, const Identity& found) {
+  return config.initial_cluster_given && !config.initial_cluster_state_existing &&
+         config.initial_cluster_token_given && !found.token.empty() &&
+         found.token != config.initial_cluster_token &&
+         found.token != config.before.initial_cluster_token;
+}
+
+// Either all members have moved, or --data-dir is wrong or holds a copy from another cluster.
+bool NamesOtherPlaces(const Config& config, const Identity& found) {
+  if (!config.initial_cluster_given || config.initial_cluster_state_existing) return false;
+  std::vector<std::string> common;
+  std::ranges::set_intersection(PeerPlaces(config.initial_cluster), PeerPlaces(found.first_members),
+                                std::back_inserter(common));
+  return common.empty();
+}
+
+// A restore without flags makes such a member. As in etcd, it becomes the one that starts with it.
+bool IsAnonymous(const Identity& found) {
+  return found.name == "default" && found.alone() &&
+         PeerPlaces(found.first_members) == membership::Places({"http://localhost:2380"});
+}
+
+// What to do for a member whose log is gone for good, if the others cannot simply send it another.
+std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
+  const std::string note = "write why into " +
+                           Quoted(config.wal_dir + "/" + std::string(member::kPleaName)) +
+                           " (make the folder if need be)";
+  if (!found.alone()) return note + ": then the others restore the member";
+  return "restore a backup. Or, to lose only the last writes, " + note +
+         ", and run `cairn recover --data-dir=" + config.data_dir + " --wal-dir=" + config.wal_dir +
+         " --yes`";
+}
+
+ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }
+
+// For the member `whose`, which has no log where the flags point.
+Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::string& whose) {
+  const std::string& before = config.before.wal_dir;
+  if (before.empty() || before == config.wal_dir) return OkStatus();
+  const auto look = member::LookAtLogFolder(files, before);
+  if (!look.ok() || !look->has_log()) return OkStatus();
+  return Refused(whose + " but its log is not in " + Quoted(config.wal_dir) + ". One is in " +
+                 Quoted(before) +
+                 ", which version 0.1.0 used with the same settings; move it to where it belongs, "
+                 "or correct --wal-dir");
+}
+
+std::string_view AsWhom(const Status& why) {
+  if (why.code() != StatusCode::kPermissionDenied) return "";
+  return "; run this as the user that the member runs as, and give that user the directory (chown "
+         "-R)";
+}
+
+Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identity* identity) {
+  const auto head = wal::ReadIdentity(files, wal_dir);
+  if (head.status().code() == StatusCode::kDataLoss) return OkStatus();
+  if (!head.ok()) return head.status();
+  if (!*head) return OkStatus();
+  const uint64_t found = (*head)->prefix.log_id;
+  if (!identity->log) identity->log = found;
+  if (*identity->log == found) return OkStatus();
+  const std::string own = *identity->log == 0 ? "none yet" : log::Hex(*identity->log);
+  return Refused(
+      "the log in " + Quoted(wal_dir) + " (id " + log::Hex(found) + ") is not that of member " +
+      Quoted(identity->name) + " (" + own +
+      "): it is another member's, or an older one, and with it this member would break "
+      "what it has promised; correct --wal-dir or --data-dir, or put the member's own log "
+      "there, or none if that is lost");
+}
+
+DataDir::DataDir(env::FileSystem& files, const Config& config)
+    : files_(files),
+      data_dir_(config.data_dir),
+      member_dir_(config.data_dir + "/member"),
+      wal_dir_(config.wal_dir) {}
+
+Result<std::unique_ptr<DataDir>> DataDir::Open(env::FileSystem& files, Random& random,
+                                               const Config& config) {
+  std::unique_ptr<DataDir> dir(new DataDir(files, config));
+  if (Status s = dir->RefuseForeignFiles(config.data_dir); !s.ok()) return s;
+  const bool there = files.Exists(config.data_dir);
+  if (Status s = files.CreateDirectories(dir->member_dir_); !s.ok()) {
+    return Status(s.code(),
+                  (there ? "cannot use the data directory " : "cannot create the data directory ") +
+                      Quoted(config.data_dir) + ": " + s.message() +
+                      std::string(there ? AsWhom(s) : ""));
+  }
+  const bool own_wal_dir = dir->wal_dir_ != dir->member_dir_ + "/wal";
+  if (Status s = dir->LockAll(config.data_dir, own_wal_dir); !s.ok()) return s;
+  if (Status s = dir->Load(random, config); !s.ok()) return s;
+  return dir;
+}
+
+Status DataDir::LockAll(const std::string& data_dir, bool own_wal_dir) {
+  if (own_wal_dir) {
+    if (Status s = files_.CreateDirectories(wal_dir_); !s.ok()) {
+      return {s.code(),
+              "cannot create the log's directory " + Quoted(wal_dir_) + ": " + s.message()};
+    }
+  }
+  const std::array<std::pair<std::string, std::string>, 2> paths = {
+      std::pair{member_dir_ + "/LOCK", data_dir}, std::pair{wal_dir_ + "/LOCK", wal_dir_}};
+  for (const auto& [path, shown] : std::span(paths).first(own_wal_dir ? 2 : 1)) {
+    auto lock = files_.Lock(path);
+    if (!lock.ok() && lock.status().code() == StatusCode::kUnavailable) {
+      return {StatusCode::kUnavailable, "the data directory " + Quoted(shown) +
+                                            " is in use by another process; stop it, or give this "
+                                            "member a directory of its own"};
+    }
+    if (!lock.ok()) {
+      return {lock.status().code(), "cannot lock the data directory " + Quoted(shown) + ": " +
+                                        lock.status().message() +
+                                        std::string(AsWhom(lock.status()))};
+    }
+    locks_.push_back(*std::move(lock));
+  }
+  return OkStatus();
+}
+
+Status DataDir::RefuseForeignFiles(const std::string& data_dir) {
+  if (files_.Exists(data_dir + "/witness/identity")) {
+    return Refused("the data directory " + Quoted(data_dir) +
+                   " belongs to a witness; start that with `cairn witness`, or give this member an "
+                   "empty directory");
+  }
+  for (const std::string_view name : {"/member/snap/db", "/member/snap", "/proxy"}) {
+    if (!files_.Exists(data_dir + std::string(name))) continue;
+    return Refused("the data directory " + Quoted(data_dir) + " holds data of etcd (" +
+                   Quoted(name.substr(1)) +
+                   "), which is another format; docs/migration.md says how to move it");
+  }
+  return OkStatus();
+}
+
+Status DataDir::Load(Random& random, const Config& config) {
+  auto found = ReadIdentity(files_, config.data_dir);
+  if (found.ok() && !found->identity.complete) {
+    if (Status s = CheckWhoseLog(files_, wal_dir_, &found->identity); !s.ok()) return s;
+    return Begin(random, config, found->identity);
+  }
+  if (found.ok()) {
+    if (Status s = Adopt(std::move(found->identity), config); !s.ok()) return s;
+    if (!found->damage.ok()) {
+      log::Warn(
+          "one of the two copies of the data directory's identity is damaged; the other one "
+          "replaces it",
+          {{"error", found->damage}});
+    }
+    if (Status s = ForgetRestore(); !s.ok()) return s;
+    identity_.forced = config.force_new_cluster;
+    return IsSaved() ? OkStatus() : Save();
+  }
+  if (found.status().code() == StatusCode::kDataLoss) {
+    return {StatusCode::kDataLoss,
+            found.status().message() + "; restore it from a copy, or replace this member"};
+  }
+  if (found.status().code() != StatusCode::kNotFound) return found.status();
+  if (Status s = RefuseRemains(); !s.ok()) return s;
+  return Begin(random, config, std::nullopt);
+}
+
+// A crash right after a restore may leave its mark. Later, it would permit another restore to remove
+// this member's data if the identity were missing.
+Status DataDir::ForgetRestore() {
+  const std::string mark = member_dir_ + "/" + std::string(kRestoreMark);
+  if (!files_.Exists(mark)) return OkStatus();
+  if (Status s = files_.Remove(mark); !s.ok()) return s;
+  return files_.SyncDirectory(member_dir_);
+}
+
+// Without an identity: what an unfinished restore left, or a log of an unknown member.
+Status DataDir::RefuseRemains() {
+  if (files_.Exists(member_dir_ + "/" + std::string(kRestoreMark))) {
+    return Refused("a restore into " + Quoted(data_dir_) +
+                   " did not finish; run `cairn restore` again (or `cairn migrate`, if that began "
+                   "it), or give this member an empty directory");
+  }
+  const auto has_log = HasLog();
+  if (!has_log.ok()) return has_log.status();
+  if (!*has_log) return OkStatus();
+  return Refused("there is a log in " + Quoted(wal_dir_) + " but " +
+                 Quoted(member_dir_ + "/identity") +
+                 " is missing, so it is not known whose it is; restore the file, or correct "
+                 "--data-dir. If this member is to begin without data, empty the log's folder too");
+}
+
+// The first start, or the first one after starts that ended before the member could begin.
+Status DataDir::Begin(Random& random, const Config& config,
+                      const std::optional<Identity>& unfinished) {
+  if (!config.first_start.ok()) return config.first_start;
+  if (config.initial_cluster_state_existing) {
+    CHECK(config.joined.has_value(), "the cluster was asked who this member is");
+    identity_ = {.cluster = config.joined->cluster,
+                 .self = config.joined->self,
+                 .name = config.name,
+                 // etcdctl member add does not print the cluster's token
+                 .token = config.initial_cluster_token_given ? config.initial_cluster_token : "",
+                 .first_members = config.joined->first_members};
+  } else {
+    identity_ = {
+        .cluster = config.initial_cluster.size() > 1 ? config.cluster : DrawClusterId(random),
+        .self = config.self,
+        .name = config.name,
+        .token = config.initial_cluster_token,
+        .first_members = config.initial_cluster};
+  }
+  identity_.forced = config.force_new_cluster;
+  identity_.log = unfinished ? unfinished->log : 0;
+  // An interrupted start left this folder for another member, or did not record for which one.
+  if (!unfinished || unfinished->self != identity_.self ||
+      unfinished->cluster != identity_.cluster) {
+    if (Status s = member::ForgetPlea(files_, wal_dir_); !s.ok()) return s;
+  }
+  if (config.others_have_begun || config.joined) {
+    // This must precede anything that marks the folder as used.
+    const Status s = member::NotePlea(files_, wal_dir_,
+                                      "it started without data after the others had begun, and "
+                                      "they cannot tell for certain whether it took part");
+    if (!s.ok()) return s;
+  }
+  if (Status s = Save(); !s.ok()) return s;
+  // The directory entries that lead to the file must be as durable as the file.
+  return files_.SyncDirectory(config.data_dir);
+}
+
+Status DataDir::Adopt(Identity found, const Config& config) {
+  const std::string whose =
+      "the data directory " + Quoted(config.data_dir) + " belongs to member " + Quoted(found.name) +
+      " (id " + log::Hex(found.self.value) + ") of cluster " + log::Hex(found.cluster.value);
+  if (found.removed) {
+    return {StatusCode::kAborted,
+            whose +
+                ", which is no longer a member: it was removed from the cluster, or had lost its "
+                "data when it began with this directory. To bring the machine back, remove the "
+                "member if it is still listed, add it again, and start it with an empty directory "
+                "and --initial-cluster-state=existing"};
+  }
+  if (config.name_given && config.name != found.name && IsAnonymous(found)) {
+    found.name = config.name;
+    found.token = config.initial_cluster_token;
+  }
+  if (config.name_given && config.name != found.name && config.before.name != found.name) {
+    return Refused(whose + ", not to member " + Quoted(config.name) +
+                   "; correct --data-dir or --name");
+  }
+  if (DescribesAnotherCluster(config, found)) {
+    return Refused(whose + " (--initial-cluster=" + ToString(found.first_members) +
+                   " --initial-cluster-token=" + found.token +
+                   "), but the flags describe member id " + log::Hex(config.self.value) +
+                   "; correct them or --data-dir. If it is the right directory, leave out "
+                   "--initial-cluster-token");
+  }
+  if (NamesOtherPlaces(config, found)) {
+    // In a cluster of several, a copy would vote under the same id as the original, and
+    // acknowledged entries could be lost.
+    if (!found.alone() && !found.converted) {
+      return Refused(whose + " that began with --initial-cluster=" + ToString(found.first_members) +
+                     ", but the flags name none of these places; correct --initial-cluster or "
+                     "--data-dir. If all members have moved since, give "
+                     "--initial-cluster-state=existing");
+    }
+    log::Warn(
+        "--initial-cluster names no place where this member's cluster began; the data directory "
+        "counts",
+        {{"data-dir", config.data_dir}, {"began-with", ToString(found.first_members)}});
+  }
+  if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;
+  identity_ = std::move(found);
+  return OkStatus();
+}
+
+// Whether the member that was found may start with what is in the log's folder.
+Status DataDir::CheckLog(const Config& config, const std::string& whose, Identity* identity) {
+  const Identity& found = *identity;
+  const auto look = member::LookAtLogFolder(files_, wal_dir_);
+  if (!look.ok()) return look.status();
+  if (found.complete && !look->has_log()) {
+    if (Status s = CheckLogBefore(files_, config, whose); !s.ok()) return s;
+  }
+  // This looks like the mount point of an unmounted disk. A log begun there would replace the real
+  // one.
+  if (found.complete && look->empty) {
+    return Refused(whose + " but the folder of its log, " + Quoted(wal_dir_) +
+                   ", is empty: is its disk mounted? If the log is gone for good, " +
+                   HowToDoWithoutLog(config, found));
+  }
+  if (Status s = CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
+  // A member of a larger cluster that lost its log begins a new one and is readmitted
+  // (docs/damage.md). If the log has a directory of its own, the flag may be wrong and the log may
+  // still exist.
+  const bool own_place = wal_dir_ == member_dir_ + "/wal";
+  const auto plea = member::FindPlea(files_, wal_dir_);
+  if (!plea.ok()) return plea.status();
+  const bool may_lose_log = (own_place || plea->has_value()) && !found.alone();
+  if (found.complete && !look->has_log() && !may_lose_log) {
+    return Refused(whose + " but its log in " + Quoted(wal_dir_) +
+                   " is missing; is --wal-dir right? If the log is gone for good, " +
+                   HowToDoWithoutLog(config, found));
+  }
+  return OkStatus();
+}
+
+Result<bool> DataDir::HasLog() {
+  const auto look = member::LookAtLogFolder(files_, wal_dir_);
+  if (!look.ok()) return look.status();
+  return look->has_log();
+}
+
+Status DataDir::NoteLog(uint64_t log_id) {
+  Identity next = identity_;
+  next.log = log_id;
+  return Change(std::move(next));
+}
+
+Status DataDir::MarkComplete() {
+  Identity next = identity_;
+  next.complete = true;
+  return Change(std::move(next));
+}
+
+Status DataDir::MarkRemoved() {
+  Identity next = identity_;
+  next.removed = true;
+  return Change(std::move(next));
+}
+
+Status DataDir::NoteAlone(bool alone) {
+  Identity next = identity_;
+  next.noted_alone = alone;
+  return Change(std::move(next));
+}
+
+Status DataDir::CheckPlaceBefore(env::FileSystem& files, const Config& config) {
+  const std::string& before = config.before.data_dir;
+  if (before == config.data_dir) return OkStatus();
+  const auto found = ReadIdentity(files, before);
+  const bool lives =
+      found.ok() ? found->identity.complete : found.status().code() == StatusCode::kDataLoss;
+  if (!lives) return OkStatus();
+  return Refused("the data directory " + Quoted(config.data_dir) + " holds no member, but " +
+                 Quoted(before) +
+                 " does, which version 0.1.0 used with the same settings; rename that directory, "
+                 "or correct --data-dir");
+}
+
+Result<bool> DataDir::IsNew(env::FileSystem& files, const Config& config) {
+  DataDir dir(files, config);
+  if (Status s = dir.RefuseForeignFiles(config.data_dir); !s.ok()) return s;
+  const auto found = ReadIdentity(files, config.data_dir);
+  if (found.ok()) return !found->identity.complete;
+  if (found.status().code() != StatusCode::kNotFound) return false;
+  if (Status s = dir.RefuseRemains(); !s.ok()) return s;
+  return true;
+}
+
+// Whether both files hold the current identity.
+bool DataDir::IsSaved() {
+  const std::string bytes = EncodeIdentity(identity_);
+  for (const std::string_view name : {"/identity", "/identity.copy"}) {
+    const auto saved = ReadWholeFile(files_, member_dir_ + std::string(name));
+    if (!saved.ok() || *saved != bytes) return false;
+  }
+  return true;
+}
+
+Status DataDir::Save() { return WriteIdentity(files_, data_dir_, identity_); }
+
+// A failed write leaves the identity in memory unchanged, so the next call tries again.
+Status DataDir::Change(Identity next) {
+  if (next == identity_) return OkStatus();
+  if (Status s = WriteIdentity(files_, data_dir_, next); !s.ok()) return s;
+  identity_ = std::move(next);
+  return OkStatus();
+}
+
+}  // namespace cairn::config

@@ -1,0 +1,47 @@
+#include "src/program/config/memory.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace cairn::config {
+namespace {
+
+constexpr uint64_t kMostValues = 160 << 20;
+constexpr uint64_t kMostWindow = 32 << 20;
+constexpr uint64_t kMostFileBlocks = 32 << 20;
+constexpr uint64_t kMostClientBytes = 512 << 20;
+constexpr uint64_t kMostAnswers = 512 << 20;
+constexpr uint64_t kMostWatches = 512 << 20;
+constexpr uint64_t kMostCommands = 256 << 20;
+// What everything else takes, whatever the limit: RocksDB, the log, connections. A member with
+// little more than this exceeds its limit.
+constexpr uint64_t kRest = 96 << 20;
+
+}  // namespace
+
+uint64_t PhysicalMemoryBytes() {
+  return static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) *
+         static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+uint64_t MemoryGiven(uint64_t limit, uint64_t machine) {
+  return limit == 0 || limit >= machine ? machine / 4 : limit;
+}
+
+Memory ShareMemory(uint64_t given) {
+  given = std::max(given, 2 * kRest) - kRest;
+  const auto part = [](uint64_t share, uint64_t most) {
+    return static_cast<size_t>(std::min(share, most));
+  };
+  return {.key_table = part(given / 16 * 7, UINT64_MAX),
+          .value_cache = part(given / 8, kMostValues),
+          .window = part(given / 32, kMostWindow),
+          .file_blocks = part(given / 32, kMostFileBlocks),
+          .clients = part(given / 12, kMostClientBytes),
+          .answers = part(given / 16, kMostAnswers),
+          .watches = part(given / 32, kMostWatches),
+          .commands = part(given / 24, kMostCommands)};
+}
+
+}  // namespace cairn::config

@@ -1,0 +1,48 @@
+// The flags for ZooKeeper's protocol.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/cluster/membership/url.h"
+#include "src/program/config/flags.h"
+#include "src/services/zookeeper/admin/settings.h"
+#include "src/services/zookeeper/api/options.h"
+
+namespace cairn::config {
+
+struct Config;
+
+struct ZooKeeperConfig {
+  std::vector<membership::Url> listen_urls;  // empty: this member does not speak the protocol
+  std::vector<membership::Url> admin_urls;
+  std::optional<std::string> advertise;  // as in zookeeper::HostedFrontEndOptions
+  zookeeper::Options options;
+  zookeeper::AdminSettings admin;
+};
+
+// In front of an address that serves clients with and without TLS.
+inline constexpr std::string_view kSharedPortScheme = "tls+plain://";
+
+// Accepts HOST, HOST:PORT and :PORT, alone or behind tcp://, zk://, zookeeper:// or http://. TLS is
+// tls://, https:// or kSharedPortScheme. The port is 2181 unless given. InvalidArgument names the
+// text.
+Result<membership::Url> ParseZooKeeperUrl(std::string_view text);
+// The address to listen on, for one of the URLs in ZooKeeperConfig.
+env::Address ZooKeeperAddress(const membership::Url& url);
+
+// Fills in Config::zookeeper. The folders and the settings for TLS must be there already.
+// InvalidArgument with one line that says what to do.
+Status ReadZooKeeper(const FlagValues& values, Config* config);
+
+using TextOfFile = absl::FunctionRef<Result<std::string>(const std::string& path)>;
+
+// Adds the users of --zookeeper-jaas-file, if it is given. Errors as above. In jaas.cc.
+Status ReadSaslUsers(const FlagValues& values, TextOfFile read, ZooKeeperConfig* config);
+
+}  // namespace cairn::config

@@ -1,0 +1,121 @@
+#include "src/program/logging/log_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <set>
+#include <utility>
+
+#include "src/base/quoted.h"
+#include "src/program/logging/log_line.h"
+
+namespace cairn::logging {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr int64_t kNanosPerMilli = 1'000'000;
+constexpr int64_t kNanosPerDay = 86'400'000 * kNanosPerMilli;
+
+int OpenToAppend(const std::string& path, mode_t mode) {
+  return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, mode);
+}
+
+bool IsRegular(const std::string& path) {
+  struct stat file = {};
+  return ::lstat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode);
+}
+
+// These names sort by time.
+std::string RotatedName(const fs::path& log, int64_t unix_nanos) {
+  std::string time = Timestamp(unix_nanos, 3);
+  time.pop_back();
+  std::ranges::replace(time, ':', '-');
+  return log.stem().string() + '-' + time + log.extension().string();
+}
+
+bool IsRotatedName(const fs::path& log, const std::string& name) {
+  const auto digit = [](char c) { return c >= '0' && c <= '9'; };
+  return name.starts_with(log.stem().string()) && name.ends_with(log.extension().string()) &&
+         std::ranges::equal(name, RotatedName(log, 0),
+                            [&](char a, char b) { return a == b || (digit(a) && digit(b)); });
+}
+
+}  // namespace
+
+Result<std::unique_ptr<LogFile>> LogFile::Open(const std::string& path,
+                                               std::optional<config::LogRotation> rotation) {
+  const int fd = OpenToAppend(path, 0666);
+  if (fd < 0) {
+    return Status(StatusCode::kInvalidArgument,
+                  "--log-outputs: cannot write to " + Quoted(path) + ": " + std::strerror(errno));
+  }
+  return std::unique_ptr<LogFile>(new LogFile(path, rotation, fd));
+}
+
+LogFile::LogFile(std::string path, std::optional<config::LogRotation> rotation, int fd)
+    : path_(std::move(path)), rotation_(rotation), fd_(fd), regular_(IsRegular(path_)) {}
+
+LogFile::~LogFile() { ::close(fd_); }
+
+Status LogFile::Prepare(size_t line_bytes, int64_t unix_nanos) {
+  struct stat open = {}, named = {};
+  if (!regular_ || ::fstat(fd_, &open) != 0) return OkStatus();
+  if (::stat(path_.c_str(), &named) != 0 || named.st_dev != open.st_dev ||
+      named.st_ino != open.st_ino) {
+    return Reopen();
+  }
+  const auto bytes = static_cast<uint64_t>(open.st_size);
+  const bool full = rotation_ && bytes > 0 && bytes + line_bytes > rotation_->max_bytes;
+  return full ? Rotate(unix_nanos) : OkStatus();
+}
+
+// A new file is as private as the old one.
+Status LogFile::Reopen() {
+  struct stat old = {};
+  const int fd = ::fstat(fd_, &old) == 0 ? OpenToAppend(path_, old.st_mode & 0777) : -1;
+  if (fd < 0) {
+    return {StatusCode::kUnavailable, "cannot open " + Quoted(path_) + ": " + std::strerror(errno)};
+  }
+  ::dup3(fd, fd_, O_CLOEXEC);
+  ::close(fd);
+  return OkStatus();
+}
+
+Status LogFile::Rotate(int64_t unix_nanos) {
+  fs::path aside = path_;
+  std::error_code error;
+  while (fs::exists(aside.replace_filename(RotatedName(path_, unix_nanos)), error)) {
+    unix_nanos += kNanosPerMilli;
+  }
+  fs::rename(path_, aside, error);
+  if (error) {
+    return {StatusCode::kUnavailable, "cannot rename " + Quoted(path_) + ": " + error.message()};
+  }
+  RemoveOld(unix_nanos);
+  return Reopen();
+}
+
+void LogFile::RemoveOld(int64_t unix_nanos) const {
+  const fs::path folder = fs::path(path_).replace_filename(".");
+  std::set<std::string> names;
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    if (IsRotatedName(path_, at->path().filename())) names.insert(at->path().filename());
+  }
+  const int64_t days = std::min<int64_t>(rotation_->max_age_days, unix_nanos / kNanosPerDay);
+  const std::string oldest = days == 0 ? "" : RotatedName(path_, unix_nanos - days * kNanosPerDay);
+  size_t left = names.size();
+  for (const std::string& name : names) {
+    const bool too_many = rotation_->max_backups > 0 && left > rotation_->max_backups;
+    if (too_many || name < oldest) fs::remove(folder / name, error);
+    --left;
+  }
+}
+
+}  // namespace cairn::logging

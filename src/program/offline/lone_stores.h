@@ -1,0 +1,44 @@
+// What `cairn recover` does with named stores. Each usable copy becomes the only one of its store. All
+// other stores stay in the map without serving, and their files stay too, until somebody removes them.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "src/cluster/placement/store_map.h"
+#include "src/program/offline/offline.h"
+#include "src/replication/wal/wal.h"
+
+namespace cairn::offline {
+
+// How the log of one group goes on.
+struct LogPlan {
+  LogIndex keep;          // the last entry that will count
+  Term term;              // of the new cluster's first entries
+  bool log_anew = false;  // the log is unusable: a new one begins after the state
+  // The log has lost entries that the state covers: it is cut at the state's index.
+  bool cut = false;
+};
+// `found` has a point.
+LogPlan PlanLog(const GroupInspection& found);
+// Appends the first entries of the new cluster, as committed ones.
+void AppendFirst(wal::Wal& log, GroupId group, const GroupInspection& found, const LogPlan& plan,
+                 NodeId self, std::vector<raft::Entry> entries, wal::Wal::Done done);
+
+struct StoresPlan {
+  member::Catalog catalog;  // the new one; its map has the version 0 if there never were stores
+  std::map<GroupId, LogPlan> kept;
+};
+
+// `applied` is the map in the default store's state, after all but `unapplied` of the entries that are
+// kept. FailedPrecondition: there are files of a store that no map names.
+Result<StoresPlan> PlanStores(const placement::StoreMap& applied, uint64_t unapplied,
+                              Inspection* found);
+// For people.
+std::string Describe(const StoresPlan& plan, const Inspection& found);
+// Gives each kept copy a configuration with this member alone. A later write of the log fails if one
+// of these does, and is durable only after them.
+void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& found);
+
+}  // namespace cairn::offline

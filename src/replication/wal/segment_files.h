@@ -1,0 +1,44 @@
+// The files of segments: preparing one for use, putting one aside, and the file `log`. These
+// functions block, so they run on a worker, except when the log is opened. The order of their steps
+// guarantees that a segment in use is always complete and has a durable name: docs/formats/wal.md,
+// "Files".
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/file.h"
+#include "src/replication/wal/format.h"
+
+namespace cairn::wal {
+
+struct SegmentPlan {
+  std::string directory;
+  uint64_t log_id = 0;
+  uint64_t number = 0;
+  uint64_t generation = 0;
+  uint64_t bytes = 0;
+  std::string spare;  // the name of a spare to reuse; empty: a new file
+};
+
+// Ok: the segment may be written. The returned file is open for that.
+Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const SegmentPlan& plan);
+
+// Puts unneeded segments aside. The first `keep` become spares, whose names it returns; the others
+// are removed. Durable when it returns.
+Result<std::vector<std::string>> RetireSegments(env::FileSystem& files,
+                                                const std::string& directory,
+                                                const std::vector<uint64_t>& numbers, size_t keep);
+
+inline constexpr char kIdentityName[] = "log";
+std::string EncodeIdentity(uint64_t log_id, uint64_t highest_segment);
+// The file's head; nullopt: there is no such file. DataLoss: both copies are damaged.
+// Unimplemented: a later version of this program wrote it.
+Result<std::optional<IdentityHead>> ReadIdentity(env::FileSystem& files,
+                                                 const std::string& directory);
+
+}  // namespace cairn::wal

@@ -1,0 +1,114 @@
+#include "src/replication/wal/segments.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/replication/wal/format.h"
+
+namespace cairn::wal {
+namespace {
+
+// The pause after a failed preparation, unless the segment is needed earlier.
+constexpr env::Duration kPrepareAgain = env::seconds(5);
+
+Status WriteAndSync(env::FileSystem& files, const std::string& path, uint64_t offset,
+                    std::string_view bytes, uint64_t limit) {
+  auto file = files.Open(path, env::OpenMode::kReadWrite);
+  if (!file.ok()) return file.status();
+  const Status s = env::WriteOver(**file, offset, bytes, limit);
+  return s.ok() ? (*file)->Sync() : s;
+}
+
+}  // namespace
+
+Segments::Segments(env::Env env, const Options& options, const RecoveredLog& found,
+                   std::unique_ptr<env::File> active, std::unique_ptr<env::File> next,
+                   Done prepared, Done retire_failed)
+    : env_(env),
+      options_(options),
+      log_id_(found.log_id),
+      prepared_(std::move(prepared)),
+      retire_failed_(std::move(retire_failed)),
+      // A crash may have left older segments.
+      lowest_file_(found.unneeded.empty() ? found.first_segment : found.unneeded.front()),
+      first_(found.first_segment),
+      active_{*found.active, std::move(active)},
+      spares_(found.spares),
+      worker_(env.executor.NewWorker("wal-prepare", env::Priority::kOrdinary)) {
+  if (found.prepared) next_ = OpenSegment{*found.prepared, std::move(next)};
+  Retire();
+}
+
+std::string Segments::PathOf(uint64_t number) const {
+  return options_.directory + "/" + SegmentName(number);
+}
+
+void Segments::PrepareNext(bool at_once) {
+  const auto* missing = std::get_if<Missing>(&next_);
+  if (missing == nullptr || (!at_once && env_.executor.Now() < missing->again_at)) return;
+  next_ = Preparing();
+  SegmentPlan plan{options_.directory,      log_id_,
+                   active_.info.number + 1, env_.executor.random().Next(),
+                   options_.segment_bytes,  {}};
+  if (!spares_.empty()) {
+    plan.spare = std::move(spares_.back());
+    spares_.pop_back();
+  }
+  auto file = std::make_shared<Result<std::unique_ptr<env::File>>>(std::unique_ptr<env::File>());
+  worker_->Run([&files = env_.files, plan, file] { *file = PrepareSegment(files, plan); },
+               [this, plan, file] { OnPrepared(plan, std::move(*file)); });
+}
+
+void Segments::OnPrepared(const SegmentPlan& plan, Result<std::unique_ptr<env::File>> file) {
+  if (file.ok()) {
+    next_ = OpenSegment{{plan.number, plan.generation, plan.bytes}, std::move(*file)};
+    return prepared_(OkStatus());
+  }
+  next_ = Missing{env_.executor.Now() + kPrepareAgain};
+  if (!plan.spare.empty()) spares_.push_back(plan.spare);
+  prepared_(Status(file.status().code(), "log: " + PathOf(plan.number) +
+                                             " could not be prepared: " + file.status().message()));
+}
+
+void Segments::Switch() { active_ = std::get<OpenSegment>(std::exchange(next_, Missing{})); }
+
+void Segments::Retire() {
+  if (lowest_file_ >= first_) return;
+  std::vector<uint64_t> numbers;
+  for (; lowest_file_ < first_; ++lowest_file_) {
+    if (env_.files.Exists(PathOf(lowest_file_))) numbers.push_back(lowest_file_);
+  }
+  const size_t have = spares_.size() + coming_spares_;
+  const size_t keep = options_.spare_segments > have ? options_.spare_segments - have : 0;
+  const size_t coming = std::min(keep, numbers.size());
+  coming_spares_ += coming;
+  if (auto* missing = std::get_if<Missing>(&next_)) missing->again_at = {};  // there is room now
+  auto names = std::make_shared<Result<std::vector<std::string>>>(std::vector<std::string>());
+  worker_->Run([&files = env_.files, directory = options_.directory, numbers, keep,
+                names] { *names = RetireSegments(files, directory, numbers, keep); },
+               [this, names, coming] {
+                 coming_spares_ -= coming;
+                 if (!names->ok()) {
+                   return retire_failed_(Status(
+                       names->status().code(),
+                       "log: a segment could not be put aside: " + names->status().message()));
+                 }
+                 for (std::string& name : **names) spares_.push_back(std::move(name));
+               });
+}
+
+bool Segments::MaybeLeave(uint64_t number) {
+  if (number < first_ || number <= damaged_) return false;
+  damaged_ = number;
+  return true;
+}
+
+void Segments::Rewrite(uint64_t number, uint64_t offset, SharedBytes bytes, uint64_t limit,
+                       Done done) {
+  auto outcome = std::make_shared<Status>();
+  worker_->Run([&files = env_.files, path = PathOf(number), offset, bytes = std::move(bytes), limit,
+                outcome] { *outcome = WriteAndSync(files, path, offset, bytes.view(), limit); },
+               [outcome, done = std::move(done)]() mutable { done(*outcome); });
+}
+
+}  // namespace cairn::wal

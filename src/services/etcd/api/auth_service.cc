@@ -1,0 +1,281 @@
+#include "src/services/etcd/api/auth_service.h"
+
+#include <memory>
+#include <utility>
+
+#include "proto/etcd/rpc.pb.h"
+#include "src/base/check.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/api/message.h"
+#include "src/services/etcd/api/propose.h"
+#include "src/services/etcd/state/auth_applier.h"
+#include "src/services/etcd/state/membership_applier.h"
+
+namespace cairn::etcd {
+
+AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
+                         replica::Replica& replica, const mvcc::Store& store,
+                         const auth::Directory& directory, Agreement& agreement, auth::Login& login,
+                         const ThisMember& member)
+    : methods_(methods),
+      callers_(callers),
+      executor_(executor),
+      replica_(replica),
+      store_(store),
+      directory_(directory),
+      agreement_(agreement),
+      login_(login),
+      member_(member) {
+  methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
+                      Methods::Needs::kLogin);
+  methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus);
+  methods.HandleUnary("/etcdserverpb.Auth/AuthEnable", this, &AuthService::AuthEnable);
+  methods.HandleUnary("/etcdserverpb.Auth/AuthDisable", this, &AuthService::AuthDisable);
+  methods.HandleUnary("/etcdserverpb.Auth/UserAdd", this, &AuthService::UserAdd);
+  methods.HandleUnary("/etcdserverpb.Auth/UserChangePassword", this,
+                      &AuthService::UserChangePassword);
+  methods.HandleUnary("/etcdserverpb.Auth/UserGet", this, &AuthService::UserGet);
+  methods.HandleUnary("/etcdserverpb.Auth/UserList", this, &AuthService::UserList);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleGet", this, &AuthService::RoleGet);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleList", this, &AuthService::RoleList);
+  methods.HandleUnary("/etcdserverpb.Auth/UserDelete", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kUserDelete>);
+  methods.HandleUnary("/etcdserverpb.Auth/UserGrantRole", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kUserGrantRole>);
+  methods.HandleUnary("/etcdserverpb.Auth/UserRevokeRole", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kUserRevokeRole>);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleAdd", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleAdd>);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleDelete", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleDelete>);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleGrantPermission", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleGrantPermission>);
+  methods.HandleUnary("/etcdserverpb.Auth/RoleRevokePermission", this,
+                      &AuthService::ChangeAsAsked<command::Kind::kRoleRevokePermission>);
+}
+
+// ---- Authentication
+
+void AuthService::Authenticate(const http::CallInfo& info, std::string_view message,
+                               http::UnaryCall call) {
+  auto work = [this, deadline = methods_.Deadline(info)](std::string_view bytes,
+                                                         http::UnaryCall& held) {
+    if (!directory_.enabled() || !directory_.token_secret().empty()) return LogIn(bytes, held);
+    // A restored cluster has no secret for tokens yet. The first one in the log counts.
+    const Conditions as_root{
+        .caller = std::make_shared<const auth::Caller>(auth::Caller{std::string(auth::kRoot)})};
+    std::string command;
+    ProposeCommand(
+        replica_, command::Kind::kAuthEnable, as_root, deadline, DrawSecret() + kOnlyIfEnabled,
+        &command,
+        [this, request = std::string(bytes), held](const Result<std::string>& set) mutable {
+          if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
+          LogIn(request, held);
+        });
+  };
+  methods_.AfterCatchUp(info, message, std::move(call), std::move(work));
+}
+
+void AuthService::LogIn(std::string_view message, http::UnaryCall call) {
+  etcdserverpb::AuthenticateRequest request;
+  if (!Parse(message, &request)) return call.Fail(MalformedRequest());
+  // Clients with a user and a password continue without them, but only if the error has etcd's
+  // exact text.
+  if (!directory_.enabled()) return call.Fail(EtcdError(Reason::kAuthNotEnabled));
+  login_.LogIn(request.name(), request.password(), [this, call](Result<std::string> token) mutable {
+    if (!token.ok()) return call.Fail(ToEtcdError(token.status()));
+    etcdserverpb::AuthenticateResponse response;
+    response.set_token(*std::move(token));
+    Reply(&response, call);
+  });
+}
+
+std::string AuthService::DrawSecret() {
+  std::string secret(auth::kSecretBytes, '\0');
+  executor_.FillSecret(secret);
+  return secret;
+}
+
+void AuthService::AuthStatus(const http::CallInfo& info, std::string_view message,
+                             http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller, const etcdserverpb::AuthStatusRequest&,
+                             http::UnaryCall& held) {
+    if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+    etcdserverpb::AuthStatusResponse response;
+    response.set_enabled(directory_.enabled());
+    response.set_authrevision(directory_.revision());
+    Reply(&response, held);
+  };
+  Read<etcdserverpb::AuthStatusRequest>(info, message, std::move(call), answer);
+}
+
+void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
+  ChangeAsAsked<command::Kind::kAuthEnable>(info, DrawSecret(), std::move(call));
+}
+
+void AuthService::AuthDisable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
+  ChangeAsAsked<command::Kind::kAuthDisable>(info, {}, std::move(call));
+}
+
+// ---- Changes of users and roles
+
+void AuthService::ProposeChange(Change change, http::UnaryCall call) {
+  const env::Time deadline = change.deadline;
+  agreement_.Await(deadline,
+                   [this, change = std::move(change), call](const Status& reached) mutable {
+                     if (call.cancelled()) return;
+                     if (!reached.ok()) return call.Fail(reached);
+                     Propose(replica_, change.kind, change.conditions, change.deadline,
+                             change.message, std::move(call));
+                   });
+}
+
+template <command::Kind kind>
+void AuthService::ChangeAsAsked(const http::CallInfo& info, std::string_view message,
+                                http::UnaryCall call) {
+  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  if (!conditions.ok()) return call.Fail(conditions.status());
+  ProposeChange({kind, *std::move(conditions), methods_.Deadline(info), std::string(message)},
+                std::move(call));
+}
+
+template <command::Kind kind, class Request>
+void AuthService::ChangeHashed(const http::CallInfo& info, std::string_view message,
+                               http::UnaryCall call) {
+  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  if (!conditions.ok()) return call.Fail(conditions.status());
+  // A hash is expensive, so only those who may change users get one.
+  methods_.AfterCatchUp(
+      info, message, std::move(call),
+      [this, conditions = *std::move(conditions), deadline = methods_.Deadline(info)](
+          std::string_view bytes, http::UnaryCall& held) mutable {
+        if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
+        Request request;
+        CHECK(Parse(bytes, &request), "the same bytes were parsed before");
+        const std::string password = std::move(*request.mutable_password());
+        request.clear_password();
+        login_.HashPassword(password, [this, deadline, request = std::move(request),
+                                       conditions = std::move(conditions),
+                                       call = held](Result<std::string> hash) mutable {
+          if (!hash.ok()) return call.Fail(ToEtcdError(hash.status()));
+          request.set_hashedpassword(*std::move(hash));
+          ProposeChange({kind, std::move(conditions), deadline, request.SerializeAsString()},
+                        std::move(call));
+        });
+      });
+}
+
+void AuthService::UserAdd(const http::CallInfo& info, std::string_view message,
+                          http::UnaryCall call) {
+  etcdserverpb::AuthUserAddRequest request;
+  if (!Parse(message, &request)) return call.Fail(MalformedRequest());
+  if (request.options().no_password()) {
+    request.clear_password();
+    request.clear_hashedpassword();
+    return ChangeAsAsked<command::Kind::kUserAdd>(info, request.SerializeAsString(),
+                                                  std::move(call));
+  }
+  ChangeHashed<command::Kind::kUserAdd, etcdserverpb::AuthUserAddRequest>(info, message,
+                                                                          std::move(call));
+}
+
+void AuthService::UserChangePassword(const http::CallInfo& info, std::string_view message,
+                                     http::UnaryCall call) {
+  etcdserverpb::AuthUserChangePasswordRequest request;
+  if (!Parse(message, &request)) return call.Fail(MalformedRequest());
+  ChangeHashed<command::Kind::kUserChangePassword, etcdserverpb::AuthUserChangePasswordRequest>(
+      info, message, std::move(call));
+}
+
+// ---- Reads of users and roles
+
+template <class Request, class Work>
+void AuthService::Read(const http::CallInfo& info, std::string_view message, http::UnaryCall call,
+                       Work work) {
+  Result<CallerPtr> caller = callers_.Of(info);
+  if (!caller.ok()) return call.Fail(caller.status());
+  methods_.AfterCatchUp(info, message, std::move(call),
+                        [caller = *std::move(caller), work = std::move(work)](
+                            std::string_view bytes, http::UnaryCall& held) {
+                          Request request;
+                          if (!Parse(bytes, &request)) return held.Fail(MalformedRequest());
+                          work(caller, request, held);
+                        });
+}
+
+template <class Response>
+void AuthService::Reply(Response* response, http::UnaryCall& call) const {
+  HeaderBase header = member_.header();
+  FillHeader(header, response->mutable_header());
+  response->mutable_header()->set_revision(store_.revision());
+  call.Reply(response->SerializeAsString());
+}
+
+// A user may ask about itself and its roles.
+void AuthService::UserGet(const http::CallInfo& info, std::string_view message,
+                          http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller,
+                             const etcdserverpb::AuthUserGetRequest& request,
+                             http::UnaryCall& held) {
+    const std::string& name = request.name();
+    const bool itself = caller != nullptr && caller->name == name;
+    const Status may = itself ? callers_.IsSomebody(caller) : callers_.MayAdminister(caller);
+    if (!may.ok()) return held.Fail(may);
+    const auth::User* const user = directory_.FindUser(name);
+    if (user == nullptr) return held.Fail(EtcdError(Reason::kUserNotFound));
+    etcdserverpb::AuthUserGetResponse response;
+    for (const std::string& role : user->roles) response.add_roles(role);
+    Reply(&response, held);
+  };
+  Read<etcdserverpb::AuthUserGetRequest>(info, message, std::move(call), answer);
+}
+
+void AuthService::RoleGet(const http::CallInfo& info, std::string_view message,
+                          http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller,
+                             const etcdserverpb::AuthRoleGetRequest& request,
+                             http::UnaryCall& held) {
+    const std::string& name = request.role();
+    const auth::User* const user = caller != nullptr ? directory_.FindUser(caller->name) : nullptr;
+    const bool own = user != nullptr && user->HasRole(name);
+    const Status may = own ? callers_.IsSomebody(caller) : callers_.MayAdminister(caller);
+    if (!may.ok()) return held.Fail(may);
+    const auth::Role* const role = directory_.FindRole(name);
+    if (role == nullptr) return held.Fail(EtcdError(Reason::kRoleNotFound));
+    etcdserverpb::AuthRoleGetResponse response;
+    for (const auth::Permission& permission : role->permissions) {
+      authpb::Permission& told = *response.add_perm();
+      told.set_permtype(static_cast<authpb::Permission::Type>(permission.access));
+      told.set_key(permission.key);
+      told.set_range_end(permission.range_end);
+    }
+    Reply(&response, held);
+  };
+  Read<etcdserverpb::AuthRoleGetRequest>(info, message, std::move(call), answer);
+}
+
+void AuthService::UserList(const http::CallInfo& info, std::string_view message,
+                           http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller, const etcdserverpb::AuthUserListRequest&,
+                             http::UnaryCall& held) {
+    if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+    etcdserverpb::AuthUserListResponse response;
+    for (const auto& [name, user] : directory_.users()) response.add_users(name);
+    Reply(&response, held);
+  };
+  Read<etcdserverpb::AuthUserListRequest>(info, message, std::move(call), answer);
+}
+
+void AuthService::RoleList(const http::CallInfo& info, std::string_view message,
+                           http::UnaryCall call) {
+  const auto answer = [this](const CallerPtr& caller, const etcdserverpb::AuthRoleListRequest&,
+                             http::UnaryCall& held) {
+    if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
+    etcdserverpb::AuthRoleListResponse response;
+    for (const auto& [name, role] : directory_.roles()) response.add_roles(name);
+    Reply(&response, held);
+  };
+  Read<etcdserverpb::AuthRoleListRequest>(info, message, std::move(call), answer);
+}
+
+}  // namespace cairn::etcd

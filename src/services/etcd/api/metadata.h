@@ -1,0 +1,24 @@
+// The metadata that clients send with their calls and that the services read.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <string_view>
+
+#include "src/net/http/server.h"
+
+namespace cairn::etcd {
+
+// Positions in http::CallInfo::metadata.
+enum Metadata : size_t { kToken, kAuthorization, kHasLeader, kClientApiVersion, kFence };
+
+// In the same order. The server of the API needs them as http::Options::metadata.
+inline constexpr std::array<std::string_view, kFence + 1> kMetadataNames = {
+    "token", "authorization", "hasleader", "client-api-version", "cairn-fence"};
+
+// Whether the client wants an error while there is no leader.
+inline bool RequiresLeader(const http::CallInfo& info) {
+  return info.metadata[kHasLeader] == "true";
+}
+
+}  // namespace cairn::etcd

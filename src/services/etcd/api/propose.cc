@@ -1,0 +1,50 @@
+#include "src/services/etcd/api/propose.h"
+
+#include <string>
+#include <utility>
+
+#include "src/services/etcd/api/errors.h"
+
+namespace cairn::etcd {
+namespace {
+
+auto AnswerTo(http::UnaryCall call) {
+  return [call](Result<std::string> reply) mutable {
+    if (reply.ok()) {
+      call.ReplyToWrite(*std::move(reply));
+    } else {
+      call.Fail(ToEtcdError(reply.status()));
+    }
+  };
+}
+
+}  // namespace
+
+void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
+                    env::Time deadline, std::string_view message, std::string* buffer,
+                    replica::Replica::ProposeDone done) {
+  EncodeCommand(conditions.guard(), kind, message, buffer);
+  if (conditions.fence.key.empty()) [[likely]]
+    return replica.Propose(*buffer, deadline, std::move(done));
+  replica.Propose(
+      *buffer, deadline,
+      [fence = conditions.fence, done = std::move(done)](Result<std::string> reply) mutable {
+        if (reply.status().reason() == Reason::kFenced) reply = LockIsLost(fence);
+        done(std::move(reply));
+      });
+}
+
+void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
+             env::Time deadline, std::string_view message, http::UnaryCall call) {
+  std::string command;
+  ProposeCommand(replica, kind, conditions, deadline, message, &command, AnswerTo(std::move(call)));
+}
+
+bool Admit(frontend::Quota& quota, uint64_t cost, http::UnaryCall& call) {
+  if (quota.Admit(cost)) return true;
+  quota.Refuse(
+      [refused = std::move(call)]() mutable { refused.Fail(EtcdError(Reason::kNoSpace)); });
+  return false;
+}
+
+}  // namespace cairn::etcd

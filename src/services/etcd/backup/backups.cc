@@ -1,0 +1,183 @@
+#include "src/services/etcd/backup/backups.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "src/base/log.h"
+#include "src/services/etcd/backup/database.h"
+#include "src/services/etcd/backup/sha256.h"
+
+namespace cairn::etcd::backup {
+namespace {
+
+// On a busy machine, the thread waits for its turn before each piece. So they should not be small.
+constexpr size_t kPieceBytes = 1 << 20;
+// The reader paces the pieces, but nobody paces the plan. So while clients write, the thread rests
+// after each step of it, this many times as long as the step took.
+constexpr int kRestFactor = 3;
+constexpr env::Duration kLongestRest = env::milliseconds(20);
+
+}  // namespace
+
+// The database, then its checksum.
+class Backup::Stream {
+ public:
+  Stream(const Source& source, std::string folder, const std::atomic<bool>& stop)
+      : source_(source), folder_(std::move(folder)), stop_(stop) {}
+
+  // False: the plan is complete.
+  Result<bool> Plan() {
+    if (database_ == nullptr) {
+      if (Status s = Open(); !s.ok()) return s;
+    }
+    if (content_ != nullptr) return false;
+    Result<bool> more = database_->Plan(kPieceBytes);
+    if (!more.ok() || *more) return more;
+    remaining_ = database_->bytes();
+    log::Info("sending a backup", {{"revision", database_->revision()}, {"bytes", remaining_}});
+    return false;
+  }
+
+  Result<Piece> Next() {
+    if (ended_) return Piece{};
+    Result<std::string> bytes = content_ ? content_->Next() : database_->Read(kPieceBytes);
+    if (!bytes.ok()) return bytes.status();
+    if (content_ != nullptr) return Piece{*std::move(bytes), 0};
+    if (bytes->empty()) {
+      ended_ = true;
+      return Piece{sha256_.End(), 0};
+    }
+    sha256_.Add(*bytes);
+    remaining_ -= bytes->size();
+    return Piece{*std::move(bytes), remaining_};
+  }
+
+  Status Remove() {
+    database_.reset();
+    content_.reset();
+    return env::RemoveTree(*source_.files, folder_);
+  }
+
+ private:
+  Status Open() {
+    auto state = source_.open(*source_.files, folder_);
+    if (!state.ok()) return state.status();
+    if (source_.content) {
+      content_ = source_.content(*std::move(state));
+      return OkStatus();
+    }
+    auto database = Database::Open(*std::move(state), *source_.files, folder_, stop_);
+    if (!database.ok()) return database.status();
+    database_ = *std::move(database);
+    return OkStatus();
+  }
+
+  const Source& source_;
+  const std::string folder_;
+  const std::atomic<bool>& stop_;
+  std::unique_ptr<Database> database_;
+  std::unique_ptr<Content> content_;  // instead of the database
+  Sha256 sha256_;
+  uint64_t remaining_ = 0;
+  bool ended_ = false;
+};
+
+Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source,
+               std::string folder, std::function<void()> removed)
+    : executor_(executor),
+      store_(store),
+      folder_(std::move(folder)),
+      removed_(std::move(removed)),
+      stream_(std::make_unique<Stream>(source, folder_, stop_)),
+      worker_(executor.NewWorker("backup", env::Priority::kOrdinary)) {}
+
+Backup::~Backup() {
+  stop_ = true;
+  executor_.Cancel(rest_);
+}
+
+void Backup::Next(Done done) {
+  done_ = std::move(done);
+  if (state_ != State::kNew) return Read();
+  state_ = State::kLinking;
+  store_.Checkpoint(folder_, "", [weak = weak_from_this()](const auto& made) {
+    if (const auto backup = weak.lock()) backup->OnLinked(made.status());
+  });
+}
+
+void Backup::OnLinked(const Status& made) {
+  if (state_ == State::kUnwanted) return Remove();
+  state_ = State::kReading;
+  if (made.ok()) return Plan();
+  std::exchange(done_, nullptr)(made);
+}
+
+void Backup::Plan() {
+  auto more = std::make_shared<Result<bool>>(false);
+  worker_->Run([this, more] { *more = stream_->Plan(); },
+               [this, more, began = executor_.NowExact()] {
+                 if (state_ != State::kReading) return;
+                 if (!more->ok()) return std::exchange(done_, nullptr)(more->status());
+                 if (**more) return Rest(executor_.NowExact() - began);
+                 Read();
+               });
+}
+
+void Backup::Rest(env::Duration worked) {
+  if (std::exchange(revision_, store_.revision()) == store_.revision()) return Plan();
+  rest_ = executor_.Schedule(executor_.Now() + std::min(kRestFactor * worked, kLongestRest),
+                             [this] { Plan(); });
+}
+
+void Backup::Read() {
+  auto piece = std::make_shared<Result<Piece>>(Piece());
+  worker_->Run([this, piece] { *piece = stream_->Next(); },
+               [this, piece] {
+                 if (state_ == State::kReading) std::exchange(done_, nullptr)(std::move(*piece));
+               });
+}
+
+void Backup::End() {
+  done_ = nullptr;
+  if (state_ == State::kLinking) {
+    state_ = State::kUnwanted;
+  } else if (state_ == State::kNew || state_ == State::kReading) {
+    Remove();
+  }
+}
+
+void Backup::Remove() {
+  state_ = State::kRemoving;
+  stop_ = true;
+  executor_.Cancel(rest_);
+  worker_->Run(
+      [this] {
+        if (Status s = stream_->Remove(); !s.ok()) {
+          log::Warn("a backup's files could not be removed; the next start will do it",
+                    {{"folder", folder_}, {"error", s}});
+        }
+      },
+      [removed = removed_] { removed(); });  // destroys this object
+}
+
+Result<std::weak_ptr<Backup>> Backups::Begin() {
+  if (!source_.open) {
+    return Status(StatusCode::kUnavailable, "this member has no state to back up; ask another one");
+  }
+  if (running_.size() >= kMost) {
+    return Status(StatusCode::kResourceExhausted, Reason::kTooManyRequests,
+                  "too many backups at a time");
+  }
+  if (const std::string others = source_.left_out ? source_.left_out() : ""; !others.empty()) {
+    log::Warn("this backup holds one store, and leaves out the others",
+              {{"left-out", others}, {"what-to-do", "`cairn backup` saves the whole cluster"}});
+  }
+  const uint64_t id = ++last_;
+  auto backup = std::make_shared<Backup>(executor_, store_, source_,
+                                         source_.folder + "-" + std::to_string(id),
+                                         [this, id] { running_.erase(id); });
+  running_[id] = backup;
+  return std::weak_ptr<Backup>(backup);
+}
+
+}  // namespace cairn::etcd::backup

@@ -1,0 +1,223 @@
+// EtcdApi: registers all services of the etcd API for one store. The server answers
+// UNIMPLEMENTED for all other methods.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/env/time.h"
+#include "src/net/http/server.h"
+#include "src/services/common/catch_up.h"
+#include "src/services/common/freshness.h"
+#include "src/services/common/quota.h"
+#include "src/services/common/sliced_work.h"
+#include "src/services/etcd/api/agreement.h"
+#include "src/services/etcd/api/api_stats.h"
+#include "src/services/etcd/api/auth_service.h"
+#include "src/services/etcd/api/backup_service.h"
+#include "src/services/etcd/api/callers.h"
+#include "src/services/etcd/api/cluster_service.h"
+#include "src/services/etcd/api/delete_limit.h"
+#include "src/services/etcd/api/election_service.h"
+#include "src/services/etcd/api/endpoints.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/api/hash_queue.h"
+#include "src/services/etcd/api/health_service.h"
+#include "src/services/etcd/api/kv_service.h"
+#include "src/services/etcd/api/lease_service.h"
+#include "src/services/etcd/api/limits.h"
+#include "src/services/etcd/api/lock_claims.h"
+#include "src/services/etcd/api/lock_service.h"
+#include "src/services/etcd/api/maintenance_service.h"
+#include "src/services/etcd/api/metadata.h"
+#include "src/services/etcd/api/methods.h"
+#include "src/services/etcd/api/metrics.h"
+#include "src/services/etcd/api/parts.h"
+#include "src/services/etcd/api/read_failures.h"
+#include "src/services/etcd/api/root_method.h"
+#include "src/services/etcd/api/this_member.h"
+#include "src/services/etcd/api/watch_service.h"
+
+namespace cairn::etcd {
+
+// What whoever sets up the API can choose.
+struct ApiOptions {
+  Limits limits;
+  std::string_view front_page = {};  // HTML for GET /; must outlive the API
+};
+
+class EtcdApi {
+ public:
+  // `parts.server` must give the metadata of kMetadataNames. Everything that `parts` and
+  // `monitored` refer to must outlive this object. When it is destroyed, the loop must no longer
+  // run handlers or the replica's completions.
+  EtcdApi(Parts parts, const ApiOptions& options, Monitored monitored)
+      : parts_(std::move(parts)),
+        limits_(options.limits),
+        budgets_(parts_.budgets ? parts_.budgets : std::make_shared<Budgets>(limits_)),
+        monitored_(std::move(monitored)),
+        member_(parts_.self, parts_.cluster, parts_.replica),
+        failures_(parts_.read_failed),
+        agreement_(parts_.executor, parts_.versions),
+        callers_(parts_.directory, parts_.lessor, agreement_, parts_.login, parts_.store_name),
+        catch_up_(source()),
+        freshness_(source(), catch_up_, limits_.serializable_max_staleness),
+        methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
+                 freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader),
+        quota_(quota_parts(), limits_.quota_backend_bytes),
+        slices_(
+            std::make_shared<frontend::SliceQueue>(parts_.executor, [this] { return Demand(); })),
+        delete_limit_(parts_.store, failures_, limits_, slices_),
+        hashes_(parts_.store, member_, failures_, stats_, slices_),
+        kv_(methods_, parts_.replica, parts_.machine, quota_, delete_limit_, freshness_,
+            {parts_.store, member_, failures_, callers_, limits_.reader_patience, slices_,
+             budgets_->answers},
+            limits_),
+        lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
+               parts_.applier, member_, quota_, slices_, limits_),
+        auth_(methods_, callers_, parts_.executor, parts_.replica, parts_.store, parts_.directory,
+              agreement_, parts_.login, member_),
+        cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
+                 parts_.copies),
+        maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
+                     parts_.alarms, parts_.versions, member_, quota_, hashes_),
+        backups_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
+                 limits_.reader_patience, parts_.backup),
+        watch_(methods_, callers_, parts_.executor, parts_.store, parts_.watch_hub, member_,
+               failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_,
+               *budgets_),
+        claims_(inner_calls(), parts_.store, parts_.watch_hub, member_, failures_, slices_,
+                budgets_->claims),
+        lock_(methods_, inner_calls(), claims_),
+        election_(methods_, inner_calls(), claims_),
+        health_(methods_, member_),
+        endpoints_(parts_.executor, parts_.replica, parts_.store, parts_.alarms, parts_.versions,
+                   member_, monitored_, limits_, stats_, [this] { return Metrics(); }) {
+    CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),
+          "the server does not give the metadata that the services read");
+    parts_.directory.observers().Add(this, [this] { watch_.OnPermissionsChanged(); });
+    // Large writes must leave room for small ones, as much as the largest write needs. They also
+    // wait for flushes, because an overloaded store would stop all writes and linearizable reads.
+    parts_.server.SetGatekeeper([this](std::string_view, size_t bytes) {
+      return parts_.replica.HasRoomFor(bytes + limits_.max_request_bytes) &&
+                     !parts_.store.flushes_behind()
+                 ? OkStatus()
+                 : EtcdError(Reason::kTooManyRequests);
+    });
+    endpoints_.Serve(parts_.server, options.front_page);
+  }
+  EtcdApi(const EtcdApi&) = delete;
+  EtcdApi& operator=(const EtcdApi&) = delete;
+  ~EtcdApi() {
+    parts_.directory.observers().Remove(this);
+    slices_->Close();
+  }
+
+  const Callers& callers() const { return callers_; }
+  const frontend::CatchUp& catch_up() const { return catch_up_; }
+  frontend::Quota& quota() { return quota_; }
+  const ApiStats& stats() const { return stats_; }
+  const std::shared_ptr<frontend::SliceQueue>& slices() const { return slices_; }
+  // Whether work for a lock goes on, perhaps after the end of its call.
+  bool has_claims() const { return claims_.size() > 0; }
+
+  void HandleForRoot(std::string_view path, bool reads, RootMethod::Handler handler,
+                     Methods::Needs needs = Methods::Needs::kReady) {
+    added_.emplace_back(methods_, callers_, path, reads, std::move(handler), needs);
+  }
+  // Call this from the replica's observer.
+  void OnReplicaChanged() {
+    health_.OnReplicaChanged();
+    kv_.OnReplicaChanged();
+    watch_.OnReplicaChanged();
+    lease_.OnReplicaChanged();
+    maintenance_.OnReplicaChanged();
+    claims_.OnReplicaChanged();
+  }
+  // Call this before the process exits. It ends all watch streams and the calls that wait for a
+  // lock, so that their clients go to another member.
+  void EndStreams() {
+    watch_.EndAll(EtcdError(Reason::kStopped));
+    claims_.EndAll(EtcdError(Reason::kStopped));
+  }
+  // Call this from the store's removal observer.
+  void OnRemoval() {
+    quota_.OnRemoval();
+    kv_.OnRemoval();
+    maintenance_.OnFilesChanged();
+  }
+  // Call this after each flush of the store.
+  void OnFlush() {
+    const mvcc::StoreStats store = parts_.store.stats();
+    stats_.flush.Observe(store.last_flush);
+    stats_.flush_wait.Observe(store.last_flush_wait);
+    maintenance_.OnFilesChanged();
+  }
+  // Call this from the log's sync observer.
+  void OnWalSync(env::Duration duration) { stats_.wal_fsync.Observe(duration); }
+
+ private:
+  frontend::Source source() const {
+    return {parts_.executor, parts_.replica, parts_.applier, limits_.election_timeout};
+  }
+  frontend::Quota::Parts quota_parts() const {
+    return {.executor = parts_.executor,
+            .replica = parts_.replica,
+            .store = parts_.store,
+            .alarms = parts_.alarms,
+            .self = parts_.self,
+            .store_name = parts_.store_name.empty() ? "default" : parts_.store_name,
+            .alarm_timeout = limits_.request_timeout,
+            .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &parts_.applier)};
+  }
+  InnerCalls inner_calls() const { return {parts_.executor, parts_.server, callers_}; }
+  // A counter of the other work on the loop: requests from clients and entries from the log.
+  uint64_t Demand() const {
+    return parts_.server.stats().requests + parts_.store.applied().index.value;
+  }
+  std::string Metrics() {
+    stats_.reads = kv_.reads();
+    return MetricsPage(parts_, monitored_, member_, quota_, stats_);
+  }
+
+  const Parts parts_;
+  const Limits limits_;
+  const std::shared_ptr<Budgets> budgets_;
+  const Monitored monitored_;
+  ApiStats stats_;
+  // ---- Shared by the services.
+  const ThisMember member_;
+  const ReadFailures failures_;
+  Agreement agreement_;
+  const Callers callers_;
+  frontend::CatchUp catch_up_;
+  frontend::Freshness freshness_;
+  Methods methods_;
+  frontend::Quota quota_;
+  const std::shared_ptr<frontend::SliceQueue> slices_;
+  DeleteLimit delete_limit_;
+  HashQueue hashes_;
+  // ---- The services.
+  KvService kv_;
+  LeaseService lease_;
+  AuthService auth_;
+  ClusterService cluster_;
+  MaintenanceService maintenance_;
+  BackupService backups_;
+  WatchService watch_;
+  LockClaims claims_;
+  LockService lock_;
+  ElectionService election_;
+  HealthService health_;
+  Endpoints endpoints_;
+  std::list<RootMethod> added_;
+};
+
+}  // namespace cairn::etcd

@@ -1,0 +1,75 @@
+#include "src/services/etcd/state/expected_keys.h"
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "src/base/proto.h"
+#include "src/services/etcd/state/guard.h"
+#include "src/services/etcd/state/requests.h"
+
+namespace cairn::etcd {
+namespace {
+
+using Visitor = absl::FunctionRef<void(std::string_view key)>;
+
+void Visit(std::string_view key, std::string_view range_end, Visitor visit) {
+  if (range_end.empty()) visit(key);
+}
+
+void VisitTxn(const TxnRequest& txn, Visitor visit) {
+  for (const Compare& compare : txn.compare) Visit(compare.key, compare.range_end, visit);
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const RequestOp& op : *branch) {
+      if (const auto* put = std::get_if<PutRequest>(&op)) visit(put->key);
+      if (const auto* range = std::get_if<RangeRequest>(&op)) {
+        Visit(range->key, range->range_end, visit);
+      }
+      if (const auto* deletion = std::get_if<DeleteRangeRequest>(&op)) {
+        Visit(deletion->key, deletion->range_end, visit);
+      }
+      if (const auto* inner = std::get_if<std::unique_ptr<TxnRequest>>(&op)) {
+        VisitTxn(**inner, visit);
+      }
+    }
+  }
+}
+
+std::string_view FirstField(std::string_view message, uint32_t field) {
+  for (ProtoReader reader(message); reader.Next();) {
+    if (reader.key() == ProtoKey(field, ProtoType::kBytes)) return reader.bytes();
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string_view FirstKey(command::Kind kind, std::string_view body) {
+  constexpr uint32_t kPutKey = 1, kTxnCompare = 1, kCompareKey = 3;
+  if (kind == command::Kind::kPut) return FirstField(body, kPutKey);
+  if (kind == command::Kind::kTxn) return FirstField(FirstField(body, kTxnCompare), kCompareKey);
+  if (kind != command::Kind::kGuarded) return {};
+  const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
+  if (!guarded || guarded->kind == command::Kind::kGuarded) return {};
+  return FirstKey(guarded->kind, guarded->body);
+}
+
+void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit) {
+  if (kind == command::Kind::kPut) {
+    PutRequest put;
+    if (Parse(body, &put)) visit(put.key);
+  } else if (kind == command::Kind::kDeleteRange) {
+    DeleteRangeRequest deletion;
+    if (Parse(body, &deletion)) Visit(deletion.key, deletion.range_end, visit);
+  } else if (kind == command::Kind::kTxn) {
+    TxnRequest txn;
+    if (Parse(body, kNoOperationLimit, &txn) == ParseOutcome::kOk) VisitTxn(txn, visit);
+  } else if (kind == command::Kind::kGuarded) {
+    const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
+    if (!guarded.has_value()) return;
+    if (!guarded->guard.fence_key.empty()) visit(guarded->guard.fence_key);
+    VisitExpectedKeys(guarded->kind, guarded->body, visit);
+  }
+}
+
+}  // namespace cairn::etcd

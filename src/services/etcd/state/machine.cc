@@ -1,0 +1,56 @@
+#include "src/services/etcd/state/machine.h"
+
+#include "src/base/check.h"
+#include "src/cluster/apply/map_applier.h"
+#include "src/cluster/apply/version_applier.h"
+#include "src/services/etcd/state/alarm_applier.h"
+#include "src/services/etcd/state/auth_applier.h"
+#include "src/services/etcd/state/expected_keys.h"
+#include "src/services/etcd/state/guard_applier.h"
+#include "src/services/etcd/state/kv_applier.h"
+#include "src/services/etcd/state/lease_applier.h"
+#include "src/services/etcd/state/membership_applier.h"
+
+namespace cairn::etcd {
+
+Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
+                 auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
+                 GroupId group, std::function<void()> map_changed)
+    : store_(store) {
+  std::unique_ptr<apply::CommandApplier> chain = std::make_unique<apply::UnknownApplier>();
+  chain = std::make_unique<AuthApplier>(directory, std::move(chain));
+  if (group == kFirstGroup) {
+    chain = std::make_unique<apply::MapApplier>(cluster, std::move(map_changed), std::move(chain));
+    chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
+  }
+  chain = std::make_unique<LeaseApplier>(lessor, std::move(chain));
+  chain = std::make_unique<KvApplier>(lessor, late_, std::move(chain));
+  chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
+  if (group == kFirstGroup) {
+    chain = std::make_unique<apply::VersionApplier>(versions, cluster, std::move(chain));
+  }
+  chain_ = std::make_unique<GuardApplier>(directory, lessor, std::move(chain));
+}
+
+Machine::~Machine() = default;
+
+Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
+                                   std::string_view body) {
+  late_.reset();
+  last_command_ = context.entry().index;
+  return chain_->Apply(context, kind, body);
+}
+
+std::unique_ptr<LateTxn> Machine::TakeLateTxn() {
+  CHECK(late_ == nullptr || store_.applied().index == last_command_, "a later entry is applied");
+  return std::move(late_);
+}
+
+void Machine::Expect(command::Kind kind, std::string_view body) {
+  if (const std::string_view first = FirstKey(kind, body); !first.empty())
+    store_.AnnounceWrite(first);
+  if (!store_.expects()) return;
+  VisitExpectedKeys(kind, body, [this](std::string_view key) { store_.Expect(key); });
+}
+
+}  // namespace cairn::etcd

@@ -1,0 +1,49 @@
+// Machine: what etcd's commands do. It is a chain of small appliers. Each handles its own kinds of
+// command and passes on all others. Those that may refuse commands come first.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "src/cluster/apply/kind_applier.h"
+#include "src/cluster/membership/cluster.h"
+#include "src/cluster/version/versions.h"
+#include "src/store/alarm/alarms.h"
+#include "src/store/auth/directory.h"
+#include "src/store/lease/lessor.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::etcd {
+
+class GuardApplier;
+struct LateTxn;
+
+class Machine final : public apply::KindApplier {
+ public:
+  // Everything passed here must outlive the machine. Load `lessor` before the first entry.
+  // Only the first group has commands for members, versions and the map.
+  Machine(
+      mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
+      auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
+      GroupId group = kFirstGroup, std::function<void()> map_changed = [] {});
+  ~Machine() override;
+
+  Result<std::string> Apply(apply::Context& context, command::Kind kind,
+                            std::string_view body) override;
+  void Expect(command::Kind kind, std::string_view body) override;
+
+  // The wanted reply to a KV command is empty exactly if this is not null. The front end must then
+  // begin the real reply from it, inside the command's completion. The store then still shows what
+  // the command has left (Replica::Propose).
+  std::unique_ptr<LateTxn> TakeLateTxn();
+
+ private:
+  mvcc::Store& store_;
+  std::unique_ptr<LateTxn> late_;
+  LogIndex last_command_;
+  std::unique_ptr<GuardApplier> chain_;  // the first applier of the chain
+};
+
+}  // namespace cairn::etcd

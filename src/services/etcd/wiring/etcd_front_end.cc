@@ -1,0 +1,180 @@
+#include "src/services/etcd/wiring/etcd_front_end.h"
+
+#include <utility>
+
+#include "src/services/etcd/wiring/store_metrics.h"
+
+namespace cairn::etcd {
+namespace {
+
+Damage DamageOf(const member::Host& host, const member::GroupMember& group) {
+  const member::ScrubStats& scrub = host.scrub_stats();
+  return {.store = !group.damage().ok(),
+          .entries_lost = group.lost_entries().size(),
+          .pleading = group.pleading(),
+          .scrub_rounds = scrub.rounds,
+          .scrub_bytes = scrub.bytes,
+          .scrub_damages = scrub.damages,
+          .states_hashed = group.comparison_stats().hashes};
+}
+
+// It has the id, so that the tokens of a removed store open no later one of the same name.
+std::string RealmOf(const member::GroupMember& group) {
+  return group.id() == kFirstGroup ? "" : group.name() + "." + std::to_string(group.id().value);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env, member::Host& host,
+                                                         http::Server& http,
+                                                         const EtcdFrontEndOptions& options) {
+  auto logins = auth::Logins::Make(env, options.login);
+  if (!logins.ok()) return logins.status();
+  std::unique_ptr<EtcdFrontEnd> made(new EtcdFrontEnd(env, host, http, options));
+  made->logins_ = *std::move(logins);
+  host.AddObserver(made.get());
+  return made;
+}
+
+EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
+                           const EtcdFrontEndOptions& options)
+    : env_(env),
+      host_(host),
+      options_(options),
+      budgets_(std::make_shared<Budgets>(options.api.limits)),
+      router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
+      slices_(std::make_shared<frontend::SliceQueue>(
+          env.executor, [this, &http] { return http.stats().requests + syncs_.count(); })) {
+  if (options.json_gateway) gateway_.emplace(http, slices_);
+  host.wal().SetSyncObserver([this](env::Duration took) {
+    syncs_.Observe(took);
+    if (StoreApi* const api = first()) api->services().OnWalSync(took);
+  });
+}
+
+EtcdFrontEnd::~EtcdFrontEnd() {
+  env_.executor.Cancel(stop_timer_);
+  host_.RemoveObserver(this);
+  host_.wal().SetSyncObserver([](env::Duration) {});
+  slices_->Close();
+  apis_.clear();
+}
+
+StoreApi* EtcdFrontEnd::first() {
+  const auto found = apis_.find(kFirstGroup);
+  return found == apis_.end() ? nullptr : &found->second;
+}
+
+void EtcdFrontEnd::ExtendFirst(std::function<void(StoreApi&)> extend) {
+  extensions_.emplace_back(std::move(extend))(*first());
+}
+
+int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
+  const placement::StoreRecord* const store = host_.stores().Find(group);
+  return store != nullptr && store->quota_bytes != 0 ? store->quota_bytes
+                                                     : options_.api.limits.quota_backend_bytes;
+}
+
+bool EtcdFrontEnd::CatchesUp(GroupId group) const {
+  const auto found = apis_.find(group);
+  return found != apis_.end() && !found->second.caught_up();
+}
+
+StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) {
+  const GroupId id = group.id();
+  StoreApi::Surroundings around{.host = host_,
+                                .sites = router_.sites(),
+                                .self = options_.self,
+                                .budgets = budgets_,
+                                .options = options_.api,
+                                .monitored = {.speaks = options_.speaks, .damage = [this, &group] {
+                                                return DamageOf(host_, group);
+                                              }}};
+  around.backup_sent = [this, id] { options_.backup_sent(id); };
+  if (id != kFirstGroup) {
+    around.options.limits.quota_backend_bytes = QuotaOf(id);
+    around.options.front_page = {};
+    around.copies = [this, &group] { return CopiesOf(group); };
+    around.leaving = [this, id] { router_.OnLeaving(id); };
+    around.may_begin = [this, &group] { return router_.MayBegin(group); };
+    return around;
+  }
+  around.monitored.wal = [this] { return host_.wal().stats(); };
+  around.monitored.peers = [this] { return host_.transport().stats(); };
+  around.monitored.more = [this](MetricsText* page) {
+    AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
+    options_.more_metrics(page);
+  };
+  around.replica_changed = [this] { replica_observers_.Notify(); };
+  return around;
+}
+
+// Clients that follow this list must never be sent to the addresses of the default store.
+std::vector<membership::Member> EtcdFrontEnd::CopiesOf(member::GroupMember& group) const {
+  std::vector<membership::Member> members = group.cluster().Members();
+  for (membership::Member& member : members) {
+    member.client_urls.clear();
+    if (options_.client_urls) member.client_urls = options_.client_urls(member.id, group.record());
+  }
+  return members;
+}
+
+void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
+  if (group.kind() != placement::kEtcdKind) return;
+  StoreApi& api =
+      apis_
+          .try_emplace(group.id(), group, logins_->For(group.directory(), RealmOf(group)),
+                       SurroundingsOf(group))
+          .first->second;
+  if (group.id() != kFirstGroup) return;
+  for (const auto& extend : extensions_) extend(api);
+}
+
+void EtcdFrontEnd::OnClosing(member::GroupMember& group) {
+  const auto found = apis_.find(group.id());
+  if (found == apis_.end()) return;
+  found->second.Retire();
+  found->second.HandOver();
+  apis_.erase(found);
+}
+
+void EtcdFrontEnd::OnStoresChanged() {
+  router_.OnStoresChanged();
+  for (auto& [id, api] : apis_) {
+    if (id == kFirstGroup) continue;
+    api.Review();
+    api.services().quota().SetLimit(QuotaOf(id));
+  }
+}
+
+bool EtcdFrontEnd::HasOpenCalls(member::GroupMember& group) {
+  const auto found = apis_.find(group.id());
+  if (found == apis_.end()) return false;
+  found->second.Review();
+  return found->second.HandOver();
+}
+
+void EtcdFrontEnd::ServeEndpoints(http::Server& server) {
+  server.HandleHttp("/", [this](const http::HttpRequest& request, http::HttpCall call) {
+    const bool page = request.path == "/" || request.path.starts_with("/status");
+    if (page && request.method != "OPTIONS")
+      return call.Reply(404, "text/plain; charset=utf-8", "not found\n");
+    router_.sites().ServeHttp(request, call);
+  });
+}
+
+void EtcdFrontEnd::Stop(env::Time deadline, env::Task done) {
+  constexpr env::Duration kLookAgain = env::milliseconds(5);
+  for (auto& [id, api] : apis_) api.Retire();
+  auto look = [this, deadline, then = std::move(done)]() mutable {
+    for (auto& [id, api] : apis_) api.HandOver();
+    if (router_.busy() && env_.executor.Now() < deadline) return Stop(deadline, std::move(then));
+    for (auto& [id, api] : apis_) api.services().EndStreams();
+    router_.EndStreams(EtcdError(Reason::kStopped));
+    then();
+  };
+  // Not now, because the caller may be a handler.
+  stop_timer_ = env_.executor.Schedule(env_.executor.Now() + kLookAgain, std::move(look));
+}
+
+}  // namespace cairn::etcd

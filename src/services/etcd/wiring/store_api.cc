@@ -1,0 +1,136 @@
+#include "src/services/etcd/wiring/store_api.h"
+
+#include <utility>
+#include <vector>
+
+#include "src/base/text.h"
+#include "src/services/etcd/wiring/store_kind.h"
+
+namespace cairn::etcd {
+namespace {
+
+std::string OtherStores(const member::Host& host, GroupId own) {
+  constexpr size_t kMostNames = 20;
+  std::vector<std::string> names;
+  if (own != kFirstGroup) names.emplace_back(placement::kDefaultStore);
+  for (const auto& [group, store] : host.stores().all()) {
+    if (group == own) continue;
+    if (names.size() == kMostNames) return Join(names, ", ") + " and more";
+    names.push_back(store.name);
+  }
+  return Join(names, ", ");
+}
+
+backup::Source BackupSourceOf(const member::Host& host, member::GroupMember& group,
+                              std::function<void()> sent) {
+  backup::Source source{.files = &group.env().files,
+                        .folder = group.ScratchFolder("backup"),
+                        .check_store = [&group] { group.CheckStore(); },
+                        .sent = std::move(sent),
+                        .left_out = [&host, &group] { return OtherStores(host, group.id()); }};
+  if (group.damage().ok()) source.open = group.files_kind().open_to_read;
+  return source;
+}
+
+}  // namespace
+
+Status NoSuchStore(std::string_view name) {
+  return {StatusCode::kNotFound,
+          "cairn: there is no store " + Quoted(name) + "; see `cairn store ls`"};
+}
+
+StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login,
+                   Surroundings around)
+    : host_(around.host),
+      group_(group),
+      login_(std::move(login)),
+      replica_changed_(std::move(around.replica_changed)),
+      leaving_(std::move(around.leaving)),
+      may_begin_(std::move(around.may_begin)),
+      election_timeout_(around.options.limits.election_timeout),
+      site_(around.sites, named() ? group.name() : ""),
+      api_(PartsOf(around), around.options, around.monitored),
+      settle_(group.env().executor, [this] { Settle(); }) {
+  group.replica_observers().Add(this, [this] { OnReplicaChanged(); });
+  mvcc::StoreObservers& store = group.store().observers();
+  store.flush.Add(this, [this](const Status& flushed) {
+    if (flushed.ok()) api_.OnFlush();
+  });
+  store.removal.Add(this, [this] { api_.OnRemoval(); });
+  Review();
+}
+
+StoreApi::~StoreApi() {
+  site_.Close(EtcdError(Reason::kStopped));
+  group_.replica_observers().Remove(this);
+  group_.store().observers().flush.Remove(this);
+  group_.store().observers().removal.Remove(this);
+}
+
+Parts StoreApi::PartsOf(const Surroundings& around) {
+  return {
+      .executor = group_.env().executor,
+      .replica = group_.replica(),
+      .store = group_.store(),
+      .watch_hub = group_.watch_hub(),
+      .cluster = group_.cluster(),
+      .alarms = group_.alarms(),
+      .directory = group_.directory(),
+      .versions = group_.versions(),
+      .lessor = group_.lessor(),
+      .keeper = group_.keeper(),
+      .machine = MachineOf(group_),
+      .applier = group_.applier(),
+      .login = *login_,
+      .server = site_,
+      .self = around.self,
+      .backup = BackupSourceOf(host_, group_, around.backup_sent),
+      .read_failed = [this](const Status& why) { group_.failures().OnReadFailed(why); },
+      .budgets = around.budgets,
+      .store_name = named() ? group_.name() : "",
+      .copies = around.copies,
+      .expects_leader = [this] { return named() && leader_due_ > group_.env().executor.Now(); },
+  };
+}
+
+void StoreApi::OnReplicaChanged() {
+  Review();
+  // The services of a stopped replica end their streams. Those of a named store may go on elsewhere.
+  if (serves_) api_.OnReplicaChanged();
+  replica_changed_();
+}
+
+void StoreApi::Review() {
+  const replica::Replica& replica = group_.replica();
+  const bool served = serves_;
+  const bool able = !retired_ && !removed() && group_.serves() && replica.health().ok();
+  serves_ = !named() || (able && (served || may_begin_()));
+  if (replica.leader() != kNobody) {
+    had_leader_ = true;
+    leader_due_ = env::Time::Never();
+  } else if (leader_due_ == env::Time::Never()) {
+    leader_due_ = group_.env().executor.Now() + election_timeout_;
+  }
+  // Until the first leader is known, calls take the detour, which makes the other members hurry.
+  site_.SetServing(serves_ && (had_leader_ || !named()));
+  if (served && !serves_) leaving_();
+  if (!serves_) settle_.Request();
+}
+
+void StoreApi::Settle() {
+  HandOver();
+  api_.OnReplicaChanged();
+}
+
+void StoreApi::Retire() {
+  retired_ = true;
+  Review();
+}
+
+bool StoreApi::HandOver() {
+  // Its calls must not go on in a new store of the same name.
+  if (removed()) site_.Close(NoSuchStore(group_.name()));
+  return !serves_ && (site_.HandOver() > 0 || api_.has_claims());
+}
+
+}  // namespace cairn::etcd

@@ -1,0 +1,49 @@
+#include "src/services/etcd/wiring/store_metrics.h"
+
+#include <vector>
+
+#include "src/services/common/quota.h"
+
+namespace cairn::etcd {
+
+void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
+                     MetricsText* page) {
+  page->Gauge("cairn_stores", "Named stores in the cluster",
+              static_cast<double>(host.stores().all().size()));
+  struct Copy {
+    member::GroupMember& group;
+    mvcc::StoreStats store;
+  };
+  std::vector<Copy> copies;
+  for (const auto& [id, record] : host.stores().all()) {
+    if (host.StatusOf(id).stage == member::CopyStatus::Stage::kNone) continue;
+    member::GroupMember* const group = host.Find(id);
+    page->Gauge("cairn_copy_serves", "1: this member's copy of the store takes calls",
+                group != nullptr && group->serves() ? 1 : 0, {{"store", record.name}});
+    if (group != nullptr) copies.push_back({*group, group->store().stats()});
+  }
+  const auto add = [&](const char* name, const char* help, auto value) {
+    for (const Copy& copy : copies)
+      page->Gauge(name, help, static_cast<double>(value(copy)), {{"store", copy.group.name()}});
+  };
+  const NodeId self = host.group().replica().status().id;
+  add("cairn_copy_has_leader", "1: a leader of the store is known",
+      [](const Copy& c) { return c.group.replica().leader() != kNobody; });
+  add("cairn_copy_is_leader", "1: this member leads the store",
+      [self](const Copy& c) { return c.group.replica().leader() == self; });
+  add("cairn_copy_applied_index", "Index of the last entry applied",
+      [](const Copy& c) { return c.group.store().applied().index.value; });
+  add("cairn_copy_revision", "The store's revision",
+      [](const Copy& c) { return c.store.revision; });
+  add("cairn_copy_keys", "Keys there are", [](const Copy& c) { return c.store.keys; });
+  add("cairn_copy_data_bytes", "Size of the data",
+      [](const Copy& c) { return frontend::DataBytes(c.store); });
+  add("cairn_copy_quota_bytes", "Room for data; negative: no limit",
+      [&](const Copy& c) { return quota_of(c.group.id()); });
+  add("cairn_copy_alarms", "Alarms that are raised",
+      [](const Copy& c) { return c.group.alarms().Get(alarm::Type::kNone).size(); });
+  add("cairn_copy_watches", "Watches at this copy",
+      [](const Copy& c) { return c.group.watch_hub().stats().watches; });
+}
+
+}  // namespace cairn::etcd

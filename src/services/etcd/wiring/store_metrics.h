@@ -1,0 +1,16 @@
+// A few metrics for each copy of a named store, on the page of the default store. So one scrape of
+// a member covers them all.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "src/cluster/member/host.h"
+#include "src/services/etcd/api/metrics_text.h"
+
+namespace cairn::etcd {
+
+void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
+                     MetricsText* page);
+
+}  // namespace cairn::etcd

@@ -1,0 +1,52 @@
+#include "src/services/zookeeper/api/announcer.h"
+
+#include "src/replication/replica/replica.h"
+#include "src/services/zookeeper/api/wall_clock.h"
+#include "src/services/zookeeper/machine/machine.h"
+
+namespace cairn::zookeeper {
+namespace {
+
+constexpr env::Duration kAnnounceEvery = env::seconds(1);
+constexpr env::Duration kAnnouncePatience = env::seconds(5);
+constexpr size_t kTreeSecretBytes = 32;
+
+}  // namespace
+
+Announcer::Announcer(env::Executor& executor, const Copy& copy, int64_t number)
+    : executor_(executor), copy_(copy), number_(number) {
+  LookAfter(env::Duration(0));
+}
+
+void Announcer::LookAfter(env::Duration pause) {
+  timer_ = executor_.Schedule(executor_.Now() + pause, [this] { Look(); });
+}
+
+// This member may lag. Then it proposes what has been done already, which changes nothing.
+void Announcer::Look() {
+  const std::string command = NextCommand();
+  if (command.empty()) return LookAfter(kAnnounceEvery);
+  copy_.replica.Propose(command, executor_.Now() + kAnnouncePatience,
+                        lifetime_.Guard([this](const Result<std::string>& reply) {
+                          LookAfter(reply.ok() ? env::Duration(0) : kAnnounceEvery);
+                        }));
+}
+
+std::string Announcer::NextCommand() {
+  if (!copy_.machine.started()) {
+    std::string secret(kTreeSecretBytes, '\0');
+    executor_.FillSecret(secret);
+    return Encode(StartCommand{secret});
+  }
+  Ensemble ensemble = copy_.machine.ensemble();
+  const int64_t now = UnixMillis(executor_);
+  for (const auto& [number, server] : ensemble.servers) {
+    if (!copy_.members.WasRemoved(server.member)) continue;
+    return Encode(ServerCommand{.member = server.member, .time_ms = now});
+  }
+  const std::string address = copy_.members.OwnAddress();
+  const ServerCommand own{copy_.self, number_, now, address};
+  return !address.empty() && ensemble.Apply(own) ? Encode(own) : std::string();
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,102 @@
+#include "src/services/zookeeper/api/connections.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::zookeeper {
+
+Connections::Connections(env::Executor& executor, const Options& options, Handlers handlers)
+    : all_{executor, options},
+      handlers_(std::move(handlers)),
+      turn_end_(executor, [this] { OnTurnEnd(); }) {}
+
+Connections::~Connections() { all_.executor.Cancel(tick_); }
+
+void Connections::Accept(std::unique_ptr<env::Stream> stream) {
+  Connection::Owner& owner = *this;
+  auto made = std::make_unique<Connection>(owner, all_, ++last_id_, std::move(stream));
+  Connection& connection = *made;
+  if (size() >= all_.options.max_connections) {
+    return Warn("there are too many connections; raise maxCnxns or the limit of open files",
+                connection.peer(), all_.options.max_connections);
+  }
+  size_t& of_host = by_host_[std::string(connection.host())];
+  if (const size_t most = all_.options.max_connections_per_address; most != 0 && of_host >= most) {
+    return Warn("its address has too many connections; raise maxClientCnxns", connection.peer(),
+                most);
+  }
+  ++of_host;
+  by_id_.emplace(last_id_, std::move(made));
+  if (tick_ == env::TimerId()) OnTick();
+  connection.Start();
+}
+
+void Connections::OnTick() {
+  tick_ = {};
+  if (by_id_.empty()) return;
+  tick_ = all_.executor.Schedule(all_.executor.Now() + Connection::kTick, [this] { OnTick(); });
+  for (const auto& [id, connection] : by_id_) connection->OnTick();
+}
+
+void Connections::OnWoken(Connection& connection) {
+  woken_.push_back(&connection);
+  turn_end_.Request();
+}
+
+void Connections::OnFrameTooLarge(const Connection& connection) {
+  Warn("its request is larger than jute.maxbuffer, or it speaks another protocol",
+       connection.peer(), all_.options.max_frame_bytes);
+}
+
+// No connection wakes another one here.
+void Connections::OnTurnEnd() {
+  for (Connection* connection : woken_) {
+    connection->EndTurn();
+    if (connection->closed()) Destroy(*connection);
+  }
+  woken_.clear();
+}
+
+void Connections::Destroy(Connection& connection) {
+  const auto host = by_host_.find(std::string(connection.host()));
+  if (--host->second == 0) by_host_.erase(host);
+  by_id_.erase(by_id_.find(connection.id()));
+}
+
+void Connections::EndConversations() {
+  OnTurnEnd();  // replies that are ready still leave
+  for (const auto& [id, connection] : by_id_) {
+    if (connection->has_conversation()) connection->Close();
+  }
+  OnTurnEnd();
+}
+
+void Connections::OnMemoryExceeded() {
+  while (all_.bytes > all_.options.memory_bytes) {
+    Connection* largest = by_id_.begin()->second.get();
+    for (const auto& [id, connection] : by_id_) {
+      if (connection->memory_bytes() > largest->memory_bytes()) largest = connection.get();
+    }
+    Warn(
+        "the memory for clients is used up, and this one has the most requests, replies or watches",
+        largest->peer(), all_.options.memory_bytes);
+    largest->Close();
+  }
+}
+
+void Connections::Visit(absl::FunctionRef<bool(Connection&)> visit) const {
+  for (const auto& [id, connection] : by_id_) {
+    connection->UpdateFacts();
+    if (!visit(*connection)) return;
+  }
+}
+
+void Connections::Warn(std::string_view why, std::string_view peer, size_t limit) {
+  const std::optional<uint64_t> left_out = warnings_.Allow(all_.executor.Now());
+  if (!left_out) return;
+  log::Warn("closed the connection of a ZooKeeper client",
+            {{"reason", why}, {"client", peer}, {"limit", limit}, {"left-out", *left_out}});
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,66 @@
+// Connections: owns the connections of all clients, and enforces their limits.
+#pragma once
+
+#include <absl/container/btree_map.h>
+#include <absl/container/flat_hash_map.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/env/log_limit.h"
+#include "src/services/zookeeper/api/connection.h"
+
+namespace cairn::zookeeper {
+
+class Connections final : private Connection::Owner {
+ public:
+  struct Handlers {
+    std::function<std::string(std::string_view word)> word;
+    // A connection has sent its first frame. Null closes it.
+    std::function<std::shared_ptr<Conversation>(Connection&)> converse;
+  };
+  // `options` must outlive this object.
+  Connections(env::Executor& executor, const Options& options, Handlers handlers);
+  ~Connections();
+
+  void Accept(std::unique_ptr<env::Stream> stream);
+  // Destroys all connections that have a conversation, now.
+  void EndConversations();
+
+  // Visits in the order of arrival, until `visit` returns false.
+  void Visit(absl::FunctionRef<bool(Connection&)> visit) const;
+  size_t size() const { return by_id_.size(); }
+  Traffic& traffic() { return all_.traffic; }
+  const Traffic& traffic() const { return all_.traffic; }
+
+ private:
+  void OnWoken(Connection& connection) override;
+  // Closes the largest connections until the rest fits.
+  void OnMemoryExceeded() override;
+  void OnFrameTooLarge(const Connection& connection) override;
+  std::string AnswerWord(std::string_view word) override { return handlers_.word(word); }
+  std::shared_ptr<Conversation> Converse(Connection& connection) override {
+    return handlers_.converse(connection);
+  }
+
+  void OnTick();
+  void OnTurnEnd();
+  void Destroy(Connection& connection);
+  void Warn(std::string_view why, std::string_view peer, size_t limit);
+
+  ConnectionCommons all_;
+  const Handlers handlers_;
+  absl::btree_map<uint64_t, std::unique_ptr<Connection>> by_id_;
+  absl::flat_hash_map<std::string, size_t> by_host_;
+  uint64_t last_id_ = 0;
+  std::vector<Connection*> woken_;
+  env::TurnTask turn_end_;
+  env::TimerId tick_;
+  env::LogLimit warnings_;
+};
+
+}  // namespace cairn::zookeeper

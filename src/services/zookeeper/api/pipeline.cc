@@ -1,0 +1,308 @@
+#include "src/services/zookeeper/api/pipeline.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/mutation.h"
+#include "src/replication/replica/replica.h"
+#include "src/services/zookeeper/api/sasl_super.h"
+#include "src/services/zookeeper/api/wall_clock.h"
+#include "src/services/zookeeper/machine/requests_job.h"
+#include "src/services/zookeeper/tree/acl.h"
+#include "src/services/zookeeper/tree/path.h"
+
+namespace cairn::zookeeper {
+namespace {
+
+constexpr size_t kRequestsInATurn = 128;
+// A command takes no further request once it has reached one of these.
+constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
+// kazoo reports a timeout instead if the refusal comes before its start() has returned.
+constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
+constexpr size_t kSmallDataBytes = 16 << 10;
+constexpr env::Duration kMemoryPatience = env::seconds(5);
+
+}  // namespace
+
+Pipeline::Pipeline(Service& service, Connection& connection)
+    : SlicedWork(service.slices),
+      service_(service),
+      connection_(connection),
+      authentication_(service.options, connection.host(), connection.stream().PeerSubject()),
+      session_(service, connection),
+      watches_(service.watches, *this),
+      fresh_frames_(connection.inbox().received()) {}
+
+ReadContext Pipeline::context() {
+  return {service_.copy.machine,    service_.reader, service_.children, watches_,
+          authentication_.caller(), session()};
+}
+
+size_t Pipeline::bytes() const {
+  return watches_.bytes() + answer_.body.capacity() + answer_.events.capacity() +
+         held_events_.capacity() + (long_read_ ? long_read_->bytes() : 0);
+}
+
+template <class... Args, class Then>
+auto Pipeline::Await(Then then) {
+  head_ = Head::kWaiting;
+  return [this, then, alive = weak_from_this()](const Args&... args) {
+    if (alive.expired() || !connection_.open()) return;
+    head_ = Head::kNew;
+    then(args...);
+    Work();
+  };
+}
+
+void Pipeline::OnHeard() {
+  session_.OnHeard();
+  Work();
+}
+
+void Pipeline::OnTick() {
+  session_.OnTick();
+  if (!connection_.inbox().empty() || !service_.sound()) Work();
+}
+
+void Pipeline::Work() {
+  if (!connection_.open() || !session_.established()) return;
+  if (!service_.sound()) return connection_.Finish();
+  Inbox& inbox = connection_.inbox();
+  for (size_t pings = inbox.TakePings(); pings > 0; --pings) {
+    WriteReply(JuteWriter(&connection_.output()), {kPingXid, connection_.facts().last_zxid});
+    connection_.CountUnasked();
+  }
+  for (size_t served = 0; head_ != Head::kWaiting && connection_.open(); ++served) {
+    if (service_.draining) return connection_.Finish();
+    if (inbox.empty() || connection_.congested()) break;
+    if (served == kRequestsInATurn) {
+      connection_.WorkLater();
+      break;
+    }
+    if (!Serve(ReadRequest(inbox.front()))) break;  // the next tick tries again
+  }
+  if (MUTATION("zk-event-after-reply") && long_read_ == nullptr) ReleaseEvents();
+  connection_.Send();
+}
+
+bool Pipeline::Serve(const Request& request) {
+  if (request.op == Op::kPing) {  // answered when it arrived
+    connection_.inbox().Pop(1);
+    return true;
+  }
+  connection_.facts().last_op = request.op;
+  connection_.facts().last_xid = request.xid;
+  if (request.op == Op::kAuth || request.op == Op::kSasl) {
+    Authenticate(request);
+  } else if (authentication_.lacks_required_login() && request.op != Op::kCloseSession) {
+    Refuse(Error::kSaslRequired);
+  } else if (NeedsRound(request.op)) {
+    AwaitRound();
+  } else if (IsWrite(request.op)) {
+    return ProposeWrites();
+  } else if (IsRead(request.op)) {
+    return Read(request);
+  } else if (request.op == Op::kReconfig) {
+    Reconfigure(request);
+  } else if (request.op == Op::kWhoAmI) {
+    authentication_.Describe(JuteWriter(&answer_.body));
+    Reply(service_.copy.machine.zxid());
+  } else {
+    Refuse(Error::kUnimplemented);
+  }
+  return true;
+}
+
+void Pipeline::Reply(int64_t zxid) {
+  const int32_t xid = ReadRequest(connection_.inbox().front()).xid;
+  WriteReply(JuteWriter(&connection_.output()),
+             {xid, zxid, std::exchange(answer_.error, Error::kOk)}, answer_.body);
+  Recycle(answer_.body);
+  if (zxid != 0) connection_.facts().last_zxid = zxid;
+  connection_.Answered(1);
+  head_ = Head::kNew;
+}
+
+void Pipeline::Refuse(Error error) {
+  answer_.error = error;
+  Reply(/*zxid=*/0);
+  connection_.Finish();
+}
+
+// ---- Writes ----
+
+bool Pipeline::ProposeWrites() {
+  const std::string_view frames = connection_.inbox().frames();
+  size_t size = 0;
+  writing_ = 0;
+  closing_ = false;
+  const size_t most = borrows_ids() ? 1 : kCommandRequests;
+  for (JuteReader r(frames); !closing_ && writing_ < most && size < kCommandBytes;) {
+    const Op op = ReadRequest(r.String()).op;
+    if (!r.ok() || !IsWrite(op)) break;
+    closing_ = op == Op::kCloseSession;
+    size = frames.size() - r.rest().size();
+    ++writing_;
+  }
+  replica::Replica& replica = service_.copy.replica;
+  if (!replica.HasRoomFor(size)) return false;
+  if (closing_) session_.ExpectEnd();
+
+  RequestsCommand& command = service_.requests;
+  command.session = session_.id();
+  command.owner = session_.owner();
+  command.time_ms = UnixMillis(service_.executor);
+  command.ttl_nodes = service_.options.ttl_nodes;
+  command.enforce_quota = service_.options.enforce_quota;
+  command.only_super_imports = !service_.options.super_digest.empty();
+  command.caller = authentication_.caller();
+  command.frames = frames.substr(0, size);
+  std::string rewritten;
+  if (borrows_ids()) {
+    rewritten = LendSaslIds(connection_.inbox().front(), service_.reader, &command.caller);
+    command.frames = rewritten;
+  }
+  Encode(command, &service_.command);
+  fresh_frames_ = connection_.inbox().received();
+  replica.Propose(service_.command, session_.Deadline(),
+                  Await<Result<std::string>>([this](const auto& replies) { OnWritten(replies); }));
+  return true;
+}
+
+// This runs right after the entry, so its events are in the output, and no later ones.
+void Pipeline::OnWritten(const Result<std::string>& replies) {
+  if (!replies.ok()) return connection_.Close();
+  connection_.output().append(*replies);
+  connection_.facts().last_zxid = service_.copy.machine.zxid();
+  size_t answered = 0;  // the others go into the next command
+  for (JuteReader r(*replies); !r.rest().empty(); r.String()) ++answered;
+  connection_.Answered(answered);
+  if (closing_ && answered == writing_) connection_.Finish();
+}
+
+// ---- Reads ----
+
+bool Pipeline::NeedsRound(Op op) const {
+  if (connection_.inbox().popped() < fresh_frames_) return false;
+  if (IsWrite(op)) return borrows_ids();
+  if (op == Op::kSync || op == Op::kReconfig) return true;
+  return service_.options.linearizable_reads && !MUTATION("zk-read-without-leader");
+}
+
+void Pipeline::AwaitRound() {
+  fresh_frames_ = connection_.inbox().received();
+  service_.copy.replica.ReadIndex(session_.Deadline(), Await<Status>([this](const Status& status) {
+                                    if (!status.ok()) connection_.Close();
+                                  }));
+}
+
+bool Pipeline::Read(const Request& request) {
+  const Machine& machine = service_.copy.machine;
+  // Clients restore their watches relative to the last zxid in a reply, and in several pieces. It
+  // must not move between them, or a second loss of the connection would lose events.
+  const bool restores = request.op == Op::kSetWatches || request.op == Op::kSetWatches2;
+  read_zxid_ = restores ? connection_.facts().last_zxid : machine.zxid();
+  ReadTerms terms{.may_wait = head_ == Head::kFetched};
+  // After an event, thousands may read the same large node. They take turns rather than be closed.
+  if (connection_.short_of_output() &&
+      service_.executor.Now() - connection_.inbox().arrival() < kMemoryPatience) {
+    terms.max_data_bytes = kSmallDataBytes;
+  }
+  ReadProgress progress = BeginRead(context(), request, terms, answer_);
+  if (progress.too_large) return false;
+  if (progress.on_disk) {
+    answer_ = {};
+    const auto fetched = [this] { head_ = Head::kFetched; };
+    if (!machine.store().Fetch(service_.reader.key(), Await<>(fetched))) fetched();
+  } else if (progress.rest != nullptr) {
+    head_ = Head::kWaiting;
+    long_read_ = std::move(progress.rest);
+    Begin();
+  } else {
+    EndRead();
+  }
+  return true;
+}
+
+bool Pipeline::RunSlice() {
+  if (!connection_.open()) return false;
+  const bool more = long_read_->Step(answer_) && answer_.failure.ok();
+  if (!more) {
+    long_read_.reset();
+    connection_.output().append(std::exchange(answer_.events, {}));
+    EndRead();
+    ReleaseEvents();
+    if (!connection_.inbox().empty() || service_.draining) connection_.WorkLater();
+  }
+  connection_.Send();
+  return more;
+}
+
+void Pipeline::EndRead() {
+  if (answer_.failure.ok()) return Reply(read_zxid_);
+  connection_.Close();
+  if (answer_.failure.reason() != Reason::kCompacted) service_.copy.read_failed(answer_.failure);
+}
+
+void Pipeline::OnEvent(const Change& change) {
+  if (!connection_.open() || !context().Allows(change.acl)) return;
+  const bool hold =
+      long_read_ != nullptr || (head_ == Head::kWaiting && MUTATION("zk-event-after-reply"));
+  WriteEvent(JuteWriter(hold ? &held_events_ : &connection_.output()), change.type, change.zxid,
+             change.path);
+  connection_.CountUnasked();
+  connection_.Send();
+}
+
+void Pipeline::ReleaseEvents() { connection_.output().append(std::exchange(held_events_, {})); }
+
+// ---- The rest ----
+
+void Pipeline::Authenticate(const Request& request) {
+  JuteReader r(request.body);
+  if (request.op == Op::kAuth) {
+    r.Int();
+    const std::string_view scheme = r.String(), credentials = r.String();
+    if (!r.ok() || !authentication_.AddAuth(scheme, credentials)) return Refuse(Error::kAuthFailed);
+  } else if (!authentication_.StepSasl(r.String(), service_.executor, JuteWriter(&answer_.body))) {
+    const bool required = service_.options.require_sasl ||
+                          std::ranges::count(service_.options.required_schemes, "sasl") > 0;
+    const Error error = required ? Error::kSaslRequired : Error::kAuthFailed;
+    service_.executor.Schedule(service_.executor.Now() + kWrongPasswordPause,
+                               Await<>([this, error] { Refuse(error); }));
+    return;
+  }
+  Reply(/*zxid=*/0);
+}
+
+// This runs a second time after the change, to read the new text.
+void Pipeline::Reconfigure(const Request& request) {
+  JuteWriter w(&answer_.body);
+  Node node;
+  bool allowed = false;
+  const auto found = service_.reader.Read(kConfigPath, {}, &node, [&](const NodeRecord& record) {
+    allowed = Permits(record.acl, authentication_.caller(), kMayWrite);
+    w.Buffer(record.data);
+  });
+  Write(w, node.ToStat());
+  read_zxid_ = service_.copy.machine.zxid();
+  if (found == Reader::Found::kFailed) answer_.failure = service_.reader.failure();
+  if (head_ == Head::kReconfigured || !answer_.failure.ok()) return EndRead();
+
+  ReconfigPlan plan;
+  Error& error = answer_.error;
+  error = service_.options.reconfig
+              ? PlanReconfig(request.body, service_.copy.machine.ensemble(), &plan)
+              : Error::kReconfigDisabled;
+  if (error == Error::kOk && !allowed) error = Error::kNoAuth;
+  if (error == Error::kOk && service_.reconfig.running()) error = Error::kReconfigInProgress;
+  if (error != Error::kOk || plan.empty()) return EndRead();
+  answer_.body.clear();
+  service_.reconfig.Run(std::move(plan), Await<Error>([this](Error outcome) {
+                          if (outcome == Error::kConnectionLoss) return connection_.Close();
+                          answer_.error = outcome;
+                          head_ = Head::kReconfigured;
+                        }));
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,51 @@
+#include "src/services/zookeeper/wiring/space.h"
+
+#include <functional>
+#include <string>
+
+namespace cairn::zookeeper {
+namespace {
+
+constexpr env::Duration kSpaceLookEvery = env::seconds(1);
+constexpr env::Duration kAlarmTimeout = env::seconds(7);
+
+}  // namespace
+
+Space::Space(member::GroupMember& group, NodeId self, int64_t default_bytes)
+    : group_(group),
+      executor_(group.env().executor),
+      self_(self),
+      default_bytes_(default_bytes),
+      quota_({.executor = executor_,
+              .replica = group.replica(),
+              .store = group.store(),
+              .alarms = group.alarms(),
+              .self = self,
+              .store_name = group.name(),
+              .alarm_timeout = kAlarmTimeout,
+              .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &group.applier())}) {
+  group.store().observers().removal.Add(this, [this] { quota_.OnRemoval(); });
+  Look();
+}
+
+Space::~Space() {
+  group_.store().observers().removal.Remove(this);
+  executor_.Cancel(timer_);
+}
+
+void Space::Look() {
+  const env::Time next = executor_.Now() + kSpaceLookEvery;
+  timer_ = executor_.Schedule(next, [this] { Look(); });
+  const int64_t own = group_.record().quota_bytes;
+  const int64_t limit = own != 0 ? own : default_bytes_;
+  quota_.SetLimit(limit);
+  for (const alarm::Alarm& alarm : group_.alarms().Get(alarm::Type::kNoSpace)) {
+    // The alarm of a member that has left falls to the others.
+    if (alarm.member != self_ && group_.record().IsHolder(alarm.member)) continue;
+    const auto bytes = static_cast<int64_t>(frontend::DataBytes(group_.store().stats()));
+    if (limit >= 0 && bytes > limit - limit / 10) return;
+    group_.replica().Propose(alarm::DisarmCommand(alarm), next, [](const Result<std::string>&) {});
+  }
+}
+
+}  // namespace cairn::zookeeper

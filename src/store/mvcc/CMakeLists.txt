@@ -1,0 +1,38 @@
+find_package(RocksDB REQUIRED)
+
+# The store, over any SortedFiles; simulation links this alone.
+cairn_library(mvcc
+  SOURCES applied_point.cc changes.cc files/checkpoint.cc codec.cc files/files_home.cc files/flush.cc memory/flushed_values.cc files/flusher.cc hash_scan.cc files/hidden_versions.cc files/increment.cc
+    key_counts.cc memory/key_table.cc key_walk.cc latest_ahead.cc files/latest_family.cc files/latest_from_versions.cc files/latest_rebuild.cc memory/lookahead.cc memory/memory.cc memory/memory_budget.cc owned_records.cc
+    memory/prefetch.cc range_counts.cc reader.cc files/reclaimer.cc record_journal.cc scan.cc files/sealer.cc files/sim_files.cc store.cc system_records.cc txn.cc
+    memory/value_cache.cc memory/upcoming_keys.cc memory/warm_up.cc memory/window.cc
+    watch/point_slab.cc watch/watch_delivery.cc watch/watch_hub.cc watch/watch_index.cc watch/watch_pass.cc
+  DEPS cairn_base cairn_env absl::btree)
+# The SortedFiles of a real member.
+cairn_library(mvcc_rocksdb
+  SOURCES rocksdb/manifest_guard.cc rocksdb/rocksdb_batch.cc rocksdb/rocksdb_families.cc rocksdb/rocksdb_files.cc rocksdb/rocksdb_merges.cc rocksdb/rocksdb_status.cc rocksdb/torn_manifest.cc rocksdb/unwaiting_reads.cc
+    rocksdb/shared_folders.cc
+  DEPS cairn_mvcc RocksDB::rocksdb-shared)
+
+cairn_test(mvcc_test BACKGROUND
+  SOURCES codec_test.cc files/files_home_test.cc files/flush_test.cc files/hidden_versions_test.cc key_counts_test.cc memory/flushed_values_test.cc memory/key_table_test.cc latest_ahead_test.cc files/latest_rebuild_test.cc long_entry_test.cc memory/lookahead_test.cc files/reclaimer_test.cc record_journal_test.cc
+    store_test.cc store_twin_test.cc memory/upcoming_keys_test.cc memory/value_cache_test.cc
+  DEPS cairn_mvcc cairn_env_sim)
+cairn_test(mvcc_watch_test BACKGROUND
+  SOURCES watch/linear_table_test.cc watch/point_slab_test.cc watch/watch_index_test.cc watch/watch_hub_test.cc watch/watch_twin_test.cc
+  DEPS cairn_mvcc cairn_env_sim cairn_proto)
+cairn_test(mvcc_files_test
+  SOURCES files/increment_test.cc rocksdb/rocksdb_files_test.cc files/sorted_files_test.cc rocksdb/store_rocksdb_test.cc
+  DEPS cairn_mvcc_rocksdb cairn_env_sim cairn_env_posix)
+cairn_test(mvcc_sharing_test SOURCES memory/memory_budget_test.cc rocksdb/rocksdb_commons_test.cc DEPS cairn_mvcc_rocksdb cairn_env_sim)
+# A program of its own, because it replaces preadv2.
+cairn_test(mvcc_unwaiting_reads_test SOURCES rocksdb/unwaiting_reads_test.cc DEPS cairn_mvcc_rocksdb)
+cairn_test(mvcc_rocksdb_faults_test SOURCES rocksdb/rocksdb_faults_test.cc DEPS cairn_mvcc_rocksdb)
+
+add_executable(mvcc_bench mvcc_bench.cc)
+target_link_libraries(mvcc_bench PRIVATE cairn_mvcc_rocksdb cairn_env_posix cairn_flags)
+
+# With the allocator of the product: it tells what a watch takes.
+find_library(JEMALLOC jemalloc REQUIRED)
+add_executable(watch_bench watch/watch_bench.cc)
+target_link_libraries(watch_bench PRIVATE cairn_etcd_state cairn_mvcc_rocksdb cairn_env_posix cairn_flags ${JEMALLOC})

@@ -1,0 +1,82 @@
+// AppliedPoint: the position of the store: the last entry applied, the revisions, and the number of
+// live keys. The files hold the same values as of their last flush (DurablePoint).
+//
+// An entry counts once its transaction is committed. Until then, all others see the previous point.
+#pragma once
+
+#include <cstdint>
+
+#include "src/base/check.h"
+#include "src/base/status.h"
+#include "src/raft/types.h"
+#include "src/store/mvcc/codec.h"
+
+namespace cairn::mvcc {
+
+// The errors of Store::Range.
+Status FutureRevision();
+Status RevisionIsCompacted();
+
+class AppliedPoint {
+ public:
+  // Called before the first entry, with the point of the files.
+  void Restore(const DurablePoint& point) { point_ = point; }
+
+  const DurablePoint& get() const { return point_; }
+  raft::EntryId entry() const { return point_.applied; }
+  int64_t revision() const { return point_.revision; }
+  int64_t compacted_revision() const { return point_.compacted_revision; }
+  int64_t keys() const { return point_.keys; }
+
+  // One entry is open at a time. Its index is the one after the last entry's.
+  void Begin(raft::EntryId entry) {
+    CheckNext(entry);
+    open_ = true;
+    open_entry_ = entry;
+  }
+  bool open() const { return open_; }
+  void Commit(int64_t revision, int64_t made_keys) {
+    open_ = false;
+    point_.applied = open_entry_;
+    point_.revision = revision;
+    point_.keys += made_keys;
+  }
+  // The entry changes nothing here.
+  void Skip(raft::EntryId entry) {
+    CheckNext(entry);
+    point_.applied = entry;
+  }
+
+  // The revision that a spec for `revision` reads at; 0: the newest. `newest` is the last revision
+  // that the spec may see.
+  Result<int64_t> Resolve(int64_t revision, int64_t newest) const {
+    if (revision > newest) return FutureRevision();
+    if (revision <= 0) revision = newest;
+    if (revision < point_.compacted_revision) return RevisionIsCompacted();
+    return revision;
+  }
+
+  // Returns the errors of WriteTxn::Compact.
+  Status CheckCompaction(int64_t revision) const {
+    if (revision <= point_.compacted_revision) return RevisionIsCompacted();
+    if (revision > point_.revision) return FutureRevision();
+    return OkStatus();
+  }
+  void Compact(int64_t revision) { point_.compacted_revision = revision; }
+
+  // Corrects the number of keys, which was too low by this many.
+  void CorrectKeys(int64_t miscounted) { point_.keys += miscounted; }
+
+ private:
+  void CheckNext(raft::EntryId entry) const {
+    CHECK(!open_, "one transaction at a time");
+    CHECK_EQ(entry.index, point_.applied.index.Next());
+    CHECK_GE(entry.term, point_.applied.term);
+  }
+
+  DurablePoint point_;
+  bool open_ = false;
+  raft::EntryId open_entry_;
+};
+
+}  // namespace cairn::mvcc

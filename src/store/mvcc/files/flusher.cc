@@ -1,0 +1,107 @@
+#include "src/store/mvcc/files/flusher.h"
+
+#include <utility>
+
+#include "src/store/mvcc/files/checkpoint.h"
+
+namespace cairn::mvcc {
+
+Flusher::Flusher(env::Executor& executor, SortedFiles& files, Owner& owner)
+    : executor_(executor),
+      files_(files),
+      owner_(owner),
+      hurried_worker_(executor.NewWorker("flush-hurried", env::Priority::kOrdinary)),
+      worker_(executor.NewWorker("flush", env::Priority::kBackground)) {}
+
+void Flusher::Add(SealedWindow sealed) {
+  sealed_.push_back(std::move(sealed));
+  Start();
+}
+
+void Flusher::Checkpoint(std::string folder, std::string system_key, LogIndex least,
+                         Store::CheckpointDone done) {
+  checkpoints_.push_back({std::move(folder), std::move(system_key), least, std::move(done)});
+  Start();
+}
+
+void Flusher::BetweenFlushes(env::Task run, env::Task done) {
+  jobs_.push_back({std::move(run), std::move(done)});
+  Start();
+}
+
+void Flusher::Stop(const Status& error) {
+  const bool first = error_.ok();
+  if (first) error_ = error;
+  Start();
+  if (first) owner_.OnProgress(error);
+}
+
+void Flusher::Start() {
+  if (working_) return;
+  if (!error_.ok()) {
+    for (CheckpointJob& job : std::exchange(checkpoints_, {})) {
+      executor_.Post([done = std::move(job.done), why = error_]() mutable { done(why); });
+    }
+    return;
+  }
+  if (!checkpoints_.empty() && durable_.index >= checkpoints_.front().least) {
+    return StartCheckpoint();
+  }
+  if (!jobs_.empty() && (sealed_.empty() || flushed_last_)) return StartJob();
+  if (!sealed_.empty()) StartFlush();
+}
+
+void Flusher::StartFlush() {
+  working_ = flushed_last_ = true;
+  began_ = executor_.NowExact();
+  SealedWindow& sealed = sealed_.front();
+  const int64_t bound = owner_.OnFlushBegins(sealed);
+  const bool awaited = sealed_.size() > 1 || !checkpoints_.empty();
+  env::Worker& worker = awaited ? *hurried_worker_ : *worker_;
+  worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
+             [this] { OnFlushDone(); });
+}
+
+void Flusher::OnFlushDone() {
+  working_ = false;
+  if (!result_.ok()) return Stop(result_);
+  durable_ = sealed_.front().point.applied;
+  owner_.OnFlushed(sealed_.front());
+  sealed_.pop_front();
+  ++flushes_;
+  last_flush_ = executor_.NowExact() - began_;
+  Start();
+  owner_.OnProgress(OkStatus());
+}
+
+void Flusher::StartCheckpoint() {
+  working_ = true;
+  auto result = std::make_shared<Result<Store::CheckpointInfo>>(Store::CheckpointInfo());
+  hurried_worker_->Run(
+      [this, result, job = &checkpoints_.front()] {
+        *result = MakeCheckpoint(files_, job->folder, job->system_key);
+      },
+      [this, result] {
+        working_ = false;
+        Store::CheckpointDone done = std::move(checkpoints_.front().done);
+        checkpoints_.pop_front();
+        Start();
+        done(std::move(*result));
+      });
+}
+
+void Flusher::StartJob() {
+  working_ = true;
+  flushed_last_ = false;
+  worker_->Run([job = &jobs_.front()] { job->run(); },
+               [this] {
+                 working_ = false;
+                 const env::Task run = std::move(jobs_.front().run);  // may hold what `done` reads
+                 env::Task done = std::move(jobs_.front().done);
+                 jobs_.pop_front();
+                 done();  // may stop the flushes
+                 Start();
+               });
+}
+
+}  // namespace cairn::mvcc

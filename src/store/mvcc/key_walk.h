@@ -1,0 +1,97 @@
+// KeyWalk: the keys that exist at a revision, in order, merged from memory and files.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/store/mvcc/reader.h"
+
+namespace cairn::mvcc {
+
+// The files' part: keys in order, each with its newest version at or below a revision.
+class FileKeys {
+ public:
+  virtual ~FileKeys() = default;
+  virtual bool Valid() const = 0;
+  virtual void Next() = 0;
+  virtual std::string_view key() const = 0;
+  virtual Revision mod() const = 0;
+  virtual const VersionMeta& meta() const = 0;  // not live() for a tombstone
+  virtual std::string_view value() const = 0;
+  virtual Status status() const = 0;
+  // True if it stopped before its end because the moves are used up. key() is where it stopped, and
+  // nothing more is known of that key.
+  virtual bool paused() const = 0;
+};
+
+// How many steps a walk may still take. Each key that it looks at takes one or a few. Keys that do
+// not exist at the revision count too, so this also bounds the time of walks that find little.
+struct Moves {
+  static constexpr size_t kLeast = 64;  // always enough to get past a key
+  size_t left = SIZE_MAX;
+  bool Take() { return left > 0 && left-- > 0; }
+};
+
+// Which family a walk reads. `versions` has values and the past. `latest` is much smaller, with one
+// entry for each key, but it has only the newest state.
+enum class WalkOver : uint8_t { kVersions, kLatest };
+
+// Starts at the first key at or after `from`.
+std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_t revision,
+                                       std::string_view from, Moves* moves);
+
+class KeyWalk {
+ public:
+  // Visits the keys in [from, to). An empty `to` means no end. kLatest needs a `revision` at or
+  // above ReadView::files_may_reach. `files`: what has been read of them already, or null.
+  KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::string_view from,
+          std::string_view to, size_t moves = SIZE_MAX, std::unique_ptr<FileKeys> files = nullptr);
+
+  bool Valid() const { return valid_; }
+  void Next();
+  // These describe the current key. The value may be empty in a walk over kLatest.
+  std::string_view key() const { return key_; }
+  Revision mod() const { return mod_; }
+  const VersionMeta& meta() const { return meta_; }
+  std::string_view value() const { return value_; }
+  // The error that ended the walk; Ok if it reached its end or has paused.
+  Status status() const;
+  // True if the walk ended because its moves are used up. No key before resume_key() is left.
+  bool paused() const { return paused_; }
+  std::string_view resume_key() const { return resume_key_; }
+
+ private:
+  struct Source {
+    Window::KeyIndex::const_iterator at, end;
+  };
+  bool Beyond(std::string_view key) const { return !to_.empty() && key >= to_; }
+  const KeyState* LeastInMemory() const;
+  void PassInMemory(const KeyState* state);
+  void Settle();
+  void Pause();
+  bool TakeMemory(const Version& version);
+  bool TakeFile();
+
+  const ReadView& view_;
+  const int64_t revision_;
+  const std::string to_;
+  Moves moves_;
+  std::vector<Source> memory_;
+  std::unique_ptr<FileKeys> files_;
+  // Where the current key was found. Next moves on from it there.
+  const KeyState* in_memory_ = nullptr;
+  bool in_files_ = false;
+
+  bool paused_ = false;
+  std::string resume_key_;
+  bool valid_ = false;
+  std::string_view key_;
+  Revision mod_;
+  VersionMeta meta_;
+  std::string_view value_;
+};
+
+}  // namespace cairn::mvcc

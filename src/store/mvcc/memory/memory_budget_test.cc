@@ -1,0 +1,99 @@
+#include "src/store/mvcc/memory/memory_budget.h"
+
+#include <gtest/gtest.h>
+
+#include "src/store/mvcc/store_harness.h"
+
+namespace cairn::mvcc::memory_budget_test {
+namespace {
+
+constexpr StoreOptions kSizes{
+    .window_bytes = 256 << 10, .key_table_bytes = 256 << 10, .value_cache_bytes = 1 << 20};
+
+class MemoryBudgetTest : public ::testing::Test {
+ protected:
+  std::unique_ptr<Store> Open(FilesCounts* counts) {
+    auto files = SimFiles::Open(process_.env().files, "/data/" + std::to_string(++folders_));
+    return Store::Open(process_, std::make_unique<CountingFiles>(std::move(files).value(), counts),
+                       kSizes, &budget_)
+        .value();
+  }
+  static std::string Value(int key) { return std::string(500, 'v') + std::to_string(key); }
+  static void Put(Store& store, int key) {
+    WriteTxn& txn = store.Begin({Term(1), store.applied().index.Next()});
+    ASSERT_TRUE(txn.Put(std::to_string(key), Value(key), 0).ok());
+    txn.Commit();
+  }
+  void Fill(Store& store, int keys) {
+    for (int key = 0; key < keys; ++key) Put(store, key);
+    store.Flush();
+    world_.RunFor(env::seconds(5));
+  }
+  void Read(Store& store, int keys) {
+    for (int key = 0; key < keys; ++key) {
+      const std::string name = std::to_string(key);
+      ASSERT_EQ(Ask(store, {.keys = {name, {}}})->kvs.at(0).value, Value(key));
+    }
+    world_.RunFor(env::seconds(1));
+  }
+
+  env::sim::World world_{1};
+  env::sim::Process& process_ =
+      world_.AddHost("m").Start([](env::sim::Process& p) { p.OnDeath([] {}); });
+  MemoryBudget budget_{process_, kSizes};
+  FilesCounts ignored_;
+  int folders_ = 0;
+};
+
+TEST_F(MemoryBudgetTest, TheLargestStoreMakesRoomForASmallOne) {
+  auto large = Open(&ignored_);
+  Fill(*large, 4000);
+  Read(*large, 4000);
+  ASSERT_EQ(budget_.sums().values, kSizes.value_cache_bytes) << "alone, it has everything";
+  FilesCounts counts;
+  auto small = Open(&counts);
+  Fill(*small, 500);
+  for (int round = 0; round < 10; ++round) Read(*small, 500);
+  Read(*large, 4000);
+  counts = {};
+  Read(*small, 500);
+  EXPECT_EQ(counts.gets, FilesCounts().gets);
+  EXPECT_EQ(counts.cursors, 0);
+  EXPECT_LE(budget_.sums().keys, kSizes.key_table_bytes);
+  EXPECT_LE(budget_.sums().values, kSizes.value_cache_bytes);
+  large.reset();
+  small.reset();
+  EXPECT_EQ(budget_.sums().keys + budget_.sums().values + budget_.sums().sealed_windows, 0u);
+}
+
+TEST_F(MemoryBudgetTest, ManyWindowsTogetherAreNoLargerThanTwo) {
+  const auto quiet = Open(&ignored_);
+  Put(*quiet, 0);
+  std::vector<std::unique_ptr<Store>> busy(20);
+  for (auto& store : busy) store = Open(&ignored_);
+  for (int key = 0; key < 100; ++key) {
+    for (auto& store : busy) Put(*store, key);
+    world_.RunFor(env::milliseconds(100));
+    uint64_t open = 0;
+    for (auto& store : busy) open += store->stats().window_bytes;
+    ASSERT_LE(open, 2 * kSizes.window_bytes);
+  }
+  EXPECT_EQ(quiet->stats().flushes, 0u);
+  for (auto& store : busy) Read(*store, 100);
+}
+
+TEST_F(MemoryBudgetTest, OnlyStoresThatWaitForTheDiskAreOverloaded) {
+  const auto quiet = Open(&ignored_);
+  std::vector<std::unique_ptr<Store>> busy(4);
+  for (auto& store : busy) {
+    store = Open(&ignored_);
+    for (int key = 0; key < 500; ++key) Put(*store, key);
+    EXPECT_EQ(busy.front()->overloaded(), store == busy.back());
+  }
+  EXPECT_FALSE(quiet->overloaded());
+  world_.RunFor(env::seconds(5));
+  EXPECT_FALSE(busy.front()->overloaded());
+}
+
+}  // namespace
+}  // namespace cairn::mvcc::memory_budget_test

@@ -1,0 +1,86 @@
+#include "src/store/mvcc/memory/warm_up.h"
+
+#include <string_view>
+
+#include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/key_walk.h"
+
+namespace cairn::mvcc {
+namespace {
+
+constexpr env::Duration kSlice = env::microseconds(300);
+constexpr env::Duration kWarmUpPause = env::milliseconds(1);
+constexpr int kKeysInSlice = 1024;
+
+}  // namespace
+
+WarmUp::WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budget,
+               size_t value_bytes)
+    : executor_(executor),
+      view_(view),
+      budget_(budget),
+      value_bytes_left_(2 * static_cast<int64_t>(value_bytes)) {}
+
+void WarmUp::Start() {
+  timer_ = executor_.Schedule(budget_.NextWarmUp(kWarmUpPause), [this] { Run(); });
+}
+
+void WarmUp::Run() {
+  timer_ = {};
+  if (!keys_done_ && !AddKeys()) {
+    keys_done_ = true;
+    from_.clear();
+  } else if (keys_done_ && !AddValues()) {
+    return;
+  }
+  Start();
+}
+
+// If the table lacks a key, the files have its newest version, even while a flush is under way.
+// Keys in that flush are still in memory, and so in the table.
+bool WarmUp::AddKeys() {
+  const env::Time began = executor_.NowExact();
+  const auto cursor = view_.files->NewCursor(Family::kLatest);
+  cursor->Seek(from_);
+  for (int n = 1; cursor->Valid() && view_.table->HasRoom(cursor->key().size()); ++n) {
+    const std::string_view key = cursor->key();
+    const auto latest = DecodeLatest(cursor->value());
+    if (!latest.has_value()) return false;  // reads of this key return the error
+    if (const uint64_t hash = view_.table->Hash(key); view_.table->Find(key, hash) == nullptr) {
+      view_.table->Insert(key, hash, view_.files_revision, *latest);
+    }
+    if (n == kKeysInSlice || (n % 32 == 0 && executor_.NowExact() - began > kSlice)) {
+      from_ = std::string(key) + '\0';
+      return true;
+    }
+    cursor->Next();
+  }
+  return false;
+}
+
+// A version in the files is the newest of its key if the table says so.
+bool WarmUp::AddValues() {
+  const env::Time began = executor_.NowExact();
+  Moves moves{.left = kKeysInSlice};
+  const auto keys =
+      OpenFileKeys(*view_.files, WalkOver::kVersions, view_.files_revision, from_, &moves);
+  for (int n = 1; keys->Valid() && !view_.values->full() && value_bytes_left_ > 0; ++n) {
+    value_bytes_left_ -= static_cast<int64_t>(keys->key().size() + keys->value().size());
+    KeyState* state = view_.table->Find(keys->key(), view_.table->Hash(keys->key()));
+    if (state != nullptr && !state->has_copy && state->live() && state->mod() == keys->mod()) {
+      view_.values->Add(state, keys->value());
+    }
+    if (n % 32 == 0 && executor_.NowExact() - began > kSlice) {
+      from_ = std::string(keys->key()) + '\0';
+      return true;
+    }
+    keys->Next();
+  }
+  // Done: all values are there, or as many as fit. If the files are damaged, reads return the
+  // error.
+  if (!keys->paused()) return false;
+  from_ = keys->key();
+  return true;
+}
+
+}  // namespace cairn::mvcc

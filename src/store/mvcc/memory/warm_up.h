@@ -1,0 +1,46 @@
+// WarmUp: fills the KeyTable and the ValueCache after a start, when both are empty. Reads and
+// writes then rarely have to ask the files. First it adds the keys, as many as fit, then the values
+// of these keys. It works in slices, with pauses between them.
+//
+// On the owner's loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "src/env/executor.h"
+#include "src/store/mvcc/memory/memory_budget.h"
+#include "src/store/mvcc/reader.h"
+
+namespace cairn::mvcc {
+
+class WarmUp {
+ public:
+  // `view` is the owner's, and all its parts outlive this. `value_bytes` is the size of the cache.
+  WarmUp(env::Executor& executor, const ReadView& view, MemoryBudget& budget, size_t value_bytes);
+  WarmUp(const WarmUp&) = delete;
+  WarmUp& operator=(const WarmUp&) = delete;
+  ~WarmUp() { executor_.Cancel(timer_); }
+
+  // Called once, when `view` has the state of the files.
+  void Start();
+
+ private:
+  void Run();
+  // Each does one slice. False: nothing is left to do.
+  bool AddKeys();
+  bool AddValues();
+
+  env::Executor& executor_;
+  const ReadView& view_;
+  MemoryBudget& budget_;
+  env::TimerId timer_;
+  bool keys_done_ = false;
+  // Includes values that do not get into the cache because they are too long, or because the table
+  // has no room for their keys.
+  int64_t value_bytes_left_;
+  std::string from_;  // keys below it are done; then, their values
+};
+
+}  // namespace cairn::mvcc

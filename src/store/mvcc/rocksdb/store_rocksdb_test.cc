@@ -1,0 +1,283 @@
+// The Store as a member runs it: on RocksDB in a real folder, a real loop and a real flush thread.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <map>
+#include <string>
+
+#include "src/base/random.h"
+#include "src/env/posix/real_env.h"
+#include "src/store/mvcc/rocksdb/rocksdb_files.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::mvcc::store_rocksdb_test {
+namespace {
+
+class StoreOnRocksDbTest : public ::testing::Test {
+ protected:
+  static constexpr uint64_t kCompactEvery = 5000;
+  static constexpr int64_t kKeepRevisions = 500;
+
+  void SetUp() override {
+    // RocksDB's errors are text that contains the path. A word in the path must not be mistaken for
+    // a part of the error.
+    folder_ = ::testing::TempDir() + "/cairn_block_XXXXXX";
+    ASSERT_NE(::mkdtemp(folder_.data()), nullptr);
+    Open();
+  }
+  void TearDown() override {
+    store_.reset();
+    std::filesystem::remove_all(folder_);
+  }
+  void Open() {
+    store_.reset();
+    auto files = OpenRocksDbFiles(folder_ + "/store", {.block_cache_bytes = 1 << 20});
+    ASSERT_TRUE(files.ok()) << files.status();
+    auto store = Store::Open(env_.loop(), std::move(*files),
+                             {.window_bytes = 100'000, .key_table_bytes = 48'000});
+    ASSERT_TRUE(store.ok()) << store.status();
+    store_ = std::move(*store);
+    store_->observers().flush.Add(this, [](const Status& s) { ASSERT_TRUE(s.ok()) << s; });
+  }
+  void Turn() { env_.loop().RunTurn(env::milliseconds(50)); }
+  void FlushAll() {
+    store_->Flush();
+    while (store_->durable() != store_->applied()) Turn();
+  }
+
+  // What an entry does depends only on its index, so that it can be replayed.
+  void Apply(uint64_t index) {
+    Random random(index);
+    WriteTxn& txn = store_->Begin({Term(1), LogIndex(index)});
+    if (index % kCompactEvery == 0) {
+      ASSERT_TRUE(txn.Compact(store_->revision() - kKeepRevisions).ok());
+    }
+    const std::string key = "key" + std::to_string(random.Below(2000));
+    if (random.Chance(0.1)) {
+      ASSERT_TRUE(txn.DeleteRange({key, {}}).ok());
+    } else {
+      ASSERT_TRUE(txn.Put(key, std::to_string(index), 0).ok());
+    }
+    txn.SetSystem("index", std::to_string(index));
+    txn.Commit();
+  }
+  std::map<std::string, std::string> Wanted(uint64_t last) const {
+    std::map<std::string, std::string> wanted;
+    for (uint64_t index = 1; index <= last; ++index) {
+      Random random(index);
+      const std::string key = "key" + std::to_string(random.Below(2000));
+      if (random.Chance(0.1)) {
+        wanted.erase(key);
+      } else {
+        wanted[key] = std::to_string(index);
+      }
+    }
+    return wanted;
+  }
+  void Compare(uint64_t last) {
+    const auto wanted = Wanted(last);
+    std::map<std::string, std::string> got;
+    const auto summary = store_->Range({.keys = {"a", std::string_view("\0", 1)}},
+                                       [&](const KeyValue& kv) { got.emplace(kv.key, kv.value); });
+    ASSERT_TRUE(summary.ok()) << summary.status();
+    EXPECT_EQ(got, wanted);
+    EXPECT_EQ(summary->count, static_cast<int64_t>(wanted.size()));
+    EXPECT_EQ(store_->stats().keys, summary->count);
+    for (const auto& entry : wanted) {
+      const auto one = store_->Range({.keys = {entry.first, {}}}, [&](const KeyValue& kv) {
+        EXPECT_EQ(kv.value, entry.second);
+      });
+      ASSERT_TRUE(one.ok());
+      EXPECT_EQ(one->count, 1);
+    }
+    EXPECT_EQ(store_->System("index"), std::to_string(last));
+  }
+
+  std::string folder_;
+  env::posix::RealEnv env_;
+  std::unique_ptr<Store> store_;
+};
+
+TEST_F(StoreOnRocksDbTest, FlushesRestartsAndReplays) {
+  uint64_t last = 0;
+  for (int life = 0; life < 4; ++life) {
+    for (; last < 6000u * (life + 1); ++last) {
+      Apply(last + 1);
+      if (last % 50 == 0) env_.loop().RunTurn(env::Duration(0));  // flushes run in parallel
+    }
+    Compare(last);
+    if (life % 2 == 0) FlushAll();
+    const Result<uint64_t> hash = store_->Hash();
+    const raft::EntryId durable = store_->durable();
+    Open();
+    ASSERT_GE(store_->applied().index, durable.index);
+    ASSERT_GT(durable.index.value, 0u);
+    for (uint64_t i = store_->applied().index.value + 1; i <= last; ++i) Apply(i);
+    Compare(last);
+    EXPECT_EQ(store_->Hash().value(), hash.value());
+  }
+  EXPECT_GT(store_->stats().files_bytes, 0u);
+}
+
+TEST_F(StoreOnRocksDbTest, CompactionKeepsTheRest) {
+  for (uint64_t i = 1; i < 3 * kCompactEvery; ++i) Apply(i);
+  FlushAll();
+  const auto changes = [&] {
+    std::map<int64_t, std::string> seen;
+    Revision from{store_->revision() - kKeepRevisions, 0};
+    while (from.main <= store_->revision()) {
+      const auto next = store_->Changes(from, INT64_MAX, 10'000, [&](const Change& c) {
+        seen[c.revision.main] = std::string(c.kv.key) + "=" + std::string(c.kv.value);
+      });
+      EXPECT_TRUE(next.ok()) << next.status();
+      if (!next.ok()) break;
+      from = *next;
+    }
+    return seen;
+  };
+  const auto before = changes();
+  EXPECT_EQ(before.size(), kKeepRevisions + 1u);
+  Apply(3 * kCompactEvery);
+  const int64_t compacted = store_->compacted_revision();
+  const Result<uint64_t> hash = store_->Hash();
+  FlushAll();
+  store_->RemoveHidden();
+  while (store_->removed_revision() < compacted) Turn();
+  Compare(3 * kCompactEvery);
+  EXPECT_EQ(store_->Hash().value(), hash.value());
+  EXPECT_EQ(store_->stats().compacted_revision, compacted);
+  auto after = changes();
+  after.erase(after.rbegin()->first);  // the changes of the last entry
+  for (const auto& [revision, change] : after) EXPECT_EQ(before.at(revision), change);
+  EXPECT_GE(after.size(), kKeepRevisions - 1u);
+  // At the compacted revision everything can still be read, also after a restart.
+  for (const bool again : {false, true}) {
+    if (again) Open();
+    const auto old = store_->Range({.keys = {"a", "z"}, .revision = compacted},
+                                   [&](const KeyValue& kv) { EXPECT_FALSE(kv.value.empty()); });
+    ASSERT_TRUE(old.ok()) << old.status();
+    EXPECT_GT(old->count, 1000);
+    EXPECT_FALSE(
+        store_->Range({.keys = {"a", "z"}, .revision = compacted - 1}, [](const KeyValue&) {})
+            .ok());
+  }
+}
+
+// Nobody writes any more, and nobody asks for the removal.
+TEST_F(StoreOnRocksDbTest, TheDiskSpaceOfWhatIsCompactedIsGivenBack) {
+  const auto on_disk = [&] {
+    uint64_t bytes = 0;
+    std::error_code gone;  // a file may disappear after it is listed
+    for (const auto& at : std::filesystem::recursive_directory_iterator(folder_)) {
+      const uintmax_t size = at.is_regular_file(gone) ? at.file_size(gone) : 0;
+      if (!gone) bytes += size;
+    }
+    return bytes;
+  };
+  Random random(1);
+  uint64_t index = 0;
+  for (int round = 0; round < 4; ++round) {
+    for (int key = 0; key < 500; ++key) {
+      std::string value(4000, '\0');
+      for (char& c : value) c = static_cast<char>(random.Below(256));
+      WriteTxn& txn = store_->Begin({Term(1), LogIndex(++index)});
+      ASSERT_TRUE(txn.Put("key" + std::to_string(key), value, 0).ok());
+      txn.Commit();
+    }
+    FlushAll();
+  }
+  ASSERT_GT(on_disk(), 7'000'000u);
+  WriteTxn& txn = store_->Begin({Term(1), LogIndex(++index)});
+  ASSERT_TRUE(txn.Compact(store_->revision()).ok());
+  txn.Commit();
+  while (on_disk() > 2'700'000 || store_->removed_revision() < store_->revision()) Turn();
+  EXPECT_LT(store_->stats().files_bytes, 2'500'000u);
+  Open();
+  EXPECT_EQ(store_->stats().keys, 500);
+  EXPECT_EQ(store_->Range({.keys = {"key", "l"}}, [](const KeyValue&) {})->count, 500);
+}
+
+// The versions of this key are far apart in the files' order, so the files never overlap.
+TEST_F(StoreOnRocksDbTest, AKeyThatIsPutForLongTakesLittleSpace) {
+  const std::string value(1000, 'v');
+  uint64_t index = 0, most = 0;
+  for (int round = 0; round < 40; ++round) {
+    for (int i = 0; i < 250; ++i) {
+      WriteTxn& txn = store_->Begin({Term(1), LogIndex(++index)});
+      ASSERT_TRUE(txn.Put("hot", value, 0).ok());
+      txn.Commit();
+    }
+    WriteTxn& txn = store_->Begin({Term(1), LogIndex(++index)});
+    ASSERT_TRUE(txn.Compact(store_->revision() - 50).ok());
+    txn.Commit();
+    FlushAll();
+    most = std::max(most, store_->stats().files_bytes);
+  }
+  EXPECT_LT(most, 2'000'000u);  // 10 MB have been written
+  Open();
+  EXPECT_EQ(store_->Range({.keys = {"hot", {}}}, [](const KeyValue&) {})->count, 1);
+}
+
+// From now on, each read of an open table of the store returns an error of the disk.
+void BreakTables(const std::string& at_folder) {
+  const std::string folder = std::filesystem::canonical(at_folder);
+  const int broken = ::open("/proc/self/mem", O_RDONLY | O_CLOEXEC);  // cannot be read at 0
+  ASSERT_GE(broken, 0);
+  int tables = 0;
+  for (const auto& at : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code gone;
+    const std::string name = std::filesystem::read_symlink(at, gone);
+    if (gone || !name.starts_with(folder) || !name.ends_with(".sst")) continue;
+    ASSERT_GE(::dup2(broken, std::stoi(at.path().filename())), 0);
+    ++tables;
+  }
+  ::close(broken);
+  ASSERT_GT(tables, 0);
+}
+
+TEST_F(StoreOnRocksDbTest, WhatTheDiskCannotReadIsDamaged) {
+  for (uint64_t i = 1; i <= 3000; ++i) Apply(i);
+  FlushAll();
+  store_.reset();
+  auto files = OpenRocksDbFiles(folder_ + "/store", {.block_cache_bytes = 1 << 20});
+  ASSERT_TRUE(files.ok()) << files.status();
+  ASSERT_NO_FATAL_FAILURE(BreakTables(folder_));
+  const auto cursor = (*files)->NewCursor(Family::kVersions);
+  for (cursor->Seek(""); cursor->Valid();) cursor->Next();
+  EXPECT_EQ(cursor->status().code(), StatusCode::kDataLoss) << cursor->status();
+}
+
+TEST_F(StoreOnRocksDbTest, WhoHasItOpenIsSaidToBeThere) {
+  const auto again = OpenRocksDbFiles(folder_ + "/store", {.block_cache_bytes = 1 << 20});
+  EXPECT_EQ(again.status().code(), StatusCode::kUnavailable) << again.status();
+}
+
+TEST_F(StoreOnRocksDbTest, OldRevisionsStayReadableInTheFiles) {
+  for (uint64_t i = 1; i <= 4000; ++i) Apply(i);
+  std::map<int64_t, int64_t> counts;
+  for (int64_t revision = 2; revision <= store_->revision(); revision += 211) {
+    counts[revision] = store_
+                           ->Range({.keys = {"a", "z"}, .revision = revision, .count_only = true},
+                                   [](const KeyValue&) {})
+                           ->count;
+  }
+  FlushAll();
+  for (const auto& at : counts) {
+    const int64_t revision = at.first, count = at.second;
+    int64_t visited = 0;
+    const auto summary =
+        store_->Range({.keys = {"a", "z"}, .revision = revision}, [&](const KeyValue& kv) {
+          ++visited;
+          EXPECT_LE(kv.mod_revision, revision);
+        });
+    EXPECT_EQ(summary->count, count);
+    EXPECT_EQ(visited, count);
+  }
+  EXPECT_GT(counts.size(), 10u);
+}
+
+}  // namespace
+}  // namespace cairn::mvcc::store_rocksdb_test
