@@ -344,7 +344,7 @@ cmd_test() {
 }
 
 cmd_package() {
-  [ $# -eq 0 ] || die "package takes no options; docs/install.md says what it makes"
+  [ $# -eq 0 ] || die "package takes no options; docs/operating/install.md says what it makes"
   build release cairn-portable cairn_libraries
   rm -rf build/packages
   exec python3 -B packaging/package.py build/release build/packages

@@ -1,4 +1,4 @@
-# Raft for other programs (docs/library-build.md): the targets cairn::raft and cairn::raft_c, and what is installed.
+# Raft for other programs (docs/using/library-build.md): the targets cairn::raft and cairn::raft_c, and what is installed.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 

@@ -1,4 +1,4 @@
-# docs/fuzzing.md
+# docs/internals/fuzzing.md
 set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jute.cc jwt.cc log.cc peer.cc
   protobuf.cc sasl.cc zookeeper_files.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease

@@ -21,7 +21,7 @@ log-format: text
 #auto-compaction-retention: 1h
 
 # Without TLS, everybody who can connect may read and change everything. To switch it on, write https in the URLs of
-# peers and clients. /usr/share/doc/cairn/docs/operations.md says how to make the certificates.
+# peers and clients. /usr/share/doc/cairn/docs/operating/operations.md says how to make the certificates.
 #client-transport-security:
 #  cert-file: /etc/cairn/m1.pem
 #  key-file: /etc/cairn/m1.key

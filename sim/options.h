@@ -105,7 +105,7 @@ struct RunOptions {
   uint32_t max_inflight_messages = 16;
   size_t max_cache_bytes = 64 << 10;
   size_t max_uncommitted_bytes = 1 << 20;
-  // Members restart after crashes with a newer version (docs/versions.md).
+  // Members restart after crashes with a newer version (docs/operating/versions.md).
   bool rolling_upgrade = false;
   // The minimum interval between log entries with a lease's remaining time. There is also none
   // before half of that time has passed.

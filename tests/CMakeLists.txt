@@ -12,7 +12,7 @@ foreach(name layering file_length docs_lines library_page mutations_page raft_ru
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()
 
-# The Raft core as a library (docs/library.md).
+# The Raft core as a library (docs/using/library.md).
 add_executable(raft_example ${PROJECT_SOURCE_DIR}/examples/raft/replicated_map.cc)
 target_link_libraries(raft_example PRIVATE cairn::raft cairn_checked)
 add_dependencies(cairn_units raft_example)
@@ -29,7 +29,7 @@ add_test(NAME integration_raft_library
     --test-command replicated_map)
 set_tests_properties(integration_raft_library PROPERTIES TIMEOUT 600 LABELS integration)
 
-# Programs written for released headers: one that uses the names in docs/library.md, and the example
+# Programs written for released headers: one that uses the names in docs/using/library.md, and the example
 # of each release.
 function(cairn_released_program name source)
   add_executable(${name} ${source})

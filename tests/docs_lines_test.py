@@ -4,7 +4,8 @@
 A row of a table cannot be broken. If it contains code or a link, which cannot be shortened either, it may have 160. A
 line without a space after its indent, such as a long link, cannot be broken at all.
 
-No example gives etcdctl a flag whose variable client.sh sets (docs/operations.md), because etcdctl refuses that.
+No example gives etcdctl a flag whose variable client.sh sets (docs/operating/operations.md), because etcdctl refuses
+that.
 """
 
 import pathlib
@@ -12,7 +13,7 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PATTERNS = ["docs/*.md", "docs/formats/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
+PATTERNS = ["docs/*.md", "docs/reference/formats/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
 MOST_CHARACTERS = 119
 MOST_IN_ROWS = 160
 

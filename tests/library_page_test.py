@@ -7,9 +7,9 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 EXAMPLES = {
-    "docs/library.md": ["counter/counter.cc"],
-    "docs/library-core.md": ["raft/replicated_map.cc"],
-    "docs/library-c.md": ["c/three_nodes.c", "c/three_cores.c", "python/three_nodes.py"],
+    "docs/using/library.md": ["counter/counter.cc"],
+    "docs/using/library-core.md": ["raft/replicated_map.cc"],
+    "docs/using/library-c.md": ["c/three_nodes.c", "c/three_cores.c", "python/three_nodes.py"],
 }
 
 

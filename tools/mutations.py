@@ -6,7 +6,8 @@ find. The median number of seeds per find shows how good the tests are at detect
 finds is a gap in the tests; the exit status is then 1.
 
 Three searches look for a mutation, one after another until one finds it: the simulator, the random worlds of the core
-(src/raft/world_test.cc), and a test written for it. --by selects one of them. --write generates docs/mutations.md.
+(src/raft/world_test.cc), and a test written for it. --by selects one of them. --write generates
+docs/internals/mutations.md.
 """
 
 import argparse
@@ -91,7 +92,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--finds", type=int, default=5, help="stop after this many finds (%(default)s)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="mutations at once (%(default)s)")
     parser.add_argument("--write", type=pathlib.Path, metavar="FILE",
-                        help="write the results of all mutations to FILE, as docs/mutations.md has them")
+                        help="write the results of all mutations to FILE, as docs/internals/mutations.md has them")
     args = parser.parse_args(arguments)
     if args.write and args.names:
         parser.error("--write replaces the whole page, so it measures all mutations: leave the names out")
@@ -209,7 +210,7 @@ class Search:
                 f"{self.where}: {', '.join(self.finders())})")
 
     def row(self) -> str:
-        """Its row in docs/mutations.md. Names of files and tests are formatted as code."""
+        """Its row in docs/internals/mutations.md. Names of files and tests are formatted as code."""
         if self.where == "unit":
             test = self.by[0].strip("*")
             shown = f"script `{test.removeprefix(SCRIPT)}`" if SCRIPT in test else f"`{test}`"
@@ -235,7 +236,7 @@ TABLES = {
 
 
 def page(searches: list[Search], command: str, date: str, machine: str) -> str:
-    """The text of docs/mutations.md."""
+    """The text of docs/internals/mutations.md."""
     text = f"""# Mutations, measured
 
 A mutation is a known bug that a special build can switch on. This page says how many seeds it takes until a test finds
@@ -247,7 +248,7 @@ each one. [testing.md](testing.md#mutations) explains mutations, and `src/base/m
 | date | {date} |
 | machine | {machine} |
 
-`./x mutations --write docs/mutations.md` measures again and replaces this page, so do not edit it.
+`./x mutations --write docs/internals/mutations.md` measures again and replaces this page, so do not edit it.
 
 - **Median:** of the numbers of seeds that each find took. A seed is the same run with the same compiler.
 - **Found by:** the checks that failed, the most frequent one first.

@@ -1,4 +1,5 @@
-"""An etcd with much data is replaced by Cairn while puts go on (docs/migration.md): how long no put is accepted."""
+"""An etcd with much data is replaced by Cairn while puts go on (docs/operating/migration.md): how long no put is
+accepted."""
 
 import argparse
 import concurrent.futures

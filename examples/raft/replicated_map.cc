@@ -1,4 +1,5 @@
-// A replicated map on Cairn's Raft core. Copy what you need; docs/library-core.md explains it.
+// A replicated map on Cairn's Raft core. Copy what you need; docs/using/library-core.md explains
+// it.
 //
 //   State     the result of the log's entries: a map, and the members of the group
 //   Log       a node's file: a state, and everything written since
@@ -9,7 +10,7 @@
 // In a real program each node is a process. Messages go over sockets (src/raft/codec.h encodes
 // them) and ticks come from a timer. State and Node stay as they are. Log needs one improvement
 // first. It takes damage in the middle of the file for an interrupted write, and then drops
-// acknowledged entries (docs/library-core.md, "What a disk may lose").
+// acknowledged entries (docs/using/library-core.md, "What a disk may lose").
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
-// The C interface to Cairn's Raft (C99). docs/library-c.md explains it. It has two faces:
+// The C interface to Cairn's Raft (C99). docs/using/library-c.md explains it. It has two faces:
 //
 //   cairn_node_*  the ready node, with log, network and timers; the rules of cairn/node.h hold
-//   cairn_core_*  the protocol alone; the rules of docs/library-core.md hold
+//   cairn_core_*  the protocol alone; the rules of docs/using/library-core.md hold
 //
 // Conventions:
 //

@@ -8,7 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No member of {{ $labels.job }} is seen to lead. Writes and linearizable reads fail."
-          description: The log of each member says who is missing. If they are gone for good, read docs/recovery.md.
+          description: The log of each member says who is missing. If they are gone for good, read docs/operating/recovery.md.
 
       - alert: CairnMemberDown
         expr: up{job=~".*cairn.*"} == 0
@@ -16,7 +16,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          description: Start it, or replace it as in docs/changing-members.md.
+          description: Start it, or replace it as in docs/operating/changing-members.md.
 
       - alert: CairnMemberWithoutLeader
         expr: |
@@ -26,7 +26,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} knows no leader, although there is one."
-          description: Its network or its disk has failed. Its log says which; see docs/monitoring.md.
+          description: Its network or its disk has failed. Its log says which; see docs/operating/monitoring.md.
 
       - alert: CairnMemberLags
         expr: |
@@ -36,7 +36,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is more than two minutes behind."
-          description: Look at its disk and network. It may be fetching a snapshot; see docs/snapshots.md.
+          description: Look at its disk and network. It may be fetching a snapshot; see docs/internals/snapshots.md.
 
       - alert: CairnLeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*cairn.*"}[15m])) > 6
@@ -44,7 +44,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The leader of {{ $labels.job }} changes often."
-          description: Look for slow disks or a slow network; see docs/leadership.md.
+          description: Look for slow disks or a slow network; see docs/internals/leadership.md.
 
       - alert: CairnWritesFail
         expr: rate(etcd_server_proposals_failed_total{job=~".*cairn.*"}[5m]) > 1
@@ -52,14 +52,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails more than one write a second."
-          description: Look for overload or elections; see docs/requests.md.
+          description: Look for overload or elections; see docs/using/requests.md.
 
       - alert: CairnNoSpace
         expr: max by (job) (etcd_debugging_server_alarms{job=~".*cairn.*", alarm_type="NOSPACE"}) == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes that add data."
-          description: Make room and disarm the alarm, as in docs/capacity.md.
+          description: Make room and disarm the alarm, as in docs/operating/capacity.md.
 
       - alert: CairnQuotaNearlyFull
         expr: |
@@ -69,14 +69,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its space quota."
-          description: Compact, or raise the quota, as in docs/capacity.md.
+          description: Compact, or raise the quota, as in docs/operating/capacity.md.
 
       - alert: CairnStatesDiffer
         expr: max by (job) (etcd_debugging_server_alarms{job=~".*cairn.*", alarm_type="CORRUPT"}) == 1
         labels: {severity: critical}
         annotations:
           summary: "The members of {{ $labels.job }} hold different data, and refuse writes."
-          description: Find the member whose data is right, as in docs/repair.md.
+          description: Find the member whose data is right, as in docs/operating/repair.md.
 
       - alert: CairnDamageFound
         expr: |
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has returned damaged data."
-          description: The member repairs itself, but check its hardware; see docs/repair.md.
+          description: The member repairs itself, but check its hardware; see docs/operating/repair.md.
 
       - alert: CairnRepairStuck
         expr: |
@@ -96,14 +96,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is still damaged, or still may not vote."
-          description: A repair needs the other members; see docs/repair.md.
+          description: A repair needs the other members; see docs/operating/repair.md.
 
       - alert: CairnOneCopy
         expr: rate(cairn_one_copy_seconds_total{job=~".*cairn.*"}[5m]) > 0.2
         labels: {severity: warning}
         annotations:
           summary: "New writes of {{ $labels.job }} are only on {{ $labels.instance }}."
-          description: Bring back the other machine, or check its disk and network; see docs/witness.md.
+          description: Bring back the other machine, or check its disk and network; see docs/operating/witness.md.
 
       - alert: CairnStoreWithoutLeader
         expr: max by (job, store) (cairn_copy_has_leader{job=~".*cairn.*"}) == 0
@@ -111,14 +111,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The store {{ $labels.store }} of {{ $labels.job }} has no leader."
-          description: Bring back a majority of its copies; see docs/stores.md.
+          description: Bring back a majority of its copies; see docs/operating/stores.md.
 
       - alert: CairnStoreAlarm
         expr: max by (job, store) (cairn_copy_alarms{job=~".*cairn.*"}) > 0
         labels: {severity: critical}
         annotations:
           summary: "An alarm stops writes to the store {{ $labels.store }} of {{ $labels.job }}."
-          description: Run cairn store status; see docs/stores.md.
+          description: Run cairn store status; see docs/operating/stores.md.
 
       - alert: CairnStoreNearlyFull
         expr: |
@@ -128,7 +128,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store {{ $labels.store }} uses {{ $value | humanizePercentage }} of its space quota."
-          description: Delete keys and compact, or run cairn store quota; see docs/stores.md.
+          description: Delete keys and compact, or run cairn store quota; see docs/operating/stores.md.
 
       - alert: CairnCopyStuck
         expr: cairn_copy_serves{job=~".*cairn.*"} == 0
@@ -136,7 +136,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The copy of the store {{ $labels.store }} on {{ $labels.instance }} still does not serve."
-          description: Run cairn store status; see docs/stores.md.
+          description: Run cairn store status; see docs/operating/stores.md.
 
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The slowest syncs of {{ $labels.instance }} take {{ $value | humanizeDuration }}."
-          description: Give the Raft log a faster disk, or one of its own; see docs/operations.md.
+          description: Give the Raft log a faster disk, or one of its own; see docs/operating/operations.md.
 
       - alert: CairnDiskLow
         expr: |
@@ -156,7 +156,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free for its {{ $labels.dir }}."
-          description: Free space or enlarge the disk, before the member stops; see docs/monitoring.md.
+          description: Free space or enlarge the disk, before the member stops; see docs/operating/monitoring.md.
 
       - alert: CairnCertificateExpiresSoon
         expr: |
@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate in {{ $labels.flag }} of {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
-          description: Renew it and replace the file; see docs/monitoring.md.
+          description: Renew it and replace the file; see docs/operating/monitoring.md.
 
       - alert: CairnCertificateInvalid
         expr: |
@@ -177,7 +177,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A certificate in {{ $labels.flag }} of {{ $labels.instance }} has expired, or is not yet valid."
-          description: New connections fail. Renew it and replace the file; see docs/monitoring.md.
+          description: New connections fail. Renew it and replace the file; see docs/operating/monitoring.md.
 
       - alert: CairnClocksDiffer
         expr: max by (job) (abs(cairn_clock_ahead_seconds{job=~".*cairn.*"})) >= 1
@@ -185,14 +185,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}."
-          description: Synchronise them. cairn status names the member; see docs/monitoring.md.
+          description: Synchronise them. cairn status names the member; see docs/operating/monitoring.md.
 
       - alert: CairnBackupOld
         expr: time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
         labels: {severity: warning}
         annotations:
           summary: "The last backup of the store {{ $labels.store }} is {{ $value | humanizeDuration }} old."
-          description: Check the job that makes backups; see docs/backup.md.
+          description: Check the job that makes backups; see docs/operating/backup.md.
 
       - alert: CairnBackupMissing
         expr: max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
@@ -200,7 +200,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "No backup of the store {{ $labels.store }} of {{ $labels.job }} is known."
-          description: Run cairn backup regularly; see docs/backup.md.
+          description: Run cairn backup regularly; see docs/operating/backup.md.
 
       - alert: CairnFewDescriptors
         expr: process_open_fds{job=~".*cairn.*"} / process_max_fds{job=~".*cairn.*"} > 0.8
@@ -208,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is running out of file descriptors."
-          description: Find the client with many connections, or raise the limit; see docs/capacity.md.
+          description: Find the client with many connections, or raise the limit; see docs/operating/capacity.md.
 
       - alert: CairnVersionsDiffer
         expr: count by (job) (count by (job, version, formats) (cairn_build_info{job=~".*cairn.*"})) > 1
@@ -216,4 +216,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The members of {{ $labels.job }} have run different versions for a day."
-          description: Finish the upgrade, as in docs/versions.md.
+          description: Finish the upgrade, as in docs/operating/versions.md.

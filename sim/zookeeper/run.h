@@ -1,4 +1,4 @@
-// One simulated run with ZooKeeper's clients (docs/zookeeper-simulation.md).
+// One simulated run with ZooKeeper's clients (docs/internals/zookeeper-simulation.md).
 #pragma once
 
 #include "sim/run.h"

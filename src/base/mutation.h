@@ -1,7 +1,7 @@
 // Mutations: deliberate bugs in our own code. Each has a name and exists only in builds with
 // CAIRN_MUTATIONS. The simulator activates one and must detect it. A mutation that nothing detects
-// shows a gap in the tests (docs/testing.md). In every other build MUTATION("...") is the constant
-// false and costs nothing.
+// shows a gap in the tests (docs/internals/testing.md). In every other build MUTATION("...") is the
+// constant false and costs nothing.
 //
 // Place a bug where a programmer could make it by mistake:
 //

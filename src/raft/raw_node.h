@@ -2,7 +2,7 @@
 // or hidden randomness: the same configuration and the same calls give the same outputs. Not
 // thread-safe. It throws no exceptions; a broken invariant fails a CHECK.
 //
-// The caller's loop (docs/library.md explains it, examples/raft is a working one):
+// The caller's loop (docs/using/library.md explains it, examples/raft is a working one):
 //
 //     Step(event) / Propose(data) ...          any number of inputs
 //     while (HasReady()) {
@@ -81,9 +81,9 @@ struct Config {
   uint32_t max_pending_reads = 65536;  // reads that wait for a round or for the leader's answer
   bool check_invariants = base::expensive_checks;  // after every call, see invariants.h
 
-  // This node is a witness (docs/witness.md). It never leads and takes no entries. Its whole log is
-  // one id, which it stores with Persist::reset and gets back as Restored::log.base. It needs no
-  // configuration.
+  // This node is a witness (docs/operating/witness.md). It never leads and takes no entries. Its
+  // whole log is one id, which it stores with Persist::reset and gets back as Restored::log.base.
+  // It needs no configuration.
   bool witness = false;
   // As a leader, this node waits this long for a voter with data before a witness stands in for it.
   // 0: for ever.
@@ -104,8 +104,8 @@ struct Restored {
   // The kConfChange entries in the log above `applied`, in order. They are needed because a
   // configuration takes effect as soon as its entry is in the log (dissertation 4.1).
   std::vector<Entry> conf_entries = {};
-  // A random number if this node has lost its earlier promises (docs/damage.md), otherwise 0. Such
-  // a node gives no vote and no acknowledgement until a leader has readmitted it:
+  // A random number if this node has lost its earlier promises (docs/internals/damage.md),
+  // otherwise 0. Such a node gives no vote and no acknowledgement until a leader has readmitted it:
   // Ready::readmitted.
   uint64_t plea = 0;
   // The time on the lease clock at the start (see Clock).
@@ -154,8 +154,8 @@ struct PeerLost {
   NodeId peer;
 };
 
-// What this node must not do because its disk is damaged (docs/damage.md). Replaces the previous
-// restriction.
+// What this node must not do because its disk is damaged (docs/internals/damage.md). Replaces the
+// previous restriction.
 struct Restriction {
   // False: the node does not campaign, and a leader hands over, because it could not serve clients.
   bool may_lead = true;

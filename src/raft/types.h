@@ -59,8 +59,8 @@ struct ConfState {
   std::vector<NodeId> learners;
   std::vector<NodeId> learners_next;
   bool auto_leave = false;
-  // The members, among those above, that keep no data and never lead (docs/witness.md). Each list
-  // of voters has at most one witness, and at least one voter with data.
+  // The members, among those above, that keep no data and never lead (docs/operating/witness.md).
+  // Each list of voters has at most one witness, and at least one voter with data.
   std::vector<NodeId> witnesses = {};
   friend bool operator==(const ConfState&, const ConfState&) = default;
 };

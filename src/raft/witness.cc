@@ -1,4 +1,4 @@
-// Witnesses: voters without data (docs/witness.md).
+// Witnesses: voters without data (docs/operating/witness.md).
 //
 // An id stands for the whole log up to its entry (log matching), and a vote compares nothing else.
 // So a witness keeps only the last id, and Raft's proof holds as if it had that log. A leader names

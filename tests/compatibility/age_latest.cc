@@ -2,7 +2,7 @@
 //
 // Changes the files of a stopped member into a state that RocksDB could leave behind: the family
 // `latest` is older than `versions`. FOLDER contains the current set of files
-// (docs/formats/store.md).
+// (docs/reference/formats/store.md).
 //
 // For each key after "older", `latest` names the newest version but one that is not a deletion. So
 // a deleted key exists again. For each key after "gone", `latest` has no entry.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`cairn backup` saves a whole cluster, and `cairn restore` brings it back (docs/backup.md)."""
+"""`cairn backup` saves a whole cluster, and `cairn restore` brings it back (docs/operating/backup.md)."""
 
 import contextlib
 import gzip

@@ -47,7 +47,7 @@ class Data(unittest.TestCase):
         self.opens_whole("data.tar.xz")
 
     def test_it_opens_whole_though_the_family_latest_is_behind(self):
-        """RocksDB could leave the files in this state (docs/formats/store.md)."""
+        """RocksDB could leave the files in this state (docs/reference/formats/store.md)."""
         self.opens_whole("latest-behind.tar.xz")
 
     def test_named_stores_users_and_zookeepers_tree_open_whole(self):
@@ -109,7 +109,8 @@ class Data(unittest.TestCase):
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
 
     def rises(self, member):
-        """Without the members that are gone, the cluster goes on to today's format version (docs/versions.md)."""
+        """Without the members that are gone, the cluster goes on to today's format version
+        (docs/operating/versions.md)."""
         listed = member.post("/v3/cluster/member/list", {})
         for other in listed["members"]:
             if other["ID"] != listed["header"]["member_id"]:

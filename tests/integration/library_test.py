@@ -66,7 +66,7 @@ class Counters(contextlib.ExitStack):
         return tuple(map(int, wait_for(attempt, f"{word} at {i}", explain=(self.folder / "log").read_text).groups()))
 
     def pleads(self, i):
-        """docs/formats/node.md"""
+        """docs/reference/formats/node.md"""
         return (self.folder / str(i) / "node").read_bytes()[20] != 0
 
 
@@ -205,7 +205,7 @@ class LibraryTest(unittest.TestCase):
                 self.assertEqual(json.loads(insist(lambda: read(group, i))), {"saved": 1, "logged": 2, group: 3})
 
         def cluster_ids(group):
-            """docs/formats/node.md"""
+            """docs/reference/formats/node.md"""
             return {(self.folder / group / i / "node").read_bytes()[21:29] for i in "12"}
 
         shared = cluster_ids("a")

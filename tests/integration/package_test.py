@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""What ./x package makes from the targets cairn-portable and cairn_libraries, used as docs/install.md says."""
+"""What ./x package makes from the targets cairn-portable and cairn_libraries, used as docs/operating/install.md
+says."""
 
 import functools
 import os

@@ -12,7 +12,7 @@ that the release's format version has:
 - stores.tar.xz, stores.json: the same two for named stores, users and ZooKeeper's tree
 - witness-*.tar.xz, witness.json: and for two machines with a witness
 - surface.json: what BINARY offers to its users
-- the example program of docs/library-core.md
+- the example program of docs/using/library-core.md
 - latest-behind.tar.xz, only with AGE_LATEST: the same data with a fault that RocksDB could leave behind
 
 AGE_LATEST is age_latest.cc, built from the same sources as BINARY. This takes three minutes, most of them to wait until

@@ -153,7 +153,7 @@ class Runbook(unittest.TestCase):
             self.assertEqual(os.getpriority(os.PRIO_PROCESS, thread), os.getpriority(os.PRIO_PROCESS, pid))
 
     def test_users_in_a_named_store_and_lost_root_passwords(self):
-        """The steps of docs/users.md."""
+        """The steps of docs/operating/users.md."""
         cluster = self.cluster(1)
         (member,) = cluster.members
         authority = Authority(cluster.folder / "ca")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """A rolling upgrade with two builds: `cairn`, and `cairn-next`, which supports one more version.
 
-docs/versions.md defines the requirements. No acknowledged write is lost, and no member gets data that it cannot read.
-The version rises when the last member is replaced. From then on the older program is refused.
+docs/operating/versions.md defines the requirements. No acknowledged write is lost, and no member gets data that it
+cannot read. The version rises when the last member is replaced. From then on the older program is refused.
 """
 
 import json

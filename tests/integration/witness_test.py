@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Two machines and a witness, as an operator meets them (docs/witness.md). witness_faults.py has the long trial."""
+"""Two machines and a witness, as an operator meets them (docs/operating/witness.md). witness_faults.py has the long
+trial."""
 
 import json
 import shutil

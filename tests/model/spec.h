@@ -12,7 +12,7 @@
 // - which entries were committed
 //
 // A witness stores one id. Here it has the whole log that ends with this id, so figure 2 applies to
-// it unchanged. Its three rules (docs/witness.md) come on top.
+// it unchanged. Its three rules (docs/operating/witness.md) come on top.
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
 // VersionApplier: stores the versions that the members publish. When the log proposes a version, it
 // accepts it only if all members support it as of this entry. It stops the replica before a version
-// that this program does not support. docs/versions.md gives the reasons.
+// that this program does not support. docs/operating/versions.md gives the reasons.
 #pragma once
 
 #include <memory>

@@ -27,8 +27,8 @@ Family FamilyOf(uint8_t part) {
                                   : Family::kSystem;
 }
 
-// The records of members, versions and the map (docs/formats/commands.md). A restored cluster gets
-// new ones.
+// The records of members, versions and the map (docs/reference/formats/commands.md). A restored
+// cluster gets new ones.
 bool IsOfCluster(std::string_view name) {
   constexpr std::array<std::string_view, 5> kPrefixes = {"member/", "removed/", "version/",
                                                          "group/", "store/"};

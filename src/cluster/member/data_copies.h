@@ -1,4 +1,4 @@
-// How many copies new writes get in a cluster with a witness (docs/witness.md).
+// How many copies new writes get in a cluster with a witness (docs/operating/witness.md).
 #pragma once
 
 #include <algorithm>

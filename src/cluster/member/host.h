@@ -1,6 +1,7 @@
 // Host: the parts that a process has once, whatever its groups: the log, the transport, the
 // addresses of its peers and the scrubber. It passes each frame to its group. The first group holds
-// the default store, the cluster's members and the map of the other stores (docs/groups.md).
+// the default store, the cluster's members and the map of the other stores
+// (docs/internals/groups.md).
 //
 // The process makes one Host on the real world, and the simulator makes several on simulated ones.
 // So simulations run the code that ships.
@@ -39,8 +40,8 @@ class WitnessKeeper;
 class Host final : private transport::Receiver, private GroupObserver {
  public:
   // Opens the log and the state, listens for peers and begins to take part. A damaged state is
-  // replaced while the member runs (docs/damage.md). DataLoss: the disk has damage that this member
-  // cannot repair, and nothing was changed.
+  // replaced while the member runs (docs/internals/damage.md). DataLoss: the disk has damage that
+  // this member cannot repair, and nothing was changed.
   static Result<std::unique_ptr<Host>> Open(env::Env env, MemberOptions options);
   ~Host() override;
 

@@ -1,6 +1,6 @@
 // MemberLog: the log of this process, which all its groups share. It also knows whether an earlier
 // log was lost, and with it what this member had promised. Then the member pleads: it neither votes
-// nor acknowledges until a leader has readmitted it (docs/damage.md, raft/plea.cc).
+// nor acknowledges until a leader has readmitted it (docs/internals/damage.md, raft/plea.cc).
 #pragma once
 
 #include <memory>

@@ -47,7 +47,7 @@ struct HostSettings {
   std::vector<membership::Member> listed;  // in --initial-cluster: see PeerBook
   std::vector<env::Address> listen_peers;
   std::vector<std::string> self_urls;  // where others reach this member, if the caller knows
-  version::Range speaks;               // what this program supports: docs/versions.md
+  version::Range speaks;               // what this program supports: docs/operating/versions.md
   LogOptions wal;
   ScrubOptions scrub;
 };

@@ -1,7 +1,7 @@
 // Rehearsal: tests that a rolling upgrade sends nobody anything that it cannot read
-// (docs/versions.md). It runs in a program that speaks version::kRehearsal, once the cluster has
-// agreed on that version. It then proposes puts as a kind of command that the version before lacks,
-// and sends such frames too. No released program speaks that version.
+// (docs/operating/versions.md). It runs in a program that speaks version::kRehearsal, once the
+// cluster has agreed on that version. It then proposes puts as a kind of command that the version
+// before lacks, and sends such frames too. No released program speaks that version.
 //
 // On the executor's thread.
 #pragma once

@@ -1,5 +1,5 @@
 // StoreKind: a kind of state machine, such as etcd's or ZooKeeper's. The process registers its kinds in
-// HostOptions::kinds. docs/adding.md, "A kind of store", has the steps.
+// HostOptions::kinds. docs/internals/adding.md, "A kind of store", has the steps.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // Three members as shipped, in simulated time. They run different versions and are replaced one
-// after another: docs/versions.md.
+// after another: docs/operating/versions.md.
 #include <gtest/gtest.h>
 
 #include <array>

@@ -90,9 +90,10 @@ void WitnessKeeper::KeepLastWord(GroupMember& first, raft::EntryId noted) {
   }
   const LogIndex last = first.replica().status().last_index;
   if (noted.index <= last) return;
-  log::Warn("this member cannot lead: the witness knows of entries that it lacks",
-            {{"entries", noted.index - last},
-             {"what-to-do", "bring back the member that ran last; read docs/witness.md"}});
+  log::Warn(
+      "this member cannot lead: the witness knows of entries that it lacks",
+      {{"entries", noted.index - last},
+       {"what-to-do", "bring back the member that ran last; read docs/operating/witness.md"}});
 }
 
 }  // namespace cairn::member

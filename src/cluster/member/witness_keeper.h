@@ -1,4 +1,4 @@
-// WitnessKeeper: answers the greetings of witnesses (docs/witness.md).
+// WitnessKeeper: answers the greetings of witnesses (docs/operating/witness.md).
 //
 // A witness is listed or added like any member, and then says what it is. It cannot propose. So the
 // leader of the first group marks it and publishes its versions, one step for each greeting. The

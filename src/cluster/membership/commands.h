@@ -1,4 +1,4 @@
-// The commands that change the members (docs/formats/commands.md).
+// The commands that change the members (docs/reference/formats/commands.md).
 #pragma once
 
 #include <optional>

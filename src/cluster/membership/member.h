@@ -23,7 +23,8 @@ struct Member {
   // A new voter first catches up as a learner of the Raft group and is then promoted. Users see a
   // voter from the beginning.
   bool joining = false;
-  // It keeps no data and serves no clients (docs/witness.md). Set when it has said so, for good.
+  // It keeps no data and serves no clients (docs/operating/witness.md). Set when it has said so,
+  // for good.
   bool is_witness = false;
   friend bool operator==(const Member&, const Member&) = default;
 };

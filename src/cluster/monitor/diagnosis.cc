@@ -53,7 +53,7 @@ Finding NoMajority(const Report& report) {
           "There is no majority: " + report.seen_from() + " finds " +
               Grouped(report.working_voters()) + " of " +
               Counted(report.voters(), "voter", "voters") + " working.",
-          first + ", use cairn recover.", "docs/recovery.md"};
+          first + ", use cairn recover.", "docs/operating/recovery.md"};
 }
 
 void CheckLeader(const Report& report, Findings& found) {
@@ -63,12 +63,12 @@ void CheckLeader(const Report& report, Findings& found) {
     found.push_back({Problem::CRITICAL, "no_leader", "A majority runs, but it has no leader.",
                      "An election takes a few seconds. If this lasts, look for slow disks, lost "
                      "connections and damage in the members' logs.",
-                     "docs/leadership.md"});
+                     "docs/internals/leadership.md"});
   } else if (report.stalled()) {
     found.push_back({Problem::CRITICAL, "stalled",
                      report.leader() + " leads, but its writes are not committed.",
                      "Check the disks of the voters, and the network between them.",
-                     "docs/leadership.md#leaders-that-are-not-fit"});
+                     "docs/internals/leadership.md#leaders-that-are-not-fit"});
   }
   const uint64_t elections = std::ranges::count_if(report.events(), [&](const Event& event) {
     return event.kind() == Event::LEADER &&
@@ -81,7 +81,7 @@ void CheckLeader(const Report& report, Findings& found) {
                          Grouped(kRecentMinutes) + " minutes.",
                      "Unless you caused them, check disks, CPUs and network, or raise "
                      "--election-timeout.",
-                     "docs/leadership.md"});
+                     "docs/internals/leadership.md"});
   }
 }
 
@@ -90,7 +90,7 @@ void CheckCopies(const Report& report, Findings& found) {
     found.push_back({Problem::WARNING, "one_copy",
                      "New writes have only one copy. The other one is away or behind.",
                      "Bring it back or let it catch up. Do not stop the leader meanwhile.",
-                     "docs/witness.md#one-copy"});
+                     "docs/operating/witness.md#one-copy"});
   }
   if (report.has_leader() || !report.has_majority()) return;
   const Member* best = nullptr;
@@ -107,7 +107,7 @@ void CheckCopies(const Report& report, Findings& found) {
            " behind what the witness knows.",
        "If this lasts, bring back the member that ran last. Only if it is gone for good, "
        "use cairn recover.",
-       "docs/witness.md#what-happens-when-something-fails"});
+       "docs/operating/witness.md#what-happens-when-something-fails"});
 }
 
 void CheckAlarms(const Report& report, Findings& found) {
@@ -120,12 +120,12 @@ void CheckAlarms(const Report& report, Findings& found) {
       found.push_back({Problem::CRITICAL, "no_space",
                        raised + " Puts and new leases fail; reads and deletes work.",
                        "Delete keys and compact, or raise --quota-backend-bytes. Then run:",
-                       "docs/capacity.md#make-room", "etcdctl alarm disarm"});
+                       "docs/operating/capacity.md#make-room", "etcdctl alarm disarm"});
     } else if (type == "CORRUPT") {
       found.push_back({Problem::CRITICAL, "corrupt", raised + " The members' states differ.",
                        "Decide which member is right, make it the leader, and replace the others. "
                        "Disarm the alarm only after that.",
-                       "docs/repair.md#the-alarm-corrupt"});
+                       "docs/operating/repair.md#the-alarm-corrupt"});
     } else {
       found.push_back({Problem::WARNING, "alarm", raised + " It makes /health fail.",
                        "A client has raised it. To end all alarms, run:", "",
@@ -145,11 +145,11 @@ Finding Away(const Report& report, const Member& member) {
   if (!report.has_majority()) return finding;  // the members cannot be changed
   if (down) {
     finding.advice += " If it is gone for good, replace it.";
-    finding.page = "docs/changing-members.md#replace-a-member";
+    finding.page = "docs/operating/changing-members.md#replace-a-member";
   } else {
     finding.advice += " If it was added by mistake, run:";
     finding.command = "etcdctl member remove " + member.id();
-    finding.page = "docs/changing-members.md#add-a-member";
+    finding.page = "docs/operating/changing-members.md#add-a-member";
   }
   return finding;
 }
@@ -167,15 +167,15 @@ void CheckState(const Report& report, const Member& member, Findings& found) {
       return warn("member_stopped", " has stopped serving" + Because(member),
                   "Read the end of its log. If its disk is full or has failed, repair that before "
                   "you restart it.",
-                  "docs/operations.md#when-a-disk-fails-or-is-full");
+                  "docs/operating/operations.md#when-a-disk-fails-or-is-full");
     case Member::DAMAGED:
       return warn("member_damaged", " has damaged data" + Because(member),
                   "Leave it running and delete nothing. It repairs itself from the others.",
-                  "docs/repair.md");
+                  "docs/operating/repair.md");
     case Member::NO_VOTE:
       return warn("member_without_vote", " is new or has lost its log, and may not vote yet.",
                   "Wait until a leader has admitted it. Stop no other member meanwhile.",
-                  "docs/repair.md");
+                  "docs/operating/repair.md");
     case Member::LEADERLESS:
       return warn("member_leaderless", " knows no leader, so its clients cannot write.",
                   "If this lasts, check its connection to the leader.", "");
@@ -184,7 +184,7 @@ void CheckState(const Report& report, const Member& member, Findings& found) {
                   member.has_lag() ? " is " + Counted(member.lag(), "entry", "entries") + " behind."
                                    : " is behind.",
                   "It catches up by itself. If its lag does not fall, check its disk and network.",
-                  "docs/snapshots.md");
+                  "docs/internals/snapshots.md");
     case Member::CONNECTING:
       return warn("member_connecting", " has just connected, and its state is not known yet.",
                   "Ask again in a second.", "");
@@ -207,7 +207,7 @@ void CheckMember(const Report& report, const Member& member, Findings& found) {
         {Problem::WARNING, "slow_disk",
          "The disk of " + member.name() + " takes " + Rounded(member.sync_ms()) + " ms for a sync.",
          "Find what else uses the disk, or give the log its own with --wal-dir.",
-         "docs/operations.md#a-directory-for-the-log"});
+         "docs/operating/operations.md#a-directory-for-the-log"});
   }
   if (member.role() == Member::LEARNER && member.state() == Member::OK && report.has_leader()) {
     found.push_back({Problem::NOTE, "learner_ready",
@@ -229,7 +229,7 @@ void CheckSpace(const Report& report, Findings& found) {
   found.push_back({Problem::WARNING, "nearly_full",
                    "The quota is nearly used up on " + Listed(full) + ".",
                    "Delete keys and compact, or raise --quota-backend-bytes, before puts fail.",
-                   "docs/capacity.md#make-room"});
+                   "docs/operating/capacity.md#make-room"});
 }
 
 void CheckVersions(const Report& report, Findings& found) {
@@ -242,9 +242,9 @@ void CheckVersions(const Report& report, Findings& found) {
   Names groups;
   for (const auto& [version, names] : by_version)
     groups.push_back(version + " on " + Listed(names));
-  found.push_back({Problem::NOTE, "mixed_versions",
-                   "The versions differ: " + Join(groups, "; ") + ".",
-                   "Finish the upgrade, one member after another.", "docs/versions.md#upgrading"});
+  found.push_back(
+      {Problem::NOTE, "mixed_versions", "The versions differ: " + Join(groups, "; ") + ".",
+       "Finish the upgrade, one member after another.", "docs/operating/versions.md#upgrading"});
 }
 
 // These are only warnings, because the cluster and its other stores go on.
@@ -258,7 +258,7 @@ void CheckStores(const Report& report, Findings& found) {
     }
     if (names.empty()) return;
     found.push_back({Problem::WARNING, code, TheStoresHave(names) + " " + what,
-                     std::string(advice) + " For details, run:", "docs/stores.md",
+                     std::string(advice) + " For details, run:", "docs/operating/stores.md",
                      "cairn store status " + names.front()});
   };
   warn("store_no_leader", "no leader, so writes fail there.",
@@ -333,7 +333,7 @@ void WarnOfOtherCluster(const std::string& endpoint, const std::string& cluster_
   Add({Problem::WARNING, "other_cluster",
        endpoint + " belongs to another cluster, " + cluster_id + ", with other data.",
        "Correct the list of endpoints. If it should be a member of this cluster, add it anew.",
-       "docs/changing-members.md#it-has-begun-a-cluster-of-its-own-by-mistake"},
+       "docs/operating/changing-members.md#it-has-begun-a-cluster-of-its-own-by-mistake"},
       report);
 }
 

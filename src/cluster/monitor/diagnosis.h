@@ -1,5 +1,5 @@
-// The one place that says what is wrong with a cluster, and what to do. docs/status.md lists the
-// problems.
+// The one place that says what is wrong with a cluster, and what to do. docs/operating/status.md
+// lists the problems.
 #pragma once
 
 #include <string>

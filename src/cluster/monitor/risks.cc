@@ -50,7 +50,7 @@ void CheckCertificate(const std::string& name, const Certificate& certificate, i
                       "The certificate \"" + certificate.subject() + "\" in " + certificate.flag() +
                           " of " + name + " " + LifeOf(certificate, now_ms) +
                           (fails ? ". New connections that need it fail." : "."),
-                      std::move(advice), "docs/monitoring.md#certificates"}});
+                      std::move(advice), "docs/operating/monitoring.md#certificates"}});
   };
   // Programs that renew short-lived certificates do so before the last tenth.
   const int64_t notice_ms =
@@ -81,7 +81,7 @@ void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
                         Size(total) + " free, for " + disk.path() + ".",
                     "Free space there, or enlarge the disk. A member stops when its disk is full. "
                     "Delete none of the member's own files.",
-                    "docs/monitoring.md#disk-space"}});
+                    "docs/operating/monitoring.md#disk-space"}});
 }
 
 // Each disk is measured by itself, and others write meanwhile.
@@ -113,7 +113,7 @@ void CheckClocks(const Report& report, Risks& found) {
               (ahead_ms > 0 ? " ahead of" : " behind") + " that of " + middle.name() +
               (tokens ? ". One member may refuse the tokens of another." : "."),
           "Synchronise the clocks of all members, for example with chrony.",
-          "docs/monitoring.md#clocks"}});
+          "docs/operating/monitoring.md#clocks"}});
   }
 }
 
@@ -132,8 +132,8 @@ void CheckBackups(const Report& report, Risks& found) {
                        const std::string& advice) {
     found.push_back({headline,
                      "backups",
-                     {Problem::NOTE, code, std::move(what),
-                      advice + " This saves all stores:", "docs/backup.md", "cairn backup FILE"}});
+                     {Problem::NOTE, code, std::move(what), advice + " This saves all stores:",
+                      "docs/operating/backup.md", "cairn backup FILE"}});
   };
   if (!old.empty()) {
     const std::string age = Ago(oldest_ms, report.time_ms());
@@ -171,7 +171,7 @@ void CheckAccess(const Report& report, Risks& found) {
                           " users switched off. Such a store is open to everybody, and anybody can "
                           "become its root.",
                       "Switch users on there. Make new stores with `cairn store create --closed`.",
-                      "docs/stores.md#keeping-tenants-apart"}});
+                      "docs/operating/stores.md#keeping-tenants-apart"}});
   }
   for (const Member& member : report.members()) {
     if (member.zookeeper_open()) ports.push_back(member.name());
@@ -184,7 +184,7 @@ void CheckAccess(const Report& report, Risks& found) {
                         ". The cluster's users do not apply there.",
                     "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
                     "with TLS and --client-cert-auth.",
-                    "docs/zookeeper.md#permissions"}});
+                    "docs/using/zookeeper.md#permissions"}});
 }
 
 }  // namespace

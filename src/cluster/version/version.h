@@ -1,4 +1,4 @@
-// The version of all formats in which members write for each other: docs/versions.md.
+// The version of all formats in which members write for each other: docs/operating/versions.md.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 
 #include "src/base/types.h"
 
-// Builds with this set to 4 are for upgrade tests: docs/versions.md, "How it is tested".
+// Builds with this set to 4 are for upgrade tests: docs/operating/versions.md, "How it is tested".
 #ifndef CAIRN_FORMAT_VERSION
 #define CAIRN_FORMAT_VERSION 3
 #endif

@@ -1,5 +1,6 @@
 // VersionKeeper: publishes the versions that this member supports, once and after every change. The
-// leader's keeper also proposes the highest version that all members support. See docs/versions.md.
+// leader's keeper also proposes the highest version that all members support. See
+// docs/operating/versions.md.
 //
 // Use on the executor's thread only.
 #pragma once

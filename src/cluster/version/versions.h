@@ -1,6 +1,6 @@
 // Versions: which versions each member has published, and which one the cluster has agreed on. They
 // are records in the store, next to the keys. Only log entries change them, so every member has the
-// same ones at the same entry. docs/versions.md explains how a version is agreed on;
+// same ones at the same entry. docs/operating/versions.md explains how a version is agreed on;
 // src/cluster/apply/version_applier.h does it.
 //
 // Use on the executor's thread only.
@@ -52,8 +52,8 @@ class Versions {
   Version agreed_;  // a copy of the record, so that a write need not read it
 };
 
-// The bodies of the commands, see docs/formats/commands.md. Decoding returns nothing for malformed
-// bytes.
+// The bodies of the commands, see docs/reference/formats/commands.md. Decoding returns nothing for
+// malformed bytes.
 struct Published {
   NodeId member;
   Range speaks;

@@ -1,5 +1,6 @@
-// Witness: a member that votes in all groups of its cluster and keeps no data (docs/witness.md).
-// It is to `cairn witness` what member::Host is to `cairn server`, and simulations run it too.
+// Witness: a member that votes in all groups of its cluster and keeps no data
+// (docs/operating/witness.md). It is to `cairn witness` what member::Host is to `cairn server`, and
+// simulations run it too.
 //
 // It does not know the configurations of its groups, and needs none: the others decide whose votes
 // count. Nor does it tell newcomers who is in the cluster. Its log may be empty while the cluster

@@ -1,4 +1,4 @@
-// Members that move. The tests follow the steps in docs/library-node.md.
+// Members that move. The tests follow the steps in docs/using/library-node.md.
 #include "src/library/node/group_harness.h"
 
 namespace cairn::node::addresses_sim_test {

@@ -1,5 +1,5 @@
-// Directory: the files of a node beside its log. docs/formats/node.md describes them, and what a
-// crash leaves. All calls block. It keeps nothing but the lock, so workers may use it too.
+// Directory: the files of a node beside its log. docs/reference/formats/node.md describes them, and
+// what a crash leaves. All calls block. It keeps nothing but the lock, so workers may use it too.
 //
 // Errors: DataLoss for damage, InvalidArgument for a later format, otherwise those of the disk.
 #pragma once
@@ -16,7 +16,7 @@ namespace cairn::node {
 
 struct Identity {
   NodeId self;
-  // The node may have made promises that it does not know any more (docs/damage.md).
+  // The node may have made promises that it does not know any more (docs/internals/damage.md).
   bool pleading = false;
   Charter charter;
 };

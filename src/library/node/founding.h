@@ -7,7 +7,7 @@
 // both sides have the other's address, and one wrong address cannot lead into a foreign group.
 //
 //   - The group has begun: the node pleads. So it counts for nothing until a leader has readmitted
-//     it (docs/damage.md).
+//     it (docs/internals/damage.md).
 //   - All answer that they have not begun: nobody relies on a promise, so nobody pleads. If none of
 //     them has a group, the lowest id founds one with a random id. It saves that id before anybody
 //     hears of it. Then it calls the others, and they join.

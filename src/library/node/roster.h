@@ -1,4 +1,4 @@
-// Who is in a group, and where. The bytes are described in docs/formats/node.md.
+// Who is in a group, and where. The bytes are described in docs/reference/formats/node.md.
 #pragma once
 
 #include <map>

@@ -1,6 +1,6 @@
 // Transport: sends frames between the members of a cluster over streams. It knows members,
-// connections and queues; its users interpret the frames. docs/formats/peer.md describes the
-// format.
+// connections and queues; its users interpret the frames. docs/reference/formats/peer.md describes
+// the format.
 //
 // Each member dials two connections to every other member, one per channel. It sends only on
 // connections that it dialled and receives only on those that it accepted. So heartbeats and votes
@@ -75,7 +75,8 @@ class Receiver {
   }
 };
 
-// The range of format versions in which members write data for each other: docs/versions.md.
+// The range of format versions in which members write data for each other:
+// docs/operating/versions.md.
 struct FormatRange {
   uint32_t lowest = 1;
   uint32_t highest = 1;

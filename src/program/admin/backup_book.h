@@ -1,8 +1,8 @@
 // BackupBook: when the cluster, and each store, was last backed up through any member.
 //
 // Members pass the whole book on with their vitals, and each keeps the newest times in a file
-// (docs/formats/identity.md). So the times outlive restarts and the member that sent the backup,
-// and need neither a majority nor a format version. Nothing but warnings depends on them.
+// (docs/reference/formats/identity.md). So the times outlive restarts and the member that sent the
+// backup, and need neither a majority nor a format version. Nothing but warnings depends on them.
 #pragma once
 
 #include <cstdint>

@@ -12,7 +12,8 @@
 namespace cairn::admin {
 namespace {
 
-// Notices (docs/formats/peer.md). Each is a number that pairs them, and then the call's message.
+// Notices (docs/reference/formats/peer.md). Each is a number that pairs them, and then the call's
+// message.
 constexpr uint8_t kBackupReadFrame = 144, kBackupPieceFrame = 145;
 
 class ClusterBackups final : public BackupService {

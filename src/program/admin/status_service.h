@@ -1,5 +1,5 @@
 // StatusService: runs a member's monitor, and serves its report and the status page on the client
-// port. docs/status.md lists the routes.
+// port. docs/operating/status.md lists the routes.
 #pragma once
 
 #include <memory>

@@ -16,7 +16,7 @@ if(NOT CAIRN_SANITIZE)
 endif()
 set_target_properties(cairn PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
-# The same program with one more format version, for upgrade tests (docs/versions.md). Never
+# The same program with one more format version, for upgrade tests (docs/operating/versions.md). Never
 # installed.
 add_executable(cairn-next main.cc)
 target_compile_definitions(cairn-next PRIVATE CAIRN_FORMAT_VERSION=4)

@@ -224,7 +224,7 @@ std::string BackupUsage() {
          "ZooKeeper's tree, with their users, quotas and copies. The file has every write that\n"
          "was acknowledged before the command began. With - as FILE, it goes to the standard\n"
          "output. With users on, this needs the role root of the default store. `cairn restore`\n"
-         "reads the file. See docs/backup.md.\n"
+         "reads the file. See docs/operating/backup.md.\n"
          "\n"
          "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
          std::string(client::kOptionsHelp) +

@@ -1,4 +1,4 @@
-// `cairn backup`: saves all stores of a running cluster in one file (docs/backup.md).
+// `cairn backup`: saves all stores of a running cluster in one file (docs/operating/backup.md).
 #pragma once
 
 #include <span>

@@ -97,7 +97,7 @@ std::string RestoreUsage() {
          "Makes a member of a new cluster from a backup that `cairn backup` wrote, or\n"
          "`etcdctl snapshot save`, from cairn or from etcd. Run this for each member of the new\n"
          "cluster, with the same file, before you start any of them. With - as FILE, it reads a\n"
-         "file of `cairn backup` from the standard input. See docs/backup.md.\n"
+         "file of `cairn backup` from the standard input. See docs/operating/backup.md.\n"
          "\n" +
          std::string(kMemberFlagsHelp) +
          "  --store NAME       restore only this store of the file; a named one becomes the\n"

@@ -185,7 +185,7 @@ std::string StatusUsage() {
   return "usage: cairn status [flags]\n"
          "\n"
          "Shows the members, the leader, data and alarms, what is wrong and what to do.\n"
-         "One running member is enough, also without a majority. See docs/status.md.\n"
+         "One running member is enough, also without a majority. See docs/operating/status.md.\n"
          "\n"
          "  --watch            show it again every second, until Ctrl-C\n"
          "  --json             print the report as one line of JSON\n"

@@ -57,7 +57,7 @@ std::string ObstacleTo(const StoreList& list) {
            (members.size() == 1 ? "that member" : "these members");
   }
   if (list.outdated()) return "the cluster has no leader; see `cairn status`";
-  return list.stores(0).has_leader() ? "" : "the store has no leader; see docs/stores.md";
+  return list.stores(0).has_leader() ? "" : "the store has no leader; see docs/operating/stores.md";
 }
 
 // Whether a change with this answer may have been made.
@@ -169,7 +169,7 @@ class StoreCommand {
       std::fprintf(stderr,
                    "cairn: %s is open to everybody: the cluster's users do not apply there, and "
                    "anybody can become its root. Switch users on in it now, or remove it and "
-                   "create it with --closed. See docs/stores.md#keeping-tenants-apart\n",
+                   "create it with --closed. See docs/operating/stores.md#keeping-tenants-apart\n",
                    name.c_str());
     }
     if (Status s = flags_.wait && seeded ? AwaitMove(name) : OkStatus(); !s.ok()) return s;
@@ -338,7 +338,7 @@ std::string StoreUsage() {
          "\n"
          "A named store is a separate etcd in the same cluster, with its own keys, users,\n"
          "leases and quota. Clients go on while it moves to other members. With users on,\n"
-         "these commands need the role root of the default store. See docs/stores.md.\n"
+         "these commands need the role root of the default store. See docs/operating/stores.md.\n"
          "\n"
          "  --members NAMES    create, move: the members that keep a copy, with commas\n"
          "  --copies N         create, move: let the cluster choose N members, or all;\n"

@@ -309,7 +309,7 @@ Status DataDir::RefuseForeignFiles(const std::string& data_dir) {
     if (!files_.Exists(data_dir + std::string(name))) continue;
     return Refused("the data directory " + Quoted(data_dir) + " holds data of etcd (" +
                    Quoted(name.substr(1)) +
-                   "), which is another format; docs/migration.md says how to move it");
+                   "), which is another format; docs/operating/migration.md says how to move it");
   }
   return OkStatus();
 }
@@ -468,8 +468,8 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
   }
   if (Status s = CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
   // A member of a larger cluster that lost its log begins a new one and is readmitted
-  // (docs/damage.md). If the log has a directory of its own, the flag may be wrong and the log may
-  // still exist.
+  // (docs/internals/damage.md). If the log has a directory of its own, the flag may be wrong and
+  // the log may still exist.
   const bool own_place = wal_dir_ == member_dir_ + "/wal";
   const auto plea = member::FindPlea(files_, wal_dir_);
   if (!plea.ok()) return plea.status();

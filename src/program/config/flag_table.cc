@@ -147,7 +147,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"feature-gates", kText, "", kNoEffect, "there are no feature gates"},
     {"force-new-cluster", kBool, "false", kCluster,
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
-     "(docs/recovery.md)"},
+     "(docs/operating/recovery.md)"},
     {"grpc-keepalive-interval", kDuration, "2h", kClients,
      "a client that sends nothing for this long is pinged; if this or grpc-keepalive-timeout is 0, "
      "gRPC's own values apply, 2h and 20s, as in etcd"},

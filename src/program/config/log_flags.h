@@ -1,4 +1,4 @@
-// Where the log of the process goes and how it looks: docs/monitoring.md.
+// Where the log of the process goes and how it looks: docs/operating/monitoring.md.
 #pragma once
 
 #include <algorithm>

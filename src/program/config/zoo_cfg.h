@@ -1,4 +1,5 @@
-// ZooKeeper's configuration file, zoo.cfg. Its keys become flags (docs/zookeeper-settings.md).
+// ZooKeeper's configuration file, zoo.cfg. Its keys become flags
+// (docs/reference/zookeeper-settings.md).
 #pragma once
 
 #include "src/base/status.h"

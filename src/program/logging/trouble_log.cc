@@ -24,12 +24,13 @@ constexpr double kRoomAgain = 0.7;
 
 void WarnOfAlarm(const alarm::Alarm& alarm, const std::string& since) {
   const bool space = alarm.type == alarm::Type::kNoSpace;
-  log::Warn(space ? "the alarm NOSPACE is on: writes that add data are refused"
-                  : "the alarm CORRUPT is on: writes are refused",
-            {{"raised-for", alarm.member},
-             {"since", since},
-             {"what-to-do", space ? "make room and disarm the alarm: docs/capacity.md"
-                                  : "find the member whose data is right: docs/repair.md"}});
+  log::Warn(
+      space ? "the alarm NOSPACE is on: writes that add data are refused"
+            : "the alarm CORRUPT is on: writes are refused",
+      {{"raised-for", alarm.member},
+       {"since", since},
+       {"what-to-do", space ? "make room and disarm the alarm: docs/operating/capacity.md"
+                            : "find the member whose data is right: docs/operating/repair.md"}});
 }
 
 }  // namespace
@@ -124,9 +125,9 @@ void TroubleLog::WarnOfNoLeader(const raft::ConfState& conf) const {
        {"voters-here", std::to_string(Reached(voters)) + " of " + std::to_string(voters.size())},
        {"missing", missing.empty() ? "none" : Join(missing, ", ")},
        {"what-to-do", majority ? "look for a failed disk or damage in the logs of all members; "
-                                 "read docs/repair.md"
+                                 "read docs/operating/repair.md"
                                : "start the missing members or mend the network; if they are gone "
-                                 "for good, read docs/recovery.md"}});
+                                 "for good, read docs/operating/recovery.md"}});
 }
 
 // The part that failed has logged the beginning. Only a restart ends it.
@@ -135,9 +136,9 @@ void TroubleLog::LookAtSelf() {
   if (health.ok()) return not_serving_.reset();
   if (!not_serving_) not_serving_ = Begin(kMinute);
   if (!TakeWarning(*not_serving_)) return;
-  log::Warn(
-      "this member still serves nobody",
-      {{"since", not_serving_->since}, {"reason", health}, {"what-to-do", "read docs/repair.md"}});
+  log::Warn("this member still serves nobody", {{"since", not_serving_->since},
+                                                {"reason", health},
+                                                {"what-to-do", "read docs/operating/repair.md"}});
 }
 
 void TroubleLog::LookAtAlarms() {
@@ -167,7 +168,8 @@ void TroubleLog::LookAtCopies() {
     if (!TakeWarning(*one_copy_)) return;
     log::Warn("new writes have only one copy: the other member with data is away or behind",
               {{"since", one_copy_->since},
-               {"what-to-do", "bring it back, and do not stop this member; read docs/witness.md"}});
+               {"what-to-do",
+                "bring it back, and do not stop this member; read docs/operating/witness.md"}});
   } else if (one_copy_ && executor_.Now() - one_copy_seen_ >= patience) {
     if (copies)
       log::Warn("writes have a second copy again",
@@ -182,7 +184,8 @@ void TroubleLog::LookAtElections() {
   if (changes >= kRestlessChangesPerMinute && !std::exchange(restless_, true)) {
     log::Warn("the leader changes often, and writes wait each time",
               {{"changes-in-a-minute", changes},
-               {"what-to-do", "look for slow disks or a slow network; read docs/leadership.md"}});
+               {"what-to-do",
+                "look for slow disks or a slow network; read docs/internals/leadership.md"}});
   } else if (changes == 0 && !no_leader_ && std::exchange(restless_, false)) {
     log::Warn("the leader is steady again", {{"leader", host_.group().replica().leader()}});
   }
@@ -192,8 +195,9 @@ void TroubleLog::LookAtSpace() {
   const double used = options_.quota_used();
   const log::Field percent("percent", static_cast<int64_t>(used * 100));
   if (used >= kNearlyFull && !std::exchange(nearly_full_, true)) {
-    log::Warn("the data nearly fills the space quota",
-              {percent, {"what-to-do", "make room or raise the quota: docs/capacity.md"}});
+    log::Warn(
+        "the data nearly fills the space quota",
+        {percent, {"what-to-do", "make room or raise the quota: docs/operating/capacity.md"}});
   } else if (used < kRoomAgain && std::exchange(nearly_full_, false)) {
     log::Warn("the space quota has room again", {percent});
   }

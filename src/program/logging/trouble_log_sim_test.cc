@@ -96,7 +96,7 @@ TEST_F(TroubleLogTest, ALostMajorityIsToldEveryMinuteAndItsEndOnce) {
   EXPECT_EQ(Count("1 of 3"), 10);
   EXPECT_EQ(Count(Named(1) + " since " + first_gone), 10);
   EXPECT_EQ(Count(Named(2) + " since " + second_gone), 10);
-  EXPECT_EQ(Count("docs/recovery.md"), 10);
+  EXPECT_EQ(Count("docs/operating/recovery.md"), 10);
 
   lines_.clear();
   Begin(1);

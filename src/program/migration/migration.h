@@ -1,4 +1,5 @@
-// Makes a member of a new cluster from a running etcd: `cairn migrate`. See docs/migration.md.
+// Makes a member of a new cluster from a running etcd: `cairn migrate`. See
+// docs/operating/migration.md.
 //
 // 1. It loads a snapshot of etcd (source.h).
 // 2. It follows the changes with a watch (follower.h). That only keeps the last step short.

@@ -135,7 +135,7 @@ std::vector<std::string> WarningsAbout(const BackupRecords& records) {
                        " cannot log in: its password has the bcrypt cost " + std::to_string(cost) +
                        ", and the most is " + std::to_string(auth::kMostBcryptCost) +
                        "; set it again with `etcdctl user passwd` (for root, see \"A lost root "
-                       "password\" in docs/users.md)");
+                       "password\" in docs/operating/users.md)");
   }
   return warnings;
 }

@@ -1,5 +1,5 @@
 // Turns the survivor of a cluster that has permanently lost its majority into a cluster of its own,
-// offline: `cairn recover`, and --force-new-cluster. See docs/recovery.md.
+// offline: `cairn recover`, and --force-new-cluster. See docs/operating/recovery.md.
 //
 // Every readable entry of its log is kept. An entry that was not known to be committed may have
 // been, so it is committed now. Further entries then remove all other members, and the member

@@ -100,7 +100,7 @@ std::string Describe(const StoresPlan& plan, const Inspection& found) {
   if (lost.empty()) return kept;
   return kept + "Named stores that would NOT SERVE any more:\n" + lost +
          "They stay listed until you remove them. Save them first if other members have them: "
-         "docs/stores.md\n";
+         "docs/operating/stores.md\n";
 }
 
 void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& found) {

@@ -344,7 +344,7 @@ std::string Describe(const Inspection& i) {
   if (std::ranges::any_of(i.copies, [](const auto& copy) { return !copy.second.intact(); })) {
     out +=
         "repair of named stores: start the member; it fetches what it lacks from their other "
-        "copies. For a store without any, see docs/stores.md\n";
+        "copies. For a store without any, see docs/operating/stores.md\n";
     if (i.intact()) return out;
   }
   const bool alone = i.identity.alone();

@@ -1,5 +1,5 @@
 // Inspects a member's folder while the member does not run, and works on it: `cairn verify` and
-// `cairn recover`. See docs/recovery.md.
+// `cairn recover`. See docs/operating/recovery.md.
 //
 // These calls block, and read all the data.
 #pragma once

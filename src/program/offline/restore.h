@@ -1,4 +1,4 @@
-// Makes a member of a new cluster from a backup: `cairn restore`. See docs/backup.md.
+// Makes a member of a new cluster from a backup: `cairn restore`. See docs/operating/backup.md.
 //
 // All members of the new cluster must do this with the same file.
 #pragma once

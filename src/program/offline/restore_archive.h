@@ -1,4 +1,5 @@
-// Makes a member of a new cluster from a file of `cairn backup`: `cairn restore`. See docs/backup.md.
+// Makes a member of a new cluster from a file of `cairn backup`: `cairn restore`. See
+// docs/operating/backup.md.
 //
 // All members of the new cluster must do this with the same file and options. Each then chooses the
 // same places for the stores, and keeps only its own copies.

@@ -278,7 +278,7 @@ class Conversion {
         member_ + " " + aside + " && cairn restore backup.db" + flags +
         "`, and the like on each other member, with the same file. If etcd cannot start, "
         "take one member's snap/db as that file, with --skip-hash-check. See "
-        "docs/migration.md");
+        "docs/operating/migration.md");
   }
 
   Status Explain(const Status& why) const {

@@ -1,6 +1,6 @@
 // Neighbours: the replicas of one process. They tick at the same moments, so their heartbeats leave
 // in one write to each peer. Their limits for memory count for all of them together. And a busy one
-// slows down while a quiet one is in use (docs/sharing.md).
+// slows down while a quiet one is in use (docs/operating/sharing.md).
 #pragma once
 
 #include <algorithm>

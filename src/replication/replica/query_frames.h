@@ -1,6 +1,6 @@
 // The frames of queries: questions that change nothing in the log and that only a leader can
-// answer, such as keeping a lease alive. Format: docs/formats/raft-messages.md, "Questions to the
-// leader".
+// answer, such as keeping a lease alive. Format: docs/reference/formats/raft-messages.md,
+// "Questions to the leader".
 #pragma once
 
 #include <cstddef>

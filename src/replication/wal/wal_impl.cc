@@ -303,7 +303,7 @@ Result<std::vector<raft::Entry>> WalImpl::Read(GroupId group, LogIndex first, Lo
   return std::move(batch.entries);
 }
 
-// ---- Damage (docs/damage.md) ----
+// ---- Damage (docs/internals/damage.md) ----
 
 std::vector<raft::EntryId> WalImpl::Lost(GroupId group) const {
   std::vector<raft::EntryId> ids;

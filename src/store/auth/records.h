@@ -1,4 +1,4 @@
-// The directory's records in the store: docs/formats/commands.md.
+// The directory's records in the store: docs/reference/formats/commands.md.
 #pragma once
 
 #include <string>

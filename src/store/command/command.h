@@ -37,7 +37,7 @@ enum class Kind : uint8_t {
   kMemberPromote = 19,  // etcdserverpb.MemberPromoteRequest
   kMemberRestore = 22,  // membership::EncodeMember: restores the member when a change is undone
   kMemberWitness = 64,  // etcdserverpb.Member: ID and name; came with version::kManyGroups
-  // See docs/versions.md. Bodies: src/cluster/version/versions.h.
+  // See docs/operating/versions.md. Bodies: src/cluster/version/versions.h.
   kMemberVersion = 20,   // the versions that a member supports
   kClusterVersion = 21,  // the version that all members write
   // A guard, then another command (src/services/etcd/state/guard.h).

@@ -1,4 +1,4 @@
-// The bytes of entries and questions, as in docs/formats.
+// The bytes of entries and questions, as in docs/reference/formats.
 #include <gtest/gtest.h>
 
 #include <string>

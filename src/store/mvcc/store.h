@@ -1,6 +1,6 @@
 // Store: the multi-version map under the state machine. Recent versions are in memory, older ones
-// in sorted files, and one durable point covers everything. docs/store.md explains it. memory.h and
-// sorted_files.h are the two halves; txn.h makes the changes.
+// in sorted files, and one durable point covers everything. docs/internals/store.md explains it.
+// memory.h and sorted_files.h are the two halves; txn.h makes the changes.
 //
 // Writes come from the log, one transaction for each entry, on the executor's thread. They only
 // change memory, because the log has already made them durable. A full window is sealed, and a

@@ -1,4 +1,4 @@
-// Where a member keeps the groups other than the first (docs/formats/groups.md):
+// Where a member keeps the groups other than the first (docs/reference/formats/groups.md):
 //
 //   groups/catalog      the newest map that the member knows, and which copies plead
 //   groups/ID           the state of a group, laid out like the first group's folder

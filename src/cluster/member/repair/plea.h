@@ -1,5 +1,5 @@
 // Plea: whether a group on this member has lost its promises. It then neither votes nor acknowledges
-// until a leader has readmitted it (docs/damage.md, raft/plea.cc).
+// until a leader has readmitted it (docs/internals/damage.md, raft/plea.cc).
 //
 // The first group's plea is recorded beside the log, because the member must know it before it
 // trusts anything else. The pleas of the other groups are in the catalog.

@@ -7,7 +7,7 @@
 //                     disk; then the group is opened again from the new files
 //
 // The headers of SnapshotSource and SnapshotFetcher say what a crash leaves behind, and what the
-// next start does about it. docs/snapshots.md is the introduction.
+// next start does about it. docs/internals/snapshots.md is the introduction.
 //
 // Everything runs on the executor's thread, except for long work on files.
 #pragma once

@@ -45,8 +45,8 @@ class MaintenanceService {
   // Only the leader accepts this, as in etcd. Clients find the leader with Status.
   void MoveLeader(std::string_view message, http::UnaryCall call);
   // Accepts no version, as etcd does with all except the one before its own: there is none that the
-  // whole cluster could return to. docs/versions.md says when a member can. As in etcd 3.6, there need
-  // not be a downgrade to cancel.
+  // whole cluster could return to. docs/operating/versions.md says when a member can. As in etcd
+  // 3.6, there need not be a downgrade to cancel.
   void Downgrade(std::string_view message, http::UnaryCall call);
   void Hash(std::string_view message, http::UnaryCall call);
   void HashKv(std::string_view message, http::UnaryCall call);

@@ -19,7 +19,7 @@
 
 namespace cairn::etcd {
 
-// Refers to bytes of others. docs/formats/commands.md describes the message.
+// Refers to bytes of others. docs/reference/formats/commands.md describes the message.
 struct Guard {
   // auth::Caller: who asks. Empty: nobody in particular.
   std::string_view user = {};

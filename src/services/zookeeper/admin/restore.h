@@ -1,4 +1,4 @@
-// Restore: one call of the admin page `restore` (docs/zookeeper-backup.md).
+// Restore: one call of the admin page `restore` (docs/operating/zookeeper-backup.md).
 //
 // 1. It receives the snapshot into a file without a name, so a crash leaves nothing behind.
 // 2. It checks the whole file. Until here the tree is unchanged.

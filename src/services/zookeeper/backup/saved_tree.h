@@ -1,6 +1,6 @@
 // SavedTree: the tree in a snapshot file, or in a copy of ZooKeeper's data folder. It chooses the
 // files as ZooKeeper does at its start, but is stricter: what is known to be lost is an error, and
-// what may be lost is a warning. docs/zookeeper-backup.md lists the cases.
+// what may be lost is a warning. docs/operating/zookeeper-backup.md lists the cases.
 #pragma once
 
 #include <cstdint>

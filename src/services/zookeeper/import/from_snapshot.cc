@@ -1,4 +1,5 @@
-// The import of a snapshot file, or of a copy of ZooKeeper's data folder (docs/zookeeper-backup.md).
+// The import of a snapshot file, or of a copy of ZooKeeper's data folder
+// (docs/operating/zookeeper-backup.md).
 #include <absl/functional/function_ref.h>
 
 #include "src/base/log.h"

@@ -1,4 +1,4 @@
-// The keys and values in which the store holds the tree. docs/formats/zookeeper.md is the
+// The keys and values in which the store holds the tree. docs/reference/formats/zookeeper.md is the
 // specification.
 #pragma once
 

@@ -6,8 +6,8 @@
 // Implementations: RocksDB (rocksdb_files.h), and plain files on env::FileSystem for the simulator
 // (sim_files.h). No type of either appears in this interface, and one conformance test covers both.
 //
-// No batch deletes what a compaction hides (docs/formats/store.md). The files leave it out whenever
-// they are merged (DropHiddenBelow).
+// No batch deletes what a compaction hides (docs/reference/formats/store.md). The files leave it
+// out whenever they are merged (DropHiddenBelow).
 //
 // Threads: Get and NewCursor on any thread. One batch at a time may be written meanwhile. A cursor
 // belongs to one thread, and sees the files as they were when it was made.

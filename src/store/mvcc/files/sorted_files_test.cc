@@ -348,7 +348,7 @@ TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
   EXPECT_LT(All(Family::kRevisions).size(), 20u);
 }
 
-// Older programs deleted hidden versions one by one (docs/formats/store.md).
+// Older programs deleted hidden versions one by one (docs/reference/formats/store.md).
 TEST_P(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
   std::string encoded;
   const auto commit = [&](const std::vector<int64_t>& versions,
