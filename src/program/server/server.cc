@@ -158,6 +158,21 @@ http::Options ToHttpOptions(const config::Config& config, const Share& share) {
   return options;
 }
 
+zookeeper::Ports::Settings ToZooKeeperSettings(const config::Config& config) {
+  const config::ZooKeeperConfig& given = config.zookeeper;
+  zookeeper::Ports::Settings settings{.advertise = given.advertise,
+                                      .options = given.options,
+                                      .admin = given.admin,
+                                      .quota_bytes = config.quota_backend_bytes};
+  for (const membership::Url& url : given.listen_urls) {
+    settings.listen.push_back(config::ZooKeeperAddress(url));
+  }
+  for (const membership::Url& url : given.admin_urls) {
+    settings.listen_pages.push_back(config::ZooKeeperAddress(url));
+  }
+  return settings;
+}
+
 class ServerImpl final : public Server {
  public:
   ServerImpl(env::Env env, env::Network& clients, config::Config config, logging::LogNames& names,
@@ -233,7 +248,8 @@ Status ServerImpl::Start() {
     return options;
   };
   if (!config_.zookeeper.listen_urls.empty()) {
-    auto ports = zookeeper::Ports::Open(client_env_, *host_, dir_->identity().self, config_,
+    auto ports = zookeeper::Ports::Open(client_env_, *host_, dir_->identity().self,
+                                        ToZooKeeperSettings(config_),
                                         {.connections = shares.zookeeper.connections,
                                          .memory_bytes = shares.zookeeper.bytes,
                                          .pages = for_clients(shares.zookeeper_pages)});

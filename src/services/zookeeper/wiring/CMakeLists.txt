@@ -4,4 +4,4 @@ cairn_library(zookeeper_wiring
   DEPS cairn_member cairn_frontend cairn_zookeeper_api)
 
 # The same as the flags of a real process ask for it, with the admin pages.
-cairn_library(zookeeper_ports SOURCES ports.cc DEPS cairn_zookeeper_wiring cairn_zookeeper_admin cairn_config)
+cairn_library(zookeeper_ports SOURCES ports.cc DEPS cairn_zookeeper_wiring cairn_zookeeper_admin)
