@@ -431,7 +431,8 @@ cmd_lint() {
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
   mypy --no-error-summary bench packaging tools
   say "lint: layers"
-  python3 tests/layering_test.py
+  python3 -B tests/layering_test.py
+  python3 -B tests/system_use_test.py
   say "lint: file lengths"
   python3 tests/file_length_test.py
   if [ "$1" = --all ]; then

@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+"""Who may use the operating system.
+
+The core (src/raft) is pure: no clock, thread, random device, file or socket. Only src/env/posix uses the operating
+system. Public headers contain no types of other libraries.
+"""
+
+import re
+import sys
+
+from sources import check_all, includes_of, is_test
+
+# Only the code that starts a process or a node chooses an implementation of src/env.
+ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
+IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/client/", "src/library/", "src/program/migration/")
+
+PURE = "src/raft/"
+# Standard headers that the core must not include, because it could then not be replayed.
+IMPURE_HEADERS = {
+    "chrono", "thread", "mutex", "shared_mutex", "condition_variable", "future", "atomic", "random",
+    "fstream", "iostream", "cstdio", "stdio.h", "ctime", "time.h", "filesystem", "semaphore",
+    "latch", "barrier", "stop_token", "cstdlib", "stdlib.h", "csignal", "coroutine",
+}
+IMPURE_CALLS = re.compile(
+    r"(?<![\w.>:])(?:std::)?(?:time|clock|rand|srand|getenv|printf|fprintf|puts|fopen|sleep"
+    r"|usleep|nanosleep|clock_gettime|gettimeofday|getrandom|getpid|abort|exit)\s*\("
+    r"|(?<![\w.>:])random\s*\(\s*\)"
+    r"|std::(?:random_device|mt19937\w*|cout|cerr|clog|unordered_map|unordered_set|thread|mutex|chrono)\b"
+)
+
+SYSTEM_HEADERS = re.compile(
+    r"^(?:sys/|linux/|netinet/|arpa/|net/|netdb\.h|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h|sched\.h"
+    r"|signal\.h|csignal|thread|mutex|shared_mutex|condition_variable|future|fstream|filesystem"
+    r"|random|ctime|time\.h|semaphore\.h)"
+)
+# Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
+SYSTEM_ALLOWED = {
+    "src/library/mailbox.h": ({"condition_variable", "mutex"}, "the way from the user's threads to a node"),
+    "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
+    "src/net/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
+    "src/net/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
+    "src/program/cli/main.cc":
+        ({"csignal", "sys/resource.h", "unistd.h"},
+         "the process itself: limit of open files, environment, names of signals"),
+    "src/program/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
+    "src/program/logging/log_file.cc":
+        ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
+    "src/program/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
+    "src/program/logging/log_names.h": ({"mutex"}, "any thread may log"),
+    "src/program/logging/log_output.cc":
+        ({"csignal", "poll.h", "sys/eventfd.h", "unistd.h"},
+         "the process's own log, written by a thread so that nobody waits for its reader"),
+    "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
+    "src/program/logging/log_sink.cc":
+        ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/services/common/process_stats.cc":
+        ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
+         "what the process uses, for metrics; no decision depends on it"),
+    "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
+    "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_merges.cc":
+        ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/unwaiting_reads.cc":
+        ({"fcntl.h", "sys/uio.h", "unistd.h"}, "RocksDB opens its files itself, through this"),
+}
+
+CXX_HEADERS = {
+    "algorithm", "any", "array", "atomic", "bit", "bitset", "cassert", "cctype", "cerrno", "charconv",
+    "chrono", "cinttypes", "climits", "cmath", "compare", "concepts", "cstddef", "cstdint",
+    "cstdio", "cstdlib", "cstring", "deque", "exception", "functional", "initializer_list", "ios",
+    "iosfwd", "iterator", "limits", "list", "map", "memory", "memory_resource", "new", "numeric",
+    "optional", "ostream", "queue", "ranges", "ratio", "set", "source_location", "span", "sstream",
+    "stack", "stdexcept", "string", "string_view", "system_error", "tuple", "type_traits",
+    "typeindex", "typeinfo", "unordered_map", "unordered_set", "utility", "variant", "vector",
+    "version",
+}
+
+
+def without_comments_and_strings(text):
+    """The code with the same line numbers, but without words in comments and strings, which are not calls."""
+    pattern = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.DOTALL)
+    return pattern.sub(lambda m: re.sub(r"[^\n]", " ", m.group()), text)
+
+
+def problem_in_public_header(path, header):
+    # The core's own headers are installed with cairn/core.h.
+    ours = header.startswith("cairn/") or path == "include/cairn/core.h" and header.startswith(PURE)
+    if not ours and header not in CXX_HEADERS | {"stddef.h", "stdint.h"}:
+        return "public headers name only the standard library and cairn/"
+    return None
+
+
+def problem_in_product(path, quote, header):
+    implementation = next((folder for folder in ENV_IMPLEMENTATIONS if header.startswith(folder)), None)
+    if implementation and not path.startswith((implementation, *IMPLEMENTATION_USERS)):
+        return "only code that starts a process chooses an implementation of src/env"
+    if path.startswith(PURE) and header in IMPURE_HEADERS:
+        return "the core has no clock, thread, randomness or I/O of its own"
+    if quote == "<" and SYSTEM_HEADERS.match(header) and not path.startswith("src/env/posix/"):
+        if header not in SYSTEM_ALLOWED.get(path, ((), ""))[0]:
+            return "the system is reached through src/env alone"
+    return None
+
+
+def check_file(path, text):
+    problems = []
+    product = path.startswith("src/") and not is_test(path)
+    for line, quote, header in includes_of(text):
+        why = None
+        if path.startswith("include/cairn/"):
+            why = problem_in_public_header(path, header)
+        elif product:
+            why = problem_in_product(path, quote, header)
+        if why:
+            problems.append((line, f"includes {header}: {why}"))
+
+    code = without_comments_and_strings(text)
+    if product and path.startswith(PURE):
+        for match in IMPURE_CALLS.finditer(code):
+            line = code.count("\n", 0, match.start()) + 1
+            problems.append((line, f"uses {match.group().strip()}...: not in the pure core"))
+    if path != "src/base/prefetch.h":
+        for match in re.finditer("__builtin_prefetch", code):
+            line = code.count("\n", 0, match.start()) + 1
+            problems.append((line, "GCC may remove __builtin_prefetch: use PrefetchLine of src/base/prefetch.h"))
+    return problems
+
+
+BAD_EXAMPLES = [
+    ("src/raft/x.cc", "#include <chrono>\n"),
+    ("src/raft/x.cc", "#include <thread>\n"),
+    ("src/raft/quorum/x.cc", "int f() { return rand (); }\n"),
+    ("src/raft/x.cc", "auto t = time(nullptr);\n"),
+    ("src/raft/x.cc", "auto t = std::chrono::steady_clock::now();\n"),
+    ("src/raft/x.cc", "std::random_device device;\n"),
+    ("src/net/http/x.cc", "  #  include   <sys/socket.h>\n"),
+    ("src/store/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
+    ("src/store/mvcc/x.cc", "#include <thread>\n"),
+    ("src/program/server/x.cc", "#include <unistd.h>\n"),
+    ("src/replication/replica/x.cc", '#include "src/env/posix/loop.h"\n'),
+    ("src/env/x.cc", '#include "src/env/sim/world.h"\n'),
+    ("include/cairn/x.h", "#include <boost/asio.hpp>\n"),
+    ("include/cairn/x.h", "#include <sys/types.h>\n"),
+    ("include/cairn/x.h", '#include "src/raft/types.h"\n'),
+]
+GOOD_EXAMPLES = [
+    ("src/raft/x.cc", '#include <vector>\n#include "src/base/types.h"\n// time(nullptr) is not called\n'),
+    ("src/raft/x.cc", 'auto a = node.time(3); auto b = election_time(); auto c = "rand()";\n'),
+    ("src/raft/x_test.cc", "#include <random>\n"),
+    ("src/env/posix/x.cc", '#include <sys/epoll.h>\n#include "src/env/posix/loop.h"\n'),
+    ("src/replication/wal/x.cc", '#include "src/env/env.h"\n#include <xxhash.h>\n'),
+    ("src/program/cli/main.cc", '#include "src/env/posix/real_env.h"\n'),
+    ("sim/x.cc", "#include <random>\n"),
+    ("include/cairn/x.h", '#include <string>\n#include "cairn/status.h"\n'),
+]
+
+if __name__ == "__main__":
+    sys.exit(check_all("use of the system", check_file, BAD_EXAMPLES, GOOD_EXAMPLES))
