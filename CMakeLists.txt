@@ -65,25 +65,26 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(OpenSSL REQUIRED)
 
-set(folders proto src/base src/env src/env/posix src/env/sim src/net/tls src/services/etcd/bolt src/raft src/replication/wal src/replication/snapshot src/net/transport
-  src/replication/replica src/library/node src/library
-  src/store/mvcc src/store/alarm src/store/auth src/store/auth/login src/store/lease src/cluster/membership src/cluster/version src/cluster/placement src/cluster/apply src/cluster/leader
-  src/net/http src/services/common src/services/etcd/state src/services/etcd/backup src/services/etcd/api src/services/etcd/json src/cluster/monitor src/net/relay
-  src/cluster/archive
-  src/services/zookeeper/tree src/services/zookeeper/machine src/services/zookeeper/api src/services/zookeeper/admin src/services/zookeeper/backup
-  src/services/zookeeper/client src/services/zookeeper/import
-  src/cluster/witness src/program/witness
-  src/services/etcd/wiring src/services/zookeeper/wiring
-  src/cluster/member src/program/config src/program/offline src/program/admin src/program/logging src/program/server src/program/client src/program/migration src/program/cli)
+set(folders
+  base env env/posix env/sim raft
+  net/tls net/transport net/http net/relay
+  replication/wal replication/snapshot replication/replica
+  library/node library
+  store/mvcc store/alarm store/auth store/auth/login store/lease
+  cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply cluster/archive cluster/leader
+  cluster/witness cluster/member
+  services/common services/etcd services/zookeeper
+  program/config program/offline program/logging program/client program/admin program/migration program/server
+  program/witness program/cli)
+list(TRANSFORM folders PREPEND src/)
+list(PREPEND folders proto)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()
   list(APPEND folders sim tests bench fuzz packaging)
 endif()
 foreach(folder ${folders})
-  if(EXISTS ${PROJECT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-    add_subdirectory(${folder})
-  endif()
+  add_subdirectory(${folder})
 endforeach()
 include(cmake/library.cmake)
 

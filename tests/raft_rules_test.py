@@ -157,9 +157,11 @@ def main():
     errors = [f"docs/internals/raft-rules.md: {error}" for error in errors]
     if rules < LEAST_RULES:
         errors.append(f"docs/internals/raft-rules.md: only {rules} rules")
-    errors += [f"docs/internals/raft.md: {error}" for error in check_overview(OVERVIEW.read_text(), scripts, tests, exists)]
+    errors += [f"docs/internals/raft.md: {error}"
+               for error in check_overview(OVERVIEW.read_text(), scripts, tests, exists)]
     mutations = set(re.findall(r'^    \{"([\w-]+)"', MUTATIONS.read_text(), re.MULTILINE))
-    errors += [f"docs/internals/testing.md: {error}" for error in check_faults(TESTING.read_text(), scripts, tests, mutations)]
+    errors += [f"docs/internals/testing.md: {error}"
+               for error in check_faults(TESTING.read_text(), scripts, tests, mutations)]
     for error in errors:
         print(error)
     print(f"{rules} rules, {len(scripts)} scripts, {len(errors)} errors")

@@ -51,13 +51,15 @@ UNITS = {
     "change-commits-before-its-undoing": script("membership_undo_together"),
     "conf-change-before-own-commit": script("membership_before_own_commit"),
     "deleted-role-stays-granted": ("src/store/auth/auth_test", "DirectoryTest.ADeletedRoleIsTakenFromItsUsers"),
-    "fence-of-any-revision": ("src/services/etcd/state/etcd_state_test", "GuardApplierTest.AFenceHoldsForOneHolderOfALock"),
+    "fence-of-any-revision": (
+        "src/services/etcd/state/etcd_state_test", "GuardApplierTest.AFenceHoldsForOneHolderOfALock"),
     "increment-over-compaction": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.ThereIsNoneBehindWhatIsCompacted*"),
     "increment-without-deletes": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.WhoGetsItIsAsWhoGaveIt*"),
     "lease-after-transfer": script("lease_transfer"),
     "lease-forgotten-at-restart": script("lease_voters"),
     "lease-of-any-answer": script("lease_settings"),
-    "one-branch-judged": ("src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),
+    "one-branch-judged": (
+        "src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),
     "removed-leader-stays": script("membership_remove_leader"),
     "snapshot-back-in-time": script("snapshot_never_back_cut"),
     "snapshot-over-newer-state": (

@@ -1,0 +1,3 @@
+foreach(folder bolt state backup api json wiring)
+  add_subdirectory(${folder})
+endforeach()

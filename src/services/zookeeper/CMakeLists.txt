@@ -1,0 +1,3 @@
+foreach(folder tree client machine backup api import admin wiring)
+  add_subdirectory(${folder})
+endforeach()
