@@ -8,7 +8,7 @@ FILES = [
     Item("/etc/cairn.yml", "the settings of the systemd service"),
     Item("/var/lib/cairn", "the data; it stays when the package is removed or purged"),
     Item("/usr/share/cairn", "example settings, alert rules for Prometheus, and a board for Grafana"),
-    Item("/usr/share/doc/cairn/docs", "the manual; begin with install.md"),
+    Item("/usr/share/doc/cairn/docs", "the manual; begin with README.md"),
 ]
 
 

@@ -73,7 +73,7 @@ def add_program(deb: Deb, binary: pathlib.Path) -> None:
 def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
     output("cmake", "--install", build, "--component", "library", "--strip", "--prefix", deb.root / "usr")
     output("strip", "--strip-debug", "--enable-deterministic-archives", *deb.root.rglob("*.a"))
-    for file in (*ROOT.glob("docs/library*.md"), *ROOT.glob("examples/*/*.*")):
+    for file in (*ROOT.glob("docs/using/library*.md"), *ROOT.glob("examples/*/*.*")):
         deb.add(f"usr/share/doc/{deb.name}/{file.relative_to(ROOT)}", file)
     sources = licences.sources_of(licences.HEADERS_OF_LIBRARY)
     deb.add(f"usr/share/doc/{deb.name}/copyright", (DEBIAN / "copyright").read_text() + licences.notices(sources))

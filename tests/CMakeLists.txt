@@ -7,7 +7,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_library(cairn_checked OBJECT expensive_checks.cc)
 target_link_libraries(cairn_checked PUBLIC cairn_flags)
 
-foreach(name layering system_use file_length docs_lines library_page mutations_page raft_rules)
+foreach(name layering system_use file_length docs_lines docs_links library_page mutations_page raft_rules)
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()

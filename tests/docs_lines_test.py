@@ -13,7 +13,7 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-PATTERNS = ["docs/*.md", "docs/reference/formats/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
+PATTERNS = ["docs/**/*.md", "README.md", "CONTRIBUTING.md", "CHANGELOG.md"]
 MOST_CHARACTERS = 119
 MOST_IN_ROWS = 160
 

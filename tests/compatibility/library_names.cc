@@ -1,4 +1,4 @@
-// Uses every name in docs/library.md, like a program that was written for an earlier release. It
+// Uses every name in docs/using/library.md, like a program that was written for an earlier release. It
 // must compile and run with every later release, so only add to it. The example program of each
 // release is kept next to it.
 #include <memory>

@@ -144,10 +144,6 @@ class Metrics(unittest.TestCase):
                     for value in values.split("|"):
                         self.assertTrue(re.search(rf'\n{name}\{{.*{label}="{value}"', page), (name, label, value))
 
-    def test_every_page_that_an_alert_or_a_warning_names_exists(self):
-        for page in re.findall(r"docs/[\w-]+\.md", ALERTS + (ROOT / "src/program/logging/trouble_log.cc").read_text()):
-            self.assertTrue((ROOT / page).exists(), page)
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

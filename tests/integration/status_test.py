@@ -3,13 +3,12 @@
 
 import base64
 import json
-import re
 import shutil
 import unittest
 import urllib.error
 import urllib.request
 
-from cluster import BINARY, CUT_EARLY, PATIENCE_S, ROOT, Cluster, Lines, run_cairn, wait_for
+from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Lines, run_cairn, wait_for
 from secure import SecureCluster, switch_users_on
 
 HEALTHY, DEGRADED, BAD_FLAG, FAILING, NO_REPORT = range(5)
@@ -130,14 +129,6 @@ class Status(unittest.TestCase):
             member.start()
             self.assertEqual(wait_for(lambda: member.status("/status/report"), "it answers"), 503)
             wait_for_status(NO_REPORT, "damaged", endpoints(member))
-
-    def test_advice_names_pages_that_exist(self):
-        sources = "".join((ROOT / "src/cluster/monitor" / name).read_text() for name in ("diagnosis.cc", "risks.cc"))
-        pages = re.findall(r'"(docs/[\w.-]+)#?([\w-]*)"', sources)
-        self.assertGreater(len(pages), 10)
-        for page, anchor in pages:
-            headings = re.findall(r"^#+ (.*)", (ROOT / page).read_text(), re.MULTILINE)
-            self.assertIn(anchor, ["", *(heading.lower().replace(" ", "-") for heading in headings)], page)
 
 
 if __name__ == "__main__":
