@@ -13,7 +13,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 FOLDERS = "bench cmake docs examples fuzz include packaging proto sim src tests tools".split()
 INDEX = ROOT / "docs/README.md"
 CODE = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
-LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
+# [text](target), or [text]: target
+LINK = re.compile(r"(?:\]\(|^\[[^]]+\]: +)(?![a-z]+:)([^)\s]+)", re.MULTILINE)
 NAMED_PAGE = re.compile(r"(?<![\w.]/)\bdocs/[\w/-]+\.md(?:#[\w-]+)?")
 
 
@@ -48,8 +49,8 @@ def files():
 
 
 def main():
-    wrong = "[a](none.md) [b](#none) [c](../README.md#none) docs" + "/none.md [d](../README.md) [e](https://x.y/z)"
-    if len(broken_in(INDEX, wrong)) != 4:
+    wrong = "[a]: no [b](no) [c](#no) [d](../README.md#no) docs" + "/no.md [e](../README.md) [f](https://x.y/z)"
+    if len(broken_in(INDEX, wrong)) != 5:
         sys.exit(f"the test judges these wrongly: {wrong}")
     problems = [f"{path.relative_to(ROOT)}: {target} leads nowhere"
                 for path in files() for target in broken_in(path, text_of(path))]
