@@ -1,77 +1,104 @@
-// The target archive: a file of `cairn backup`. The first byte chooses between a whole file and the
-// pieces of one store, each as a string. The target sets the checksums of those.
+// The target archive: the file of `cairn backup`. The input is its head, then a byte and a body for
+// each store and piece. Our writer makes the blocks with their checksums. The input is also read as
+// a file by itself.
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
 #include "src/base/wire.h"
-#include "src/cluster/archive/file.h"
 #include "src/cluster/archive/state.h"
 #include "src/store/mvcc/files/sim_files.h"
 
 namespace cairn::archive::archive_target {
 
-enum Form : uint8_t { kWholeFile, kPieces };
+constexpr uint8_t kStore = 0, kPiece = 1;
 
-std::string FileOf(std::string_view pieces) {
-  cairnpb::BackupHead head;
-  head.set_last_group(1);
-  cairnpb::BackupStore store;
-  store.set_group(1);
-  store.set_name("default");
-  store.set_kind("etcd");
+template <class Message>
+Message Parsed(std::string_view bytes) {
+  Message message;
+  return message.ParseFromString(std::string(bytes)) ? message : Message();
+}
+
+std::string FileOf(std::string_view input) {
+  WireReader in(input);
   Writer writer;
-  std::string file = writer.Begin(head);
-  file += writer.Store(store);
-  for (WireReader r(pieces); !r.rest().empty();) file += writer.Piece(r.String());
+  std::string file = writer.Begin(Parsed<cairnpb::BackupHead>(in.String()));
+  while (!in.rest().empty()) {
+    const bool store = in.U8() == kStore;
+    const std::string_view body = in.String();
+    file += store ? writer.Store(Parsed<cairnpb::BackupStore>(body)) : writer.Piece(body);
+  }
   return file + writer.End();
 }
 
-std::string PiecesOf(mvcc::SortedFiles& files) {
-  StateSaver saver(files, {}, /*piece_bytes=*/30);
-  std::string pieces;
-  for (std::string piece = *saver.Next(); !piece.empty(); piece = *saver.Next())
-    WireWriter(&pieces).String(piece);
-  return pieces;
+void AddPieces(mvcc::SortedFiles& files, WireWriter& to) {
+  StateSaver saver(files, nullptr, /*piece_bytes=*/30);
+  for (std::string piece; !(piece = saver.Next().value()).empty();) {
+    to.U8(kPiece);
+    to.String(piece);
+  }
 }
 
-// Restores the first store, and saves it again. Nothing if the file is refused.
+// Restores all stores, opens them, and saves them again as an input. Nothing if the file is refused.
 std::optional<std::string> SavedAgain(std::string_view bytes) {
   fuzz::Machine machine;
-  const auto file = machine.WriteFile("/given", bytes);
-  auto reader = Reader::Open("given", InputOf(*file));
-  if (!reader.ok() || !reader->NextStore().ok()) return std::nullopt;
-  const auto files = mvcc::SimFiles::Open(machine.env().files, "/store").value();
-  if (!LoadState(*reader, *files, 0).ok() || !reader->NextStore().ok()) return std::nullopt;
-  return PiecesOf(*files);
+  const auto file = machine.WriteFile("/backup", bytes);
+  Result<Reader> reader = Reader::Open("backup", InputOf(*file));
+  if (!reader.ok()) return std::nullopt;
+  std::string saved;
+  WireWriter to(&saved);
+  to.String(reader->head().SerializeAsString());
+  while (true) {
+    const auto next = reader->NextStore();
+    if (!next.ok()) return std::nullopt;
+    if (!*next) return saved;
+    auto files = mvcc::SimFiles::Open(machine.env().files, "/stores/" + (*next)->name()).value();
+    const Result<LoadedState> state = LoadState(*reader, *files, /*bump_revision=*/0);
+    if (!state.ok()) return std::nullopt;
+    to.U8(kStore);
+    to.String((*next)->SerializeAsString());
+    AddPieces(*files, to);
+    const auto store = mvcc::Store::Open(machine.env().executor, std::move(files), {}).value();
+    CHECK_EQ(store->revision(), state->point.revision);
+  }
 }
 
 void Read(std::string_view input) {
-  const bool whole = fuzz::TakeByte(input) % 2 == kWholeFile;
-  const std::optional<std::string> saved = SavedAgain(whole ? std::string(input) : FileOf(input));
-  if (saved) CHECK(SavedAgain(FileOf(*saved)).has_value());
+  for (const std::string& file : {std::string(input), FileOf(input)}) {
+    if (const auto saved = SavedAgain(file)) CHECK(SavedAgain(FileOf(*saved)).has_value());
+  }
+}
+
+void AddSampleStore(WireWriter& to) {
+  fuzz::Machine machine;
+  const auto open = [&] { return mvcc::SimFiles::Open(machine.env().files, "/store").value(); };
+  const auto store = mvcc::Store::Open(machine.env().executor, open(), {}).value();
+  for (const char* key : {"a", "b", "a"}) {
+    mvcc::WriteTxn& txn = store->Begin({Term(1), store->applied().index.Next()});
+    CHECK(txn.Put(key, "value", /*lease=*/0).ok());
+    txn.SetSystem("record", key);
+    txn.Commit();
+  }
+  store->Flush();
+  CHECK(machine.WaitUntil([&] { return store->durable() == store->applied(); }));
+  AddPieces(*open(), to);
 }
 
 std::vector<std::string> Seeds() {
-  fuzz::Machine machine;
-  const auto files = mvcc::SimFiles::Open(machine.env().files, "/store").value();
-  const auto batch = files->NewBatch();
-  std::string key, value;
-  mvcc::RevisionChunk chunk;
-  for (const int64_t revision : {2, 3}) {
-    const std::string name = "key " + std::to_string(revision);
-    mvcc::EncodeVersionKey(name, {revision, 0}, &key);
-    mvcc::EncodeVersion({revision, 1, 0}, "value", &value);
-    batch->Put(mvcc::Family::kVersions, key, value);
-    chunk.Add({revision, 0}, name);
+  cairnpb::BackupHead head;
+  head.set_last_group(2);
+  std::string input;
+  WireWriter to(&input);
+  to.String(head.SerializeAsString());
+  cairnpb::BackupStore store;
+  store.set_kind("etcd");
+  for (const char* name : {"default", "other"}) {
+    store.set_group(store.group() + 1);
+    store.set_name(name);
+    to.U8(kStore);
+    to.String(store.SerializeAsString());
+    AddSampleStore(to);
   }
-  mvcc::EncodeRevision(chunk.last(), &key);
-  batch->Put(mvcc::Family::kRevisions, key, chunk.bytes());
-  batch->Put(mvcc::Family::kSystem, mvcc::kDurablePointKey,
-             mvcc::EncodeDurablePoint({{Term(2), LogIndex(5)}, 3, 0, 2}));
-  batch->Put(mvcc::Family::kSystem, "sname", "record");
-  CHECK(batch->Commit().ok());
-  const std::string pieces = PiecesOf(*files);
-  CHECK(SavedAgain(FileOf(pieces)) == pieces);
-  return {fuzz::WithByte(kPieces, pieces), fuzz::WithByte(kWholeFile, FileOf(pieces))};
+  CHECK(SavedAgain(FileOf(input)) == input);
+  return {input, FileOf(input)};
 }
 
 const bool kAdded = fuzz::AddTarget("archive", {Read, Seeds});
