@@ -4,46 +4,61 @@ set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc jso
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
   cairn_proto cairn_transport cairn_wal cairn_zookeeper_backup)
 
-if(NOT CAIRN_SANITIZE MATCHES fuzzer)
+if(CAIRN_SANITIZE MATCHES fuzzer)
+  add_executable(cairn-fuzz main.cc ${targets})
+  target_link_libraries(cairn-fuzz PRIVATE ${libraries} cairn_flags absl::btree OpenSSL::SSL yaml-cpp)
+  target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections)
+  # The search should not follow branches in these.
+  target_compile_options(cairn_proto PRIVATE -O0 -g0 -fno-sanitize=all)
+  foreach(library cairn_alarm cairn_env_sim cairn_lease cairn_mvcc)
+    target_compile_options(${library} PRIVATE -fno-sanitize=all)
+  endforeach()
+else()
   cairn_test(fuzz_test SOURCES ${targets} replay_test.cc
     DEPS ${libraries} cairn_archive cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client)
-  return()
 endif()
-
-add_executable(cairn-fuzz main.cc ${targets})
-target_link_libraries(cairn-fuzz PRIVATE ${libraries} cairn_flags absl::btree OpenSSL::SSL yaml-cpp)
-target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections)
-# The search should not follow branches in these.
-target_compile_options(cairn_proto PRIVATE -O0 -g0 -fno-sanitize=all)
-foreach(library cairn_alarm cairn_env_sim cairn_lease cairn_mvcc)
-  target_compile_options(${library} PRIVATE -fno-sanitize=all)
-endforeach()
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
 # the functions that no target calls. If it misses a symbol, add that file here.
 function(cairn_fuzzed_files name)
   list(TRANSFORM ARGN PREPEND ../src/)
+  # Every build notices a file that has moved.
+  foreach(source ${ARGN})
+    if(NOT EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
+      message(FATAL_ERROR "fuzz/CMakeLists.txt names ${source}, which does not exist")
+    endif()
+  endforeach()
+  if(NOT TARGET cairn-fuzz)
+    return()
+  endif()
   cairn_library(fuzzed_${name} SOURCES ${ARGN} DEPS cairn_proto)
   target_compile_options(cairn_fuzzed_${name} PRIVATE -ffunction-sections -fdata-sections)
   target_link_libraries(cairn-fuzz PRIVATE $<TARGET_OBJECTS:cairn_fuzzed_${name}>)
   add_dependencies(cairn-fuzz cairn_fuzzed_${name})
 endfunction()
 
-cairn_fuzzed_files(settings config/config.cc config/flag_table.cc config/flags.cc config/log_flags.cc
-  config/login_flags.cc config/tls_flags.cc config/zookeeper_flags.cc member/log_folder.cc placement/store_map.cc)
-cairn_fuzzed_files(archive archive/file.cc archive/state.cc)
-cairn_fuzzed_files(tls tls/ciphers.cc tls/host_names.cc tls/pem.cc tls/self_signed.cc tls/subject.cc)
-cairn_fuzzed_files(config config/config_file.cc config/jaas.cc config/plain_text.cc config/properties.cc
-  config/settings_kind.cc config/values.cc config/zoo_cfg.cc config/zoo_cfg_access.cc config/zoo_cfg_keys.cc
-  config/zoo_cfg_servers.cc)
-cairn_fuzzed_files(json etcd/json/json_codec.cc etcd/json/json_decoder.cc)
-cairn_fuzzed_files(etcd etcd/backup/records.cc etcd/state/guard.cc etcd/state/requests.cc server/etcd_log.cc)
-cairn_fuzzed_files(peer membership/introduction.cc membership/member.cc membership/url.cc raft/codec.cc
-  raft/conf_change/conf_change.cc raft/entries.cc replica/forward.cc replica/lost_entry_frames.cc
-  replica/query_frames.cc snapshot/snapshot.cc witness/frames.cc)
-cairn_fuzzed_files(zookeeper zookeeper/api/authentication.cc zookeeper/api/inbox.cc zookeeper/client/calls.cc)
-cairn_fuzzed_files(tree zookeeper/api/child_lists.cc zookeeper/api/long_reads.cc zookeeper/api/reads.cc
-  zookeeper/api/reconfig.cc zookeeper/api/watch_table.cc zookeeper/machine/commands.cc zookeeper/machine/ensemble.cc
-  zookeeper/machine/machine.cc zookeeper/machine/requests_job.cc zookeeper/machine/sessions.cc
-  zookeeper/machine/state.cc)
-cairn_fuzzed_files(applier apply/applier.cc apply/common_commands.cc frontend/sliced_work.cc membership/cluster.cc)
+cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.cc program/config/flags.cc
+  program/config/log_flags.cc program/config/login_flags.cc program/config/tls_flags.cc
+  program/config/zookeeper_flags.cc cluster/member/log_folder.cc cluster/placement/store_map.cc)
+cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
+cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
+  net/tls/subject.cc)
+cairn_fuzzed_files(config program/config/config_file.cc program/config/jaas.cc program/config/plain_text.cc
+  program/config/properties.cc program/config/settings_kind.cc program/config/values.cc program/config/zoo_cfg.cc
+  program/config/zoo_cfg_access.cc program/config/zoo_cfg_keys.cc program/config/zoo_cfg_servers.cc)
+cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
+cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
+  program/server/etcd_log.cc)
+cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/member.cc cluster/membership/url.cc
+  raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/forward.cc
+  replication/replica/lost_entry_frames.cc replication/replica/query_frames.cc replication/snapshot/snapshot.cc
+  cluster/witness/frames.cc)
+cairn_fuzzed_files(zookeeper services/zookeeper/api/authentication.cc services/zookeeper/api/inbox.cc
+  services/zookeeper/client/calls.cc)
+cairn_fuzzed_files(tree services/zookeeper/api/child_lists.cc services/zookeeper/api/long_reads.cc
+  services/zookeeper/api/reads.cc services/zookeeper/api/reconfig.cc services/zookeeper/api/watch_table.cc
+  services/zookeeper/machine/commands.cc services/zookeeper/machine/ensemble.cc services/zookeeper/machine/machine.cc
+  services/zookeeper/machine/requests_job.cc services/zookeeper/machine/sessions.cc
+  services/zookeeper/machine/state.cc)
+cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/common/sliced_work.cc
+  cluster/membership/cluster.cc)
