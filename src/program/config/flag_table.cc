@@ -35,8 +35,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"advertise-client-urls", kList, "http://localhost:2379", kMember,
      "where clients reach this member, comma-separated"},
     {"advertise-zookeeper-url", kText, "", kZooKeeper,
-     "where ZooKeeper's clients reach this member, for /zookeeper/config; or none (default: where "
-     "it listens, but none with TLS)"},
+     "where ZooKeeper's clients reach this member, for /zookeeper/config; or none, or like-others "
+     "(default: where it listens, but none with TLS)"},
     {"auth-token", kPath, "simple", kUsers,
      "\"simple\", or \"jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m\""},
     {"auth-token-ttl", kInteger, "300", kUsers,

@@ -96,9 +96,12 @@ bool ReadClientPorts(ZooKeys& keys, const ZooServer& own) {
   std::optional<Setting> urls = TakePort(keys, "clientPort", own.spec.clients, own.line.shown);
   const auto tls = TakePort(keys, "secureClientPort", own.spec.tls_clients, own.line.shown);
   // ZooKeeper tells clients only of an address in the line. Without one, they keep their own.
-  if (urls || tls) {
-    const bool named = own.spec.clients && !tls;
-    keys.Set("advertise-zookeeper-url", {named ? urls->value : "none", (urls ? urls : tls)->shown});
+  // Release 0.2.0 told them always, so a cluster that began with it goes on doing so.
+  if (tls) {
+    keys.Set("advertise-zookeeper-url", {"none", tls->shown});
+  } else if (urls) {
+    keys.Set("advertise-zookeeper-url",
+             {own.spec.clients ? urls->value : "like-others", urls->shown});
   }
   const std::optional<std::string> lack = WhatClientTlsLacks(keys);
   if (const auto shared = urls ? keys.TakeIf("client.portUnification", true) : std::nullopt) {

@@ -235,8 +235,8 @@ TEST(ZooCfgKeys, ProtectedMembersNeedTheFlagsThatTheMessageNames) {
 TEST(ZooCfgServers, TheOwnLineSaysWhereToListenAndWhatClientsAreTold) {
   // clang-format off
   const Files places{
-      {"a:2888\nclientPort=7", "0.0.0.0:7 told "},
-      {"a:2888:3888;\nclientPort=7", "0.0.0.0:7 told "},
+      {"a:2888\nclientPort=7", "0.0.0.0:7 told like others"},
+      {"a:2888:3888;\nclientPort=7", "0.0.0.0:7 told like others"},
       {"a:2888:3888;7", "0.0.0.0:7 told 0.0.0.0:7"},
       {"a:2888:3888;7\nclientPortAddress=10.0.0.1", "10.0.0.1:7 told 10.0.0.1:7"},
       {"a:2888:3888:PARTICIPANT; a:7", "a:7 told a:7"},
@@ -253,7 +253,8 @@ TEST(ZooCfgServers, TheOwnLineSaysWhereToListenAndWhatClientsAreTold) {
               {"/z/myid", "5000000000"}});
     ASSERT_EQ(Refusal(config), "") << line;
     const ZooKeeperConfig& read = config->zookeeper;
-    EXPECT_EQ(Addresses(read.listen_urls) + " told " + read.advertise.value_or("?"), expected);
+    const char* const unset = read.options.address_like_others ? "like others" : "?";
+    EXPECT_EQ(Addresses(read.listen_urls) + " told " + read.advertise.value_or(unset), expected);
   }
 }
 

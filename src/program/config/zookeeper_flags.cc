@@ -39,7 +39,8 @@ void ReadZooKeeperUrls(const FlagValues& values, Reader& reader, Config* config)
       reader.Refuse(flag, " asks for TLS, which needs --cert-file and --key-file");
     }
   }
-  if (values.Get(kAdvertiseFlag).empty()) return;
+  to.options.address_like_others = reader.Word(kAdvertiseFlag) == "like-others";
+  if (values.Get(kAdvertiseFlag).empty() || to.options.address_like_others) return;
   to.advertise = "";
   if (reader.Word(kAdvertiseFlag) == "none") return;
   const auto url = ParseZooKeeperUrl(values.Get(kAdvertiseFlag));

@@ -1,5 +1,7 @@
 #include "src/services/zookeeper/api/announcer.h"
 
+#include <algorithm>
+
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/wall_clock.h"
 #include "src/services/zookeeper/machine/machine.h"
@@ -11,10 +13,16 @@ constexpr env::Duration kAnnounceEvery = env::seconds(1);
 constexpr env::Duration kAnnouncePatience = env::seconds(5);
 constexpr size_t kTreeSecretBytes = 32;
 
+bool NamesAddressesForClients(const Ensemble& ensemble) {
+  return std::ranges::any_of(ensemble.servers, [](const auto& server) {
+    return server.second.address.find(';') != std::string::npos;
+  });
+}
+
 }  // namespace
 
-Announcer::Announcer(env::Executor& executor, const Copy& copy, int64_t number)
-    : executor_(executor), copy_(copy), number_(number) {
+Announcer::Announcer(env::Executor& executor, const Copy& copy, const Options& options)
+    : executor_(executor), copy_(copy), options_(options) {
   LookAfter(env::Duration(0));
 }
 
@@ -44,8 +52,11 @@ std::string Announcer::NextCommand() {
     if (!copy_.members.WasRemoved(server.member)) continue;
     return Encode(ServerCommand{.member = server.member, .time_ms = now});
   }
-  const std::string address = copy_.members.OwnAddress();
-  const ServerCommand own{copy_.self, number_, now, address};
+  std::string address = copy_.members.OwnAddress();
+  if (options_.address_like_others && !NamesAddressesForClients(ensemble)) {
+    address.resize(std::min(address.find(';'), address.size()));
+  }
+  const ServerCommand own{copy_.self, options_.server_id, now, address};
   return !address.empty() && ensemble.Apply(own) ? Encode(own) : std::string();
 }
 

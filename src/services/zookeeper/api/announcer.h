@@ -14,8 +14,8 @@ namespace cairn::zookeeper {
 
 class Announcer {
  public:
-  // `copy` must outlive the announcer. `number` is Options::server_id.
-  Announcer(env::Executor& executor, const Copy& copy, int64_t number);
+  // `copy` and `options` must outlive the announcer.
+  Announcer(env::Executor& executor, const Copy& copy, const Options& options);
   ~Announcer() { executor_.Cancel(timer_); }
 
  private:
@@ -26,7 +26,7 @@ class Announcer {
 
   env::Executor& executor_;
   const Copy& copy_;
-  const int64_t number_;
+  const Options& options_;
   env::TimerId timer_;
   Lifetime lifetime_;
 };

@@ -121,7 +121,10 @@ bool IsSuperDigest(const Options& options, std::string_view credentials) {
 Authentication::Authentication(const Options& options, std::string_view host, std::string subject)
     : options_(options) {
   caller_.super = options.skip_acl || (!subject.empty() && subject == options.super_subject);
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
   Add({"ip", std::string(host)});
+  // ACLs name only IPv4 addresses, and a client of "localhost" may come over either family.
+  if (host == "::1") Add({"ip", "127.0.0.1"});
   if (subject.empty()) return;
   // ACLs and members of release 0.2.0 know the client by this form. It is mostly the same.
   std::string earlier = tls::OpensslForm(subject);
@@ -178,11 +181,11 @@ bool Authentication::StepSasl(std::string_view token, env::Executor& executor, J
 }
 
 void Authentication::Describe(JuteWriter reply) const {
-  // The two forms of a subject are one identity.
+  // The two forms of a subject, or of the loopback, are one identity.
   std::vector<Identity> shown = caller_.identities;
   const auto end =
       std::unique(shown.begin(), shown.end(), [](const Identity& a, const Identity& b) {
-        return a.scheme == "x509" && b.scheme == "x509";
+        return a.scheme == b.scheme && (a.scheme == "x509" || a.scheme == "ip");
       });
   shown.erase(end, shown.end());
   reply.Count(shown.size());

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 
 #include "src/services/zookeeper/api/ensemble_harness.h"
+#include "src/services/zookeeper/tree/acl.h"
 
 namespace cairn::zookeeper::harness::authentication_test {
 namespace {
@@ -106,6 +107,21 @@ TEST(Authentication, FollowsItsOptions) {
   EXPECT_TRUE(client.caller().super);
   options.digest_algorithm = "";
   EXPECT_FALSE(client.AddAuth("digest", "a:b"));
+}
+
+TEST(Authentication, TheLoopbackOfIpv6MatchesThatOfIpv4) {
+  const Options options;
+  const auto passes = [&](const char* host, const char* subnet) {
+    return Permits(Jute(Acl{{kMayAll, "ip", subnet}}), Authentication(options, host, "").caller(),
+                   kMayWrite);
+  };
+  EXPECT_TRUE(passes("[::1]", "127.0.0.1"));
+  EXPECT_FALSE(passes("[::1]", "10.0.0.0/8"));
+  EXPECT_FALSE(passes("[2001:db8::1]", "127.0.0.1"));
+  EXPECT_FALSE(passes("[2001:db8::1]", "0.0.0.0/0"));
+  std::string shown;
+  Authentication(options, "[::1]", "").Describe(JuteWriter(&shown));
+  EXPECT_EQ(shown, Jute(1, "ip", "::1"));
 }
 
 // The example of RFC 2831.

@@ -250,6 +250,24 @@ TEST_F(Nodes, TakingAnImportOverGivesNoPermissions) {
   EXPECT_EQ(owner.Try(node("/a")), kNotReadOnly);
 }
 
+// Otherwise a rolling upgrade would leave Curator with the address of the last member alone.
+TEST_F(Nodes, MembersNameTheirAddressesIfAnotherDoes) {
+  settings_.options.address_like_others = true;
+  RawClient& c = Begin();
+  const auto count = [&](char sign) {
+    return std::ranges::count(c.Ask(Get("/zookeeper/config")).text(), sign);
+  };
+  EXPECT_EQ(count('\n'), 3);
+  EXPECT_EQ(count(';'), 0);
+  hosts_[0]->process()->Post([this] {
+    const ServerCommand earlier{first_[0].id, 1, 0, "m0:2380:0:participant;m0:2181"};
+    group(0).replica().Propose(Encode(earlier), hosts_[0]->process()->Now() + env::seconds(5),
+                               [](const Result<std::string>&) {});
+  });
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(count(';'), 3);
+}
+
 TEST_F(Nodes, ReconfigChangesTheMembers) {
   settings_.options.reconfig = true;
   settings_.options.super_digest = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";

@@ -27,6 +27,9 @@ struct Options {
   env::Duration sweep_interval = env::seconds(60);  // for containers and TTL nodes
   env::Duration unused_container_age{0};  // after which one without any child ever goes; 0: never
   int64_t server_id = 0;  // the N of server.N in /zookeeper/config; 0: the first free one
+  // Its line names an address for clients only while some line does. Curator takes whatever
+  // addresses there are for all, so a cluster must name all or none.
+  bool address_like_others = false;
 
   bool skip_acl = false;                  // every client passes every ACL
   std::string digest_algorithm = "SHA1";  // as OpenSSL calls it; empty: no logins with digests

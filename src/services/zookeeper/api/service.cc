@@ -29,7 +29,7 @@ Service::Service(env::Executor& loop, const Options& settings, Copy own, const T
       reader(copy.machine.store()),
       watches(slices),
       reconfig(loop, copy),
-      announcer_(loop, copy, settings.server_id),
+      announcer_(loop, copy, settings),
       sweeper_(slices, copy, settings) {
   copy.machine.SetObserver(this);
 }
