@@ -23,7 +23,7 @@ LAYERS = {
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}
 # They hold the include paths of released programs, and only pass these on.
-FORWARDING = ("src/replica/", "src/transport/", "src/wal/")
+FORWARDING = ("src/replica/", "src/snapshot/", "src/transport/", "src/wal/")
 
 
 def parts(path):

@@ -14,6 +14,9 @@
 #include "src/raft/codec.h"
 #include "src/raft/raw_node.h"
 #include "src/replica/replica.h"
+#include "src/snapshot/fetch.h"
+#include "src/snapshot/piece_server.h"
+#include "src/wal/wal.h"
 
 namespace {
 
