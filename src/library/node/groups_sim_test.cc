@@ -66,8 +66,8 @@ struct TwoGroups : Group {
   std::string warnings;
 };
 
-// Runs on a host in place of a node, and answers questions as version 0.2 does.
-void StartOlderNode(Group& group, uint64_t id, bool begun) {
+// Runs on a host in place of a node with the shared id. It only answers questions.
+void StartStandIn(Group& group, uint64_t at, Introduction said) {
   struct Deaf : transport::Receiver {
     void OnFrame(NodeId, uint8_t, SharedBytes) override {}
     void OnPeerConnected(NodeId) override {}
@@ -75,17 +75,22 @@ void StartOlderNode(Group& group, uint64_t id, bool begun) {
   };
   static Deaf deaf;
   Settings settings = group.settings;
-  settings.id = id;
-  Introduction said{NodeId(id), begun, {{}, "", settings.listed()}};
+  settings.id = said.sender.value;
+  said.address = settings.members[settings.id] = Group::AddressOf(at);
+  said.charter.founders = settings.listed();
   said.charter.cluster = said.charter.SharedId();
-  said.proposed_id.reset();
   transport::Options options = settings.TransportOptions(said.charter.cluster);
   options.introduction = [said] { return said.Encode(); };
-  group.host(id).Start([options](env::sim::Process& process) {
+  group.host(at).Start([options](env::sim::Process& process) {
     auto port = std::make_shared<std::unique_ptr<transport::Transport>>(
         *transport::Transport::Create(process.env(), options, &deaf));
     process.OnDeath([port] { port->reset(); });
   });
+}
+
+// Answers as version 0.2 does.
+void StartOlderNode(Group& group, uint64_t id, bool begun) {
+  StartStandIn(group, id, {.sender = NodeId(id), .begun = begun, .charter = {}, .proposed_id = {}});
 }
 
 bool HaveOneOwnId(Group& group) {
@@ -297,6 +302,29 @@ TEST(Groups, OfTwoProposedIdsAllTakeTheLower) {
   trio.StartAll();
   ASSERT_TRUE(trio.Await([&] { return HaveOneOwnId(trio); }));
   EXPECT_EQ(CharterOf(trio, 1).cluster, ClusterId(97));
+}
+
+TEST(Groups, AWrongPortDoesNotBringInTheProposedIdOfAnotherGroup) {
+  constexpr ClusterId kForeign(7);
+  Trio trio;
+  ShareTheId(trio);
+  const uint64_t foreign = trio.AddHost();
+  trio.settings.members.erase(foreign);
+  StartStandIn(trio, foreign,
+               {.sender = NodeId(3),
+                .begun = true,
+                .charter = {},
+                .has_group = true,
+                .proposed_id = kForeign});
+  trio.Start(3);
+  trio.settings.members[3] = Group::AddressOf(foreign);
+  for (const uint64_t id : {1, 2}) trio.Start(id);
+  trio.world.RunFor(env::seconds(5));
+
+  trio.settings.members[3] = Group::AddressOf(3);
+  for (const uint64_t id : {1, 2}) trio.Kill(id), trio.Start(id);
+  ASSERT_TRUE(trio.Await([&] { return HaveOneOwnId(trio); }));
+  EXPECT_NE(CharterOf(trio, 1).cluster, kForeign);
 }
 
 }  // namespace

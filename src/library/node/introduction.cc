@@ -16,6 +16,7 @@ std::string Introduction::Encode() const {
   if (proposed_id) {
     to.U8(has_group ? 1 : 0);
     to.U64(proposed_id->value);
+    to.String(address);
   }
   return bytes;
 }
@@ -30,6 +31,7 @@ std::optional<Introduction> Introduction::Decode(std::string_view bytes) {
   } else {
     said.has_group = from.U8() != 0;
     said.proposed_id = ClusterId(from.U64());
+    said.address = from.String();
   }
   const Addresses& founders = said.charter.founders;
   if (!from.ok() || founders.empty() || founders.contains(kNobody)) return std::nullopt;

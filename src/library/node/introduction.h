@@ -19,6 +19,8 @@ struct Introduction {
   bool has_group = false;
   // See OwnId. 0: none yet. nullopt: the sender has version 0.2, which knows only shared ids.
   std::optional<ClusterId> proposed_id = ClusterId();
+  // What the sender announces in its calls. Empty without a group, and in version 0.2.
+  std::string address = {};
 
   std::string Encode() const;
   // nullopt: these are the bytes of another program.

@@ -26,6 +26,8 @@ class Members {
   const std::string& AddressOf(NodeId member) const;
   // The other nodes that this one dials, each with its first address.
   Addresses peers() const;
+  // The nodes that have called this one, each with the address that it has told.
+  const Addresses& announced() const { return announced_; }
 
   // Connects to new members and new addresses, and drops removed members.
   void Connect();
@@ -55,9 +57,9 @@ class Members {
   // Whether it dials addresses that only the directory knows. They lead into another group if the
   // directory is the wrong one. So the listed nodes first get time to show that.
   bool trusts_directory_ = false;
-  int ticks_ = 0;        // until then
-  Routes routes_;        // what the transport knows
-  Addresses announced_;  // where the other nodes have said that they are
+  int ticks_ = 0;  // until then
+  Routes routes_;  // what the transport knows
+  Addresses announced_;
   LogIndex commit_;      // at the last tick
   int stuck_ticks_ = 0;  // a change is uncommitted, and `commit_` has not moved
 };

@@ -26,7 +26,8 @@ void OwnId::Ask(const raft::NodeStatus& status, const Addresses& peers) {
   }
 }
 
-Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers) {
+Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers,
+                         const Addresses& callers) {
   constexpr ClusterId kNone;
   Ask(status, peers);
   bool unanimous = status.role == raft::Role::kLeader && status.conf_committed;
@@ -35,7 +36,8 @@ Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers)
     const std::optional<Introduction>& said = other.answer;
     if (said && proposed_ != kNone && said->charter.cluster == proposed_) return true;
     const bool takes_part = said && said->sender == id && said->has_group &&
-                            said->charter.cluster == shared_ && said->proposed_id;
+                            said->charter.cluster == shared_ && said->proposed_id &&
+                            callers.contains(id) && callers.at(id) == said->address;
     unanimous &= takes_part && *said->proposed_id == proposed_;
     if (!takes_part || *said->proposed_id == kNone) continue;
     if (lowest == kNone || *said->proposed_id < lowest) lowest = *said->proposed_id;

@@ -10,6 +10,9 @@
 //
 // Two leaders may both draw. Every node keeps the lowest proposal that it has heard. So once all
 // members have reported the same one, no lower one exists. Connections stay open throughout.
+//
+// A wrong address may lead to another group with the same shared id. With its proposal, the two
+// groups would share an id for good. So an answer counts only if that very node also calls.
 #pragma once
 
 #include <functional>
@@ -36,7 +39,8 @@ class OwnId {
       : env_(env), directory_(directory), shared_(shared), proposed_(proposed) {}
 
   // Once a heartbeat. True: the node must adopt proposed() now. Errors are those of the disk.
-  Result<bool> Tick(const raft::NodeStatus& status, const Addresses& peers);
+  Result<bool> Tick(const raft::NodeStatus& status, const Addresses& peers,
+                    const Addresses& callers);
   ClusterId proposed() const { return proposed_; }
 
  private:

@@ -35,7 +35,8 @@ Status Session::Listen() {
                         .begun = begun,
                         .charter = identity_.charter,
                         .has_group = true,
-                        .proposed_id = own_id_ ? own_id_->proposed() : ClusterId()}
+                        .proposed_id = own_id_ ? own_id_->proposed() : ClusterId(),
+                        .address = settings_.members.at(settings_.id)}
         .Encode();
   };
   auto transport = transport::Transport::Create(env_, std::move(options), this);
@@ -134,7 +135,8 @@ void Session::Tick() {
 
 Status Session::MaybeAdoptOwnId() {
   if (!own_id_) return OkStatus();
-  const Result<bool> agreed = own_id_->Tick(replica_->status(), members_->peers());
+  const Result<bool> agreed =
+      own_id_->Tick(replica_->status(), members_->peers(), members_->announced());
   if (!agreed.ok() || !*agreed) return agreed.status();
   identity_.charter.cluster = own_id_->proposed();
   own_id_.reset();
