@@ -28,7 +28,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519
 
 from cluster import BINARY, COMMAND, PATIENCE_S, Member, free_ports, wait_for
 from debian_etcd import ENVIRONMENT
-from odd_certificates import (LOOPBACK, Certificate, authority, extended_usage, extension, key_usage, leaf,
+from odd_certificates import (LOOPBACK, Certificate, authority, der, extended_usage, extension, key_usage, leaf,
                               pem, rsa_key)
 
 # As which side of a connection a certificate is accepted.
@@ -71,6 +71,17 @@ def usages():
     only_for_mail = x509.UnrecognizedExtension(x509.ObjectIdentifier("2.16.840.1.113730.1.1"), b"\x03\x02\x05\x20")
     yield Case("Netscape's type", BOTH, [leaf(ROOT, extension(only_for_mail))])
     yield Case("unknown critical extension", NEVER, [leaf(ROOT, extension(only_for_mail, critical=True))])
+    yield Case("repeated extension", NEVER, [leaf(ROOT, *[extension(x509.OCSPNoCheck())] * 2)])
+    yield Case("empty list of usages", BOTH, [leaf(ROOT, extended_usage())])
+    for name, value in (("host with an umlaut", der(0x82, "ü.example".encode())), ("short address", der(0x87, b"abc"))):
+        names = x509.UnrecognizedExtension(x509.ExtensionOID.SUBJECT_ALTERNATIVE_NAME,
+                                           der(0x30, der(0x87, LOOPBACK.value.packed), value))
+        yield Case(name, NEVER, [Certificate(ROOT, [extension(names)])])
+    # Newer versions of Go refuse these.
+    issuers = x509.AccessDescription(x509.AuthorityInformationAccessOID.CA_ISSUERS, x509.DNSName("a.example"))
+    for value in (x509.SubjectKeyIdentifier(b"one"), x509.AuthorityKeyIdentifier(b"two", None, None),
+                  x509.AuthorityInformationAccess([issuers])):
+        yield Case(f"critical {type(value).__name__}", BOTH, [leaf(ROOT, extension(value, critical=True))])
 
 
 def chains():
@@ -146,6 +157,9 @@ def renewals():
         yield Case(f"replaced root {order}", BOTH, [leaf(first)], (first, authority(name=first.name))[::order])
         first = authority(ROOT)
         yield Case(f"replaced issuer {order}", BOTH, [leaf(first), *(first, authority(ROOT, name=first.name))[::order]])
+    roots = [authority(name="yearly root") for _ in range(4)]
+    issuers = [authority(root, name="yearly issuer") for root in roots]
+    yield Case("sends the authorities of all years", BOTH, [leaf(issuers[-1]), *issuers, *roots], tuple(roots))
     yield below("expired root", NEVER, authority(days=(-3, -1)))
     yield through("expired issuer", NEVER, authority(ROOT, days=(-3, -1)))
     old = authority(ROOT, days=(-3, -1))
@@ -193,6 +207,8 @@ def revocations():
     yield Case("revoked by another issuer", NEVER, [leaf(ROOT, serial=number)])
     yield Case("sends the issuer, which has a revoked number", BOTH, [leaf(ISSUER), ISSUER], in_etcd=NEVER)
     yield through("revoked issuer", NEVER, authority(ISSUER, serial=number))
+    yield through("revoked issuer with its issuer's name", NEVER, authority(ISSUER, serial=number, name=ISSUER.name))
+    yield below("root with a revoked number", BOTH, authority(name=ISSUER.name, serial=number))
     gone = authority(ISSUER, serial=number)
     yield Case("revoked issuer is trusted", NEVER, [leaf(gone)], (gone,), in_etcd=BOTH)
 

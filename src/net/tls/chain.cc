@@ -21,6 +21,9 @@ constexpr std::array kKnownExtensions = {NID_key_usage,
                                          NID_ext_key_usage,
                                          NID_basic_constraints,
                                          NID_subject_alt_name,
+                                         NID_subject_key_identifier,
+                                         NID_authority_key_identifier,
+                                         NID_info_access,
                                          NID_name_constraints,
                                          NID_crl_distribution_points,
                                          NID_certificate_policies,
@@ -48,6 +51,22 @@ bool HasUnknownCriticalExtension(const X509* certificate) {
   return false;
 }
 
+bool HasRepeatedExtension(const X509* certificate) {
+  for (int i = 0; i < X509_get_ext_count(certificate); ++i) {
+    const ASN1_OBJECT* kind = X509_EXTENSION_get_object(X509_get_ext(certificate, i));
+    if (X509_get_ext_by_OBJ(certificate, kind, i) >= 0) return true;
+  }
+  return false;
+}
+
+// Without the extension, or with an empty list in it, a certificate is good for everything.
+bool HasExtendedUsage(X509* certificate, uint32_t usage) {
+  constexpr std::string_view kEmptyList("\x30\x00", 2);
+  const ASN1_OCTET_STRING* list = ExtensionValue(certificate, NID_ext_key_usage);
+  return list == nullptr || BytesOf(list) == kEmptyList ||
+         (X509_get_extended_key_usage(certificate) & (usage | XKU_ANYEKU)) != 0;
+}
+
 bool HasUsableSignature(X509* certificate) {
   int digest = NID_undef;
   int kind = NID_undef;
@@ -61,8 +80,13 @@ bool HasUsableSignature(X509* certificate) {
 
 // What is wrong with a certificate in any place of a chain.
 std::optional<Flaw> FlawOfItsOwn(X509* certificate, bool of_server) {
-  if ((X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0) {
+  if ((X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0 ||
+      HasRepeatedExtension(certificate)) {
     return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION);
+  }
+  if (HasMalformedName(certificate)) {
+    return MakeFlaw(certificate, X509_V_ERR_INVALID_EXTENSION,
+                    "subjectAltName has a name that is not ASCII, or a malformed IP address");
   }
   if (HasUnknownCriticalExtension(certificate)) {
     return MakeFlaw(certificate, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION);
@@ -73,9 +97,7 @@ std::optional<Flaw> FlawOfItsOwn(X509* certificate, bool of_server) {
   if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0) {
     return MakeFlaw(certificate, X509_V_ERR_CERT_HAS_EXPIRED);
   }
-  // Without the extension, all bits are set.
-  const uint32_t usage = XKU_ANYEKU | (of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
-  if ((X509_get_extended_key_usage(certificate) & usage) == 0) {
+  if (!HasExtendedUsage(certificate, of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) {
     return MakeFlaw(
         certificate, X509_V_ERR_INVALID_PURPOSE,
         std::string("extendedKeyUsage lacks ") + (of_server ? "serverAuth" : "clientAuth"));
@@ -131,8 +153,6 @@ bool PoliciesAllow(std::span<X509* const> chain) {
 std::optional<Flaw> FlawIfRevoked(X509* certificate, bool leaf,
                                   std::span<const RevocationListPtr> lists) {
   const X509_NAME* issuer = X509_get_issuer_name(certificate);
-  // A root often has the number of a certificate that it has signed.
-  if (!leaf && X509_NAME_cmp(issuer, X509_get_subject_name(certificate)) == 0) return std::nullopt;
   const auto of_issuer = [&](const RevocationListPtr& list) {
     return X509_NAME_cmp(X509_CRL_get_issuer(list.get()), issuer) == 0;
   };
@@ -141,6 +161,8 @@ std::optional<Flaw> FlawIfRevoked(X509* certificate, bool leaf,
     X509_REVOKED* entry = nullptr;
     if ((any_counts || of_issuer(list)) &&
         X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(certificate)) == 1) {
+      // A root often has the number of a certificate that it has signed.
+      if (!leaf && HasSigned(certificate, certificate)) return std::nullopt;
       return Flaw{certificate, X509_V_ERR_CERT_REVOKED, "certificate is revoked"};
     }
   }
@@ -193,12 +215,13 @@ class ChainSearch {
   }
 
   bool Try(X509* issuer, bool trusted) {
-    if (--steps_left_ < 0) return false;
+    if (wrong_issuer_ != 0 || --steps_left_ < 0) return false;
     if (std::ranges::any_of(chain_, [&](X509* one) { return AreEditions(one, issuer); }))
       return false;
     chain_.push_back(issuer);
     const bool good = trusted ? IsSigned() && HasNoFlaw() : Extend();
     chain_.pop_back();
+    if (wrong_issuer_ == chain_.size()) wrong_issuer_ = 0;
     return good;
   }
 
@@ -208,6 +231,7 @@ class ChainSearch {
       if (--steps_left_ < 0) return false;
       if (X509_verify(chain_[i - 1], X509_get0_pubkey(chain_[i])) == 1) continue;
       namesake_ = true;
+      wrong_issuer_ = i;
       return false;
     }
     return true;
@@ -240,6 +264,9 @@ class ChainSearch {
   const std::span<X509* const> others_;
   const ChainRules& rules_;
   std::vector<X509*> chain_;  // from the leaf on
+  // The place in chain_ of an issuer that did not sign the one before, or 0. Nothing that comes after
+  // it can mend the chain, so the search goes back there.
+  size_t wrong_issuer_ = 0;
   int steps_left_ = kSearchSteps;
   std::optional<Flaw> flaw_;  // of the first chain whose signatures are right
   bool namesake_ = false;     // a chain had the right names, but a wrong signature
@@ -250,15 +277,20 @@ class ChainSearch {
 std::optional<Flaw> FindChain(std::span<X509* const> sent, const ChainRules& rules) {
   ERR_set_mark();  // each wrong signature leaves errors
   std::optional<Flaw> flaw = ChainSearch(sent, rules).Run();
-  ERR_pop_to_mark();
   for (size_t i = 0; i < sent.size() && !flaw; ++i) {
     flaw = FlawIfRevoked(sent[i], i == 0, rules.revocations);
   }
+  ERR_pop_to_mark();
   if (!flaw && EVP_PKEY_get_bits(X509_get0_pubkey(sent[0])) > kMostRsaBits) {
     return Flaw{sent[0], X509_V_ERR_CERT_REJECTED,
                 "its key has more than " + std::to_string(kMostRsaBits) + " bits"};
   }
   return flaw;
+}
+
+bool HasSigned(const X509* issuer, X509* certificate) {
+  return X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(certificate)) == 0 &&
+         X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
 }
 
 bool HasUsableKey(const X509* certificate) {

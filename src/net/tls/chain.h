@@ -31,6 +31,9 @@ struct ChainRules {
 // nothing if there is a chain without a flaw. Otherwise returns the flaw that says most.
 std::optional<Flaw> FindChain(std::span<X509* const> sent, const ChainRules& rules);
 
+// Compares the name and checks the signature, and nothing else.
+bool HasSigned(const X509* issuer, X509* certificate);
+
 // Whether Go can use the certificate's key. kUsableKeys says which it can.
 bool HasUsableKey(const X509* certificate);
 inline constexpr const char* kUsableKeys =

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "src/net/tls/chain.h"
 #include "src/net/tls/credentials.h"
 #include "src/net/tls/pem.h"
 
@@ -26,11 +27,6 @@ int64_t UnixSecondsOf(const ASN1_TIME* time) {
 bool AreTwins(X509* a, X509* b) {
   return X509_subject_name_cmp(a, b) == 0 &&
          X509_PUBKEY_eq(X509_get_X509_PUBKEY(a), X509_get_X509_PUBKEY(b)) == 1;
-}
-
-bool HasSigned(X509* issuer, X509* certificate) {
-  return X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(certificate)) == 0 &&
-         X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
 }
 
 std::vector<Dated> ReadDated(const std::string& pem, const std::string& flag) {
@@ -56,9 +52,8 @@ std::vector<Dated> ReadDated(const std::string& pem, const std::string& flag) {
   return file;
 }
 
-// Makes all authorities spare, except those on the way up from the certificates in `chain`.
-void MarkSpareAuthorities(std::vector<X509*> chain, std::vector<Dated>& authorities) {
-  for (Dated& authority : authorities) authority.validity.spare = authorities.size() > 1;
+// The authorities on the way up from the certificates in `chain` are not spare.
+void MarkNeeded(std::vector<X509*> chain, std::vector<Dated>& authorities) {
   while (!chain.empty()) {
     X509* const below = chain.back();
     chain.pop_back();
@@ -67,6 +62,20 @@ void MarkSpareAuthorities(std::vector<X509*> chain, std::vector<Dated>& authorit
       authority.validity.spare = false;
       chain.push_back(authority.certificate.get());
     }
+  }
+}
+
+// A file with our own certificate may also hold authorities that were replaced or renewed since.
+void MarkSpareIssuers(std::vector<Dated>& own, const std::vector<Dated>& trusted) {
+  if (own.empty()) return;
+  for (size_t i = 1; i < own.size(); ++i) own[i].validity.spare = true;
+  MarkNeeded({own[0].certificate.get()}, own);
+  for (size_t i = 1; i < own.size(); ++i) {
+    X509* const issuer = own[i].certificate.get();
+    const auto is_twin = [&](const Dated& one) { return AreTwins(one.certificate.get(), issuer); };
+    // The other side uses the root that it trusts, not the copy that we send.
+    if (std::ranges::any_of(trusted, is_twin) && HasSigned(issuer, issuer))
+      own[i].validity.spare = true;
   }
 }
 
@@ -86,12 +95,14 @@ const std::vector<Validity>& Expiry::Look() {
   auto authorities = ReadDated(files.ca, settings.Flag("trusted-ca-file"));
   std::vector<X509*> own;
   for (std::vector<Dated>* file : {&shown, &dialling}) {
+    MarkSpareIssuers(*file, authorities);
     for (Dated& each : *file) {
-      own.push_back(each.certificate.get());
-      each.validity.spare = settings.self_signed && settings.peers;  // no member checks these
+      if (!each.validity.spare) own.push_back(each.certificate.get());
+      if (settings.self_signed && settings.peers) each.validity.spare = true;  // nobody checks it
     }
   }
-  MarkSpareAuthorities(std::move(own), authorities);
+  for (Dated& authority : authorities) authority.validity.spare = authorities.size() > 1;
+  MarkNeeded(std::move(own), authorities);
   ERR_clear_error();
 
   found_.clear();

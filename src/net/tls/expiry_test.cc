@@ -80,6 +80,17 @@ TEST_F(ExpiryTest, TellsOfTheChainAndOfTheAuthoritiesThatItNeeds) {
   EXPECT_EQ(Look(), "c1:30 t2:20 t3:40000 ");
 }
 
+TEST_F(ExpiryTest, OldAuthoritiesInOurOwnFileAreSpare) {
+  const KeyPair root = Make("root", 90), former = Make("former", 5);
+  const KeyPair leaf = Make("member", 30, &root);
+  const std::string chain = leaf.certificate + former.certificate + root.certificate;
+  Write(chain, leaf.key, former.certificate + Renewed(root, 900));
+  EXPECT_EQ(Look(), "c1:30 c2:5(spare) c3:90(spare) t2:900 t1:5(spare) ");
+  // Now only our own file tells of the root.
+  Write(chain, leaf.key, former.certificate);
+  EXPECT_EQ(Look(), "c1:30 c3:90 c2:5(spare) t1:5 ");
+}
+
 TEST_F(ExpiryTest, FollowsOnlyFilesThatComeIntoUse) {
   const KeyPair root = Make("root", 90);
   const KeyPair first = Make("member", 1, &root), second = Make("member", 2, &root);

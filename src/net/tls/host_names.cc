@@ -173,6 +173,13 @@ std::string WhomItIsFor(const X509* certificate) {
   return TextIn(text).substr(0, 512);
 }
 
+bool HasMalformedName(const X509* certificate) {
+  return std::ranges::any_of(AltNamesOf(certificate), [](const AltName& name) {
+    if (name.type == GEN_IPADD) return name.value.size() != 4 && name.value.size() != 16;
+    return !std::ranges::all_of(name.value, absl::ascii_isascii);
+  });
+}
+
 bool ConstraintsAllow(const X509* authority, const X509* certificate) {
   const NameConstraints constraints = ConstraintsOf(authority);
   return std::ranges::all_of(AltNamesOf(certificate),

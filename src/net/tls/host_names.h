@@ -22,4 +22,7 @@ bool ConstraintsAllow(const X509* authority, const X509* certificate);
 // ConstraintsAllow ignores those.
 bool HasOtherConstraints(const X509* authority);
 
+// Whether its subjectAltName has text that is not ASCII, or an IP address of a wrong length.
+bool HasMalformedName(const X509* certificate);
+
 }  // namespace cairn::tls
