@@ -6,6 +6,7 @@ import collections
 import concurrent.futures
 import contextlib
 import json
+import os
 import queue
 import re
 import shutil
@@ -361,8 +362,12 @@ class Users(unittest.TestCase):
             self.assertIn("old is open to everybody", cluster.create("old", f"--from={backup}", root))
             file.write_text("\n")
             self.assertIn("is empty", cluster.store("create", "copy", f"--root-password-file={file}", root, status=1))
-            file.write_text("given\n")
-            said = cluster.create("copy", f"--from={backup}", f"--root-password-file={file}", root)
+            reading, writing = os.pipe()
+            self.addCleanup(os.close, reading)
+            with open(writing, "w") as pipe:
+                pipe.write("given\n")
+            said = cluster.create("copy", f"--from={backup}", f"--root-password-file=/proc/{os.getpid()}/fd/{reading}",
+                                  root)
             said += cluster.create("shop", "--closed", root)
             self.assertNotIn("open", said)
             [drawn] = re.findall(r"the password of root in \w+: (\w+)", said)

@@ -14,6 +14,7 @@
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/cluster/monitor/words.h"
+#include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
 #include "src/program/cli/store_backup.h"
 #include "src/program/cli/store_flags.h"
@@ -71,6 +72,17 @@ std::string Place(const StoreChanged& changed) {
   std::vector<std::string> members(changed.members().begin(), changed.members().end());
   std::ranges::sort(members);
   return monitor::Printable(monitor::Listed(members)) + "\n";
+}
+
+// The beginning of a file. It may be a pipe, so that a secret need not be on a disk.
+Result<std::string> ReadSecret(const std::string& path) {
+  constexpr size_t kMostBytes = 4096;
+  const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
+  if (!pipe.ok()) return pipe.status();
+  std::string text(kMostBytes, '\0');
+  const Result<size_t> size = (*pipe)->Read(text);
+  if (!size.ok()) return size.status();
+  return text.substr(0, *size);
 }
 
 class StoreCommand {
@@ -183,7 +195,8 @@ class StoreCommand {
       loop_.FillSecret(secret);
       return absl::BytesToHexString(secret);
     }
-    const Result<std::string> text = env::ReadWholeFile(files_, flags_.password_file);
+    const Result<std::string> text = ReadSecret(flags_.password_file);
+    loop_.RunTurn(env::Duration(0));  // its clock stood still while a pipe was silent
     if (!text.ok()) return text.status();
     std::string password = text->substr(0, text->find_first_of("\r\n"));
     if (!password.empty()) return password;
