@@ -110,6 +110,7 @@ class StoreImpl final : public Store, private Flusher::Owner, private MemoryBudg
   int64_t compacted_revision() const override { return applied_.compacted_revision(); }
   void RemoveHidden() override {
     removal_.RemoveAll();
+    flusher_.Hurry(applied_.entry().index);
     sealer_.FlushCompaction();
   }
   int64_t removed_revision() const override { return removal_.removed_revision(); }
@@ -306,6 +307,7 @@ bool StoreImpl::GiveWay(MemoryBudget::Use use) {
 
 void StoreImpl::Checkpoint(std::string folder, std::string system_key, CheckpointDone done) {
   const LogIndex least = applied_.entry().index;
+  flusher_.Hurry(least);
   Flush();
   flusher_.Checkpoint(std::move(folder), std::move(system_key), least, std::move(done));
 }

@@ -56,7 +56,7 @@ void Flusher::StartFlush() {
   began_ = executor_.NowExact();
   SealedWindow& sealed = sealed_.front();
   const int64_t bound = owner_.OnFlushBegins(sealed);
-  const bool awaited = sealed_.size() > 1 || !checkpoints_.empty();
+  const bool awaited = sealed_.size() > 1 || durable_.index < awaited_;
   env::Worker& worker = awaited ? *hurried_worker_ : *worker_;
   worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
              [this] { OnFlushDone(); });

@@ -43,6 +43,8 @@ class Flusher {
 
   void Add(SealedWindow sealed);
   const std::deque<SealedWindow>& sealed() const { return sealed_; }
+  // A client waits until `entry` is durable. Flushes that begin before that have the normal priority.
+  void Hurry(LogIndex entry) { awaited_ = entry; }
   // Makes the checkpoint once the entry `least` is durable. See Store::Checkpoint.
   void Checkpoint(std::string folder, std::string system_key, LogIndex least,
                   Store::CheckpointDone done);
@@ -75,6 +77,7 @@ class Flusher {
   SortedFiles& files_;
   Owner& owner_;
   raft::EntryId durable_;
+  LogIndex awaited_;
   std::deque<SealedWindow> sealed_;  // a worker may use the first of each
   std::deque<CheckpointJob> checkpoints_;
   std::deque<Job> jobs_;
@@ -86,7 +89,7 @@ class Flusher {
   uint64_t flushes_ = 0;
   env::Duration last_flush_{0};
   // Has a higher priority than `worker_`. It makes checkpoints, and writes the windows that a
-  // checkpoint or the next window waits for.
+  // client or the next window waits for.
   const std::unique_ptr<env::Worker> hurried_worker_;
   const std::unique_ptr<env::Worker> worker_;  // destroyed first: they use the members above
 };

@@ -2,19 +2,36 @@
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <filesystem>
 #include <map>
 #include <string>
 
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
+#include "src/store/mvcc/files/forwarding_files.h"
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::mvcc::store_rocksdb_test {
 namespace {
+
+// Notes the priority of the thread that has written the latest batch.
+class PriorityFiles final : public ForwardingFiles {
+ public:
+  PriorityFiles(std::unique_ptr<SortedFiles> files, std::atomic<int>* nice)
+      : ForwardingFiles(std::move(files)), nice_(nice) {}
+  std::unique_ptr<Batch> NewBatch() override {
+    *nice_ = getpriority(PRIO_PROCESS, 0);
+    return ForwardingFiles::NewBatch();
+  }
+
+ private:
+  std::atomic<int>* const nice_;
+};
 
 class StoreOnRocksDbTest : public ::testing::Test {
  protected:
@@ -36,8 +53,9 @@ class StoreOnRocksDbTest : public ::testing::Test {
     store_.reset();
     auto files = OpenRocksDbFiles(folder_ + "/store", {.block_cache_bytes = 1 << 20});
     ASSERT_TRUE(files.ok()) << files.status();
-    auto store = Store::Open(env_.loop(), std::move(*files),
-                             {.window_bytes = 100'000, .key_table_bytes = 48'000});
+    auto store =
+        Store::Open(env_.loop(), std::make_unique<PriorityFiles>(std::move(*files), &flush_nice_),
+                    {.window_bytes = 100'000, .key_table_bytes = 48'000});
     ASSERT_TRUE(store.ok()) << store.status();
     store_ = std::move(*store);
     store_->observers().flush.Add(this, [](const Status& s) { ASSERT_TRUE(s.ok()) << s; });
@@ -97,6 +115,7 @@ class StoreOnRocksDbTest : public ::testing::Test {
   }
 
   std::string folder_;
+  std::atomic<int> flush_nice_ = 0;
   env::posix::RealEnv env_;
   std::unique_ptr<Store> store_;
 };
@@ -277,6 +296,20 @@ TEST_F(StoreOnRocksDbTest, OldRevisionsStayReadableInTheFiles) {
     EXPECT_EQ(visited, count);
   }
   EXPECT_GT(counts.size(), 10u);
+}
+
+TEST_F(StoreOnRocksDbTest, AFlushThatAClientWaitsForHasTheNormalPriority) {
+  const int normal = getpriority(PRIO_PROCESS, 0);
+  Apply(1);
+  bool made = false;
+  store_->Checkpoint(folder_ + "/checkpoint", "", [&](const auto&) { made = true; });
+  while (!made) Turn();
+  EXPECT_EQ(flush_nice_, normal) << "a backup";
+
+  Apply(2);
+  store_->RemoveHidden();
+  FlushAll();
+  EXPECT_EQ(flush_nice_, normal) << "defrag, or a physical compaction";
 }
 
 }  // namespace
