@@ -243,6 +243,8 @@ class ClusterBackup(unittest.TestCase):
         saved = subprocess.run([BINARY, "backup", "-", f"--endpoints={m1.client}"], capture_output=True, check=True,
                                timeout=PATIENCE_S).stdout
 
+        self.assertIn("write the backup to a file", self.cairn("store", "create", "new", "--from=-", on=[m1], status=1))
+
         alone = Member("other", *free_ports(2), cluster.folder)
         alone.initial_cluster = f"other={alone.peer_url()}"
         cluster.members.append(alone)

@@ -7,6 +7,7 @@
 #include "src/cluster/archive/file.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
+#include "src/env/posix/pipe.h"
 #include "src/program/offline/backup_file.h"
 
 namespace cairn::cli {
@@ -62,6 +63,9 @@ Status SendFromArchive(const std::string& path, env::File& file, const std::stri
 Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& path,
                                     const std::string& store, cairnpb::StoreRequest* request,
                                     SendBytes send) {
+  // The whole file is checked before a part of it is sent, and a pipe can be read only once.
+  if (env::posix::Pipe::IsNamedBy(path))
+    return Invalid("--from cannot read a pipe; write the backup to a file first");
   const bool whole = archive::IsArchive(files, path);
   if (!whole) {
     // The member checks the hash.
