@@ -22,9 +22,8 @@ constexpr size_t kLoadBatchBytes = 64 << 20;
 constexpr uint64_t kMostNumber = std::numeric_limits<int64_t>::max() / 2;
 
 Family FamilyOf(uint8_t part) {
-  return part == kVersionsPart    ? Family::kVersions
-         : part == kRevisionsPart ? Family::kRevisions
-                                  : Family::kSystem;
+  if (part == kRecordsPart) return Family::kSystem;
+  return part == kVersionsPart ? Family::kVersions : Family::kRevisions;
 }
 
 // The records of members, versions and the map (docs/reference/formats/commands.md). A restored

@@ -16,8 +16,9 @@ BackupOutput::~BackupOutput() {
 Status BackupOutput::Open(const std::string& path) {
   if (env::posix::Pipe::IsNamedBy(path)) {
     auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kOut);
-    if (pipe.ok()) pipe_ = *std::move(pipe);
-    return pipe_ != nullptr ? OkStatus() : pipe.status();
+    if (!pipe.ok()) return pipe.status();
+    pipe_ = *std::move(pipe);
+    return OkStatus();
   }
   if (path.ends_with('/') || files_.List(path).ok())
     return Invalid(Quoted(path) + " is a directory; give the name of a file");

@@ -58,8 +58,9 @@ struct Seeder::Job {
     if (!place.ok()) return place.status();
     home.emplace(*std::move(place));
     auto opened = kind.open(system, home->incoming());
-    if (opened.ok()) files = *std::move(opened);
-    return opened.status();
+    if (!opened.ok()) return opened.status();
+    files = *std::move(opened);
+    return OkStatus();
   }
 
   // The client has cut one store out of a file of `cairn backup`. It has all its records already.
