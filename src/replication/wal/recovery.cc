@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "src/base/checksum.h"
@@ -261,6 +262,17 @@ void Recovery::Refill(const SegmentImage& image, const std::vector<uint64_t>& re
   }
 }
 
+// Whether the record has one state for each of these groups, and no other.
+template <class Groups>
+bool HasStatesOf(const Examined& record, const Groups& groups) {
+  std::set<GroupId> stated;
+  for (const Section& section : record.sections) {
+    if (section.type != SectionType::kState) continue;
+    if (!groups.contains(section.group) || !stated.insert(section.group).second) return false;
+  }
+  return stated.size() == groups.size();
+}
+
 Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
   const RecordHead& head = record.head;
   const bool opens = head.offset == kFirstRecord;
@@ -271,10 +283,9 @@ Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
   if (head.first_segment > head.segment) {
     return Damage(image.path, head.offset, "contradiction: the log begins after this segment");
   }
-  size_t states = 0;
-  const size_t groups = out_.groups.size();
+  // Opening the log may remove the earlier segments, and with them a group that is left out here.
+  const bool lacks_states = opens && !out_.next_record.any && !HasStatesOf(record, out_.groups);
   for (const Section& section : record.sections) {
-    states += section.type == SectionType::kState ? 1 : 0;
     if (Status s = ApplySection(record, section); !s.ok()) {
       return Damage(image.path, head.offset, "contradiction: " + s.message());
     }
@@ -286,7 +297,7 @@ Status Recovery::Apply(const SegmentImage& image, const Examined& record) {
     GroupLog& group = found->second;
     if (entry.index > group.base().index) group.Lose(entry.index, entry.data);
   }
-  if (opens && !out_.next_record.any && states != groups) {
+  if (lacks_states) {
     return Damage(image.path, head.offset, "contradiction: groups without a state");
   }
   out_.next_record = {
