@@ -92,7 +92,7 @@ bool SwitchOn(std::string_view name) {
     return false;
   }
 #ifdef CAIRN_MUTATIONS
-  base::active_mutation = index;
+  base::active_mutation = base::kMutations[index].name;
   return true;
 #else
   fmt::print(stderr,

@@ -4,24 +4,25 @@
 
 #include <cstdio>
 #include <cstdlib>
-#include <iterator>
+
+#include "src/base/mutation_list.h"
 
 namespace cairn::base {
 namespace {
 
-size_t FromEnvironment() {
+std::string_view FromEnvironment() {
   const char* name = std::getenv("CAIRN_MUTATION");
-  if (name == nullptr || *name == '\0') return kNoMutation;
-  for (size_t i = 0; i < std::size(kMutations); ++i) {
-    if (kMutations[i].name == name) return i;
+  if (name == nullptr || *name == '\0') return {};
+  for (const MutationInfo& mutation : kMutations) {
+    if (mutation.name == name) return name;
   }
-  std::fprintf(stderr, "CAIRN_MUTATION=%s: no such mutation\n", name);
-  std::abort();
+  std::fprintf(stderr, "CAIRN_MUTATION=%s: no such mutation, unless a service has it\n", name);
+  return name;
 }
 
 }  // namespace
 
-size_t active_mutation = FromEnvironment();
+std::string_view active_mutation = FromEnvironment();
 
 }  // namespace cairn::base
 

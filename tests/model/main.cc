@@ -43,9 +43,9 @@ bool Parse(int argc, char** argv, Arguments* a) {
 
 bool SwitchOn([[maybe_unused]] const std::string& name) {
 #ifdef CAIRN_MUTATIONS
-  for (size_t i = 0; i < std::size(cairn::base::kMutations); ++i) {
-    if (cairn::base::kMutations[i].name != name) continue;
-    cairn::base::active_mutation = i;
+  for (const cairn::base::MutationInfo& mutation : cairn::base::kMutations) {
+    if (mutation.name != name) continue;
+    cairn::base::active_mutation = mutation.name;
     return true;
   }
 #endif
