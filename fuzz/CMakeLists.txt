@@ -43,8 +43,8 @@ cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.c
 cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
 cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
   net/tls/subject.cc)
-cairn_fuzzed_files(config program/config/config_file.cc program/config/jaas.cc program/config/plain_text.cc
-  program/config/properties.cc program/config/settings_kind.cc program/config/values.cc program/config/zoo_cfg.cc
+cairn_fuzzed_files(config program/config/config_file.cc program/config/jaas.cc services/common/config/plain_text.cc
+  program/config/properties.cc program/config/settings_kind.cc services/common/config/values.cc program/config/zoo_cfg.cc
   program/config/zoo_cfg_access.cc program/config/zoo_cfg_keys.cc program/config/zoo_cfg_servers.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc

@@ -4,10 +4,9 @@
 #include "src/base/text.h"
 #include "src/env/posix/real_env.h"
 #include "src/net/tls/network.h"
-#include "src/program/cli/member_flags.h"
-#include "src/program/client/dialer.h"
-#include "src/program/config/values.h"
 #include "src/program/config/zookeeper_flags.h"
+#include "src/services/common/command.h"
+#include "src/services/common/config/values.h"
 #include "src/services/zookeeper/import/import.h"
 
 namespace cairn::cli {
@@ -74,7 +73,7 @@ struct ImportFlags {
         words.push_back(arguments[i]);
         continue;
       }
-      Flag flag = SplitFlag(arguments[i]);
+      frontend::Flag flag = frontend::SplitFlag(arguments[i]);
       if (!flag.value && flag.name == "finish") flag.value = "true";
       if (!flag.value && ++i < arguments.size()) flag.value = arguments[i];
       if (Status s = Set(flag.name, flag.value.value_or("")); !s.ok()) return s;
@@ -139,10 +138,10 @@ Status RunImport(std::span<const std::string> arguments, std::span<const std::st
   flags.options.say = std::move(say);
   env::posix::RealEnv real;
   const auto network = tls::Wrap(real.env(), flags.tls);
-  if (!network.ok()) return client::WithClientFlags(network.status());
+  if (!network.ok()) return frontend::WithClientFlags(network.status());
   const auto turn = [&real](env::Duration longest) { real.loop().RunTurn(longest); };
   const env::Env env{real.loop(), real.env().files, **network};
-  return client::WithClientFlags(
+  return frontend::WithClientFlags(
       flags.saved.path.empty() ? zookeeper::Import(env, turn, flags.options)
                                : zookeeper::ImportSnapshot(env, turn, flags.saved, flags.options));
 }

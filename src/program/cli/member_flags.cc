@@ -29,14 +29,6 @@ const std::string_view kMemberFlagsHelp =
     "  --initial-cluster-token TOKEN\n"
     "                     default: etcd-cluster\n";
 
-Flag SplitFlag(std::string_view argument) {
-  argument.remove_prefix(std::min(argument.size(), argument.find_first_not_of('-')));
-  const size_t equals = argument.find('=');
-  Flag flag{std::string(argument.substr(0, equals)), std::nullopt};
-  if (equals != std::string_view::npos) flag.value = argument.substr(equals + 1);
-  return flag;
-}
-
 bool IsMemberFlag(std::string_view name) { return std::ranges::count(kMemberFlags, name) > 0; }
 
 Result<config::Config> ReadMemberFlags(std::span<const std::string> flags,

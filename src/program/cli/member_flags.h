@@ -2,7 +2,6 @@
 // that say who a new member is.
 #pragma once
 
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,13 +10,6 @@
 #include "src/program/config/config.h"
 
 namespace cairn::cli {
-
-// "--name=value" or "--name", with one dash or two.
-struct Flag {
-  std::string name;
-  std::optional<std::string> value;
-};
-Flag SplitFlag(std::string_view argument);
 
 extern const std::string_view kMemberFlagsHelp;
 bool IsMemberFlag(std::string_view name);

@@ -7,7 +7,8 @@
 #include "src/base/quoted.h"
 #include "src/env/file.h"
 #include "src/program/cli/member_flags.h"
-#include "src/program/config/values.h"
+#include "src/services/common/command.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::cli {
 namespace {
@@ -19,7 +20,7 @@ Result<client::Options> ReadEtcd(std::vector<std::string> arguments,
                                  std::vector<std::string>* rest) {
   bool named = false;
   for (std::string& argument : arguments) {
-    const Flag flag = SplitFlag(argument);
+    const frontend::Flag flag = frontend::SplitFlag(argument);
     if (!argument.starts_with('-') || (flag.name != "from" && flag.name != "endpoints")) continue;
     named = flag.value || &argument != &arguments.back();
     argument = flag.value ? "--endpoints=" + *flag.value : "--endpoints";
@@ -60,7 +61,7 @@ Result<MigrateFlags> ReadMigrateFlags(std::span<const std::string> arguments,
   flags.etcd = *std::move(etcd);
   for (size_t i = 0; i < rest.size(); ++i) {
     const bool dashed = rest[i].starts_with('-');
-    auto [name, value] = SplitFlag(rest[i]);
+    auto [name, value] = frontend::SplitFlag(rest[i]);
     if (dashed && name == "freeze" && value.value_or("true") == "true") {
       flags.freeze = true;
       continue;

@@ -6,8 +6,8 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/program/cli/member_flags.h"
-#include "src/program/config/values.h"
+#include "src/services/common/command.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::cli {
 namespace {
@@ -53,7 +53,7 @@ class Reader {
   }
 
   Status ReadFlag(const std::string& argument) {
-    auto [name, value] = SplitFlag(argument);
+    auto [name, value] = frontend::SplitFlag(argument);
     if (name == "skip-hash-check" || name == "mark-compacted") {
       const std::optional<bool> on = config::ParseBool(value.value_or("true"));
       if (!on) return Invalid("--" + name + " is true or false");

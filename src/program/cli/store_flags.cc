@@ -11,8 +11,8 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/placement/store_map.h"
-#include "src/program/cli/member_flags.h"
-#include "src/program/config/values.h"
+#include "src/services/common/command.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::cli {
 namespace {
@@ -140,7 +140,7 @@ Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments) {
       flags.names.push_back(arguments[i]);
       continue;
     }
-    auto [name, value] = SplitFlag(arguments[i]);
+    auto [name, value] = frontend::SplitFlag(arguments[i]);
     const StoreFlag* const flag = std::ranges::find(kStoreFlags, name, &StoreFlag::name);
     if (flag == std::end(kStoreFlags) || !IsAmong(flags.verb, flag->verbs))
       return SeeHelp("`cairn store " + flags.verb + "` has no flag " + Quoted(arguments[i]));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/net/http/client.h"
+#include "src/services/common/command.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/login_messages.h"
 
@@ -80,7 +81,8 @@ class Client::Channel final : private http::UnaryReceiver {
     void OnDone(const Status& status) override { OnReply(0, status, ""); }
     void OnReply(uint64_t, const Status& status, std::string_view message) override {
       Client::OnReply last = std::move(done);  // it destroys this call
-      last(status.ok() ? Result<std::string>(std::string(message)) : WithClientFlags(status));
+      last(status.ok() ? Result<std::string>(std::string(message))
+                       : frontend::WithClientFlags(status));
     }
     Client::OnMessage on_message;
     Client::OnReply done;
@@ -191,7 +193,7 @@ void Client::SendGet(std::string path, bool may_repeat, HttpGet::Done done) {
     auto on_answer = [this, get, request, may_repeat,
                       done = std::move(done)](Result<HttpAnswer> answer) mutable {
       gets_.erase(get);
-      if (!answer.ok()) return done(WithClientFlags(answer.status()));
+      if (!answer.ok()) return done(frontend::WithClientFlags(answer.status()));
       if (answer->status != kUnauthorized || !may_repeat) return done(std::move(answer));
       Forget(request.token);
       SendGet(request.path, /*may_repeat=*/false, std::move(done));

@@ -1,8 +1,7 @@
 #include "src/program/client/dialer.h"
 
-#include <absl/strings/str_replace.h>
-
 #include "src/net/tls/network.h"
+#include "src/services/common/command.h"
 
 namespace cairn::client {
 
@@ -17,7 +16,7 @@ Result<std::unique_ptr<Dialer>> Dialer::Create(const env::Env& env, Options opti
        {std::pair("h2", &dialer->grpc_), std::pair("http/1.1", &dialer->http_)}) {
     settings.protocols = {protocol};
     auto network = tls::Wrap(env, settings);
-    if (!network.ok()) return WithClientFlags(network.status());
+    if (!network.ok()) return frontend::WithClientFlags(network.status());
     *to = *std::move(network);
   }
   return dialer;
@@ -29,16 +28,6 @@ std::unique_ptr<env::Stream> Dialer::DialGrpc(const membership::Url& endpoint) {
 
 std::unique_ptr<env::Stream> Dialer::DialHttp(const membership::Url& endpoint) {
   return http_->Connect(endpoint.ToAddress());
-}
-
-Status WithClientFlags(const Status& error) {
-  Status renamed(
-      error.code(), error.reason(),
-      absl::StrReplaceAll(error.message(), {{"--trusted-ca-file", "--cacert"},
-                                            {"--client-cert-file", "--cert"},
-                                            {"--client-key-file", "--key"},
-                                            {"--initial-advertise-peer-urls", "--endpoints"}}));
-  return error.outcome_unknown() ? Status::OutcomeUnknown(std::move(renamed)) : renamed;
 }
 
 }  // namespace cairn::client

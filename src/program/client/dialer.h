@@ -34,7 +34,4 @@ class Dialer {
   std::unique_ptr<env::Network> http_;
 };
 
-// Errors of src/net/tls name the server's flags. This names those of a command instead.
-Status WithClientFlags(const Status& error);
-
 }  // namespace cairn::client

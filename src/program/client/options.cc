@@ -11,7 +11,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/env/posix/terminal.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::client {
 namespace {

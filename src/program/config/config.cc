@@ -14,7 +14,7 @@
 #include "src/program/config/flag_reader.h"
 #include "src/program/config/login_flags.h"
 #include "src/program/config/tls_flags.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

@@ -16,9 +16,9 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/program/config/flags.h"
-#include "src/program/config/plain_text.h"
 #include "src/program/config/settings_kind.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/plain_text.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

@@ -13,7 +13,7 @@
 #include "src/base/text.h"
 #include "src/cluster/membership/url.h"
 #include "src/program/config/flags.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 

@@ -6,7 +6,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "src/base/text.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config::flags_test {
 namespace {

@@ -14,9 +14,9 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/program/config/plain_text.h"
 #include "src/program/config/settings_kind.h"
 #include "src/program/config/zookeeper_flags.h"
+#include "src/services/common/config/plain_text.h"
 
 namespace cairn::config {
 namespace {

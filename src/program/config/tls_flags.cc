@@ -10,7 +10,7 @@
 #include "src/base/quoted.h"
 #include "src/net/tls/ciphers.h"
 #include "src/program/config/flag_reader.h"
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

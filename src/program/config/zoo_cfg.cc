@@ -8,8 +8,8 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/program/config/settings_kind.h"
-#include "src/program/config/values.h"
 #include "src/program/config/zoo_cfg_keys.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

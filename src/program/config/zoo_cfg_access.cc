@@ -3,8 +3,8 @@
 
 #include "src/base/text.h"
 #include "src/net/tls/ciphers.h"
-#include "src/program/config/values.h"
 #include "src/program/config/zoo_cfg_keys.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

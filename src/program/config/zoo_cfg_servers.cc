@@ -4,9 +4,9 @@
 #include <set>
 
 #include "src/base/text.h"
-#include "src/program/config/plain_text.h"
-#include "src/program/config/values.h"
 #include "src/program/config/zoo_cfg_keys.h"
+#include "src/services/common/config/plain_text.h"
+#include "src/services/common/config/values.h"
 
 namespace cairn::config {
 namespace {

@@ -3,6 +3,10 @@ cairn_library(frontend
   SOURCES catch_up.cc freshness.cc process_stats.cc quota.cc sliced_work.cc
   DEPS cairn_alarm cairn_mvcc cairn_replica cairn_env cairn_base)
 
+# The interface of a service.
+add_subdirectory(config)
+cairn_library(service SOURCES command.cc DEPS cairn_settings cairn_membership)
+
 cairn_library(boost_json SOURCES boost_json.cc)
 
 cairn_test(frontend_test

@@ -1,4 +1,4 @@
-#include "src/program/config/plain_text.h"
+#include "src/services/common/config/plain_text.h"
 
 #include <boost/nowide/utf/convert.hpp>
 #include <cstdint>

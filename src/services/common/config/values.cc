@@ -1,4 +1,4 @@
-#include "src/program/config/values.h"
+#include "src/services/common/config/values.h"
 
 #include <absl/strings/ascii.h>
 

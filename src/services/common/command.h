@@ -1,0 +1,60 @@
+// Command: a command of `cairn` that a service brings, such as `cairn migrate`.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/cluster/membership/member.h"
+
+namespace cairn::frontend {
+
+// Who a member would be at its first start, and where it would keep its data.
+struct NewMember {
+  std::string name, token;
+  std::string data_dir, wal_dir;
+  ClusterId cluster;  // if there are several first members; one that begins alone draws its own
+  NodeId self;
+  std::vector<membership::Member> first_members;  // in order of id
+};
+
+struct Invocation {
+  std::span<const std::string> arguments;    // behind the command's name
+  std::span<const std::string> environment;  // "NAME=value"
+  // Checks flags of `cairn server`, such as "--name=m1", as a first start does. InvalidArgument has
+  // one line that says what to do.
+  std::function<Result<NewMember>(std::span<const std::string> flags)> read_member = {};
+};
+
+struct Command {
+  std::string_view name;
+  std::string_view summary;       // its lines in `cairn help`
+  std::string (*usage)();         // for `cairn help NAME`, and for --help among the arguments
+  int (*run)(const Invocation&);  // returns the exit status
+};
+
+// Exit statuses.
+inline constexpr int kFailed = 1;
+inline constexpr int kBadCommandLine = 2;
+
+// Writes "cairn: MESSAGE" to stderr. Returns `exit_status`.
+int Complain(const std::string& message, int exit_status);
+// Writes a line to stdout at once.
+void Say(const std::string& line);
+
+// "--name=value" or "--name", with one dash or two.
+struct Flag {
+  std::string name;
+  std::optional<std::string> value;
+};
+Flag SplitFlag(std::string_view argument);
+
+// Errors of src/net/tls name the server's flags. This names those of a command instead.
+Status WithClientFlags(const Status& error);
+
+}  // namespace cairn::frontend
