@@ -388,8 +388,9 @@ cmd_fuzz() {
 cmd_bench() {
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
-  case " $* " in *" --zookeeper "*) packages zookeeper ;; esac
+  case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac
   build release cairn cairn-load cairn-http-echo
+  case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
   exec python3 -B bench/compare.py "$@"
 }
 

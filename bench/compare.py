@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Cairn beside Debian's etcd: three members each, same flags, same disk, in turn.
+"""Cairn beside etcd: three members each, same flags, same disk, in turn.
 
 A round measures a group of shapes on one system, then on the other, each on members started fresh; the next round
 begins with the other one. Printed are medians over the rounds with their ratios; what could not be measured is printed
 too, and makes the command fail.
 
+With --page the tables of docs/reference/performance.md are measured and rewritten.
 With --against two binaries of Cairn take turns instead, and what is compared is the CPU that an operation costs.
 With --secure both have TLS and users, and Cairn is also measured without them.
 With --stores Cairn runs alone, with many named stores.
@@ -21,12 +22,13 @@ import shutil
 import signal
 import sys
 import time
-from typing import Sequence
+from typing import Any, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
-from bench.suite import against, report, secure, selfcheck, shapes, steady, stores, zookeeper
+from bench.suite import against, etcd, library, page, report, secure, selfcheck, shapes, steady, stores, tables
+from bench.suite import zookeeper
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 from bench.suite.loading import Figures
@@ -38,8 +40,10 @@ QUICK = {"rounds": 1, "seconds": 2.0, "warmup": 0.5, "keys": 50_000, "idle_watch
 
 def parser() -> argparse.ArgumentParser:
     result = argparse.ArgumentParser(prog="./x bench", description=__doc__)
+    result.add_argument("--page", nargs="?", const="all", metavar="TABLES",
+                        help=f"rewrite the tables of {page.PAGE}, or some of: {', '.join(tables.ALL)}")
     result.add_argument("--shapes", default="", help='comma-separated, or "all"; of: ' + ", ".join(shapes.ALL) +
-                        " (default: all but limited, join, backup, migration, failover and planned-stop)")
+                        " (default: all but those that take longest)")
     result.add_argument("--systems", default="etcd,cairn", help="one or both of etcd, cairn")
     result.add_argument("--against", type=pathlib.Path, metavar="BINARY",
                         help="compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and "
@@ -75,6 +79,9 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--disk", type=pathlib.Path, default=ROOT / "build", help="folder on the disk to measure on")
     result.add_argument("--ports", type=int, default=0, help="use free ports from this one on (default: any)")
     result.add_argument("--cairn", type=pathlib.Path, default=ROOT / "build/release/cairn")
+    result.add_argument("--etcd", type=pathlib.Path,
+                        help="default: the installed one if it is 3.5 or later, else Debian 13's, unpacked in build/")
+    result.add_argument("--node", type=pathlib.Path, default=ROOT / "build/release/bench/node/cairn-node-bench")
     result.add_argument("--load", type=pathlib.Path, default=ROOT / "build/release/bench/load/cairn-load")
     result.add_argument("--echo", type=pathlib.Path, default=ROOT / "build/release/bench/http/cairn-http-echo")
     result.add_argument("--json", type=pathlib.Path, help="write everything here too")
@@ -82,9 +89,11 @@ def parser() -> argparse.ArgumentParser:
     return result
 
 
-def options_of(arguments: Sequence[str]) -> argparse.Namespace:
-    """The options, with those of --against, --secure, --stores and --quick where nothing else was asked for."""
+def parsed(arguments: Sequence[str], table: page.Table | None = None) -> argparse.Namespace:
+    """The options. Where nothing else was asked for: those of a mode such as --against, of the table, or of --quick."""
     result = parser()
+    own = table.defaults if table else {}
+    result.set_defaults(**own)
     first = result.parse_args(arguments)
     if first.against:
         result.set_defaults(**against.DEFAULTS)
@@ -96,37 +105,57 @@ def options_of(arguments: Sequence[str]) -> argparse.Namespace:
         if first.against or first.secure or first.stores:
             result.error("--zookeeper cannot be combined with --against, --secure or --stores")
         result.set_defaults(**zookeeper.DEFAULTS)
-    if first.quick:
-        result.set_defaults(**QUICK)
-    options = result.parse_args(arguments)
+    result.set_defaults(**{**own, **(QUICK if first.quick else {})})
+    return result.parse_args(arguments)
+
+
+def options_of(arguments: Sequence[str], table: page.Table | None = None) -> argparse.Namespace:
+    """The same, checked, and with the plan and the systems."""
+    options = parsed(arguments, table)
     try:
         groups = zookeeper.GROUPS if options.zookeeper else shapes.GROUPS
         options.plan = stores.chosen(options.shapes) if options.stores else shapes.chosen(options.shapes, groups)
-    except ValueError as error:
-        result.error(str(error))
-    theirs = {zookeeper.THEIRS: zookeeper.COMMAND} if options.zookeeper else {"etcd": ["etcd"]}
-    commands = {**theirs, "cairn": [str(options.cairn.resolve()), "server"]}
-    options.chosen_systems = []
-    for name in options.systems.split(","):
-        if name not in commands:
-            result.error(f"no system {name}: {' or '.join(commands)}")
-        options.chosen_systems.append(System(name, commands[name]))
-    needed = [options.load, options.echo] if options.self_check else [options.load, options.cairn]
-    for file in needed:
-        if not file.exists():
-            result.error(f"{file} is missing: build it with ./x build")
-    if options.stores and (options.against or options.secure or options.systems != "cairn"):
-        result.error("--stores measures Cairn alone, and cannot be combined with --against or --secure")
-    if options.secure:
-        if options.against or options.shapes:
-            result.error("--secure has its own shapes, and cannot be combined with --against")
-        options.chosen_systems = secure.systems(options.cairn)
-    if options.against:
-        if not options.against.is_file():
-            result.error(f"--against: there is no file {options.against}")
-        if not set(options.shapes.split(",")) <= set(steady.SHAPES):
-            result.error("--against compares only " + ", ".join(steady.SHAPES))
+        check(options)
+        options.chosen_systems = [] if options.against or options.self_check else systems_of(options)
+    except (ValueError, Skipped) as error:
+        parser().error(str(error))
     return options
+
+
+def has_shape(options: argparse.Namespace, *names: str) -> bool:
+    return any(name in wanted for _, wanted in options.plan for name in names)
+
+
+def check(options: argparse.Namespace) -> None:
+    """ValueError says what is wrong."""
+    needed = [options.load, options.echo if options.self_check else options.cairn]
+    for file in needed + ([options.node] if has_shape(options, *library.SHAPES) else []):
+        if not file.exists():
+            raise ValueError(f"{file} is missing: build it with ./x build")
+    for name in ("against", "etcd"):
+        if getattr(options, name) and not getattr(options, name).is_file():
+            raise ValueError(f"--{name}: there is no file {getattr(options, name)}")
+    if options.stores and (options.against or options.secure or options.systems != "cairn"):
+        raise ValueError("--stores measures Cairn alone, and cannot be combined with --against or --secure")
+    if options.secure and (options.against or options.shapes):
+        raise ValueError("--secure has its own shapes, and cannot be combined with --against")
+    if options.against and not set(options.shapes.split(",")) <= set(steady.SHAPES):
+        raise ValueError("--against compares only " + ", ".join(steady.SHAPES))
+
+
+def systems_of(options: argparse.Namespace) -> list[System]:
+    """Also sets options.etcd, if one is needed."""
+    names = options.systems.split(",")
+    peer = zookeeper.THEIRS if options.zookeeper else "etcd"
+    if unknown := set(names) - {peer, "cairn"}:
+        raise ValueError(f"no system {', '.join(unknown)}: {peer} or cairn")
+    if "etcd" in names or options.secure or has_shape(options, "migration", "stores-list"):
+        options.etcd = (options.etcd or etcd.find(ROOT / "build/etcd")).resolve()
+    if options.secure:
+        return secure.systems(options.cairn, options.etcd)
+    commands = {peer: zookeeper.COMMAND if options.zookeeper else [str(options.etcd)],
+                "cairn": [str(options.cairn.resolve()), "server"]}
+    return [System(name, commands[name]) for name in names]
 
 
 class Results:
@@ -182,30 +211,98 @@ def measure(options: argparse.Namespace) -> Results:
     return results
 
 
+def facts_of(options: argparse.Namespace) -> dict[str, Any]:
+    """The machine, and the version of each system that takes part."""
+    options.disk.mkdir(parents=True, exist_ok=True)
+    binaries = {system.name: pathlib.Path(system.command[0]) for system in options.chosen_systems}
+    also = {"cairn": options.cairn.resolve(), **({"etcd": options.etcd} if options.etcd else {})}
+    facts = report.machine(ROOT, {**also, **binaries})
+    if zookeeper.THEIRS in facts:
+        facts[zookeeper.THEIRS] = f"{zookeeper.version()} on {facts[zookeeper.THEIRS]}"
+    if not options.cairn.resolve().is_relative_to(ROOT):
+        facts["commit"] = "built elsewhere"
+    return {**facts, "file_system": report.first_line("findmnt", "-no", "FSTYPE", "-T", str(options.disk))}
+
+
+def minutes_of(options: argparse.Namespace) -> float:
+    return shapes.total_seconds(options.plan, options, len(options.chosen_systems)) / 60
+
+
+def finish(options: argparse.Namespace, facts: dict[str, Any], results: Results, text: str,
+           began: float) -> dict[str, Any]:
+    """Prints the results. Returns them for --json."""
+    print(f"\n{text}\n\nin {(time.monotonic() - began) / 60:.1f} minutes", flush=True)
+    for line in [*(f"note: {note}" for note in results.notes), *(f"FAILED: {each}" for each in results.problems)]:
+        print(line, flush=True)
+    told = {k: str(v) for k, v in vars(options).items() if k not in ("plan", "chosen_systems")}
+    return {"machine": facts, "options": told, "medians": report.medians_of(results.runs), "runs": results.runs,
+            "notes": results.notes, "problems": results.problems}
+
+
+def write_json(options: argparse.Namespace, record: dict[str, Any]) -> None:
+    if options.json:
+        options.json.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
+
+
+def tables_of(arguments: Sequence[str]) -> list[tuple[page.Table, argparse.Namespace]]:
+    """Those that --page names, each with its options. Whatever is wrong shows before the first one is measured."""
+    asked = parser().parse_args(arguments)
+    if any(getattr(asked, name) != parser().get_default(name)
+           for name in ("shapes", "systems", "against", "secure", "stores", "zookeeper", "self_check", "markdown")):
+        parser().error("--page chooses the shapes, the systems and the file to write itself")
+    names = list(tables.ALL) if asked.page == "all" else asked.page.split(",")
+    if not set(names) <= set(tables.ALL):
+        parser().error(f"--page has the tables {', '.join(tables.ALL)}")
+    chosen = [(tables.ALL[name], options_of(arguments, tables.ALL[name])) for name in names]
+    if any(table.peer == "etcd" and not etcd.is_recent(options.etcd) for table, options in chosen):
+        parser().error("--page needs etcd 3.5 or later: name one with --etcd")
+    return chosen
+
+
+def has_own_sizes(options: argparse.Namespace, table: page.Table) -> bool:
+    """The page's words name the sizes, so figures of other sizes would make it lie."""
+    own = parsed([], table)
+    return all(getattr(options, size) == getattr(own, size) for size in (*QUICK, "watchers"))
+
+
+def write_page(arguments: Sequence[str]) -> int:
+    chosen = tables_of(arguments)
+    print(f"about {sum(minutes_of(options) for _, options in chosen):.0f} minutes", flush=True)
+    records: dict[str, Any] = {}
+    for table, options in chosen:
+        facts, began = facts_of(options), time.monotonic()
+        results = measure(options)
+        medians = report.medians_of(results.runs)
+        if options.stores:  # with the figures and bounds that the page leaves out
+            print(stores.table(stores.judge(results.runs)))
+        text = page.text_of(table, medians, facts)
+        records[table.name] = finish(options, facts, results, text, began)
+        write_json(options, records)
+        if not has_own_sizes(options, table):
+            print(f"note: {page.PAGE} stays as it is, because the sizes are not its own", flush=True)
+        elif any(medians.values()):
+            page.write(ROOT, table, text, page.headline_of(table, medians, facts))
+    return 1 if any(record["problems"] for record in records.values()) else 0
+
+
 def main(arguments: Sequence[str]) -> int:
+    if parser().parse_args(arguments).page:
+        return write_page(arguments)
     options = options_of(arguments)
     options.disk.mkdir(parents=True, exist_ok=True)
     if options.self_check:
         return selfcheck.run(options)
+    base, ours = zookeeper.THEIRS if options.zookeeper else "etcd", "cairn"
     with contextlib.ExitStack() as stack:
-        binaries = {"etcd": pathlib.Path("etcd"), "cairn": options.cairn}
         if options.against:
-            binaries = {against.OLD: options.against, against.NEW: options.cairn}
+            base, ours = against.OLD, against.NEW
             options.chosen_systems = stack.enter_context(against.systems(options.cairn, options.against, options.disk))
             options.plan = against.plan(options.chosen_systems, options.shapes)
         if options.secure:
             options.plan = stack.enter_context(secure.Clusters()).plan()
-        if options.zookeeper:
-            binaries = {zookeeper.THEIRS: pathlib.Path("java"), zookeeper.OURS: options.cairn}
-        base, ours = binaries
-        facts = report.machine(ROOT, binaries)
-        if options.zookeeper:
-            facts[base] = f"{zookeeper.version()} on {facts[base]}"
-        free_gb = shutil.disk_usage(options.disk).free / 1e9
-        minutes = shapes.total_seconds(options.plan, options, len(options.chosen_systems)) / 60
-        print(f"about {minutes:.0f} minutes; {facts['cores']} x {facts['cpu']}, load {facts['load_before']}, "
-              f"{free_gb:.0f} GB free in {options.disk}", flush=True)
-        began = time.monotonic()
+        facts, began = facts_of(options), time.monotonic()
+        print(f"about {minutes_of(options):.0f} minutes; {report.hardware(facts)}, load {facts['load_before']}, "
+              f"{shutil.disk_usage(options.disk).free / 1e9:.0f} GB free in {options.disk}", flush=True)
         results = measure(options)
     medians = report.medians_of(results.runs)
     comparison = against if options.against else secure if options.secure else stores if options.stores else None
@@ -214,16 +311,7 @@ def main(arguments: Sequence[str]) -> int:
     if options.zookeeper:
         verdicts = zookeeper.judge(results.runs)
         table += f"\n\n{zookeeper.table(verdicts)}"
-    print(f"\n{table}\n\nin {(time.monotonic() - began) / 60:.1f} minutes")
-    for note in results.notes:
-        print(f"note: {note}")
-    for problem in results.problems:
-        print(f"FAILED: {problem}")
-    if options.json:
-        told = {k: str(v) for k, v in vars(options).items() if k not in ("plan", "chosen_systems")}
-        record = {"machine": facts, "options": told, "medians": medians, "runs": results.runs,
-                  "notes": results.notes, "problems": results.problems}
-        options.json.write_text(json.dumps(record, indent=1) + "\n", encoding="utf-8")
+    write_json(options, finish(options, facts, results, table, began))
     if options.markdown:
         command = shlex.join(["./x", "bench", *arguments])
         options.markdown.write_text(report.markdown(medians, base, ours, facts, command,

@@ -1,6 +1,7 @@
 """What every measurement is given: the options, and short forms of what all of them do."""
 
 import argparse
+import itertools
 from typing import Any, Callable, Iterator, Sequence
 
 from .errors import ShapeFailed
@@ -14,6 +15,8 @@ Outcomes = Iterator[tuple[str, Figures | ShapeFailed]]
 class Context:
     def __init__(self, options: argparse.Namespace, system: System) -> None:
         self.options, self.system = options, system
+        # Each load draws other keys. Otherwise it would find those of its warm-up in the caches.
+        self.seeds = itertools.count(1)
 
     def cluster(self, enter: Enter | None = None) -> Cluster:
         return Cluster(self.system, self.options.disk, self.options.ports, enter)
@@ -25,8 +28,8 @@ class Context:
     def begin_load(self, cluster: Cluster, arguments: Sequence[str], seconds: float | None = None,
                    members: Sequence[Member] | None = None, extra_s: float = 0.0) -> Running:
         lasts = seconds or self.options.seconds
-        return Running(self.options.load, [*cluster.client_flags, *arguments, f"--duration={lasts}"],
-                       cluster.endpoints(members), lasts + extra_s)
+        flags = [*cluster.client_flags, *arguments, f"--duration={lasts}", f"--seed={next(self.seeds)}"]
+        return Running(self.options.load, flags, cluster.endpoints(members), lasts + extra_s)
 
     def preload(self, cluster: Cluster, keys: int, key_size: int, value_size: int) -> None:
         """Puts the first `keys` keys, in transactions of 64, and lets the members settle."""

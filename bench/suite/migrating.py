@@ -20,7 +20,8 @@ SECONDS = 8
 
 def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
     if context.system.name == "cairn":
-        with Context(context.options, System("etcd", ["etcd"])).cluster() as cluster, contextlib.ExitStack() as ends:
+        etcd = System("etcd", [str(context.options.etcd)])
+        with Context(context.options, etcd).cluster() as cluster, contextlib.ExitStack() as ends:
             yield shapes[0], measure_one(context, cluster, ends)
 
 

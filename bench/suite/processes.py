@@ -162,6 +162,7 @@ class Cluster:
 
     def __init__(self, system: System, disk: pathlib.Path, first_port: int = 0, enter: Enter | None = None) -> None:
         self.system, self.enter = system, enter
+        self.start_s = 0.0  # what the last start took
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"bench-{system.name}-", dir=disk))
         self.certificate = Certificate(self.folder) if system.tls else None
         # For the load generator and etcdctl, which have the same ones.
@@ -209,7 +210,8 @@ class Cluster:
         for member in self.members:
             member.start()
         self.wait(lambda: all(m.healthy() for m in self.members), "healthy")
-        return time.monotonic() - began
+        self.start_s = time.monotonic() - began
+        return self.start_s
 
     def kill(self) -> None:
         for member in self.members:

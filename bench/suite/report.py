@@ -74,10 +74,15 @@ def table(medians: Medians, base: str, ours: str) -> str:
     return "\n".join(lines)
 
 
+def hardware(facts: dict[str, Any]) -> str:
+    linux = ".".join(facts["kernel"].split(".")[:2])
+    return f"{facts['cores']} x {facts['cpu']}, {facts['memory_gb']:.0f} GB, Linux {linux}, {facts['file_system']}"
+
+
 def markdown(medians: Medians, base: str, ours: str, facts: dict[str, Any], command: str,
              problems: Sequence[str]) -> str:
-    lines = [f"{facts['cores']} x {facts['cpu']}, Linux {facts['kernel']}, {facts['memory_gb']:.0f} GB; "
-             f"{facts[base]}; {facts[ours]} ({facts['commit']}); {facts['date']}; load before: {facts['load_before']}.",
+    lines = [f"{hardware(facts)}; {facts.get(base, f'no {base}')}; {facts[ours]} ({facts['commit']}); {facts['date']}; "
+             f"load before: {facts['load_before']}.",
              "", "```", command, "```", "", f"| shape | figure | {base} | {ours} | ratio |", "|---|---|---:|---:|---:|"]
     last = None
     for shape, heading, theirs, own, ratio, _ in rows(medians, base, ours):

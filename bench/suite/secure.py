@@ -60,9 +60,9 @@ GOALS = [
 ]
 
 
-def systems(cairn: pathlib.Path) -> list[System]:
+def systems(cairn: pathlib.Path, etcd: pathlib.Path) -> list[System]:
     command = [str(cairn.resolve()), "server"]
-    return [System(ETCD, ["etcd"], tls=True, users=True), System(BOTH, command, tls=True, users=True),
+    return [System(ETCD, [str(etcd)], tls=True, users=True), System(BOTH, command, tls=True, users=True),
             System(TLS, command, tls=True), System(PLAIN, command)]
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Callable, Sequence
 
 from .context import Context, Outcomes, each_on_its_own
-from . import backing_up, failover, joining, limited, migrating, noise, steady, storing, watching
+from . import backing_up, failover, joining, library, limited, migrating, noise, steady, storing, watching
 
 
 @dataclass(frozen=True)
@@ -16,13 +16,15 @@ class Group:
     seconds: Callable[[argparse.Namespace, Sequence[str]], float]  # about how long that is, for one system
     each_round: bool    # else once: what takes long and varies little
     by_default: bool
+    on_request: tuple[str, ...] = ()  # those of its shapes that are never measured by default
 
 
 # Groups in their order, each with those of its shapes that are wanted.
 Plan = list[tuple[Group, list[str]]]
 
 GROUPS = [
-    Group(tuple(steady.SHAPES), steady.measure, steady.seconds, True, True),
+    Group((steady.FILLED, *steady.SHAPES, *steady.COUNTED), steady.measure, steady.seconds, True, True,
+          on_request=(steady.FILLED, *steady.COUNTED)),
     Group(tuple(watching.FANOUT), watching.measure_fanout, watching.fanout_seconds, True, True),
     Group(tuple(watching.IDLE), watching.measure_idle, watching.idle_seconds, False, True),
     Group(("memory",), storing.measure_memory, storing.memory_seconds, False, True),
@@ -33,6 +35,7 @@ GROUPS = [
     Group(("backup",), each_on_its_own(backing_up.measure_one), backing_up.seconds, False, False),
     Group(("migration",), migrating.measure, migrating.seconds, False, False),
     Group(tuple(failover.SHAPES), failover.measure, failover.seconds, False, False),
+    Group(tuple(library.SHAPES), library.measure, library.seconds, True, False),
 ]
 ALL = [shape for group in GROUPS for shape in group.shapes]
 
@@ -46,7 +49,8 @@ def chosen(text: str, groups: Sequence[Group] = GROUPS) -> Plan:
         raise ValueError(f"no shape {', '.join(unknown)}; there are {', '.join(known)}")
     result = []
     for group in groups:
-        wanted = [s for s in group.shapes if "all" in names or s in names or (not names and group.by_default)]
+        usual = [s for s in group.shapes if group.by_default and s not in group.on_request]
+        wanted = [s for s in group.shapes if "all" in names or s in (names or usual)]
         if wanted:
             result.append((group, wanted))
     return result

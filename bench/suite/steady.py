@@ -1,12 +1,12 @@
 """Loads in a steady state on a store of many keys: rates, latencies, and what an operation costs.
 
 One cluster of each system serves all shapes of a round: it is filled once, started again, and reads come first. Started
-again because etcd 3.4 copies a buffer for every read that has grown with the fastest writes so far: filling would slow
-its reads down.
+again because etcd's reads copy a buffer that has grown with the fastest writes so far: filling would slow them down.
 """
 
 import argparse
 import contextlib
+import os
 from typing import Iterator, Sequence
 
 from .context import Context, Outcomes
@@ -33,6 +33,12 @@ SHAPES = {
     "lease-grant-64x8": ["lease-grant", "--connections=64", "--streams=8"],
     "lease-keepalive-64x8": ["lease-keepalive", "--connections=64", "--streams=8"],
 }
+# Name: a shape from above, and its requests for each key. Both systems do the same work, however long it takes them.
+# The sustained one is long enough for several merges of the store's files.
+COUNTED = {"txn-64x8-counted": ("txn-64x8", 0.1), "put-1000x1-counted": ("put-1000x1", 0.1),
+           "put-64x8-sustained": ("put-64x8", 2.0), "put-64x8-1k-counted": ("put-64x8-1k", 0.2)}
+FILLED = "filled"  # no load: the members' start after they were filled and killed
+SLOWEST_RATE = 500  # below it, a counted load is given up
 
 
 def arguments_of(shape: str, options: argparse.Namespace) -> list[str]:
@@ -57,7 +63,13 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
     with filled(context) as cluster:
         for shape in shapes:
             try:
-                yield shape, measure_one(context, cluster, arguments_of(shape, context.options))
+                if shape == FILLED:
+                    yield shape, {"restart_s": cluster.start_s}
+                elif shape in COUNTED:
+                    load, share = COUNTED[shape]
+                    yield shape, measure_counted(context, cluster, arguments_of(load, context.options), share)
+                else:
+                    yield shape, measure_one(context, cluster, arguments_of(shape, context.options))
             except ShapeFailed as failure:
                 yield shape, failure
 
@@ -71,5 +83,23 @@ def measure_one(context: Context, cluster: Cluster, arguments: Sequence[str]) ->
     return {**figures, **used.per_operation(figures["ops"]), "peak_rss_mb": cluster.peak_rss_bytes() / 1e6}
 
 
+def come_to_rest(cluster: Cluster) -> None:
+    cluster.settle()
+    os.sync()  # the disk counts bytes only when they reach it
+
+
+def measure_counted(context: Context, cluster: Cluster, arguments: Sequence[str], share: float) -> Figures:
+    """From rest to rest, so that the costs include the flushes and merges that the load leaves behind."""
+    total = max(1, round(share * context.options.keys))
+    come_to_rest(cluster)
+    cluster.reset_peaks()
+    before = cluster.usage()
+    figures = context.load(cluster, [*arguments, f"--total={total}"], extra_s=total / SLOWEST_RATE)
+    come_to_rest(cluster)
+    used = cluster.usage() - before
+    return {**figures, **used.per_operation(figures["ops"]), "peak_rss_mb": cluster.peak_rss_bytes() / 1e6}
+
+
 def seconds(options: argparse.Namespace, shapes: Sequence[str]) -> float:
-    return 15 + options.keys / 40_000 + len(shapes) * (options.seconds + options.warmup + 1)
+    counted = sum(COUNTED[shape][1] for shape in shapes if shape in COUNTED) * options.keys / 15_000
+    return 15 + options.keys / 40_000 + len(shapes) * (options.seconds + options.warmup + 1) + counted

@@ -10,11 +10,13 @@ import shutil
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
 from bench import compare
-from bench.suite import against, loading, noise, processes, report, secure, shapes, steady, stores
+from bench.suite import against, etcd, loading, noise, page, processes, report, secure, shapes, steady, stores, tables
+from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 
 
@@ -45,6 +47,16 @@ class Loading(unittest.TestCase):
         with self.assertRaises(ShapeFailed):
             loading.figures_of(result(), 1)
 
+    def test_a_load_draws_other_keys_than_its_warm_up_and_the_same_on_each_system(self):
+        def seeds():
+            context = Context(options(), processes.System("any", []))
+            with mock.patch("bench.suite.context.Running") as running:
+                for _ in range(2):
+                    context.load(mock.Mock(client_flags=[]), ["range"])
+            return [flag for call in running.call_args_list for flag in call.args[1] if flag.startswith("--seed")]
+        self.assertEqual(len(set(seeds())), 2)
+        self.assertEqual(seeds(), seeds())
+
 
 class Report(unittest.TestCase):
     def test_median_is_of_each_figure(self):
@@ -67,7 +79,7 @@ class Report(unittest.TestCase):
         self.assertIn("| s | rate /s | 100 | - |  |", report.markdown(
             {"s": {"etcd": {"rate": 100}}}, "etcd", "cairn",
             {"cores": 1, "cpu": "c", "kernel": "k", "memory_gb": 1, "etcd": "e", "cairn": "c", "commit": "x",
-             "date": "d", "load_before": "0"}, "./x bench", ["cairn failed"]))
+             "date": "d", "load_before": "0", "file_system": "f"}, "./x bench", ["cairn failed"]))
 
 
 class Usage(unittest.TestCase):
@@ -76,6 +88,16 @@ class Usage(unittest.TestCase):
         self.assertEqual(used.per_operation(1000),
                          {"cpu_us_per_op": 2000.0, "steady_cpu_us_per_op": 1500.0, "dirtied_bytes_per_op": 4.0,
                           "written_bytes_per_op": 7.0})
+
+    def test_a_counted_load_pays_for_the_merges_after_it_and_not_for_those_before(self):
+        work = []
+        cluster = mock.Mock(settle=lambda: work.append(1), usage=lambda: processes.Usage(sum(work), 0, 0, 0),
+                            peak_rss_bytes=lambda: 0)
+        context = mock.Mock(options=options(keys=500))
+        context.load.side_effect = lambda *_, **__: work.append(2) or {"ops": 1000}
+        with mock.patch("os.sync"):
+            self.assertEqual(steady.measure_counted(context, cluster, ["put"], 2)["cpu_us_per_op"], 3000)
+        self.assertIn("--total=1000", context.load.call_args.args[1])
 
     def test_numbers_of_proc(self):
         text = "VmPeak:\t  99 kB\nVmHWM:\t   123 kB\nVmRSS:\t 45 kB\n"
@@ -90,6 +112,7 @@ class Plan(unittest.TestCase):
         self.assertEqual([s for _, wanted in shapes.chosen("restart,put-1x1") for s in wanted], ["put-1x1", "restart"])
         by_default = [s for _, wanted in shapes.chosen("") for s in wanted]
         self.assertNotIn("limited", by_default)
+        self.assertNotIn("put-64x8-sustained", by_default)
         self.assertIn("put-64x8", by_default)
         self.assertEqual([s for _, wanted in shapes.chosen("all") for s in wanted], shapes.ALL)
         self.assertEqual(len(set(shapes.ALL)), len(shapes.ALL))
@@ -163,6 +186,59 @@ class Measuring(unittest.TestCase):
             for shape in wanted:
                 yield shape, loading.figures_of(result(doubt="was the bottleneck"), 0)
         self.assertEqual(len(self.measure(one, rounds=1).notes), 4)
+
+
+class Page(unittest.TestCase):
+    TABLE = page.Table("t", peer="etcd", headline="puts a second",
+                       rows=[page.Row("puts", "a", "rate"), page.Row("p99, ms", "b", "p99_us", page.MS)])
+    MEDIANS = {"a": {"etcd": {"rate": 10_049}, "cairn": {"rate": 74_321}}, "b": {"etcd": {"p99_us": 1234}}}
+    FACTS = {"cores": 2, "cpu": "Z80", "kernel": "6.1.0-9", "memory_gb": 8, "file_system": "ext4", "commit": "abc",
+             "etcd": "etcd Version: 3.5.16", "cairn": "cairn 0.3.0", "date": "2001-02-03 04:05 UTC"}
+
+    def test_a_table_has_its_machine_and_shows_what_failed(self):
+        self.assertEqual(page.text_of(self.TABLE, self.MEDIANS, self.FACTS).splitlines()[2:],
+                         ["| puts | 10,000 | 74,300 | 7.4 |", "| p99, ms | 1.23 | failed |  |", "",
+                          "*Cairn 0.3.0 (abc) and etcd 3.5.16, 2001-02-03.", "2 x Z80, 8 GB, Linux 6.1, ext4.*"])
+
+    def test_columns_and_a_peer_that_a_shape_measures_itself(self):
+        medians = {"a": {"cairn": {"x_rate": 1, "y_rate": 2, "etcd_x_rate": 4}}}
+        grid = page.Table("t", [page.Row("rate", "a", "{}_rate")], columns={"X": "x", "Y": "y"})
+        self.assertEqual(page.text_of(grid, medians, self.FACTS).splitlines()[:3:2],
+                         ["| | X | Y |", "| rate | 1 | 2 |"])
+        beside = page.Table("t", [page.Row("rate", "a", "x_rate")], peer="etcd")
+        self.assertIn("| rate | 4 | 1 | 0.25 |", page.text_of(beside, medians, self.FACTS))
+
+    def test_only_its_own_place_is_rewritten(self):
+        other = "words\n<!-- table u -->\nkept\n<!-- end -->\n"
+        self.assertEqual(page.with_table(f"<!-- table t -->\nold\n<!-- end -->\n{other}", self.TABLE, "new"),
+                         f"<!-- table t -->\nnew\n<!-- end -->\n{other}")
+        self.assertRaises(ValueError, page.with_table, f"<!-- table t -->\n{other}", self.TABLE, "new")
+
+    def test_the_headline_is_the_first_row(self):
+        headline = page.headline_of(self.TABLE, self.MEDIANS, self.FACTS)
+        self.assertEqual(page.with_headline("| a | 1,000 puts a second, twice etcd | b |", self.TABLE, headline),
+                         "| a | 74,300 puts a second, 7.4 times etcd 3.5 | b |")
+        self.assertIsNone(page.headline_of(self.TABLE, {"a": {"cairn": {"rate": 1}}}, self.FACTS))
+
+    def test_each_table_has_its_places_and_its_shapes(self):
+        text, readme = ((compare.ROOT / name).read_text(encoding="utf-8") for name in (page.PAGE, page.README))
+        self.assertEqual(text.count("<!-- table "), len(tables.ALL))
+        for table in tables.ALL.values():
+            page.with_table(text, table, "")
+            if table.headline:
+                page.with_headline(readme, table, "")
+            with mock.patch.object(compare, "check"), mock.patch.object(etcd, "find"):
+                plan = compare.options_of([], table).plan
+            self.assertEqual({shape for _, wanted in plan for shape in wanted}, {row.shape for row in table.rows})
+
+    def test_other_sizes_do_not_reach_the_page(self):
+        for arguments, expected in (([], True), (["--disk=/a"], True), (["--quick"], False), (["--keys=9"], False)):
+            self.assertEqual(compare.has_own_sizes(compare.parsed(arguments, self.TABLE), self.TABLE), expected)
+
+    def test_an_old_etcd_is_told_from_a_recent_one(self):
+        for version, expected in (("3.4.23", False), ("3.5.0", True), ("3.10.1", True), ("4.0.0", True)):
+            with mock.patch.object(report, "first_line", return_value=f"etcd Version: {version}"):
+                self.assertEqual(etcd.is_recent(pathlib.Path("etcd")), expected)
 
 
 class Against(unittest.TestCase):

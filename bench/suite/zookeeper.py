@@ -4,6 +4,7 @@ One cluster of each system serves all shapes of a round. It is filled, its memor
 ZooKeeper runs with the heap that its own start script gives it. Its reads may be stale; Cairn's are linearizable.
 """
 
+import argparse
 import pathlib
 import socket
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from . import report, shapes, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
+from .page import MS, Row, Table
 from .processes import Cluster, Member, first_number, free_ports
 
 THEIRS, OURS = "zookeeper", "cairn"
@@ -24,7 +26,9 @@ COMMAND = ["java", "-Xmx1000m", "-cp", str(JAR), "org.apache.zookeeper.server.qu
 VALUE = "--value-size=100"
 # Name: the generator's workload, and how many of the nodes it uses at most.
 LOADS = {"get-64x8": ("zk-get", None), "get-64x8-10k": ("zk-get", 10_000), "set-64x8": ("zk-set", None),
-         "set-64x8-10k": ("zk-set", 10_000), "create-64x8": ("zk-create", None)}
+         "set-64x8-10k": ("zk-set", 10_000), "set-64x8-sustained": ("zk-set", None),
+         "create-64x8": ("zk-create", None)}
+SUSTAINED = "set-64x8-sustained"  # as many sets as there are nodes
 # Shape, figure, and the bound for Cairn's figure divided by ZooKeeper's.
 GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("set-64x8", "rate", 4.0),
          ("set-64x8", "cpu_us_per_op", 0.2), ("get-64x8", "rate", 4.0), ("memory", "rss_mb", 1 / 3)]
@@ -91,12 +95,27 @@ def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
                 if context.system.name == THEIRS and workload not in compiled:
                     compiled.add(workload)
                     context.load(cluster, arguments, JAVA_WARMUPS * options.warmup)
-                yield shape, steady.measure_one(context, cluster, arguments)
+                yield shape, (steady.measure_counted(context, cluster, arguments, 1) if shape == SUSTAINED else
+                              steady.measure_one(context, cluster, arguments))
             except ShapeFailed as failure:
                 yield shape, failure
 
 
-GROUPS = [shapes.Group(("memory", *LOADS), measure, steady.seconds, True, True)]
+def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
+    return steady.seconds(options, wanted) + (options.keys / 15_000 if SUSTAINED in wanted else 0)
+
+
+GROUPS = [shapes.Group(("memory", *LOADS), measure, seconds, True, True, on_request=(SUSTAINED,))]
+
+TABLE = Table("zookeeper", peer="ZooKeeper", headline="sets a second", rows=[
+    Row("**sets a second, sustained**", SUSTAINED, "rate"),
+    Row("their p99, ms", SUSTAINED, "p99_us", MS),
+    Row("CPU for each, us", SUSTAINED, "cpu_us_per_op"),
+    Row("bytes written to the disk for each", SUSTAINED, "written_bytes_per_op"),
+    Row("peak memory meanwhile, MB", SUSTAINED, "peak_rss_mb"),
+    Row("**gets a second**", "get-64x8", "rate"),
+    Row("their p99, ms", "get-64x8", "p99_us", MS),
+], options={"zookeeper": True})
 
 
 @dataclass(frozen=True)

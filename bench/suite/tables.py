@@ -1,0 +1,41 @@
+"""The tables of docs/reference/performance.md, in the order in which `./x bench --page` measures them.
+
+To add one, list it here and put its two markers on the page.
+"""
+
+from . import zookeeper
+from .page import MS, Row, Table
+
+ETCD = Table("etcd", peer="etcd", headline="puts a second", rows=[
+    Row("**puts a second, sustained**", "put-64x8-sustained", "rate"),
+    Row("their p99, ms", "put-64x8-sustained", "p99_us", MS),
+    Row("CPU for each, us", "put-64x8-sustained", "cpu_us_per_op"),
+    Row("bytes written to the disk for each", "put-64x8-sustained", "written_bytes_per_op"),
+    Row("peak memory meanwhile, MB", "put-64x8-sustained", "peak_rss_mb"),
+    Row("puts of 1 KiB a second", "put-64x8-1k-counted", "rate"),
+    Row("puts a second, 1,000 x 1", "put-1000x1-counted", "rate"),
+    Row("compare-and-puts a second", "txn-64x8-counted", "rate"),
+    Row("a lone put: median, ms", "put-1x1", "p50_us", MS),
+    Row("**linearizable reads a second**", "range-64x8", "rate"),
+    Row("their p99, ms", "range-64x8", "p99_us", MS),
+    Row("a lone read: median, ms", "range-1x1", "p50_us", MS),
+    Row("from `kill -9` of all members until all serve, s", "filled", "restart_s"),
+], options={"warmup": 1.0})
+
+WATCHES = Table("watches", peer="etcd", rows=[
+    Row("events a second", "watch-1000x1x64", "rate"),
+    Row("from a put to its event: median, ms", "watch-1000x1x64", "p50_us", MS),
+], options={"warmup": 1.0})
+
+FAILOVER = Table("failover", peer="etcd", rows=[
+    Row("longest time without a write, ms", "failover", "gap_ms"),
+], options={"failovers": 3})
+
+LIBRARY = Table("library", headline="commands a second", rows=[
+    Row("**commands a second, from threads that block**", "library-threads", "rate"),
+    Row("their median, ms", "library-threads", "p50_us", MS),
+    Row("commands a second, from callbacks", "library-callbacks", "rate"),
+    Row("their median, ms", "library-callbacks", "p50_us", MS),
+])
+
+ALL = {table.name: table for table in (ETCD, zookeeper.TABLE, LIBRARY, FAILOVER, WATCHES)}
