@@ -15,6 +15,7 @@ endforeach()
 # The Raft core as a library (docs/using/library.md).
 add_executable(raft_example ${PROJECT_SOURCE_DIR}/examples/raft/replicated_map.cc)
 target_link_libraries(raft_example PRIVATE cairn::raft cairn_checked)
+cairn_optimize_little(raft_example)
 add_dependencies(cairn_units raft_example)
 add_test(NAME raft_example COMMAND raft_example)
 set_tests_properties(raft_example PROPERTIES TIMEOUT 60 LABELS unit)
@@ -34,6 +35,7 @@ set_tests_properties(integration_raft_library PROPERTIES TIMEOUT 600 LABELS inte
 function(cairn_released_program name source)
   add_executable(${name} ${source})
   target_link_libraries(${name} PRIVATE ${ARGN} cairn_checked)
+  cairn_optimize_little(${name})
   add_dependencies(cairn_units ${name})
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES TIMEOUT 60 LABELS unit)
@@ -51,6 +53,7 @@ endforeach()
 # Damages data for record_release.py. Built by hand from the release that is recorded.
 add_executable(age_latest EXCLUDE_FROM_ALL compatibility/age_latest.cc)
 target_link_libraries(age_latest PRIVATE cairn_mvcc_rocksdb cairn_flags)
+cairn_optimize_little(age_latest)
 
 add_subdirectory(model)
 add_subdirectory(power_cut)
