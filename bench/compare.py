@@ -6,10 +6,6 @@ begins with the other one. Printed are medians over the rounds with their ratios
 too, and makes the command fail.
 
 With --page the tables of docs/reference/performance.md are measured and rewritten.
-With --against two binaries of Cairn take turns instead, and what is compared is the CPU that an operation costs.
-With --secure both have TLS and users, and Cairn is also measured without them.
-With --stores Cairn runs alone, with many named stores.
-With --zookeeper Cairn speaks ZooKeeper's protocol, beside Debian's ZooKeeper.
 """
 
 import argparse
@@ -27,37 +23,37 @@ from typing import Any, Sequence
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
-from bench.suite import against, etcd, library, page, report, secure, selfcheck, shapes, steady, stores, tables
-from bench.suite import zookeeper
+from bench.suite import etcd, library, page, report, selfcheck, shapes, tables
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 from bench.suite.loading import Figures
+from bench.suite.mode import Mode, Prepared, all_modes, beside
 from bench.suite.processes import System
 
 QUICK = {"rounds": 1, "seconds": 2.0, "warmup": 0.5, "keys": 50_000, "idle_watches": 10_000, "restart_mb": 100.0,
          "large_mb": 1024.0, "limit_mb": 256.0, "failovers": 2, "restart_stores": 100}
 
 
+def prepare(options: argparse.Namespace) -> Prepared:
+    return shapes.chosen(options.shapes), beside(options, "etcd", lambda: etcd.command(options))
+
+
+USUAL = Mode("", "", {}, prepare, lambda _: [], lambda _: "", shows_medians=True, tables=tables.ALL)
+MODES = all_modes()
+TABLES = {table.name: (table, mode) for mode in (USUAL, *MODES) for table in mode.tables}
+
+
 def parser() -> argparse.ArgumentParser:
     result = argparse.ArgumentParser(prog="./x bench", description=__doc__)
     result.add_argument("--page", nargs="?", const="all", metavar="TABLES",
-                        help=f"rewrite the tables of {page.PAGE}, or some of: {', '.join(tables.ALL)}")
+                        help=f"rewrite the tables of {page.PAGE}, or some of: {', '.join(TABLES)}")
     result.add_argument("--shapes", default="", help='comma-separated, or "all"; of: ' + ", ".join(shapes.ALL) +
                         " (default: all but those that take longest)")
     result.add_argument("--systems", default="etcd,cairn", help="one or both of etcd, cairn")
-    result.add_argument("--against", type=pathlib.Path, metavar="BINARY",
-                        help="compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and "
-                        "txn-64x8, 7 to 14 minutes; status 1 if an operation costs over 3%% more CPU than before")
-    result.add_argument("--secure", action="store_true",
-                        help="compare with TLS and users: 12 short rounds of put-64x8 and range-64x8, also beside "
-                        "1,000 logins a second; status 1 if a goal is missed")
-    result.add_argument("--stores", action="store_true",
-                        help=f"many named stores, in the shapes {', '.join(stores.SHAPES)}; status 1 if a goal is "
-                        "missed")
+    modes = result.add_mutually_exclusive_group()
+    for mode in MODES:
+        modes.add_argument(f"--{mode.name}", help=mode.help, **mode.argument)
     result.add_argument("--restart-stores", type=int, default=1000, help="of stores-restart (default 1,000)")
-    result.add_argument("--zookeeper", action="store_true",
-                        help="compare with ZooKeeper, in these shapes: " + ", ".join(zookeeper.GROUPS[0].shapes) +
-                        "; status 1 if a goal is missed")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
@@ -90,72 +86,38 @@ def parser() -> argparse.ArgumentParser:
 
 
 def parsed(arguments: Sequence[str], table: page.Table | None = None) -> argparse.Namespace:
-    """The options. Where nothing else was asked for: those of a mode such as --against, of the table, or of --quick."""
+    """The options. Where nothing else was asked for: those of the table, of the mode, or of --quick."""
     result = parser()
-    own = table.defaults if table else {}
-    result.set_defaults(**own)
     first = result.parse_args(arguments)
-    if first.against:
-        result.set_defaults(**against.DEFAULTS)
-    if first.secure:
-        result.set_defaults(**secure.DEFAULTS)
-    if first.stores:
-        result.set_defaults(**stores.DEFAULTS)
-    if first.zookeeper:
-        if first.against or first.secure or first.stores:
-            result.error("--zookeeper cannot be combined with --against, --secure or --stores")
-        result.set_defaults(**zookeeper.DEFAULTS)
-    result.set_defaults(**{**own, **(QUICK if first.quick else {})})
+    mode = TABLES[table.name][1] if table else next((mode for mode in MODES if getattr(first, mode.name)), USUAL)
+    defaults = {**table.defaults, **mode.defaults, **table.options} if table else mode.defaults
+    result.set_defaults(**{**defaults, **(QUICK if first.quick else {})}, mode=mode)
     return result.parse_args(arguments)
 
 
 def options_of(arguments: Sequence[str], table: page.Table | None = None) -> argparse.Namespace:
     """The same, checked, and with the plan and the systems."""
     options = parsed(arguments, table)
+    options.disk.mkdir(parents=True, exist_ok=True)
+    options.stack = contextlib.ExitStack()
     try:
-        groups = zookeeper.GROUPS if options.zookeeper else shapes.GROUPS
-        options.plan = stores.chosen(options.shapes) if options.stores else shapes.chosen(options.shapes, groups)
-        check(options)
-        options.chosen_systems = [] if options.against or options.self_check else systems_of(options)
+        need(options.load, options.echo if options.self_check else options.cairn)
+        if not options.self_check:
+            options.plan, options.chosen_systems = options.mode.prepare(options)
+            planned = {shape for _, wanted in options.plan for shape in wanted}
+            if planned & set(library.SHAPES):
+                need(options.node)
+            if planned & {"migration", "stores-list"}:  # they start an etcd themselves
+                etcd.command(options)
     except (ValueError, Skipped) as error:
         parser().error(str(error))
     return options
 
 
-def has_shape(options: argparse.Namespace, *names: str) -> bool:
-    return any(name in wanted for _, wanted in options.plan for name in names)
-
-
-def check(options: argparse.Namespace) -> None:
-    """ValueError says what is wrong."""
-    needed = [options.load, options.echo if options.self_check else options.cairn]
-    for file in needed + ([options.node] if has_shape(options, *library.SHAPES) else []):
-        if not file.exists():
-            raise ValueError(f"{file} is missing: build it with ./x build")
-    for name in ("against", "etcd"):
-        if getattr(options, name) and not getattr(options, name).is_file():
-            raise ValueError(f"--{name}: there is no file {getattr(options, name)}")
-    if options.stores and (options.against or options.secure or options.systems != "cairn"):
-        raise ValueError("--stores measures Cairn alone, and cannot be combined with --against or --secure")
-    if options.secure and (options.against or options.shapes):
-        raise ValueError("--secure has its own shapes, and cannot be combined with --against")
-    if options.against and not set(options.shapes.split(",")) <= set(steady.SHAPES):
-        raise ValueError("--against compares only " + ", ".join(steady.SHAPES))
-
-
-def systems_of(options: argparse.Namespace) -> list[System]:
-    """Also sets options.etcd, if one is needed."""
-    names = options.systems.split(",")
-    peer = zookeeper.THEIRS if options.zookeeper else "etcd"
-    if unknown := set(names) - {peer, "cairn"}:
-        raise ValueError(f"no system {', '.join(unknown)}: {peer} or cairn")
-    if "etcd" in names or options.secure or has_shape(options, "migration", "stores-list"):
-        options.etcd = (options.etcd or etcd.find(ROOT / "build/etcd")).resolve()
-    if options.secure:
-        return secure.systems(options.cairn, options.etcd)
-    commands = {peer: zookeeper.COMMAND if options.zookeeper else [str(options.etcd)],
-                "cairn": [str(options.cairn.resolve()), "server"]}
-    return [System(name, commands[name]) for name in names]
+def need(*programs: pathlib.Path) -> None:
+    for program in programs:
+        if not program.exists():
+            raise ValueError(f"{program} is missing: build it with ./x build")
 
 
 class Results:
@@ -213,12 +175,9 @@ def measure(options: argparse.Namespace) -> Results:
 
 def facts_of(options: argparse.Namespace) -> dict[str, Any]:
     """The machine, and the version of each system that takes part."""
-    options.disk.mkdir(parents=True, exist_ok=True)
-    binaries = {system.name: pathlib.Path(system.command[0]) for system in options.chosen_systems}
-    also = {"cairn": options.cairn.resolve(), **({"etcd": options.etcd} if options.etcd else {})}
-    facts = report.machine(ROOT, {**also, **binaries})
-    if zookeeper.THEIRS in facts:
-        facts[zookeeper.THEIRS] = f"{zookeeper.version()} on {facts[zookeeper.THEIRS]}"
+    binaries = {"cairn": options.cairn.resolve(), **({"etcd": options.etcd} if options.etcd else {}),
+                **{system.name: pathlib.Path(system.command[0]) for system in options.chosen_systems}}
+    facts = {**report.machine(ROOT, binaries), **options.mode.versions()}
     if not options.cairn.resolve().is_relative_to(ROOT):
         facts["commit"] = "built elsewhere"
     return {**facts, "file_system": report.first_line("findmnt", "-no", "FSTYPE", "-T", str(options.disk))}
@@ -228,15 +187,22 @@ def minutes_of(options: argparse.Namespace) -> float:
     return shapes.total_seconds(options.plan, options, len(options.chosen_systems)) / 60
 
 
-def finish(options: argparse.Namespace, facts: dict[str, Any], results: Results, text: str,
-           began: float) -> dict[str, Any]:
-    """Prints the results. Returns them for --json."""
-    print(f"\n{text}\n\nin {(time.monotonic() - began) / 60:.1f} minutes", flush=True)
-    for line in [*(f"note: {note}" for note in results.notes), *(f"FAILED: {each}" for each in results.problems)]:
-        print(line, flush=True)
-    told = {k: str(v) for k, v in vars(options).items() if k not in ("plan", "chosen_systems")}
-    return {"machine": facts, "options": told, "medians": report.medians_of(results.runs), "runs": results.runs,
-            "notes": results.notes, "problems": results.problems}
+def run(options: argparse.Namespace) -> dict[str, Any]:
+    """Measures, and prints the results. Returns them as --json has them."""
+    mode, began = options.mode, time.monotonic()
+    with options.stack:
+        facts = facts_of(options)
+        print(f"about {minutes_of(options):.0f} minutes; {report.hardware(facts)}, load {facts['load_before']}, "
+              f"{shutil.disk_usage(options.disk).free / 1e9:.0f} GB free in {options.disk}", flush=True)
+        results = measure(options)
+    medians, verdicts = report.medians_of(results.runs), mode.judge(results.runs)
+    texts = [report.table(medians, *mode.pair) if mode.shows_medians else "", mode.text(verdicts)]
+    print(*(f"\n{text}" for text in texts if text), f"\nin {(time.monotonic() - began) / 60:.1f} minutes",
+          *(f"note: {note}" for note in results.notes), *(f"FAILED: {problem}" for problem in results.problems),
+          sep="\n", flush=True)
+    told = {k: str(v) for k, v in vars(options).items() if k not in ("plan", "chosen_systems", "mode", "stack")}
+    return {"machine": facts, "options": told, "medians": medians, "runs": results.runs, "notes": results.notes,
+            "problems": results.problems, "missed": any(verdict.failed for verdict in verdicts)}
 
 
 def write_json(options: argparse.Namespace, record: dict[str, Any]) -> None:
@@ -248,12 +214,12 @@ def tables_of(arguments: Sequence[str]) -> list[tuple[page.Table, argparse.Names
     """Those that --page names, each with its options. Whatever is wrong shows before the first one is measured."""
     asked = parser().parse_args(arguments)
     if any(getattr(asked, name) != parser().get_default(name)
-           for name in ("shapes", "systems", "against", "secure", "stores", "zookeeper", "self_check", "markdown")):
+           for name in ("shapes", "systems", "self_check", "markdown", *(mode.name for mode in MODES))):
         parser().error("--page chooses the shapes, the systems and the file to write itself")
-    names = list(tables.ALL) if asked.page == "all" else asked.page.split(",")
-    if not set(names) <= set(tables.ALL):
-        parser().error(f"--page has the tables {', '.join(tables.ALL)}")
-    chosen = [(tables.ALL[name], options_of(arguments, tables.ALL[name])) for name in names]
+    names = list(TABLES) if asked.page == "all" else asked.page.split(",")
+    if not set(names) <= set(TABLES):
+        parser().error(f"--page has the tables {', '.join(TABLES)}")
+    chosen = [(TABLES[name][0], options_of(arguments, TABLES[name][0])) for name in names]
     if any(table.peer == "etcd" and not etcd.is_recent(options.etcd) for table, options in chosen):
         parser().error("--page needs etcd 3.5 or later: name one with --etcd")
     return chosen
@@ -266,18 +232,16 @@ def has_own_sizes(options: argparse.Namespace, table: page.Table) -> bool:
 
 
 def write_page(arguments: Sequence[str]) -> int:
+    """The page has the figures as they are, so a missed goal does not fail the command."""
     chosen = tables_of(arguments)
-    print(f"about {sum(minutes_of(options) for _, options in chosen):.0f} minutes", flush=True)
+    print(f"all tables: about {sum(minutes_of(options) for _, options in chosen):.0f} minutes", flush=True)
     records: dict[str, Any] = {}
     for table, options in chosen:
-        facts, began = facts_of(options), time.monotonic()
-        results = measure(options)
-        medians = report.medians_of(results.runs)
-        if options.stores:  # with the figures and bounds that the page leaves out
-            print(stores.table(stores.judge(results.runs)))
-        text = page.text_of(table, medians, facts)
-        records[table.name] = finish(options, facts, results, text, began)
+        records[table.name] = run(options)
         write_json(options, records)
+        medians, facts = records[table.name]["medians"], records[table.name]["machine"]
+        text = page.text_of(table, medians, facts)
+        print(f"\n{text}\n", flush=True)
         if not has_own_sizes(options, table):
             print(f"note: {page.PAGE} stays as it is, because the sizes are not its own", flush=True)
         elif any(medians.values()):
@@ -289,35 +253,16 @@ def main(arguments: Sequence[str]) -> int:
     if parser().parse_args(arguments).page:
         return write_page(arguments)
     options = options_of(arguments)
-    options.disk.mkdir(parents=True, exist_ok=True)
     if options.self_check:
         return selfcheck.run(options)
-    base, ours = zookeeper.THEIRS if options.zookeeper else "etcd", "cairn"
-    with contextlib.ExitStack() as stack:
-        if options.against:
-            base, ours = against.OLD, against.NEW
-            options.chosen_systems = stack.enter_context(against.systems(options.cairn, options.against, options.disk))
-            options.plan = against.plan(options.chosen_systems, options.shapes)
-        if options.secure:
-            options.plan = stack.enter_context(secure.Clusters()).plan()
-        facts, began = facts_of(options), time.monotonic()
-        print(f"about {minutes_of(options):.0f} minutes; {report.hardware(facts)}, load {facts['load_before']}, "
-              f"{shutil.disk_usage(options.disk).free / 1e9:.0f} GB free in {options.disk}", flush=True)
-        results = measure(options)
-    medians = report.medians_of(results.runs)
-    comparison = against if options.against else secure if options.secure else stores if options.stores else None
-    verdicts = comparison.judge(results.runs) if comparison else []
-    table = comparison.table(verdicts) if comparison else report.table(medians, base, ours)
-    if options.zookeeper:
-        verdicts = zookeeper.judge(results.runs)
-        table += f"\n\n{zookeeper.table(verdicts)}"
-    write_json(options, finish(options, facts, results, table, began))
+    record = run(options)
+    write_json(options, record)
     if options.markdown:
+        base, ours = options.mode.pair
         command = shlex.join(["./x", "bench", *arguments])
-        options.markdown.write_text(report.markdown(medians, base, ours, facts, command,
-                                                    results.problems + results.notes),
-                                    encoding="utf-8")
-    return 1 if results.problems or any(verdict.failed for verdict in verdicts) else 0
+        options.markdown.write_text(report.markdown(record["medians"], base, ours, record["machine"], command,
+                                                    record["problems"] + record["notes"]), encoding="utf-8")
+    return 1 if record["problems"] or record["missed"] else 0
 
 
 if __name__ == "__main__":

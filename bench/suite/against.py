@@ -21,6 +21,7 @@ from . import alternating, report, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
+from .mode import Mode, Prepared
 from .processes import Cluster, System
 from .shapes import Group, Plan
 
@@ -134,3 +135,17 @@ def table(verdicts: list[Verdict]) -> str:
         verdict = f"COSTS MORE, at most {v.most:.3f} is allowed" if v.failed else "ok"
         lines.append(f"{v.shape:<20}{figures}   {v.new!s:<27}{v.control!s:<27}{verdict}")
     return "\n".join(lines)
+
+
+def prepare(options: argparse.Namespace) -> Prepared:
+    if not options.against.is_file():
+        raise ValueError(f"--against: there is no file {options.against}")
+    if not set(options.shapes.split(",")) <= set(steady.SHAPES):
+        raise ValueError("--against compares only " + ", ".join(steady.SHAPES))
+    chosen = options.stack.enter_context(systems(options.cairn, options.against, options.disk))
+    return plan(chosen, options.shapes), chosen
+
+
+MODE = Mode("against", "compare with an older binary of Cairn: 10 short rounds of put-64x8, range-64x8 and txn-64x8, "
+            "7 to 14 minutes; status 1 if an operation costs over 3%% more CPU than before", DEFAULTS, prepare, judge,
+            table, argument={"type": pathlib.Path, "metavar": "BINARY"}, pair=(OLD, NEW))

@@ -3,6 +3,7 @@
 Debian 12 has 3.4. There the package of Debian 13 is unpacked into a folder of ours, and never installed.
 """
 
+import argparse
 import pathlib
 import re
 import shutil
@@ -13,8 +14,17 @@ from . import report
 from .errors import Skipped
 
 LEAST = (3, 5)
+FOLDER = pathlib.Path(__file__).resolve().parents[2] / "build/etcd"
 SUITE = "trixie"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
+
+
+def command(options: argparse.Namespace) -> list[str]:
+    """Also sets options.etcd."""
+    options.etcd = (options.etcd or find(FOLDER)).resolve()
+    if not options.etcd.is_file():
+        raise ValueError(f"--etcd: there is no file {options.etcd}")
+    return [str(options.etcd)]
 
 
 def is_recent(binary: pathlib.Path) -> bool:

@@ -1,4 +1,4 @@
-"""Writes the tables of docs/reference/performance.md, and the README's headline figures. tables.py lists them."""
+"""Writes the tables of docs/reference/performance.md, and the README's headline figures."""
 
 import pathlib
 import re
@@ -35,11 +35,12 @@ class Table:
     peer: str = ""      # as it is written; in small letters, the name of a system
     headline: str = ""  # the words after the first row's figure in the README
     columns: dict[str, str] = field(default_factory=dict)  # instead of a peer: headings, and the {} of each figure
+    between: dict[str, str] = field(default_factory=dict)  # instead of a peer: the headings of two systems of a mode
     options: dict[str, Any] = field(default_factory=dict)  # of ./x bench, where they are not the usual ones
 
     @property
     def systems(self) -> list[str]:
-        return [self.peer.lower(), OURS] if self.peer else [OURS]
+        return [self.peer.lower(), OURS] if self.peer else list(self.between.values()) or [OURS]
 
     @property
     def defaults(self) -> dict[str, Any]:
@@ -67,11 +68,12 @@ def peer_of(table: Table, facts: dict[str, Any], parts: int = 3) -> str:
 
 def text_of(table: Table, medians: report.Medians, facts: dict[str, Any]) -> str:
     columns = table.columns or {"Cairn": ""}
-    headings = [table.peer, "Cairn", "ratio"] if table.peer else list(columns)
+    compares = len(table.systems) == 2
+    headings = [*(table.between or [table.peer, "Cairn"]), "ratio"] if compares else list(columns)
     lines = [f"| | {' | '.join(headings)} |", "|---|" + "---:|" * len(headings)]
     for row in table.rows:
         values = [row.value(medians, system, column) for system in table.systems for column in columns.values()]
-        cells = [*map(rounded, values), *([ratio(values[1], values[0])] if table.peer else [])]
+        cells = [*map(rounded, values), *([ratio(values[1], values[0])] if compares else [])]
         lines.append(f"| {row.text} | {' | '.join(cells)} |")
     beside = f" and {peer_of(table, facts)}" if table.peer else ""
     return "\n".join([*lines, "", f"*{facts[OURS].capitalize()} ({facts['commit']}){beside}, {facts['date'][:10]}.",

@@ -81,8 +81,8 @@ def hardware(facts: dict[str, Any]) -> str:
 
 def markdown(medians: Medians, base: str, ours: str, facts: dict[str, Any], command: str,
              problems: Sequence[str]) -> str:
-    lines = [f"{hardware(facts)}; {facts.get(base, f'no {base}')}; {facts[ours]} ({facts['commit']}); {facts['date']}; "
-             f"load before: {facts['load_before']}.",
+    lines = [f"{hardware(facts)}; {facts.get(base, f'no {base}')}; {facts.get(ours, ours)} ({facts['commit']}); "
+             f"{facts['date']}; load before: {facts['load_before']}.",
              "", "```", command, "```", "", f"| shape | figure | {base} | {ours} | ratio |", "|---|---|---:|---:|---:|"]
     last = None
     for shape, heading, theirs, own, ratio, _ in rows(medians, base, ours):

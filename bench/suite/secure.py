@@ -9,16 +9,16 @@ The loads on the three kinds of Cairn even alternate twenty times a second.
 
 import argparse
 import contextlib
-import pathlib
 import statistics
 from dataclasses import dataclass
 from typing import Sequence
 
-from . import against, alternating, steady
+from . import against, alternating, etcd, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .etcdctl import etcdctl
 from .loading import Figures
+from .mode import Mode, Prepared
 from .processes import Cluster, System
 from .shapes import Group, Plan
 
@@ -60,9 +60,9 @@ GOALS = [
 ]
 
 
-def systems(cairn: pathlib.Path, etcd: pathlib.Path) -> list[System]:
-    command = [str(cairn.resolve()), "server"]
-    return [System(ETCD, [str(etcd)], tls=True, users=True), System(BOTH, command, tls=True, users=True),
+def systems(options: argparse.Namespace) -> list[System]:
+    command = [str(options.cairn.resolve()), "server"]
+    return [System(ETCD, etcd.command(options), tls=True, users=True), System(BOTH, command, tls=True, users=True),
             System(TLS, command, tls=True), System(PLAIN, command)]
 
 
@@ -165,3 +165,13 @@ def table(verdicts: Sequence[Verdict]) -> str:
         lines.append(f"{v.goal.what:<46}{v.ours:>10,.0f}{v.base:>10,.0f}   {v.ratio!s:<27}"
                      f"at least {v.goal.least:g}: {'MISSED' if v.failed else 'ok'}")
     return "\n".join(lines)
+
+
+def prepare(options: argparse.Namespace) -> Prepared:
+    if options.shapes:
+        raise ValueError("--secure has its own shapes")
+    return options.stack.enter_context(Clusters()).plan(), systems(options)
+
+
+MODE = Mode("secure", "compare with TLS and users: 12 short rounds of put-64x8 and range-64x8, also beside 1,000 "
+            "logins a second; status 1 if a goal is missed", DEFAULTS, prepare, judge, table)

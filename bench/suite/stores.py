@@ -12,7 +12,8 @@ from typing import Sequence
 from .context import Context, each_on_its_own
 from .errors import ShapeFailed
 from .loading import Figures
-from .processes import START_TIMEOUT_S, Cluster
+from .mode import Mode, Prepared
+from .processes import START_TIMEOUT_S, Cluster, System
 from .shapes import Group, Plan
 
 DEFAULTS = {"systems": "cairn", "rounds": 9, "seconds": 3.0, "warmup": 0.5, "keys": 160_000}
@@ -206,3 +207,13 @@ def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
 
 def table(verdicts: Sequence[Verdict]) -> str:
     return "\n".join(map(str, verdicts))
+
+
+def prepare(options: argparse.Namespace) -> Prepared:
+    if options.systems != "cairn":
+        raise ValueError("--stores measures Cairn alone")
+    return chosen(options.shapes), [System("cairn", [str(options.cairn.resolve()), "server"])]
+
+
+MODE = Mode("stores", f"many named stores, in the shapes {', '.join(SHAPES)}; status 1 if a goal is missed", DEFAULTS,
+            prepare, judge, table)

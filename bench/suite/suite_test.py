@@ -222,18 +222,29 @@ class Page(unittest.TestCase):
 
     def test_each_table_has_its_places_and_its_shapes(self):
         text, readme = ((compare.ROOT / name).read_text(encoding="utf-8") for name in (page.PAGE, page.README))
-        self.assertEqual(text.count("<!-- table "), len(tables.ALL))
-        for table in tables.ALL.values():
+        self.assertEqual(text.count("<!-- table "), len(compare.TABLES))
+        for table, mode in compare.TABLES.values():
             page.with_table(text, table, "")
             if table.headline:
                 page.with_headline(readme, table, "")
-            with mock.patch.object(compare, "check"), mock.patch.object(etcd, "find"):
-                plan = compare.options_of([], table).plan
+            chosen = compare.parsed([], table)
+            with contextlib.ExitStack() as chosen.stack, mock.patch.object(etcd, "command"):
+                plan, _ = mode.prepare(chosen)
             self.assertEqual({shape for _, wanted in plan for shape in wanted}, {row.shape for row in table.rows})
+
+    def test_a_table_and_its_headline_reach_their_files(self):
+        with tempfile.TemporaryDirectory() as folder:
+            root = pathlib.Path(folder)
+            (root / page.PAGE).parent.mkdir(parents=True)
+            for name in (page.PAGE, page.README):
+                shutil.copy(compare.ROOT / name, root / name)
+            page.write(root, tables.ETCD, "new rows", "7 puts a second")
+            self.assertIn("<!-- table etcd -->\nnew rows\n<!-- end -->", (root / page.PAGE).read_text(encoding="utf-8"))
+            self.assertIn("| 7 puts a second |", (root / page.README).read_text(encoding="utf-8"))
 
     def test_other_sizes_do_not_reach_the_page(self):
         for arguments, expected in (([], True), (["--disk=/a"], True), (["--quick"], False), (["--keys=9"], False)):
-            self.assertEqual(compare.has_own_sizes(compare.parsed(arguments, self.TABLE), self.TABLE), expected)
+            self.assertEqual(compare.has_own_sizes(compare.parsed(arguments, tables.ETCD), tables.ETCD), expected)
 
     def test_an_old_etcd_is_told_from_a_recent_one(self):
         for version, expected in (("3.4.23", False), ("3.5.0", True), ("3.10.1", True), ("4.0.0", True)):

@@ -1,9 +1,8 @@
-"""The tables of docs/reference/performance.md, in the order in which `./x bench --page` measures them.
+"""The tables of docs/reference/performance.md whose shapes are in shapes.py. A mode (mode.py) lists its own.
 
-To add one, list it here and put its two markers on the page.
+A new table also needs its two markers on the page.
 """
 
-from . import zookeeper
 from .page import MS, Row, Table
 
 ETCD = Table("etcd", peer="etcd", headline="puts a second", rows=[
@@ -38,4 +37,4 @@ LIBRARY = Table("library", headline="commands a second", rows=[
     Row("their median, ms", "library-callbacks", "p50_us", MS),
 ])
 
-ALL = {table.name: table for table in (ETCD, zookeeper.TABLE, LIBRARY, FAILOVER, WATCHES)}
+ALL = [ETCD, WATCHES, FAILOVER, LIBRARY]

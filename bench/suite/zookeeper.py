@@ -14,6 +14,7 @@ from . import report, shapes, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
 from .loading import Figures
+from .mode import Mode, Prepared, beside
 from .page import MS, Row, Table
 from .processes import Cluster, Member, first_number, free_ports
 
@@ -34,8 +35,9 @@ GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("
          ("set-64x8", "cpu_us_per_op", 0.2), ("get-64x8", "rate", 4.0), ("memory", "rss_mb", 1 / 3)]
 
 
-def version() -> str:
-    return report.first_line("dpkg-query", "--show", "--showformat=ZooKeeper ${Version}", "zookeeper")
+def versions() -> dict[str, str]:
+    package = report.first_line("dpkg-query", "--show", "--showformat=ZooKeeper ${Version}", "zookeeper")
+    return {THEIRS: f"{package} on {report.first_line('java', '--version')}"}
 
 
 class Server(Member):
@@ -115,7 +117,7 @@ TABLE = Table("zookeeper", peer="ZooKeeper", headline="sets a second", rows=[
     Row("peak memory meanwhile, MB", SUSTAINED, "peak_rss_mb"),
     Row("**gets a second**", "get-64x8", "rate"),
     Row("their p99, ms", "get-64x8", "p99_us", MS),
-], options={"zookeeper": True})
+])
 
 
 @dataclass(frozen=True)
@@ -138,3 +140,12 @@ def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
 
 def table(verdicts: list[Verdict]) -> str:
     return "\n".join(f"{'MISSED' if verdict.failed else 'ok':<8}{verdict.text}" for verdict in verdicts)
+
+
+def prepare(options: argparse.Namespace) -> Prepared:
+    return shapes.chosen(options.shapes, GROUPS), beside(options, THEIRS, lambda: COMMAND)
+
+
+MODE = Mode("zookeeper", f"compare with Debian's ZooKeeper, in the shapes {', '.join(GROUPS[0].shapes)}; status 1 if "
+            "a goal is missed", DEFAULTS, prepare, judge, table, pair=(THEIRS, OURS), shows_medians=True,
+            versions=versions, tables=[TABLE])
