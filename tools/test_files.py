@@ -22,16 +22,19 @@ def matching_tests(build: pathlib.Path, pattern: str) -> set[str]:
     return {test["name"] for test in json.loads(listed)["tests"]}
 
 
-def files_of(command: str, build: pathlib.Path) -> list[str]:
+def files_of(command: str, build: pathlib.Path) -> list[str] | None:
+    """None if the command does not tell."""
     words = ARGUMENT.findall(command)
     # CMake writes the path with which it was called, which may contain symbolic links.
     program = pathlib.Path(words[0]).resolve()
     if program.is_relative_to(build):
         return [str(program.relative_to(build))]
-    return [os.path.relpath(word) for word in words[1:2] if word.endswith(".py")]
+    if "--build-and-test" in words:  # it builds what it needs
+        return []
+    return [os.path.relpath(word) for word in words[1:2] if word.endswith(".py")] or None
 
 
-def files_by_test(build: pathlib.Path) -> dict[str, list[str]]:
+def files_by_test(build: pathlib.Path) -> dict[str, list[str] | None]:
     return {test["quoted"] or test["bare"]: files_of(test["command"], build)
             for listing in build.glob("**/CTestTestfile.cmake") for test in ADD_TEST.finditer(listing.read_text())}
 
@@ -44,10 +47,10 @@ def main() -> None:
     build = options.build.resolve()
     names = matching_tests(build, options.pattern)
     files = files_by_test(build)
-    unknown = sorted(name for name in names if not files.get(name))
+    unknown = sorted(name for name in names if files.get(name) is None)
     if unknown:
         sys.exit(f"{build} does not say which files these tests run: {', '.join(unknown)}")
-    print("\n".join(sorted({file for name in names for file in files[name]})))
+    print("\n".join(sorted({file for name in names for file in files[name] or []})))
 
 
 if __name__ == "__main__":
