@@ -27,6 +27,7 @@ SHIELD=/usr/sbin/policy-rc.d
 shielded=""
 as_root=""
 gently=""
+list_programs=tested_programs
 
 help() {
   cat <<'END'
@@ -258,13 +259,14 @@ node_client() {
 # What these integration tests need beside the binary that ships.
 test_packages() { sed -n 's/^needs\.[a-z]*("\([^"]*\)".*/\1/p' "$@"; }
 
-# The programs of a build folder, as targets of Ninja.
-programs_of() { ninja -C "build/$1" -t targets all | sed -n 's/: CXX_EXECUTABLE_LINKER.*//p'; }
+# As targets of Ninja: the programs that tests run, and those of all kinds, such as benchmarks.
+tested_programs() { python3 -B tools/test_files.py build/release . | grep -v '\.py$'; }
+all_programs() { ninja -C build/release -t targets all | sed -n 's/: CXX_EXECUTABLE_LINKER.*//p'; }
 
-# Builds the programs of all tests, each in one of the two builds.
+# Builds the programs that $list_programs names, each in one of the two builds.
 build_tests() {
   # shellcheck disable=SC2046,SC2086
-  $gently ninja -C build/release -j "$(jobs)" $(programs_of release | grep -vxF "${sanitized_programs:-none}") || return
+  $gently ninja -C build/release -j "$(jobs)" $($list_programs | grep -vxF "${sanitized_programs:-none}") || return
   # shellcheck disable=SC2086
   [ -z "$sanitized_programs" ] || $gently ninja -C build/asan -j "$(jobs)" $sanitized_programs
 }
@@ -457,6 +459,7 @@ cmd_ci() {
   cmd_lint ""
   configure asan
   names=$(echo "$changed" | python3 -B tools/tests_of.py build/asan)
+  list_programs=all_programs
   # shellcheck disable=SC2086  # no word, if nothing has changed
   test_all $names
 }
