@@ -57,10 +57,10 @@ SYSTEM_ALLOWED = {
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),
     "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
+    "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/rocksdb_merges.cc":
-        ({"condition_variable", "sys/resource.h"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/rocksdb/rocksdb_merges.cc": ({"condition_variable"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/unwaiting_reads.cc":

@@ -11,7 +11,7 @@ cairn_library(mvcc
 # The SortedFiles of a real member.
 cairn_library(mvcc_rocksdb
   SOURCES rocksdb/manifest_guard.cc rocksdb/rocksdb_batch.cc rocksdb/rocksdb_families.cc rocksdb/rocksdb_files.cc rocksdb/rocksdb_merges.cc rocksdb/rocksdb_status.cc rocksdb/torn_manifest.cc rocksdb/unwaiting_reads.cc
-    rocksdb/shared_folders.cc
+    rocksdb/merge_priority.cc rocksdb/shared_folders.cc
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
 cairn_test(mvcc_test BACKGROUND

@@ -5,6 +5,13 @@
 #include "src/store/mvcc/files/checkpoint.h"
 
 namespace cairn::mvcc {
+namespace {
+
+// A flush that has begun keeps its priority. So after one has held up the next window, the machine
+// counts as busy for this long, and no flush yields.
+constexpr env::Duration kBusyMachineFor = env::seconds(60);
+
+}  // namespace
 
 Flusher::Flusher(env::Executor& executor, SortedFiles& files, Owner& owner)
     : executor_(executor),
@@ -56,7 +63,7 @@ void Flusher::StartFlush() {
   began_ = executor_.NowExact();
   SealedWindow& sealed = sealed_.front();
   const int64_t bound = owner_.OnFlushBegins(sealed);
-  const bool awaited = sealed_.size() > 1 || durable_.index < awaited_;
+  const bool awaited = sealed_.size() > 1 || durable_.index < awaited_ || began_ < busy_until_;
   env::Worker& worker = awaited ? *hurried_worker_ : *worker_;
   worker.Run([this, &sealed, bound] { result_ = WriteSealed(sealed, bound, files_); },
              [this] { OnFlushDone(); });
@@ -68,6 +75,7 @@ void Flusher::OnFlushDone() {
   durable_ = sealed_.front().point.applied;
   owner_.OnFlushed(sealed_.front());
   sealed_.pop_front();
+  if (!sealed_.empty()) busy_until_ = executor_.Now() + kBusyMachineFor;
   ++flushes_;
   last_flush_ = executor_.NowExact() - began_;
   Start();

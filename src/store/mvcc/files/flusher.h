@@ -78,6 +78,7 @@ class Flusher {
   Owner& owner_;
   raft::EntryId durable_;
   LogIndex awaited_;
+  env::Time busy_until_;
   std::deque<SealedWindow> sealed_;  // a worker may use the first of each
   std::deque<CheckpointJob> checkpoints_;
   std::deque<Job> jobs_;

@@ -33,6 +33,7 @@ class ForwardingFiles : public SortedFiles {
   Status RemoveHidden() override { return files_->RemoveHidden(); }
   Status Reclaim() override { return files_->Reclaim(); }
   void StopReclaiming() override { files_->StopReclaiming(); }
+  void SetMergesAwaited(bool awaited) override { files_->SetMergesAwaited(awaited); }
   Status Verify() override { return files_->Verify(); }
   Result<std::vector<Part>> Parts() override { return files_->Parts(); }
   Status VerifyPart(const Part& part) override { return files_->VerifyPart(part); }

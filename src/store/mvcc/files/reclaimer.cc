@@ -36,6 +36,7 @@ void Reclaimer::DropHiddenBelow(int64_t bound, Extent extent) {
 
 void Reclaimer::Remove(int64_t revision) {
   wanted_revision_ = std::max(wanted_revision_, revision);
+  files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
   if (bound_ >= revision && removed_revision_ < revision) Start();
 }
 
@@ -85,6 +86,7 @@ void Reclaimer::OnDone() {
   if (job_.in_vain) many_until_ = job_.revision;
   const bool moved = job_.merged && job_.bound > removed_revision_;
   if (moved) removed_revision_ = job_.bound;
+  files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
   if (again_) Start();
   if (moved) observer_(OkStatus());
 }

@@ -110,6 +110,8 @@ class SortedFiles {
   virtual Status Reclaim() { return OkStatus(); }
   // Makes running calls of these three return soon, and all later ones immediately. On any thread.
   virtual void StopReclaiming() {}
+  // Merges that begin while a client waits for them have the normal priority. On any thread.
+  virtual void SetMergesAwaited(bool /*awaited*/) {}
   // Reads everything from the disk and compares it with its checksums, however long that takes. On
   // any one thread.
   virtual Status Verify() = 0;

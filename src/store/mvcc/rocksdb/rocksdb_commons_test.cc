@@ -1,5 +1,7 @@
 // What one more database costs, and that it does not wait for the others.
 #include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include <atomic>
@@ -103,6 +105,38 @@ TEST_F(RocksDbCommonsTest, StopReclaimingDropsAMergeThatWaitsForAThread) {
   files_->StopReclaiming();
   EXPECT_EQ(removed.get().code(), StatusCode::kCancelled);
   EXPECT_TRUE(others.StillRun());
+}
+
+// Notes the priority of the thread that has made the latest table in the database.
+class TableWriters final : public rocksdb::FileSystemWrapper {
+ public:
+  TableWriters() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  const char* Name() const override { return "TableWriters"; }
+  rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                    rocksdb::IODebugContext* debug) override {
+    if (path.ends_with(".sst")) nice = getpriority(PRIO_PROCESS, 0);
+    return FileSystemWrapper::NewWritableFile(path, options, file, debug);
+  }
+  std::atomic<int> nice = 0;
+};
+
+TEST_F(RocksDbCommonsTest, OnlyAMergeThatNobodyWaitsForYields) {
+  const int normal = getpriority(PRIO_PROCESS, 0);
+  const auto writers = std::make_shared<TableWriters>();
+  Open({.file_system = writers});
+  // Often enough for each of RocksDB's threads.
+  for (int round = 0; round < 8; ++round) {
+    const bool awaited = round >= 4;
+    files_->SetMergesAwaited(awaited);
+    for (const char* value : {"a", "b"}) Put(0, 1, 10, value, Family::kVersions);
+    ASSERT_TRUE(files_->RemoveHidden().ok());
+    if (awaited) {
+      EXPECT_EQ(writers->nice, normal);
+    } else {
+      EXPECT_GE(writers->nice, 7);
+    }
+  }
 }
 
 }  // namespace

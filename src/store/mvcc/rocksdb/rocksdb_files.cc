@@ -15,6 +15,7 @@
 
 #include "src/base/log.h"
 #include "src/store/mvcc/rocksdb/manifest_guard.h"
+#include "src/store/mvcc/rocksdb/merge_priority.h"
 #include "src/store/mvcc/rocksdb/rocksdb_batch.h"
 #include "src/store/mvcc/rocksdb/rocksdb_commons.h"
 #include "src/store/mvcc/rocksdb/rocksdb_families.h"
@@ -65,8 +66,8 @@ class RocksDbFiles final : public SortedFiles {
       : folder_(std::move(folder)),
         options_(options.commons != nullptr ? std::move(options)
                                             : Shared(std::move(options), INT_MAX)),
-        env_(rocksdb::NewCompositeEnv(
-            GuardManifest(ShareFolder(options_.commons->files, db_folder()), db_folder()))),
+        env_(WithThreadForEachMerge(rocksdb::NewCompositeEnv(
+            GuardManifest(ShareFolder(options_.commons->files, db_folder()), db_folder())))),
         merges_(database_, folder_, options_),
         batches_{.database = database_, .merges = merges_, .folder = folder_ + "/new"} {}
   ~RocksDbFiles() override;
@@ -85,6 +86,7 @@ class RocksDbFiles final : public SortedFiles {
   Status RemoveHidden() override { return merges_.RemoveHidden(); }
   Status Reclaim() override { return merges_.Reclaim(); }
   void StopReclaiming() override { merges_.Stop(); }
+  void SetMergesAwaited(bool awaited) override { merges_.SetAwaited(awaited); }
   Status Verify() override { return ToStatus(database_->VerifyChecksum()); }
   Result<std::vector<Part>> Parts() override;
   Status VerifyPart(const Part& part) override;

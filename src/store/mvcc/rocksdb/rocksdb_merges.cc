@@ -6,7 +6,6 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/table_properties.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +14,7 @@
 
 #include "src/base/log.h"
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/rocksdb/merge_priority.h"
 #include "src/store/mvcc/rocksdb/rocksdb_status.h"
 
 namespace cairn::mvcc {
@@ -25,9 +25,6 @@ constexpr std::chrono::seconds kLongestWait{2};
 // Reclaim merges a family when at least one entry in five is a deletion. Then a third or more of
 // the family is useless, and each byte that is given back costs at most three that are moved.
 constexpr uint64_t kLeastDeletions = 5;
-// Merges must not slow the loop, but they must progress even if the processors are never idle. The
-// lowest priority would give them only 1% then, and files would pile up until each write waits.
-constexpr int kMergeNice = 7;
 
 }  // namespace
 
@@ -35,9 +32,7 @@ constexpr int kMergeNice = 7;
 class MergeListener final : public rocksdb::EventListener {
  public:
   void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    thread_local bool lowered = false;
-    // On Linux this lowers the calling thread only. If it fails, merges still work.
-    if (!std::exchange(lowered, true)) (void)setpriority(PRIO_PROCESS, 0, kMergeNice);
+    if (!client_waits && !batches_wait) YieldToLoop();
   }
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     std::lock_guard lock(mutex);
@@ -48,6 +43,7 @@ class MergeListener final : public rocksdb::EventListener {
     log::Error("merging the store's files failed", {{"error", ToStatus(*status)}});
   }
 
+  std::atomic<bool> client_waits = false, batches_wait = false;
   std::mutex mutex;
   std::condition_variable changed;
   uint64_t completed = 0;
@@ -73,6 +69,8 @@ void RocksDbMerges::Register(Family family, rocksdb::ColumnFamilyOptions* option
   if (family == Family::kVersions) options->compaction_filter_factory = filters_;
 }
 
+void RocksDbMerges::SetAwaited(bool awaited) { listener_->client_waits = awaited; }
+
 uint64_t RocksDbMerges::OverlappingFiles() const {
   uint64_t most = 0;
   for (size_t i = 0; i < kFamilies; ++i) {
@@ -92,6 +90,7 @@ void RocksDbMerges::WaitUntilCaughtUp() {
     const uint64_t completed = listener_->completed;
     lock.unlock();
     const bool behind = OverlappingFiles() > static_cast<uint64_t>(options_.max_overlapping_files);
+    listener_->batches_wait = behind;
     lock.lock();
     if (!behind || stopped_) return;
     speed_.Hurry();

@@ -39,6 +39,7 @@ class RocksDbMerges {
   Result<uint64_t> CountVersions() const;
   Status RemoveHidden();
   Status Reclaim();
+  void SetAwaited(bool awaited);
   void Stop();
 
   // For batches, before they are ingested. Both give up after two seconds.

@@ -19,18 +19,23 @@
 namespace cairn::mvcc::store_rocksdb_test {
 namespace {
 
-// Notes the priority of the thread that has written the latest batch.
+struct Priorities {
+  std::atomic<int> flush_nice = 0;  // of the thread that has written the latest batch
+  std::atomic<bool> merges_awaited = false;
+};
+
 class PriorityFiles final : public ForwardingFiles {
  public:
-  PriorityFiles(std::unique_ptr<SortedFiles> files, std::atomic<int>* nice)
-      : ForwardingFiles(std::move(files)), nice_(nice) {}
+  PriorityFiles(std::unique_ptr<SortedFiles> files, Priorities* seen)
+      : ForwardingFiles(std::move(files)), seen_(seen) {}
+  void SetMergesAwaited(bool awaited) override { seen_->merges_awaited = awaited; }
   std::unique_ptr<Batch> NewBatch() override {
-    *nice_ = getpriority(PRIO_PROCESS, 0);
+    seen_->flush_nice = getpriority(PRIO_PROCESS, 0);
     return ForwardingFiles::NewBatch();
   }
 
  private:
-  std::atomic<int>* const nice_;
+  Priorities* const seen_;
 };
 
 class StoreOnRocksDbTest : public ::testing::Test {
@@ -54,7 +59,7 @@ class StoreOnRocksDbTest : public ::testing::Test {
     auto files = OpenRocksDbFiles(folder_ + "/store", {.block_cache_bytes = 1 << 20});
     ASSERT_TRUE(files.ok()) << files.status();
     auto store =
-        Store::Open(env_.loop(), std::make_unique<PriorityFiles>(std::move(*files), &flush_nice_),
+        Store::Open(env_.loop(), std::make_unique<PriorityFiles>(std::move(*files), &priorities_),
                     {.window_bytes = 100'000, .key_table_bytes = 48'000});
     ASSERT_TRUE(store.ok()) << store.status();
     store_ = std::move(*store);
@@ -115,7 +120,7 @@ class StoreOnRocksDbTest : public ::testing::Test {
   }
 
   std::string folder_;
-  std::atomic<int> flush_nice_ = 0;
+  Priorities priorities_;
   env::posix::RealEnv env_;
   std::unique_ptr<Store> store_;
 };
@@ -304,12 +309,31 @@ TEST_F(StoreOnRocksDbTest, AFlushThatAClientWaitsForHasTheNormalPriority) {
   bool made = false;
   store_->Checkpoint(folder_ + "/checkpoint", "", [&](const auto&) { made = true; });
   while (!made) Turn();
-  EXPECT_EQ(flush_nice_, normal) << "a backup";
+  EXPECT_EQ(priorities_.flush_nice, normal) << "a backup";
 
   Apply(2);
   store_->RemoveHidden();
   FlushAll();
-  EXPECT_EQ(flush_nice_, normal) << "defrag, or a physical compaction";
+  EXPECT_EQ(priorities_.flush_nice, normal) << "defrag, or a physical compaction";
+}
+
+TEST_F(StoreOnRocksDbTest, MergesAreAwaitedUntilWhatIsHiddenIsRemoved) {
+  for (uint64_t index = 1; index <= kCompactEvery; ++index) Apply(index);
+  EXPECT_FALSE(priorities_.merges_awaited);
+  store_->RemoveHidden();
+  EXPECT_TRUE(priorities_.merges_awaited);
+  while (store_->removed_revision() < store_->compacted_revision()) Turn();
+  EXPECT_FALSE(priorities_.merges_awaited);
+}
+
+TEST_F(StoreOnRocksDbTest, FlushesStopYieldingAfterOneHasHeldUpTheNext) {
+  Apply(1);
+  store_->Flush();
+  Apply(2);
+  FlushAll();
+  Apply(3);
+  FlushAll();
+  EXPECT_EQ(priorities_.flush_nice, getpriority(PRIO_PROCESS, 0));
 }
 
 }  // namespace
