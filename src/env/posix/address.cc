@@ -178,4 +178,13 @@ std::vector<std::string> AddressesOf(const std::string& host) {
   return texts;
 }
 
+std::string NameOf(const std::string& address) {
+  const std::vector<SocketAddress> found =
+      ResolveAtOnce({.unix_path = "", .host = address, .port = "1"}, /*to_listen=*/false);
+  char name[NI_MAXHOST];
+  const bool known = !found.empty() && ::getnameinfo(found[0].get(), found[0].length, name,
+                                                     sizeof name, nullptr, 0, NI_NAMEREQD) == 0;
+  return known ? name : "";
+}
+
 }  // namespace cairn::env::posix

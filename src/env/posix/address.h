@@ -47,5 +47,7 @@ std::vector<SocketAddress> ResolveAtOnce(const ParsedAddress& address, bool to_l
 Result<std::vector<SocketAddress>> ResolveName(const ParsedAddress& address);
 // The same for a host alone: its addresses without a port. Empty if the host is unknown.
 std::vector<std::string> AddressesOf(const std::string& host);
+// The host name of an IP address, likewise. Empty if it has none.
+std::string NameOf(const std::string& address);
 
 }  // namespace cairn::env::posix

@@ -74,6 +74,8 @@ class Connection final : private env::StreamHandler {
   void SetReading(bool on);
   std::string PeerName() const { return peer_name_; }
   std::string PeerCommonName() const { return Context::CommonName(ssl_.get()); }
+  // Null if the other side has shown none.
+  const X509* PeerCertificate() const { return SSL_get0_peer_certificate(ssl_.get()); }
   std::string PeerSubject() const { return Context::Subject(ssl_.get()); }
 
   // No events follow. The owner must give the connection to Shared::Bury.

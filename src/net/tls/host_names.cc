@@ -160,6 +160,20 @@ bool IsFor(const X509* certificate, std::string_view host) {
   });
 }
 
+bool NamesHosts(const X509* certificate) {
+  return std::ranges::any_of(AltNamesOf(certificate), [](const AltName& name) {
+    return name.type == GEN_DNS || name.type == GEN_IPADD;
+  });
+}
+
+std::vector<std::string> HostNamesOf(const X509* certificate) {
+  std::vector<std::string> hosts;
+  for (AltName& name : AltNamesOf(certificate)) {
+    if (name.type == GEN_DNS) hosts.push_back(std::move(name.value));
+  }
+  return hosts;
+}
+
 std::string WhomItIsFor(const X509* certificate) {
   const GeneralNamesPtr names = GeneralNamesOf(certificate);
   if (sk_GENERAL_NAME_num(names.get()) <= 0) {

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "src/net/tls/openssl.h"
 
@@ -11,6 +12,11 @@ namespace cairn::tls {
 
 // Whether the certificate is for this name or IP address.
 bool IsFor(const X509* certificate, std::string_view host);
+
+// Whether it has any host name or IP address.
+bool NamesHosts(const X509* certificate);
+// Its host names, without the IP addresses.
+std::vector<std::string> HostNamesOf(const X509* certificate);
 
 // "it is valid for DNS:a.example, IP Address:10.0.0.1", for messages.
 std::string WhomItIsFor(const X509* certificate);

@@ -3,15 +3,22 @@
 #include <map>
 #include <utility>
 
+#include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
 #include "src/net/tls/connection.h"
 #include "src/net/tls/credentials.h"
 #include "src/net/tls/expiry.h"
+#include "src/net/tls/host_names.h"
 #include "src/net/tls/shared_port.h"
+#include "src/net/tls/source_check.h"
 
 namespace cairn::tls {
 namespace {
+
+constexpr std::string_view kRefusedCertificate = "refused a certificate";
+constexpr std::string_view kWrongSource =
+    "accepted a certificate that etcd would refuse; set the flag to false to refuse it, or to true";
 
 env::Address Inner(const env::Address& address) { return {address.text.substr(kPrefix.size())}; }
 
@@ -54,10 +61,11 @@ class SecureStream final : public env::Stream {
 
 class SecureListener final : public env::Listener {
  public:
-  SecureListener(Shared& shared, Credentials& credentials, const Limits& limits,
-                 env::Network::AcceptHandler accept)
+  SecureListener(Shared& shared, Credentials& credentials, SourceCheck& sources,
+                 const Limits& limits, env::Network::AcceptHandler accept)
       : shared_(shared),
         credentials_(credentials),
+        sources_(sources),
         limits_(limits),
         accept_(std::make_shared<env::Network::AcceptHandler>(std::move(accept))) {}
   SecureListener(const SecureListener&) = delete;
@@ -101,9 +109,36 @@ class SecureListener final : public env::Listener {
         });
     handshake.connection->Accept([this, id](const Status& result) {
       if (!result.ok()) return Fail(id, result);
-      const auto accept = accept_;  // the handler may destroy the listener
-      (*accept)(std::make_unique<SecureStream>(shared_, Take(id)));
+      CheckSource(id);
     });
+  }
+
+  // A warning does not keep the connection waiting for a name server.
+  void CheckSource(uint64_t id) {
+    const Connection& connection = *handshakes_.at(id).connection;
+    const X509* certificate = connection.PeerCertificate();
+    const std::string from = connection.PeerName();
+    const WrongSource rule = credentials_.settings().wrong_source;
+    if (rule == WrongSource::kAccept || certificate == nullptr || from.starts_with("unix:")) {
+      return HandOver(id);
+    }
+    const std::string address = HostOf({from});
+    const bool refuses = rule == WrongSource::kRefuse;
+    Refusal refusal{SubjectOf(certificate),
+                    "it is shown from " + address + ", but " + WhomItIsFor(certificate),
+                    "--peer-skip-client-san-verification"};
+    sources_.Check(certificate, address,
+                   lifetime_.Guard([this, id, from, refuses, why = std::move(refusal)](bool fits) {
+                     if (!fits) Warn(refuses ? kRefusedCertificate : kWrongSource, from, why);
+                     if (!refuses || !handshakes_.contains(id)) return;
+                     fits ? HandOver(id) : Drop(Take(id));
+                   }));
+    if (!refuses) HandOver(id);
+  }
+
+  void HandOver(uint64_t id) {
+    const auto accept = accept_;  // the handler may destroy the listener
+    (*accept)(std::make_unique<SecureStream>(shared_, Take(id)));
   }
 
   std::unique_ptr<Connection> Take(uint64_t id) {
@@ -120,45 +155,52 @@ class SecureListener final : public env::Listener {
   void Fail(uint64_t id, const Status& why) {
     std::unique_ptr<Connection> connection = Take(id);
     if (why.code() == StatusCode::kCancelled) return Drop(std::move(connection));
-    const bool certificate = why.code() == StatusCode::kUnauthenticated;
-    env::LogLimit& limit = certificate ? certificate_limit_ : other_limit_;
-    if (const auto left_out = limit.Allow(shared_.executor.Now())) {
-      const Refusal& refusal = connection->refusal();
-      if (certificate) {
-        log::Warn("refused a certificate", {{"remote-addr", connection->PeerName()},
-                                            {"listener", inner_->BoundTo().text},
-                                            {"subject", refusal.subject},
-                                            {"reason", refusal.reason},
-                                            {"flag", refusal.flag},
-                                            {"left-out", *left_out}});
-      } else {
-        log::Warn("refused a connection", {{"remote-addr", connection->PeerName()},
-                                           {"listener", inner_->BoundTo().text},
-                                           {"error", why},
-                                           {"left-out", *left_out}});
-      }
+    if (why.code() == StatusCode::kUnauthenticated) {
+      Warn(kRefusedCertificate, connection->PeerName(), connection->refusal());
+    } else if (const auto left_out = other_limit_.Allow(shared_.executor.Now())) {
+      log::Warn("refused a connection", {{"remote-addr", connection->PeerName()},
+                                         {"listener", inner_->BoundTo().text},
+                                         {"error", why},
+                                         {"left-out", *left_out}});
     }
     Drop(std::move(connection));
   }
 
+  void Warn(std::string_view message, const std::string& from, const Refusal& refusal) {
+    env::LogLimit& limit = message == kWrongSource ? source_limit_ : certificate_limit_;
+    if (const auto left_out = limit.Allow(shared_.executor.Now())) {
+      log::Warn(message, {{"remote-addr", from},
+                          {"listener", inner_->BoundTo().text},
+                          {"subject", refusal.subject},
+                          {"reason", refusal.reason},
+                          {"flag", refusal.flag},
+                          {"left-out", *left_out}});
+    }
+  }
+
   Shared& shared_;
   Credentials& credentials_;
+  SourceCheck& sources_;
   const Limits limits_;
   const std::shared_ptr<env::Network::AcceptHandler> accept_;
   std::unique_ptr<env::Listener> inner_;
   std::map<uint64_t, Handshake> handshakes_;  // the oldest first
   uint64_t last_id_ = 0;
   env::LogLimit certificate_limit_;
+  env::LogLimit source_limit_;
   env::LogLimit other_limit_;
+  Lifetime lifetime_;
 };
 
 class SecureNetwork final : public env::Network, public CredentialsUser {
  public:
-  SecureNetwork(const env::Env& env, std::unique_ptr<Credentials> credentials, const Limits& limits)
+  SecureNetwork(const env::Env& env, std::unique_ptr<Credentials> credentials, const Limits& limits,
+                const Resolver& resolver)
       : inner_(env.network),
         limits_(limits),
         credentials_(std::move(credentials)),
-        shared_(env.executor, limits.bytes_per_key) {}
+        shared_(env.executor, limits.bytes_per_key),
+        sources_(env.executor, resolver) {}
 
   Result<std::unique_ptr<env::Listener>> Listen(const env::Address& address,
                                                 AcceptHandler accept) override {
@@ -169,8 +211,8 @@ class SecureNetwork final : public env::Network, public CredentialsUser {
                                                       settings.Flag("cert-file") + " and " +
                                                       settings.Flag("key-file"));
     }
-    auto listener =
-        std::make_unique<SecureListener>(shared_, *credentials_, limits_, std::move(accept));
+    auto listener = std::make_unique<SecureListener>(shared_, *credentials_, sources_, limits_,
+                                                     std::move(accept));
     if (Status s = listener->Listen(inner_, address); !s.ok()) return s;
     return std::unique_ptr<env::Listener>(std::move(listener));
   }
@@ -190,16 +232,18 @@ class SecureNetwork final : public env::Network, public CredentialsUser {
   const Limits limits_;
   std::unique_ptr<Credentials> credentials_;
   Shared shared_;
+  SourceCheck sources_;
 };
 
 }  // namespace
 
 Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& settings,
-                                           const Limits& limits) {
+                                           const Limits& limits, const Resolver& resolver) {
+  CHECK(settings.wrong_source == WrongSource::kAccept || resolver.addresses_of != nullptr);
   auto credentials = Credentials::Load(env, settings);
   if (!credentials.ok()) return credentials.status();
   return std::unique_ptr<env::Network>(
-      std::make_unique<SecureNetwork>(env, *std::move(credentials), limits));
+      std::make_unique<SecureNetwork>(env, *std::move(credentials), limits, resolver));
 }
 
 }  // namespace cairn::tls

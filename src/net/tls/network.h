@@ -13,6 +13,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/env/env.h"
@@ -28,9 +29,17 @@ struct Limits {
   uint64_t bytes_per_key = uint64_t{64} << 30;  // TLS 1.3 renews its keys after this much
 };
 
+// The system's name service. Both functions run on a worker, and return nothing for what they do not
+// know. Needed unless Settings::wrong_source is kAccept.
+struct Resolver {
+  std::vector<std::string> (*addresses_of)(const std::string& host) = nullptr;
+  std::string (*name_of)(const std::string& address) = nullptr;
+};
+
 // Reads the certificates. InvalidArgument: the message names the flag and the file. Must outlive
 // its streams and listeners, and `env` must outlive it.
 Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& settings,
-                                           const Limits& limits = {});
+                                           const Limits& limits = {},
+                                           const Resolver& resolver = {});
 
 }  // namespace cairn::tls

@@ -29,6 +29,13 @@ using testing::HasSubstr;
 
 constexpr env::Duration kDay = std::chrono::hours(24);
 
+// All connections of these tests come from 127.0.0.1.
+constexpr Resolver kResolver = {
+    [](const std::string& host) {
+      return std::vector<std::string>{"::1", host == "here.example" ? "127.0.0.1" : "10.0.0.1"};
+    },
+    [](const std::string&) { return std::string("M1.pods.example"); }};
+
 class TlsTest : public testing::Test {
  protected:
   TlsTest() {
@@ -81,7 +88,7 @@ class TlsTest : public testing::Test {
   void Serve(const Settings& settings, const Limits& limits = {}) {
     server_.stream.reset();
     listener_.reset();
-    auto network = Wrap(real_.env(), settings, limits);
+    auto network = Wrap(real_.env(), settings, limits, kResolver);
     ASSERT_TRUE(network.ok()) << network.status().message();
     server_network_ = *std::move(network);
     auto listener =
@@ -121,6 +128,44 @@ class TlsTest : public testing::Test {
   End server_;
   End client_;
 };
+
+TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
+  const std::vector<std::pair<std::vector<std::string>, bool>> cases = {
+      {{}, true},
+      {{"127.0.0.1"}, true},
+      {{"10.0.0.1"}, false},
+      {{"10.0.0.1", "there.example", "here.example"}, true},
+      {{"there.example"}, false},
+      {{"m1.pods.example"}, true},
+      {{"*.example"}, true},
+      {{"*.ods.example"}, false}};
+  for (const auto& [hosts, fits] : cases) {
+    Save("client",
+         MakeCertificate({.common_name = "m", .hosts = hosts, .ends_in = kDay}, &authority_));
+    for (const WrongSource rule :
+         {WrongSource::kAccept, WrongSource::kWarn, WrongSource::kRefuse}) {
+      SCOPED_TRACE(testing::PrintToString(hosts) + std::to_string(static_cast<int>(rule)));
+      server_ = {};
+      client_ = {};
+      log_.clear();
+      Settings settings = Using("server");
+      settings.wrong_source = rule;
+      Serve(settings);
+      client_.to_send = "early";
+      Dial(Using("client"));
+      client_.Send();
+      if (!fits && rule != WrongSource::kAccept) {
+        ASSERT_TRUE(Until([&] { return !log_.empty(); }));
+        EXPECT_THAT(log_,
+                    AllOf(HasSubstr("shown from 127.0.0.1"), HasSubstr("--peer-skip-client")));
+      }
+      const bool refused = !fits && rule == WrongSource::kRefuse;
+      ASSERT_TRUE(Until([&] { return refused ? client_.closed : server_.data == "early"; }));
+      EXPECT_EQ(server_.stream == nullptr, refused);
+      EXPECT_EQ(log_.empty(), fits || rule == WrongSource::kAccept);
+    }
+  }
+}
 
 TEST_F(TlsTest, CarriesBytesBothWaysInEachVersion) {
   for (const Version version : {Version::kTls12, Version::kTls13}) {

@@ -12,6 +12,9 @@ namespace cairn::tls {
 
 enum class Version : uint8_t { kTls12, kTls13 };
 
+// What happens to those who connect from an address that their certificate is not for.
+enum class WrongSource : uint8_t { kAccept, kWarn, kRefuse };
+
 // A comment names the flag of the client network. The peer network's flag has "peer-" in front.
 struct Settings {
   bool peers = false;  // which of the two networks this is; decides the names of flags in the log
@@ -26,8 +29,9 @@ struct Settings {
   bool client_cert_auth = false;  // --client-cert-auth; a ca_file implies it, as in etcd
   std::string crl_file;           // --client-crl-file
   // At most one of these lists is used. Empty: any name.
-  std::vector<std::string> allowed_common_names;  // --peer-cert-allowed-cn
-  std::vector<std::string> allowed_host_names;    // --client-cert-allowed-hostname
+  std::vector<std::string> allowed_common_names;    // --peer-cert-allowed-cn
+  std::vector<std::string> allowed_host_names;      // --client-cert-allowed-hostname
+  WrongSource wrong_source = WrongSource::kAccept;  // --peer-skip-client-san-verification
   // Certificates that members make for themselves: encryption without authentication.
   // The files are made at the start if they are missing or expired.
   bool self_signed = false;            // --auto-tls

@@ -1,0 +1,48 @@
+#include "src/net/tls/source_check.h"
+
+#include <absl/strings/match.h>
+
+#include <algorithm>
+
+#include "src/net/tls/host_names.h"
+
+namespace cairn::tls {
+namespace {
+
+// Far more than a cluster has members. Beyond it, a certificate counts as not fitting.
+constexpr size_t kMostLookups = 256;
+
+// Blocks.
+bool SomeHostHas(const Resolver& resolver, const std::vector<std::string>& hosts,
+                 const std::string& address) {
+  const auto has_address = [&](const std::string& host) {
+    return !host.starts_with("*.") && std::ranges::count(resolver.addresses_of(host), address) > 0;
+  };
+  if (std::ranges::any_of(hosts, has_address)) return true;
+  const std::string name = resolver.name_of(address);
+  return !name.empty() && std::ranges::any_of(hosts, [&](const std::string& host) {
+    return host.starts_with("*.") ? absl::EndsWithIgnoreCase(name, host.substr(1))
+                                  : absl::EqualsIgnoreCase(name, host);
+  });
+}
+
+}  // namespace
+
+void SourceCheck::Check(const X509* certificate, const std::string& address, Done done) {
+  if (!NamesHosts(certificate) || IsFor(certificate, address)) return done(true);
+  Question question{address, HostNamesOf(certificate)};
+  if (question.second.empty() || waiting_.size() >= kMostLookups) return done(false);
+  const auto [asked, first] = waiting_.try_emplace(question);
+  asked->second.push_back(std::move(done));
+  if (!first) return;
+  if (worker_ == nullptr) worker_ = executor_.NewWorker("resolver", env::Priority::kOrdinary);
+  auto fits = std::make_shared<bool>();
+  worker_->Run(
+      [this, fits, question] { *fits = SomeHostHas(resolver_, question.second, question.first); },
+      [this, fits, question] {
+        auto answered = waiting_.extract(question);
+        for (Done& each : answered.mapped()) each(*fits);
+      });
+}
+
+}  // namespace cairn::tls
