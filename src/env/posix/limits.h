@@ -15,4 +15,8 @@ uint64_t RaiseOpenFileLimit();
 // except in tests.
 uint64_t MemoryLimit(const std::string& root = "");
 
+// How many cores the process may use: those of its affinity, but no more than the quota of its
+// control groups, rounded up.
+uint64_t CoreLimit(const std::string& root = "");
+
 }  // namespace cairn::env::posix

@@ -18,6 +18,7 @@ class MemoryLimitTest : public ::testing::Test {
     std::ofstream(file) << text;
   }
   uint64_t Limit() const { return MemoryLimit(root_); }
+  uint64_t Cores() const { return CoreLimit(root_); }
 
  private:
   const std::string root_ = ::testing::TempDir() + "cairn-memory-limit-test";
@@ -52,6 +53,24 @@ TEST_F(MemoryLimitTest, InAContainer) {
   Write("/proc/self/cgroup", "4:memory:/docker/0123\n");
   Write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
   EXPECT_EQ(Limit(), 512u << 20);
+}
+
+using CoreLimitTest = MemoryLimitTest;
+
+TEST_F(CoreLimitTest, AQuotaLowersTheCoresOfTheAffinity) {
+  const uint64_t all = Cores();
+  EXPECT_GE(all, 1u);
+  Write("/proc/self/cgroup", "5:cpu,cpuacct:/old\n0::/new\n");
+  Write("/sys/fs/cgroup/new/cpu.max", "max 100000\n");
+  Write("/sys/fs/cgroup/cpu/old/cpu.cfs_quota_us", "-1\n");
+  Write("/sys/fs/cgroup/cpu/old/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(Cores(), all);
+  Write("/sys/fs/cgroup/new/cpu.max", "50000 100000\n");
+  EXPECT_EQ(Cores(), 1u);
+  Write("/sys/fs/cgroup/new/cpu.max", "1000000000 100000\n");
+  EXPECT_EQ(Cores(), all);
+  Write("/sys/fs/cgroup/cpu/old/cpu.cfs_quota_us", "100000\n");
+  EXPECT_EQ(Cores(), 1u);
 }
 
 }  // namespace

@@ -90,6 +90,8 @@ class Loop final : public Executor {
   void Unwatch(int fd);
   // Calls OnReady(0) in the next turn, once, however often it is requested.
   void Wake(FdToken token);
+  // After this many whole turns, each socket that is ready now has been handled.
+  size_t turns_for_all_sockets() const { return slots_.size() / kEventsPerTurn + 1; }
   // The buffer that all sockets read into. Its contents are valid during one handler call.
   std::span<char> read_buffer() { return {read_buffer_.get(), kReadBufferBytes}; }
 

@@ -60,6 +60,11 @@ void SocketStream::Fail(Status why) {
   loop_.Wake(token_);
 }
 
+int SocketStream::Release() {
+  CHECK(handler_ == nullptr && state_ == State::kOpen, "the stream is in use");
+  return std::exchange(fd_, -1);
+}
+
 Status SocketStream::StartWatching() {
   watches_writable_ = state_ == State::kConnecting || wants_writable_;
   const uint32_t out = watches_writable_ ? uint32_t{EPOLLOUT} : 0;

@@ -28,6 +28,8 @@ class SocketStream final : public Stream, private FdHandler {
   void Dial(std::vector<SocketAddress> candidates);
   // The connection cannot be made. The handler gets OnClosed.
   void Fail(Status why);
+  // Gives up the socket of an accepted stream that is not started. Only destruction may follow.
+  int Release();
   FdToken token() const { return token_; }
 
   void Start(StreamHandler* handler) override;

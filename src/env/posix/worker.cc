@@ -1,7 +1,5 @@
 #include "src/env/posix/worker.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <sys/resource.h>
 
 #include <condition_variable>
@@ -12,6 +10,8 @@
 #include <thread>
 #include <utility>
 #include <vector>
+
+#include "src/env/posix/thread.h"
 
 namespace cairn::env::posix {
 
@@ -30,9 +30,7 @@ class ThreadPool {
   };
 
   ThreadPool(Executor& executor, std::string_view name, Priority priority)
-      : executor_(executor),
-        name_(name.substr(0, 15)),
-        background_(priority == Priority::kBackground) {
+      : executor_(executor), name_(name), background_(priority == Priority::kBackground) {
     AddThread();
   }
   ThreadPool(const ThreadPool&) = delete;
@@ -74,14 +72,7 @@ class ThreadPool {
   static constexpr int kBackgroundNice = 10;
 
   void AddThread() {
-    // Only the loop's thread handles signals. A new thread inherits the signal mask of its creator.
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    threads_.emplace_back([this] { Main(); });
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    pthread_setname_np(threads_.back().native_handle(), name_.c_str());
+    threads_.push_back(StartThread(name_, [this] { Main(); }));
   }
 
   void Main() {

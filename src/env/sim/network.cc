@@ -148,6 +148,16 @@ std::unique_ptr<Network> NewNetwork(Process& process) {
   return std::make_unique<SimNetwork>(process);
 }
 
+std::unique_ptr<Stream> MoveStream(std::unique_ptr<Stream> stream, Process& loop) {
+  auto* const old = dynamic_cast<SimStream*>(stream.get());
+  CHECK(old != nullptr && old->handler_ == nullptr, "only a new plain stream can move");
+  const std::shared_ptr<Connection> connection = old->connection_;
+  const int side = old->side_;
+  connection->ends[side].stream = nullptr;  // so that the peer notices nothing
+  stream.reset();
+  return std::make_unique<SimStream>(loop, loop.world().network(), connection, side);
+}
+
 Fabric::Fabric(World& world, Random random, const NetworkOptions& options)
     : world_(world), random_(random), options_(options) {}
 

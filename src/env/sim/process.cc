@@ -52,14 +52,15 @@ class SimWorker final : public Worker {
   uint32_t number_;
 };
 
-Process::Process(Host& host, uint64_t serial, Random random)
+Process::Process(Host& host, uint64_t serial, Random random, Process* main)
     : host_(host),
+      main_(main != nullptr ? *main : *this),
       serial_(serial),
       random_(random),
-      clock_(Upto(random_, seconds(3600))),
+      own_clock_(Upto(random_, seconds(3600))),
       files_(NewFileSystem(*this)),
       network_(NewNetwork(*this)) {
-  clock_.SetRate(world().now(), host.clock_rate_);
+  own_clock_.SetRate(world().now(), host.clock_rate_);
 }
 
 Process::~Process() = default;
@@ -78,7 +79,13 @@ Time Process::BootTime() const { return NowExact() + clock_.suspended(); }
 // armed again.
 void Process::SetClockRate(int64_t ppm) {
   // Time that the current turn has already seen must not repeat.
-  clock_.SetRate(std::max(world().now(), busy_until_), ppm);
+  clock_.SetRate(Seen(), ppm);
+}
+
+Time Process::Seen() const {
+  Time seen = world().now();
+  for (const Process* loop : loops()) seen = std::max(seen, loop->busy_until_);
+  return seen;
 }
 
 int64_t Process::UnixNanos() const {
@@ -88,12 +95,12 @@ int64_t Process::UnixNanos() const {
 // ---- Tasks ----
 
 void Process::WantTurn() {
-  if (turn_wanted_ || paused_ || !alive_) return;
+  if (turn_wanted_ || paused() || stopped() || !alive_) return;
   turn_wanted_ = true;
   World& w = world();
   Time at = std::max(w.now(), busy_until_);
   if (running_ && in_turn_) at = Moment();
-  w.Push(at, World::Kind::kTurn, serial_, 0, 0);
+  w.Push(std::max(at, stalled_until_), World::Kind::kTurn, serial_, 0, 0);
 }
 
 void Process::Enqueue(Item item) {
@@ -102,7 +109,23 @@ void Process::Enqueue(Item item) {
 }
 
 void Process::Post(Task task) {
-  if (alive_) Enqueue({std::move(task)});
+  if (!alive_) return;
+  for (const Process* from : loops()) {
+    if (from != this && from->in_turn_) return EnqueueLater(std::move(task), from->Moment());
+  }
+  Enqueue({std::move(task)});
+}
+
+// Each event takes the oldest task, so that the delays do not change the order.
+void Process::EnqueueLater(Task task, Time sent) {
+  arriving_.push_back(std::move(task));
+  World& w = world();
+  w.At(sent + Upto(w.timing_, w.options_.worker_start_max), [&w, serial = serial_] {
+    Process* const loop = w.Living(serial);
+    if (loop == nullptr) return;
+    loop->Enqueue({std::move(loop->arriving_.front())});
+    loop->arriving_.pop_front();
+  });
 }
 
 void Process::AtTurnEnd(Task task) {
@@ -166,8 +189,8 @@ void Process::RunItem(Item& item) {
 
 void Process::RunTurn() {
   turn_wanted_ = false;
-  if (paused_) return;  // Resume requests a new one
-  if (world().now() < busy_until_) {
+  if (paused()) return;  // Resume requests a new one
+  if (world().now() < std::max(busy_until_, stalled_until_)) {
     WantTurn();
     return;
   }
@@ -204,17 +227,44 @@ void Process::Pause() { paused_ = true; }
 
 void Process::Suspend() {
   paused_ = true;
-  clock_.Stop(std::max(world().now(), busy_until_));
+  clock_.Stop(Seen());
 }
 
 void Process::Resume() {
   if (!paused_) return;
   paused_ = false;
   clock_.Go(world().now());
-  if (!inbox_.empty() || !turn_end_.empty()) WantTurn();
-  for (const uint32_t worker : std::exchange(held_work_, {})) {
-    world().Push(world().now(), World::Kind::kWork, serial_, worker, 0);
+  for (Process* loop : loops()) {
+    if (!loop->inbox_.empty() || !loop->turn_end_.empty()) loop->WantTurn();
+    for (const uint32_t worker : std::exchange(loop->held_work_, {})) {
+      world().Push(world().now(), World::Kind::kWork, loop->serial_, worker, 0);
+    }
   }
+}
+
+// ---- Side loops ----
+
+Process& Process::AddLoop() {
+  World& w = world();
+  const uint64_t serial = ++w.last_serial_;
+  auto& loop = w.processes_[serial] =
+      std::make_unique<Process>(host_, serial, random_.Fork(), this);
+  loop->alive_ = alive_;
+  loop->StallForEver();
+  loops_.push_back(loop.get());
+  return *loop;
+}
+
+void Process::RemoveLoop(Process& loop) {
+  loop.StallForEver();
+  loop.DropTasks();
+  std::erase(loops_, &loop);
+  world().processes_.erase(loop.serial());
+}
+
+void Process::StallFor(Duration time) {
+  stalled_until_ = world().now() + time;
+  if (!inbox_.empty() || !turn_end_.empty()) WantTurn();
 }
 
 // ---- Workers ----
@@ -228,7 +278,7 @@ std::unique_ptr<Worker> Process::NewWorker(std::string_view, Priority) {
 void Process::RunWork(uint32_t number) {
   SimWorker* worker = workers_[number];
   if (worker == nullptr) return;
-  if (paused_) {
+  if (paused()) {
     held_work_.push_back(number);
     return;
   }
@@ -271,8 +321,8 @@ void Process::CrashAtTask(uint64_t n, CrashKind kind) {
 
 void Process::Crash(CrashKind kind) {
   if (!alive_) return;
-  alive_ = false;
-  crash_kind_ = kind;
+  for (Process* loop : loops()) loop->alive_ = false;
+  main_.crash_kind_ = kind;
   world().someone_died_ = true;
 }
 
@@ -286,17 +336,27 @@ bool Process::FileOperation(std::string_view kind, uint64_t detail) {
   return true;
 }
 
+// What they hold may post again while it is destroyed.
+void Process::DropTasks() {
+  while (!arriving_.empty() || !inbox_.empty() || !turn_end_.empty() || !timers_.empty()) {
+    std::exchange(arriving_, {}).clear();
+    std::exchange(inbox_, {}).clear();
+    std::exchange(turn_end_, {}).clear();
+    free_timers_.clear();
+    std::exchange(timers_, {}).clear();
+  }
+  CHECK_EQ(objects, 0);  // otherwise a stream, file, lock or worker has outlived its loop
+}
+
 void Process::Bury() {
   const bool power = crash_kind_ == CrashKind::kPower;
   world().Mix(power ? 0xdead : 0xdeaf);
-  world().fabric_->ProcessDied(*this, power);
+  for (Process* loop : loops_) world().fabric_->ProcessDied(*loop, power);
   world().running_ = &host_;
   if (on_death_) std::exchange(on_death_, nullptr)();
   world().running_ = nullptr;
-  inbox_.clear();
-  turn_end_.clear();
-  timers_.clear();
-  CHECK_EQ(objects, 0);  // otherwise a stream, file, lock or worker has outlived its process
+  DropTasks();
+  CHECK_EQ(loops_.size(), 1u);  // otherwise a side loop has outlived its process
   host_.power_off_ = power;
   if (power) host_.disk_.PowerLoss();
   host_.disk_.ReleaseLocks();

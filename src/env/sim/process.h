@@ -1,8 +1,9 @@
 // Process: one run of a program on a Host, together with the env::Env that it uses. Created by
-// Host::Start.
+// Host::Start. Each of its side loops (loops.h) is a further object of this class.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <span>
 #include <string>
@@ -17,7 +18,8 @@ namespace cairn::env::sim {
 
 class Process final : public Executor {
  public:
-  Process(Host& host, uint64_t serial, Random random);
+  // `main` is null, except for a side loop.
+  Process(Host& host, uint64_t serial, Random random, Process* main = nullptr);
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
   ~Process() override;
@@ -37,7 +39,17 @@ class Process final : public Executor {
   // Like Pause, but for the whole machine: its clock stops too, except BootTime.
   void Suspend();
   void Resume();
-  bool paused() const { return paused_; }
+  bool paused() const { return main_.paused_; }
+
+  // The main loop first. Pausing and crashing concern them all.
+  const std::vector<Process*>& loops() const { return main_.loops_; }
+  // A new side loop, which is stalled.
+  Process& AddLoop();
+  void RemoveLoop(Process& loop);
+  // This loop alone has no turn from now on for so long.
+  void StallFor(Duration time);
+  void StallForEver() { stalled_until_ = Time::Never(); }
+  bool stopped() const { return stalled_until_ == Time::Never(); }
 
   // Crashes at the nth file operation that changes something (1: the next one). A write may then be
   // half done. Any other operation is not done at all.
@@ -93,6 +105,11 @@ class Process final : public Executor {
   };
 
   void Enqueue(Item item);
+  // For a task from another loop of this process, which has come to the time `sent`.
+  void EnqueueLater(Task task, Time sent);
+  // The latest time that a turn of any loop has seen.
+  Time Seen() const;
+  void DropTasks();
   void WantTurn();
   void RunTurn();
   void RunTask(Task& task);
@@ -104,6 +121,8 @@ class Process final : public Executor {
   void Arm(uint32_t slot);
 
   Host& host_;
+  Process& main_;
+  std::vector<Process*> loops_{this};  // of the main loop only
   uint64_t serial_;
   Random random_;
   bool alive_ = true;
@@ -115,13 +134,16 @@ class Process final : public Executor {
   uint64_t crash_at_task_ = 0;
   CrashKind task_crash_kind_ = CrashKind::kProcess;
 
-  Clock clock_;
+  Clock own_clock_;
+  Clock& clock_ = main_.own_clock_;
   Duration spent_{0};  // by the running turn or job
   bool in_turn_ = false;
   bool running_ = false;  // a turn or a worker's job
   bool turn_wanted_ = false;
   Time busy_until_{};
+  Time stalled_until_{};
 
+  std::deque<Task> arriving_;  // from other loops
   std::vector<Item> inbox_;
   std::vector<Task> turn_end_;
   size_t next_turn_end_ = 0;
@@ -139,5 +161,7 @@ class Process final : public Executor {
 std::unique_ptr<FileSystem> NewFileSystem(Process& process);
 // The network of `process`, on the world's fabric.
 std::unique_ptr<Network> NewNetwork(Process& process);
+// The same connection as `stream`, which is not started, on another loop of its process.
+std::unique_ptr<Stream> MoveStream(std::unique_ptr<Stream> stream, Process& loop);
 
 }  // namespace cairn::env::sim

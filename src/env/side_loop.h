@@ -1,0 +1,45 @@
+// SideLoop: a further loop of a process, on a thread of its own. Loops share nothing but
+// Executor::Post, so the simulator can run them on one thread, in an order that its seed decides.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "src/env/env.h"
+
+namespace cairn::env {
+
+// Its owner builds what runs on the loop before Start, and destroys that after Stop. In between,
+// only Post and Hand may be called from outside the loop.
+class SideLoop {
+ public:
+  // Stops the loop. Tasks that have not run are destroyed.
+  virtual ~SideLoop() = default;
+
+  virtual Env env() = 0;
+  virtual void Start() = 0;
+  // Waits for the end of the current turn. No other turn follows.
+  virtual void Stop() = 0;
+
+  // Moves a connection here. `stream` was accepted by Loops::env().network, and is not started.
+  // `take` runs on this loop, in order with the caller's posts.
+  virtual void Hand(std::unique_ptr<Stream> stream, Network::AcceptHandler take) = 0;
+
+  // On this loop only. Runs `task` in a later turn. By then each stream that is being read has
+  // had its turn, and the turn-end tasks that followed from that have run.
+  virtual void AfterReading(Task task) = 0;
+};
+
+// Makes side loops. Use it on the main loop.
+class Loops {
+ public:
+  // Of the main loop, without TLS.
+  virtual Env env() = 0;
+  // ps and top show the first 15 characters of `name`.
+  virtual std::unique_ptr<SideLoop> NewLoop(std::string_view name) = 0;
+
+ protected:
+  ~Loops() = default;
+};
+
+}  // namespace cairn::env
