@@ -152,6 +152,7 @@ void GroupMember::StartLeaderDuties() {
   lease::KeeperOptions leases;
   leases.allowance = election_timeout;
   leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
+  leases.read_until = options_.read_until;
   leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(

@@ -107,6 +107,7 @@ struct GroupOptions {
   replica::Settings replica;
   leader::AutoCompaction auto_compaction;
   env::Duration min_lease_checkpoint_period = lease::KeeperOptions().min_checkpoint_period;
+  std::function<env::Time()> read_until;  // as in lease::KeeperOptions
   leader::ComparisonOptions comparison;
 };
 

@@ -96,7 +96,8 @@ void Keeper::OnTick() {
 // After a delay, keep-alives that arrived in time must be handled first.
 bool Keeper::HeldUp() {
   const Time now = executor_.Now();
-  const bool late = now - std::exchange(last_tick_, now) > options_.held_up;
+  const Time read = options_.read_until ? options_.read_until() : now;
+  const bool late = now - std::exchange(last_tick_, read) > options_.held_up;
   const KeeperLog::Progress progress = log_.progress();
   if (progress.applied >= to_apply_) {
     to_apply_ = progress.committed;

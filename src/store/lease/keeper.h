@@ -48,6 +48,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -72,6 +73,9 @@ struct KeeperOptions {
   // while a committed entry waits this long to be applied, because keep-alives wait with it.
   // Clients may have to send those again, so no lease ends until `allowance` after that.
   env::Duration held_up = env::milliseconds(500);
+  // If other loops read the clients' sockets: up to when they all have. A tick counts as having
+  // happened then, so that one loop that is held up counts too. Empty: this loop reads them.
+  std::function<env::Time()> read_until = nullptr;
   // A lease gets a checkpoint after half of its TTL, within these bounds. The time counts from the
   // last keep-alive or checkpoint.
   env::Duration min_checkpoint_period = env::seconds(5);

@@ -553,6 +553,23 @@ TEST_F(KeeperTest, AProcessThatWasHeldUpHearsKeepAlivesFirst) {
   EXPECT_ENDS_AFTER(GoneAfter(1), 4990);
 }
 
+TEST_F(KeeperTest, NoLeaseEndsWhileAnotherLoopHasNotReadItsSockets) {
+  std::optional<env::Time> stalled_since;
+  options.read_until = [&] { return stalled_since.value_or(harness.host().process()->Now()); };
+  keeper.reset();
+  Make();
+  Lead(1);
+  Grant(1, 5);
+  Pass(seconds(3));
+  stalled_since = harness.host().process()->Now();
+  Pass(seconds(60));
+  stalled_since.reset();
+  Pass(options.tick);  // for the keep-alives that the loop has found
+  EXPECT_TRUE(Alive(1));
+  Pass(2 * options.tick);
+  EXPECT_FALSE(Alive(1));
+}
+
 // While entries wait to be applied, keep-alives wait too. Clients may have to send them again.
 TEST_F(KeeperTest, WhileEntriesWaitToBeAppliedNoLeaseEnds) {
   Lead(1);
