@@ -58,6 +58,10 @@ UNITS = {
     "lease-after-transfer": script("lease_transfer"),
     "lease-forgotten-at-restart": script("lease_voters"),
     "lease-of-any-answer": script("lease_settings"),
+    "loop-answer-to-reused-number": (
+        "src/net/http/http_test", "Loops.ALateAnswerDoesNotReachTheNextConnectionWithTheSameNumber"),
+    "loop-batches-out-of-order": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
+    "loop-credit-lost": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
     "one-branch-judged": (
         "src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),
     "removed-leader-stays": script("membership_remove_leader"),

@@ -113,6 +113,10 @@ inline constexpr MutationInfo kMutations[] = {
     // Watches.
     {"watch-full-loses", "a watch whose stream was full skips the events that did not fit"},
     {"watch-synced-early", "a watch that is catching up counts as up to date slightly too early"},
+    // Connection loops.
+    {"loop-batches-out-of-order", "a large batch of answers is overtaken by the next one"},
+    {"loop-answer-to-reused-number", "an answer goes to the next connection with the same number"},
+    {"loop-credit-lost", "of two reports that part of an answer is sent, the second is lost"},
     // Versions.
     {"format-before-agreement",
      "a member writes its newest formats before the cluster has agreed on them"},

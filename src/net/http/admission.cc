@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "src/net/http/connection.h"
-#include "src/net/http/http2_session.h"
+#include "src/net/http/session.h"
 
 namespace cairn::http {
 namespace {
@@ -83,10 +83,10 @@ void Admission::Review() {
   bool memory = true;
   std::map<std::string, Status> sites;
   std::erase_if(waiting_, [&](const Waiting& request) {
-    auto* session = static_cast<Http2Session*>(request.call.session());
+    Session* const session = request.call.session();
     // Drop calls that have ended.
     if (session == nullptr || !session->AwaitsRoom(request.call)) return true;
-    const std::string& site = session->SiteOf(request.call);
+    const std::string site(session->SiteOf(request.call));
     Status& room = sites[site];
     if (room.ok()) {
       memory = memory && HasMemoryFor(request.bytes);

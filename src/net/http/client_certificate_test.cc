@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "src/env/sim/process.h"
+#include "src/env/sim/loops.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_server.h"
 #include "src/net/tls/network.h"
@@ -25,7 +25,8 @@ struct Program {
   std::vector<std::string> names;  // of the callers
   UnaryResult result;
 
-  void Start(const env::Env& env) {
+  void Start(env::sim::SimLoops loops) {
+    const env::Env env = loops.env();
     const tls::KeyPair pair =
         tls::MakeCertificate({.common_name = "alice", .hosts = {"h"}, .ends_in = kDay});
     ASSERT_TRUE(env::ReplaceFile(env.files, "/cert", pair.certificate).ok());
@@ -39,7 +40,9 @@ struct Program {
     ASSERT_TRUE(wrapped.ok()) << wrapped.status();
     network = *std::move(wrapped);
     const env::Env secure{env.executor, env.files, *network};
-    server = Server::Create(secure, {});
+    const auto wrap = [&](const env::Env& inner) { return tls::Wrap(inner, settings); };
+    server = TestLoops() == 0 ? Server::Create(secure, {})
+                              : *LoopServer::Create({&loops, TestLoops(), wrap}, {});
     server->HandleUnary("/t.T/Who", [this](const CallInfo& info, std::string_view, UnaryCall call) {
       names.emplace_back(info.common_name);
       call.Reply("");
@@ -63,7 +66,7 @@ TEST(ClientCertificate, ItsCommonNameComesWithEachCall) {
       program.server.reset();
       program.network.reset();
     });
-    program.Start(process.env());
+    program.Start(env::sim::SimLoops(process));
   });
   for (size_t i : {0, 0, 1}) {
     host.process()->Post([&program, i] { program.Call(*program.clients[i]); });

@@ -6,6 +6,7 @@
 #include "src/base/log.h"
 #include "src/net/http/http1_session.h"
 #include "src/net/http/http2_session.h"
+#include "src/net/http/local_call.h"
 
 namespace cairn::http {
 namespace {
@@ -28,6 +29,43 @@ ServerContext::ServerContext(const env::Env& e, const Options& o)
 
 ServerContext::~ServerContext() = default;
 
+bool ServerContext::Fits(size_t held, size_t bytes, size_t most) const {
+  const size_t used = stats.budget_used + bytes;
+  if (used > most || held + bytes > options.connection_budget_bytes) return false;
+  // A connection may hold at most as much as is still free. So busy connections get equal shares,
+  // and one more share stays free.
+  return held == 0 || held + bytes <= most - used;
+}
+
+bool ServerContext::FitsAnswer(size_t held, size_t bytes, bool alone) const {
+  const size_t most = options.server_budget_bytes / 4 * 3;
+  return Fits(held, bytes, most) || (alone && stats.budget_used + bytes <= most);
+}
+
+bool ServerContext::HasRoomForConnection(size_t connections) {
+  if (connections < options.max_connections) return true;
+  if (!std::exchange(crowded, true)) {
+    log::Warn("there are as many connections as may be; those that come are closed",
+              {{"connections", connections}});
+  }
+  return false;
+}
+
+// The warning is logged again only after there was some room.
+void ServerContext::NoteConnections(size_t connections) {
+  if (!crowded || connections >= options.max_connections * 9 / 10) return;
+  crowded = false;
+  log::Warn("there is room for connections again", {{"connections", connections}});
+}
+
+Result<std::unique_ptr<LocalCall>> ServerContext::StartLocal(const CallInfo& info,
+                                                             LocalReceiver* receiver) {
+  Method* method = router.FindMethod(info.path);
+  if (method == nullptr) return Router::WhyMissing(info.path);
+  return std::unique_ptr<LocalCall>(
+      std::make_unique<LocalSession>(env.executor, options, *method, info, receiver));
+}
+
 Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> stream, std::string site)
     : server_(server),
       stream_(std::move(stream)),
@@ -39,6 +77,9 @@ Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> strea
   ++server_.stats.connections_total;
   UpdateTimer();
   stream_->Start(this);
+  if (server_.forwarding == nullptr) return;
+  number_ = server_.forwarding->OnOpened(*this);
+  UpdateReading();
 }
 
 Connection::~Connection() {
@@ -56,6 +97,7 @@ void Connection::OnData(std::string_view bytes) {
     MarkDirty();
   }
   UpdateTimer();
+  if (server_.forwarding != nullptr && !closed_) server_.forwarding->OnChanged(*this);
 }
 
 void Connection::Detect(std::string_view bytes) {
@@ -145,6 +187,7 @@ void Connection::Flush(std::string& scratch) {
   if (closed_) return;
   UpdateReading();
   UpdateTimer();
+  if (server_.forwarding != nullptr) server_.forwarding->OnChanged(*this);
 }
 
 void Connection::StartDrain() {
@@ -165,24 +208,19 @@ void Connection::Close() {
   session_.reset();
   stream_->SetReading(false);
   Release(charged_);
+  if (server_.forwarding != nullptr) server_.forwarding->OnClosed(*this);
   MarkDirty();  // the owner finds it there and destroys it
 }
 
-bool Connection::TryCharge(size_t bytes, size_t most) {
-  const size_t used = server_.stats.budget_used + bytes;
-  const size_t held = charged_ + bytes;
-  if (used > most || held > server_.options.connection_budget_bytes) return false;
-  // A connection may hold at most as much as is still free. So busy connections get equal shares,
-  // and one more share stays free.
-  if (charged_ > 0 && held > most - used) return false;
+bool Connection::TryCharge(size_t bytes) {
+  if (!server_.Fits(charged_, bytes, server_.options.server_budget_bytes)) return false;
   Charge(bytes);
   return true;
 }
 
 bool Connection::TryChargeAnswer(size_t bytes, bool alone) {
-  const size_t most = server_.options.server_budget_bytes / 4 * 3;
-  if (TryCharge(bytes, most)) return true;
-  if (!alone || server_.stats.budget_used + bytes > most) return false;
+  // On a connection loop, the main loop has decided already.
+  if (server_.forwarding == nullptr && !server_.FitsAnswer(charged_, bytes, alone)) return false;
   Charge(bytes);
   return true;
 }
@@ -207,7 +245,7 @@ void Connection::UpdateReading() {
   if (closed_) return;
   // Do not read from a client that does not read its answers. Otherwise its requests would pile up
   // here.
-  const bool on = session_wants_reading_ && unwritten_.empty();
+  const bool on = session_wants_reading_ && unwritten_.empty() && !server_.paused;
   if (on == reading_) return;
   reading_ = on;
   stream_->SetReading(on);

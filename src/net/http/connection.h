@@ -18,6 +18,27 @@ namespace cairn::http {
 
 class Connection;
 class Http2Shared;
+struct Http2Stream;
+
+// On a connection loop, whose handlers only pass calls on (loop_server.h). It hears what the main
+// loop must know besides the calls.
+class Forwarding {
+ public:
+  // Returns Connection::number.
+  virtual uint32_t OnOpened(Connection& connection) = 0;
+  virtual void OnClosed(Connection& connection) = 0;
+  // It has read or written, so its charge may have changed.
+  virtual void OnChanged(Connection& connection) = 0;
+  // A large request waits for Session::LetIn.
+  virtual void OnLarge(const Http2Stream& stream) = 0;
+  // Part of an answer has left the queue of a call that is still open.
+  virtual void OnSent(const Connection& connection, CallRef call, size_t bytes) = 0;
+  // A gRPC call has ended.
+  virtual void OnHandled(const Http2Stream& stream, StatusCode code) = 0;
+
+ protected:
+  ~Forwarding() = default;
+};
 
 // Shared by the connections of one server.
 struct ServerContext {
@@ -31,6 +52,16 @@ struct ServerContext {
   // Answers have nearly used up their part of the budget. Clients that do not read are disconnected
   // much sooner.
   bool Full() const { return stats.budget_used > options.server_budget_bytes / 8 * 5; }
+  // Whether a connection that has `held` may charge `bytes` more, if all may have `most`.
+  bool Fits(size_t held, size_t bytes, size_t most) const;
+  // The same for an answer. If it is `alone` in waiting, it may exceed the connection's budget.
+  bool FitsAnswer(size_t held, size_t bytes, bool alone) const;
+
+  // Logs the first refusal, and NoteConnections logs when there is room again.
+  bool HasRoomForConnection(size_t connections);
+  void NoteConnections(size_t connections);
+  // Like Routes'.
+  Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info, LocalReceiver* receiver);
 
   env::Env env;
   const Options options;
@@ -44,7 +75,10 @@ struct ServerContext {
   TimingWheel connection_timers;  // idle connections; coarse
   std::unique_ptr<Http2Shared> http2;
   bool draining = false;
-  Gatekeeper gatekeeper;  // may be empty
+  bool crowded = false;              // the warning about connections is already logged
+  Forwarding* forwarding = nullptr;  // null: the handlers are on this loop
+  bool paused = false;               // no connection reads, because the main loop is behind
+  Gatekeeper gatekeeper;             // may be empty
   env::LogLimit tls_limit;
   env::LogLimit host_limit;
   Admission admission{*this};
@@ -60,6 +94,10 @@ struct ServerContext {
   env::Task request_flush;
   std::vector<Connection*> dirty;
 };
+
+// Like Server::Create, and tells the server's context.
+std::unique_ptr<Server> NewServer(const env::Env& env, const Options& options,
+                                  ServerContext** context);
 
 class Connection final : public env::StreamHandler, private TimingWheel::Timer {
  public:
@@ -77,6 +115,10 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   // turn.
   void Close();
   bool closed() const { return closed_; }
+  // Call this when ServerContext::paused has changed.
+  void UpdateReading();
+  Session* session() const { return session_.get(); }  // null until the protocol is known
+  uint32_t number() const { return number_; }          // from Forwarding
 
   // ---- For the session.
 
@@ -89,8 +131,8 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   void MarkDirty();
   // Charges memory that a client causes. Returns false, and charges nothing, if that exceeds the
   // connection's or the server's budget.
-  bool TryCharge(size_t bytes) { return TryCharge(bytes, server_.options.server_budget_bytes); }
-  // The same for an answer. If it is `alone` in waiting, it may exceed the connection's budget.
+  bool TryCharge(size_t bytes);
+  // The same for an answer, see ServerContext::FitsAnswer.
   bool TryChargeAnswer(size_t bytes, bool alone);
   // Charges the memory unconditionally.
   void Charge(size_t bytes);
@@ -102,7 +144,6 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   void SetReading(bool on);
 
  private:
-  bool TryCharge(size_t bytes, size_t most);
   void OnTimer() override;
   void UpdateTimer();
   env::Time NextTimer() const;
@@ -110,7 +151,6 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   // preface.
   void Detect(std::string_view bytes);
   void WarnOfTls();
-  void UpdateReading();
 
   ServerContext& server_;
   std::unique_ptr<env::Stream> stream_;
@@ -124,6 +164,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   size_t charged_ = 0;
   env::Time opened_;
   env::Time write_progress_;  // the last time that unwritten_ got shorter
+  uint32_t number_ = 0;
   bool dirty_ = false;
   bool closed_ = false;
   bool session_wants_reading_ = true;

@@ -52,6 +52,8 @@ class Http1Session final : public Session {
   bool OnTimer() override;
   void StartDrain() override;
   void WantFlush() override { connection_.MarkDirty(); }
+  const Connection* connection() const override { return &connection_; }
+  size_t Backlog() const override { return out_.bytes(); }
 
   void Reply(CallRef, std::string, bool) override {}
   size_t Send(CallRef, std::string) override { return 0; }
@@ -109,6 +111,8 @@ class Http1Session final : public Session {
   void Dispatch();
   // Acts on what the parser has just read of an upload: its header or a piece.
   void ContinueUpload();
+  // Tells a client that waits for it to send its body.
+  void InviteUpload();
   // Gives up on the rest of an open body. The client gets a moment to read the answer.
   void AbandonBody();
   void RefuseHost();
@@ -131,6 +135,7 @@ class Http1Session final : public Session {
   SendQueue out_;                       // charged
   std::unique_ptr<AnswerMaker> maker_;  // for the request that is being served
   size_t charged_body_ = 0;             // of an upload: what its maker has not consumed
+  size_t unsent_pieces_ = 0;  // the bytes of HttpSend that Forwarding was not told to be sent
   int32_t request_number_ = 0;
   Request request_ = Request::kNone;
   Answer answer_ = Answer::kNone;
@@ -225,9 +230,8 @@ void Http1Session::ContinueUpload() {
   const bool last = parser_->is_done();
   if (!body_open()) {
     Dispatch();
-    if (serving() && !streaming() && !last && parser_->expects_continue && parser_->version >= 11) {
-      Push("HTTP/1.1 100 Continue\r\n\r\n");
-    }
+    // A handler on another loop may still refuse it. HttpConsume tells that it has not.
+    if (server_.forwarding == nullptr) InviteUpload();
   } else if (last) {
     request_ = Request::kEnded;
     serving_since_ = server_.env.executor.Now();
@@ -242,8 +246,15 @@ void Http1Session::ContinueUpload() {
   maker_->OnUpload(piece, last);
 }
 
+void Http1Session::InviteUpload() {
+  if (!serving() || streaming() || !body_open()) return;
+  if (!parser_->expects_continue || parser_->version < 11) return;
+  if (!std::exchange(parser_->continued, true)) Push("HTTP/1.1 100 Continue\r\n\r\n");
+}
+
 void Http1Session::HttpConsume(CallRef ref, size_t bytes) {
   if (!Current(ref) || !parser_->upload) return;
+  InviteUpload();
   if (HoldsBack()) {
     last_progress_ = server_.env.executor.Now();  // the client was waiting for us
     connection_.MarkDirty();                      // Fill resumes reading
@@ -273,6 +284,7 @@ void Http1Session::AwaitAnswer() {
   answer_ = Answer::kAwaited;
   serving_since_ = server_.env.executor.Now();
   ++request_number_;
+  unsent_pieces_ = 0;
 }
 
 void Http1Session::Dispatch() {
@@ -425,6 +437,7 @@ void Http1Session::HttpBegin(CallRef ref, int status, std::string_view type) {
 
 size_t Http1Session::HttpSend(CallRef ref, std::string piece) {
   if (!Current(ref) || !streaming() || piece.empty()) return UnsentBytes(ref);
+  unsent_pieces_ += piece.size();
   if (answer_ == Answer::kInChunks) {
     char size[32];
     const int n = std::snprintf(size, sizeof size, "%zx\r\n", piece.size());
@@ -480,7 +493,12 @@ void Http1Session::Fill(std::string& out, size_t limit) {
   UpdateReading();
   if (size == 0) return;
   if (!serving()) last_progress_ = server_.env.executor.Now();
-  if (out_.bytes() == 0 && streaming() && maker_ != nullptr) {
+  if (server_.forwarding != nullptr) {
+    // The main loop counts neither the head nor the framing of chunks.
+    if (!streaming() || unsent_pieces_ <= out_.bytes()) return;
+    server_.forwarding->OnSent(connection_, CurrentRef(), unsent_pieces_ - out_.bytes());
+    unsent_pieces_ = out_.bytes();
+  } else if (out_.bytes() == 0 && streaming() && maker_ != nullptr) {
     server_.env.executor.Post([ref = CurrentRef()] {
       Session* session = ref.session();
       if (session != nullptr) static_cast<Http1Session*>(session)->TellDrained(ref);

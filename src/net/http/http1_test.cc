@@ -285,7 +285,9 @@ TEST_F(Http1Test, PipelineIsBounded) {
     EXPECT_LE(server_->stats().budget_used, size_t{1} << 20);
   }
   held_http_[0].Reply(200, "text/plain", "go");
-  ASSERT_TRUE(Until([&] { return c->received.size() > 100'000 * 100; }));
+  // With connection loops, each of these answers takes two changes of thread.
+  const size_t answers = TestLoops() > 0 ? 10'000 : 100'000;
+  ASSERT_TRUE(Until([&] { return c->received.size() > answers * 100; }));
   other.reset();
   c.reset();
   ExpectHealthy();

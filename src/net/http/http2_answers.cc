@@ -4,29 +4,16 @@
 
 #include "src/base/check.h"
 #include "src/net/http/grpc.h"
+#include "src/net/http/unsent.h"
 
 namespace cairn::http {
-namespace {
-
-// Answers up to this size are always accepted, however much is waiting for the client already. The
-// number of calls on a connection limits how many there are.
-constexpr size_t kShortAnswer = 1 << 10;
-
-// RESOURCE_EXHAUSTED would mean that nothing has happened.
-Status NoRoomForAnswer(bool wrote, std::string_view advice) {
-  return {wrote ? StatusCode::kUnavailable : StatusCode::kResourceExhausted,
-          "the answer does not fit into this connection's limit for unsent data: " +
-              std::string(advice)};
-}
-
-}  // namespace
 
 void Http2Answers::Reply(Http2Stream& stream, std::string&& message, bool wrote) {
   DCHECK(stream.kind == Http2Stream::Kind::kUnary);
   if (message.size() <= kShortAnswer) {
     output_.QueueAnyway(stream, std::move(message), /*raw=*/false);
   } else if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
-    FailCall(stream, NoRoomForAnswer(wrote, "read answers faster, or ask for less at a time"));
+    FailCall(stream, NoRoomForReply(wrote));
     return;
   }
   ++stream.method->stats.messages_sent;
@@ -51,7 +38,7 @@ size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
   CHECK_LE(piece.size(), stream.answer.left);
   stream.answer.left -= piece.size();
   if (!piece.empty() && !output_.Queue(stream, std::move(piece), /*raw=*/true)) {
-    FailCall(stream, NoRoomForAnswer(stream.answer.wrote, "read answers faster"));
+    FailCall(stream, NoRoomForPiece(stream.answer.wrote));
     return 0;
   }
   if (stream.answer.left == 0) {
@@ -66,8 +53,7 @@ size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
 bool Http2Answers::Send(Http2Stream& stream, std::string&& message) {
   DCHECK(stream.kind == Http2Stream::Kind::kStreaming);
   if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
-    FailCall(stream, Status(StatusCode::kResourceExhausted,
-                            "the client does not read this stream fast enough"));
+    FailCall(stream, NoRoomForMessage());
     stream.answer.cancel_due = true;
     return false;
   }
@@ -113,7 +99,7 @@ void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view t
   const auto length = static_cast<int64_t>(body.size());
   const bool body_follows = length > 0 && stream.head.verb != "HEAD";
   if (body_follows && !output_.Queue(stream, std::move(body), /*raw=*/true)) {
-    SimpleHttpAnswer(stream, 503, "too many answers to this client are unsent\n");
+    SimpleHttpAnswer(stream, 503, kNoRoomForHttpReply);
     return;
   }
   MarkAnswered(stream);
@@ -205,6 +191,7 @@ void Http2Answers::DropData(Http2Stream& stream) {
 // are complete was not.
 void Http2Answers::CountHandled(Http2Stream& stream, StatusCode code) {
   if (stream.method == nullptr || !stream.grpc()) return;
+  if (server_.forwarding != nullptr) return server_.forwarding->OnHandled(stream, code);
   stream.method->stats.CountHandled(code, server_.env.executor.Now() - stream.started);
 }
 

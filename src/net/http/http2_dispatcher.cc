@@ -69,6 +69,7 @@ void Http2Dispatcher::StartGrpc(Http2Stream& stream) {
 
 void Http2Dispatcher::DispatchUnary(Http2Stream& stream, std::string_view message) {
   CountMessage(stream);
+  stream.dispatched = true;
   stream.place.HandOver();
   const CallRef ref = stream.ref;
   stream.method->unary(InfoOf(stream), message, UnaryCall(ref));

@@ -28,6 +28,13 @@ Status Http2Input::Reserve(Http2Stream& stream, size_t size) {
     stream.in.bytes.reserve(size);
     return OkStatus();
   }
+  if (server_.forwarding != nullptr) {
+    if (!Charge(stream, kStreamWindow)) return NoMemoryForRequest();
+    stream.in.awaited_room = size;
+    stream.dispatched = true;
+    server_.forwarding->OnLarge(stream);
+    return OkStatus();
+  }
   Status room = OkStatus();
   if (!server_.admission.anyone_waits()) {
     room = server_.admission.MayEnter(stream.head.site, size);
@@ -42,10 +49,15 @@ Status Http2Input::Reserve(Http2Stream& stream, size_t size) {
 
 bool Http2Input::TakeRoom(Http2Stream& stream, size_t size) {
   const size_t more = size - stream.in.charge;
-  if (!connection_.TryCharge(more)) return false;
+  if (server_.forwarding != nullptr) {
+    connection_.Charge(more);  // the main loop has found the room
+  } else if (connection_.TryCharge(more)) {
+    server_.admission.Enter(size, &stream.place);
+  } else {
+    return false;
+  }
   stream.in.charge = size;
   stream.in.bytes.reserve(size);
-  server_.admission.Enter(size, &stream.place);
   return true;
 }
 

@@ -168,7 +168,10 @@ void Http2Output::WriteData(Http2Stream& stream, std::string_view frame_header, 
   // Each piece clears the ping strikes, as in grpc-go's servers. Its clients ping once a round trip
   // during a long answer, to measure the connection.
   wire_.ForgivePings();
-  if (stream.out.queue.bytes() == 0 && stream.out.tell_drained && !stream.answered()) {
+  if (stream.answered()) return;
+  if (server_.forwarding != nullptr) {
+    server_.forwarding->OnSent(connection_, stream.ref, size);
+  } else if (stream.out.queue.bytes() == 0 && stream.out.tell_drained) {
     stream.out.tell_drained = false;
     drained_.push_back(stream.ref);
   }

@@ -54,6 +54,7 @@ class Http2Output {
   // Returns the connection window for received bytes, unless too many answers are unsent.
   void Credit(size_t bytes);
 
+  size_t backlog() const { return backlog_.bytes(); }
   env::Time NextTimer() const { return backlog_.NextTimer(); }
   // False if the client has read nothing for too long.
   bool OnTimer(env::Time now) { return backlog_.OnTimer(now); }

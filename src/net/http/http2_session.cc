@@ -322,6 +322,10 @@ void Http2Session::Abort(CallRef ref, const Status& status) {
   if (Http2Stream* stream = streams_.FindUnanswered(ref)) answers_.Abort(*stream, status);
 }
 
+void Http2Session::Fail(CallRef ref, const Status& status) {
+  if (Http2Stream* stream = streams_.Find(ref)) answers_.FailCall(*stream, status);
+}
+
 void Http2Session::HttpReply(CallRef ref, int status, std::string_view type, std::string body) {
   if (Http2Stream* stream = streams_.FindUnanswered(ref)) {
     answers_.HttpReply(*stream, status, type, std::move(body));

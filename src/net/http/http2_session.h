@@ -64,6 +64,8 @@ class Http2Session final : public Session {
   bool OnTimer() override;
   void StartDrain() override { wire_.StartDrain(); }
   void WantFlush() override { connection_.MarkDirty(); }
+  const Connection* connection() const override { return &connection_; }
+  size_t Backlog() const override { return output_.backlog(); }
 
   void Reply(CallRef ref, std::string message, bool wrote) override;
   size_t Send(CallRef ref, std::string message) override;
@@ -71,6 +73,7 @@ class Http2Session final : public Session {
   bool AwaitDrained(CallRef ref) override;
   void Finish(CallRef ref, const Status& status) override;
   void Abort(CallRef ref, const Status& status) override;
+  void Fail(CallRef ref, const Status& status) override;
   size_t UnsentBytes(CallRef ref) const override;
   bool Cancelled(CallRef ref) const override { return streams_.FindUnanswered(ref) == nullptr; }
   void Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) override;
@@ -87,12 +90,10 @@ class Http2Session final : public Session {
   void Evict(CallRef ref, const Status& why) override;
   void Expire(CallRef ref) override;
 
-  // ---- For Admission: a large request that waits.
-  bool AwaitsRoom(CallRef call) const;
-  const std::string& SiteOf(CallRef call) const { return streams_.Find(call)->head.site; }
-  // Returns false if the connection has no memory for it now.
-  bool LetIn(CallRef call) { return input_.LetIn(*streams_.Find(call)); }
-  void RefuseWaiting(CallRef call, const Status& why);
+  bool AwaitsRoom(CallRef call) const override;
+  std::string_view SiteOf(CallRef call) const override { return streams_.Find(call)->head.site; }
+  bool LetIn(CallRef call) override { return input_.LetIn(*streams_.Find(call)); }
+  void RefuseWaiting(CallRef call, const Status& why) override;
 
  private:
   // The header block that is being read.

@@ -75,7 +75,7 @@ void Http2Stream::Reset() {
   method = nullptr;
   http_route = nullptr;
   head_charge = body_bytes = 0;
-  body_open = remote_closed = false;
+  dispatched = body_open = remote_closed = false;
 
   ClearString(in.bytes);
   in.charge = in.awaited_room = 0;

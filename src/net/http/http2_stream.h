@@ -107,7 +107,8 @@ struct Http2Stream final : TimingWheel::Timer {
   Kind kind = Kind::kHeaders;
   Method* method = nullptr;         // of a gRPC call
   HttpRoute* http_route = nullptr;  // of any other request
-  bool body_open = false;           // the HTTP handler was called before the body was complete
+  bool dispatched = false;  // a unary call has gone to its handler, or to another loop's admission
+  bool body_open = false;   // the HTTP handler was called before the body was complete
   std::unique_ptr<StreamHandler> handler;
   std::unique_ptr<AnswerMaker> maker;
 

@@ -4,9 +4,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "src/env/sim/process.h"
+#include "src/env/sim/loops.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"
+#include "src/net/http/test_loops.h"
 
 namespace cairn::http::testing::idle_test {
 namespace {
@@ -51,7 +52,7 @@ class IdleTest : public ::testing::Test {
   void Start(std::string first) {
     s_.Start([this](env::sim::Process& p) {
       p.OnDeath([this] { server_.reset(); });
-      server_ = Server::Create(p.env(), options_);
+      server_ = NewTestServer(env::sim::SimLoops(p), options_);
       server_->HandleUnary("/t.T/Echo", [](const CallInfo&, std::string_view m, UnaryCall call) {
         call.Reply(std::string(m));
       });

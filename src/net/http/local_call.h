@@ -27,16 +27,6 @@ class LocalSession final : public Session, public LocalCall {
   void HalfClose() override;
   void Drained() override;
 
-  // These are not used, because there is no connection.
-  bool OnData(std::string_view) override { return true; }
-  void Fill(std::string&, size_t) override {}
-  bool finished() const override { return false; }
-  void OnConnectionClosed() override {}
-  env::Time NextTimer() const override { return env::Time::Never(); }
-  bool OnTimer() override { return true; }
-  void StartDrain() override {}
-  void WantFlush() override {}
-
   void Reply(CallRef ref, std::string message, bool wrote) override;
   size_t Send(CallRef ref, std::string message) override;
   bool TrySend(CallRef ref, std::span<const std::string_view> pieces, size_t max_unsent) override;

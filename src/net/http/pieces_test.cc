@@ -52,7 +52,7 @@ TEST_F(PiecesTest, UnaryAnswerInPiecesWaitsForFlowControl) {
   // The client's window is 65,535 bytes.
   held_[0].Send(std::string(10'000, 'b'));
   ASSERT_TRUE(Until([&] { return raw->frames.Data(1).size() == 65'535; }));
-  EXPECT_EQ(held_[0].unsent_bytes(), 70'005u - 65'535);
+  ASSERT_TRUE(Until([&] { return held_[0].unsent_bytes() == 70'005 - 65'535; }));
   raw->Send(Frame(kWindowUpdate, 0, 0, U32(100'000)) + Frame(kWindowUpdate, 0, 1, U32(100'000)));
   ASSERT_TRUE(Until([&] { return events_.size() == 2; }));
   EXPECT_FALSE(held_[0].cancelled());
@@ -138,6 +138,7 @@ TEST_F(PiecesTest, Http1StreamedAnswerIsBoundedByItsReader) {
   size_t sent = 0;
   // After everything is sent, more follows, until the kernel's buffers are full.
   std::string piece(100'000, 'p');
+  held_http_[0].Send("first");
   size_t told = 0;
   const auto pump = [&] {
     if (events_.size() == told) return false;

@@ -6,10 +6,8 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/base/log.h"
 #include "src/net/http/connection.h"
 #include "src/net/http/http2_session.h"
-#include "src/net/http/local_call.h"
 
 namespace cairn::http {
 namespace {
@@ -48,10 +46,7 @@ class ServerImpl final : public Server {
 
   Result<std::unique_ptr<LocalCall>> StartLocal(const CallInfo& info,
                                                 LocalReceiver* receiver) override {
-    Method* method = context_.router.FindMethod(info.path);
-    if (method == nullptr) return Router::WhyMissing(info.path);
-    return std::unique_ptr<LocalCall>(std::make_unique<LocalSession>(
-        context_.env.executor, context_.options, *method, info, receiver));
+    return context_.StartLocal(info, receiver);
   }
 
   Result<env::Address> ListenFor(std::string site, const env::Address& address) override {
@@ -82,17 +77,11 @@ class ServerImpl final : public Server {
   const Options& options() const override { return context_.options; }
   ServerStats stats() const override { return context_.stats; }
   std::vector<MethodStats> method_stats() const override { return context_.router.method_stats(); }
+  ServerContext& context() { return context_; }
 
  private:
   void Accept(std::unique_ptr<env::Stream> stream, const std::string& site) {
-    if (context_.draining) return;
-    if (connections_.size() >= context_.options.max_connections) {
-      if (!std::exchange(crowded_, true)) {
-        log::Warn("there are as many connections as may be; those that come are closed",
-                  {{"connections", connections_.size()}});
-      }
-      return;
-    }
+    if (context_.draining || !context_.HasRoomForConnection(connections_.size())) return;
     auto connection = std::make_unique<Connection>(context_, std::move(stream), site);
     Connection* key = connection.get();
     connections_.emplace(key, Accepted{++accepted_, std::move(connection)});
@@ -127,11 +116,7 @@ class ServerImpl final : public Server {
                     [this](Connection* c) { return std::ranges::binary_search(doomed_, c); });
       doomed_.clear();
     }
-    // Log the warning again only after there was some room.
-    if (crowded_ && connections_.size() < context_.options.max_connections * 9 / 10) {
-      crowded_ = false;
-      log::Warn("there is room for connections again", {{"connections", connections_.size()}});
-    }
+    context_.NoteConnections(connections_.size());
     if (!context_.dirty.empty()) flush_.Request();
     if (context_.draining && connections_.empty() && shutdown_done_) {
       if (grace_timer_.value != 0) context_.env.executor.Cancel(grace_timer_);
@@ -150,13 +135,19 @@ class ServerImpl final : public Server {
   uint64_t accepted_ = 0;
   std::vector<Connection*> flushing_, doomed_;
   std::string scratch_;
-  bool crowded_ = false;  // the warning is already logged
   env::Task shutdown_done_;
   env::TimerId grace_timer_;
   env::TurnTask flush_;
 };
 
 }  // namespace
+
+std::unique_ptr<Server> NewServer(const env::Env& env, const Options& options,
+                                  ServerContext** context) {
+  auto server = std::make_unique<ServerImpl>(env, options);
+  *context = &server->context();
+  return server;
+}
 
 std::unique_ptr<Server> Server::Create(env::Env env, const Options& options) {
   return std::make_unique<ServerImpl>(env, options);

@@ -12,6 +12,8 @@
 
 namespace cairn::http {
 
+class Connection;
+
 // Slots are reused and never freed, so a CallRef may outlive everything. Read the generation before
 // `session`: it differs if the slot has a new owner.
 struct SessionSlot {
@@ -50,26 +52,30 @@ class Session {
   Session& operator=(const Session&) = delete;
   virtual ~Session() = default;
 
-  // ---- For the connection. None of these destroys the session. ----
+  // ---- For the connection, if the session has one. None of these destroys the session. ----
 
   // False if the connection must be closed. The output of Fill is still sent.
-  virtual bool OnData(std::string_view bytes) = 0;
+  virtual bool OnData(std::string_view /*bytes*/) { return true; }
   // Appends data to send until `out` has `limit` bytes or slightly more.
-  virtual void Fill(std::string& out, size_t limit) = 0;
+  virtual void Fill(std::string& /*out*/, size_t /*limit*/) {}
   // Whether the session is complete. Close the connection once everything is written.
-  virtual bool finished() const = 0;
+  virtual bool finished() const { return false; }
   // The connection is gone. Ends every call. The session must not be used afterwards.
-  virtual void OnConnectionClosed() = 0;
+  virtual void OnConnectionClosed() {}
   // The time for the next OnTimer if nothing happens before. Ask again after each event.
-  virtual env::Time NextTimer() const = 0;
+  virtual env::Time NextTimer() const { return env::Time::Never(); }
   // False if the connection must be closed now because it was idle or silent for too long.
-  virtual bool OnTimer() = 0;
+  virtual bool OnTimer() { return true; }
   // Finishes the calls in progress and accepts no new ones.
-  virtual void StartDrain() = 0;
+  virtual void StartDrain() {}
   // Requests another call of Fill.
-  virtual void WantFlush() = 0;
+  virtual void WantFlush() {}
+  virtual const Connection* connection() const { return nullptr; }
+  // The bytes in the queues of all answers.
+  virtual size_t Backlog() const { return 0; }
   // Refers to the session itself, not to a call.
   CallRef self() const { return slot_.Ref(0, 0); }
+  CallRef Ref(uint32_t index, int32_t stream) const { return slot_.Ref(index, stream); }
 
   // ---- For calls. These do nothing if the call of `ref` is over. ----
 
@@ -82,6 +88,8 @@ class Session {
   virtual void Finish(CallRef ref, const Status& status) = 0;  // also for a unary call that fails
   // Ends the call and drops unsent data.
   virtual void Abort(CallRef ref, const Status& status) { Finish(ref, status); }
+  // The same, but the status is still sent.
+  virtual void Fail(CallRef ref, const Status& status) { Finish(ref, status); }
   virtual size_t UnsentBytes(CallRef ref) const = 0;
   virtual bool Cancelled(CallRef ref) const = 0;
   virtual void Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) = 0;
@@ -95,6 +103,15 @@ class Session {
   virtual void HttpConsume(CallRef, size_t /*bytes*/) {}
   // The call's deadline has passed.
   virtual void Expire(CallRef) {}
+
+  // ---- For Admission: a large request that waits. The last three require the first. ----
+
+  virtual bool AwaitsRoom(CallRef) const { return false; }
+  virtual std::string_view SiteOf(CallRef) const { return {}; }
+  // Returns false if the connection has no memory for it now.
+  virtual bool LetIn(CallRef) { return false; }
+  // Ok stands for a lack of memory.
+  virtual void RefuseWaiting(CallRef, const Status& /*why*/) {}
 
   // ---- For the site that serves a call. No handler or maker of the call may be running. ----
 

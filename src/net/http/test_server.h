@@ -19,11 +19,12 @@
 #include <string>
 #include <vector>
 
-#include "src/env/posix/real_env.h"
+#include "src/env/posix/real_loops.h"
 #include "src/env/posix/test_loop.h"
 #include "src/net/http/client.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"
+#include "src/net/http/test_loops.h"
 
 namespace cairn::http::testing {
 
@@ -101,7 +102,7 @@ class ServerTest : public ::testing::Test {
   }
 
   void SetUp() override {
-    server_ = Server::Create(world_.env(), options_);
+    server_ = NewTestServer(env::posix::RealLoops(world_), options_);
     Register();
     const auto bound = server_->Listen({"127.0.0.1:0"});
     ASSERT_TRUE(bound.ok()) << bound.status();
