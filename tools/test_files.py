@@ -31,7 +31,7 @@ def files_of(command: str, build: pathlib.Path) -> list[str] | None:
         return [str(program.relative_to(build))]
     if "--build-and-test" in words:  # it builds what it needs
         return []
-    return [os.path.relpath(word) for word in words[1:2] if word.endswith(".py")] or None
+    return [os.path.relpath(word) for word in words[1:] if word.endswith(".py")] or None
 
 
 def files_by_test(build: pathlib.Path) -> dict[str, list[str] | None]:

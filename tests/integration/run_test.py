@@ -289,9 +289,10 @@ esac''')
         (self.folder / "link").symlink_to("real")
         (self.folder / "real" / "CTestTestfile.cmake").write_text(
             f'add_test([=[some_test]=] "{self.folder}/link/src/some_test")\nadd_test([=[odd_test]=] "/bin/true")\n'
-            'add_test([=[project_test]=] "/bin/ctest" "--build-and-test" "from" "to")\n')
+            'add_test([=[project_test]=] "/bin/ctest" "--build-and-test" "from" "to")\n'
+            'add_test([=[tree_test]=] "/bin/python3" "-B" "tree_test.py")\n')
         for name, status, output in (("some_test", 0, "src/some_test\n"), ("odd_test", 1, ""),
-                                     ("project_test", 0, "\n")):
+                                     ("project_test", 0, "\n"), ("tree_test", 0, "tree_test.py\n")):
             self.stand_in("ctest", f"""echo '{{"tests":[{{"name":"{name}"}}]}}'""")
             told = subprocess.run([sys.executable, "-B", ROOT / "tools/test_files.py", self.folder / "link", name],
                                   env={"PATH": str(self.tools)}, capture_output=True, text=True, timeout=60,
