@@ -73,7 +73,7 @@ set(folders
   store/mvcc store/alarm store/auth store/auth/login store/lease
   cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply cluster/archive cluster/leader
   cluster/witness cluster/member
-  services/common services/etcd services/zookeeper
+  services
   program/config program/offline program/logging program/client program/admin program/migration program/server
   program/witness program/cli)
 list(TRANSFORM folders PREPEND src/)
@@ -92,6 +92,5 @@ include(cmake/library.cmake)
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
   cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_logging cairn_migration cairn_monitor
     cairn_offline cairn_server cairn_status_command cairn_witness_process
-    cairn_zookeeper_admin cairn_zookeeper_backup cairn_zookeeper_import cairn_zookeeper_ports
     cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench mvcc_bench wal_bench watch_bench)
 endif()

@@ -15,7 +15,8 @@ if(CAIRN_SANITIZE MATCHES fuzzer)
   endforeach()
 else()
   cairn_test(fuzz_test SOURCES ${targets} replay_test.cc
-    DEPS ${libraries} cairn_archive cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client)
+    DEPS ${libraries} cairn_archive cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client
+      cairn_etcd_config cairn_zookeeper_config)
 endif()
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
@@ -37,15 +38,19 @@ function(cairn_fuzzed_files name)
   add_dependencies(cairn-fuzz cairn_fuzzed_${name})
 endfunction()
 
-cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.cc program/config/flags.cc
-  program/config/log_flags.cc program/config/login_flags.cc program/config/tls_flags.cc
-  program/config/zookeeper_flags.cc cluster/member/log_folder.cc cluster/placement/store_map.cc)
+cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.cc program/config/log_flags.cc
+  program/config/tls_flags.cc services/etcd/config/etcd_flags.cc services/etcd/config/flag_table.cc
+  services/etcd/config/login_flags.cc cluster/member/log_folder.cc cluster/placement/store_map.cc)
 cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
 cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
   net/tls/subject.cc)
-cairn_fuzzed_files(config program/config/config_file.cc program/config/jaas.cc services/common/config/plain_text.cc
-  program/config/properties.cc program/config/settings_kind.cc services/common/config/values.cc program/config/zoo_cfg.cc
-  program/config/zoo_cfg_access.cc program/config/zoo_cfg_keys.cc program/config/zoo_cfg_servers.cc)
+cairn_fuzzed_files(config services/common/config/common.cc services/common/config/config_file.cc
+  services/common/config/flags.cc services/common/config/plain_text.cc services/common/config/settings_kind.cc
+  services/common/config/values.cc)
+cairn_fuzzed_files(zoo_cfg services/zookeeper/config/flag_table.cc services/zookeeper/config/jaas.cc
+  services/zookeeper/config/properties.cc services/zookeeper/config/zoo_cfg.cc
+  services/zookeeper/config/zoo_cfg_access.cc services/zookeeper/config/zoo_cfg_keys.cc
+  services/zookeeper/config/zoo_cfg_servers.cc services/zookeeper/config/zookeeper_flags.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
   program/server/etcd_log.cc)

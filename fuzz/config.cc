@@ -4,7 +4,8 @@
 
 #include "fuzz/target.h"
 #include "src/base/text.h"
-#include "src/program/config/zoo_cfg.h"
+#include "src/services/etcd/config/etcd_flags.h"
+#include "src/services/zookeeper/config/zoo_cfg.h"
 
 namespace cairn::config::config_target {
 
@@ -16,12 +17,22 @@ enum Form : uint8_t {
   kForms,
 };
 
+const FlagTable& Table() {
+  static const FlagTable kTable = [] {
+    FlagTable table = ProcessFlags();
+    table.Add(EtcdFlags());
+    table.Add(ZooKeeperFlags());
+    return table;
+  }();
+  return kTable;
+}
+
 Result<FlagValues> ReadLines(std::string_view text) {
   std::vector<std::string> arguments, environment;
   for (const std::string_view line : Split(text, '\n')) {
     (line.starts_with("ETCD_") ? environment : arguments).emplace_back(line);
   }
-  return ReadFlags(arguments, environment);
+  return ReadFlags(Table(), arguments, environment);
 }
 
 Result<FlagValues> ReadZooCfg(std::string_view text) {
@@ -48,13 +59,13 @@ void CheckPrintedFile(const FlagValues& values) {
   const auto is_text = [](const auto& given) { return IsUtf8(given.second.value); };
   if (values.given.empty() || !std::ranges::all_of(values.given, is_text)) return;
   const std::string text = ToConfigFile(values);
-  const Result<FlagValues> again = ReadConfigFile(text, "printed");
+  const Result<FlagValues> again = ReadConfigFile(Table(), text, "printed");
   CHECK(again.ok(), again.status().message() + "\n" + text);
   for (const auto& [name, setting] : again->given) CHECK(values.Given(name), text);
   for (const auto& [name, setting] : values.given) {
     // A file has no empty values or blanks around them, and a duration may get a unit.
     const std::string_view value = Trim(setting.value);
-    if (value.empty() || FindFlag(name)->kind == FlagKind::kDuration) continue;
+    if (value.empty() || Table().Find(name)->kind == FlagKind::kDuration) continue;
     CHECK(again->Get(name) == value, text);
   }
 }
@@ -62,12 +73,16 @@ void CheckPrintedFile(const FlagValues& values) {
 void Read(std::string_view input) {
   const int form = fuzz::TakeByte(input) % kForms;
   if (form == kJaas) return ReadJaas(input);
-  Result<FlagValues> values = form == kYaml    ? ReadConfigFile(input, "file")
+  Result<FlagValues> values = form == kYaml    ? ReadConfigFile(Table(), input, "file")
                               : form == kFlags ? ReadLines(input)
                                                : ReadZooCfg(input);
   if (!values.ok()) return;
-  const Result<Config> config = MakeConfig(*values, /*look_up=*/nullptr);
-  if (!config.ok()) return;
+  Result<Config> config = MakeConfig(*values, /*look_up=*/nullptr);
+  const auto no_file = [](const std::string&) -> Result<std::string> {
+    return Status(StatusCode::kNotFound, "no such file");
+  };
+  if (!config.ok() || !ReadEtcd(*values, &*config).ok()) return;
+  if (!ReadZooKeeper(*values, no_file, &*config).ok()) return;
   values->warnings = config->warnings;
   CheckPrintedFile(*values);
 }
@@ -82,7 +97,7 @@ std::vector<std::string> Seeds() {
       "--enable-log-rotation\n--log-rotation-config-json={\"maxsize\": 1, \"compress\": true}"};
   // Every flag with its default, eight to a seed.
   size_t count = 0;
-  for (const FlagSpec& flag : AllFlags()) {
+  for (const FlagSpec& flag : Table().all()) {
     if (count++ % 8 == 0) lines.emplace_back("--name=m1");
     lines.back() += "\n--" + std::string(flag.name) + "=" + std::string(flag.fallback);
   }

@@ -16,8 +16,8 @@ LAYERS = {
     "src/store": "command mvcc < alarm auth lease",
     "src/cluster": "membership < version monitor < placement < apply archive leader witness < member",
     "src/services": "common < etcd zookeeper",
-    "src/services/etcd": "bolt state < backup < api < json < . < wiring",
-    "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < wiring",
+    "src/services/etcd": "bolt state < backup < api < config json < . < wiring",
+    "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
     "src/program": "config < offline logging client < admin migration < server < witness < cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}

@@ -95,7 +95,8 @@ def problem_in_public_header(path, header):
 
 def problem_in_product(path, quote, header):
     implementation = next((folder for folder in ENV_IMPLEMENTATIONS if header.startswith(folder)), None)
-    if implementation and not path.startswith((implementation, *IMPLEMENTATION_USERS)):
+    is_command = path.startswith("src/services/") and path.endswith("_command.cc")
+    if implementation and not is_command and not path.startswith((implementation, *IMPLEMENTATION_USERS)):
         return "only code that starts a process chooses an implementation of src/env"
     if path.startswith(PURE) and header in IMPURE_HEADERS:
         return "the core has no clock, thread, randomness or I/O of its own"

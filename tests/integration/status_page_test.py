@@ -52,6 +52,17 @@ class Page(unittest.TestCase):
         self.browser.click("#ranges [value='60']")
         self.assertEqual(self.browser.text("[aria-pressed=true]"), "1 hour")
 
+    def check_services(self):
+        self.assertEqual(self.browser.text("#services"), "")
+        mail = {"name": "Mail", "members": ["m1", "m2"], "requests_per_second": 12.5, "request_ms": None,
+                "figures": [{"name": "boxes", "value": 1234}]}
+        shown = self.browser.run("""return (async () => {
+            const { showReport } = await import("/status/report.js");
+            showReport({ ...await (await fetch("/status/report")).json(), services: [arguments[0]] });
+            return document.querySelector("#services tbody").innerText;
+        })()""", mail)
+        self.assertEqual(shown.split(), ["Mail", "12.5", "boxes:", "1,234", "m1,", "m2"])
+
     def test_follows_a_cluster_that_falls_apart(self):
         cluster, browser = Cluster(), self.browser
         m1, m2, m3 = cluster.members
@@ -70,6 +81,7 @@ class Page(unittest.TestCase):
             browser.wait_for_text("#machines", "iB")
             browser.wait_for_text("#backups", "whole cluster: none is known")
             self.check_charts()
+            self.check_services()
             cluster.create_store("shop")
             browser.wait_for_text("#stores", "(leader)")
 

@@ -2,6 +2,7 @@
 """ZooKeeper's protocol on real members, with kazoo."""
 
 import contextlib
+import json
 import logging
 import random
 import re
@@ -12,7 +13,8 @@ import urllib.request
 
 import needs
 from certificates import Authority
-from cluster import PATIENCE_S, Cluster, free_ports, wait_for
+from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+from secure import switch_users_on
 
 needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
 
@@ -69,6 +71,35 @@ class ZooKeeper(unittest.TestCase):
             self.assertTrue(lock.acquire(timeout=PATIENCE_S))
             self.assertEqual(cluster.etcdctl_until_it_passes("get", "--prefix", "").stdout, "")
             self.assertEqual(cluster.members[1].terminate(), 0)
+
+    def test_the_status_shows_the_load_and_warns_of_an_open_port(self):
+        cluster = Cluster(extra=["--zookeeper-words=srst"])
+        first, second = (listen(member) for member in cluster.members[:2])
+        m1, _, m3 = cluster.members  # the third serves no such clients, and reports on them all the same
+
+        def status(*flags):
+            return run_cairn("status", f"--endpoints={m3.endpoint()}", *flags).stdout
+
+        with cluster, connect(first) as one, connect(second):
+            def busy_row():
+                one.exists("/")
+                rows = json.loads(m3.get("/status/report")[1]).get("services", [])
+                return [row for row in rows if row["requests_per_second"] and
+                        row["figures"] == [{"name": "connections", "value": 2}, {"name": "sessions", "value": 2}]]
+            [row] = wait_for(busy_row, "the load shows", explain=status)
+            self.assertEqual((row["name"], row["members"]), ("ZooKeeper", ["m1", "m2"]))
+            self.assertRegex(status(), r"\nZooKeeper [\d.,]+ requests/s .*connections: 2, sessions: 2")
+
+            answered = m1.metric("cairn_zookeeper_requests_total")
+            self.assertGreater(answered, 0)
+            self.assertIn("reset", one.command(b"srst"))
+            self.assertGreaterEqual(m1.metric("cairn_zookeeper_requests_total"), answered)
+
+            self.assertNotIn("open to everybody", status())
+            switch_users_on(cluster.etcdctl)
+            wait_for(lambda: "port is open to everybody on m1 and m2" in status("--user=ann:ann"), "the note")
+            members = json.loads(status("--user=ann:ann", "--json"))["members"]
+            self.assertEqual([member["zookeeper_open"] for member in members], [True, True, False])
 
     def test_certificates_and_sasl_give_identities(self):
         cluster = Cluster(size=1)

@@ -276,12 +276,12 @@ void CheckStores(const Report& report, Findings& found) {
        });
 }
 
-void CheckRisks(const Report& report, Findings& found) {
+void CheckRisks(const Report& report, const Risks& of_cluster, Findings& found) {
   for (const Member& member : report.members()) {
     for (Risk& risk : RisksOfMachine(member.name(), member.machine(), report.time_ms()))
       found.push_back(std::move(risk.finding));
   }
-  for (Risk& risk : RisksOfCluster(report)) found.push_back(std::move(risk.finding));
+  for (const Risk& risk : of_cluster) found.push_back(risk.finding);
 }
 
 void Add(const Finding& finding, Report* report) {
@@ -313,7 +313,7 @@ std::string Summary(const Report& report) {
 
 }  // namespace
 
-void Diagnose(Report* report) {
+void Diagnose(const Risks& risks, Report* report) {
   Findings found;
   CheckLeader(*report, found);
   CheckCopies(*report, found);
@@ -322,7 +322,7 @@ void Diagnose(Report* report) {
   CheckSpace(*report, found);
   CheckStores(*report, found);
   CheckVersions(*report, found);
-  CheckRisks(*report, found);
+  CheckRisks(*report, risks, found);
   report->set_health(Report::HEALTHY);
   for (const Finding& finding : found) Add(finding, report);
   report->set_summary(Summary(*report));

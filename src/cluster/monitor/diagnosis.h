@@ -5,11 +5,13 @@
 #include <string>
 
 #include "proto/cairn/monitor.pb.h"
+#include "src/cluster/monitor/risks.h"
 
 namespace cairn::monitor {
 
-// Derives `problems`, `health` and `summary` from the other fields of the report.
-void Diagnose(cairnpb::Report* report);
+// Derives `problems`, `health` and `summary` from the other fields of the report, and from
+// the risks of the whole cluster.
+void Diagnose(const Risks& risks, cairnpb::Report* report);
 
 // Adds a warning that only a client can give: another of its endpoints is of another cluster.
 void WarnOfOtherCluster(const std::string& endpoint, const std::string& cluster_id,

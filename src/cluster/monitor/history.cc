@@ -23,6 +23,8 @@ void Add(const Work& work, int sign, Work* to) {
   Add(work.writes(), sign, to->mutable_writes());
   Add(work.reads(), sign, to->mutable_reads());
   Add(work.syncs(), sign, to->mutable_syncs());
+  for (const auto& [name, calls] : work.requests())
+    Add(calls, sign, &(*to->mutable_requests())[name]);
 }
 
 float MeanMs(const Calls& calls) {
@@ -76,12 +78,26 @@ cairnpb::Load History::SumLoad() const {
   return load;
 }
 
+std::map<std::string, History::Requests> History::SumRequests() const {
+  std::map<std::string, Requests> sums;
+  for (const auto& [id, gathered] : gathered_) {
+    if (gathered.work.seconds() <= 0) continue;
+    for (const auto& [service, calls] : gathered.work.requests()) {
+      Requests& sum = sums[service];
+      sum.per_second += static_cast<double>(calls.count()) / gathered.work.seconds();
+      Add(calls, 1, &sum.calls);
+    }
+  }
+  return sums;
+}
+
 void History::TakeSample(const cairnpb::Report& report) {
   latest_.Clear();
   latest_.set_time_ms(report.time_ms());
   latest_.set_health(worst_);
   latest_.set_keys(report.keys());
   *latest_.mutable_load() = SumLoad();
+  requests_ = SumRequests();
   for (const cairnpb::Member& member : report.members()) {
     const Gathered& gathered = gathered_.at(member.id());
     cairnpb::Sample::OfMember* to = latest_.add_members();
@@ -100,6 +116,12 @@ void History::TakeSample(const cairnpb::Report& report) {
 
 void History::Describe(cairnpb::Report* report) const {
   if (latest_.has_load()) *report->mutable_load() = latest_.load();
+  for (cairnpb::Service& service : *report->mutable_services()) {
+    const auto found = requests_.find(service.name());
+    if (found == requests_.end()) continue;
+    service.set_requests_per_second(static_cast<float>(found->second.per_second));
+    if (found->second.calls.count() > 0) service.set_request_ms(MeanMs(found->second.calls));
+  }
   for (cairnpb::Member& member : *report->mutable_members()) {
     if (member.has_unreached_seconds()) continue;
     for (const cairnpb::Sample::OfMember& sampled : latest_.members()) {

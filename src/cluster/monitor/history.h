@@ -22,7 +22,7 @@ class History {
   // Takes the report of each tick.
   void Tick(const cairnpb::Report& report);
 
-  // Gives the report the load and the times of syncs, from the latest sample.
+  // Gives the report the loads and the times of syncs, from the latest sample.
   void Describe(cairnpb::Report* report) const;
   // A JSON array of the samples that are later than `after_ms`, the oldest first.
   std::string Json(int64_t after_ms) const;
@@ -38,11 +38,18 @@ class History {
     uint64_t highest_lag = 0;
   };
 
+  struct Requests {
+    double per_second = 0;
+    cairnpb::Calls calls;
+  };
+
   cairnpb::Load SumLoad() const;
+  std::map<std::string, Requests> SumRequests() const;
   void TakeSample(const cairnpb::Report& report);
 
   std::deque<Kept> samples_;
   cairnpb::Sample latest_;
+  std::map<std::string, Requests> requests_;  // of that sample, by service
   // Since the latest sample.
   int ticks_ = 0;
   cairnpb::Report::Health worst_ = cairnpb::Report::UNKNOWN;

@@ -19,7 +19,7 @@ void Monitor::Tick() {
   history_.Tick(report);
   // A member that catches up has an old picture of the stores and their users.
   if (report.has_leader() && seen.vitals.applied_index() >= marks_.back().commit_index)
-    risk_log_.Follow(RisksOfCluster(report), seen.now);
+    risk_log_.Follow(RisksOf(report), seen.now);
   marks_.push_back(Survey(seen, contacts_, marks_.front()).mark());
   marks_.pop_front();
 }
@@ -38,11 +38,17 @@ Observation Monitor::See() {
   return seen;
 }
 
+Risks Monitor::RisksOf(const cairnpb::Report& report) const {
+  Risks risks = RisksOfCluster(report);
+  more_risks_(report, &risks);
+  return risks;
+}
+
 cairnpb::Report Monitor::ReportOf(const Observation& seen) {
   cairnpb::Report report = Survey(seen, contacts_, marks_.front()).Facts();
   history_.Describe(&report);
   journal_.Follow(&report);
-  Diagnose(&report);
+  Diagnose(RisksOf(report), &report);
   return report;
 }
 

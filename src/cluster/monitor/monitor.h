@@ -33,8 +33,11 @@ class Monitor {
   using Observe = std::function<Observation()>;
   // False: the peer is not connected, or its program takes no vitals.
   using Send = std::function<bool(NodeId peer, const std::string& vitals)>;
+  // Adds the risks that only services know.
+  using MoreRisks = std::function<void(const cairnpb::Report&, Risks*)>;
 
-  Monitor(Observe observe, Send send) : observe_(std::move(observe)), send_(std::move(send)) {}
+  Monitor(Observe observe, Send send, MoreRisks more_risks)
+      : observe_(std::move(observe)), send_(std::move(send)), more_risks_(std::move(more_risks)) {}
 
   // Call this every kTick. It also logs the risks of the cluster.
   void Tick();
@@ -48,10 +51,12 @@ class Monitor {
 
  private:
   Observation See();
+  Risks RisksOf(const cairnpb::Report& report) const;
   cairnpb::Report ReportOf(const Observation& seen);
 
   const Observe observe_;
   const Send send_;
+  const MoreRisks more_risks_;
   Contacts contacts_;
   Journal journal_;
   History history_;

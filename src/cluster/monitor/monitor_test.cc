@@ -9,6 +9,7 @@
 #include "src/base/text.h"
 #include "src/cluster/monitor/json.h"
 #include "src/cluster/monitor/screen.h"
+#include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor::monitor_test {
@@ -33,6 +34,9 @@ class MonitorTest : public testing::Test {
             monitors_.at(to.value).OnVitals(NodeId(id), bytes, shared_.now,
                                             WallMs(to.value) + delay_ms_);
             return true;
+          },
+          [this](const Report&, Risks* risks) {
+            risks->insert(risks->end(), more_risks_.begin(), more_risks_.end());
           });
     }
     Elect(1);
@@ -104,6 +108,7 @@ class MonitorTest : public testing::Test {
   }
 
   Observation shared_;
+  Risks more_risks_;
   std::map<uint64_t, cairnpb::Vitals> vitals_;
   std::map<uint64_t, Monitor> monitors_;
   std::map<uint64_t, env::Time> began_;
@@ -338,6 +343,41 @@ TEST(Words, Examples) {
   EXPECT_EQ(Span(7199), "119 min");
   EXPECT_EQ(Listed({"a", "b", "c"}), "a, b and c");
   EXPECT_EQ(Printable("Zürich\t"), "Zürich?");
+}
+
+TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
+  EXPECT_EQ(Look().services_size(), 0);
+  // m3 tells no rows, like a member of 0.2.0.
+  for (uint64_t second = 1; second <= 10; ++second) {
+    for (const uint64_t id : {1, 2}) {
+      const uint64_t requests = 100 * id * second;
+      vitals_[id].clear_rows();
+      AddRow({.service = "Mail",
+              .requests = requests,
+              .time = env::milliseconds(2 * requests),
+              .own = {{"connections", id}},
+              .shared = {{"boxes", 6 + id}}},
+             &vitals_[id]);
+    }
+    Run(1);
+  }
+  for (const uint64_t id : {1, 3}) {
+    const std::string screen = Screen(Look(id), false);
+    EXPECT_NE(screen.find(
+                  "\nMail      300 requests/s (2.00 ms), connections: 3, boxes: 8, on 2 members\n"),
+              std::string::npos)
+        << screen;
+  }
+  Kill(1);
+  Run(1);
+  EXPECT_EQ(Look(3).services(0).figures(0).value(), 2u);
+  EXPECT_EQ(Look(3).services(0).members(0), "m2");
+}
+
+TEST_F(MonitorTest, AServiceAddsRisks) {
+  more_risks_.push_back(
+      {"mail is late", "Mail", {cairnpb::Problem::WARNING, "late", "It is.", "Wait."}});
+  EXPECT_EQ(Verdict(), "DEGRADED late");
 }
 
 }  // namespace

@@ -155,13 +155,11 @@ void CheckBackups(const Report& report, Risks& found) {
 }
 
 void CheckAccess(const Report& report, Risks& found) {
-  std::vector<std::string> open, ports;
-  bool users = report.users();
+  if (!HasUsers(report)) return;
+  std::vector<std::string> open;
   for (const Store& store : report.stores()) {
     if (store.has_users() && !store.users()) open.push_back(store.name());
-    users = users || store.users();
   }
-  if (!users) return;
   if (!report.users()) open.insert(open.begin(), "default");
   if (!open.empty()) {
     found.push_back({"a store is open to everybody",
@@ -173,18 +171,6 @@ void CheckAccess(const Report& report, Risks& found) {
                       "Switch users on there. Make new stores with `cairn store create --closed`.",
                       "docs/operating/stores.md#keeping-tenants-apart"}});
   }
-  for (const Member& member : report.members()) {
-    if (member.zookeeper_open()) ports.push_back(member.name());
-  }
-  if (ports.empty()) return;
-  found.push_back({"ZooKeeper's port is open to everybody",
-                   "ZooKeeper",
-                   {Problem::NOTE, "zookeeper_open",
-                    "ZooKeeper's port is open to everybody on " + Listed(ports) +
-                        ". The cluster's users do not apply there.",
-                    "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
-                    "with TLS and --client-cert-auth.",
-                    "docs/using/zookeeper.md#permissions"}});
 }
 
 }  // namespace
@@ -198,6 +184,10 @@ Risks RisksOfMachine(const std::string& name, const cairnpb::Machine& machine, i
       CheckDisk(name, machine.disks(i), found);
   }
   return found;
+}
+
+bool HasUsers(const Report& report) {
+  return report.users() || std::ranges::any_of(report.stores(), &Store::users);
 }
 
 Risks RisksOfCluster(const Report& report) {

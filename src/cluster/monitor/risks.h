@@ -21,6 +21,9 @@ struct Risk {
 };
 using Risks = std::vector<Risk>;
 
+// Whether any store has its users switched on. Then somebody may think that all is protected.
+bool HasUsers(const cairnpb::Report& report);
+
 // Those of one member's certificates and disks.
 Risks RisksOfMachine(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms);
 // Clocks, backups, and what is open to everybody. The report must have all stores.

@@ -93,15 +93,14 @@ TEST(Risks, Backups) {
 
 TEST(Risks, WhatIsOpenCountsOnlyBesideUsers) {
   cairnpb::Report report;
-  report.add_members()->set_zookeeper_open(true);
   report.add_stores();  // of another kind, or only on older members
   cairnpb::Store& shop = *report.add_stores();
   shop.set_users(false);
   EXPECT_EQ(Codes(RisksOfCluster(report)), "");
   report.set_users(true);
-  EXPECT_EQ(Codes(RisksOfCluster(report)), "store_open zookeeper_open");
+  EXPECT_EQ(Codes(RisksOfCluster(report)), "store_open");
   shop.set_users(true);
-  EXPECT_EQ(Codes(RisksOfCluster(report)), "zookeeper_open");
+  EXPECT_EQ(Codes(RisksOfCluster(report)), "");
   report.set_users(false);
   EXPECT_TRUE(RisksOfCluster(report).at(0).finding.what.starts_with("The store default has"));
 }

@@ -165,6 +165,22 @@ std::string Load(const cairnpb::Load& load) {
   return failed > 0 ? text + ", " + Rounded(failed) + " failures/s" : text;
 }
 
+std::string Services(const Report& report) {
+  std::string out;
+  for (const cairnpb::Service& service : report.services()) {
+    std::vector<std::string> parts;
+    if (service.has_requests_per_second()) {
+      parts.push_back(Rounded(service.requests_per_second()) + " requests/s");
+      if (service.has_request_ms()) parts.back() += " (" + Rounded(service.request_ms()) + " ms)";
+    }
+    for (const cairnpb::Figure& figure : service.figures())
+      parts.push_back(figure.name() + ": " + Grouped(figure.value()));
+    parts.push_back("on " + Counted(service.members_size(), "member", "members"));
+    out += Paragraph(Shortened(Printable(service.name()), kIndent - 1), Join(parts, ", "));
+  }
+  return out;
+}
+
 std::string Backup(const Report& report) {
   const auto ago = [&report](int64_t time_ms) { return Ago(time_ms, report.time_ms()); };
   std::vector<std::string> parts;
@@ -217,7 +233,7 @@ std::string Facts(const Report& report) {
               ? Paragraph("Stores", Grouped(report.store_count()) +
                                         " beside the default one; see `cairn store ls`")
               : "") +
-         (report.has_load() ? Paragraph("Load", Load(report.load())) : "") +
+         (report.has_load() ? Paragraph("Load", Load(report.load())) : "") + Services(report) +
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
          // An older member tells nothing of these. In an outage, the problems need the room.
          (std::ranges::any_of(report.members(), &Member::has_machine)

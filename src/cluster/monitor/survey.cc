@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/log.h"
+#include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/cluster/monitor/words.h"
 
@@ -233,7 +234,10 @@ cairnpb::Report Survey::Facts() const {
   report.set_users(seen_.users);
   if (const int64_t time = seen_.vitals.backups().cluster_ms()) report.set_cluster_backup_ms(time);
   if (const int64_t time = BackupMsOf(seen_, kFirstGroup)) report.set_default_backup_ms(time);
-  for (const membership::Member& member : seen_.members) *report.add_members() = Describe(member);
+  for (const membership::Member& member : seen_.members) {
+    *report.add_members() = Describe(member);
+    if (const Vitals* vitals = Fresh(member.id)) CountRows(NameOf(member.id), *vitals, &report);
+  }
   std::sort(report.mutable_members()->pointer_begin(), report.mutable_members()->pointer_end(),
             [](const Member* a, const Member* b) { return a->name() < b->name(); });
   for (const Observation::Alarm& alarm : seen_.alarms) {

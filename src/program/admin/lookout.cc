@@ -72,7 +72,7 @@ void Lookout::MeasureLater() {
                });
 }
 
-void Lookout::AddMetrics(etcd::MetricsText* page) const {
+void Lookout::AddMetrics(frontend::MetricsText* page) const {
   const auto add_times = [&](const char* name, const char* help, auto time_ms) {
     for (const cairnpb::Certificate& each : machine_.certificates()) {
       page->Gauge(name, help, static_cast<double>((each.*time_ms)()) / 1000,

@@ -14,7 +14,7 @@
 #include "src/env/env.h"
 #include "src/net/tls/expiry.h"
 #include "src/program/config/config.h"
-#include "src/services/etcd/api/metrics_text.h"
+#include "src/services/common/metrics_text.h"
 
 namespace cairn::admin {
 
@@ -31,7 +31,7 @@ class Lookout {
 
   // About a second old.
   const cairnpb::Machine& machine() const { return machine_; }
-  void AddMetrics(etcd::MetricsText* page) const;
+  void AddMetrics(frontend::MetricsText* page) const;
 
  private:
   void Look();

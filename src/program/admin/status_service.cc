@@ -69,7 +69,7 @@ StatusAccess::Credentials CredentialsOf(const HttpRequest& request) {
   return credentials;
 }
 
-void AddClocksAndBackups(const cairnpb::Report& report, etcd::MetricsText* page) {
+void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* page) {
   const auto seconds = [](int64_t ms) { return static_cast<double>(ms) / 1000; };
   for (const cairnpb::Member& member : report.members()) {
     if (!member.has_clock_ahead_ms()) continue;
@@ -91,18 +91,24 @@ void AddClocksAndBackups(const cairnpb::Report& report, etcd::MetricsText* page)
 
 class FrontEnd final : public StatusService {
  public:
-  FrontEnd(env::Env env, member::Host& host, etcd::EtcdFrontEnd& etcd, http::Server& http,
+  FrontEnd(env::Env env, member::Host& host,
+           std::span<const std::unique_ptr<frontend::Running>> services, etcd::Carrier& carrier,
            const Lookout& lookout, const config::DataDir& dir, const config::Config& config)
       : executor_(env.executor),
         host_(host),
-        etcd_(etcd),
+        services_(services),
+        etcd_(carrier.front_end()),
         lookout_(lookout),
         backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
-        monitor_(StatusSource{executor_, host, http, etcd, config, lookout, backups_,
-                              dir.identity().name, executor_.Now()},
-                 [&host](NodeId peer, const std::string& vitals) {
-                   return host.SendNotice(peer, transport::kVitalsNotice, vitals);
-                 }),
+        monitor_(
+            StatusSource{executor_, host, services, carrier, config, lookout, backups_,
+                         dir.identity().name, executor_.Now()},
+            [&host](NodeId peer, const std::string& vitals) {
+              return host.SendNotice(peer, transport::kVitalsNotice, vitals);
+            },
+            [&config](const cairnpb::Report& report, monitor::Risks* risks) {
+              for (const auto& setup : config.services) setup->AddRisks(report, risks);
+            }),
         look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();
         }) {
@@ -110,8 +116,8 @@ class FrontEnd final : public StatusService {
       if (kind == transport::kVitalsNotice) OnVitals(from, payload);
     });
     // A leader may come and go between two ticks.
-    etcd.replica_observers().Add(this, [this] { look_.Request(); });
-    etcd.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
+    etcd_.replica_observers().Add(this, [this] { look_.Request(); });
+    etcd_.ExtendFirst([this](etcd::StoreApi& api) { Serve(api); });
     look_.Request();
     TickLater();
   }
@@ -129,9 +135,10 @@ class FrontEnd final : public StatusService {
     if (copy == nullptr) return {};
     return {copy->client_urls().begin(), copy->client_urls().end()};
   }
-  void AddMetrics(etcd::MetricsText* page) override {
+  void AddMetrics(frontend::MetricsText* page) override {
     lookout_.AddMetrics(page);
     AddClocksAndBackups(monitor_.Look(), page);
+    for (const auto& service : services_) service->AddMetrics(page);
   }
   void OnStoreBackupSent(GroupId store) override { backups_.NoteStore(store, host_.stores()); }
   void OnClusterBackupSent() override { backups_.NoteCluster(host_.stores()); }
@@ -251,6 +258,7 @@ class FrontEnd final : public StatusService {
 
   env::Executor& executor_;
   member::Host& host_;
+  const std::span<const std::unique_ptr<frontend::Running>> services_;
   etcd::EtcdFrontEnd& etcd_;
   const Lookout& lookout_;
   BackupBook backups_;
@@ -262,12 +270,11 @@ class FrontEnd final : public StatusService {
 
 }  // namespace
 
-std::unique_ptr<StatusService> StatusService::Make(env::Env env, member::Host& host,
-                                                   etcd::EtcdFrontEnd& etcd, http::Server& http,
-                                                   const Lookout& lookout,
-                                                   const config::DataDir& dir,
-                                                   const config::Config& config) {
-  return std::make_unique<FrontEnd>(env, host, etcd, http, lookout, dir, config);
+std::unique_ptr<StatusService> StatusService::Make(
+    env::Env env, member::Host& host, std::span<const std::unique_ptr<frontend::Running>> services,
+    etcd::Carrier& carrier, const Lookout& lookout, const config::DataDir& dir,
+    const config::Config& config) {
+  return std::make_unique<FrontEnd>(env, host, services, carrier, lookout, dir, config);
 }
 
 }  // namespace cairn::admin

@@ -3,15 +3,15 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "src/cluster/member/host.h"
 #include "src/env/env.h"
-#include "src/net/http/server.h"
 #include "src/program/config/config.h"
 #include "src/program/config/data_dir.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/etcd/wiring/carrier.h"
 
 namespace cairnpb {
 class Report;
@@ -23,19 +23,20 @@ class Lookout;
 
 class StatusService {
  public:
-  // Registers its routes with the default store. The references must outlive the result.
-  static std::unique_ptr<StatusService> Make(env::Env env, member::Host& host,
-                                             etcd::EtcdFrontEnd& etcd, http::Server& http,
-                                             const Lookout& lookout, const config::DataDir& dir,
-                                             const config::Config& config);
+  // Registers its routes with the default store. The references and `services` must outlive the
+  // result.
+  static std::unique_ptr<StatusService> Make(
+      env::Env env, member::Host& host,
+      std::span<const std::unique_ptr<frontend::Running>> services, etcd::Carrier& carrier,
+      const Lookout& lookout, const config::DataDir& dir, const config::Config& config);
   virtual ~StatusService() = default;
 
   // The report, with all stores.
   virtual cairnpb::Report Look() = 0;
   // What another member last told of its addresses for a named store.
   virtual std::vector<std::string> ClientUrls(NodeId member, GroupId group) const = 0;
-  // Certificates, disks, clocks and backups.
-  virtual void AddMetrics(etcd::MetricsText* page) = 0;
+  // Certificates, disks, clocks, backups, and what the services add.
+  virtual void AddMetrics(frontend::MetricsText* page) = 0;
 
   // Call these when a backup has been sent whole: of one store, or of all stores at once.
   virtual void OnStoreBackupSent(GroupId store) = 0;

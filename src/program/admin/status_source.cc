@@ -1,8 +1,6 @@
 #include "src/program/admin/status_source.h"
 
 #include <algorithm>
-#include <array>
-#include <string_view>
 
 #include "src/cluster/member/data_copies.h"
 #include "src/cluster/monitor/words.h"
@@ -12,48 +10,10 @@
 namespace cairn::admin {
 namespace {
 
-constexpr std::array<std::string_view, 3> kWrites = {
-    "/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn"};
-constexpr std::array<std::string_view, 2> kReads = {"/etcdserverpb.KV/Range",
-                                                    "/etcdserverpb.KV/RangeStream"};
-
-void Count(const http::MethodStats& method, cairnpb::Calls* to) {
-  const uint64_t calls = method.handling.count();
-  to->set_count(to->count() + calls);
-  to->set_failed(to->failed() + calls - method.handled[static_cast<size_t>(StatusCode::kOk)]);
-  to->set_seconds(to->seconds() + method.handling.sum_seconds());
-}
-
-cairnpb::Work WorkOf(const StatusSource& source) {
-  cairnpb::Work work;
-  work.set_seconds(std::chrono::duration<double>(source.executor.Now() - source.began).count());
-  for (const http::MethodStats& method : source.http.method_stats()) {
-    if (std::ranges::count(kWrites, method.path) > 0) Count(method, work.mutable_writes());
-    if (std::ranges::count(kReads, method.path) > 0) Count(method, work.mutable_reads());
-  }
-  work.mutable_syncs()->set_count(source.etcd.syncs().count());
-  work.mutable_syncs()->set_seconds(source.etcd.syncs().sum_seconds());
-  return work;
-}
-
 std::string DamageOf(const member::GroupMember& group) {
   if (!group.damage().ok()) return monitor::Printable(group.damage().message());
   const size_t lost = group.lost_entries().size();
   return lost == 0 ? "" : "its log has lost " + monitor::Counted(lost, "entry", "entries");
-}
-
-bool IsZooKeeperOpen(const config::Config& config) {
-  const zookeeper::Options& options = config.zookeeper.options;
-  // Anybody can get an id of the other schemes.
-  const auto is_proof = [](const std::string& id) { return id == "sasl" || id == "x509"; };
-  const std::vector<std::string>& schemes = options.required_schemes;
-  if (options.require_sasl || (!schemes.empty() && std::ranges::all_of(schemes, is_proof)))
-    return false;
-  return std::ranges::any_of(config.zookeeper.listen_urls, [&](const membership::Url& url) {
-    if (url.port.empty()) return false;  // the permissions of its file protect a Unix socket
-    const bool only_tls = url.tls() && !url.text.starts_with(config::kSharedPortScheme);
-    return !only_tls || !config.client_tls.AsksForCertificates();
-  });
 }
 
 cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& node,
@@ -74,16 +34,17 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
     follower->set_match_index(peer.match.value);
   }
   vitals.set_data_bytes(frontend::DataBytes(store));
-  vitals.set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(kFirstGroup), 0));
+  vitals.set_quota_bytes(std::max<int64_t>(source.carrier.front_end().QuotaOf(kFirstGroup), 0));
   vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
   vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
   vitals.set_damage(DamageOf(group));
   if (const auto copies = member::FewestCopies(source.host)) vitals.set_data_copies(*copies);
   vitals.set_pleading(group.pleading());
-  *vitals.mutable_work() = WorkOf(source);
+  vitals.mutable_work()->set_seconds(
+      std::chrono::duration<double>(source.executor.Now() - source.began).count());
   *vitals.mutable_machine() = source.lookout.machine();
   *vitals.mutable_backups() = source.backups.times();
-  vitals.set_zookeeper_open(IsZooKeeperOpen(source.config));
+  for (const auto& service : source.services) service->Describe(&vitals);
   return vitals;
 }
 
@@ -93,7 +54,7 @@ void DescribeCopy(const StatusSource& source, member::GroupMember& group,
   const mvcc::StoreStats store = group.store().stats();
   copy->set_term(replica.term().value);
   copy->set_leader(replica.leader().value);
-  copy->set_ready(group.serves() && !source.etcd.CatchesUp(group.id()));
+  copy->set_ready(group.serves() && !source.carrier.front_end().CatchesUp(group.id()));
   copy->set_failure(monitor::Printable(replica.health().message()));
   copy->set_applied_index(group.store().applied().index.value);
   copy->set_revision(store.revision);
@@ -123,11 +84,11 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     cairnpb::Vitals::Copy* const copy = seen->vitals.add_copies();
     copy->set_group(id.value);
     copy->set_failure(monitor::Printable(failure.message()));
-    copy->set_quota_bytes(std::max<int64_t>(source.etcd.QuotaOf(id), 0));
+    copy->set_quota_bytes(std::max<int64_t>(source.carrier.front_end().QuotaOf(id), 0));
     if (group != nullptr) DescribeCopy(source, *group, copy);
     if (record.kind != placement::kEtcdKind) continue;
     if (group != nullptr) copy->set_users(group->directory().enabled());
-    for (const std::string& url : config::ClientUrlsOf(source.config, record.name))
+    for (const std::string& url : source.carrier.ClientUrlsOf(record.name))
       copy->add_client_urls(monitor::Printable(url));
   }
 }

@@ -1,24 +1,25 @@
 // StatusSource: reads the state and the counters of a member for its monitor.
 #pragma once
 
+#include <memory>
+#include <span>
 #include <string>
 
 #include "src/cluster/member/host.h"
 #include "src/cluster/monitor/observation.h"
 #include "src/env/executor.h"
-#include "src/net/http/server.h"
 #include "src/program/admin/backup_book.h"
 #include "src/program/admin/lookout.h"
 #include "src/program/config/config.h"
-#include "src/services/etcd/wiring/etcd_front_end.h"
+#include "src/services/etcd/wiring/carrier.h"
 
 namespace cairn::admin {
 
 struct StatusSource {
   const env::Executor& executor;
   member::Host& host;
-  const http::Server& http;
-  const etcd::EtcdFrontEnd& etcd;
+  std::span<const std::unique_ptr<frontend::Running>> services;
+  const etcd::Carrier& carrier;  // one of them
   const config::Config& config;
   const Lookout& lookout;
   const BackupBook& backups;

@@ -11,12 +11,11 @@
 #include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
 #include "src/program/cli/backup_command.h"
-#include "src/program/cli/import_command.h"
+#include "src/program/cli/services.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/cli/store_command.h"
 #include "src/program/config/data_dir.h"
-#include "src/program/config/flags.h"
-#include "src/program/config/zoo_cfg.h"
+#include "src/services/common/config/flags.h"
 #include "src/services/etcd/api/version.h"
 
 namespace cairn::cli {
@@ -30,7 +29,7 @@ namespace {
 #define CAIRN_ARCHITECTURE "unknown"
 #endif
 
-constexpr std::string_view kUsage =
+constexpr std::string_view kUsageBeginning =
     "usage: cairn COMMAND\n"
     "\n"
     "  server [flags]   run a member of a cluster (flags, environment and file as for etcd)\n"
@@ -45,9 +44,9 @@ constexpr std::string_view kUsage =
     "  restore FILE [flags]\n"
     "                   make a member of a new cluster from a backup, of cairn or of etcd\n"
     "  migrate --from ENDPOINTS [flags]\n"
-    "                   make a member of a new cluster from a running etcd\n"
-    "  import-zookeeper SOURCE --to TARGET [flags]\n"
-    "                   copy the nodes of a running ZooKeeper into a running cluster\n"
+    "                   make a member of a new cluster from a running etcd\n";
+// The commands of the services come between these two.
+constexpr std::string_view kUsageEnd =
     "  config [flags]   check the settings that `server` would read (flags, environment, file)\n"
     "                   and print them as one configuration file\n"
     "  help COMMAND     the flags of a command\n"
@@ -148,7 +147,24 @@ std::string EtcdVersion() {
 
 Request Print(std::string_view text) { return {Action::kPrint, std::string(text), {}, {}}; }
 
-Request PrintServerHelp() { return Print(std::string(kServerUsage) + config::FlagHelp()); }
+Request PrintServerHelp() { return Print(std::string(kServerUsage) + AllFlags().Help()); }
+
+Request PrintUsage() {
+  std::string text(kUsageBeginning);
+  for (const frontend::Service& service : AllServices()) {
+    for (const frontend::Command& command : service.commands) text += command.summary;
+  }
+  return Print(text + std::string(kUsageEnd));
+}
+
+const frontend::Command* FindCommand(std::string_view name) {
+  for (const frontend::Service& service : AllServices()) {
+    for (const frontend::Command& command : service.commands) {
+      if (command.name == name) return &command;
+    }
+  }
+  return nullptr;
+}
 
 Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "server") return PrintServerHelp();
@@ -161,8 +177,8 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "backup") return Print(BackupUsage());
   if (topic == "restore") return Print(RestoreUsage());
   if (topic == "migrate") return Print(MigrateUsage());
-  if (topic == "import-zookeeper") return Print(ImportUsage());
-  if (topic.empty() || topic == "help" || topic == "version") return Print(kUsage);
+  if (const frontend::Command* command = FindCommand(topic)) return Print(command->usage());
+  if (topic.empty() || topic == "help" || topic == "version") return PrintUsage();
   return Status(StatusCode::kInvalidArgument,
                 "there is no help on " + Quoted(topic) + "; see `cairn help`");
 }
@@ -175,7 +191,7 @@ using config::FlagValues;
 
 Result<FlagValues> ReadFile(const std::string& path, env::FileSystem& files) {
   auto text = ReadWholeFile(files, path);
-  if (text.ok()) return config::ReadConfigFile(*text, path);
+  if (text.ok()) return config::ReadConfigFile(AllFlags(), *text, path);
   return Status(StatusCode::kInvalidArgument,
                 "--config-file: cannot read " + Quoted(path) + ": " + text.status().message());
 }
@@ -251,12 +267,21 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
     values->warnings.push_back("--config-file is given, so these are ignored: " + Hidden(given));
   }
   const auto read = [&files](const std::string& name) { return ReadWholeFile(files, name); };
-  if (Status s = config::AddZooCfg(read, &*values); !s.ok()) return s;
+  for (const frontend::Service& service : AllServices()) {
+    if (service.add_files == nullptr) continue;
+    if (Status s = service.add_files(read, &*values); !s.ok()) return s;
+  }
   auto config = config::MakeConfig(*values);
   if (!config.ok()) return config.status();
   const auto is_new = config::DataDir::IsNew(files, *config);
-  if (is_new.ok() && *is_new) {
-    config = config::MakeConfig(*values, look_up);
+  const bool begins = is_new.ok() && *is_new;
+  if (begins) config = config::MakeConfig(*values, look_up);
+  for (const frontend::Service& service : AllServices()) {
+    auto setup = service.configure(*values, read, &*config);
+    if (!setup.ok()) return setup.status();
+    config->services.push_back(*std::move(setup));
+  }
+  if (begins) {
     if (Status s = config::DataDir::CheckPlaceBefore(files, *config); !s.ok()) return s;
     if (!config->doubts.empty()) {
       return Status(StatusCode::kInvalidArgument, config->doubts.front());
@@ -267,7 +292,6 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   } else {
     WarnOfBeginning(*values, &*config);
   }
-  if (Status s = config::ReadSaslUsers(*values, read, &config->zookeeper); !s.ok()) return s;
   return Settings{*std::move(values), *std::move(config)};
 }
 
@@ -289,7 +313,7 @@ Result<Request> PrintSettings(Settings settings, env::FileSystem& files) {
 // Checks them in the same way as the server.
 Result<std::vector<std::string>> ReadPeerUrls(const std::string& value) {
   const std::array<std::string, 1> flag = {"--initial-advertise-peer-urls=" + value};
-  auto values = config::ReadFlags(flag, {});
+  auto values = config::ReadFlags(config::ProcessFlags(), flag, {});
   if (!values.ok()) return values.status();
   auto config = config::MakeConfig(*values);
   if (!config.ok()) return config.status();
@@ -345,7 +369,7 @@ Result<FolderFlags> ReadFolderFlags(std::span<const std::string> flags, bool rec
 Result<Request> ReadServer(std::span<const std::string> flags, config::Environment environment,
                            env::FileSystem& files, const membership::LookUp& look_up,
                            std::string_view version, bool print = false) {
-  auto given = config::ReadFlags(flags, environment);
+  auto given = config::ReadFlags(AllFlags(), flags, environment);
   if (!given.ok()) return given.status();
   if (given->help) return print ? Print(kConfigUsage) : PrintServerHelp();
   if (given->version) return Print(version);
@@ -357,7 +381,7 @@ Result<Request> ReadServer(std::span<const std::string> flags, config::Environme
 
 Result<Request> ReadWitness(std::span<const std::string> flags, config::Environment environment,
                             env::FileSystem& files, const membership::LookUp& look_up) {
-  const auto given = config::ReadFlags(flags, environment);
+  const auto given = config::ReadFlags(AllFlags(), flags, environment);
   if (!given.ok()) return given.status();
   if (given->help || given->version) return Print(given->help ? kWitnessUsage : kVersion);
   auto settings = ReadSettings(*given, files, look_up);
@@ -381,7 +405,7 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     return request;
   }
 
-  if (rest.empty()) return Print(kUsage);
+  if (rest.empty()) return PrintUsage();
   const std::string_view command = rest.front();
   if (command == "server" || command == "config") {
     return ReadServer(rest.subspan(1), environment, files, look_up, kVersion, command == "config");
@@ -417,9 +441,12 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     request.migrate = *std::move(flags);
     return request;
   }
-  if (command == "import-zookeeper") {
+  if (const frontend::Command* own = FindCommand(command)) {
     if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
-    return Request{Action::kImport, "", {}, {}};
+    Request request;
+    request.action = Action::kOfService;
+    request.command = own;
+    return request;
   }
   if (command == "version" || command == "--version" || command == "-version")
     return Print(kVersion);

@@ -10,6 +10,7 @@
 #include "src/program/cli/migrate_flags.h"
 #include "src/program/cli/restore_flags.h"
 #include "src/program/config/config.h"
+#include "src/services/common/command.h"
 
 namespace cairn::cli {
 
@@ -23,7 +24,7 @@ enum class Action : uint8_t {
   kRecover,
   kRestore,
   kMigrate,
-  kImport
+  kOfService,
 };
 
 // Flags for a member's folder while no member runs in it.
@@ -42,7 +43,8 @@ struct Request {
   FolderFlags folder;         // kVerify, kRecover
   RestoreFlags restore = {};  // kRestore
   MigrateFlags migrate = {};  // kMigrate
-  bool as_etcd = false;       // the program is called etcd
+  const frontend::Command* command = nullptr;  // kOfService
+  bool as_etcd = false;                        // the program is called etcd
 };
 
 // `arguments` are those of main(), including the program's name: `cairn server --name=m1`. If the

@@ -31,7 +31,7 @@
 #include "src/program/admin/lookout.h"
 #include "src/program/cli/backup_command.h"
 #include "src/program/cli/command_line.h"
-#include "src/program/cli/import_command.h"
+#include "src/program/cli/member_flags.h"
 #include "src/program/cli/restore_command.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/cli/store_command.h"
@@ -48,20 +48,19 @@
 #include "src/program/server/joining.h"
 #include "src/program/server/server.h"
 #include "src/program/witness/process.h"
+#include "src/services/common/command.h"
 
 namespace cairn::cli {
 namespace {
 
-constexpr int kCannotStart = 1;
-constexpr int kBadCommandLine = 2;
+using frontend::Complain;
+using frontend::kBadCommandLine;
+using frontend::Say;
+
+constexpr int kCannotStart = frontend::kFailed;
 constexpr int kRemoved = 3;
 // Never an exit status. It tells main() to restart the program in this process.
 constexpr int kBeginAnew = -1;
-
-int Complain(const std::string& message, int exit_status) {
-  std::fprintf(stderr, "cairn: %s\n", message.c_str());
-  return exit_status;
-}
 
 // Does the same as `cairn recover`, but keeps the cluster's id and asks for no confirmation. Does
 // nothing if there is no member yet. It also does nothing if the previous start had the flag too. A
@@ -393,11 +392,6 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
   return 0;
 }
 
-void Say(const std::string& line) {
-  std::puts(line.c_str());
-  std::fflush(stdout);
-}
-
 int Migrate(const config::Config& config, const MigrateFlags& flags) {
   env::posix::RealEnv real;
   const auto dialer = client::Dialer::Create(real.env(), flags.etcd);
@@ -421,16 +415,23 @@ int Migrate(const config::Config& config, const MigrateFlags& flags) {
   return 0;
 }
 
-int Import(std::span<const std::string> flags, std::span<const std::string> environment) {
-  const Status status = RunImport(flags, environment, Say);
-  const bool mistake = status.code() == StatusCode::kInvalidArgument;
-  return status.ok() ? 0 : Complain(status.message(), mistake ? kBadCommandLine : kCannotStart);
-}
-
 // Compares resolved paths, so that spelling and links do not matter.
 Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
   if (wal_dir.empty()) return OkStatus();
   return member::CheckLogPlace(env::posix::RealPath(data_dir), env::posix::RealPath(wal_dir));
+}
+
+Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
+  const auto config = ReadMemberFlags(flags, env::posix::AddressesOf);
+  if (!config.ok()) return config.status();
+  if (Status s = CheckPlaces(config->data_dir, config->wal_dir); !s.ok()) return s;
+  return frontend::NewMember{.name = config->name,
+                             .token = config->initial_cluster_token,
+                             .data_dir = config->data_dir,
+                             .wal_dir = config->wal_dir,
+                             .cluster = config->cluster,
+                             .self = config->self,
+                             .first_members = config->initial_cluster};
 }
 
 // A member ignores these signals. People send the first three to have files read again or logs
@@ -476,8 +477,8 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   if (migrate) return Migrate(request->config, request->migrate);
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
-  if (request->action == Action::kImport)
-    return Import(std::span(arguments).subspan(2), environment);
+  if (request->action == Action::kOfService)
+    return request->command->run({std::span(arguments).subspan(2), environment, ReadNewMember});
   std::fputs(request->text.c_str(), stdout);
   return 0;
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "src/program/config/flags.h"
+#include "src/services/common/config/flags.h"
 
 namespace cairn::cli {
 namespace {
@@ -33,7 +33,7 @@ bool IsMemberFlag(std::string_view name) { return std::ranges::count(kMemberFlag
 
 Result<config::Config> ReadMemberFlags(std::span<const std::string> flags,
                                        const membership::LookUp& look_up) {
-  const auto values = config::ReadFlags(flags, {});
+  const auto values = config::ReadFlags(config::ProcessFlags(), flags, {});
   if (!values.ok()) return values.status();
   auto made = config::MakeConfig(*values, look_up);
   if (!made.ok()) return made;

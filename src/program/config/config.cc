@@ -9,11 +9,9 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
-#include "src/cluster/placement/store_map.h"
 #include "src/env/file.h"
-#include "src/program/config/flag_reader.h"
-#include "src/program/config/login_flags.h"
 #include "src/program/config/tls_flags.h"
+#include "src/services/common/config/flag_reader.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::config {
@@ -37,46 +35,6 @@ void ReadAllUrls(const FlagValues& values, Reader* reader, Config* config) {
   if (values.Given("listen-client-urls") && !values.Given("advertise-client-urls")) {
     reader->Refuse("listen-client-urls",
                    " is given, and --advertise-client-urls is not; they go together");
-  }
-}
-
-void ReadStoreUrls(const FlagValues& values, Reader* reader, Config* config) {
-  constexpr std::string_view kFlag = "listen-store";
-  Urls taken = config->listen_client_urls;
-  for (const std::string_view entry : SplitList(values.Get(kFlag))) {
-    const size_t equals = entry.find('=');
-    if (equals == std::string_view::npos)
-      return reader->Refuse(kFlag,
-                            ": " + Quoted(entry) + " is not of the form name=http://host:port");
-    const std::string name(Trim(entry.substr(0, equals)));
-    const auto url = membership::ParseUrl(entry.substr(equals + 1));
-    const Status wrong = url.ok() ? placement::CheckName(name) : url.status();
-    if (!wrong.ok()) return reader->Refuse(kFlag, ": " + wrong.message());
-    if (url->port != "0" && Has(taken, *url))
-      return reader->Refuse(
-          kFlag, ": " + Quoted(url->text) + " serves another store too; each needs its own");
-    CheckListenUrls(kFlag, {*url}, reader);
-    taken.push_back(*url);
-    config->listen_stores.push_back({name, *url});
-  }
-}
-
-void ReadStoreDomain(Reader* reader, Config* config) {
-  std::string& domain = config->store_domain = reader->Word("store-domain");
-  if (domain.empty()) return;
-  // As people know it from certificates and from DNS.
-  domain.erase(0, domain.find_first_not_of("*."));
-  if (domain.ends_with('.')) domain.pop_back();
-  if (domain.empty() ||
-      domain.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
-    return reader->RefuseValue("store-domain",
-                               ": give a domain such as etcd.example, without scheme and port");
-  }
-  for (const membership::Url& url : config->advertise_client_urls) {
-    if (!absl::AsciiStrToLower(url.host).ends_with("." + domain)) continue;
-    reader->RefuseValue("store-domain",
-                        " would make this member's host " + Quoted(url.host) +
-                            " the name of a store; give the stores a domain of their own");
   }
 }
 
@@ -189,19 +147,6 @@ void ReadChanges(const FlagValues& values, Reader* reader, Config* config) {
   }
 }
 
-// The flag has had two names. 0 means the default, and values below etcd's minimum are raised to
-// it.
-void ReadWatchProgress(Reader* reader, Config* config) {
-  constexpr env::Duration kDefault = std::chrono::minutes(10);
-  constexpr env::Duration kShortest = env::milliseconds(100);
-  env::Duration interval = reader->NotNegative("watch-progress-notify-interval");
-  if (interval == kDefault) {
-    interval = reader->NotNegative("experimental-watch-progress-notify-interval");
-  }
-  if (interval == env::Duration(0)) interval = kDefault;
-  config->watch_progress_interval = std::max(interval, kShortest);
-}
-
 void ReadTimes(Reader* reader, Config* config) {
   const int64_t heartbeat = reader->Integer("heartbeat-interval", 1, kMaxElectionTimeoutMs);
   const int64_t election = reader->Integer("election-timeout", 1, kMaxElectionTimeoutMs);
@@ -221,7 +166,6 @@ void ReadTimes(Reader* reader, Config* config) {
     config->grpc_keepalive_interval = keepalive_interval;
     config->grpc_keepalive_timeout = keepalive_timeout;
   }
-  ReadWatchProgress(reader, config);
   config->busy_store_rate = reader->Integer("busy-store-rate", 0, 1'000'000'000);
 }
 
@@ -247,25 +191,11 @@ void ReadLeadership(Reader* reader, Config* config) {
   if (config->corrupt_check_time == env::Duration(0)) {
     config->corrupt_check_time = reader->NotNegative("experimental-corrupt-check-time");
   }
-  config->serializable_max_staleness = reader->NotNegative("serializable-max-staleness");
-  if (config->serializable_max_staleness != env::Duration(0) &&
-      config->serializable_max_staleness < config->heartbeat_interval) {
-    reader->Refuse("serializable-max-staleness",
-                   " is too short: give 0 or at least the " +
-                       std::to_string(config->heartbeat_interval / env::milliseconds(1)) +
-                       " ms of --heartbeat-interval");
-  }
 }
 
 void ReadLimits(Reader* reader, Config* config) {
   constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
-  // An entry, with its tag, may take at most half a segment of the log (32 MiB). Half of that
-  // leaves room.
-  constexpr int64_t kMostRequestBytes = 16 << 20;
   config->quota_backend_bytes = reader->Integer("quota-backend-bytes", -kMost, kMost);
-  config->max_txn_ops = static_cast<uint64_t>(reader->Limit("max-txn-ops", 1, 1'000'000));
-  config->max_request_bytes =
-      static_cast<uint64_t>(reader->Limit("max-request-bytes", 1, kMostRequestBytes));
   constexpr uint32_t kMostStreams = std::numeric_limits<uint32_t>::max();
   const auto streams =
       static_cast<uint32_t>(reader->Limit("max-concurrent-streams", 0, kMostStreams));
@@ -360,8 +290,7 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
   }
 }
 
-void ReadGateway(const FlagValues& values, Reader* reader, Config* config) {
-  config->json_gateway = reader->Bool("enable-grpc-gateway");
+void ReadSwitches(const FlagValues& values, Reader* reader, Config* config) {
   config->force_new_cluster = reader->Bool("force-new-cluster");
   config->cors_origins = values.GetList("cors");
   config->allowed_hosts = values.GetList("host-whitelist");
@@ -377,30 +306,6 @@ Config::Before ReadBefore(const FlagValues& values) {
 }
 
 }  // namespace
-
-std::vector<std::string> ClientUrlsOf(const Config& config, const std::string& store) {
-  std::set<std::string> urls;
-  const auto add = [&urls](const membership::Url& like, const std::string& host) {
-    urls.insert((like.tls() ? "https://" : "http://") +
-                (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + like.port);
-  };
-  for (const StoreUrl& listen : config.listen_stores) {
-    if (listen.store != store) continue;
-    if (listen.url.host != "0.0.0.0" && listen.url.host != "::") {
-      urls.insert(listen.url.text);
-      continue;
-    }
-    for (const membership::Url& url : config.advertise_client_urls) {
-      if (!url.port.empty()) add(listen.url, url.host);
-    }
-  }
-  if (urls.empty() && !config.store_domain.empty()) {
-    for (const membership::Url& url : config.advertise_client_urls) {
-      if (!url.port.empty()) add(url, store + "." + config.store_domain);
-    }
-  }
-  return {urls.begin(), urls.end()};
-}
 
 std::string ToString(std::span<const membership::Member> members) {
   std::vector<std::string> entries;
@@ -449,8 +354,6 @@ Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up) 
   config.data_dir = env::NormalPath(config.data_dir);
   ReadWalDir(&reader, &config);
   ReadAllUrls(values, &reader, &config);
-  ReadStoreUrls(values, &reader, &config);
-  ReadStoreDomain(&reader, &config);
   if (Status s = ReadTls(values, &config); !s.ok()) reader.Fail(s.message());
   if (reader.status().ok()) ReadBeginning(values, &config);
   ReadChanges(values, &reader, &config);
@@ -458,12 +361,10 @@ Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up) 
   ReadLeadership(&reader, &config);
   ReadSnapshots(values, &reader, &config);
   ReadLimits(&reader, &config);
-  ReadGateway(values, &reader, &config);
+  ReadSwitches(values, &reader, &config);
   ReadAutoCompaction(&reader, &config);
   ReadLog(values, &reader, &config);
   if (!reader.status().ok()) return reader.status();
-  if (Status s = ReadLogin(values, &config); !s.ok()) return s;
-  if (Status s = ReadZooKeeper(values, &config); !s.ok()) return s;
   return config;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -12,13 +13,15 @@
 #include "src/cluster/leader/auto_compaction.h"
 #include "src/cluster/membership/member.h"
 #include "src/cluster/membership/url.h"
-#include "src/cluster/version/version.h"
 #include "src/env/time.h"
 #include "src/net/tls/settings.h"
-#include "src/program/config/flags.h"
 #include "src/program/config/log_flags.h"
-#include "src/program/config/zookeeper_flags.h"
-#include "src/store/auth/login/login_options.h"
+#include "src/services/common/config/common.h"
+#include "src/services/common/config/flags.h"
+
+namespace cairn::frontend {
+class Setup;
+}
 
 namespace cairn::config {
 
@@ -30,28 +33,15 @@ struct Joined {
   std::vector<membership::Member> first_members;  // in order of id
 };
 
-struct StoreUrl {
-  std::string store;
-  membership::Url url;
-};
-
-struct Config {
-  version::Range speaks;      // what this program supports; not set by a flag
+struct Config : Common {
   uint64_t open_files = 0;    // the system's limit; 0: unknown. Not set by a flag
   uint64_t memory_limit = 0;  // the same, in bytes; 0: no limit
   bool witness = false;       // the command is `cairn witness`
-  std::string name;
-  std::string data_dir;
-  std::string wal_dir;  // `<data_dir>/member/wal` unless given
 
   std::vector<membership::Url> listen_peer_urls;
-  std::vector<membership::Url> listen_client_urls;   // those of --listen-client-http-urls included
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
-  std::vector<StoreUrl> listen_stores;
-  std::string store_domain;  // in lower case; may be empty
   uint64_t busy_store_rate = 0;
   std::vector<membership::Url> advertise_peer_urls;
-  std::vector<membership::Url> advertise_client_urls;
 
   // The first members with their ids, in order of id. The one named `name` has the id `self` and
   // the URLs of advertise_peer_urls.
@@ -82,42 +72,28 @@ struct Config {
   bool initial_cluster_token_given = false;
   bool advertise_peer_urls_given = false;
 
-  env::Duration heartbeat_interval{0};
-  env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s
   bool pre_vote = true;
   env::Duration election_delay{0};
   std::optional<env::Duration> witness_after;  // not set: never
   bool leader_lease = false;
   uint32_t leader_lease_drift_percent = 0;
   env::Duration corrupt_check_time{0};  // 0: the member's default
-  // 0: unlimited; otherwise at least a heartbeat interval
-  env::Duration serializable_max_staleness{0};
   // Log entries after which the state is made durable. Not set: by size.
   std::optional<uint64_t> snapshot_count;
   std::optional<uint64_t> snapshot_catchup_entries;
 
-  int64_t quota_backend_bytes = 0;  // 0: etcd's default of 2 GiB; below 0: no limit
   leader::AutoCompaction auto_compaction;
-  uint64_t max_txn_ops = 0;
-  uint64_t max_request_bytes = 0;
   uint32_t max_concurrent_streams = 0;
   env::Duration grpc_keepalive_min_time{0};
   // gRPC's own defaults, unless both flags are above 0.
   env::Duration grpc_keepalive_interval = env::seconds(7200);
   env::Duration grpc_keepalive_timeout = env::seconds(20);
 
-  auth::LoginOptions login;
-
   bool force_new_cluster = false;
-  bool json_gateway = true;
-  std::vector<std::string> cors_origins;     // "*": all
-  std::vector<std::string> allowed_hosts;    // empty: all
-  env::Duration watch_progress_interval{0};  // at least 100 ms
+  std::vector<std::string> cors_origins;   // "*": all
+  std::vector<std::string> allowed_hosts;  // empty: all
 
   LogConfig log;
-  ZooKeeperConfig zookeeper;
-
-  tls::Settings client_tls;
   tls::Settings peer_tls;
 
   // How version 0.1.0 understood the same flags (FlagValues::before). A member that began with that
@@ -131,15 +107,16 @@ struct Config {
   Before before;
   // FlagValues::doubts.
   std::vector<std::string> doubts;
-  // One line each, logged once the log is open.
-  std::vector<std::string> warnings;
+
+  // One for each service, etcd's first. MakeConfig leaves this empty.
+  std::vector<std::shared_ptr<const frontend::Setup>> services;
 };
+
+// The flags that MakeConfig reads. In flag_table.cc.
+const FlagTable& ProcessFlags();
 
 // Checks the values and fills in the rest. InvalidArgument has one line that says what to do.
 Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up = nullptr);
-
-// The URLs at which clients reach a named store through this member, by port or by host name.
-std::vector<std::string> ClientUrlsOf(const Config& config, const std::string& store);
 
 // In the format of --initial-cluster: "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380".
 std::string ToString(std::span<const membership::Member> members);

@@ -17,7 +17,7 @@ using ::testing::Not;
 using Strings = std::vector<std::string>;
 
 Result<Config> Make(const Strings& arguments) {
-  auto values = ReadFlags(arguments, {});
+  auto values = ReadFlags(ProcessFlags(), arguments, {});
   if (!values.ok()) return values.status();
   return MakeConfig(*values);
 }
@@ -63,8 +63,6 @@ TEST(Config, DefaultsAreEtcds) {
   EXPECT_EQ(config.heartbeat_interval, env::milliseconds(100));
   EXPECT_EQ(config.election_timeout, env::milliseconds(1000));
   EXPECT_TRUE(config.pre_vote);
-  EXPECT_EQ(config.max_txn_ops, 128u);
-  EXPECT_EQ(config.max_request_bytes, 1572864u);
   EXPECT_EQ(config.max_concurrent_streams, 4294967295u);
   EXPECT_EQ(config.grpc_keepalive_interval, env::seconds(7200));
   EXPECT_EQ(config.grpc_keepalive_timeout, env::seconds(20));
@@ -99,14 +97,10 @@ TEST(Config, LeadersLeasesAndElections) {
   EXPECT_EQ(off.election_delay, env::Duration(0));
   EXPECT_FALSE(off.leader_lease);
   EXPECT_EQ(off.leader_lease_drift_percent, 10u);
-  EXPECT_EQ(off.serializable_max_staleness, env::Duration(0));
-  const Config on = Good({"--election-delay=500", "--leader-lease", "--leader-lease-drift=25",
-                          "--serializable-max-staleness=100ms"});
+  const Config on = Good({"--election-delay=500", "--leader-lease", "--leader-lease-drift=25"});
   EXPECT_EQ(on.election_delay, env::milliseconds(500));
   EXPECT_TRUE(on.leader_lease);
   EXPECT_EQ(on.leader_lease_drift_percent, 25u);
-  EXPECT_EQ(on.serializable_max_staleness, env::milliseconds(100));
-  EXPECT_THAT(ErrorOf({"--serializable-max-staleness=99ms"}), HasSubstr("at least the 100 ms"));
   EXPECT_THAT(ErrorOf({"--leader-lease-drift=91"}), HasSubstr("leader-lease-drift"));
 }
 
@@ -191,19 +185,21 @@ TEST(Config, ANameAndItsAddressAreOnePlace) {
   const Strings arguments = {"--name=m1", "--initial-advertise-peer-urls=http://10.0.0.1:2380",
                              "--initial-cluster=m1=http://node1:2380"};
   EXPECT_THAT(ErrorOf(arguments), HasSubstr("make them equal"));
-  const auto config = MakeConfig(*ReadFlags(arguments, {}), [](const std::string& host) {
-    return host == "node1" ? Strings{"10.0.0.1"} : Strings();
-  });
+  const auto config = MakeConfig(
+      *ReadFlags(ProcessFlags(), arguments, {}),
+      [](const std::string& host) { return host == "node1" ? Strings{"10.0.0.1"} : Strings(); });
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->first_start.ok()) << config->first_start;
   EXPECT_EQ(ToString(config->initial_cluster), "m1=http://node1:2380");
 }
 
 TEST(Config, MessagesSayWhereTheValueIs) {
-  const auto file = ReadConfigFile("name: m1\nlisten-peer-urls: http://a b:1\n", "f.yml");
+  const auto file =
+      ReadConfigFile(ProcessFlags(), "name: m1\nlisten-peer-urls: http://a b:1\n", "f.yml");
   ASSERT_TRUE(file.ok()) << file.status();
   EXPECT_THAT(MakeConfig(*file).status().message(), HasSubstr("f.yml, line 2: listen-peer-urls: "));
-  const auto variable = ReadFlags({}, std::vector<std::string>{"ETCD_LOG_LEVEL=loud"});
+  const auto variable =
+      ReadFlags(ProcessFlags(), {}, std::vector<std::string>{"ETCD_LOG_LEVEL=loud"});
   EXPECT_THAT(MakeConfig(*variable).status().message(), HasSubstr("ETCD_LOG_LEVEL=\"loud\""));
 }
 
@@ -252,37 +248,17 @@ TEST(Config, TimesHaveBounds) {
             env::milliseconds(100));
 }
 
-// The flag has had two names.
-TEST(Config, WatchProgressInterval) {
-  EXPECT_EQ(Good({}).watch_progress_interval, std::chrono::minutes(10));
-  EXPECT_EQ(Good({"--watch-progress-notify-interval=5s"}).watch_progress_interval, env::seconds(5));
-  EXPECT_EQ(Good({"--experimental-watch-progress-notify-interval=5s"}).watch_progress_interval,
-            env::seconds(5));
-  EXPECT_EQ(Good({"--watch-progress-notify-interval=0"}).watch_progress_interval,
-            std::chrono::minutes(10));
-  EXPECT_EQ(Good({"--watch-progress-notify-interval=1ms"}).watch_progress_interval,
-            env::milliseconds(100));
-  EXPECT_THAT(ErrorOf({"--watch-progress-notify-interval=-1s"}), HasSubstr("below zero"));
-}
-
-TEST(Config, LimitsHaveBounds) {
-  EXPECT_THAT(ErrorOf({"--max-request-bytes=0"}), HasSubstr("out of range"));
-  EXPECT_THAT(ErrorOf({"--max-txn-ops=0"}), HasSubstr("out of range"));
+TEST(Config, TheQuotaMayBeOff) {
   EXPECT_EQ(Good({"--quota-backend-bytes=-1"}).quota_backend_bytes, -1);
 }
 
 // etcd accepts these command lines.
-TEST(Config, LimitsAboveOursAreCappedAndZeroIsTheDefault) {
+TEST(Config, ZeroIsTheDefault) {
   const Config config =
-      Good({"--max-request-bytes=33554432", "--max-txn-ops=10240000", "--max-concurrent-streams=0",
-            "--snapshot-count=0", "--snapshot-catchup-entries=0"});
-  EXPECT_EQ(config.max_request_bytes, 16u << 20);
-  EXPECT_EQ(config.max_txn_ops, 1'000'000u);
+      Good({"--max-concurrent-streams=0", "--snapshot-count=0", "--snapshot-catchup-entries=0"});
   EXPECT_EQ(config.max_concurrent_streams, 4294967295u);
   EXPECT_EQ(config.snapshot_count, std::nullopt);
   EXPECT_EQ(config.snapshot_catchup_entries, std::nullopt);
-  EXPECT_THAT(config.warnings, Contains(HasSubstr("--max-request-bytes=33554432 is more than")));
-  EXPECT_THAT(config.warnings, Contains(HasSubstr("--max-txn-ops=10240000 is more than")));
 }
 
 TEST(Config, AutoCompaction) {
@@ -344,9 +320,7 @@ TEST(Config, NamesThatDoNotFitIntoInitialClusterAreRefused) {
   EXPECT_THAT(ErrorOf({"--name="}), HasSubstr("empty"));
 }
 
-TEST(Config, Gateway) {
-  EXPECT_TRUE(Good({}).json_gateway);
-  EXPECT_FALSE(Good({"--enable-grpc-gateway=false"}).json_gateway);
+TEST(Config, Origins) {
   // etcd allows all origins by default. Here it must be requested.
   EXPECT_THAT(Good({}).cors_origins, ElementsAre());
   EXPECT_THAT(Good({"--cors=*"}).cors_origins, ElementsAre("*"));

@@ -32,7 +32,7 @@ class DataDirTest : public ::testing::Test {
         "--name=" + name, "--data-dir=" + data_dir(),
         "--initial-advertise-peer-urls=http://127.0.0.1:" + name.substr(1)};
     arguments.insert(arguments.end(), more.begin(), more.end());
-    auto values = ReadFlags(arguments, {});
+    auto values = ReadFlags(ProcessFlags(), arguments, {});
     EXPECT_TRUE(values.ok()) << values.status();
     auto config = MakeConfig(*values);
     EXPECT_TRUE(config.ok()) << config.status();
@@ -110,7 +110,7 @@ TEST_F(DataDirTest, TheSameMemberComesBack) {
 TEST_F(DataDirTest, MissingFlagsAreTakenFromTheFolder) {
   const Config config = Make("m1", {kTwoMembers});
   StartOnce(config);
-  auto values = ReadFlags(std::vector<std::string>{"--data-dir=" + data_dir()}, {});
+  auto values = ReadFlags(ProcessFlags(), std::vector<std::string>{"--data-dir=" + data_dir()}, {});
   auto dir = Open(*MakeConfig(*values));
   ASSERT_TRUE(dir.ok()) << dir.status();
   EXPECT_EQ((*dir)->identity().name, "m1");
@@ -368,7 +368,7 @@ TEST_F(DataDirTest, TheLogOfAnotherMemberIsRefused) {
 TEST_F(DataDirTest, TheErrorNamesALogWhereVersion010KeptIt) {
   const std::vector<std::string> arguments = {"--name=m1", "--data-dir=" + data_dir()};
   const std::vector<std::string> environment = {"ETCD_WAL_DIR=" + root_ + "/disk\r"};
-  const Config config = *MakeConfig(*ReadFlags(arguments, environment));
+  const Config config = *MakeConfig(*ReadFlags(ProcessFlags(), arguments, environment));
   EXPECT_EQ(config.wal_dir, root_ + "/disk");
   StartOnce(config);
   std::filesystem::rename(root_ + "/disk", root_ + "/disk\r");

@@ -1,58 +1,28 @@
-// The flags of etcd 3.4 to its main branch, what each does here, and a few of our own.
+// The flags of the process and its member. Most are etcd's. Each service has a table of its own.
 #include <algorithm>
 #include <array>
 
-#include "src/program/config/flags.h"
+#include "src/program/config/config.h"
 
 namespace cairn::config {
 namespace {
 
-constexpr auto kText = FlagKind::kText;
-constexpr auto kPath = FlagKind::kPath;
-constexpr auto kList = FlagKind::kList;
-constexpr auto kPaths = FlagKind::kPaths;
-constexpr auto kBool = FlagKind::kBool;
-constexpr auto kInteger = FlagKind::kInteger;
-constexpr auto kDuration = FlagKind::kDuration;
+using enum FlagKind;
 using enum FlagTopic;
 
-constexpr std::string_view kNoAddressCheck =
-    "the address from which a peer connects is not compared with its certificate";
-constexpr std::string_view kNoSelfCall = "this member does not connect to its own client port";
-constexpr std::string_view kNoBolt = "the store is not bbolt";
-constexpr std::string_view kNoCorruptCheck = "--corrupt-check-time is for this";
 constexpr std::string_view kNoDiscovery =
     "there is no discovery, list the members in --initial-cluster";
 constexpr std::string_view kNoProxy = "there is no proxy mode";
-constexpr std::string_view kNoTracing = "there is no tracing";
-constexpr std::string_view kNoV2 = "there is no v2 API";
-constexpr std::string_view kNoLease = "leases are always checkpointed, through the log";
-constexpr std::string_view kOwnPace = "compaction runs in parallel with writes at its own pace";
-constexpr std::string_view kNoDefrag = "nothing here needs defragmentation";
-constexpr std::string_view kOnePort = "bound like any other address";
 
 constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"advertise-client-urls", kList, "http://localhost:2379", kMember,
      "where clients reach this member, comma-separated"},
-    {"advertise-zookeeper-url", kText, "", kZooKeeper,
-     "where ZooKeeper's clients reach this member, for /zookeeper/config; or none, or like-others "
-     "(default: where it listens, but none with TLS)"},
-    {"auth-token", kPath, "simple", kUsers,
-     "\"simple\", or \"jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m\""},
-    {"auth-token-ttl", kInteger, "300", kUsers,
-     "seconds that a simple token lives after its last use"},
     {"auto-compaction-mode", kText, "periodic", kData,
      "periodic or revision; whether the retention is a time or a number of revisions"},
     {"auto-compaction-retention", kText, "0", kData,
      "how much of the past is kept: hours (or a duration such as 30m), or revisions; 0 keeps all"},
     {"auto-tls", kBool, "false", kClientTls,
      "TLS for clients with a certificate that this member makes for itself"},
-    {"backend-batch-interval", kDuration, "0s", kNoEffect, kNoBolt},
-    {"backend-batch-limit", kInteger, "0", kNoEffect, kNoBolt},
-    {"backend-bbolt-freelist-type", kText, "map", kNoEffect, kNoBolt},
-    {"bcrypt-cost", kInteger, "10", kUsers,
-     "cost of the hashes of new passwords; one more doubles the time of a login"},
-    {"bootstrap-defrag-threshold-megabytes", kInteger, "0", kNoEffect, kNoDefrag},
     {"busy-store-rate", kInteger, "5000", kClients,
      "small writes, and reads, a second for a store while a much quieter one writes; 0: no limit"},
     {"cert-file", kPath, "", kClientTls,
@@ -63,13 +33,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "a client's certificate must be for one of these host names"},
     {"client-cert-auth", kBool, "false", kClientTls,
      "clients must show a certificate; --trusted-ca-file implies it"},
-    {"client-cert-file", kPath, "", kNoEffect, kNoSelfCall},
     {"client-crl-file", kPath, "", kClientTls,
      "revoked certificates of clients, in PEM or DER format"},
-    {"client-key-file", kPath, "", kNoEffect, kNoSelfCall},
-    {"compact-hash-check-time", kDuration, "1m", kNoEffect, kNoCorruptCheck},
-    {"compaction-batch-limit", kInteger, "0", kNoEffect, kOwnPace},
-    {"compaction-sleep-interval", kDuration, "0s", kNoEffect, kOwnPace},
     {"config-file", kPath, "", kMember,
      "YAML file with these flags as keys; every other flag and variable is then ignored"},
     {"corrupt-check-time", kDuration, "0s", kData,
@@ -96,55 +61,15 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"discovery-srv-name", kText, "", kNoEffect, kNoDiscovery},
     {"discovery-token", kText, "", kNoEffect, kNoDiscovery},
     {"discovery-user", kText, "", kNoEffect, kNoDiscovery},
-    {"distributed-tracing-address", kText, "localhost:4317", kNoEffect, kNoTracing},
-    {"distributed-tracing-instance-id", kText, "", kNoEffect, kNoTracing},
-    {"distributed-tracing-sampling-rate", kInteger, "0", kNoEffect, kNoTracing},
-    {"distributed-tracing-service-name", kText, "etcd", kNoEffect, kNoTracing},
-    {"downgrade-check-time", kDuration, "5s", kNoEffect, "there is no downgrade"},
     {"election-delay", kInteger, "0", kElections,
      "milliseconds that this member waits longer than others before an election (priority)"},
     {"election-timeout", kInteger, "1000", kElections,
      "milliseconds without a leader until an election; at least 5 heartbeats, at most 50000"},
-    {"enable-distributed-tracing", kBool, "false", kNoEffect, kNoTracing},
-    {"enable-grpc-gateway", kBool, "true", kClients, "serve the API as JSON under /v3"},
     {"enable-log-rotation", kBool, "false", kLog,
      "move the files of --log-outputs aside when they are full"},
-    {"enable-pprof", kBool, "false", kNoEffect, "this is not a Go program"},
-    {"enable-v2", kBool, "false", kNoEffect, kNoV2},
-    {"experimental-backend-bbolt-freelist-type", kText, "array", kNoEffect, kNoBolt},
-    {"experimental-bootstrap-defrag-threshold-megabytes", kInteger, "0", kNoEffect, kNoDefrag},
-    {"experimental-compact-hash-check-enabled", kBool, "false", kNoEffect, kNoCorruptCheck},
-    {"experimental-compact-hash-check-time", kDuration, "1m", kNoEffect, kNoCorruptCheck},
-    {"experimental-compaction-batch-limit", kInteger, "0", kNoEffect, kOwnPace},
-    {"experimental-compaction-sleep-interval", kDuration, "0s", kNoEffect, kOwnPace},
     {"experimental-corrupt-check-time", kDuration, "0s", kData, "as --corrupt-check-time"},
-    {"experimental-distributed-tracing-address", kText, "localhost:4317", kNoEffect, kNoTracing},
-    {"experimental-distributed-tracing-instance-id", kText, "", kNoEffect, kNoTracing},
-    {"experimental-distributed-tracing-sampling-rate", kInteger, "0", kNoEffect, kNoTracing},
-    {"experimental-distributed-tracing-service-name", kText, "etcd", kNoEffect, kNoTracing},
-    {"experimental-downgrade-check-time", kDuration, "5s", kNoEffect, "there is no downgrade"},
-    {"experimental-enable-distributed-tracing", kBool, "false", kNoEffect, kNoTracing},
-    {"experimental-enable-lease-checkpoint", kBool, "false", kNoEffect, kNoLease},
-    {"experimental-enable-lease-checkpoint-persist", kBool, "false", kNoEffect, kNoLease},
-    {"experimental-enable-v2v3", kText, "", kNoEffect, kNoV2},
-    {"experimental-initial-corrupt-check", kBool, "false", kNoEffect, kNoCorruptCheck},
     {"experimental-max-learners", kInteger, "1", kCluster, "the same as --max-learners"},
-    {"experimental-memory-mlock", kBool, "false", kNoEffect, "memory is not locked"},
-    {"experimental-peer-skip-client-san-verification", kBool, "false", kNoEffect, kNoAddressCheck},
-    {"experimental-set-member-localaddr", kBool, "false", kNoEffect,
-     "the system chooses from which address peers are reached"},
     {"experimental-snapshot-catchup-entries", kInteger, "", kData, "as --snapshot-catchup-entries"},
-    {"experimental-stop-grpc-service-on-defrag", kBool, "false", kNoEffect, kNoDefrag},
-    {"experimental-txn-mode-write-with-shared-buffer", kBool, "true", kNoEffect, kNoBolt},
-    {"experimental-wait-cluster-ready-timeout", kDuration, "5s", kNoEffect,
-     "readiness is logged when there is a leader"},
-    {"experimental-warning-apply-duration", kDuration, "100ms", kNoEffect,
-     "slow applies are counted, not logged"},
-    {"experimental-warning-unary-request-duration", kDuration, "300ms", kNoEffect,
-     "slow requests are not logged"},
-    {"experimental-watch-progress-notify-interval", kDuration, "10m", kClients,
-     "as watch-progress-notify-interval"},
-    {"feature-gates", kText, "", kNoEffect, "there are no feature gates"},
     {"force-new-cluster", kBool, "false", kCluster,
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
      "(docs/operating/recovery.md)"},
@@ -167,8 +92,6 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "new or existing; whether a member without data begins a cluster or joins one"},
     {"initial-cluster-token", kText, "etcd-cluster", kCluster,
      "makes the ids of clusters with equal URLs differ"},
-    {"initial-election-tick-advance", kBool, "true", kNoEffect,
-     "the first election waits one whole timeout"},
     {"key-file", kPath, "", kClientTls, "private key for --cert-file"},
     {"leader-lease", kBool, "false", kElections,
      "linearizable reads by the leader's lease, without a round, once a majority has it on"},
@@ -181,34 +104,17 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"listen-metrics-urls", kList, "", kLog, "where to serve /metrics and /health alone"},
     {"listen-peer-urls", kList, "http://localhost:2380", kMember,
      "where to listen for the other members, comma-separated"},
-    {"listen-store", kList, "", kClients,
-     "addresses for the clients of named stores, as NAME=URL; comma-separated, or repeat the flag"},
-    {"listen-zookeeper-admin-urls", kList, "", kZooKeeper,
-     "where to serve ZooKeeper's admin pages, /commands"},
-    {"listen-zookeeper-urls", kList, "", kZooKeeper,
-     "where to listen for ZooKeeper's clients, comma-separated: HOST:PORT, tls://HOST:PORT or "
-     "tls+plain://HOST:PORT"},
     {"log-format", kText, "json", kLog,
      "text, json or console; not given: text on a terminal, json elsewhere"},
     {"log-level", kText, "info", kLog, "debug, info, warn or error"},
-    {"log-output", kText, "default", kNoEffect, "renamed to --log-outputs in etcd 3.4"},
     {"log-outputs", kPaths, "default", kLog,
      "stderr (the default), stdout or paths of files, comma-separated"},
-    {"log-package-levels", kText, "", kNoEffect, "use --log-level"},
     {"log-rotation-config-json", kText, "", kLog,
      "megabytes in a file, days and files to keep (0: all); default: "
      R"({"maxsize":100,"maxage":0,"maxbackups":0})"},
-    {"logger", kText, "zap", kNoEffect, "there is one logger, its lines are like zap's"},
     {"max-concurrent-streams", kInteger, "4294967295", kClients,
      "requests at a time on one client connection"},
     {"max-learners", kInteger, "1", kCluster, "maximum number of learners at a time"},
-    {"max-request-bytes", kInteger, "1572864", kClients,
-     "bytes of the largest request; at most 16 MiB"},
-    {"max-snapshots", kInteger, "5", kNoEffect, "old snapshots are not kept"},
-    {"max-txn-ops", kInteger, "128", kClients, "operations in one transaction"},
-    {"max-wals", kInteger, "5", kNoEffect, "the log keeps what it needs"},
-    {"memory-mlock", kBool, "false", kNoEffect, "memory is not locked"},
-    {"metrics", kText, "basic", kNoEffect, "there is one set of metrics"},
     {"name", kText, "default", kMember, "this member's name in --initial-cluster"},
     {"peer-auto-tls", kBool, "false", kPeerTls,
      "TLS between members with certificates that they make for themselves"},
@@ -225,7 +131,6 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"peer-client-key-file", kPath, "", kPeerTls, "private key for --peer-client-cert-file"},
     {"peer-crl-file", kPath, "", kPeerTls, "revoked certificates of members, in PEM or DER format"},
     {"peer-key-file", kPath, "", kPeerTls, "private key for --peer-cert-file"},
-    {"peer-skip-client-san-verification", kBool, "false", kNoEffect, kNoAddressCheck},
     {"peer-trusted-ca-file", kPath, "", kPeerTls,
      "authorities whose certificates members must have"},
     {"pre-vote", kBool, "true", kElections,
@@ -238,99 +143,33 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"proxy-write-timeout", kInteger, "5000", kNoEffect, kNoProxy},
     {"quota-backend-bytes", kInteger, "0", kData,
      "bytes for this member's data; beyond them writes are refused; 0: 2 GiB, below 0: no limit"},
-    {"raft-read-timeout", kDuration, "5s", kNoEffect, "heartbeats find a dead connection"},
-    {"raft-write-timeout", kDuration, "5s", kNoEffect, "heartbeats find a dead connection"},
     {"self-signed-cert-validity", kInteger, "1", kClientTls,
      "years for which --auto-tls and --peer-auto-tls make certificates"},
-    {"serializable-max-staleness", kDuration, "0s", kElections,
-     "a serializable read asks the leader if its data may be older than this; 0: it never does"},
     {"snapshot-catchup-entries", kInteger, "", kData,
      "entries kept for a member that is behind; not given: as many as 1 GiB holds"},
     {"snapshot-count", kInteger, "", kData,
      "entries after which the state is made durable; not given: by size"},
-    {"socket-reuse-address", kBool, "false", kNoEffect, kOnePort},
-    {"socket-reuse-port", kBool, "false", kNoEffect, kOnePort},
-    {"store-domain", kText, "", kClients,
-     "a client that asks for the host NAME.DOMAIN gets the store NAME"},
     {"strict-reconfig-check", kBool, "true", kCluster,
      "changes of the members that endanger the majority are refused"},
     {"tls-max-version", kText, "", kClientTls, "TLS1.2 or TLS1.3; empty: the highest"},
     {"tls-min-version", kText, "TLS1.2", kClientTls, "TLS1.2 or TLS1.3"},
     {"trusted-ca-file", kPath, "", kClientTls, "authorities whose certificates clients must have"},
-    {"unsafe-no-fsync", kBool, "false", kNoEffect, "what is acknowledged is always synced"},
-    {"v2-deprecation", kText, "not-yet", kNoEffect, kNoV2},
     {"wal-dir", kPath, "", kMember, "where the Raft log is kept (default: <data-dir>/member/wal)"},
-    {"warning-apply-duration", kDuration, "100ms", kNoEffect,
-     "slow applies are counted, not logged"},
-    {"warning-unary-request-duration", kDuration, "300ms", kNoEffect,
-     "slow requests are not logged"},
-    {"watch-progress-notify-interval", kDuration, "10m", kClients,
-     "a watch that requested it gets its present revision after this long without an event"},
     {"witness-after", kText, "300ms", kElections,
      "with a witness: how long writes wait for the second copy before one is enough; or never"},
-    {"zookeeper-admin-pages-off", kList, "", kZooKeeper,
-     "admin pages that are refused: snapshot, restore"},
-    {"zookeeper-admin-path", kText, "/commands", kZooKeeper, "the path of the admin pages"},
-    {"zookeeper-config-file", kPath, "", kZooKeeper,
-     "an existing zoo.cfg; flags take precedence over its keys"},
-    {"zookeeper-digest-algorithm", kText, "SHA1", kZooKeeper,
-     "the hash in ids of the scheme digest, such as SHA-256 or SHA3-256; none: no such logins"},
-    {"zookeeper-enforce-quota", kBool, "false", kZooKeeper, "hard limits of quotas refuse writes"},
-    {"zookeeper-ensemble-names", kList, "", kZooKeeper,
-     "names of this cluster; a client that asks for another with `addauth ensemble` is refused"},
-    {"zookeeper-jaas-file", kPath, "", kZooKeeper,
-     "a JAAS file whose section Server has the users for SASL with DIGEST-MD5"},
-    {"zookeeper-jaas-section", kText, "Server", kZooKeeper,
-     "the section of --zookeeper-jaas-file that has the users"},
-    {"zookeeper-max-connections", kInteger, "0", kZooKeeper,
-     "connections that this member takes in all; 0: as many as its open files allow"},
-    {"zookeeper-max-connections-per-address", kInteger, "60", kZooKeeper,
-     "connections that one IP address may have to this member; 0: no limit"},
-    {"zookeeper-max-frame-bytes", kInteger, "1048575", kZooKeeper,
-     "the largest request, as jute.maxbuffer"},
-    {"zookeeper-max-session-timeout", kDuration, "0s", kZooKeeper,
-     "the longest timeout that a session gets; 0: 20 ticks"},
-    {"zookeeper-min-session-timeout", kDuration, "0s", kZooKeeper,
-     "the shortest timeout that a session gets; 0: 2 ticks"},
-    {"zookeeper-reads", kText, "linearizable", kZooKeeper,
-     "linearizable, or session: a read may be old, but not older than its session has seen"},
-    {"zookeeper-reconfig", kBool, "false", kZooKeeper,
-     "clients may change the members with reconfig"},
-    {"zookeeper-require-sasl", kBool, "false", kZooKeeper, "clients must log in with SASL"},
-    {"zookeeper-require-schemes", kList, "", kZooKeeper,
-     "clients must log in with one of these: digest, ip, sasl, x509"},
-    {"zookeeper-server-id", kInteger, "0", kZooKeeper,
-     "this member's number in /zookeeper/config; 0: the first free one"},
-    {"zookeeper-skip-acl", kBool, "false", kZooKeeper,
-     "every client of this member passes all ACLs"},
-    {"zookeeper-super-digest", kText, "", kZooKeeper,
-     "USER:DIGEST of the user who passes all ACLs, as in a digest ACL"},
-    {"zookeeper-super-subject", kText, "", kZooKeeper,
-     "the subject of a client's certificate that passes all ACLs, as in an x509 ACL"},
-    {"zookeeper-super-users", kList, "", kZooKeeper, "the SASL users who pass all ACLs"},
-    {"zookeeper-sweep-interval", kDuration, "1m", kZooKeeper,
-     "how often empty containers and expired TTL nodes are deleted"},
-    {"zookeeper-tick-time", kDuration, "2s", kZooKeeper,
-     "the unit of the default bounds for session timeouts"},
-    {"zookeeper-ttl-nodes", kBool, "true", kZooKeeper, "clients may create nodes with a TTL"},
-    {"zookeeper-unused-container-age", kDuration, "0s", kZooKeeper,
-     "when a container that never had a child is deleted; 0: never"},
-    {"zookeeper-words", kList, "srvr", kZooKeeper,
-     "the four-letter words that are answered besides srvr, or *"},
 });
 
-static_assert(std::is_sorted(kFlags.begin(), kFlags.end(),
-                             [](const FlagSpec& a, const FlagSpec& b) { return a.name < b.name; }));
+static_assert(std::ranges::is_sorted(kFlags, {}, &FlagSpec::name));
 
 }  // namespace
 
-std::span<const FlagSpec> AllFlags() { return kFlags; }
-
-const FlagSpec* FindFlag(std::string_view name) {
-  const auto at =
-      std::lower_bound(kFlags.begin(), kFlags.end(), name,
-                       [](const FlagSpec& flag, std::string_view n) { return flag.name < n; });
-  return at != kFlags.end() && at->name == name ? &*at : nullptr;
+const FlagTable& ProcessFlags() {
+  static const FlagTable kTable = [] {
+    FlagTable table;
+    table.Add({kFlags});
+    return table;
+  }();
+  return kTable;
 }
 
 }  // namespace cairn::config

@@ -9,7 +9,7 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/net/tls/ciphers.h"
-#include "src/program/config/flag_reader.h"
+#include "src/services/common/config/flag_reader.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::config {
@@ -123,31 +123,6 @@ Status ReadVersions(const FlagValues& values, tls::Settings* settings) {
   return tls::OpensslCiphers(settings->cipher_suites).status();
 }
 
-Status NeedCertificate(std::string_view flag, const Urls& urls, const tls::Settings& settings) {
-  for (const membership::Url& url : urls) {
-    if (!url.tls() || settings.CanListen()) continue;
-    return Invalid("--" + std::string(flag) + ": " + Quoted(url.text) +
-                   " asks for TLS, which needs " + settings.Flag("cert-file") + " and " +
-                   settings.Flag("key-file"));
-  }
-  return OkStatus();
-}
-
-// As in etcd, the URL alone decides. But somebody who gives other flags for TLS expects protection.
-void WarnOfPlainText(const Urls& urls, const tls::Settings& settings, Config* config) {
-  const std::string flag = settings.client_cert_auth   ? "client-cert-auth"
-                           : !settings.ca_file.empty() ? "trusted-ca-file"
-                           : settings.self_signed      ? "auto-tls"
-                                                       : "cert-file";
-  if (flag == "cert-file" && settings.cert_file.empty()) return;
-  for (const membership::Url& url : urls) {
-    if (url.tls()) continue;
-    config->warnings.push_back(Quoted(url.text) + " is served without TLS, so " +
-                               settings.Flag(flag) +
-                               " does not protect it; write https:// or unixs:// to have TLS");
-  }
-}
-
 // Lists and names only restrict certificates that are shown.
 void WarnOfMissingCertificates(const tls::Settings& settings, Config* config) {
   if (settings.AsksForCertificates()) return;
@@ -184,12 +159,8 @@ Status ReadTls(const FlagValues& values, Config* config) {
   WarnOfMissingCertificates(clients, config);
   WarnOfPlainText(config->listen_peer_urls, peers, config);
   WarnOfPlainText(config->listen_client_urls, clients, config);
-  Urls stores;
-  for (const StoreUrl& store : config->listen_stores) stores.push_back(store.url);
-  WarnOfPlainText(stores, clients, config);
   for (const Status& s :
-       {NeedCertificate("listen-store", stores, clients),
-        NeedCertificate("listen-peer-urls", config->listen_peer_urls, peers),
+       {NeedCertificate("listen-peer-urls", config->listen_peer_urls, peers),
         NeedCertificate("listen-client-urls", config->listen_client_urls, clients),
         NeedCertificate("listen-metrics-urls", config->listen_metrics_urls, clients)}) {
     if (!s.ok()) return s;

@@ -14,7 +14,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 Result<Config> Make(const std::vector<std::string>& arguments) {
-  auto values = ReadFlags(arguments, {});
+  auto values = ReadFlags(ProcessFlags(), arguments, {});
   if (!values.ok()) return values.status();
   return MakeConfig(*values);
 }

@@ -8,11 +8,11 @@ cairn_library(conversion
   SOURCES conversion.cc etcd_log.cc
   DEPS cairn_boost_json cairn_config cairn_offline)
 
-# The process: a member with its front ends.
+# The process: a member with its services.
 cairn_library(server
-  SOURCES hand_over.cc server.cc
+  SOURCES budgets.cc hand_over.cc probes.cc server.cc
   DEPS cairn_conversion cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
-    cairn_logging cairn_zookeeper_ports)
+    cairn_logging)
 
 cairn_test(server_conversion_test
   SOURCES conversion_test.cc

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "src/program/config/flags.h"
+#include "src/services/common/config/flags.h"
 
 namespace cairn::server::first_start_test {
 namespace {
@@ -20,7 +20,7 @@ config::Config Make(const std::string& initial_cluster) {
   const std::vector<std::string> arguments = {"--name=m1",
                                               "--initial-advertise-peer-urls=http://10.0.0.1:1",
                                               "--initial-cluster=" + initial_cluster};
-  auto values = config::ReadFlags(arguments, {});
+  auto values = config::ReadFlags(config::ProcessFlags(), arguments, {});
   EXPECT_TRUE(values.ok()) << values.status();
   auto config = config::MakeConfig(*values);
   EXPECT_TRUE(config.ok()) << config.status();

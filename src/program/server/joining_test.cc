@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "src/program/config/flags.h"
+#include "src/services/common/config/flags.h"
 
 namespace cairn::server::joining_test {
 namespace {
@@ -19,7 +19,7 @@ config::Config Make(const std::string& initial_cluster) {
   const std::vector<std::string> arguments = {
       "--name=new", "--initial-advertise-peer-urls=http://localhost:3",
       "--initial-cluster-state=existing", "--initial-cluster=" + initial_cluster};
-  auto values = config::ReadFlags(arguments, {});
+  auto values = config::ReadFlags(config::ProcessFlags(), arguments, {});
   EXPECT_TRUE(values.ok()) << values.status();
   auto config = config::MakeConfig(*values);
   EXPECT_TRUE(config.ok()) << config.status();

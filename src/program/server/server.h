@@ -1,4 +1,4 @@
-// Server: one member as a process runs it: data directory, member and front end. It only connects
+// Server: one member as a process runs it: data directory, member and services. It only connects
 // them.
 #pragma once
 
@@ -48,7 +48,7 @@ class Server {
 // Answers only probes (etcd::ServeProbes), while the process has no data and asks others for
 // its identity. It uses the addresses for metrics. Without those it uses the addresses for clients,
 // where a tool that only tests the connection would take it for a member. Its destruction frees the
-// addresses.
+// addresses. In probes.cc.
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config);
 // The same with other answers, for a witness.
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,

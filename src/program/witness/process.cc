@@ -10,9 +10,9 @@
 #include "src/net/transport/notice.h"
 #include "src/program/admin/lookout.h"
 #include "src/program/witness/directory.h"
+#include "src/services/common/metrics_text.h"
 #include "src/services/etcd/api/endpoints.h"
 #include "src/services/etcd/api/metrics.h"
-#include "src/services/etcd/api/metrics_text.h"
 #include "src/services/etcd/api/version.h"
 
 namespace cairn::witness {
@@ -90,7 +90,7 @@ class Process final : public server::Server {
 
   std::string Metrics() const {
     const VotersStatus status = witness_->status();
-    etcd::MetricsText page;
+    frontend::MetricsText page;
     const auto gauge = [&page](const char* name, const char* help, uint64_t value) {
       page.Gauge(name, help, static_cast<double>(value));
     };

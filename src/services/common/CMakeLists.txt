@@ -1,6 +1,6 @@
 # What front ends share.
 cairn_library(frontend
-  SOURCES catch_up.cc freshness.cc process_stats.cc quota.cc sliced_work.cc
+  SOURCES catch_up.cc freshness.cc metrics_text.cc process_stats.cc quota.cc sliced_work.cc
   DEPS cairn_alarm cairn_mvcc cairn_replica cairn_env cairn_base)
 
 # The interface of a service.

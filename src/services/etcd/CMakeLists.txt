@@ -1,3 +1,3 @@
-foreach(folder bolt state backup api json wiring)
+foreach(folder bolt state backup api config json wiring)
   add_subdirectory(${folder})
 endforeach()

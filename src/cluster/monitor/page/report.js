@@ -69,6 +69,16 @@ const COLUMNS = {
   Address: (m) => m.client_urls.map((url) => html("code", {}, url)),
 };
 
+const SERVICE_COLUMNS = {
+  Service: (s) => html("strong", {}, s.name),
+  "Requests a second": (s) => [
+    number(s.requests_per_second),
+    s.request_ms !== null && small(`${millis(s.request_ms)} on average`),
+  ],
+  Figures: (s) => s.figures.map(({ name, value }) => `${name}:\u00a0${number(value)}`).join(", "),
+  Members: (s) => s.members.join(", "),
+};
+
 const backup = (ms, now) => (ms === null ? "none is known" : `${span((now - ms) / 1000)} ago`);
 
 function freeSpace({ machine }, use) {
@@ -128,6 +138,9 @@ export function showReport(report) {
   show(byId("verdict"), verdict(report));
   show(byId("problems"), report.problems.map(problem));
   show(byId("facts"), facts(report));
+  const services = report.services ?? []; // behind a proxy, an older member may answer
+  byId("serving").hidden = services.length === 0;
+  show(byId("services"), services.length > 0 && table(SERVICE_COLUMNS, services));
   show(byId("members"), table(COLUMNS, report.members));
   show(byId("machines"), table(machineColumns(report.time_ms), report.members));
   show(byId("backups"), `Last backup of the whole cluster: ${backup(report.cluster_backup_ms, report.time_ms)}. `,

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/services/common/metrics_text.h"
 #include "src/services/common/process_stats.h"
-#include "src/services/etcd/api/metrics_text.h"
 #include "src/services/etcd/api/version.h"
 
 namespace cairn::etcd {
@@ -20,8 +20,8 @@ constexpr std::array<std::string_view, 17> kCodeNames = {
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
 
-using Page = MetricsText;
-using Labels = MetricsText::Labels;
+using Page = frontend::MetricsText;
+using Labels = frontend::MetricsText::Labels;
 
 double Number(uint64_t v) { return static_cast<double>(v); }
 double Number(int64_t v) { return static_cast<double>(v); }

@@ -11,9 +11,9 @@
 #include "src/cluster/version/version.h"
 #include "src/net/transport/transport.h"
 #include "src/replication/wal/wal.h"
+#include "src/services/common/metrics_text.h"
 #include "src/services/common/quota.h"
 #include "src/services/etcd/api/api_stats.h"
-#include "src/services/etcd/api/metrics_text.h"
 #include "src/services/etcd/api/parts.h"
 #include "src/services/etcd/api/this_member.h"
 
@@ -35,7 +35,7 @@ struct Monitored {
   std::function<wal::Stats()> wal = {};
   std::function<std::vector<transport::PeerStats>()> peers = {};
   std::function<Damage()> damage = {};
-  std::function<void(MetricsText*)> more = {};  // adds to the page
+  std::function<void(frontend::MetricsText*)> more = {};  // adds to the page
 };
 
 // The whole page in the Prometheus text format. A named store shows nothing that it shares with

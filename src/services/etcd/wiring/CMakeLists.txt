@@ -5,3 +5,8 @@ cairn_library(etcd_kind SOURCES store_kind.cc DEPS cairn_member cairn_etcd_state
 cairn_library(etcd_wiring
   SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc
   DEPS cairn_etcd_kind cairn_etcd_api cairn_etcd_json cairn_relay)
+
+# The service, as the process sees it.
+cairn_library(etcd_service
+  SOURCES carrier.cc service.cc
+  DEPS cairn_etcd_config cairn_etcd_wiring cairn_monitor cairn_service)

@@ -101,7 +101,7 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
   }
   around.monitored.wal = [this] { return host_.wal().stats(); };
   around.monitored.peers = [this] { return host_.transport().stats(); };
-  around.monitored.more = [this](MetricsText* page) {
+  around.monitored.more = [this](frontend::MetricsText* page) {
     AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
     options_.more_metrics(page);
   };

@@ -36,7 +36,7 @@ struct EtcdFrontEndOptions {
   // A client has got a whole backup of this store.
   std::function<void(GroupId)> backup_sent = [](GroupId) {};
   // Adds to /metrics of the default store.
-  std::function<void(MetricsText*)> more_metrics = [](MetricsText*) {};
+  std::function<void(frontend::MetricsText*)> more_metrics = [](frontend::MetricsText*) {};
 };
 
 class EtcdFrontEnd final : private member::GroupObserver {

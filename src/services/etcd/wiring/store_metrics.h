@@ -6,11 +6,11 @@
 #include <functional>
 
 #include "src/cluster/member/host.h"
-#include "src/services/etcd/api/metrics_text.h"
+#include "src/services/common/metrics_text.h"
 
 namespace cairn::etcd {
 
 void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
-                     MetricsText* page);
+                     frontend::MetricsText* page);
 
 }  // namespace cairn::etcd

@@ -57,6 +57,14 @@ class FrontEndImpl final : public FrontEnd {
     AwaitDrained(env_.executor.Now() + grace, std::move(done));
   }
 
+  Load load() const override {
+    const Traffic& traffic = connections_.traffic();
+    return {.answered = before_reset_.answered + traffic.answered,
+            .total_latency = before_reset_.total_latency + traffic.total_latency,
+            .connections = connections_.size(),
+            .sessions = service_ ? service_->copy.machine.lessor().count() : 0};
+  }
+
   ServerFacts Server() const override {
     ServerFacts facts{.connections = connections_.size(),
                       .uptime = env_.executor.Now() - began_,
@@ -97,7 +105,10 @@ class FrontEndImpl final : public FrontEnd {
     });
   }
 
-  void ResetServerTraffic() override { connections_.traffic() = {}; }
+  void ResetServerTraffic() override {
+    before_reset_ = load();
+    connections_.traffic() = {};
+  }
 
   void ResetConnectionTraffic() override {
     connections_.Visit([](Connection& connection) {
@@ -154,6 +165,7 @@ class FrontEndImpl final : public FrontEnd {
   const env::Time began_;
   std::unique_ptr<Service> service_;  // null without a copy; outlives the connections
   std::function<void(Service*)> observer_;
+  Load before_reset_;
   Connections connections_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   env::TimerId drain_timer_;

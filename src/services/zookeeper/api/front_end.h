@@ -56,9 +56,18 @@ class FrontEnd : public Facts {
   // Returns the answer to four small letters. It may be empty.
   using AnswerWord = std::function<std::string(std::string_view word, Facts& facts)>;
 
+  // Unlike Facts::Server, this is cheap, and no client can reset it.
+  struct Load {
+    uint64_t answered = 0;  // requests and pings, since the start
+    env::Duration total_latency{0};
+    uint64_t connections = 0;
+    uint64_t sessions = 0;  // of the whole tree; 0 without the store
+  };
+
   static std::unique_ptr<FrontEnd> Create(const env::Env& env, Options options, AnswerWord words);
   virtual ~FrontEnd() = default;
 
+  virtual Load load() const = 0;
   // Returns the address in use.
   virtual Result<env::Address> Listen(const env::Address& address) = 0;
   // Serves clients from this copy, until Detach.

@@ -3,5 +3,8 @@ cairn_library(zookeeper_wiring
   SOURCES host_members.cc hosted_front_end.cc space.cc
   DEPS cairn_member cairn_frontend cairn_zookeeper_api)
 
-# The same as the flags of a real process ask for it, with the admin pages.
-cairn_library(zookeeper_ports SOURCES ports.cc DEPS cairn_zookeeper_wiring cairn_zookeeper_admin)
+# The service, as the process sees it.
+cairn_library(zookeeper_service
+  SOURCES import_command.cc service.cc
+  DEPS cairn_zookeeper_admin cairn_zookeeper_config cairn_zookeeper_import cairn_zookeeper_wiring cairn_env_posix
+    cairn_monitor cairn_service)

@@ -38,6 +38,7 @@ class HostedFrontEndImpl final : public HostedFrontEnd, private member::GroupObs
 
   Status Start();
   Facts& facts() override { return *front_end_; }
+  FrontEnd::Load load() const override { return front_end_->load(); }
   void Shutdown(env::Duration grace, env::Task done) override {
     front_end_->Shutdown(grace, std::move(done));
   }

@@ -38,6 +38,7 @@ class HostedFrontEnd {
 
   virtual Facts& facts() = 0;
   // See FrontEnd.
+  virtual FrontEnd::Load load() const = 0;
   virtual void Shutdown(env::Duration grace, env::Task done) = 0;
 };
 

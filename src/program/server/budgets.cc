@@ -1,0 +1,56 @@
+#include "src/program/server/budgets.h"
+
+#include <algorithm>
+
+#include "src/program/config/descriptors.h"
+
+namespace cairn::server {
+namespace {
+
+http::Options HttpWithin(const config::Config& config, size_t connections, size_t bytes) {
+  http::Options options;
+  options.max_connections = connections;
+  options.server_budget_bytes = bytes;
+  options.connection_budget_bytes = std::min(options.connection_budget_bytes, bytes / 2);
+  options.max_concurrent_streams = config.max_concurrent_streams;
+  options.cors_origins = config.cors_origins;
+  options.keepalive_min_time = config.grpc_keepalive_min_time;
+  options.keepalive_interval = config.grpc_keepalive_interval;
+  options.keepalive_timeout = config.grpc_keepalive_timeout;
+  return options;
+}
+
+}  // namespace
+
+config::Memory MemoryOf(const config::Config& config) {
+  return config::ShareMemory(
+      config::MemoryGiven(config.memory_limit, config::PhysicalMemoryBytes()));
+}
+
+frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
+  size_t all = 0;
+  for (const auto& setup : config.services) all += setup->weight();
+  CHECK(all >= weight && weight > 0);
+  const size_t connections = config::ShareDescriptors(config.open_files).clients;
+  const config::Memory memory = MemoryOf(config);
+  const uint64_t machine = config::PhysicalMemoryBytes();
+  return {
+      .connections = (connections * weight + all - 1) / all,
+      .client_bytes = memory.clients * weight / all,
+      .answer_bytes = memory.answers,
+      .watch_bytes = memory.watches,
+      .memory_limit = config.memory_limit > 0 ? std::min(machine, config.memory_limit) : machine};
+}
+
+http::Options HttpForClients(const config::Config& config, const frontend::Budget& budget) {
+  http::Options options = HttpWithin(config, budget.connections, budget.client_bytes);
+  options.allowed_hosts = config.allowed_hosts;  // as in etcd, not on the ports for metrics
+  return options;
+}
+
+http::Options HttpForMetrics(const config::Config& config) {
+  return HttpWithin(config, config::ShareDescriptors(config.open_files).metrics,
+                    MemoryOf(config).clients);
+}
+
+}  // namespace cairn::server

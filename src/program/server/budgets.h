@@ -1,0 +1,20 @@
+// What the process's memory and open files allow its services.
+#pragma once
+
+#include <cstddef>
+
+#include "src/net/http/server.h"
+#include "src/program/config/config.h"
+#include "src/program/config/memory.h"
+#include "src/services/common/service.h"
+
+namespace cairn::server {
+
+config::Memory MemoryOf(const config::Config& config);
+// For the service of this weight, which is not 0, among those of `config`.
+frontend::Budget BudgetOf(const config::Config& config, size_t weight);
+
+http::Options HttpForClients(const config::Config& config, const frontend::Budget& budget);
+http::Options HttpForMetrics(const config::Config& config);
+
+}  // namespace cairn::server

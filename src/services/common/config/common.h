@@ -1,0 +1,43 @@
+// Common: the checked settings of a member that its services may read too.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/cluster/membership/url.h"
+#include "src/cluster/version/version.h"
+#include "src/env/time.h"
+#include "src/net/tls/settings.h"
+
+namespace cairn::config {
+
+struct Common {
+  version::Range speaks;  // what this program supports; not set by a flag
+  std::string name;
+  std::string data_dir;
+  std::string wal_dir;  // `<data_dir>/member/wal` unless given
+
+  std::vector<membership::Url> listen_client_urls;  // those of --listen-client-http-urls included
+  std::vector<membership::Url> advertise_client_urls;
+  tls::Settings client_tls;  // for the ports of all services
+
+  env::Duration heartbeat_interval{0};
+  env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s
+  int64_t quota_backend_bytes = 0;    // 0: etcd's default of 2 GiB; below 0: no limit
+
+  // One line each, logged once the log is open.
+  std::vector<std::string> warnings;
+};
+
+// InvalidArgument if one of the URLs of `flag` asks for TLS, and there is no certificate.
+Status NeedCertificate(std::string_view flag, std::span<const membership::Url> urls,
+                       const tls::Settings& settings);
+// As in etcd, the URL alone decides. But somebody who gives other flags for TLS expects protection.
+void WarnOfPlainText(std::span<const membership::Url> urls, const tls::Settings& settings,
+                     Common* config);
+
+}  // namespace cairn::config

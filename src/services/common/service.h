@@ -1,0 +1,107 @@
+// The interface of a service: all that the process knows of it. docs/internals/adding.md, "A
+// service", has the steps.
+//
+//     Service  --configure-->  Setup  --Start-->  Running
+//     flags, commands          checked settings   ports, figures
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/env/env.h"
+#include "src/services/common/command.h"
+#include "src/services/common/config/common.h"
+#include "src/services/common/config/flags.h"
+
+namespace cairnpb {
+class Report;
+class Vitals;
+}  // namespace cairnpb
+namespace cairn::http {
+struct Options;
+}
+namespace cairn::member {
+class Host;
+struct HostOptions;
+}  // namespace cairn::member
+namespace cairn::monitor {
+struct Risk;
+}
+
+namespace cairn::frontend {
+
+class MetricsText;
+
+struct Budget {
+  // The service's part, by its weight. All of its ports must share these.
+  size_t connections = 0;
+  size_t client_bytes = 0;  // requests that arrive, and answers that wait for their readers
+  // These are of the whole process.
+  size_t answer_bytes = 0;  // answers being made
+  size_t watch_bytes = 0;
+  uint64_t memory_limit = 0;  // or else the machine's memory
+};
+
+// What the process gives a service. The references outlive it, except `http`.
+struct Process {
+  env::Env env;  // its network has the TLS of clients
+  member::Host& host;
+  NodeId self;
+  const config::Common& config;
+  Budget budget;
+  const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it
+  // Call this when a client has got a whole backup of a store.
+  std::function<void(GroupId)> backup_sent;
+};
+
+// A service that takes clients. Use it on the executor's thread.
+class Running {
+ public:
+  virtual ~Running() = default;
+
+  // Takes no more clients, and lets their requests finish for about `grace`. `done` runs in a later
+  // turn.
+  virtual void Stop(env::Duration grace, env::Task done) = 0;
+  // Adds what this member tells the others for `cairn status` and the page: see monitor::AddRow. It
+  // runs at least once a second, so it must be cheap.
+  virtual void Describe(cairnpb::Vitals* vitals) const = 0;
+  // Adds to /metrics.
+  virtual void AddMetrics(MetricsText* page) const = 0;
+};
+
+// A service with checked settings. Every member has one of each service, also if it opens no port
+// for it: it may still hold a copy of its store, or be asked for the status.
+class Setup {
+ public:
+  virtual ~Setup() = default;
+
+  // Its part of the connections and memory for clients, relative to the other services. 0: it is
+  // switched off, and is not started.
+  virtual size_t weight() const = 0;
+  // In bytes. The member keeps room for two such writes.
+  virtual size_t largest_request() const = 0;
+  virtual void AddStoreKinds(member::HostOptions& options) const = 0;
+  // Adds its warnings about the whole cluster, for the status and the log.
+  virtual void AddRisks(const cairnpb::Report& report, std::vector<monitor::Risk>* risks) const = 0;
+  // Opens its ports. An error says what to do. This object outlives the result.
+  virtual Result<std::unique_ptr<Running>> Start(const Process& process) const = 0;
+};
+
+struct Service {
+  config::FlagSet flags;
+  std::vector<Command> commands = {};
+  // Turns its own files of settings into flags, which may also be those of the process. It runs
+  // before any flag is checked. May be null.
+  Status (*add_files)(config::TextOfFile read, config::FlagValues* values) = nullptr;
+  // Checks its flags, and adds to the warnings of `member`. InvalidArgument has one line that says
+  // what to do.
+  Result<std::unique_ptr<Setup>> (*configure)(const config::FlagValues& values,
+                                              config::TextOfFile read, config::Common* member);
+};
+
+}  // namespace cairn::frontend

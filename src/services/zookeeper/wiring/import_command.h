@@ -1,0 +1,10 @@
+// `cairn import-zookeeper`: copies the tree of a running ZooKeeper into a running cluster.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::zookeeper {
+
+frontend::Command ImportCommand();
+
+}  // namespace cairn::zookeeper

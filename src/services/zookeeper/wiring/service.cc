@@ -1,0 +1,176 @@
+#include "src/services/zookeeper/wiring/service.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/cluster/monitor/risks.h"
+#include "src/cluster/monitor/service_rows.h"
+#include "src/cluster/monitor/words.h"
+#include "src/net/http/server.h"
+#include "src/services/common/metrics_text.h"
+#include "src/services/common/quota.h"
+#include "src/services/zookeeper/admin/admin_server.h"
+#include "src/services/zookeeper/config/zoo_cfg.h"
+#include "src/services/zookeeper/machine/machine.h"
+#include "src/services/zookeeper/wiring/hosted_front_end.h"
+#include "src/services/zookeeper/wiring/import_command.h"
+
+namespace cairn::zookeeper {
+namespace {
+
+using config::ZooKeeperConfig;
+
+// Whether it takes clients without a login or a certificate.
+bool IsOpen(const ZooKeeperConfig& settings, const tls::Settings& client_tls) {
+  // Anybody can get an id of the other schemes.
+  const auto is_proof = [](const std::string& id) { return id == "sasl" || id == "x509"; };
+  const std::vector<std::string>& schemes = settings.options.required_schemes;
+  if (settings.options.require_sasl || (!schemes.empty() && std::ranges::all_of(schemes, is_proof)))
+    return false;
+  return std::ranges::any_of(settings.listen_urls, [&](const membership::Url& url) {
+    if (url.port.empty()) return false;  // the permissions of its file protect a Unix socket
+    const bool only_tls = url.tls() && !url.text.starts_with(config::kSharedPortScheme);
+    return !only_tls || !client_tls.AsksForCertificates();
+  });
+}
+
+// The front end, its four-letter words and its admin pages.
+class Ports final : public frontend::Running {
+ public:
+  Status Open(const ZooKeeperConfig& settings, const frontend::Process& process);
+
+  void Stop(env::Duration grace, env::Task done) override {
+    front_end_->Shutdown(grace, std::move(done));
+  }
+  void Describe(cairnpb::Vitals* vitals) const override {
+    const FrontEnd::Load load = front_end_->load();
+    monitor::AddRow({.service = "ZooKeeper",
+                     .requests = load.answered,
+                     .time = load.total_latency,
+                     .own = {{"connections", load.connections}},
+                     .shared = {{"sessions", load.sessions}}},
+                    vitals);
+    vitals->set_zookeeper_open(open_);
+  }
+  void AddMetrics(frontend::MetricsText* page) const override {
+    const FrontEnd::Load load = front_end_->load();
+    page->Counter("cairn_zookeeper_requests_total", "Requests and pings that were answered",
+                  static_cast<double>(load.answered));
+    page->Gauge("cairn_zookeeper_connections", "Connections of ZooKeeper's clients to this member",
+                static_cast<double>(load.connections));
+    page->Gauge("cairn_zookeeper_sessions", "Sessions in the whole cluster",
+                static_cast<double>(load.sessions));
+  }
+
+ private:
+  Status ServePages(const ZooKeeperConfig& settings, const frontend::Process& process,
+                    size_t connections);
+
+  bool open_ = false;
+  Admin admin_;
+  std::unique_ptr<HostedFrontEnd> front_end_;
+  std::unique_ptr<AdminServer> pages_;  // null without --listen-zookeeper-admin-urls
+};
+
+Status Ports::Open(const ZooKeeperConfig& settings, const frontend::Process& process) {
+  constexpr size_t kMostPageConnections = 32;
+  const frontend::Budget& budget = process.budget;
+  const size_t for_pages =
+      settings.admin_urls.empty() ? 0 : std::min(kMostPageConnections, budget.connections / 2);
+  member::Host& host = process.host;
+  open_ = IsOpen(settings, process.config.client_tls);
+  admin_ = {settings.admin, settings.options,
+            [&host] { return host.wal().stats().retained_bytes; }};
+  admin_.snapshot_sent = [&host, sent = process.backup_sent] {
+    if (const placement::StoreRecord* tree = host.stores().Find(kStoreName)) sent(tree->group);
+  };
+  Options& limits = admin_.options;
+  limits.max_connections = std::min(limits.max_connections, budget.connections - for_pages);
+  // A client with the largest requests and replies must fit.
+  limits.memory_bytes = std::max(budget.client_bytes, 8 * limits.max_frame_bytes);
+
+  const int64_t quota = process.config.quota_backend_bytes;
+  HostedFrontEndOptions options{
+      .self = process.self,
+      .options = admin_.options,
+      .advertise = settings.advertise,
+      .words = [this](std::string_view word,
+                      Facts& facts) { return AnswerWord(word, admin_, facts); },
+      .quota_bytes = quota != 0 ? quota : frontend::kDefaultQuotaBytes};
+  for (const membership::Url& url : settings.listen_urls) {
+    options.listen.push_back(config::ZooKeeperAddress(url));
+  }
+  auto front_end = HostedFrontEnd::Make(process.env, host, std::move(options));
+  if (!front_end.ok()) return front_end.status();
+  front_end_ = *std::move(front_end);
+  return settings.admin_urls.empty() ? OkStatus() : ServePages(settings, process, for_pages);
+}
+
+Status Ports::ServePages(const ZooKeeperConfig& settings, const frontend::Process& process,
+                         size_t connections) {
+  http::Options options = process.http;
+  options.max_connections = connections;
+  pages_ = AdminServer::Create(process.env, options, admin_, front_end_->facts());
+  for (const membership::Url& url : settings.admin_urls) {
+    const auto bound = pages_->Listen(config::ZooKeeperAddress(url));
+    if (!bound.ok()) return bound.status();
+    log::Info("serving ZooKeeper's admin pages", {{"address", bound->text}});
+  }
+  return OkStatus();
+}
+
+class ZooKeeperSetup final : public frontend::Setup {
+ public:
+  explicit ZooKeeperSetup(ZooKeeperConfig settings) : config_(std::move(settings)) {}
+
+  size_t weight() const override { return config_.listen_urls.empty() ? 0 : 1; }
+  size_t largest_request() const override { return config_.options.max_frame_bytes; }
+  void AddStoreKinds(member::HostOptions& options) const override { AddStoreKind(options); }
+  void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
+    std::vector<std::string> open;
+    for (const cairnpb::Member& member : report.members()) {
+      if (member.zookeeper_open()) open.push_back(member.name());
+    }
+    if (open.empty() || !monitor::HasUsers(report)) return;
+    risks->push_back({"ZooKeeper's port is open to everybody",
+                      "ZooKeeper",
+                      {cairnpb::Problem::NOTE, "zookeeper_open",
+                       "ZooKeeper's port is open to everybody on " + monitor::Listed(open) +
+                           ". The cluster's users do not apply there.",
+                       "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
+                       "with TLS and --client-cert-auth.",
+                       "docs/using/zookeeper.md#permissions"}});
+  }
+  Result<std::unique_ptr<frontend::Running>> Start(
+      const frontend::Process& process) const override {
+    auto ports = std::make_unique<Ports>();
+    if (Status s = ports->Open(config_, process); !s.ok()) return s;
+    return std::unique_ptr<frontend::Running>(std::move(ports));
+  }
+
+ private:
+  const ZooKeeperConfig config_;
+};
+
+Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues& values,
+                                                   config::TextOfFile read,
+                                                   config::Common* member) {
+  auto settings = config::ReadZooKeeper(values, read, member);
+  if (!settings.ok()) return settings.status();
+  return std::unique_ptr<frontend::Setup>(std::make_unique<ZooKeeperSetup>(*std::move(settings)));
+}
+
+}  // namespace
+
+frontend::Service AsService() {
+  return {.flags = config::ZooKeeperFlags(),
+          .commands = {ImportCommand()},
+          .add_files = config::AddZooCfg,
+          .configure = Configure};
+}
+
+}  // namespace cairn::zookeeper

@@ -1,0 +1,10 @@
+// ZooKeeper's service, as the process sees it.
+#pragma once
+
+#include "src/services/common/service.h"
+
+namespace cairn::zookeeper {
+
+frontend::Service AsService();
+
+}  // namespace cairn::zookeeper
