@@ -316,6 +316,22 @@ class Differential(unittest.TestCase):
     def test_certificates_of_those_who_connect(self):
         self.compare_listeners(general_cases())
 
+    def test_addresses_from_which_members_connect(self):
+        elsewhere = x509.IPAddress(ipaddress.ip_address("127.0.0.2"))
+        shown = [leaf(ROOT), leaf(ROOT, hosts=[elsewhere, "localhost"]), Certificate(ROOT, []),
+                 leaf(ROOT, hosts=[elsewhere], name="elsewhere")]
+        trusted = f"--peer-trusted-ca-file={self.save_authorities([])}"
+        contexts = [self.context(ssl.PROTOCOL_TLS_CLIENT, [one]) for one in shown]
+        etcd = self.start("etcd", [trusted])
+        self.assertEqual([self.lets_in(etcd.peer, one, TLS12) for one in contexts], [True, True, True, False])
+        for flags, says in ((["--peer-skip-client-san-verification=false"], "refused a certificate"),
+                            ([], "accepted a certificate that etcd would refuse")):
+            cairn = self.start("cairn", [trusted, *flags])
+            for one in contexts:  # the check follows the handshake, so only the log tells
+                self.lets_in(cairn.peer, one, TLS12)
+            wait_for(lambda: says in cairn.log_text(), "the warning", explain=cairn.log_text)
+            self.assertRegex(cairn.log_text(), f"{says}.*elsewhere")
+
     def test_revocation_lists_in_der_and_pem(self):
         revoked = ISSUER.revoke(ISSUER.serial)
         self.compare_listeners(list(revocations()), f"--client-crl-file={self.save('der', revoked)}",

@@ -181,7 +181,8 @@ class Life {
     auto network = tls::Wrap(real_.env(), config_.client_tls, limits);
     if (!network.ok()) return network.status();
     client_network_ = *std::move(network);
-    network = tls::Wrap(real_.env(), config_.peer_tls, limits);
+    network = tls::Wrap(real_.env(), config_.peer_tls, limits,
+                        {env::posix::AddressesOf, env::posix::NameOf});
     if (!network.ok()) return network.status();
     peer_network_ = *std::move(network);
     lookout_ = std::make_unique<admin::Lookout>(peers(), *client_network_, config_);

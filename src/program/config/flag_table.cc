@@ -69,6 +69,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "move the files of --log-outputs aside when they are full"},
     {"experimental-corrupt-check-time", kDuration, "0s", kData, "as --corrupt-check-time"},
     {"experimental-max-learners", kInteger, "1", kCluster, "the same as --max-learners"},
+    {"experimental-peer-skip-client-san-verification", kBool, "false", kPeerTls,
+     "as --peer-skip-client-san-verification"},
     {"experimental-snapshot-catchup-entries", kInteger, "", kData, "as --snapshot-catchup-entries"},
     {"force-new-cluster", kBool, "false", kCluster,
      "turn this member, whose cluster has lost its majority for good, into a new cluster of one "
@@ -131,6 +133,9 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"peer-client-key-file", kPath, "", kPeerTls, "private key for --peer-client-cert-file"},
     {"peer-crl-file", kPath, "", kPeerTls, "revoked certificates of members, in PEM or DER format"},
     {"peer-key-file", kPath, "", kPeerTls, "private key for --peer-cert-file"},
+    {"peer-skip-client-san-verification", kBool, "false", kPeerTls,
+     "whether a member may connect from an address that its certificate is not for; unless this is "
+     "given, it may, with a warning"},
     {"peer-trusted-ca-file", kPath, "", kPeerTls,
      "authorities whose certificates members must have"},
     {"pre-vote", kBool, "true", kElections,

@@ -61,6 +61,17 @@ void UseOwnCertificate(const Config& config, int64_t years, tls::Settings* setti
   }
 }
 
+// Without the flag etcd refuses. Version 0.2.0 did not look, and its clusters must go on running.
+tls::WrongSource ReadWrongSource(const FlagValues& values) {
+  for (const std::string_view flag :
+       {"peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification"}) {
+    if (!values.Given(flag)) continue;
+    const bool skip = ParseBool(values.Get(flag)).value_or(false);
+    return skip ? tls::WrongSource::kAccept : tls::WrongSource::kRefuse;
+  }
+  return tls::WrongSource::kWarn;
+}
+
 Result<tls::Settings> ReadNetwork(const FlagValues& values, bool peers, const Config& config) {
   const NetworkFlags flags(values, peers);
   tls::Settings settings;
@@ -77,6 +88,7 @@ Result<tls::Settings> ReadNetwork(const FlagValues& values, bool peers, const Co
     if (Status s = flags.CheckPair("client-cert-file", "client-key-file"); !s.ok()) return s;
     settings.client_cert_file = flags.Text("client-cert-file");
     settings.client_key_file = flags.Text("client-key-file");
+    settings.wrong_source = ReadWrongSource(values);
     settings.allowed_common_names = values.GetList("peer-cert-allowed-cn");
     if (!settings.allowed_common_names.empty() && !settings.allowed_host_names.empty()) {
       return Invalid("--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other");

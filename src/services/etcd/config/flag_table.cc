@@ -10,8 +10,6 @@ namespace {
 using enum FlagKind;
 using enum FlagTopic;
 
-constexpr std::string_view kNoAddressCheck =
-    "the address from which a peer connects is not compared with its certificate";
 constexpr std::string_view kNoSelfCall = "this member does not connect to its own client port";
 constexpr std::string_view kNoBolt = "the store is not bbolt";
 constexpr std::string_view kNoCorruptCheck = "--corrupt-check-time is for this";
@@ -64,7 +62,6 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
     {"experimental-enable-v2v3", kText, "", kNoEffect, kNoV2},
     {"experimental-initial-corrupt-check", kBool, "false", kNoEffect, kNoCorruptCheck},
     {"experimental-memory-mlock", kBool, "false", kNoEffect, "memory is not locked"},
-    {"experimental-peer-skip-client-san-verification", kBool, "false", kNoEffect, kNoAddressCheck},
     {"experimental-set-member-localaddr", kBool, "false", kNoEffect,
      "the system chooses from which address peers are reached"},
     {"experimental-stop-grpc-service-on-defrag", kBool, "false", kNoEffect, kNoDefrag},
@@ -93,7 +90,6 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
     {"max-wals", kInteger, "5", kNoEffect, "the log keeps what it needs"},
     {"memory-mlock", kBool, "false", kNoEffect, "memory is not locked"},
     {"metrics", kText, "basic", kNoEffect, "there is one set of metrics"},
-    {"peer-skip-client-san-verification", kBool, "false", kNoEffect, kNoAddressCheck},
     {"raft-read-timeout", kDuration, "5s", kNoEffect, "heartbeats find a dead connection"},
     {"raft-write-timeout", kDuration, "5s", kNoEffect, "heartbeats find a dead connection"},
     {"serializable-max-staleness", kDuration, "0s", kElections,
