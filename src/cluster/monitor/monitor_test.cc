@@ -363,9 +363,9 @@ TEST_F(MonitorTest, TheRowsOfAServiceAddUpOverTheMembersThatTellThem) {
   }
   for (const uint64_t id : {1, 3}) {
     const std::string screen = Screen(Look(id), false);
-    EXPECT_NE(screen.find(
-                  "\nMail      300 requests/s (2.00 ms), connections: 3, boxes: 8, on 2 members\n"),
-              std::string::npos)
+    EXPECT_NE(
+        screen.find("\nMail      300 requests/s (2 ms), connections: 3, boxes: 8, on 2 members\n"),
+        std::string::npos)
         << screen;
   }
   Kill(1);
