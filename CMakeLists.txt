@@ -72,9 +72,9 @@ set(folders
   library/node library
   store/mvcc store/alarm store/auth store/auth/login store/lease
   cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply cluster/archive cluster/leader
-  cluster/witness cluster/member
+  cluster/witness cluster/member cluster/datadir
   services
-  program/config program/offline program/logging program/client program/admin program/migration program/server
+  program/config program/offline program/logging program/admin program/server
   program/witness program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
@@ -90,7 +90,7 @@ include(cmake/library.cmake)
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
-  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_logging cairn_migration cairn_monitor
-    cairn_offline cairn_server cairn_status_command cairn_witness_process
+  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_etcd_client cairn_etcd_migration
+    cairn_etcd_restore cairn_logging cairn_monitor cairn_offline cairn_server cairn_status_command cairn_witness_process
     cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench mvcc_bench wal_bench watch_bench)
 endif()

@@ -15,7 +15,7 @@ if(CAIRN_SANITIZE MATCHES fuzzer)
   endforeach()
 else()
   cairn_test(fuzz_test SOURCES ${targets} replay_test.cc
-    DEPS ${libraries} cairn_archive cairn_conversion cairn_etcd_json cairn_zookeeper_api cairn_zookeeper_client
+    DEPS ${libraries} cairn_archive cairn_etcd_json cairn_etcd_restore cairn_zookeeper_api cairn_zookeeper_client
       cairn_etcd_config cairn_zookeeper_config)
 endif()
 
@@ -53,7 +53,7 @@ cairn_fuzzed_files(zoo_cfg services/zookeeper/config/flag_table.cc services/zook
   services/zookeeper/config/zoo_cfg_servers.cc services/zookeeper/config/zookeeper_flags.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
-  program/server/etcd_log.cc)
+  services/etcd/restore/etcd_log.cc)
 cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/member.cc cluster/membership/url.cc
   raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/forward.cc
   replication/replica/lost_entry_frames.cc replication/replica/query_frames.cc replication/snapshot/snapshot.cc

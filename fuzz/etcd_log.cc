@@ -1,11 +1,11 @@
 // The target etcd_log: the log that etcd's tools write at a restore. It is read as it is, and again
 // with the right checksums.
-#include "src/program/server/etcd_log.h"
+#include "src/services/etcd/restore/etcd_log.h"
 
 #include "fuzz/target.h"
-#include "src/program/server/etcd_log_harness.h"
+#include "src/services/etcd/restore/etcd_log_harness.h"
 
-namespace cairn::server::etcd_log_target {
+namespace cairn::etcd::restore::etcd_log_target {
 
 // Leaves out the padding.
 std::string WithChecksums(std::string_view log) {
@@ -49,4 +49,4 @@ std::vector<std::string> Seeds() {
 
 const bool kAdded = fuzz::AddTarget("etcd_log", {Read, Seeds});
 
-}  // namespace cairn::server::etcd_log_target
+}  // namespace cairn::etcd::restore::etcd_log_target

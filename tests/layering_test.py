@@ -14,11 +14,11 @@ LAYERS = {
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",
-    "src/cluster": "membership < version monitor < placement < apply archive leader witness < member",
+    "src/cluster": "membership < version monitor < placement < apply archive leader witness < member < datadir",
     "src/services": "common < etcd zookeeper",
-    "src/services/etcd": "bolt state < backup < api < config json < . < wiring",
+    "src/services/etcd": "bolt state < backup < api restore < client config json < migration < . < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
-    "src/program": "config < offline logging client < admin migration < server < witness < cli",
+    "src/program": "config < offline logging < admin < server < witness < cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}

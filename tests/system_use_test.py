@@ -12,7 +12,8 @@ from sources import check_all, includes_of, is_test
 
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
-IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/client/", "src/library/", "src/program/migration/")
+IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
+                        "src/services/etcd/migration/")
 
 PURE = "src/raft/"
 # Standard headers that the core must not include, because it could then not be replayed.

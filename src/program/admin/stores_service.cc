@@ -9,15 +9,15 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/program/offline/seeder.h"
 #include "src/services/etcd/api/message.h"
+#include "src/services/etcd/restore/seeder.h"
 
 namespace cairn::admin {
 namespace {
 
 using cairnpb::StoreRequest;
+using etcd::restore::Seeder;
 using http::UnaryCall;
-using offline::Seeder;
 using placement::StoreRecord;
 
 // A list matters most when there is no leader to ask.

@@ -13,8 +13,8 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/program/cli/backup_output.h"
-#include "src/program/client/client.h"
 #include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/client/client.h"
 
 namespace cairn::cli {
 namespace {
@@ -199,7 +199,7 @@ class BackupCommand {
   client::Dialer& dialer_;
   BackupOutput& output_;
   archive::Writer writer_;
-  std::optional<client::Client> client_;
+  std::optional<etcd::Client> client_;
   size_t endpoint_ = 0;
   std::set<uint64_t> failed_;  // these members are tried last
   std::string label_;          // of the current store

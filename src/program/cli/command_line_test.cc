@@ -199,7 +199,7 @@ class WithDataTest : public CommandLineTest {
     identity.first_members = {{NodeId(1), "m1", {"http://127.0.0.1:2380"}, {}}};
     identity.complete = true;
     ASSERT_TRUE(files_.CreateDirectories(data_dir + "/member").ok());
-    ASSERT_TRUE(config::WriteIdentity(files_, data_dir, identity).ok());
+    ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir, identity).ok());
   }
   const std::string data_dir_ =
       env::NormalPath(::testing::TempDir() + "/with_data_" +

@@ -38,17 +38,16 @@
 #include "src/program/config/data_dir.h"
 #include "src/program/config/descriptors.h"
 #include "src/program/logging/log_sink.h"
-#include "src/program/migration/migration.h"
-#include "src/program/migration/source.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
-#include "src/program/offline/restore.h"
-#include "src/program/server/conversion.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
 #include "src/program/server/server.h"
 #include "src/program/witness/process.h"
 #include "src/services/common/command.h"
+#include "src/services/etcd/migration/migration.h"
+#include "src/services/etcd/migration/source.h"
+#include "src/services/etcd/restore/conversion.h"
 
 namespace cairn::cli {
 namespace {
@@ -70,7 +69,7 @@ Status ForceNewCluster(const config::Config& config) {
   env::posix::RealEnv real;
   const offline::OfflineFolder folder =
       offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
-  auto identity = config::ReadIdentity(real.env().files, config.data_dir);
+  auto identity = datadir::ReadIdentity(real.env().files, config.data_dir);
   if (identity.status().code() == StatusCode::kNotFound) return OkStatus();
   if (!identity.ok()) return identity.status();
   // The very first start was interrupted and continues now. There are no other members to remove.
@@ -99,15 +98,25 @@ Status ForceNewCluster(const config::Config& config) {
 // Does nothing unless the data directory holds files of etcd.
 Status ConvertEtcdsData(const config::Config& config) {
   env::posix::RealEnv real;
-  if (!server::NeedsConversion(real.env().files, config.data_dir)) return OkStatus();
+  if (!etcd::restore::NeedsConversion(real.env().files, config.data_dir)) return OkStatus();
   offline::OfflineFolder folder =
       offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
   folder.files = member::RocksDbFilesKind();
+  const etcd::restore::ConversionOptions options{
+      .data_dir = config.data_dir,
+      .wal_dir = config.wal_dir,
+      .name = config.name,
+      .name_given = config.name_given,
+      .initial_cluster = config.initial_cluster,
+      .initial_cluster_token = config.initial_cluster_token,
+      .advertise_peer_urls = config.advertise_peer_urls,
+      .advertise_peer_urls_given = config.advertise_peer_urls_given};
   Status outcome;
-  const auto converting = server::Convert(real.env(), config, folder, [&](const Status& status) {
-    outcome = status;
-    real.loop().Stop();
-  });
+  const auto converting =
+      etcd::restore::Convert(real.env(), options, folder, [&](const Status& status) {
+        outcome = status;
+        real.loop().Stop();
+      });
   real.loop().Run();
   return outcome;
 }
@@ -133,7 +142,7 @@ class Life {
                 {"formats", version::ToString(config_.speaks)},
                 {"name", config_.name},
                 {"data-dir", config_.data_dir},
-                {"initial-cluster", config::ToString(config_.initial_cluster)}});
+                {"initial-cluster", datadir::ToString(config_.initial_cluster)}});
     for (const std::string& warning : config_.warnings) log::Warn(warning);
     config_.open_files = env::posix::RaiseOpenFileLimit();
     config_.memory_limit = env::posix::MemoryLimit();
@@ -167,7 +176,7 @@ class Life {
 
   // For the lines before the data directory is open. A member that joins has no id yet.
   void NameSelf() {
-    const auto found = config::ReadIdentity(real_.env().files, config_.data_dir);
+    const auto found = datadir::ReadIdentity(real_.env().files, config_.data_dir);
     if (found.ok()) return names_.SetSelf(found->identity.self, found->identity.name);
     names_.SetSelf(config_.initial_cluster_state_existing ? kNobody : config_.self, config_.name);
   }
@@ -235,7 +244,7 @@ class Life {
   // mistake. In that case, first ask the others whether this member should join theirs.
   void GoOn() {
     env::FileSystem& files = real_.env().files;
-    auto found = config::ReadIdentity(files, config_.data_dir);
+    auto found = datadir::ReadIdentity(files, config_.data_dir);
     if (!found.ok() || !server::MayBelongElsewhere(config_, found->identity)) return StartServer();
     const bool unused = offline::IsUnused(
         files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit));
@@ -366,7 +375,7 @@ int Recover(const FolderFlags& flags) {
 // The same member as at a first start with these settings.
 config::Identity NewIdentity(const config::Config& config, Random& random) {
   const bool alone = config.initial_cluster.size() == 1;
-  return {.cluster = alone ? config::DrawClusterId(random) : config.cluster,
+  return {.cluster = alone ? datadir::DrawClusterId(random) : config.cluster,
           .self = config.self,
           .name = config.name,
           .token = config.initial_cluster_token,
@@ -382,7 +391,7 @@ offline::OfflineFolder NewFolder(const config::Config& config) {
 
 int Restore(const config::Config& config, const RestoreFlags& flags) {
   env::posix::RealEnv real;
-  offline::RestoreOptions options{.backup = flags.backup,
+  datadir::RestoreOptions options{.backup = flags.backup,
                                   .check_hash = flags.check_hash,
                                   .bump_revision = flags.bump_revision,
                                   .identity = NewIdentity(config, real.env().executor.random()),
@@ -398,21 +407,21 @@ int Migrate(const config::Config& config, const MigrateFlags& flags) {
   const auto dialer = client::Dialer::Create(real.env(), flags.etcd);
   if (!dialer.ok()) return Complain(dialer.status().message(), kBadCommandLine);
   if (flags.freeze) {
-    const auto source = migration::Source::Find(real.loop(), **dialer);
+    const auto source = etcd::migration::Source::Find(real.loop(), **dialer);
     const Status frozen = source.ok() ? source->Freeze() : source.status();
     if (!frozen.ok()) return Complain(frozen.message(), kCannotStart);
     Say("etcd is frozen: it refuses writes, and each `cairn migrate` finishes now");
     return 0;
   }
   env::posix::RaiseOpenFileLimit();
-  const migration::Options options{.identity = NewIdentity(config, real.loop().random()),
-                                   .folder = NewFolder(config),
-                                   .etcd_data_dir = flags.etcd_data_dir,
-                                   .timeout = flags.timeout,
-                                   .say = Say};
-  const auto member = migration::Migrate(real.loop(), **dialer, options);
+  const etcd::migration::Options options{.identity = NewIdentity(config, real.loop().random()),
+                                         .folder = NewFolder(config),
+                                         .etcd_data_dir = flags.etcd_data_dir,
+                                         .timeout = flags.timeout,
+                                         .say = Say};
+  const auto member = etcd::migration::Migrate(real.loop(), **dialer, options);
   if (!member.ok()) return Complain(member.status().message(), kCannotStart);
-  Say("migrated: " + offline::Describe(*member) + "Stop etcd, and start this member.");
+  Say("migrated: " + Describe(*member) + "Stop etcd, and start this member.");
   return 0;
 }
 

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "src/base/status.h"
-#include "src/program/client/options.h"
 #include "src/program/config/config.h"
+#include "src/services/common/client/options.h"
 
 namespace cairn::cli {
 

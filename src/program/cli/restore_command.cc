@@ -6,12 +6,13 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/pipe.h"
-#include "src/program/offline/backup_file.h"
 #include "src/program/offline/restore_archive.h"
+#include "src/services/etcd/restore/backup_file.h"
+#include "src/services/etcd/restore/restore.h"
 
 namespace cairn::cli {
 
-Result<std::string> RunRestore(env::posix::RealEnv& real, offline::RestoreOptions options,
+Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOptions options,
                                const RestoreFlags& flags) {
   using env::posix::Pipe;
   offline::ArchiveOptions archive{.store = flags.store, .witness = flags.witness};
@@ -24,18 +25,18 @@ Result<std::string> RunRestore(env::posix::RealEnv& real, offline::RestoreOption
   }
   const bool whole = pipe != nullptr || archive::IsArchive(real.env().files, flags.backup);
   if (!whole && !flags.store.empty()) {
-    const auto file = offline::BackupFile::Open(real.env().files, flags.backup, false);
+    const auto file = etcd::restore::BackupFile::Open(real.env().files, flags.backup, false);
     if (!file.ok()) return file.status();
     return Invalid(Quoted(flags.backup) + " is a backup of a single store; leave out --store");
   }
   Result<std::string> outcome = Status(StatusCode::kInternal, "it did not end");
   const auto done = [&](const auto& restored) {
-    outcome = restored.ok() ? Result<std::string>(offline::Describe(*restored)) : restored.status();
+    outcome = restored.ok() ? Result<std::string>(Describe(*restored)) : restored.status();
     real.loop().Stop();
   };
   const auto restoring =
       whole ? offline::RestoreArchive(real.env(), std::move(options), std::move(archive), done)
-            : offline::Restore(real.env(), std::move(options), done);
+            : etcd::restore::Restore(real.env(), std::move(options), done);
   real.loop().Run();
   return outcome;
 }

@@ -4,14 +4,14 @@
 #include <string>
 
 #include "src/base/status.h"
+#include "src/cluster/datadir/new_member.h"
 #include "src/env/posix/real_env.h"
 #include "src/program/cli/restore_flags.h"
-#include "src/program/offline/restore.h"
 
 namespace cairn::cli {
 
 // Returns what to tell the user.
-Result<std::string> RunRestore(env::posix::RealEnv& real, offline::RestoreOptions options,
+Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOptions options,
                                const RestoreFlags& flags);
 
 }  // namespace cairn::cli

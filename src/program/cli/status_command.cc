@@ -14,7 +14,7 @@
 #include "src/cluster/monitor/screen.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/terminal.h"
-#include "src/program/client/client.h"
+#include "src/services/etcd/client/client.h"
 
 namespace cairn::cli {
 namespace {
@@ -85,7 +85,7 @@ class Inquiry {
  private:
   struct Endpoint {
     Endpoint(client::Dialer& dialer, const membership::Url& url) : client(dialer, url) {}
-    client::Client client;
+    etcd::Client client;
     bool busy = false;
     std::optional<Report> report;
     Status error;

@@ -8,7 +8,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/posix/pipe.h"
-#include "src/program/offline/backup_file.h"
+#include "src/services/etcd/restore/backup_file.h"
 
 namespace cairn::cli {
 namespace {
@@ -69,7 +69,7 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& p
   const bool whole = archive::IsArchive(files, path);
   if (!whole) {
     // The member checks the hash.
-    const auto backup = offline::BackupFile::Open(files, path, /*check_hash=*/false);
+    const auto backup = etcd::restore::BackupFile::Open(files, path, /*check_hash=*/false);
     if (!backup.ok()) return backup.status();
     if (!store.empty())
       return Invalid(Quoted(path) + " is a backup of a single store; leave out --from-store");

@@ -18,7 +18,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/program/cli/store_backup.h"
 #include "src/program/cli/store_flags.h"
-#include "src/program/client/client.h"
+#include "src/services/etcd/client/client.h"
 
 namespace cairn::cli {
 namespace {
@@ -309,7 +309,7 @@ class StoreCommand {
     std::optional<Status> end;
     if (patient) {
       client_->Stream(
-          path, request.SerializeAsString(), client::Client::Requests::kClosed,
+          path, request.SerializeAsString(), etcd::Client::Requests::kClosed,
           [&](std::string_view message) { bytes = message; },
           [&](const Status& status) { end = status; });
     } else {
@@ -335,7 +335,7 @@ class StoreCommand {
   env::FileSystem& files_;
   client::Dialer& dialer_;
   const StoreFlags& flags_;
-  std::optional<client::Client> client_;
+  std::optional<etcd::Client> client_;
   size_t next_endpoint_ = 0;
 };
 

@@ -307,14 +307,6 @@ Config::Before ReadBefore(const FlagValues& values) {
 
 }  // namespace
 
-std::string ToString(std::span<const membership::Member> members) {
-  std::vector<std::string> entries;
-  for (const membership::Member& member : members) {
-    for (const std::string& url : member.peer_urls) entries.push_back(member.name + "=" + url);
-  }
-  return Join(entries, ",");
-}
-
 void ReadWalDir(Reader* reader, Config* config) {
   const std::string own = config->data_dir + "/member";
   config->wal_dir = env::NormalPath(reader->Text("wal-dir"));

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -117,8 +116,5 @@ const FlagTable& ProcessFlags();
 
 // Checks the values and fills in the rest. InvalidArgument has one line that says what to do.
 Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up = nullptr);
-
-// In the format of --initial-cluster: "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380".
-std::string ToString(std::span<const membership::Member> members);
 
 }  // namespace cairn::config

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/datadir/identity.h"
+
 namespace cairn::config::config_test {
 namespace {
 
@@ -58,7 +60,7 @@ TEST(Config, DefaultsAreEtcds) {
   EXPECT_EQ(config.data_dir, "default.etcd");
   EXPECT_EQ(config.wal_dir, "default.etcd/member/wal");
   EXPECT_THAT(TextsOf(config.listen_client_urls), ElementsAre("http://localhost:2379"));
-  EXPECT_EQ(ToString(config.initial_cluster), "default=http://localhost:2380");
+  EXPECT_EQ(datadir::ToString(config.initial_cluster), "default=http://localhost:2380");
   EXPECT_EQ(config.initial_cluster_token, "etcd-cluster");
   EXPECT_EQ(config.heartbeat_interval, env::milliseconds(100));
   EXPECT_EQ(config.election_timeout, env::milliseconds(1000));
@@ -118,7 +120,7 @@ TEST(Config, AWholeMember) {
 
 TEST(Config, TheClusterFollowsNameAndPeerUrlsWhenNotGiven) {
   const Config config = Good({"--name=a", "--initial-advertise-peer-urls=http://10.0.0.1:7"});
-  EXPECT_EQ(ToString(config.initial_cluster), "a=http://10.0.0.1:7");
+  EXPECT_EQ(datadir::ToString(config.initial_cluster), "a=http://10.0.0.1:7");
 }
 
 TEST(Config, LocalhostIsTheSamePlaceAsItsAddress) {
@@ -190,7 +192,7 @@ TEST(Config, ANameAndItsAddressAreOnePlace) {
       [](const std::string& host) { return host == "node1" ? Strings{"10.0.0.1"} : Strings(); });
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->first_start.ok()) << config->first_start;
-  EXPECT_EQ(ToString(config->initial_cluster), "m1=http://node1:2380");
+  EXPECT_EQ(datadir::ToString(config->initial_cluster), "m1=http://node1:2380");
 }
 
 TEST(Config, MessagesSayWhereTheValueIs) {

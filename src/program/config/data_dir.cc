@@ -6,168 +6,19 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/base/wire.h"
 #include "src/cluster/member/log_folder.h"
 #include "src/cluster/member/repair/lost_log.h"
-#include "src/replication/wal/segment_files.h"
 
 namespace cairn::config {
 namespace {
-
-constexpr std::string_view kMagic = "cairn-id";
-constexpr uint32_t kVersion = 1;
-constexpr uint8_t kComplete = 1;
-constexpr uint8_t kRemoved = 2;
-constexpr uint8_t kAloneNoted = 4;
-constexpr uint8_t kAlone = 8;
-constexpr uint8_t kForced = 16;
-constexpr uint8_t kLogNoted = 32;
-constexpr uint8_t kConverted = 64;
-constexpr size_t kChecksumBytes = 8;
-// More members than any real cluster has. It keeps a damaged file from exhausting memory.
-constexpr uint64_t kMostMembers = 1024;
-constexpr uint64_t kMostUrls = 64;
 
 Status Refused(std::string message) {
   return {StatusCode::kFailedPrecondition, std::move(message)};
 }
 
-Status Damaged(std::string_view why) {
-  return {StatusCode::kDataLoss, "the identity file is damaged: " + std::string(why)};
-}
-
-bool ReadMember(WireReader& in, membership::Member* member) {
-  member->id = NodeId(in.U64());
-  member->name = in.String();
-  const uint64_t urls = in.Varint();
-  if (!in.ok() || urls == 0 || urls > kMostUrls) return false;
-  for (uint64_t i = 0; i < urls; ++i) {
-    member->peer_urls.emplace_back(in.String());
-  }
-  return in.ok();
-}
-
-uint8_t FlagsOf(const Identity& identity) {
-  int flags = 0;
-  if (identity.complete) flags |= kComplete;
-  if (identity.removed) flags |= kRemoved;
-  if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
-  if (identity.forced) flags |= kForced;
-  if (identity.log) flags |= kLogNoted;
-  if (identity.converted) flags |= kConverted;
-  return static_cast<uint8_t>(flags);
-}
-
-std::string IdentityPath(const std::string& data_dir) { return data_dir + "/member/identity"; }
-
-Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
-  auto bytes = ReadWholeFile(files, path);
-  if (bytes.status().code() == StatusCode::kNotFound && !files.Exists(path)) {
-    return Status(StatusCode::kNotFound, "there is no " + Quoted(path));
-  }
-  if (bytes.status().code() == StatusCode::kNotFound) {
-    return Status(StatusCode::kFailedPrecondition,
-                  Quoted(path) + " is a link whose target is missing");
-  }
-  if (!bytes.ok()) {
-    return Status(bytes.status().code(), Quoted(path) + ": " + bytes.status().message());
-  }
-  auto found = DecodeIdentity(*bytes);
-  if (found.ok()) return found;
-  return Status(found.status().code(), Quoted(path) + ": " + found.status().message());
-}
-
 }  // namespace
-
-bool Identity::alone() const {
-  return noted_alone.value_or(std::ranges::all_of(
-      first_members, [this](const membership::Member& m) { return m.id == self; }));
-}
-
-std::string EncodeIdentity(const Identity& identity) {
-  std::string bytes(kMagic);
-  WireWriter out(&bytes);
-  out.U32(kVersion);
-  out.U8(FlagsOf(identity));
-  out.U64(identity.cluster.value);
-  out.U64(identity.self.value);
-  out.String(identity.name);
-  out.String(identity.token);
-  out.Varint(identity.first_members.size());
-  for (const membership::Member& member : identity.first_members) {
-    out.U64(member.id.value);
-    out.String(member.name);
-    out.Varint(member.peer_urls.size());
-    for (const std::string& url : member.peer_urls) out.String(url);
-  }
-  if (identity.log) out.U64(*identity.log);
-  out.U64(Checksum(bytes));
-  return bytes;
-}
-
-Result<Identity> DecodeIdentity(std::string_view bytes) {
-  if (bytes.size() < kMagic.size() + kChecksumBytes || !bytes.starts_with(kMagic)) {
-    return Damaged("it does not begin like one");
-  }
-  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
-  if (WireReader(bytes.substr(body.size())).U64() != Checksum(body)) {
-    return Damaged("its checksum is wrong");
-  }
-  WireReader in(body.substr(kMagic.size()));
-  if (const uint32_t version = in.U32(); version != kVersion) {
-    return Damaged("its version is " + std::to_string(version) + ", this program reads version " +
-                   std::to_string(kVersion));
-  }
-  Identity identity;
-  const uint8_t flags = in.U8();
-  identity.complete = (flags & kComplete) != 0;
-  identity.removed = (flags & kRemoved) != 0;
-  if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
-  identity.forced = (flags & kForced) != 0;
-  identity.converted = (flags & kConverted) != 0;
-  identity.cluster = ClusterId(in.U64());
-  identity.self = NodeId(in.U64());
-  identity.name = in.String();
-  identity.token = in.String();
-  const uint64_t members = in.Varint();
-  if (!in.ok() || members == 0 || members > kMostMembers) return Damaged("a list is too long");
-  for (uint64_t i = 0; i < members; ++i) {
-    if (!ReadMember(in, &identity.first_members.emplace_back()))
-      return Damaged("a member is malformed");
-  }
-  if ((flags & kLogNoted) != 0) identity.log = in.U64();
-  if (!in.done()) return Damaged("bytes are left over");
-  return identity;
-}
-
-Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& data_dir) {
-  const std::string path = IdentityPath(data_dir);
-  auto first = ReadOne(files, path);
-  auto copy = ReadOne(files, path + ".copy");
-  // Folders of earlier versions have no copy.
-  if (first.ok() && (copy.ok() || copy.status().code() == StatusCode::kNotFound)) {
-    return FoundIdentity{*std::move(first), OkStatus()};
-  }
-  if (first.ok())
-    return FoundIdentity{*std::move(first), Status(StatusCode::kDataLoss, copy.status().message())};
-  // A copy alone is also what remains when a first start crashes between the two writes. Then there
-  // is nothing to lose.
-  const bool begun = first.status().code() == StatusCode::kNotFound && copy.ok() && !copy->complete;
-  if (!copy.ok() || begun) return first.status();
-  return FoundIdentity{*std::move(copy), Status(StatusCode::kDataLoss, first.status().message())};
-}
-
-// The copy is written first, so it is never older than the file.
-Status WriteIdentity(env::FileSystem& files, const std::string& data_dir,
-                     const Identity& identity) {
-  const std::string path = IdentityPath(data_dir);
-  const std::string bytes = EncodeIdentity(identity);
-  if (Status s = ReplaceFile(files, path + ".copy", bytes); !s.ok()) return s;
-  return ReplaceFile(files, path, bytes);
-}
 
 std::vector<std::string> PeerPlaces(const std::vector<membership::Member>& members) {
   std::vector<std::string> urls;
@@ -213,8 +64,6 @@ std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
          " --yes`";
 }
 
-ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }
-
 // For the member `whose`, which has no log where the flags point.
 Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::string& whose) {
   const std::string& before = config.before.wal_dir;
@@ -225,29 +74,6 @@ Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::s
                  Quoted(before) +
                  ", which version 0.1.0 used with the same settings; move it to where it belongs, "
                  "or correct --wal-dir");
-}
-
-std::string_view AsWhom(const Status& why) {
-  if (why.code() != StatusCode::kPermissionDenied) return "";
-  return "; run this as the user that the member runs as, and give that user the directory (chown "
-         "-R)";
-}
-
-Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identity* identity) {
-  const auto head = wal::ReadIdentity(files, wal_dir);
-  if (head.status().code() == StatusCode::kDataLoss) return OkStatus();
-  if (!head.ok()) return head.status();
-  if (!*head) return OkStatus();
-  const uint64_t found = (*head)->prefix.log_id;
-  if (!identity->log) identity->log = found;
-  if (*identity->log == found) return OkStatus();
-  const std::string own = *identity->log == 0 ? "none yet" : log::Hex(*identity->log);
-  return Refused(
-      "the log in " + Quoted(wal_dir) + " (id " + log::Hex(found) + ") is not that of member " +
-      Quoted(identity->name) + " (" + own +
-      "): it is another member's, or an older one, and with it this member would break "
-      "what it has promised; correct --wal-dir or --data-dir, or put the member's own log "
-      "there, or none if that is lost");
 }
 
 DataDir::DataDir(env::FileSystem& files, const Config& config)
@@ -265,7 +91,7 @@ Result<std::unique_ptr<DataDir>> DataDir::Open(env::FileSystem& files, Random& r
     return Status(s.code(),
                   (there ? "cannot use the data directory " : "cannot create the data directory ") +
                       Quoted(config.data_dir) + ": " + s.message() +
-                      std::string(there ? AsWhom(s) : ""));
+                      std::string(there ? datadir::AsWhom(s) : ""));
   }
   const bool own_wal_dir = dir->wal_dir_ != dir->member_dir_ + "/wal";
   if (Status s = dir->LockAll(config.data_dir, own_wal_dir); !s.ok()) return s;
@@ -292,7 +118,7 @@ Status DataDir::LockAll(const std::string& data_dir, bool own_wal_dir) {
     if (!lock.ok()) {
       return {lock.status().code(), "cannot lock the data directory " + Quoted(shown) + ": " +
                                         lock.status().message() +
-                                        std::string(AsWhom(lock.status()))};
+                                        std::string(datadir::AsWhom(lock.status()))};
     }
     locks_.push_back(*std::move(lock));
   }
@@ -315,9 +141,9 @@ Status DataDir::RefuseForeignFiles(const std::string& data_dir) {
 }
 
 Status DataDir::Load(Random& random, const Config& config) {
-  auto found = ReadIdentity(files_, config.data_dir);
+  auto found = datadir::ReadIdentity(files_, config.data_dir);
   if (found.ok() && !found->identity.complete) {
-    if (Status s = CheckWhoseLog(files_, wal_dir_, &found->identity); !s.ok()) return s;
+    if (Status s = datadir::CheckWhoseLog(files_, wal_dir_, &found->identity); !s.ok()) return s;
     return Begin(random, config, found->identity);
   }
   if (found.ok()) {
@@ -344,7 +170,7 @@ Status DataDir::Load(Random& random, const Config& config) {
 // A crash right after a restore may leave its mark. Later, it would permit another restore to remove
 // this member's data if the identity were missing.
 Status DataDir::ForgetRestore() {
-  const std::string mark = member_dir_ + "/" + std::string(kRestoreMark);
+  const std::string mark = member_dir_ + "/" + std::string(datadir::kRestoreMark);
   if (!files_.Exists(mark)) return OkStatus();
   if (Status s = files_.Remove(mark); !s.ok()) return s;
   return files_.SyncDirectory(member_dir_);
@@ -352,7 +178,7 @@ Status DataDir::ForgetRestore() {
 
 // Without an identity: what an unfinished restore left, or a log of an unknown member.
 Status DataDir::RefuseRemains() {
-  if (files_.Exists(member_dir_ + "/" + std::string(kRestoreMark))) {
+  if (files_.Exists(member_dir_ + "/" + std::string(datadir::kRestoreMark))) {
     return Refused("a restore into " + Quoted(data_dir_) +
                    " did not finish; run `cairn restore` again (or `cairn migrate`, if that began "
                    "it), or give this member an empty directory");
@@ -379,12 +205,12 @@ Status DataDir::Begin(Random& random, const Config& config,
                  .token = config.initial_cluster_token_given ? config.initial_cluster_token : "",
                  .first_members = config.joined->first_members};
   } else {
-    identity_ = {
-        .cluster = config.initial_cluster.size() > 1 ? config.cluster : DrawClusterId(random),
-        .self = config.self,
-        .name = config.name,
-        .token = config.initial_cluster_token,
-        .first_members = config.initial_cluster};
+    identity_ = {.cluster = config.initial_cluster.size() > 1 ? config.cluster
+                                                              : datadir::DrawClusterId(random),
+                 .self = config.self,
+                 .name = config.name,
+                 .token = config.initial_cluster_token,
+                 .first_members = config.initial_cluster};
   }
   identity_.forced = config.force_new_cluster;
   identity_.log = unfinished ? unfinished->log : 0;
@@ -426,7 +252,7 @@ Status DataDir::Adopt(Identity found, const Config& config) {
                    "; correct --data-dir or --name");
   }
   if (DescribesAnotherCluster(config, found)) {
-    return Refused(whose + " (--initial-cluster=" + ToString(found.first_members) +
+    return Refused(whose + " (--initial-cluster=" + datadir::ToString(found.first_members) +
                    " --initial-cluster-token=" + found.token +
                    "), but the flags describe member id " + log::Hex(config.self.value) +
                    "; correct them or --data-dir. If it is the right directory, leave out "
@@ -436,15 +262,16 @@ Status DataDir::Adopt(Identity found, const Config& config) {
     // In a cluster of several, a copy would vote under the same id as the original, and
     // acknowledged entries could be lost.
     if (!found.alone() && !found.converted) {
-      return Refused(whose + " that began with --initial-cluster=" + ToString(found.first_members) +
-                     ", but the flags name none of these places; correct --initial-cluster or "
-                     "--data-dir. If all members have moved since, give "
-                     "--initial-cluster-state=existing");
+      return Refused(
+          whose + " that began with --initial-cluster=" + datadir::ToString(found.first_members) +
+          ", but the flags name none of these places; correct --initial-cluster or "
+          "--data-dir. If all members have moved since, give "
+          "--initial-cluster-state=existing");
     }
     log::Warn(
         "--initial-cluster names no place where this member's cluster began; the data directory "
         "counts",
-        {{"data-dir", config.data_dir}, {"began-with", ToString(found.first_members)}});
+        {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(found.first_members)}});
   }
   if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;
   identity_ = std::move(found);
@@ -466,7 +293,7 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
                    ", is empty: is its disk mounted? If the log is gone for good, " +
                    HowToDoWithoutLog(config, found));
   }
-  if (Status s = CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
+  if (Status s = datadir::CheckWhoseLog(files_, wal_dir_, identity); !s.ok()) return s;
   // A member of a larger cluster that lost its log begins a new one and is readmitted
   // (docs/internals/damage.md). If the log has a directory of its own, the flag may be wrong and
   // the log may still exist.
@@ -515,7 +342,7 @@ Status DataDir::NoteAlone(bool alone) {
 Status DataDir::CheckPlaceBefore(env::FileSystem& files, const Config& config) {
   const std::string& before = config.before.data_dir;
   if (before == config.data_dir) return OkStatus();
-  const auto found = ReadIdentity(files, before);
+  const auto found = datadir::ReadIdentity(files, before);
   const bool lives =
       found.ok() ? found->identity.complete : found.status().code() == StatusCode::kDataLoss;
   if (!lives) return OkStatus();
@@ -528,7 +355,7 @@ Status DataDir::CheckPlaceBefore(env::FileSystem& files, const Config& config) {
 Result<bool> DataDir::IsNew(env::FileSystem& files, const Config& config) {
   DataDir dir(files, config);
   if (Status s = dir.RefuseForeignFiles(config.data_dir); !s.ok()) return s;
-  const auto found = ReadIdentity(files, config.data_dir);
+  const auto found = datadir::ReadIdentity(files, config.data_dir);
   if (found.ok()) return !found->identity.complete;
   if (found.status().code() != StatusCode::kNotFound) return false;
   if (Status s = dir.RefuseRemains(); !s.ok()) return s;
@@ -537,7 +364,7 @@ Result<bool> DataDir::IsNew(env::FileSystem& files, const Config& config) {
 
 // Whether both files hold the current identity.
 bool DataDir::IsSaved() {
-  const std::string bytes = EncodeIdentity(identity_);
+  const std::string bytes = datadir::EncodeIdentity(identity_);
   for (const std::string_view name : {"/identity", "/identity.copy"}) {
     const auto saved = ReadWholeFile(files_, member_dir_ + std::string(name));
     if (!saved.ok() || *saved != bytes) return false;
@@ -545,12 +372,12 @@ bool DataDir::IsSaved() {
   return true;
 }
 
-Status DataDir::Save() { return WriteIdentity(files_, data_dir_, identity_); }
+Status DataDir::Save() { return datadir::WriteIdentity(files_, data_dir_, identity_); }
 
 // A failed write leaves the identity in memory unchanged, so the next call tries again.
 Status DataDir::Change(Identity next) {
   if (next == identity_) return OkStatus();
-  if (Status s = WriteIdentity(files_, data_dir_, next); !s.ok()) return s;
+  if (Status s = datadir::WriteIdentity(files_, data_dir_, next); !s.ok()) return s;
   identity_ = std::move(next);
   return OkStatus();
 }

@@ -16,74 +16,18 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "src/base/random.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/cluster/datadir/identity.h"
 #include "src/env/file.h"
 #include "src/program/config/config.h"
 
 namespace cairn::config {
 
-struct Identity {
-  ClusterId cluster;
-  NodeId self;
-  std::string name;
-  std::string token;
-  std::vector<membership::Member> first_members;  // in order of id; ids, names and peer URLs
-  bool complete = false;
-  // The cluster removed this member, or it began with this folder after losing its data. It must
-  // not take part.
-  bool removed = false;
-  // Whether this member was the only voter, as far as it last knew. Not set: it never knew, as in
-  // folders of earlier versions.
-  std::optional<bool> noted_alone = {};
-  bool forced = false;  // the last start was one with --force-new-cluster
-  // The id of this member's log, so that no other member's log is taken for it. 0: no log yet. Not
-  // set: not recorded, as in folders of earlier versions.
-  std::optional<uint64_t> log = {};
-  // etcd's tool has named the first members (server/conversion.h), so the flags need not.
-  bool converted = false;
-
-  // No other member could tell this one what it has lost. Uses the recorded value, or else the
-  // first members.
-  bool alone() const;
-
-  friend bool operator==(const Identity&, const Identity&) = default;
-};
-
-std::string EncodeIdentity(const Identity& identity);
-// DataLoss: the bytes are damaged, or of a version that this program does not know.
-Result<Identity> DecodeIdentity(std::string_view bytes);
-
-// The identity according to its two files.
-struct FoundIdentity {
-  Identity identity;
-  Status damage;  // DataLoss: one file is damaged or missing; `identity` comes from the other
-};
-// The identity of the member in `data_dir`. NotFound: there is none. DataLoss: both files are
-// damaged. Every error message contains a path.
-Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& data_dir);
-// The identity is durable when this returns. After a crash during the call, one of the two files
-// may still have the old one.
-Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const Identity& identity);
-
-// `cairn restore` keeps this file in the folder `member` until the identity is written. With it and
-// without an identity, no member starts there.
-inline constexpr std::string_view kRestoreMark = "restoring";
-
-// A random id, so that no other cluster has the same one, whatever URLs and token it was given.
-ClusterId DrawClusterId(Random& random);
-
-// What to do about a file or folder that belongs to another user; empty for other errors.
-std::string_view AsWhom(const Status& why);
-
-// Checks that the log in `wal_dir`, if there is one, belongs to this member. FailedPrecondition: it
-// does not; the message says what to do. If no log id was recorded, the log found there is
-// accepted. So is a log too damaged to tell.
-Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identity* identity);
+using datadir::Identity;
 
 class DataDir {
  public:

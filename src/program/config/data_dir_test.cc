@@ -88,7 +88,9 @@ TEST_F(DataDirTest, ANewFolderGetsTheIdentityOfTheConfiguration) {
 // they would vote for each other.
 TEST_F(DataDirTest, AClusterThatBeginsAloneIsNotTheOneThatIsLost) {
   const Config config = Make("m1");
-  const auto cluster = [this] { return ReadIdentity(files_, data_dir())->identity.cluster; };
+  const auto cluster = [this] {
+    return datadir::ReadIdentity(files_, data_dir())->identity.cluster;
+  };
   StartOnce(config);
   const ClusterId lost = cluster();
   std::filesystem::remove_all(data_dir());
@@ -191,9 +193,9 @@ TEST_F(DataDirTest, TheFlagsNeedNotNameTheMembersOfAConvertedDirectory) {
   StartOnce(Make("m1", {kTwoMembers}));
   const Config other = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:9"});
   EXPECT_THAT(ErrorOf(other).message(), HasSubstr("none of these places"));
-  Identity identity = ReadIdentity(files_, data_dir())->identity;
+  Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
   identity.converted = true;
-  ASSERT_TRUE(WriteIdentity(files_, data_dir(), identity).ok());
+  ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
   EXPECT_EQ(Open(other).status(), OkStatus());
 }
 
@@ -331,10 +333,10 @@ TEST_F(DataDirTest, AnEmptyFolderMayBeADiskThatIsNotMounted) {
 TEST_F(DataDirTest, AMemberOfARecoveredClusterStartsWithItsOldFlags) {
   const Config config = Make("m1", {"--initial-cluster=m1=http://127.0.0.1:1"});
   StartOnce(config);
-  Identity identity = ReadIdentity(files_, data_dir())->identity;
+  Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
   identity.cluster = ClusterId(7);
   identity.first_members[0].peer_urls = {"http://127.0.0.1:9"};
-  ASSERT_TRUE(WriteIdentity(files_, data_dir(), identity).ok());
+  ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
   auto dir = Open(config);
   ASSERT_TRUE(dir.ok()) << dir.status();
   EXPECT_EQ((*dir)->identity().cluster, ClusterId(7));
@@ -392,11 +394,11 @@ TEST_F(DataDirTest, AMemberThatHasNoLogYetRefusesAnExistingOne) {
 TEST_F(DataDirTest, AFolderOfAnEarlierProgramAdoptsTheExistingLog) {
   const Config config = Make("m1", {kTwoMembers});
   StartOnce(config);
-  Identity identity = ReadIdentity(files_, data_dir())->identity;
+  Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
   identity.log.reset();
-  ASSERT_TRUE(WriteIdentity(files_, data_dir(), identity).ok());
+  ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
   ASSERT_TRUE(Open(config).ok());
-  EXPECT_EQ(ReadIdentity(files_, data_dir())->identity.log, logs_);
+  EXPECT_EQ(datadir::ReadIdentity(files_, data_dir())->identity.log, logs_);
   PutLog(config.wal_dir, 7);
   EXPECT_THAT(ErrorOf(config).message(), HasSubstr("is not that of member"));
 }
@@ -425,7 +427,7 @@ TEST_F(DataDirTest, AFailedNoteIsWrittenAgain) {
   EXPECT_FALSE((*dir)->NoteAlone(true).ok());
   std::filesystem::remove(in_the_way);
   EXPECT_TRUE((*dir)->NoteAlone(true).ok());
-  EXPECT_EQ(ReadIdentity(files_, data_dir())->identity.noted_alone, true);
+  EXPECT_EQ(datadir::ReadIdentity(files_, data_dir())->identity.noted_alone, true);
 }
 
 TEST_F(DataDirTest, TheLastNoteDecidesWhetherALostLogIsReplaced) {
@@ -456,17 +458,17 @@ TEST_F(DataDirTest, AMemberThatJoinedASingleOneIsNotAlone) {
   EXPECT_TRUE(identity.alone());
   identity.noted_alone = false;
   EXPECT_FALSE(identity.alone());
-  EXPECT_EQ(DecodeIdentity(EncodeIdentity(identity))->noted_alone, false);
+  EXPECT_EQ(datadir::DecodeIdentity(datadir::EncodeIdentity(identity))->noted_alone, false);
 }
 
 // Otherwise the next start would remove members that were added in the meantime.
 TEST_F(DataDirTest, ForceNewClusterIsRememberedUntilAStartWithoutIt) {
   const Config with = Make("m1", {"--force-new-cluster"});
   const auto forced = [this] {
-    auto identity = ReadIdentity(files_, data_dir());
+    auto identity = datadir::ReadIdentity(files_, data_dir());
     return identity.ok() && identity->identity.forced;
   };
-  EXPECT_EQ(ReadIdentity(files_, data_dir()).status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(datadir::ReadIdentity(files_, data_dir()).status().code(), StatusCode::kNotFound);
   StartOnce(with);
   EXPECT_TRUE(forced()) << "by a new member too: it goes on to add others";
   StartOnce(with);
@@ -490,7 +492,7 @@ TEST_F(DataDirTest, EachCopyOfTheIdentityRepairsTheOther) {
       damaged[20] ^= 1;
       ASSERT_TRUE(ReplaceFile(files_, path, damaged).ok());
       if (gone) std::filesystem::remove(path);
-      const auto found = ReadIdentity(files_, data_dir());
+      const auto found = datadir::ReadIdentity(files_, data_dir());
       ASSERT_TRUE(found.ok()) << found.status();
       // Folders of earlier versions have no copy.
       EXPECT_EQ(found->damage.ok(), gone && path == copy);
@@ -516,7 +518,7 @@ TEST_F(DataDirTest, AMemberThatNeverTookPartMayChangeItsIdentity) {
   const Config other = Make("m3", {"--initial-cluster-token=other"});
   EXPECT_TRUE(*DataDir::IsNew(files_, other));
   StartOnce(other);
-  const Identity identity = ReadIdentity(files_, data_dir())->identity;
+  const Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
   EXPECT_EQ(identity.self, other.self);
   EXPECT_NE(identity.cluster, first.cluster);
   EXPECT_EQ(identity.log, 7u) << "it is empty, and its own";
@@ -592,13 +594,14 @@ TEST_F(DataDirTest, NoFlipOrCutOfAnIdentityGoesUnnoticed) {
   const Config config = Make("m1", {kTwoMembers});
   StartOnce(config);
   const std::string whole = *ReadWholeFile(files_, identity_path());
-  ASSERT_TRUE(DecodeIdentity(whole).ok());
-  EXPECT_EQ(EncodeIdentity(*DecodeIdentity(whole)), whole);
+  ASSERT_TRUE(datadir::DecodeIdentity(whole).ok());
+  EXPECT_EQ(datadir::EncodeIdentity(*datadir::DecodeIdentity(whole)), whole);
   for (size_t i = 0; i < whole.size(); ++i) {
     std::string flipped = whole;
     flipped[i] = static_cast<char>(flipped[i] ^ 0x10);
-    EXPECT_EQ(DecodeIdentity(flipped).status().code(), StatusCode::kDataLoss) << i;
-    EXPECT_EQ(DecodeIdentity(whole.substr(0, i)).status().code(), StatusCode::kDataLoss) << i;
+    EXPECT_EQ(datadir::DecodeIdentity(flipped).status().code(), StatusCode::kDataLoss) << i;
+    EXPECT_EQ(datadir::DecodeIdentity(whole.substr(0, i)).status().code(), StatusCode::kDataLoss)
+        << i;
   }
 }
 

@@ -1,10 +1,8 @@
 # What `cairn recover`, `cairn verify` and `cairn restore` do with the files of a member that does not run.
 cairn_library(offline
-  SOURCES backup_file.cc backup_history.cc backup_records.cc kept_state.cc lone_member.cc lone_stores.cc
-    new_member.cc offline.cc restore.cc restore_archive.cc seeder.cc
-  DEPS absl::time cairn_archive cairn_bolt cairn_config cairn_etcd_backup cairn_etcd_state cairn_member_rocksdb
-    cairn_monitor)
+  SOURCES kept_state.cc lone_member.cc lone_stores.cc offline.cc restore_archive.cc
+  DEPS absl::time cairn_archive cairn_config cairn_datadir cairn_etcd_state cairn_member_rocksdb cairn_monitor)
 
 cairn_test(offline_test
-  SOURCES lone_member_test.cc restore_archive_test.cc restore_test.cc
+  SOURCES lone_member_test.cc restore_archive_test.cc
   DEPS cairn_offline cairn_etcd_kind cairn_env_sim)

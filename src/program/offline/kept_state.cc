@@ -38,7 +38,7 @@ std::string_view CommandIn(const SharedBytes& data) {
 
 }  // namespace
 
-KeptState::KeptState(env::Env env, const OfflineFolder& folder, const config::Identity& identity,
+KeptState::KeptState(env::Env env, const OfflineFolder& folder, const datadir::Identity& identity,
                      std::unique_ptr<mvcc::Store> store)
     : env_(env),
       log_folder_(LogFolder(folder)),

@@ -39,7 +39,7 @@ class KeptState {
   const membership::Cluster& cluster() const { return cluster_; }
 
  private:
-  KeptState(env::Env env, const OfflineFolder& folder, const config::Identity& identity,
+  KeptState(env::Env env, const OfflineFolder& folder, const datadir::Identity& identity,
             std::unique_ptr<mvcc::Store> store);
   void ApplyOne(const raft::Entry& entry);
 

@@ -151,8 +151,8 @@ bool IsKnownElsewhere(const LoneMemberPlan& plan) { return !plan.others.empty() 
 // The new id must be durable before this member becomes a majority by itself. Otherwise, after a
 // crash in between, it would tell the others, in their own cluster's name, that they were removed.
 Status TakeNewId(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan) {
-  plan->found.identity.cluster = config::DrawClusterId(env.executor.random());
-  return config::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
+  plan->found.identity.cluster = datadir::DrawClusterId(env.executor.random());
+  return datadir::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
 }
 
 // Moves the unusable log aside. The identity names the next log before that exists.
@@ -164,15 +164,15 @@ Status PutAside(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan,
     return s;
   next->log_id = wal::DrawLogId(env.executor.random());
   plan->found.identity.log = next->log_id;
-  return config::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
+  return datadir::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
 }
 
 Status SaveIdentity(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
-  config::Identity identity = plan.found.identity;
+  datadir::Identity identity = plan.found.identity;
   identity.first_members = {{identity.self, identity.name, plan.peer_urls, {}}};
   identity.complete = true;
   identity.noted_alone = true;
-  return config::WriteIdentity(env.files, folder.data_dir, identity);
+  return datadir::WriteIdentity(env.files, folder.data_dir, identity);
 }
 
 // A start reads less of the state than this inspection did, and may not find the damage.

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/cluster/datadir/folder_members_harness.h"
 #include "src/cluster/member/repair/lost_log.h"
-#include "src/program/offline/folder_members_harness.h"
 #include "src/replication/wal/format.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/forwarding_files.h"
@@ -23,6 +23,7 @@
 namespace cairn::offline::lone_member_test {
 namespace {
 
+using datadir::kWal;
 using env::seconds;
 using env::sim::CrashKind;
 using ::testing::HasSubstr;
@@ -30,7 +31,7 @@ using ::testing::Not;
 
 constexpr char kSegment[] = "/data/member/wal/0000000000000001.wal";
 
-class LoneMemberTest : public ::testing::Test, public FolderMembers {
+class LoneMemberTest : public ::testing::Test, public datadir::FolderMembers {
  protected:
   explicit LoneMemberTest(size_t size = 1) : FolderMembers(size) {}
   ~LoneMemberTest() override { End(); }
@@ -77,7 +78,7 @@ class LoneMemberTest : public ::testing::Test, public FolderMembers {
     plan_.reset();
   }
   void Offline(size_t i, const std::function<void(env::sim::Process&)>& use) {
-    FolderMembers::Offline(i, use, [this] { Forget(); });
+    datadir::FolderMembers::Offline(i, use, [this] { Forget(); });
   }
   std::string Read(size_t i, const std::string& path) {
     std::string bytes;
@@ -422,10 +423,10 @@ TEST_F(SurvivorTest, ALogOfALaterVersionIsNotTakenForADamagedOne) {
 TEST_F(SurvivorTest, WhoeverWasRemovedIsNoSurvivor) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   Offline(0, [](env::sim::Process& process) {
-    auto found = config::ReadIdentity(process.env().files, "/data");
+    auto found = datadir::ReadIdentity(process.env().files, "/data");
     ASSERT_TRUE(found.ok());
     found->identity.removed = true;
-    ASSERT_TRUE(config::WriteIdentity(process.env().files, "/data", found->identity).ok());
+    ASSERT_TRUE(datadir::WriteIdentity(process.env().files, "/data", found->identity).ok());
   });
   const Status s = Recover(0);
   EXPECT_EQ(s.code(), StatusCode::kFailedPrecondition);

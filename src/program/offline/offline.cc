@@ -121,7 +121,7 @@ member::FilesKind FilesThatExist(member::FilesKind kind) {
 
 std::string WhatToDoAbout(const Status& why) {
   if (why.code() == StatusCode::kUnavailable) return "; stop the member that runs in it first";
-  return std::string(config::AsWhom(why));
+  return std::string(datadir::AsWhom(why));
 }
 
 // Whether the log is outside the data directory, where a member locks it separately.
@@ -141,19 +141,6 @@ bool SaysOnlyWhoRuns(const raft::Entry& entry) {
 }
 
 }  // namespace
-
-std::string LogFolder(const OfflineFolder& folder) {
-  return folder.wal_dir.empty() ? folder.data_dir + "/member/wal" : folder.wal_dir;
-}
-
-std::string GroupsFolder(const OfflineFolder& folder) {
-  return member::GroupsFolder(folder.data_dir + "/member/store");
-}
-
-std::string StoreFolder(const OfflineFolder& folder, GroupId group) {
-  return group == folder.group ? folder.data_dir + "/member/store"
-                               : member::GroupFolder(GroupsFolder(folder), group);
-}
 
 Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folder) {
   const std::string member = folder.data_dir + "/member";
@@ -288,11 +275,11 @@ LogIndex GroupInspection::usable() const {
 Result<Inspection> Inspect(env::Env env, const OfflineFolder& folder) {
   env::FileSystem& files = env.files;
   Inspection found;
-  auto identity = config::ReadIdentity(files, folder.data_dir);
+  auto identity = datadir::ReadIdentity(files, folder.data_dir);
   if (!identity.ok()) return identity.status();
   found.identity = std::move(identity->identity);
   found.identity_files = identity->damage;
-  if (Status s = config::CheckWhoseLog(files, LogFolder(folder), &found.identity); !s.ok())
+  if (Status s = datadir::CheckWhoseLog(files, LogFolder(folder), &found.identity); !s.ok())
     return s;
   if (Status s = LookAtCatalog(files, folder, &found); !s.ok()) return s;
   if (Status s = InspectLog(files, folder, &found); !s.ok()) return s;

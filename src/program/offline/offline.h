@@ -12,34 +12,24 @@
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/cluster/datadir/folder.h"
+#include "src/cluster/datadir/identity.h"
 #include "src/cluster/member/groups/catalog.h"
 #include "src/cluster/member/snapshots/snapshots.h"
 #include "src/env/env.h"
-#include "src/program/config/data_dir.h"
 #include "src/raft/types.h"
 #include "src/replication/wal/wal.h"
 #include "src/store/mvcc/codec.h"
 
 namespace cairn::offline {
 
-struct OfflineFolder {
-  std::string data_dir;
-  std::string wal_dir;  // empty: in data_dir
-  GroupId group = kFirstGroup;
-  member::FilesKind files;
-  uint64_t memory = uint64_t{4} << 30;                    // limit for the inspection
-  uint64_t segment_bytes = wal::Options().segment_bytes;  // for a log that is begun again
-};
+using datadir::FolderLock;
+using datadir::OfflineFolder;
 
 // The folder as a real member uses it. `memory_limit`: as in Config.
 OfflineFolder RealFolder(const std::string& data_dir, const std::string& wal_dir,
                          uint64_t memory_limit);
-std::string LogFolder(const OfflineFolder& folder);
-std::string GroupsFolder(const OfflineFolder& folder);
-std::string StoreFolder(const OfflineFolder& folder, GroupId group);
 
-// Keeps other processes from using the folder while it exists.
-using FolderLock = std::vector<std::unique_ptr<env::FileLock>>;
 // NotFound: there is no member. Unavailable: a member runs there.
 Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folder);
 
@@ -76,7 +66,7 @@ struct CopyInspection : GroupInspection {
 // What a member's folder holds; the base is about the default store. The inspection changes nothing,
 // except that a store's database may clean up after its last shutdown, as at any start.
 struct Inspection : GroupInspection {
-  config::Identity identity;
+  datadir::Identity identity;
   Status identity_files;  // DataLoss: one of the two is damaged
   // The folder of the log is missing, empty or holds other things, and no request for readmission
   // says that the log was put aside. So the log may be elsewhere.

@@ -23,7 +23,7 @@ constexpr std::string_view kArchiveSalt = "cairn: a restored archive";
 
 class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
  public:
-  ArchiveRestoring(env::Env env, RestoreOptions options, ArchiveOptions archive,
+  ArchiveRestoring(env::Env env, datadir::RestoreOptions options, ArchiveOptions archive,
                    RestoreArchiveDone done)
       : env_(env),
         options_(std::move(options)),
@@ -99,8 +99,8 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
         Join({std::string(kArchiveSalt), std::to_string(reader_->checksum()),
               std::to_string(options_.bump_revision), archive_.store, restored_.witness},
              ",");
-    member_.FinishWith([this](mvcc::Store& store) { WriteCluster(store); }, groups_, origin,
-                       [this](const Status& status) { Finish(status); });
+    member_.Finish([this](mvcc::Store& store) { WriteCluster(store); }, groups_, origin,
+                   [this](const Status& status) { Finish(status); });
     return OkStatus();
   }
 
@@ -188,15 +188,15 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
       const auto self = weak.lock();
       if (self == nullptr) return;
       if (!status.ok()) return self->done_(status);
-      self->restored_.member = self->member_.summary();
+      self->restored_.member = self->member_.made();
       self->done_(self->restored_);
     });
   }
 
   env::Env env_;
-  const RestoreOptions options_;
+  const datadir::RestoreOptions options_;
   const ArchiveOptions archive_;
-  NewMember member_;
+  datadir::NewMember member_;
   RestoreArchiveDone done_;
   std::unique_ptr<env::File> file_;  // null for a pipe
   std::optional<archive::Reader> reader_;
@@ -224,7 +224,7 @@ std::string StoreLine(const RestoredArchive::Store& store) {
 }  // namespace
 
 std::string Describe(const RestoredArchive& restored) {
-  const config::Identity& identity = restored.member.identity;
+  const datadir::Identity& identity = restored.member.identity;
   if (restored.stores.empty())
     return identity.name + " is the witness, which holds no data; nothing was written.\n" +
            "Start it with an empty directory. If it should hold data, give --witness=none for "
@@ -247,8 +247,8 @@ std::string Describe(const RestoredArchive& restored) {
   return out + DescribePlace(restored.member) + NextSteps(identity, restored.witness);
 }
 
-std::shared_ptr<void> RestoreArchive(env::Env env, RestoreOptions options, ArchiveOptions archive,
-                                     RestoreArchiveDone done) {
+std::shared_ptr<void> RestoreArchive(env::Env env, datadir::RestoreOptions options,
+                                     ArchiveOptions archive, RestoreArchiveDone done) {
   auto restoring = std::make_shared<ArchiveRestoring>(env, std::move(options), std::move(archive),
                                                       std::move(done));
   restoring->Start();

@@ -14,7 +14,7 @@
 
 #include "src/cluster/archive/file.h"
 #include "src/cluster/archive/state.h"
-#include "src/program/offline/restore.h"
+#include "src/cluster/datadir/new_member.h"
 
 namespace cairn::offline {
 
@@ -24,7 +24,7 @@ struct ArchiveOptions {
   // The name of the first member that will be a witness; empty: none. No value: the member with the
   // name of the old witness, if there is one.
   std::optional<std::string> witness = {};
-  // Is read instead of RestoreOptions::backup, which then only names it.
+  // Is read instead of datadir::RestoreOptions::backup, which then only names it.
   archive::Input pipe = {};
 };
 
@@ -40,14 +40,14 @@ struct RestoredArchive {
   std::vector<std::string> left_out;
   std::string only;     // ArchiveOptions::store
   std::string witness;  // if it is this member, nothing was written
-  MemberSummary member;
+  datadir::MadeMember member;
 };
 // What was restored, and what to do next. For people.
 std::string Describe(const RestoredArchive& restored);
 
-// `done`, the errors and the result are as for Restore. NotFound: the file has no such store.
+// `done`, the errors and the result are as for etcd::restore::Restore. NotFound: the file has no such store.
 using RestoreArchiveDone = absl::AnyInvocable<void(Result<RestoredArchive>)>;
-[[nodiscard]] std::shared_ptr<void> RestoreArchive(env::Env env, RestoreOptions options,
+[[nodiscard]] std::shared_ptr<void> RestoreArchive(env::Env env, datadir::RestoreOptions options,
                                                    ArchiveOptions archive, RestoreArchiveDone done);
 
 }  // namespace cairn::offline

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "src/cluster/archive/archive_harness.h"
-#include "src/program/offline/folder_members_harness.h"
+#include "src/cluster/datadir/folder_members_harness.h"
 
 namespace cairn::offline::restore_archive_test {
 namespace {
@@ -33,7 +33,7 @@ std::string Example() {
   return archive::ArchiveOf(stores);
 }
 
-class RestoreArchiveTest : public ::testing::Test, public FolderMembers {
+class RestoreArchiveTest : public ::testing::Test, public datadir::FolderMembers {
  protected:
   explicit RestoreArchiveTest(size_t size = 3) : FolderMembers(size) {
     speaks_ = {version::kFirst, version::kManyGroups};
@@ -61,7 +61,7 @@ class RestoreArchiveTest : public ::testing::Test, public FolderMembers {
   bool HasMember(size_t i) {
     bool found = false;
     Use(i, [&](env::sim::Process& process) {
-      found = config::ReadIdentity(process.env().files, "/data").ok();
+      found = datadir::ReadIdentity(process.env().files, "/data").ok();
     });
     return found;
   }

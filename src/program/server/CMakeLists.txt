@@ -3,20 +3,11 @@ cairn_library(first_start
   SOURCES first_start.cc joining.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
-# The data directory that etcd's tools have restored becomes that of a member.
-cairn_library(conversion
-  SOURCES conversion.cc etcd_log.cc
-  DEPS cairn_boost_json cairn_config cairn_offline)
-
 # The process: a member with its services.
 cairn_library(server
   SOURCES budgets.cc hand_over.cc probes.cc server.cc
-  DEPS cairn_conversion cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
+  DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_rocksdb
     cairn_logging)
-
-cairn_test(server_conversion_test
-  SOURCES conversion_test.cc
-  DEPS cairn_conversion cairn_etcd_kind cairn_env_sim)
 
 cairn_test(server_test
   SOURCES first_start_sim_test.cc first_start_test.cc joining_test.cc

@@ -89,7 +89,7 @@ Joining::Joining(env::Env env, const config::Config& config, Done done)
     return;
   }
   log::Info("asking the cluster's members for this member's identity",
-            {{"members", config::ToString(config_.initial_cluster)}});
+            {{"members", datadir::ToString(config_.initial_cluster)}});
   asking_.emplace(env_, std::move(others), [this](std::string_view bytes) { OnAnswer(bytes); });
 }
 

@@ -26,7 +26,7 @@ Result<Directory> Directory::Open(env::FileSystem& files, const config::Config& 
     const bool in_use = why.code() == StatusCode::kUnavailable;
     return Status(why.code(), "cannot use the data directory " + Quoted(config.data_dir) + ": " +
                                   (in_use ? "another process uses it" : why.message()) +
-                                  std::string(config::AsWhom(why)));
+                                  std::string(datadir::AsWhom(why)));
   };
   if (Status s = files.CreateDirectories(directory.folder_); !s.ok()) return cannot_use(s);
   auto lock = files.Lock(directory.folder_ + "/LOCK");
@@ -75,11 +75,11 @@ Status Directory::MarkRemoved() {
 Result<config::Identity> Directory::Read() const {
   const auto bytes = env::ReadWholeFile(*files_, folder_ + "/identity");
   if (!bytes.ok()) return bytes.status();
-  return config::DecodeIdentity(*bytes);
+  return datadir::DecodeIdentity(*bytes);
 }
 
 Status Directory::Save() {
-  return env::ReplaceFile(*files_, folder_ + "/identity", config::EncodeIdentity(identity_));
+  return env::ReplaceFile(*files_, folder_ + "/identity", datadir::EncodeIdentity(identity_));
 }
 
 }  // namespace cairn::witness

@@ -7,6 +7,8 @@ cairn_library(frontend
 add_subdirectory(config)
 cairn_library(service SOURCES command.cc DEPS cairn_settings cairn_membership)
 
+add_subdirectory(client)
+
 cairn_library(boost_json SOURCES boost_json.cc)
 
 cairn_test(frontend_test

@@ -1,3 +1,3 @@
-foreach(folder bolt state backup api config json wiring)
+foreach(folder bolt state backup restore api client config json migration wiring)
   add_subdirectory(${folder})
 endforeach()

@@ -1,0 +1,197 @@
+#include "src/cluster/datadir/identity.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/checksum.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/base/wire.h"
+#include "src/replication/wal/segment_files.h"
+
+namespace cairn::datadir {
+namespace {
+
+constexpr std::string_view kMagic = "cairn-id";
+constexpr uint32_t kVersion = 1;
+constexpr uint8_t kComplete = 1;
+constexpr uint8_t kRemoved = 2;
+constexpr uint8_t kAloneNoted = 4;
+constexpr uint8_t kAlone = 8;
+constexpr uint8_t kForced = 16;
+constexpr uint8_t kLogNoted = 32;
+constexpr uint8_t kConverted = 64;
+constexpr size_t kChecksumBytes = 8;
+// More members than any real cluster has. It keeps a damaged file from exhausting memory.
+constexpr uint64_t kMostMembers = 1024;
+constexpr uint64_t kMostUrls = 64;
+
+Status Damaged(std::string_view why) {
+  return {StatusCode::kDataLoss, "the identity file is damaged: " + std::string(why)};
+}
+
+bool ReadMember(WireReader& in, membership::Member* member) {
+  member->id = NodeId(in.U64());
+  member->name = in.String();
+  const uint64_t urls = in.Varint();
+  if (!in.ok() || urls == 0 || urls > kMostUrls) return false;
+  for (uint64_t i = 0; i < urls; ++i) {
+    member->peer_urls.emplace_back(in.String());
+  }
+  return in.ok();
+}
+
+uint8_t FlagsOf(const Identity& identity) {
+  int flags = 0;
+  if (identity.complete) flags |= kComplete;
+  if (identity.removed) flags |= kRemoved;
+  if (identity.noted_alone) flags |= kAloneNoted | (*identity.noted_alone ? kAlone : 0);
+  if (identity.forced) flags |= kForced;
+  if (identity.log) flags |= kLogNoted;
+  if (identity.converted) flags |= kConverted;
+  return static_cast<uint8_t>(flags);
+}
+
+std::string IdentityPath(const std::string& data_dir) { return data_dir + "/member/identity"; }
+
+Result<Identity> ReadOne(env::FileSystem& files, const std::string& path) {
+  auto bytes = ReadWholeFile(files, path);
+  if (bytes.status().code() == StatusCode::kNotFound && !files.Exists(path)) {
+    return Status(StatusCode::kNotFound, "there is no " + Quoted(path));
+  }
+  if (bytes.status().code() == StatusCode::kNotFound) {
+    return Status(StatusCode::kFailedPrecondition,
+                  Quoted(path) + " is a link whose target is missing");
+  }
+  if (!bytes.ok()) {
+    return Status(bytes.status().code(), Quoted(path) + ": " + bytes.status().message());
+  }
+  auto found = DecodeIdentity(*bytes);
+  if (found.ok()) return found;
+  return Status(found.status().code(), Quoted(path) + ": " + found.status().message());
+}
+
+}  // namespace
+
+bool Identity::alone() const {
+  return noted_alone.value_or(std::ranges::all_of(
+      first_members, [this](const membership::Member& m) { return m.id == self; }));
+}
+
+std::string EncodeIdentity(const Identity& identity) {
+  std::string bytes(kMagic);
+  WireWriter out(&bytes);
+  out.U32(kVersion);
+  out.U8(FlagsOf(identity));
+  out.U64(identity.cluster.value);
+  out.U64(identity.self.value);
+  out.String(identity.name);
+  out.String(identity.token);
+  out.Varint(identity.first_members.size());
+  for (const membership::Member& member : identity.first_members) {
+    out.U64(member.id.value);
+    out.String(member.name);
+    out.Varint(member.peer_urls.size());
+    for (const std::string& url : member.peer_urls) out.String(url);
+  }
+  if (identity.log) out.U64(*identity.log);
+  out.U64(Checksum(bytes));
+  return bytes;
+}
+
+Result<Identity> DecodeIdentity(std::string_view bytes) {
+  if (bytes.size() < kMagic.size() + kChecksumBytes || !bytes.starts_with(kMagic)) {
+    return Damaged("it does not begin like one");
+  }
+  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
+  if (WireReader(bytes.substr(body.size())).U64() != Checksum(body)) {
+    return Damaged("its checksum is wrong");
+  }
+  WireReader in(body.substr(kMagic.size()));
+  if (const uint32_t version = in.U32(); version != kVersion) {
+    return Damaged("its version is " + std::to_string(version) + ", this program reads version " +
+                   std::to_string(kVersion));
+  }
+  Identity identity;
+  const uint8_t flags = in.U8();
+  identity.complete = (flags & kComplete) != 0;
+  identity.removed = (flags & kRemoved) != 0;
+  if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
+  identity.forced = (flags & kForced) != 0;
+  identity.converted = (flags & kConverted) != 0;
+  identity.cluster = ClusterId(in.U64());
+  identity.self = NodeId(in.U64());
+  identity.name = in.String();
+  identity.token = in.String();
+  const uint64_t members = in.Varint();
+  if (!in.ok() || members == 0 || members > kMostMembers) return Damaged("a list is too long");
+  for (uint64_t i = 0; i < members; ++i) {
+    if (!ReadMember(in, &identity.first_members.emplace_back()))
+      return Damaged("a member is malformed");
+  }
+  if ((flags & kLogNoted) != 0) identity.log = in.U64();
+  if (!in.done()) return Damaged("bytes are left over");
+  return identity;
+}
+
+Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& data_dir) {
+  const std::string path = IdentityPath(data_dir);
+  auto first = ReadOne(files, path);
+  auto copy = ReadOne(files, path + ".copy");
+  // Folders of earlier versions have no copy.
+  if (first.ok() && (copy.ok() || copy.status().code() == StatusCode::kNotFound)) {
+    return FoundIdentity{*std::move(first), OkStatus()};
+  }
+  if (first.ok())
+    return FoundIdentity{*std::move(first), Status(StatusCode::kDataLoss, copy.status().message())};
+  // A copy alone is also what remains when a first start crashes between the two writes. Then there
+  // is nothing to lose.
+  const bool begun = first.status().code() == StatusCode::kNotFound && copy.ok() && !copy->complete;
+  if (!copy.ok() || begun) return first.status();
+  return FoundIdentity{*std::move(copy), Status(StatusCode::kDataLoss, first.status().message())};
+}
+
+// The copy is written first, so it is never older than the file.
+Status WriteIdentity(env::FileSystem& files, const std::string& data_dir,
+                     const Identity& identity) {
+  const std::string path = IdentityPath(data_dir);
+  const std::string bytes = EncodeIdentity(identity);
+  if (Status s = ReplaceFile(files, path + ".copy", bytes); !s.ok()) return s;
+  return ReplaceFile(files, path, bytes);
+}
+
+ClusterId DrawClusterId(Random& random) { return ClusterId(random.Next() | 1); }
+
+std::string_view AsWhom(const Status& why) {
+  if (why.code() != StatusCode::kPermissionDenied) return "";
+  return "; run this as the user that the member runs as, and give that user the directory (chown "
+         "-R)";
+}
+
+Status CheckWhoseLog(env::FileSystem& files, const std::string& wal_dir, Identity* identity) {
+  const auto head = wal::ReadIdentity(files, wal_dir);
+  if (head.status().code() == StatusCode::kDataLoss) return OkStatus();
+  if (!head.ok()) return head.status();
+  if (!*head) return OkStatus();
+  const uint64_t found = (*head)->prefix.log_id;
+  if (!identity->log) identity->log = found;
+  if (*identity->log == found) return OkStatus();
+  const std::string own = *identity->log == 0 ? "none yet" : log::Hex(*identity->log);
+  return Status(
+      StatusCode::kFailedPrecondition,
+      "the log in " + Quoted(wal_dir) + " (id " + log::Hex(found) + ") is not that of member " +
+          Quoted(identity->name) + " (" + own +
+          "): it is another member's, or an older one, and with it this member would break "
+          "what it has promised; correct --wal-dir or --data-dir, or put the member's own log "
+          "there, or none if that is lost");
+}
+
+std::string ToString(std::span<const membership::Member> members) {
+  std::vector<std::string> entries;
+  for (const membership::Member& member : members) {
+    for (const std::string& url : member.peer_urls) entries.push_back(member.name + "=" + url);
+  }
+  return Join(entries, ",");
+}
+
+}  // namespace cairn::datadir

@@ -1,0 +1,159 @@
+#include "src/services/etcd/client/client.h"
+
+#include <gtest/gtest.h>
+
+#include "src/base/proto.h"
+#include "src/net/http/test_server.h"
+
+namespace cairn::etcd::client_test {
+namespace {
+
+using Words = std::vector<std::string>;
+
+TEST(Options, FlagsWinOverVariablesAndOthersAreLeft) {
+  Words rest;
+  const auto options = client::ReadOptions(
+      Words{"-w", "key", "--user", "ann:a:b", "--endpoints=a:1, http://b:2", "--yes"},
+      Words{"ETCDCTL_USER=bob:x", "ETCDCTL_CACERT=ca.pem", "ETCDCTL_DIAL_TIMEOUT=7s",
+            "ETCDCTL_COMMAND_TIMEOUT="},
+      &rest);
+  ASSERT_TRUE(options.ok()) << options.status();
+  EXPECT_EQ(rest, (Words{"-w", "key", "--yes"}));
+  EXPECT_EQ(options->user + " " + options->password, "ann a:b");
+  EXPECT_EQ(options->endpoints.at(0).text, "https://a:1");
+  EXPECT_EQ(options->endpoints.at(1).text, "http://b:2");
+  EXPECT_EQ(options->dial_timeout, env::seconds(7));
+  EXPECT_EQ(options->command_timeout, env::seconds(5));
+}
+
+TEST(Options, MistakesAreRefused) {
+  for (const char* flag : {"--cert=c.pem", "--user", "--endpoints=", "--endpoints=ftp://a:1",
+                           "--dial-timeout=5", "--insecure-transport=maybe"}) {
+    Words rest;
+    EXPECT_FALSE(client::ReadOptions(Words{flag}, {}, &rest).ok()) << flag;
+  }
+}
+
+// The server gives out the tokens "1", "2" and so on, and accepts only `valid_`.
+class ClientTest : public http::testing::ServerTest {
+ protected:
+  void SetUp() override {
+    options_.metadata = {"token", "authorization"};
+    ServerTest::SetUp();
+    server_->HandleUnary("/etcdserverpb.Auth/Authenticate",
+                         [this](const http::CallInfo&, std::string_view, http::UnaryCall call) {
+                           if (!refusal_.ok()) return call.Fail(refusal_);
+                           std::string answer;
+                           ProtoWriter(&answer).Bytes(2, std::to_string(++logins_));
+                           call.Reply(answer);
+                         });
+    server_->HandleUnary(
+        "/t.T/Secret", [this](const http::CallInfo& info, std::string_view, http::UnaryCall call) {
+          if (info.metadata[0] == valid_) return call.Reply("secret");
+          call.Fail({StatusCode::kUnauthenticated, "bad token"});
+        });
+    server_->HandleHttp("/secret", [this](const http::HttpRequest& request, http::HttpCall call) {
+      call.Reply(request.metadata[1] == valid_ ? 200 : 401, "text/plain", "page");
+    });
+    client::Options options;
+    options.user = "ann";
+    options.command_timeout = env::seconds(20);
+    dialer_ = *client::Dialer::Create(world_.env(), options);
+    client_.emplace(*dialer_, *membership::ParseUrl("http://" + address_.text));
+  }
+
+  // These return the answer or the error's message.
+  std::string Ask() {
+    std::string got;
+    client_->Call("/t.T/Secret", "", [&](const Result<std::string>& answer) {
+      got = answer.ok() ? *answer : answer.status().message();
+    });
+    EXPECT_TRUE(Until([&] { return !got.empty(); }));
+    return got;
+  }
+  std::string Get(const std::string& path) {
+    std::string got;
+    client_->Get(path, [&](const Result<client::HttpAnswer>& answer) {
+      got = answer.ok() ? std::to_string(answer->status) + " " + answer->body
+                        : answer.status().message();
+    });
+    EXPECT_TRUE(Until([&] { return !got.empty(); }));
+    return got;
+  }
+
+  int logins_ = 0;
+  std::string valid_ = "1";
+  Status refusal_;
+  std::unique_ptr<client::Dialer> dialer_;
+  std::optional<Client> client_;
+};
+
+TEST_F(ClientTest, ASilentStreamLastsAsLongAsTheServerAnswers) {
+  int probes = 0;
+  std::vector<http::UnaryCall> unanswered;
+  server_->HandleUnary("/grpc.health.v1.Health/Check",
+                       [&](const http::CallInfo&, std::string_view, http::UnaryCall call) {
+                         if (++probes > 1) return unanswered.push_back(call);
+                         call.Fail({StatusCode::kPermissionDenied, "any answer will do"});
+                       });
+  client::Options options;
+  options.dial_timeout = env::seconds(20);
+  options.command_timeout = env::milliseconds(200);
+  const auto dialer = *client::Dialer::Create(world_.env(), options);
+  Client client(*dialer, client_->endpoint());
+  std::optional<Status> end;
+  client.Stream(
+      "/t.T/Record", "", Client::Requests::kOpen, [](std::string_view) {},
+      [&](const Status& status) { end = status; });
+  ASSERT_TRUE(Until([&] { return end.has_value(); }));
+  EXPECT_EQ(*end, Status(StatusCode::kDeadlineExceeded, "the server has stopped answering"));
+  EXPECT_TRUE(Until([&] { return probes == 2; }));
+}
+
+TEST_F(ClientTest, ARefusedTokenIsRenewedOnce) {
+  EXPECT_EQ(Ask(), "secret");
+  EXPECT_EQ(Get("/secret"), "200 page");
+  valid_ = "2";
+  EXPECT_EQ(Ask(), "secret");
+  valid_ = "3";
+  EXPECT_EQ(Get("/secret"), "200 page");
+  valid_ = "none";
+  EXPECT_EQ(Ask(), "bad token");
+  EXPECT_EQ(Get("/secret"), "401 page");
+  EXPECT_EQ(logins_, 5);
+}
+
+TEST_F(ClientTest, AFailedLoginFailsTheCallUnlessAuthenticationIsOff) {
+  refusal_ = {StatusCode::kInvalidArgument, "wrong password"};
+  EXPECT_EQ(Ask(), "wrong password");
+  refusal_ = {StatusCode::kFailedPrecondition, "etcdserver: authentication is not enabled"};
+  valid_ = "";
+  EXPECT_EQ(Ask(), "secret");
+  EXPECT_EQ(Get("/stream"), "200 onetwothree");
+}
+
+TEST_F(ClientTest, AStreamOutlivesItsTokenAndEndsWithTheServer) {
+  std::string got;
+  std::optional<Status> end;
+  client_->Stream(
+      "/t.T/Bidi", "hello", Client::Requests::kOpen,
+      [&](std::string_view message) { got = message; },
+      [&](const Status& status) { end = status; });
+  ASSERT_TRUE(Until([&] { return got == "hello"; }));
+  valid_ = "2";
+  EXPECT_EQ(Ask(), "secret");
+  EXPECT_FALSE(end);
+  server_.reset();
+  ASSERT_TRUE(Until([&] { return end.has_value(); }));
+  EXPECT_EQ(end->code(), StatusCode::kUnavailable);
+}
+
+TEST_F(ClientTest, AMissingCertificateIsNamedByItsFlag) {
+  client::Options options;
+  options.ca_file = "/no/such/file";
+  EXPECT_TRUE(
+      client::Dialer::Create(world_.env(), options).status().message().starts_with("--cacert: "));
+}
+
+}  // namespace
+}  // namespace cairn::etcd::client_test

@@ -1,0 +1,230 @@
+#include "src/services/etcd/restore/seeder.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <optional>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/cluster/archive/state.h"
+#include "src/cluster/member/groups/group_folders.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/services/etcd/restore/backup_file.h"
+#include "src/services/etcd/restore/backup_history.h"
+#include "src/services/etcd/restore/freezer.h"
+#include "src/store/mvcc/files/files_home.h"
+
+namespace cairn::etcd::restore {
+namespace {
+
+constexpr env::Duration kUploadPatience = env::seconds(30);
+// History takes a sixteenth of this. The rest of the memory is the member's.
+constexpr uint64_t kSeedMemory = 512 << 20;
+
+Status UnknownUpload() {
+  return {StatusCode::kAborted, "the member has dropped this upload; try again"};
+}
+
+// Other users and roles stay as they are.
+void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
+  const std::string root(auth::kRoot);
+  std::erase_if(records->users, [&](const auto& user) { return user.name == root; });
+  records->users.push_back({.name = root, .password_hash = password_hash, .roles = {root}});
+  records->auth.enabled = true;
+  records->auth.revision += 1;
+}
+
+Status NotOneStore() {
+  return Invalid("the file must hold one store of etcd's kind; use a newer `cairn store create`");
+}
+
+}  // namespace
+
+// While it is busy, a step on the worker may use it.
+struct Seeder::Job {
+  std::string BackupPath() const { return folder + "/backup"; }
+
+  Status Append(env::FileSystem& system, std::string_view bytes) {
+    if (Status s = system.CreateDirectories(folder); !s.ok()) return s;
+    auto file = system.Open(BackupPath(), env::OpenMode::kCreate);
+    if (!file.ok()) return file.status();
+    return (*file)->WriteAt(std::exchange(size, size + bytes.size()), {&bytes, 1});
+  }
+
+  Status OpenFiles(env::FileSystem& system, const member::FilesKind& kind) {
+    auto place = mvcc::FilesHome::Open(system, folder);
+    if (!place.ok()) return place.status();
+    home.emplace(*std::move(place));
+    auto opened = kind.open(system, home->incoming());
+    if (!opened.ok()) return opened.status();
+    files = *std::move(opened);
+    return OkStatus();
+  }
+
+  // The client has cut one store out of a file of `cairn backup`. It has all its records already.
+  Status WriteArchived(env::FileSystem& system, const member::FilesKind& kind,
+                       const Options& options) {
+    const auto file = system.Open(BackupPath(), env::OpenMode::kRead);
+    if (!file.ok()) return file.status();
+    if (Status s = system.Remove(BackupPath()); !s.ok()) return s;
+    auto reader = archive::Reader::Open(BackupPath(), archive::InputOf(**file));
+    if (!reader.ok()) return reader.status();
+    const auto first = reader->NextStore();
+    if (!first.ok()) return first.status();
+    if (!*first || (*first)->kind() != placement::kEtcdKind) return NotOneStore();
+    if (Status s = OpenFiles(system, kind); !s.ok()) return s;
+    const auto state = archive::LoadState(*reader, *files, options.bump_revision);
+    if (!state.ok()) return state.status();
+    // The state tells whether the store is open, and CloseWithRoot goes on from it.
+    std::string record;
+    const Result<bool> has_users = files->Get(
+        mvcc::Family::kSystem, mvcc::kSystemRecordPrefix + std::string(auth::kStateKey), &record);
+    if (!has_users.ok()) return has_users.status();
+    if (*has_users) records.auth = auth::DecodeState(record);
+    const auto second = reader->NextStore();
+    return second.ok() && *second ? NotOneStore() : second.status();
+  }
+
+  Status WriteKeys(env::FileSystem& system, const member::FilesKind& kind, const Options& options) {
+    if (upload == 0) return OpenFiles(system, kind);
+    if (archive::IsArchive(system, BackupPath())) return WriteArchived(system, kind, options);
+    const auto backup = BackupFile::Open(system, BackupPath(), options.check_hash);
+    if (!backup.ok()) return backup.status();
+    if (Status s = system.Remove(BackupPath()); !s.ok()) return s;
+    auto read = ReadBackupRecords(backup->database());
+    if (!read.ok()) return backup->Explain(read.status());
+    records = *std::move(read);
+    DropFreeze(&records.alarms);
+    if (Status s = OpenFiles(system, kind); !s.ok()) return s;
+    history.emplace(*files, kSeedMemory, seed);
+    if (Status s = history->Load(backup->database(), records.compacted_revision); !s.ok())
+      return backup->Explain(s);
+    return backup->Explain(history->Finish(records, options.bump_revision).status());
+  }
+
+  Status PutInPlace(env::FileSystem& system, raft::EntryId last) {
+    if (Status s = system.SyncDirectory(home->incoming()); !s.ok()) return s;
+    if (Status s = home->Switch(last); !s.ok()) return s;
+    return env::SyncFoldersAbove(system, folder);
+  }
+
+  uint64_t upload = 0, seed = 0, size = 0;
+  std::string folder;
+  bool busy = false;
+  Built done;
+  BackupRecords records;
+  std::optional<mvcc::FilesHome> home;
+  std::unique_ptr<mvcc::SortedFiles> files;  // until the store owns them
+  std::unique_ptr<mvcc::Store> store;
+  std::optional<History> history;
+};
+
+Seeder::Seeder(env::Env env, std::string groups_folder, member::FilesKind kind)
+    : env_(env), groups_folder_(std::move(groups_folder)), kind_(std::move(kind)) {}
+
+Seeder::~Seeder() { env_.executor.Cancel(timer_); }
+
+Status Seeder::Begin(uint64_t upload) {
+  if (busy()) {
+    return {StatusCode::kResourceExhausted,
+            "this member receives another backup; try again in a minute, or ask another member"};
+  }
+  job_ = std::make_unique<Job>();
+  job_->upload = upload;
+  job_->seed = env_.executor.random().Next() | 1;
+  job_->folder = member::SeedFolder(groups_folder_, job_->seed);
+  return OkStatus();
+}
+
+bool Seeder::Awaits(uint64_t upload) const {
+  return job_ != nullptr && job_->upload == upload && !job_->busy;
+}
+
+void Seeder::Run(absl::AnyInvocable<Status()> step, Written then) {
+  if (worker_ == nullptr) worker_ = env_.executor.NewWorker("restore", env::Priority::kOrdinary);
+  const auto status = std::make_shared<Status>();
+  worker_->Run([status, work = std::move(step)]() mutable { *status = work(); },
+               [status, next = std::move(then)]() mutable { next(*status); });
+}
+
+void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written done) {
+  if (Status s = offset == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
+  if (!Awaits(upload) || offset != job_->size) return done(UnknownUpload());
+  job_->busy = true;
+  env_.executor.Cancel(timer_);
+  Run([this, piece = std::move(bytes)] { return job_->Append(env_.files, piece); },
+      [this, upload, tell = std::move(done)](const Status& status) mutable {
+        job_->busy = false;
+        timer_ = env_.executor.Schedule(env_.executor.Now() + kUploadPatience,
+                                        [this, upload] { Drop(upload); });
+        if (!status.ok()) Drop(upload);
+        tell(status);
+      });
+}
+
+void Seeder::Build(uint64_t upload, const Options& options, Built done) {
+  if (Status s = upload == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
+  if (!Awaits(upload)) return done(UnknownUpload());
+  job_->busy = true;
+  job_->done = std::move(done);
+  env_.executor.Cancel(timer_);
+  Run([this, options] { return job_->WriteKeys(env_.files, kind_, options); },
+      [this, root_hash = options.root_hash](const Status& status) {
+        if (!status.ok()) return Finish(status);
+        if (!root_hash.empty()) CloseWithRoot(root_hash, &job_->records);
+        WriteRest();
+      });
+}
+
+// Leases, alarms and users.
+void Seeder::WriteRest() {
+  auto store = mvcc::Store::Open(env_.executor, std::move(job_->files), {});
+  if (!store.ok()) return Finish(store.status());
+  job_->store = *std::move(store);
+  const LeasedKeys none;
+  WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, *job_->store);
+  job_->history.reset();
+  job_->store->observers().flush.Add(this, [this](const Status& flushed) {
+    const raft::EntryId last = job_->store->applied();
+    if (flushed.ok() && job_->store->durable() != last) return;
+    // The store must not be destroyed within its own observer.
+    env_.executor.Cancel(timer_);
+    timer_ = env_.executor.Schedule(env_.executor.Now(), [this, flushed, last] {
+      job_->store.reset();
+      if (!flushed.ok()) return Finish(flushed);
+      Run([this, last] { return job_->PutInPlace(env_.files, last); },
+          [this](const Status& status) { Finish(status); });
+    });
+  });
+  job_->store->Flush();
+}
+
+void Seeder::Finish(const Status& status) {
+  Built done = std::move(job_->done);
+  const Seed seed{job_->seed, job_->records.auth.enabled};
+  // The user knows the file by another name.
+  const std::string why =
+      absl::StrReplaceAll(status.message(), {{Quoted(job_->BackupPath()), "the file"}});
+  job_.reset();
+  if (status.ok()) return done(seed);
+  Remove(seed.number);
+  done(Status(status.code(), why));
+}
+
+void Seeder::Drop(uint64_t upload) {
+  if (!Awaits(upload)) return;
+  env_.executor.Cancel(timer_);
+  Remove(std::exchange(job_, nullptr)->seed);
+}
+
+void Seeder::Remove(uint64_t seed) {
+  Run([this,
+       seed] { return env::RemoveTree(env_.files, member::SeedFolder(groups_folder_, seed)); },
+      [](const Status& status) {
+        if (!status.ok()) log::Warn("cannot remove an unused backup", {{"error", status}});
+      });
+}
+
+}  // namespace cairn::etcd::restore
