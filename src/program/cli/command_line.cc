@@ -42,9 +42,7 @@ constexpr std::string_view kUsageBeginning =
     "  backup FILE [flags]\n"
     "                   save all stores of a running cluster in one file\n"
     "  restore FILE [flags]\n"
-    "                   make a member of a new cluster from a backup, of cairn or of etcd\n"
-    "  migrate --from ENDPOINTS [flags]\n"
-    "                   make a member of a new cluster from a running etcd\n";
+    "                   make a member of a new cluster from a backup, of cairn or of etcd\n";
 // The commands of the services come between these two.
 constexpr std::string_view kUsageEnd =
     "  config [flags]   check the settings that `server` would read (flags, environment, file)\n"
@@ -176,7 +174,6 @@ Result<Request> PrintHelp(std::string_view topic) {
   if (topic == "recover") return Print(kRecoverUsage);
   if (topic == "backup") return Print(BackupUsage());
   if (topic == "restore") return Print(RestoreUsage());
-  if (topic == "migrate") return Print(MigrateUsage());
   if (const frontend::Command* command = FindCommand(topic)) return Print(command->usage());
   if (topic.empty() || topic == "help" || topic == "version") return PrintUsage();
   return Status(StatusCode::kInvalidArgument,
@@ -430,15 +427,6 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     auto flags = ReadRestoreFlags(rest.subspan(1), look_up, &request.config);
     if (!flags.ok()) return flags.status();
     request.restore = *std::move(flags);
-    return request;
-  }
-  if (command == "migrate") {
-    if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
-    Request request;
-    request.action = Action::kMigrate;
-    auto flags = ReadMigrateFlags(rest.subspan(1), environment, look_up, &request.config);
-    if (!flags.ok()) return flags.status();
-    request.migrate = *std::move(flags);
     return request;
   }
   if (const frontend::Command* own = FindCommand(command)) {

@@ -7,7 +7,6 @@
 
 #include "src/base/status.h"
 #include "src/env/file.h"
-#include "src/program/cli/migrate_flags.h"
 #include "src/program/cli/restore_flags.h"
 #include "src/program/config/config.h"
 #include "src/services/common/command.h"
@@ -23,7 +22,6 @@ enum class Action : uint8_t {
   kVerify,
   kRecover,
   kRestore,
-  kMigrate,
   kOfService,
 };
 
@@ -39,10 +37,9 @@ struct FolderFlags {
 struct Request {
   Action action = Action::kPrint;
   std::string text;           // kPrint: what to print on stdout, with its end of line
-  config::Config config;      // kServe, kRestore, kMigrate
+  config::Config config;      // kServe, kRestore
   FolderFlags folder;         // kVerify, kRecover
   RestoreFlags restore = {};  // kRestore
-  MigrateFlags migrate = {};  // kMigrate
   const frontend::Command* command = nullptr;  // kOfService
   bool as_etcd = false;                        // the program is called etcd
 };

@@ -45,8 +45,7 @@
 #include "src/program/server/server.h"
 #include "src/program/witness/process.h"
 #include "src/services/common/command.h"
-#include "src/services/etcd/migration/migration.h"
-#include "src/services/etcd/migration/source.h"
+#include "src/services/common/new_member.h"
 #include "src/services/etcd/restore/conversion.h"
 
 namespace cairn::cli {
@@ -54,7 +53,6 @@ namespace {
 
 using frontend::Complain;
 using frontend::kBadCommandLine;
-using frontend::Say;
 
 constexpr int kCannotStart = frontend::kFailed;
 constexpr int kRemoved = 3;
@@ -402,29 +400,6 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
   return 0;
 }
 
-int Migrate(const config::Config& config, const MigrateFlags& flags) {
-  env::posix::RealEnv real;
-  const auto dialer = client::Dialer::Create(real.env(), flags.etcd);
-  if (!dialer.ok()) return Complain(dialer.status().message(), kBadCommandLine);
-  if (flags.freeze) {
-    const auto source = etcd::migration::Source::Find(real.loop(), **dialer);
-    const Status frozen = source.ok() ? source->Freeze() : source.status();
-    if (!frozen.ok()) return Complain(frozen.message(), kCannotStart);
-    Say("etcd is frozen: it refuses writes, and each `cairn migrate` finishes now");
-    return 0;
-  }
-  env::posix::RaiseOpenFileLimit();
-  const etcd::migration::Options options{.identity = NewIdentity(config, real.loop().random()),
-                                         .folder = NewFolder(config),
-                                         .etcd_data_dir = flags.etcd_data_dir,
-                                         .timeout = flags.timeout,
-                                         .say = Say};
-  const auto member = etcd::migration::Migrate(real.loop(), **dialer, options);
-  if (!member.ok()) return Complain(member.status().message(), kCannotStart);
-  Say("migrated: " + Describe(*member) + "Stop etcd, and start this member.");
-  return 0;
-}
-
 // Compares resolved paths, so that spelling and links do not matter.
 Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
   if (wal_dir.empty()) return OkStatus();
@@ -435,13 +410,8 @@ Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
   const auto config = ReadMemberFlags(flags, env::posix::AddressesOf);
   if (!config.ok()) return config.status();
   if (Status s = CheckPlaces(config->data_dir, config->wal_dir); !s.ok()) return s;
-  return frontend::NewMember{.name = config->name,
-                             .token = config->initial_cluster_token,
-                             .data_dir = config->data_dir,
-                             .wal_dir = config->wal_dir,
-                             .cluster = config->cluster,
-                             .self = config->self,
-                             .first_members = config->initial_cluster};
+  env::posix::RealEnv real;
+  return frontend::NewMember{NewIdentity(*config, real.loop().random()), NewFolder(*config)};
 }
 
 // A member ignores these signals. People send the first three to have files read again or logs
@@ -473,8 +443,7 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   }
   const bool serve = request->action == Action::kServe;
   const bool restore = request->action == Action::kRestore;
-  const bool migrate = request->action == Action::kMigrate;
-  const Status places = serve || restore || migrate
+  const Status places = serve || restore
                             ? CheckPlaces(request->config.data_dir, request->config.wal_dir)
                             : CheckPlaces(request->folder.data_dir, request->folder.wal_dir);
   if (!places.ok()) return Complain(places.message(), kBadCommandLine);
@@ -484,7 +453,6 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
     return status == kRemoved && request->as_etcd ? 0 : status;
   }
   if (restore) return Restore(request->config, request->restore);
-  if (migrate) return Migrate(request->config, request->migrate);
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
   if (request->action == Action::kOfService)

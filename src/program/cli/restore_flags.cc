@@ -8,6 +8,7 @@
 #include "src/base/text.h"
 #include "src/services/common/command.h"
 #include "src/services/common/config/values.h"
+#include "src/services/common/new_member.h"
 
 namespace cairn::cli {
 namespace {
@@ -61,7 +62,7 @@ class Reader {
       if (name == "mark-compacted") mark_compacted_ = *on;
       return OkStatus();
     }
-    const bool of_member = IsMemberFlag(name);
+    const bool of_member = frontend::IsMemberFlag(name);
     const bool is_name = name == "store" || name == "witness";
     if (!of_member && !is_name && name != "bump-revision" && name != "initial-memory-map-size") {
       return Invalid("no flag " + Quoted(argument) + "; see `cairn help restore`");
@@ -99,7 +100,7 @@ std::string RestoreUsage() {
          "cluster, with the same file, before you start any of them. With - as FILE, it reads a\n"
          "file of `cairn backup` from the standard input. See docs/operating/backup.md.\n"
          "\n" +
-         std::string(kMemberFlagsHelp) +
+         std::string(frontend::kMemberFlagsHelp) +
          "  --store NAME       restore only this store of the file; a named one becomes the\n"
          "                     default store\n"
          "  --witness NAME     the member that will be a witness; none if all hold data;\n"

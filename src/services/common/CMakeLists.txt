@@ -6,7 +6,7 @@ cairn_library(frontend
 # The interface of a service.
 add_subdirectory(config)
 cairn_library(service SOURCES command.cc DEPS cairn_settings cairn_membership)
-
+cairn_library(new_member SOURCES new_member.cc DEPS cairn_datadir)
 add_subdirectory(client)
 
 cairn_library(boost_json SOURCES boost_json.cc)

@@ -6,22 +6,12 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "src/base/status.h"
-#include "src/base/types.h"
-#include "src/cluster/membership/member.h"
 
 namespace cairn::frontend {
 
-// Who a member would be at its first start, and where it would keep its data.
-struct NewMember {
-  std::string name, token;
-  std::string data_dir, wal_dir;
-  ClusterId cluster;  // if there are several first members; one that begins alone draws its own
-  NodeId self;
-  std::vector<membership::Member> first_members;  // in order of id
-};
+struct NewMember;  // new_member.h
 
 struct Invocation {
   std::span<const std::string> arguments;    // behind the command's name

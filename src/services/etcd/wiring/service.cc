@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/migration/command.h"
 #include "src/services/etcd/wiring/carrier.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
@@ -49,7 +50,9 @@ const config::EtcdConfig& ConfigOf(const frontend::Setup& setup) {
 }
 
 frontend::Service AsService() {
-  return {.flags = config::EtcdFlags(), .commands = {}, .configure = Configure};
+  return {.flags = config::EtcdFlags(),
+          .commands = {migration::MigrateCommand()},
+          .configure = Configure};
 }
 
 }  // namespace cairn::etcd

@@ -1,4 +1,4 @@
-#include "src/program/cli/migrate_flags.h"
+#include "src/services/etcd/migration/command.h"
 
 #include <utility>
 #include <vector>
@@ -6,12 +6,27 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/file.h"
-#include "src/program/cli/member_flags.h"
-#include "src/services/common/command.h"
+#include "src/env/posix/limits.h"
+#include "src/env/posix/real_env.h"
 #include "src/services/common/config/values.h"
+#include "src/services/common/new_member.h"
+#include "src/services/etcd/migration/migration.h"
+#include "src/services/etcd/migration/source.h"
 
-namespace cairn::cli {
+namespace cairn::etcd::migration {
 namespace {
+
+using frontend::Complain;
+using frontend::IsMemberFlag;
+using frontend::Say;
+
+struct MigrateFlags {
+  client::Options etcd;
+  std::string etcd_data_dir;
+  env::Duration timeout = env::seconds(60);
+  bool freeze = false;  // makes no member
+  frontend::NewMember member;
+};
 
 // --from is the client's --endpoints without a default: nobody should freeze a cluster that only a
 // variable names.
@@ -29,8 +44,6 @@ Result<client::Options> ReadEtcd(std::vector<std::string> arguments,
   return client::ReadOptions(arguments, environment, rest);
 }
 
-}  // namespace
-
 std::string MigrateUsage() {
   return "usage: cairn migrate --from ENDPOINTS [flags]\n"
          "       cairn migrate --from ENDPOINTS --freeze\n"
@@ -46,16 +59,16 @@ std::string MigrateUsage() {
          "                     without it, writes pause while a second snapshot is sent\n"
          "  --timeout TIME     give up if etcd is out of reach for this long; default: 1m\n"
          "  --freeze           make etcd refuse writes, until `etcdctl alarm disarm`\n" +
-         std::string(kMemberFlagsHelp) + "\nTo reach etcd:\n" + std::string(client::kOptionsHelp) +
+         std::string(frontend::kMemberFlagsHelp) + "\nTo reach etcd:\n" +
+         std::string(client::kOptionsHelp) +
          "\n"
          "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
 }
 
-Result<MigrateFlags> ReadMigrateFlags(std::span<const std::string> arguments,
-                                      std::span<const std::string> environment,
-                                      const membership::LookUp& look_up, config::Config* config) {
+// InvalidArgument: one line that says what to do.
+Result<MigrateFlags> ReadMigrateFlags(const frontend::Invocation& call) {
   std::vector<std::string> rest, of_member;
-  auto etcd = ReadEtcd({arguments.begin(), arguments.end()}, environment, &rest);
+  auto etcd = ReadEtcd({call.arguments.begin(), call.arguments.end()}, call.environment, &rest);
   if (!etcd.ok()) return etcd.status();
   MigrateFlags flags;
   flags.etcd = *std::move(etcd);
@@ -86,13 +99,49 @@ Result<MigrateFlags> ReadMigrateFlags(std::span<const std::string> arguments,
   if (flags.freeze && rest.size() > 1) {
     return Invalid("--freeze makes no member; give only --from and the flags to reach etcd");
   }
-  auto made = ReadMemberFlags(of_member, look_up);
+  auto made = call.read_member(of_member);
   if (!made.ok()) return made.status();
-  *config = *std::move(made);
-  if (env::NormalPath(config->data_dir) == flags.etcd_data_dir) {
+  flags.member = *std::move(made);
+  if (flags.member.folder.data_dir == flags.etcd_data_dir) {
     return Invalid("--data-dir must be a new directory, not that of etcd");
   }
   return flags;
 }
 
-}  // namespace cairn::cli
+int RunMigrate(const frontend::Invocation& call) {
+  const auto flags = ReadMigrateFlags(call);
+  if (!flags.ok()) return Complain(flags.status().message(), frontend::kBadCommandLine);
+  env::posix::RealEnv real;
+  const auto dialer = client::Dialer::Create(real.env(), flags->etcd);
+  if (!dialer.ok()) return Complain(dialer.status().message(), frontend::kBadCommandLine);
+  if (flags->freeze) {
+    const auto source = Source::Find(real.loop(), **dialer);
+    const Status frozen = source.ok() ? source->Freeze() : source.status();
+    if (!frozen.ok()) return Complain(frozen.message(), frontend::kFailed);
+    Say("etcd is frozen: it refuses writes, and each `cairn migrate` finishes now");
+    return 0;
+  }
+  env::posix::RaiseOpenFileLimit();
+  const Options options{.identity = flags->member.identity,
+                        .folder = flags->member.folder,
+                        .etcd_data_dir = flags->etcd_data_dir,
+                        .timeout = flags->timeout,
+                        .say = Say};
+  const auto member = Migrate(real.loop(), **dialer, options);
+  if (!member.ok()) return Complain(member.status().message(), frontend::kFailed);
+  Say("migrated: " + Describe(*member) + "Stop etcd, and start this member.");
+  return 0;
+}
+
+}  // namespace
+
+frontend::Command MigrateCommand() {
+  return {.name = "migrate",
+          .summary =
+              "  migrate --from ENDPOINTS [flags]\n"
+              "                   make a member of a new cluster from a running etcd\n",
+          .usage = MigrateUsage,
+          .run = RunMigrate};
+}
+
+}  // namespace cairn::etcd::migration

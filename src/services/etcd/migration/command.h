@@ -1,0 +1,10 @@
+// `cairn migrate`: its flags, and what it says.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::etcd::migration {
+
+frontend::Command MigrateCommand();
+
+}  // namespace cairn::etcd::migration
