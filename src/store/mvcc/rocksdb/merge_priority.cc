@@ -15,7 +15,11 @@ constexpr int kMergeNice = 7;
 
 class MergeThreads final : public rocksdb::EnvWrapper {
  public:
-  explicit MergeThreads(std::unique_ptr<rocksdb::Env> env) : EnvWrapper(std::move(env)) {}
+  explicit MergeThreads(std::unique_ptr<rocksdb::Env> env) : EnvWrapper(std::move(env)) {
+    // EnvWrapper would use the old interface, which hides from our guard why a folder is synced.
+    file_system_ = target()->GetFileSystem();
+    system_clock_ = target()->GetSystemClock();
+  }
   const char* Name() const override { return "MergeThreads"; }
 
   void Schedule(void (*run)(void*), void* argument, Priority pool, void* tag,

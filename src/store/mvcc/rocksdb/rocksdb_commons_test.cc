@@ -9,6 +9,7 @@
 #include <future>
 #include <thread>
 
+#include "src/store/mvcc/rocksdb/merge_priority.h"
 #include "src/store/mvcc/rocksdb/rocksdb_files_harness.h"
 
 namespace cairn::mvcc::rocksdb_commons_test {
@@ -120,6 +121,11 @@ class TableWriters final : public rocksdb::FileSystemWrapper {
   }
   std::atomic<int> nice = 0;
 };
+
+TEST(MergeThreads, LeaveTheFileSystemAsItIs) {
+  const std::shared_ptr<rocksdb::FileSystem> files = std::make_shared<TableWriters>();
+  EXPECT_EQ(WithThreadForEachMerge(rocksdb::NewCompositeEnv(files))->GetFileSystem(), files);
+}
 
 TEST_F(RocksDbCommonsTest, OnlyAMergeThatNobodyWaitsForYields) {
   const int normal = getpriority(PRIO_PROCESS, 0);

@@ -90,7 +90,7 @@ void RocksDbMerges::WaitUntilCaughtUp() {
     const uint64_t completed = listener_->completed;
     lock.unlock();
     const bool behind = OverlappingFiles() > static_cast<uint64_t>(options_.max_overlapping_files);
-    listener_->batches_wait = behind;
+    listener_->batches_wait = behind;  // stays after a vain wait, because the next batch waits too
     lock.lock();
     if (!behind || stopped_) return;
     speed_.Hurry();
