@@ -92,6 +92,7 @@ class SecureListener final : public env::Listener {
   struct Handshake {
     std::unique_ptr<Connection> connection;
     env::TimerId timeout;
+    bool looking_up = false;  // TLS itself is done
   };
 
   void Greet(std::unique_ptr<env::Stream> stream) {
@@ -105,7 +106,11 @@ class SecureListener final : public env::Listener {
                                                         std::move(stream), Role::kAccepts);
     handshake.timeout =
         shared_.executor.Schedule(shared_.executor.Now() + limits_.handshake_timeout, [this, id] {
-          Fail(id, Status(StatusCode::kDeadlineExceeded, "no TLS handshake in time"));
+          Fail(id,
+               Status(StatusCode::kDeadlineExceeded,
+                      handshakes_.at(id).looking_up ? "the name server did not tell in time "
+                                                      "whether its certificate is for its address"
+                                                    : "no TLS handshake in time"));
         });
     handshake.connection->Accept([this, id](const Status& result) {
       if (!result.ok()) return Fail(id, result);
@@ -127,6 +132,7 @@ class SecureListener final : public env::Listener {
     Refusal refusal{SubjectOf(certificate),
                     "it is shown from " + address + ", but " + WhomItIsFor(certificate),
                     "--peer-skip-client-san-verification"};
+    handshakes_.at(id).looking_up = true;
     sources_.Check(certificate, address,
                    lifetime_.Guard([this, id, from, refuses, why = std::move(refusal)](bool fits) {
                      if (!fits) Warn(refuses ? kRefusedCertificate : kWrongSource, from, why);
