@@ -48,6 +48,20 @@ function(cairn_library name)
   target_compile_features(cairn_${name} PUBLIC cxx_std_20)
 endfunction()
 
+# Adds each folder below this one. So a service that comes or goes changes no list.
+function(cairn_add_subfolders)
+  file(GLOB lists CONFIGURE_DEPENDS */CMakeLists.txt)
+  foreach(list ${lists})
+    get_filename_component(folder ${list} DIRECTORY)
+    add_subdirectory(${folder})
+  endforeach()
+endfunction()
+
+# Links a library that registers itself before main. The program never names it, so the linker would leave it out.
+function(cairn_plug_in program library)
+  target_link_libraries(${program} PRIVATE $<LINK_LIBRARY:WHOLE_ARCHIVE,${library}>)
+endfunction()
+
 # For code of which most lines run once in the tests. Optimizing it costs more time than it saves.
 function(cairn_optimize_little)
   foreach(target ${ARGN})

@@ -1,8 +1,6 @@
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 
-add_subdirectory(checkers)
-
 cairn_library(sim
   SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
     member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
@@ -12,10 +10,11 @@ cairn_library(sim
 # Nor need it give back memory that the next seed takes again.
 set(sim_environment ASAN_OPTIONS=malloc_context_size=2:allocator_release_to_os_interval_ms=-1)
 
-add_subdirectory(zookeeper)
-
 add_executable(cairn-sim main.cc)
-target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_sim_zookeeper cairn_checked CLI11::CLI11)
+target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_checked CLI11::CLI11)
+
+# The checkers, and the workload of each service (workload.h).
+cairn_add_subfolders()
 
 cairn_test(sim_test SOURCES coverage_test.cc lossy_link_test.cc DEPS cairn_sim)
 

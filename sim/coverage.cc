@@ -1,5 +1,7 @@
 #include "sim/coverage.h"
 
+#include "sim/workload.h"
+
 namespace cairn::sim {
 namespace {
 
@@ -10,9 +12,10 @@ size_t Of(const RunResult& result, Fault fault) {
 }  // namespace
 
 void Coverage::Add(const RunResult& result) {
-  if (!result.zookeeper.empty()) {
-    ++runs_with_zookeeper_;
-    for (const auto& [name, count] : result.zookeeper) zookeeper_[name] += count;
+  if (result.workload != nullptr) {
+    workload_ = result.workload;
+    ++runs_with_workload_;
+    for (const auto& [name, count] : result.counts) counts_[name] += count;
     return;
   }
   if (result.with_users) {
@@ -71,8 +74,8 @@ std::vector<std::string> Coverage::Missing() const {
     need(access_.events, "no watch ever showed an event");
     need(access_.ended_watches, "no watch ever ended with its permission");
   }
-  if (runs_with_zookeeper_ >= kRunsForZooKeeper) {
-    for (const auto& [name, count] : zookeeper_) need(count, "there were no " + std::string(name));
+  if (workload_ != nullptr && runs_with_workload_ >= workload_->runs_for_coverage) {
+    for (const auto& [name, count] : counts_) need(count, "there were no " + std::string(name));
   }
   return missing;
 }

@@ -23,7 +23,6 @@ class Coverage {
   static constexpr size_t kRunsForTrials = 100;
   static constexpr size_t kRunsForFaults = 200;
   static constexpr size_t kRunsForUsers = 50;
-  static constexpr size_t kRunsForZooKeeper = 10;
 
   void Add(const RunResult& result);
   // One line for everything that should have occurred in this many runs and did not.
@@ -42,8 +41,9 @@ class Coverage {
   size_t members_and_damage_ = 0;  // runs that had both
   size_t runs_with_users_ = 0;     // which count for nothing else
   AccessCounts access_;
-  size_t runs_with_zookeeper_ = 0;  // likewise
-  zk::Counts zookeeper_;
+  const Workload* workload_ = nullptr;  // a range has at most one
+  size_t runs_with_workload_ = 0;       // these count for nothing else either
+  Counts counts_;
 };
 
 }  // namespace cairn::sim

@@ -4,6 +4,8 @@
 
 #include <functional>
 
+#include "sim/workload.h"
+
 namespace cairn::sim::coverage_test {
 namespace {
 
@@ -104,6 +106,17 @@ TEST(CoverageTest, RunsWithUsersInWhichNobodyWasRefused) {
   Coverage without;
   for (size_t i = 0; i < Coverage::kRunsForUsers; ++i) without.Add(run);
   EXPECT_EQ(without.Missing(), Lines{"no user was ever denied anything"});
+}
+
+TEST(CoverageTest, ACountOfAWorkloadThatStaysZero) {
+  Workload workload{};
+  workload.runs_for_coverage = 10;
+  const auto no_locks = [&](RunResult* r) {
+    r->workload = &workload;
+    r->counts = {{"locks", 0}, {"requests", 1}};
+  };
+  EXPECT_EQ(Of(9, no_locks).Missing(), Lines());
+  EXPECT_EQ(Of(10, no_locks).Missing(), Lines{"there were no locks"});
 }
 
 }  // namespace

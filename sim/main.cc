@@ -6,15 +6,17 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/coverage.h"
 #include "sim/run.h"
-#include "sim/zookeeper/run.h"
+#include "sim/workload.h"
 #include "src/base/mutation.h"
 #include "src/base/mutation_list.h"
 
@@ -46,23 +48,25 @@ struct Arguments {
   std::string extra;  // what a replay needs besides the seed and the kind of run
 };
 
+// The option that selects this kind of run, after a blank. Empty for the usual kind.
+std::string KindOfRun(const Overrides& overrides) {
+  if (overrides.workload != nullptr) return fmt::format(" --{}", overrides.workload->name);
+  return overrides.with_users ? " --users" : "";
+}
+
 // Returns 0 if all checks passed.
 int RunSeed(uint64_t seed, const Arguments& arguments, Coverage* coverage) {
-  const std::string replay = fmt::format("./x sim --seed {}{}{}", seed,
-                                         arguments.overrides.with_users       ? " --users"
-                                         : arguments.overrides.with_zookeeper ? " --zookeeper"
-                                                                              : "",
-                                         arguments.extra);
+  const std::string replay =
+      fmt::format("./x sim --seed {}{}{}", seed, KindOfRun(arguments.overrides), arguments.extra);
   replay.copy(replay_line, sizeof replay_line - 1);
   replay_line[std::min(replay.size(), sizeof replay_line - 1)] = '\0';
   const RunOptions options = DrawOptions(seed, arguments.overrides);
   if (!arguments.quiet) fmt::print("seed {}: {}\n", seed, options.ToString());
   std::fflush(stdout);
-  const auto run = options.with_zookeeper ? RunZooKeeper : Run;
-  RunResult result = run(options, arguments.verbose);
+  RunResult result = Run(options, arguments.verbose);
   coverage->Add(result);
   if (arguments.twice_every > 0 && seed % arguments.twice_every == 0) {
-    const RunResult again = run(options, false);
+    const RunResult again = Run(options, false);
     if (again.hash != result.hash)
       result.violations.push_back({"determinism", "the same seed gave a different run"});
   }
@@ -80,25 +84,52 @@ int RunSeed(uint64_t seed, const Arguments& arguments, Coverage* coverage) {
   return 1;
 }
 
-// Returns false, and prints why, if this build has no mutation of that name.
-bool SwitchOn(std::string_view name) {
-  size_t index = 0;
-  for (const base::MutationInfo& m : base::kMutations) {
-    if (m.name == name) break;
-    ++index;
+struct Mutation {
+  base::MutationInfo info;
+  const Workload* workload;  // null for those of the core
+};
+
+std::vector<Mutation> AllMutations() {
+  std::vector<Mutation> all;
+  for (const base::MutationInfo& info : base::kMutations) all.push_back({info, nullptr});
+  for (const auto& [name, workload] : Workloads()) {
+    for (const base::MutationInfo& info : workload->mutations) all.push_back({info, workload});
   }
-  if (index == std::size(base::kMutations)) {
+  return all;
+}
+
+// Returns false, and prints why, if this build has no mutation of that name.
+bool SwitchOn(std::string_view name, Overrides& overrides) {
+  const std::vector<Mutation> all = AllMutations();
+  const auto found = std::ranges::find(all, name, [](const Mutation& m) { return m.info.name; });
+  if (found == all.end()) {
     fmt::print(stderr, "--mutation {}: no such mutation; see --list-mutations\n", name);
     return false;
   }
+  if (KindOfRun(overrides).empty()) overrides.workload = found->workload;
 #ifdef CAIRN_MUTATIONS
-  base::active_mutation = base::kMutations[index].name;
+  base::active_mutation = found->info.name;
   return true;
 #else
   fmt::print(stderr,
              "--mutation: this build has no mutations; ./x mutations makes one that has them\n");
   return false;
 #endif
+}
+
+// They exclude each other.
+void AddKindsOfRun(CLI::App& app, Overrides& to) {
+  std::vector<CLI::Option*> kinds = {
+      app.add_flag("--users", to.with_users,
+                   "whole servers with users, changing permissions and expiring tokens")};
+  for (const auto& named : Workloads()) {
+    const Workload* workload = named.second;
+    CLI::Option* kind = app.add_flag_callback(
+        fmt::format("--{}", workload->name), [&to, workload] { to.workload = workload; },
+        std::string(workload->help));
+    for (CLI::Option* other : kinds) kind->excludes(other);
+    kinds.push_back(kind);
+  }
 }
 
 void AddOptions(CLI::App& app, Arguments& to) {
@@ -113,11 +144,7 @@ void AddOptions(CLI::App& app, Arguments& to) {
   app.add_option("--duration", to.duration, "seconds of virtual time with faults");
   app.add_flag("--no-faults", to.overrides.no_faults, "inject no faults");
   app.add_option("--only", to.only, "inject only this kind of fault");
-  app.add_flag("--users", to.overrides.with_users,
-               "whole servers with users, changing permissions and expiring tokens");
-  app.add_flag("--zookeeper", to.overrides.with_zookeeper,
-               "ZooKeeper's clients, with sessions, watches and recipes")
-      ->excludes("--users");
+  AddKindsOfRun(app, to.overrides);
   app.add_option("--twice-every", to.twice_every,
                  "run every Nth seed twice and compare the hashes");
   app.add_option("--mutation", to.mutation,
@@ -131,7 +158,7 @@ void AddOptions(CLI::App& app, Arguments& to) {
 // Sets what the arguments fix for all seeds, and `extra`. Returns false after printing an error.
 bool ApplyToAllSeeds(Arguments& a) {
   if (!a.mutation.empty()) {
-    if (!SwitchOn(a.mutation)) return false;
+    if (!SwitchOn(a.mutation, a.overrides)) return false;
     a.extra += " --mutation " + a.mutation;
   }
   if (a.overrides.members) a.extra += fmt::format(" --members {}", *a.overrides.members);
@@ -204,7 +231,7 @@ int Main(int argc, char** argv) {
   AddOptions(app, arguments);
   CLI11_PARSE(app, argc, argv);
   if (arguments.list_mutations) {
-    for (const base::MutationInfo& m : base::kMutations) fmt::print("{}: {}\n", m.name, m.what);
+    for (const Mutation& m : AllMutations()) fmt::print("{}: {}\n", m.info.name, m.info.what);
     return 0;
   }
   if (!ApplyToAllSeeds(arguments)) return 2;

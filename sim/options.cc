@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "src/base/random.h"
+#include "sim/workload.h"
 
 namespace cairn::sim {
 
@@ -46,12 +46,6 @@ bool RunOptions::AnyFault() const {
 }
 
 namespace {
-
-// Picks one of the choices with equal probability.
-template <class T>
-T OneOf(Random& random, std::initializer_list<T> choices) {
-  return *(choices.begin() + random.Below(choices.size()));
-}
 
 void DrawWorld(Random& random, RunOptions* o) {
   env::sim::NetworkOptions& net = o->world.network;
@@ -137,29 +131,6 @@ void DrawUsers(uint64_t seed, RunOptions* o) {
   if (!o->AnyFault()) o->fault_on[static_cast<int>(Fault::kIsolate)] = true;
 }
 
-// Faults must often outlast a session. The time of a session assumes clocks of the same speed.
-void DrawZooKeeper(uint64_t seed, RunOptions* o) {
-  Random random(seed ^ 0x7a6b);
-  o->with_zookeeper = true;
-  o->linearizable_reads = random.Chance(0.7);
-  // With their margins, the first two are just below whole seconds, so no rounding hides a bug.
-  o->session_timeout = milliseconds(OneOf(random, {1710, 2570, 3000}));
-  o->clients = random.Between(2, 3);
-  if (random.Chance(0.6)) o->members = 3;
-  // On worse links hardly any session would begin within its timeout.
-  o->link.lose = std::min(o->link.lose, 0.02);
-  o->link.delay = std::min(o->link.delay, 0.1);
-  o->max_append_bytes = std::max<size_t>(o->max_append_bytes, 1024);
-  o->think_time_max = milliseconds(OneOf(random, {100, 400}));
-  o->fault_length_max = o->session_timeout * OneOf(random, {1, 3});
-  o->fault_gap_max = std::max(o->fault_gap_max, o->fault_length_max);
-  o->rolling_upgrade = false;
-  o->fault_on[static_cast<int>(Fault::kMembers)] = false;
-  o->fault_on[static_cast<int>(Fault::kClockDrift)] = false;
-  for (bool& on : o->fault_on) on = on && random.Chance(0.5);
-  o->fault_on[static_cast<int>(Fault::kIsolate)] = true;
-}
-
 }  // namespace
 
 RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
@@ -183,7 +154,8 @@ RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   o.lease_drift_percent = OneOf<uint32_t>(random, {10, 30, 60});
   o.leases_differ = o.leader_leases && random.Chance(0.4);
   if (overrides.with_users) DrawUsers(seed, &o);
-  if (overrides.with_zookeeper) DrawZooKeeper(seed, &o);
+  o.workload = overrides.workload;
+  if (o.workload != nullptr) o.workload->adapt(&o);
   if (overrides.members) o.members = *overrides.members;
   if (overrides.clients) o.clients = *overrides.clients;
   if (overrides.safety_phase) o.safety_phase = *overrides.safety_phase;
@@ -219,10 +191,7 @@ std::string RunOptions::ToString() const {
       ms(world.network.latency_min), ms(world.network.latency_max), link.lose, link.duplicate,
       link.delay, ms(world.disk.sync_min), ms(world.disk.sync_max), inline_sync_bytes,
       segment_bytes >> 10, window_bytes >> 10, max_append_bytes, max_cache_bytes);
-  if (with_zookeeper) {
-    text = fmt::format("sessions of {} ms, {} reads; {}", ms(session_timeout),
-                       linearizable_reads ? "linearizable" : "session", text);
-  }
+  if (workload != nullptr) text = workload->describe(*this) + "; " + text;
   if (with_users) {
     text = fmt::format("tokens live for {} ms, changes every {} ms; ", ms(token_life),
                        ms(change_gap_max)) +

@@ -7,9 +7,12 @@
 #include <optional>
 #include <string>
 
+#include "src/base/random.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::sim {
+
+struct Workload;
 
 // The kinds of fault that a nemesis can cause.
 enum class Fault : uint8_t {
@@ -117,10 +120,8 @@ struct RunOptions {
   env::Duration token_life = env::seconds(300);
   env::Duration change_gap_max = env::milliseconds(100);  // between two changes of permissions
 
-  // The clients speak ZooKeeper's protocol (zookeeper/run.h).
-  bool with_zookeeper = false;
-  bool linearizable_reads = true;
-  env::Duration session_timeout = env::seconds(4);
+  // A service's clients, instead of etcd's.
+  const Workload* workload = nullptr;
 
   // The limit for how many millionths a clock may run faster or slower. With it, no two clocks
   // differ by more than the leases' allowed drift.
@@ -131,13 +132,19 @@ struct RunOptions {
 
 struct Overrides {
   bool with_users = false;
-  bool with_zookeeper = false;
+  const Workload* workload = nullptr;
   std::optional<size_t> members;
   std::optional<size_t> clients;
   std::optional<env::Duration> safety_phase;
   bool no_faults = false;
   std::optional<Fault> only;  // only this kind of fault, with perfect links
 };
+
+// Picks one of the choices with equal probability.
+template <class T>
+T OneOf(Random& random, std::initializer_list<T> choices) {
+  return *(choices.begin() + random.Below(choices.size()));
+}
 
 RunOptions DrawOptions(uint64_t seed, const Overrides& overrides);
 

@@ -17,6 +17,7 @@
 #include "sim/stores.h"
 #include "sim/users_run.h"
 #include "sim/watchers.h"
+#include "sim/workload.h"
 #include "src/base/log.h"
 
 namespace cairn::sim {
@@ -264,6 +265,11 @@ RunResult ResultOf(const env::sim::World& world, Cluster& cluster, const Nemesis
 }
 
 RunResult Run(const RunOptions& options, bool log) {
+  if (options.workload != nullptr) {
+    RunResult result = options.workload->run(options, log);
+    result.workload = options.workload;
+    return result;
+  }
   return options.with_users ? RunWithLog<UsersRun>(options, log)
                             : RunWithLog<Simulation>(options, log);
 }

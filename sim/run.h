@@ -8,9 +8,9 @@
 
 #include "sim/checkers/access.h"
 #include "sim/checkers/violations.h"
+#include "sim/counts.h"
 #include "sim/leadership_trial.h"
 #include "sim/options.h"
-#include "sim/zookeeper/counts.h"
 #include "src/base/log.h"
 #include "src/env/sim/world.h"
 
@@ -41,10 +41,11 @@ struct RunResult {
   TrialOutcome trial;
   StoreCounts stores;
   bool with_users = false;
-  AccessCounts access;   // in a run with users
-  zk::Counts zookeeper;  // empty unless the run has such clients
-  std::string summary;   // one line about what happened
-  std::string members;   // their final state, if something went wrong
+  AccessCounts access;  // in a run with users
+  const Workload* workload = nullptr;
+  Counts counts;        // in a run with a workload
+  std::string summary;  // one line about what happened
+  std::string members;  // their final state, if something went wrong
 };
 
 // What all kinds of runs report at their end. Call this after the last check.
@@ -57,8 +58,8 @@ RunResult Run(const RunOptions& options, bool log);
 // For the kinds of run.
 void SetLogOfRun(const env::sim::World& world, bool log);
 template <class AnyRun>
-RunResult RunWithLog(const RunOptions& options, bool log) {
-  AnyRun simulation(options);
+RunResult RunWithLog(const RunOptions& options, bool log, const auto&... more) {
+  AnyRun simulation(options, more...);
   SetLogOfRun(simulation.world(), log);
   RunResult result = simulation.Go();
   log::SetSink(nullptr, log::Level::kWarn);

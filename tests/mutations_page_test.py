@@ -67,8 +67,9 @@ class Finder(unittest.TestCase):
 
 class Names(unittest.TestCase):
     def test_the_sources_use_the_listed_names_and_no_others(self):
-        source = pathlib.Path(__file__).resolve().parent.parent / "src"
-        listed = set(re.findall(r'^    {"([^"]+)",', (source / "base/mutation_list.h").read_text(), re.MULTILINE))
+        source = mutations.ROOT / "src"
+        listed = {name for path in (source / "base/mutation_list.h", *mutations.ROOT.glob("sim/*/workload.cc"))
+                  for name in re.findall(r'^    {"([^"]+)",', path.read_text(), re.MULTILINE)}
         used = {name for path in source.rglob("*") if path.suffix in (".h", ".cc") and path.name != "mutation.h"
                 for name in re.findall(r'\bMUTATION\(\s*"([^"]+)"', path.read_text())}
         self.assertEqual(used, listed)

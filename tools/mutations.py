@@ -142,8 +142,6 @@ class Search:
         command = [args.binary, "--mutation", self.name, "--seeds", f"{first}..{last}", "--quiet", "--stop"]
         if self.name in WITH_USERS:
             command.append("--users")
-        if self.name.startswith("zk-"):
-            command.append("--zookeeper")
         done = subprocess.run(command, capture_output=True, text=True, errors="replace")
         if done.returncode == 0:
             return None
@@ -246,7 +244,7 @@ def page(searches: list[Search], command: str, date: str, machine: str) -> str:
     text = f"""# Mutations, measured
 
 A mutation is a known bug that a special build can switch on. This page says how many seeds it takes until a test finds
-each one. [testing.md](testing.md#mutations) explains mutations, and `src/base/mutation_list.h` describes them.
+each one. [testing.md](testing.md#mutations) explains mutations, and `./x sim --list-mutations` describes them.
 
 | | |
 |---|---|

@@ -4,8 +4,9 @@ cairn_library(sim_zookeeper_checkers
 cairn_test(sim_zookeeper_test SOURCES checkers_test.cc DEPS cairn_sim_zookeeper_checkers cairn_zookeeper_client)
 
 cairn_library(sim_zookeeper
-  SOURCES clients.cc explorers.cc program.cc recipes.cc run.cc tap.cc
+  SOURCES clients.cc explorers.cc program.cc recipes.cc run.cc tap.cc workload.cc
   DEPS cairn_sim cairn_sim_zookeeper_checkers cairn_zookeeper_client cairn_zookeeper_wiring)
+cairn_plug_in(cairn-sim cairn_sim_zookeeper)
 
 add_test(NAME sim_zookeeper_seeds COMMAND cairn-sim --zookeeper --seeds 1..10 --quiet --twice-every 8)
 set_tests_properties(sim_zookeeper_seeds PROPERTIES LABELS sim)

@@ -17,7 +17,7 @@ void Clients::StartWithFaults() {
     Add("consumer", MakeConsumer, 2);
   }
   faults_ = options_.AnyFault();
-  Within(options_.session_timeout, [this] { Strike(); });
+  Within(session_timeout_, [this] { Strike(); });
 }
 
 void Clients::StartSurveyors() { Add("surveyor", MakeSurveyor, options_.members); }
@@ -38,7 +38,7 @@ void Clients::Revive(Machine& machine) {
     process.OnDeath([&machine] { machine.program.reset(); });
     zookeeper::Client::Options client;
     client.servers = machine.servers;
-    client.session_timeout = options_.session_timeout;
+    client.session_timeout = session_timeout_;
     machine.program =
         machine.make({process, ledger_, client, options_.think_time_max, machine.rounds});
   });
@@ -52,7 +52,7 @@ void Clients::Within(env::Duration longest, env::Task task) {
 
 void Clients::Strike() {
   using env::sim::CrashKind;
-  Within(options_.session_timeout / 2, [this] { Strike(); });
+  Within(session_timeout_ / 2, [this] { Strike(); });
   Machine& machine = machines_[random_.Below(machines_.size())];
   env::sim::Process* process = machine.host.process();
   if (process == nullptr || process->paused()) return;
@@ -64,7 +64,7 @@ void Clients::Strike() {
   } else {
     machine.host.Kill(kind == 8 ? CrashKind::kProcess : CrashKind::kPower);
   }
-  Within(2 * options_.session_timeout, [this, &machine] { Revive(machine); });
+  Within(2 * session_timeout_, [this, &machine] { Revive(machine); });
 }
 
 void Clients::Cut(const env::sim::Host& host) {
@@ -75,7 +75,7 @@ void Clients::Cut(const env::sim::Host& host) {
     if (random_.Chance(share)) links.emplace_back(member.get(), &host);
   }
   for (const auto& [from, to] : links) world_.network().Block(*from, *to);
-  Within(2 * options_.session_timeout, [this, links] {
+  Within(2 * session_timeout_, [this, links] {
     for (const auto& [from, to] : links) world_.network().Unblock(*from, *to);
   });
 }

@@ -16,8 +16,11 @@ inline env::Address AddressOf(size_t member) { return {"m" + std::to_string(memb
 class Clients {
  public:
   // The members must be the first hosts of the world.
-  Clients(env::sim::World& world, const RunOptions& options)
-      : world_(world), options_(options), random_(world.random().Fork()) {}
+  Clients(env::sim::World& world, const RunOptions& options, env::Duration session_timeout)
+      : world_(world),
+        options_(options),
+        session_timeout_(session_timeout),
+        random_(world.random().Fork()) {}
   ~Clients() { KillAll(); }
 
   void StartWithFaults();
@@ -51,6 +54,7 @@ class Clients {
 
   env::sim::World& world_;
   const RunOptions& options_;
+  const env::Duration session_timeout_;
   Random random_;
   Ledger ledger_;
   std::deque<Machine> machines_;

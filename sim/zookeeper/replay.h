@@ -7,7 +7,7 @@
 
 #include "sim/checkers/reference.h"
 #include "sim/checkers/violations.h"
-#include "sim/zookeeper/counts.h"
+#include "sim/counts.h"
 #include "sim/zookeeper/model.h"
 #include "src/env/time.h"
 

@@ -6,14 +6,13 @@
 #include "sim/zookeeper/clients.h"
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
 
-namespace cairn::sim {
-namespace zk {
+namespace cairn::sim::zk {
 namespace {
 
 class ZooKeeperRun {
  public:
-  explicit ZooKeeperRun(const RunOptions& options)
-      : options_(options), world_(options.seed, options.world) {
+  ZooKeeperRun(const RunOptions& options, const Settings& settings)
+      : options_(options), settings_(settings), world_(options.seed, options.world) {
     cluster_.SetExtension(
         {.adjust = [](size_t, member::MemberOptions& member) { zookeeper::AddStoreKind(member); },
          .attach = std::bind_front(&ZooKeeperRun::Serve, this)});
@@ -26,7 +25,7 @@ class ZooKeeperRun {
     clients_.KillAll();
     if (group_ != kFirstGroup) CheckHistory();
     RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-    result.zookeeper = counts_;
+    result.counts = counts_;
     result.summary =
         fmt::format("{} s, {} events", result.virtual_time / env::seconds(1), result.events);
     for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
@@ -42,8 +41,8 @@ class ZooKeeperRun {
 
   std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
     zookeeper::HostedFrontEndOptions settings{.self = cluster_.id(i), .listen = {AddressOf(i)}};
-    settings.options.min_session_timeout = options_.session_timeout;
-    settings.options.linearizable_reads = options_.linearizable_reads;
+    settings.options.min_session_timeout = settings_.session_timeout;
+    settings.options.linearizable_reads = settings_.linearizable_reads;
     settings.options.sweep_interval = env::milliseconds(300);
     auto served = std::make_shared<Served>(Served{{process, transcripts_}});
     auto made = zookeeper::HostedFrontEnd::Make({process, process.env().files, served->tap}, host,
@@ -62,7 +61,7 @@ class ZooKeeperRun {
     return false;
   }
   env::Duration Patience() const {
-    return 10 * options_.session_timeout + 40 * options_.election + env::seconds(20);
+    return 10 * settings_.session_timeout + 40 * options_.election + env::seconds(20);
   }
 
   bool AllCopies(absl::FunctionRef<bool(member::GroupMember&)> holds) {
@@ -120,7 +119,7 @@ class ZooKeeperRun {
       return AllCopies([](auto& copy) { return copy.lessor().count() == 0; });
     };
     // Leases are whole seconds, and the leader may still change.
-    if (!Until(2 * options_.session_timeout + 4 * options_.election + env::seconds(3), ended)) {
+    if (!Until(2 * settings_.session_timeout + 4 * options_.election + env::seconds(3), ended)) {
       return Stalls("an abandoned session does not end");
     }
     clients_.StartSurveyors();
@@ -142,7 +141,7 @@ class ZooKeeperRun {
       counts_["requests"] += dialogue.exchanges.size();
       counts_["watch events"] += dialogue.events.size();
     }
-    CheckFreshness(dialogues, options_.linearizable_reads, violations_);
+    CheckFreshness(dialogues, settings_.linearizable_reads, violations_);
     const Ledger& ledger = clients_.ledger();
     CheckRecipes(ledger, dialogues, replay.model(), violations_);
     counts_["locks"] = std::ranges::count(ledger.holds, kLock, &Ledger::Hold::what);
@@ -152,21 +151,21 @@ class ZooKeeperRun {
   }
 
   const RunOptions& options_;
+  const Settings settings_;
   Counts counts_{{"dying leaders", 0}};
   Violations violations_;
   std::deque<Transcript> transcripts_;
   env::sim::World world_;
   Cluster cluster_{world_, options_, violations_};
   Nemesis nemesis_{world_, cluster_, options_};
-  Clients clients_{world_, options_};
+  Clients clients_{world_, options_, settings_.session_timeout};
   GroupId group_ = kFirstGroup;  // that of the store, once it is made
 };
 
 }  // namespace
-}  // namespace zk
 
-RunResult RunZooKeeper(const RunOptions& options, bool log) {
-  return RunWithLog<zk::ZooKeeperRun>(options, log);
+RunResult RunZooKeeper(const RunOptions& options, const Settings& settings, bool log) {
+  return RunWithLog<ZooKeeperRun>(options, log, settings);
 }
 
-}  // namespace cairn::sim
+}  // namespace cairn::sim::zk

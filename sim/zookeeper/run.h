@@ -3,9 +3,15 @@
 
 #include "sim/run.h"
 
-namespace cairn::sim {
+namespace cairn::sim::zk {
+
+// What the seed decides besides the RunOptions.
+struct Settings {
+  bool linearizable_reads;
+  env::Duration session_timeout;
+};
 
 // Like Run.
-RunResult RunZooKeeper(const RunOptions& options, bool log);
+RunResult RunZooKeeper(const RunOptions& options, const Settings& settings, bool log);
 
-}  // namespace cairn::sim
+}  // namespace cairn::sim::zk

@@ -1,5 +1,5 @@
-// The names of all mutations (mutation.h). Ordinary builds hardly read this file, so a new line
-// here compiles little again.
+// The names of mutations (mutation.h). A service's are in its workload (sim/workload.h). Ordinary
+// builds hardly read this file, so a new line here compiles little again.
 #pragma once
 
 #include <string_view>
@@ -143,13 +143,6 @@ inline constexpr MutationInfo kMutations[] = {
     {"copy-deleted-while-it-votes", "a move ends before the old copies have left the group"},
     {"move-ended-by-an-earlier-one", "the end of a move also ends the move that has replaced it"},
     {"deletion-not-resumed", "a crash leaves the remains of a deleted copy for ever"},
-    // ZooKeeper.
-    {"zk-attach-without-tag", "the old connection of a session that has moved can still write"},
-    {"zk-batch-shares-revision", "the requests of one command share a revision"},
-    {"zk-event-after-reply", "an event comes after a reply that shows the change"},
-    {"zk-expiry-keeps-counters", "the end of a session leaves the counters of parents unchanged"},
-    {"zk-ping-without-leader", "a member answers a session that the leader has not confirmed"},
-    {"zk-read-without-leader", "a linearizable read of a node does not ask the leader"},
     // Apply.
     {"apply-depends-on-member", "the member that received a command applies it differently"},
 };

@@ -1,0 +1,43 @@
+// Workload: what a service brings to the simulator. It lives in sim/NAME, which the build finds by
+// itself. sim/zookeeper/workload.cc is the example.
+#pragma once
+
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "src/base/mutation_list.h"
+
+namespace cairn::sim {
+
+struct RunOptions;
+struct RunResult;
+
+struct Workload {
+  std::string_view name;  // of its option, without the dashes
+  std::string_view help;
+  // Adapts the options that the seed has drawn. The command line overrides them afterwards.
+  void (*adapt)(RunOptions* options);
+  // What else the seed decides, for the first line of a run.
+  std::string (*describe)(const RunOptions& options);
+  // Like Run. It also fills RunResult::counts.
+  RunResult (*run)(const RunOptions& options, bool log);
+  // A range of this many seeds fails if one of the counts stays 0.
+  size_t runs_for_coverage;
+  // The service's planted bugs. Each of them selects this workload.
+  std::span<const base::MutationInfo> mutations;
+};
+
+// By name.
+inline std::map<std::string_view, const Workload*>& Workloads() {
+  static std::map<std::string_view, const Workload*> workloads;
+  return workloads;
+}
+
+// Call this once, before main. `workload` must stay.
+inline bool AddWorkload(const Workload& workload) {
+  return Workloads().emplace(workload.name, &workload).second;
+}
+
+}  // namespace cairn::sim
