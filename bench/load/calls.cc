@@ -297,10 +297,8 @@ void Calls::Issue(Link& link, uint32_t s, env::Time since) {
       break;
     case Workload::kWatch:
     case Workload::kIdleWatch:
-    case Workload::kZnodeCreate:
-    case Workload::kZnodeSet:
-    case Workload::kZnodeGet:
-      CHECK(false, "watches and znodes are loads of their own");
+    case Workload::kOfService:
+      CHECK(false, "these are loads of their own");
   }
 }
 

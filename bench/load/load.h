@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "bench/load/meter.h"
 #include "bench/load/options.h"
@@ -16,6 +17,24 @@ class Load {
   virtual void Start(env::Task done) = 0;
   virtual const Outcome& outcome() const = 0;
 };
+
+// A command of cairn-load in another protocol than etcd's. It lives in a folder named after its service.
+struct ServiceLoad {
+  const char* name;
+  const char* help;
+  std::unique_ptr<Load> (*make)(const env::Env& env, const Options& options);
+};
+
+inline std::vector<ServiceLoad>& ServiceLoads() {
+  static std::vector<ServiceLoad> loads;
+  return loads;
+}
+
+// Call this before main.
+inline bool AddServiceLoads(std::initializer_list<ServiceLoad> loads) {
+  for (const ServiceLoad& load : loads) ServiceLoads().push_back(load);
+  return true;
+}
 
 // Everything runs on the env's executor. `options` must outlive the load.
 std::unique_ptr<Load> MakeLoad(const env::Env& env, const Options& options);

@@ -5,6 +5,7 @@
 #include <map>
 #include <sstream>
 
+#include "bench/load/load.h"
 #include "src/net/tls/network.h"
 
 namespace cairn::load {
@@ -129,9 +130,9 @@ Options ParseCommandLine(int argc, char** argv) {
   CLI::App* call = add("call", "any unary method with one body", Workload::kCall);
   CLI::App* watch = add("watch", "one put to many watchers; counts events", Workload::kWatch);
   CLI::App* idle = add("watch-idle", "watches that nothing happens to", Workload::kIdleWatch);
-  add("zk-create", "ZooKeeper's create of a new node", Workload::kZnodeCreate);
-  add("zk-set", "ZooKeeper's setData of a node from --preload", Workload::kZnodeSet);
-  add("zk-get", "ZooKeeper's getData of a node from --preload", Workload::kZnodeGet);
+  for (const ServiceLoad& load : ServiceLoads()) {
+    add(load.name, load.help, Workload::kOfService)->callback([&] { o.service_load = &load; });
+  }
 
   for (CLI::App* reads : {range, mixed}) {
     reads->add_flag("--serializable", o.serializable,

@@ -20,16 +20,16 @@ enum class Workload {
   kCall,       // any unary method with a fixed body, like h2load
   kWatch,      // one key with puts and many watchers
   kIdleWatch,  // watches of keys that never change
-  // In ZooKeeper's protocol.
-  kZnodeCreate,
-  kZnodeSet,
-  kZnodeGet,
+  kOfService,  // in the protocol of another service
 };
 
 enum class Distribution { kUniform, kZipf, kHot };
 
+struct ServiceLoad;
+
 struct Options {
   Workload workload = Workload::kPut;
+  const ServiceLoad* service_load = nullptr;                // for kOfService
   std::vector<std::string> endpoints = {"127.0.0.1:2379"};  // with tls::kPrefix for TLS
   std::string ca_file, cert_file, key_file;                 // for TLS
   std::string user, password;                               // empty: calls have no user

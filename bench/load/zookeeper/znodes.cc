@@ -1,4 +1,4 @@
-#include "bench/load/znodes.h"
+#include "bench/load/zookeeper/znodes.h"
 
 #include <utility>
 
@@ -6,6 +6,7 @@ namespace cairn::load {
 namespace {
 
 namespace call = zookeeper::call;
+using zookeeper::Op;
 using Reply = zookeeper::Client::Reply;
 
 constexpr uint64_t kNodesPerParent = 5000;
@@ -21,11 +22,23 @@ Status FailureOf(const Reply& reply) {
           "ZooKeeper's error " + std::to_string(static_cast<int32_t>(reply.error))};
 }
 
+template <Op kOp>
+std::unique_ptr<Load> Make(const env::Env& env, const Options& options) {
+  return std::make_unique<Znodes>(env, options, kOp);
+}
+
+const bool kAdded = AddServiceLoads({
+    {"zk-create", "ZooKeeper's create of a new node", Make<Op::kCreate>},
+    {"zk-set", "ZooKeeper's setData of a node from --preload", Make<Op::kSetData>},
+    {"zk-get", "ZooKeeper's getData of a node from --preload", Make<Op::kGetData>},
+});
+
 }  // namespace
 
-Znodes::Znodes(const env::Env& env, const Options& options)
+Znodes::Znodes(const env::Env& env, const Options& options, Op op)
     : env_(env),
       options_(options),
+      op_(op),
       keys_(options),
       random_(env.executor.random().Fork()),
       noise_(kNoiseBytes + options.value_size, '\0'),
@@ -47,8 +60,7 @@ void Znodes::Start(env::Task done) {
     Session& session = sessions_[i];
     session.client = std::make_unique<zookeeper::Client>(env_, std::move(client));
     session.parent = "/new-" + std::to_string(env_.executor.random().Next() >> 24);
-    if (options_.workload == Workload::kZnodeCreate)
-      SetUp(session, call::Create(session.parent, ""));
+    if (op_ == Op::kCreate) SetUp(session, call::Create(session.parent, ""));
     SetUp(session, call::Sync());
   }
 }
@@ -62,7 +74,7 @@ void Znodes::SetUp(Session& session, const zookeeper::Call& call) {
     if (done_ == nullptr) return;
     if (!reply.ok() && reply.error != zookeeper::Error::kNodeExists)
       return Finish(FailureOf(reply));
-    if (op == zookeeper::Op::kSync) PreloadNextParent(session);
+    if (op == Op::kSync) PreloadNextParent(session);
     if (--setting_up_ == 0) BeginLoad();
   });
 }
@@ -108,12 +120,11 @@ void Znodes::Issue(Session& session) {
 }
 
 zookeeper::Call Znodes::NextCall(const Session& session) {
-  if (options_.workload == Workload::kZnodeCreate) {
+  if (op_ == Op::kCreate) {
     return call::Create(session.parent + "/n" + std::to_string(issued_), NextValue());
   }
   const std::string path = NodePath(keys_.Next(random_));
-  return options_.workload == Workload::kZnodeGet ? call::GetData(path)
-                                                  : call::SetData(path, NextValue());
+  return op_ == Op::kGetData ? call::GetData(path) : call::SetData(path, NextValue());
 }
 
 std::string_view Znodes::NextValue() {

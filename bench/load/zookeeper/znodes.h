@@ -16,7 +16,7 @@ namespace cairn::load {
 
 class Znodes final : public Load {
  public:
-  Znodes(const env::Env& env, const Options& options);
+  Znodes(const env::Env& env, const Options& options, zookeeper::Op op);
   ~Znodes() override { env_.executor.Cancel(timer_); }
 
   void Start(env::Task done) override;
@@ -40,6 +40,7 @@ class Znodes final : public Load {
 
   env::Env env_;
   const Options& options_;
+  const zookeeper::Op op_;  // kCreate, kSetData or kGetData
   KeyChooser keys_;
   Random
       random_;  // differs from run to run, or a warm-up would fetch the very nodes that are read next
