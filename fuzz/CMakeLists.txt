@@ -1,23 +1,9 @@
 # docs/internals/fuzzing.md
-set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jute.cc jwt.cc log.cc peer.cc
-  protobuf.cc sasl.cc zookeeper_files.cc)
+set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
-  cairn_proto cairn_transport cairn_wal cairn_zookeeper_backup)
-
-if(CAIRN_SANITIZE MATCHES fuzzer)
-  add_executable(cairn-fuzz main.cc ${targets})
-  target_link_libraries(cairn-fuzz PRIVATE ${libraries} cairn_flags absl::btree OpenSSL::SSL yaml-cpp)
-  target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections)
-  # The search should not follow branches in these.
-  target_compile_options(cairn_proto PRIVATE -O0 -g0 -fno-sanitize=all)
-  foreach(library cairn_alarm cairn_env_sim cairn_lease cairn_mvcc)
-    target_compile_options(${library} PRIVATE -fno-sanitize=all)
-  endforeach()
-else()
-  cairn_test(fuzz_test SOURCES ${targets} replay_test.cc
-    DEPS ${libraries} cairn_archive cairn_etcd_json cairn_etcd_restore cairn_zookeeper_api cairn_zookeeper_client
-      cairn_etcd_config cairn_zookeeper_config)
-endif()
+  cairn_proto cairn_transport cairn_wal)
+# For fuzz_test, which links whole libraries where cairn-fuzz has cairn_fuzzed_files.
+set(whole_libraries cairn_archive cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
 # the functions that no target calls. If it misses a symbol, add that file here.
@@ -29,13 +15,12 @@ function(cairn_fuzzed_files name)
       message(FATAL_ERROR "fuzz/CMakeLists.txt names ${source}, which does not exist")
     endif()
   endforeach()
-  if(NOT TARGET cairn-fuzz)
+  if(NOT CAIRN_SANITIZE MATCHES fuzzer)
     return()
   endif()
   cairn_library(fuzzed_${name} SOURCES ${ARGN} DEPS cairn_proto)
   target_compile_options(cairn_fuzzed_${name} PRIVATE -ffunction-sections -fdata-sections)
-  target_link_libraries(cairn-fuzz PRIVATE $<TARGET_OBJECTS:cairn_fuzzed_${name}>)
-  add_dependencies(cairn-fuzz cairn_fuzzed_${name})
+  set(fuzzed ${fuzzed} cairn_fuzzed_${name} PARENT_SCOPE)
 endfunction()
 
 cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.cc program/config/log_flags.cc
@@ -47,10 +32,6 @@ cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc n
 cairn_fuzzed_files(config services/common/config/common.cc services/common/config/config_file.cc
   services/common/config/flags.cc services/common/config/plain_text.cc services/common/config/settings_kind.cc
   services/common/config/values.cc)
-cairn_fuzzed_files(zoo_cfg services/zookeeper/config/flag_table.cc services/zookeeper/config/jaas.cc
-  services/zookeeper/config/properties.cc services/zookeeper/config/zoo_cfg.cc
-  services/zookeeper/config/zoo_cfg_access.cc services/zookeeper/config/zoo_cfg_keys.cc
-  services/zookeeper/config/zoo_cfg_servers.cc services/zookeeper/config/zookeeper_flags.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
   services/etcd/restore/etcd_log.cc)
@@ -58,12 +39,28 @@ cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/me
   raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/forward.cc
   replication/replica/lost_entry_frames.cc replication/replica/query_frames.cc replication/snapshot/snapshot.cc
   cluster/witness/frames.cc)
-cairn_fuzzed_files(zookeeper services/zookeeper/api/authentication.cc services/zookeeper/api/inbox.cc
-  services/zookeeper/client/calls.cc)
-cairn_fuzzed_files(tree services/zookeeper/api/child_lists.cc services/zookeeper/api/long_reads.cc
-  services/zookeeper/api/reads.cc services/zookeeper/api/reconfig.cc services/zookeeper/api/watch_table.cc
-  services/zookeeper/machine/commands.cc services/zookeeper/machine/ensemble.cc services/zookeeper/machine/machine.cc
-  services/zookeeper/machine/requests_job.cc services/zookeeper/machine/sessions.cc
-  services/zookeeper/machine/state.cc)
 cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/common/sliced_work.cc
   cluster/membership/cluster.cc)
+
+# A service adds its own to all these lists. They stay in one program, which compiles faster.
+file(GLOB services CONFIGURE_DEPENDS */targets.cmake)
+foreach(service ${services})
+  include(${service})
+endforeach()
+
+if(CAIRN_SANITIZE MATCHES fuzzer)
+  add_executable(cairn-fuzz main.cc ${targets})
+  target_link_libraries(cairn-fuzz PRIVATE ${libraries} cairn_flags absl::btree OpenSSL::SSL yaml-cpp)
+  target_link_options(cairn-fuzz PRIVATE -fsanitize=fuzzer -fuse-ld=lld -Wl,--gc-sections)
+  foreach(library ${fuzzed})
+    target_link_libraries(cairn-fuzz PRIVATE $<TARGET_OBJECTS:${library}>)
+    add_dependencies(cairn-fuzz ${library})
+  endforeach()
+  # The search should not follow branches in these.
+  target_compile_options(cairn_proto PRIVATE -O0 -g0 -fno-sanitize=all)
+  foreach(library cairn_alarm cairn_env_sim cairn_lease cairn_mvcc)
+    target_compile_options(${library} PRIVATE -fno-sanitize=all)
+  endforeach()
+else()
+  cairn_test(fuzz_test SOURCES ${targets} replay_test.cc DEPS ${libraries} ${whole_libraries})
+endif()

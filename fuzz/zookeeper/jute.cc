@@ -1,7 +1,7 @@
 // The target jute: the size of pieces, then the frames that a client of ZooKeeper sends. A real
 // tree carries out its requests.
 #include "fuzz/target.h"
-#include "fuzz/tree.h"
+#include "fuzz/zookeeper/tree.h"
 #include "src/base/check.h"
 #include "src/services/zookeeper/api/inbox.h"
 #include "src/services/zookeeper/api/reconfig.h"
