@@ -61,7 +61,9 @@ add_subdirectory(soak)
 
 # Debian's Python clients only work with Debian's Python, even if the path contains another one.
 find_program(DEBIAN_PYTHON python3 HINTS /usr/bin)
-foreach(name backup btrfs certificate_differential certificate_files cli cluster_backup compatibility etcdctl etcdctl_commands metrics_urls gateway gateway_differential crash damage data descriptors differential first_start leadership lease library locks membership migrate monitoring node_etcd3 package patroni python_etcd3 quota recover restore run runbook snapshot status status_page stores tls upgrade users watch watch_differential witness zookeeper zookeeper_backup zookeeper_clients zookeeper_import)
+file(GLOB scripts CONFIGURE_DEPENDS integration/*_test.py)
+list(TRANSFORM scripts REPLACE ".*/(.*)_test.py" "\\1" OUTPUT_VARIABLE names)
+foreach(name ${names})
   add_test(NAME integration_${name} COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/integration/${name}_test.py)
   set_tests_properties(integration_${name} PROPERTIES
     TIMEOUT 1800 LABELS integration

@@ -23,6 +23,8 @@ BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn
 # Tests of clients must also pass with etcd itself. Check that with CAIRN_BINARY=/usr/bin/etcd.
 ETCD = BINARY.name == "etcd"
 COMMAND = [str(BINARY)] if ETCD else [str(BINARY), "server"]
+# If the service is taken out of the tree, tests of the whole program go on without its part.
+WITH_ZOOKEEPER = (ROOT / "src/services/zookeeper").is_dir()
 ELECTION_MS = 500
 # Far longer than anything takes here, even on a machine that is ten times as slow. So only something that never happens
 # fails.

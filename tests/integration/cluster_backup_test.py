@@ -13,7 +13,7 @@ import urllib.error
 
 import needs
 from certificates import Authority
-from cluster import BINARY, PATIENCE_S, Cluster, Member, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, WITH_ZOOKEEPER, Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
 from witness_faults import Pair
 from writer import Clients
@@ -122,8 +122,10 @@ class ClusterBackup(unittest.TestCase):
             member.client_scheme = member.peer_scheme = "https"
             member.ssl_context = authority.ssl_context("client")
             member.extra += [*authority.server_flags("member"), *authority.server_flags("member", "--peer-"),
-                             "--bcrypt-cost=4", f"--listen-zookeeper-urls=127.0.0.1:{port}",
-                             f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s"]
+                             "--bcrypt-cost=4"]
+            if WITH_ZOOKEEPER:
+                member.extra += [f"--listen-zookeeper-urls=127.0.0.1:{port}",
+                                 f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s"]
             member.initial_cluster = member.initial_cluster.replace("http:", "https:")
         self.enterContext(cluster)
         return f"127.0.0.1:{port}"
@@ -143,10 +145,11 @@ class ClusterBackup(unittest.TestCase):
             store.put("large", "y" * 700_000)
             if password:
                 store.switch_users_on(password)
-        with session(zookeeper) as client:
-            client.create("/a/b", b"data", makepath=True, acl=[make_digest_acl("ann", "pw", all=True)])
-            client.create("/a/n-", sequence=True)
-            nodes, zxid = tree(client), client.last_zxid
+        if WITH_ZOOKEEPER:
+            with session(zookeeper) as client:
+                client.create("/a/b", b"data", makepath=True, acl=[make_digest_acl("ann", "pw", all=True)])
+                client.create("/a/n-", sequence=True)
+                nodes, zxid = tree(client), client.last_zxid
         self.assertIn("needs the role root", self.cairn("backup", str(file), status=1))
         cluster.etcdctl_flags.append("--user=root:root")
 
@@ -154,7 +157,7 @@ class ClusterBackup(unittest.TestCase):
         with Load(stores) as load:
             wait_for(lambda: len(load.revisions) == len(stores), "all stores take writes")
             acknowledged = dict(load.revisions)
-            self.assertIn("saved 5 stores", self.cairn("backup", str(file), on=[m1]))
+            self.assertIn(f"saved {5 if WITH_ZOOKEEPER else 4} stores", self.cairn("backup", str(file), on=[m1]))
         before = {name: stores[name].contents(revision) for name, revision in acknowledged.items()}
         destroy(cluster)
         self.check_bad_files_are_refused(m1, file.read_bytes())
@@ -172,10 +175,11 @@ class ClusterBackup(unittest.TestCase):
         with self.assertRaises(urllib.error.HTTPError) as old_token:
             stores["shop"].put("new", "write")
         old_token.exception.close()
-        with session(zookeeper) as client:
-            self.assertEqual(tree(client), nodes)
-            self.assertEqual(client.create("/a/n-", sequence=True), "/a/n-0000000002")
-            self.assertGreater(client.last_zxid, zxid + 2**32)
+        if WITH_ZOOKEEPER:
+            with session(zookeeper) as client:
+                self.assertEqual(tree(client), nodes)
+                self.assertEqual(client.create("/a/n-", sequence=True), "/a/n-0000000002")
+                self.assertGreater(client.last_zxid, zxid + 2**32)
 
         told = self.cairn("store", "create", "shop2", f"--from={file}", "--from-store=shop")
         self.assertIn("left out: default", told)
@@ -187,6 +191,7 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual(Store(m1, "closed", "new").contents(acknowledged["mail"]),
                          {**before["mail"], "users": ["root"], "authentication": True})
 
+    @unittest.skipUnless(WITH_ZOOKEEPER, "the tree has no such service")
     def test_the_tree_alone_is_restored_without_its_sessions(self):
         zookeeper = f"127.0.0.1:{free_ports(1)[0]}"
         cluster = self.cluster = self.enterContext(Cluster(size=1, extra=[f"--listen-zookeeper-urls={zookeeper}"]))

@@ -10,7 +10,7 @@ import kept_users
 import kept_witness
 import needs
 import surface
-from cluster import ROOT, encode_json, run_cairn, wait_for
+from cluster import ROOT, WITH_ZOOKEEPER, encode_json, run_cairn, wait_for
 
 needs.program("curl", "curl")
 needs.modules("python3-kazoo", "kazoo")
@@ -50,6 +50,7 @@ class Data(unittest.TestCase):
         """RocksDB could leave the files in this state (docs/reference/formats/store.md)."""
         self.opens_whole("latest-behind.tar.xz")
 
+    @unittest.skipUnless(WITH_ZOOKEEPER, "the recorded data needs this service")
     def test_named_stores_users_and_zookeepers_tree_open_whole(self):
         for data in recorded("stores.tar.xz"):
             members = kept_data.Reopened(data)
@@ -142,7 +143,8 @@ class Surface(unittest.TestCase):
         now = surface.read()
         for before in recorded("surface.json"):
             with self.subTest(before):
-                self.assertEqual(surface.lost(json.loads(before.read_text(encoding="utf-8")), now), [])
+                lost = surface.lost(json.loads(before.read_text(encoding="utf-8")), now)
+                self.assertEqual([name for name in lost if WITH_ZOOKEEPER or "zookeeper" not in name.lower()], [])
 
     def test_a_loss_is_seen_and_an_addition_is_none(self):
         before = {"flags": {"name": "default", "cors": ""}, "routes": {"/health": {"shape": [{"reason": "str"}]}},

@@ -17,7 +17,7 @@ import termios
 import unittest
 import urllib.request
 
-from cluster import BINARY, ROOT, require_binaries, wait_for
+from cluster import BINARY, ROOT, WITH_ZOOKEEPER, require_binaries, wait_for
 
 SCRIPT = ROOT / "tools/run_cluster.py"
 WELCOME = "Talk to the cluster"
@@ -118,12 +118,13 @@ class Run(unittest.TestCase):
         self.assertEqual(told.returncode, 1)
         self.assertEqual(told.stdout, "No cluster runs in data/. ./x run starts all its members.\n")
 
-        self.start("--zookeeper")
+        self.start(*(["--zookeeper"] if WITH_ZOOKEEPER else []))
         self.wait_for_text(WELCOME)
-        self.assertIn("zkCli.sh -server 127.0.0.1:2181,127.0.0.1:22181,127.0.0.1:32181\n", self.text())
-        with socket.create_connection(("127.0.0.1", 32181), 60) as zookeeper:
-            zookeeper.sendall(b"ruok")
-            self.assertEqual(zookeeper.recv(4), b"imok")
+        if WITH_ZOOKEEPER:
+            self.assertIn("zkCli.sh -server 127.0.0.1:2181,127.0.0.1:22181,127.0.0.1:32181\n", self.text())
+            with socket.create_connection(("127.0.0.1", 32181), 60) as zookeeper:
+                zookeeper.sendall(b"ruok")
+                self.assertEqual(zookeeper.recv(4), b"imok")
         self.assertEqual(self.etcdctl("get", "--print-value-only", "greeting").strip(), "hello")
         self.stop()
         self.assertIn("stopped", self.text())

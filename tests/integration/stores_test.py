@@ -17,7 +17,7 @@ import urllib.request
 
 import needs
 from certificates import Authority
-from cluster import CUT_EARLY, PATIENCE_S, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
+from cluster import CUT_EARLY, PATIENCE_S, WITH_ZOOKEEPER, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
 from contents import encoded
 
 needs.modules("python3-etcd3", "etcd3", "grpc")
@@ -195,10 +195,11 @@ class Stores(unittest.TestCase):
         for line, status, text in (("", 2, "needs create, ls"), ("create ok Bad", 2, "lowercase"),
                                    ("create ok --quota=much", 2, "is no quota"), ("move ok", 2, "needs --members"),
                                    ("ls --yes", 2, "has no flag"), ("rm default --yes", 2, "always there"),
-                                   ("create ok --members=m9", 1, "no member"),
-                                   ("create zookeeper", 1, "reserved"), ("create files", 1, "reserved"),
+                                   ("create ok --members=m9", 1, "no member"), ("create files", 1, "reserved"),
                                    (f"create ok --from={__file__}", 1, "a text file"), ("status ok", 1, "no store")):
             self.assertIn(text, self.cluster.store(*line.split(), status=status))
+        if WITH_ZOOKEEPER:
+            self.assertIn("reserved", self.cluster.store("create", "zookeeper", status=1))
         for flag in ("--listen-store=http://127.0.0.1:1", "--listen-store=a=https://127.0.0.1:1", "--store-domain=a:1"):
             result = run_cairn("config", flag)
             self.assertEqual((result.returncode, flag.partition("=")[0] in result.stderr), (2, True), result)
@@ -350,9 +351,10 @@ class Users(unittest.TestCase):
         m1, m2 = cluster.members
         ca = Authority(cluster.folder / "tls")
         ca.sign("server")
-        for member, scheme in ((m1, "tls"), (m2, "tls+plain")):
-            member.extra += [f"--listen-zookeeper-urls={scheme}://127.0.0.1:{free_ports(1)[0]}",
-                             *ca.server_flags("server")]
+        if WITH_ZOOKEEPER:
+            for member, scheme in ((m1, "tls"), (m2, "tls+plain")):
+                member.extra += [f"--listen-zookeeper-urls={scheme}://127.0.0.1:{free_ports(1)[0]}",
+                                 *ca.server_flags("server")]
         backup, file, root = cluster.folder / "saved.db", cluster.folder / "password", "--user=root:default"
         with cluster:
             cluster.put("k", "v")
@@ -386,8 +388,10 @@ class Users(unittest.TestCase):
             def notes():
                 done = cluster.cairn("status", "--json", root)
                 return done.returncode == 0 and " ".join(p["what"] for p in json.loads(done.stdout)["problems"])
-            self.assertRegex(wait_for(notes, "a healthy cluster", explain=cluster.logs),
-                             "The stores bare and old have users switched off.*ZooKeeper's port is open .* on m2\\.")
+            told = wait_for(notes, "a healthy cluster", explain=cluster.logs)
+            self.assertIn("The stores bare and old have users switched off", told)
+            if WITH_ZOOKEEPER:
+                self.assertRegex(told, "switched off.*ZooKeeper's port is open .* on m2\\.")
             wait_for(lambda: "a store is open to everybody" in m1.log_text(), "a line in the log")
 
 

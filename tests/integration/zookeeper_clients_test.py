@@ -94,7 +94,7 @@ class Clients(unittest.TestCase):
                 shell.wait_for_line(expected)
 
     def test_curator(self):
-        told = self.output("java", "-cp", ":".join(JARS), HERE / "java/CuratorRecipes.java", self.address)
+        told = self.output("java", "-cp", ":".join(JARS), HERE / "java/zookeeper/CuratorRecipes.java", self.address)
         self.assertIn("all recipes work", told)
 
     def test_node(self):

@@ -13,7 +13,7 @@ import urllib.request
 
 import needs
 from certificates import Authority
-from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+from cluster import PATIENCE_S, WITH_ZOOKEEPER, Cluster, free_ports, run_cairn, wait_for
 from secure import switch_users_on
 
 needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
@@ -22,6 +22,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError, NodeExistsError
 from kazoo.security import make_acl
 
+assert WITH_ZOOKEEPER, "the other tests leave out their checks of this service"
 logging.getLogger("kazoo").setLevel(logging.CRITICAL)
 RETRY = {"max_tries": -1, "delay": 0.05, "max_delay": 0.2}
 
