@@ -15,6 +15,8 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libsnappy-dev zlib1g-dev protobuf-compiler"
 # What a user talks to a running cluster with, and the integration tests too.
 CLIENT_PACKAGES="etcd-client"
+# The linker of test programs.
+TEST_PACKAGES="mold"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
 # node_client.
 LINT_PACKAGES="clang-14 clang-format-14 clang-tidy-22 shellcheck flake8 mypy"
@@ -286,7 +288,7 @@ test_all() {
   sanitized=${1:-^$}
   sanitized_programs=$([ $# -eq 0 ] || python3 -B tools/test_files.py build/asan "$sanitized")
   # shellcheck disable=SC2046,SC2086
-  packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
+  packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
   node_client
   build release cairn cairn-next cairn-portable cairn_libraries
   # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
@@ -457,6 +459,7 @@ cmd_ci() {
     *) die "ci takes no option but --all" ;;
   esac
   cmd_lint ""
+  packages "$TEST_PACKAGES"
   configure asan
   names=$(echo "$changed" | python3 -B tools/tests_of.py build/asan)
   list_programs=all_programs
@@ -476,7 +479,7 @@ case "$command" in
     ;;
   deps)
     # shellcheck disable=SC2046,SC2086
-    packages $BUILD_PACKAGES $CLIENT_PACKAGES $(test_packages tests/integration/*.py)
+    packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
     node_client
     (lint_packages) || say "x: everything but the tools of ./x lint is installed"
     ;;
