@@ -73,7 +73,7 @@ class TestTree final : private MachineObserver, private Watcher {
   apply::Applier applier_{*store_, cluster_, *machine_, NodeId(1), /*slice_keys=*/2};
   Reader reader_{*store_};
   ChildLists children_{ChildLists::Limits()};
-  WatchTable table_{std::make_shared<frontend::SliceQueue>(host_.env().executor, [] { return 0; })};
+  WatchTable table_{std::make_shared<frontend::SliceQueue>(host_.env().executor)};
   WatchTable::Set watches_{table_, *this};
 };
 

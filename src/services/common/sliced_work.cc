@@ -4,6 +4,12 @@
 #include <utility>
 
 namespace cairn::frontend {
+namespace {
+
+// On a busy loop, other work gets this many times as long as the slices.
+constexpr int kOthersShare = 4;
+
+}  // namespace
 
 void SliceQueue::Begin(SlicedWork* work) {
   if (executor_.Now() != turn_) {
@@ -22,34 +28,31 @@ void SliceQueue::Add(SlicedWork* work) {
 }
 
 void SliceQueue::Ask() {
-  if (waiting_.empty() || closed_ || std::exchange(asked_, true)) return;
+  if (waiting_.empty() || closed_ || asked_at_) return;
   asked_at_ = executor_.NowExact();
-  executor_.Post([self = weak_from_this()] {
-    if (const std::shared_ptr<SliceQueue> queue = self.lock()) queue->RunNext();
+  RunInLaterTurn(2);
+}
+
+void SliceQueue::RunInLaterTurn(int turns) {
+  executor_.Post([self = weak_from_this(), turns] {
+    const std::shared_ptr<SliceQueue> queue = self.lock();
+    if (queue != nullptr) turns > 1 ? queue->RunInLaterTurn(turns - 1) : queue->RunSlices();
   });
 }
 
-void SliceQueue::RunNext() {
-  if (waiting_.empty() || closed_) {
-    asked_ = false;
-    return;
-  }
+void SliceQueue::RunSlices() {
   const env::Time begin = executor_.NowExact();
-  const uint64_t demand = demand_();
-  if (demand != seen_demand_ && begin < rest_until_) {
-    rest_timer_ = executor_.Schedule(rest_until_, [this] { RunNext(); });
-    return;
+  const env::Duration share = std::clamp((begin - *asked_at_) / kOthersShare, kSlice, kLongestRun);
+  for (env::Duration used{0}; !waiting_.empty() && !closed_;) {
+    SlicedWork* work = waiting_.front();
+    waiting_.pop_front();
+    work->waits_ = false;
+    if (work->RunSlice()) work->Continue();
+    const env::Duration before = std::exchange(used, executor_.NowExact() - begin);
+    // In a simulation the clock may stand still.
+    if (used == before || used + kSlice / 2 > share) break;
   }
-  const bool late = demand != seen_demand_ && begin - std::max(rest_until_, asked_at_) > kLate;
-  rest_ = late ? std::min(2 * rest_, kMostRest) : std::max(rest_ * 3 / 4, kLeastRest);
-  asked_ = false;
-  seen_demand_ = demand;
-  SlicedWork* work = waiting_.front();
-  waiting_.pop_front();
-  work->waits_ = false;
-  if (work->RunSlice()) work->Continue();
-  const env::Time end = executor_.NowExact();
-  rest_until_ = end + rest_ * (end - begin);
+  asked_at_.reset();
   Ask();
 }
 

@@ -1,19 +1,17 @@
 // SlicedWork: long work of the services. It runs on the loop in slices, and other work continues in
-// between. Each member has one queue. It runs one slice a turn, and the waiting jobs take turns.
+// between. The jobs of a queue take turns.
 //
-// Small requests must not wait for large ones. While there is other work, each slice is followed by
-// a pause of 4 to 64 times its length. The factor doubles when the next slice starts late, because
-// the loop is then overloaded or shares its processor with other busy programs. It falls again when
-// slices start on time. So all long work together gets between 1/5 and 1/65 of the loop. An idle
-// member does not pause.
+// Slices run in every second turn of the loop. So a request that arrives during a slice gets the next
+// turn without one. The loop never sleeps while a job waits. If the other work takes long, several
+// slices run in a row, so that a queue gets about a fifth of a busy loop.
 //
 // Most work is finished in its first slice, which need not wait for the queue.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <deque>
-#include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "src/env/executor.h"
@@ -25,19 +23,15 @@ class SlicedWork;
 class SliceQueue : public std::enable_shared_from_this<SliceQueue> {
  public:
   static constexpr env::Duration kSlice = env::microseconds(200);
-  static constexpr int kLeastRest = 4;
-  static constexpr int kMostRest = 64;
-  static constexpr env::Duration kLate = kSlice / 2;
+  // The most time for slices in a row.
+  static constexpr env::Duration kLongestRun = 5 * kSlice;
   // The time for first slices in one turn, the same as for applying entries.
   static constexpr env::Duration kFirstSlices = env::milliseconds(2);
 
-  // `demand` returns a number that changes whenever there is other work: requests arrive or entries
-  // are applied. It is not called after Close. The executor must outlive the queue.
-  SliceQueue(env::Executor& executor, std::function<uint64_t()> demand)
-      : executor_(executor), demand_(std::move(demand)) {}
+  // The executor must outlive the queue.
+  explicit SliceQueue(env::Executor& executor) : executor_(executor) {}
   SliceQueue(const SliceQueue&) = delete;
   SliceQueue& operator=(const SliceQueue&) = delete;
-  ~SliceQueue() { executor_.Cancel(rest_timer_); }
 
   // No slice runs after this. Call it before destroying what the work uses.
   void Close() { closed_ = true; }
@@ -50,20 +44,15 @@ class SliceQueue : public std::enable_shared_from_this<SliceQueue> {
   void Begin(SlicedWork* work);
   void Add(SlicedWork* work);
   void Ask();
-  void RunNext();
+  void RunInLaterTurn(int turns);
+  void RunSlices();
 
   env::Executor& executor_;
-  const std::function<uint64_t()> demand_;
   std::deque<SlicedWork*> waiting_;
   bool closed_ = false;
-  env::Time asked_at_;
-  bool asked_ = false;        // RunNext is scheduled for a later turn or for the end of the pause
-  uint64_t seen_demand_ = 0;  // value of `demand` before the last slice
-  int rest_ = kMostRest / 4;  // length of the pause, as a multiple of the last slice
-  env::Time rest_until_;      // applies only while there is other work
-  env::TimerId rest_timer_;
-  env::Time turn_;                 // the last turn with a first slice
-  env::Duration first_slices_{0};  // time spent on first slices in that turn
+  std::optional<env::Time> asked_at_;  // RunSlices will run
+  env::Time turn_;                     // the last turn with a first slice
+  env::Duration first_slices_{0};      // time spent on first slices in that turn
 };
 
 class SlicedWork {

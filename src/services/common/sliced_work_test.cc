@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -18,13 +17,10 @@ using env::Time;
 // An executor whose clock is set by the test, also during a turn.
 class FakeExecutor final : public env::Executor {
  public:
-  // Runs one turn: the tasks posted before it and the timers that are due.
-  void Turn() {
-    for (env::Task& task : std::exchange(posted_, {})) task();
-    while (!timers_.empty() && timers_.begin()->first.first <= now) {
-      env::Task task = std::move(timers_.begin()->second);
-      timers_.erase(timers_.begin());
-      task();
+  // Each turn runs the tasks posted before it.
+  void Turns(int count) {
+    for (int i = 0; i < count; ++i) {
+      for (env::Task& task : std::exchange(posted_, {})) task();
     }
   }
   Time Now() const override { return in_turn.value_or(now); }
@@ -33,13 +29,11 @@ class FakeExecutor final : public env::Executor {
   int64_t UnixNanos() const override { return 0; }
   void Post(env::Task task) override { posted_.push_back(std::move(task)); }
   void AtTurnEnd(env::Task task) override { posted_.push_back(std::move(task)); }
-  env::TimerId Schedule(Time at, env::Task task) override {
-    timers_.emplace(std::pair(at, ++last_), std::move(task));
-    return {last_};
+  env::TimerId Schedule(Time, env::Task) override {
+    ADD_FAILURE() << "the loop would sleep while work waits";
+    return {};
   }
-  bool Cancel(env::TimerId id) override {
-    return std::erase_if(timers_, [id](const auto& t) { return t.first.second == id.value; }) > 0;
-  }
+  bool Cancel(env::TimerId) override { return false; }
   std::unique_ptr<env::Worker> NewWorker(std::string_view, env::Priority) override {
     return nullptr;
   }
@@ -53,8 +47,6 @@ class FakeExecutor final : public env::Executor {
  private:
   Random random_{1};
   std::vector<env::Task> posted_;
-  std::map<std::pair<Time, uint64_t>, env::Task> timers_;
-  uint64_t last_ = 0;
 };
 
 class SlicedWorkTest : public ::testing::Test {
@@ -77,24 +69,21 @@ class SlicedWorkTest : public ::testing::Test {
   };
 
   FakeExecutor executor_;
-  uint64_t demand_ = 0;
-  std::shared_ptr<SliceQueue> queue_ =
-      std::make_shared<SliceQueue>(executor_, [this] { return demand_; });
+  std::shared_ptr<SliceQueue> queue_ = std::make_shared<SliceQueue>(executor_);
   std::string log_;
   Work a_{queue_, executor_, 'a', &log_};
   Work b_{queue_, executor_, 'b', &log_};
 };
 
-TEST_F(SlicedWorkTest, EachTurnRunsOneSliceOfTheNextWork) {
+TEST_F(SlicedWorkTest, EachSliceIsFollowedByATurnWithoutOne) {
   a_.Continue();
   a_.Continue();
   b_.Continue();
-  EXPECT_EQ(log_, "");
-  executor_.Turn();
-  EXPECT_EQ(log_, "a");
-  executor_.Turn();
-  executor_.Turn();
-  EXPECT_EQ(log_, "aba");
+  for (int i = 0; i < 6; ++i) {
+    executor_.Turns(1);
+    log_.push_back('.');
+  }
+  EXPECT_EQ(log_, ".a..b..a.");
 }
 
 // First slices run immediately while the turn has time for them.
@@ -103,9 +92,9 @@ TEST_F(SlicedWorkTest, TheFirstSliceNeedNotWait) {
   b_.left = 2;
   b_.Begin();
   EXPECT_EQ(log_, "b");
-  executor_.Turn();
+  executor_.Turns(2);
   EXPECT_EQ(log_, "ba");
-  executor_.Turn();
+  executor_.Turns(2);
   EXPECT_EQ(log_, "bab");
   std::vector<std::unique_ptr<Work>> many;
   log_.clear();
@@ -121,58 +110,33 @@ TEST_F(SlicedWorkTest, TheFirstSliceNeedNotWait) {
 TEST_F(SlicedWorkTest, FinishedWorkIsNotCalledAgain) {
   a_.left = 1;
   a_.Continue();
-  executor_.Turn();
-  executor_.Turn();
+  executor_.Turns(4);
   EXPECT_EQ(log_, "a");
   EXPECT_TRUE(executor_.idle());
 }
 
-TEST_F(SlicedWorkTest, ItRestsWhileOthersWantTheLoop) {
+TEST_F(SlicedWorkTest, ItGetsItsShareOfABusyLoop) {
+  a_.left = 100'000;
   a_.Continue();
-  b_.Continue();
-  ++demand_;
-  executor_.Turn();
-  ASSERT_EQ(log_, "a");
-  const Time end = executor_.now;
-  for (int i = 0; i < 10; ++i) {
-    ++demand_;
-    executor_.now = executor_.now + SliceQueue::kLeastRest * SliceQueue::kSlice / 10 - Duration(1);
-    executor_.Turn();
-    EXPECT_EQ(log_, "a");
-  }
-  executor_.now = end + SliceQueue::kMostRest * SliceQueue::kSlice;
-  executor_.Turn();
-  EXPECT_EQ(log_, "ab");
-}
-
-// Measures the share of the time that slices get while requests never stop.
-TEST_F(SlicedWorkTest, ItRestsLongerWhenTheLoopComesLate) {
-  a_.Continue();
-  const auto share = [&](Duration turn) {
-    for (int settle = 0; settle < 2; ++settle) {
-      const Time begin = executor_.now;
-      log_.clear();
-      while (executor_.now - begin < env::seconds(1)) {
-        ++demand_;
-        executor_.now = executor_.now + turn;
-        executor_.Turn();
-      }
+  // In each turn, the other work takes `others`.
+  const auto share = [&](Duration others) {
+    log_.clear();
+    for (const Time end = executor_.now + env::seconds(1); executor_.now < end;) {
+      executor_.now = executor_.now + others;
+      executor_.Turns(1);
     }
     return static_cast<double>(log_.size()) * 0.0002;
   };
-  a_.left = 100'000;
-  EXPECT_NEAR(share(microseconds(10)), 0.2, 0.02);
-  EXPECT_LT(share(microseconds(3000)), 0.03);
-  EXPECT_GT(share(microseconds(3000)), 0.01);
-  EXPECT_NEAR(share(microseconds(10)), 0.2, 0.02);  // it recovers
+  EXPECT_NEAR(share(microseconds(0)), 1, 0.01);
+  EXPECT_NEAR(share(microseconds(100)), 0.5, 0.01);
+  EXPECT_NEAR(share(microseconds(1200)), 0.2, 0.01);
 }
 
-TEST_F(SlicedWorkTest, ItDoesNotRestWhenNobodyElseCame) {
-  ++demand_;
+TEST_F(SlicedWorkTest, ALateLoopDoesNotMakeUpForAllItsTime) {
   a_.Continue();
-  for (int i = 0; i < 10; ++i) executor_.Turn();
-  EXPECT_EQ(log_, "aaaaaaaaaa");
-  EXPECT_EQ(executor_.now, Time() + 10 * SliceQueue::kSlice);
+  executor_.now = executor_.now + env::seconds(1);
+  executor_.Turns(2);
+  EXPECT_EQ(std::ssize(log_), SliceQueue::kLongestRun / SliceQueue::kSlice);
 }
 
 TEST_F(SlicedWorkTest, WorkThatGoesWhileItWaitsIsForgotten) {
@@ -181,16 +145,16 @@ TEST_F(SlicedWorkTest, WorkThatGoesWhileItWaitsIsForgotten) {
     gone.Continue();
     a_.Continue();
   }
-  executor_.Turn();
+  executor_.Turns(2);
   EXPECT_EQ(log_, "a");
 }
 
 TEST_F(SlicedWorkTest, AClosedQueueRunsNothing) {
   a_.Continue();
   queue_->Close();
-  executor_.Turn();
+  executor_.Turns(2);
   b_.Continue();
-  executor_.Turn();
+  executor_.Turns(2);
   EXPECT_EQ(log_, "");
 }
 

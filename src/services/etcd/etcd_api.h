@@ -72,8 +72,7 @@ class EtcdApi {
         methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
                  freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader),
         quota_(quota_parts(), limits_.quota_backend_bytes),
-        slices_(
-            std::make_shared<frontend::SliceQueue>(parts_.executor, [this] { return Demand(); })),
+        slices_(std::make_shared<frontend::SliceQueue>(parts_.executor)),
         delete_limit_(parts_.store, failures_, limits_, slices_),
         hashes_(parts_.store, member_, failures_, stats_, slices_),
         kv_(methods_, parts_.replica, parts_.machine, quota_, delete_limit_, freshness_,
@@ -178,10 +177,6 @@ class EtcdApi {
             .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &parts_.applier)};
   }
   InnerCalls inner_calls() const { return {parts_.executor, parts_.server, callers_}; }
-  // A counter of the other work on the loop: requests from clients and entries from the log.
-  uint64_t Demand() const {
-    return parts_.server.stats().requests + parts_.store.applied().index.value;
-  }
   std::string Metrics() {
     stats_.reads = kv_.reads();
     return MetricsPage(parts_, monitored_, member_, quota_, stats_);

@@ -34,7 +34,7 @@ class GatewayTest : public http::testing::ServerTest {
   void SetUp() override {
     options_.metadata.assign(kMetadataNames.begin(), kMetadataNames.end());
     ServerTest::SetUp();
-    slices_ = std::make_shared<frontend::SliceQueue>(world_.loop(), [] { return 0; });
+    slices_ = std::make_shared<frontend::SliceQueue>(world_.loop());
     gateway_ = std::make_unique<JsonGateway>(*server_, slices_);
     server_->HandleUnary(
         "/etcdserverpb.KV/Range",

@@ -43,8 +43,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
       options_(options),
       budgets_(std::make_shared<Budgets>(options.api.limits)),
       router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
-      slices_(std::make_shared<frontend::SliceQueue>(
-          env.executor, [this, &http] { return http.stats().requests + syncs_.count(); })) {
+      slices_(std::make_shared<frontend::SliceQueue>(env.executor)) {
   if (options.json_gateway) gateway_.emplace(http, slices_);
   host.wal().SetSyncObserver([this](env::Duration took) {
     syncs_.Observe(took);

@@ -36,8 +36,7 @@ class FrontEndImpl final : public FrontEnd {
 
   void Attach(Copy copy) override {
     CHECK(service_ == nullptr, "one copy at a time");
-    service_ =
-        std::make_unique<Service>(env_.executor, options_, std::move(copy), connections_.traffic());
+    service_ = std::make_unique<Service>(env_.executor, options_, std::move(copy));
     if (observer_) observer_(service_.get());
   }
 

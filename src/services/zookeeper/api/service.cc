@@ -19,13 +19,11 @@ ServerFacts::Mode ModeOf(const raft::NodeStatus& status) {
 
 }  // namespace
 
-Service::Service(env::Executor& loop, const Options& settings, Copy own, const Traffic& traffic)
+Service::Service(env::Executor& loop, const Options& settings, Copy own)
     : executor(loop),
       options(settings),
       copy(std::move(own)),
-      slices(std::make_shared<frontend::SliceQueue>(
-          loop,
-          [this, &traffic] { return traffic.received + copy.machine.lessor().applied().value; })),
+      slices(std::make_shared<frontend::SliceQueue>(loop)),
       reader(copy.machine.store()),
       watches(slices),
       reconfig(loop, copy),

@@ -32,8 +32,8 @@ class SessionHolder {
 
 class Service final : private MachineObserver {
  public:
-  // `settings` and `traffic` must outlive the service.
-  Service(env::Executor& loop, const Options& settings, Copy own, const Traffic& traffic);
+  // `settings` must outlive the service.
+  Service(env::Executor& loop, const Options& settings, Copy own);
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
   ~Service();
