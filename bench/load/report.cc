@@ -51,6 +51,18 @@ std::string ErrorsJson(const Outcome& o) {
   return out + "}";
 }
 
+// A short open loop lists all its latencies, so that several such runs can be taken together.
+constexpr uint64_t kMostListed = 500;
+
+std::string EachLatencyJson(const Histogram& latency) {
+  std::string out = "[";
+  for (uint64_t i = 0; i < latency.count(); ++i) {
+    const double share = (static_cast<double>(i) + 0.5) / static_cast<double>(latency.count());
+    Append(out, "%s%.1f", i == 0 ? "" : ",", Micros(latency.Quantile(share)));
+  }
+  return out + "]";
+}
+
 }  // namespace
 
 std::string Refusal(const Outcome& o, const Options& options) {
@@ -100,6 +112,9 @@ std::string ReportJson(const Outcome& o, const Options& options) {
          o.latency.mean() / 1e3, Micros(o.latency.Quantile(0.5)), Micros(o.latency.Quantile(0.9)),
          Micros(o.latency.Quantile(0.99)), Micros(o.latency.Quantile(0.999)),
          Micros(o.latency.max()));
+  if (options.rate > 0 && o.latency.count() <= kMostListed) {
+    out += "\"each_latency_us\":" + EachLatencyJson(o.latency) + ",";
+  }
   out += "\"errors\":" + ErrorsJson(o) + ",\"first_error\":" + Quoted(o.first_error) + ",";
   Append(out, "\"longest_gap_ms\":%.1f,\"reconnects\":%llu,", Millis(o.longest_gap),
          static_cast<unsigned long long>(o.reconnects));

@@ -24,6 +24,15 @@ TEST(Report, TellsRateAndQuantiles) {
   EXPECT_NE(json.find("\"doubt\":\"\""), std::string::npos);
 }
 
+TEST(Report, AShortOpenLoopListsEachLatency) {
+  Outcome o;
+  for (const int nanos : {200, 100, 200}) o.latency.Record(nanos);
+  Options options;
+  options.rate = 1;
+  EXPECT_NE(ReportJson(o, options).find("\"each_latency_us\":[0.1,0.2,0.2]"), std::string::npos);
+  EXPECT_EQ(ReportJson(Good(), options).find("each_latency_us"), std::string::npos);
+}
+
 TEST(Report, RefusesWhenTooMuchFailed) {
   Outcome o = Good();
   o.by_code[14] = 2;

@@ -6,9 +6,10 @@ import os
 import statistics
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Sequence
 
+from . import neighbours
 from .context import Context, each_on_its_own
 from .errors import ShapeFailed
 from .loading import Figures
@@ -17,10 +18,10 @@ from .processes import START_TIMEOUT_S, Cluster, System
 from .shapes import Group, Plan
 
 DEFAULTS = {"systems": "cairn", "rounds": 9, "seconds": 3.0, "warmup": 0.5, "keys": 160_000}
-IDLE, RESTART, LOADED, NEIGHBOUR = "stores-idle", "stores-restart", "stores-loaded", "stores-neighbour"
+IDLE, RESTART, LOADED = "stores-idle", "stores-restart", "stores-loaded"
+NEIGHBOUR, LIST = "stores-neighbour", "stores-list"
 IDLE_STORES, LOADED_STORES = 100, 16
 FULL_LOAD = ["put", "--connections=64", "--streams=8"]
-LIGHT_LOAD = ["put", "--connections=3", "--streams=64", "--rate=200"]
 CREATORS = 8  # side by side
 MIB = 1 << 20
 
@@ -94,7 +95,7 @@ def full_load(context: Context, cluster: Cluster, names: Sequence[str]) -> tuple
         return statistics.mean(m.metric("etcd_disk_wal_fsync_duration_seconds_count") or 0 for m in cluster.members)
 
     arguments = [*FULL_LOAD, flag(names), f"--keys={max(1, context.options.keys // len(names))}"]
-    cluster.settle()  # also until the stores of the last load no longer count as quiet neighbours
+    cluster.settle()
     context.load(cluster, arguments, context.options.warmup)
     before = syncs()
     figures = context.load(cluster, arguments)
@@ -117,29 +118,20 @@ def measure_loaded(context: Context, cluster: Cluster) -> Figures:
 
 
 def measure_neighbour(context: Context, cluster: Cluster) -> Figures:
-    busy, quiet = create(context, cluster, 2)
-    options = context.options
-    light = [*LIGHT_LOAD, flag([quiet]), f"--warmup={options.warmup}"]
-    rounds = []
-    for _ in range(options.rounds):
-        alone = context.load(cluster, light)
-        with context.begin_load(cluster, [*FULL_LOAD, flag([busy]), f"--keys={options.keys}"],
-                                options.seconds + 1.5 * options.warmup) as load:
-            beside = context.load(cluster, light)
-            full = load.finish()
-        cluster.settle()
-        rounds.append({"alone_p99": alone["p99_us"] / 1000, "beside_p99": beside["p99_us"] / 1000,
-                       "alone_p50": alone["p50_us"] / 1000, "beside_p50": beside["p50_us"] / 1000,
-                       "p99_ratio": beside["p99_us"] / alone["p99_us"],
-                       "busy_rate": full["rate"], "busy_p99": full["p99_us"] / 1000})
-    return medians(rounds)
+    with context.cluster() as second, context.cluster() as third:
+        for each in (cluster, second, third):
+            busy, quiet = create(context, each, 2)
+        return neighbours.measure_stores(context, neighbours.Place(cluster, cluster), neighbours.Place(second, third),
+                                         flag([busy]), flag([quiet]))
 
 
-SHAPES = {IDLE: measure_idle, RESTART: measure_restart, LOADED: measure_loaded, NEIGHBOUR: measure_neighbour}
+SHAPES = {IDLE: measure_idle, RESTART: measure_restart, LOADED: measure_loaded, NEIGHBOUR: measure_neighbour,
+          LIST: neighbours.measure_list}
 
 
-def seconds_of(options: argparse.Namespace, _: Sequence[str]) -> float:
-    return float(10 + 2 * options.rounds * (options.seconds + options.warmup + 2))
+def seconds_of(options: argparse.Namespace, shapes: Sequence[str]) -> float:
+    rounds = {NEIGHBOUR: neighbours.ROUND_S, LIST: 3}.get(shapes[0], 2 * (options.seconds + options.warmup + 2))
+    return float(10 + options.rounds * rounds)
 
 
 def chosen(text: str) -> Plan:
@@ -157,6 +149,18 @@ class Line:
     what: str
     least: float | None = None
     most: float | None = None
+    aim: bool = False  # missing it does not fail the command
+
+
+def neighbour_lines(load: str, rate: int) -> list[Line]:
+    key = f"{load}_{rate}"
+    kept = Line(NEIGHBOUR, f"{key}_kept", f"  beside {rate} writes/s: share of that", least=0.5)
+    p50 = Line(NEIGHBOUR, f"{key}_p50_ratio", "      divided by the control's", most=2)
+    return [kept, *([replace(kept, what="", least=0.9, aim=True)] if rate == 1 else []),
+            Line(NEIGHBOUR, f"{key}_p50", "    the quiet store's p50, ms"),
+            p50, replace(p50, what="", most=1.5, aim=True),
+            *([Line(NEIGHBOUR, f"{key}_p99_ratio", "    its p99, divided by the control's", most=1.5, aim=True)]
+              if rate > 1 else [])]
 
 
 LINES = [
@@ -173,13 +177,17 @@ LINES = [
     Line(LOADED, "one_syncs", "syncs of the log/s: one store"),
     Line(LOADED, "many_syncs", f"  {LOADED_STORES} stores"),
     Line(LOADED, "syncs_ratio", "  ratio", most=1),
-    Line(NEIGHBOUR, "alone_p50", "p50 of a quiet store, ms: alone"),
-    Line(NEIGHBOUR, "beside_p50", "  beside a store at full load"),
-    Line(NEIGHBOUR, "alone_p99", "p99 of a quiet store, ms: alone"),
-    Line(NEIGHBOUR, "beside_p99", "  beside a store at full load"),
-    Line(NEIGHBOUR, "p99_ratio", "  ratio", most=2),
-    Line(NEIGHBOUR, "busy_rate", "the store at full load: puts/s"),
-    Line(NEIGHBOUR, "busy_p99", "  p99, ms"),
+    *(line for load, (what, _) in neighbours.BUSY_LOADS.items()
+      for line in [Line(NEIGHBOUR, f"{load}_rate", f"a busy store alone: {what}/s"),
+                   *(each for rate in neighbours.QUIET_RATES for each in neighbour_lines(load, rate))]),
+    Line(NEIGHBOUR, "quiet_errors", "calls of the quiet store that failed", most=0),
+    Line(LIST, "list_s", "a list of 100 MB beside 100 writes/s, s"),
+    Line(LIST, "etcd_list_s", "  on etcd"),
+    Line(LIST, "list_ratio", "  ratio", most=0.5, aim=True),
+    Line(LIST, "write_p50", "the writes meanwhile: p50, ms"),
+    Line(LIST, "etcd_write_p50", "  on etcd"),
+    Line(LIST, "write_p99", "  p99, ms"),
+    Line(LIST, "etcd_write_p99", "  on etcd"),
 ]
 
 
@@ -190,14 +198,21 @@ class Verdict:
 
     @property
     def failed(self) -> bool:
+        return self.missed and not self.line.aim
+
+    @property
+    def missed(self) -> bool:
         least, most = self.line.least, self.line.most
         return (least is not None and self.value < least) or (most is not None and self.value > most)
 
     def __str__(self) -> str:
         line = self.line
         text = f"{line.what:<42}{self.value:>12,.{0 if self.value >= 100 else 3}f}"
-        goal = f"at least {line.least:g}" if line.least else f"at most {line.most:g}" if line.most else ""
-        return f"{text}   {goal}: {'MISSED' if self.failed else 'ok'}" if goal else text
+        if line.least is None and line.most is None:
+            return text
+        goal = f"at least {line.least:g}" if line.least is not None else f"at most {line.most:g}"
+        verdict = "MISSED" if self.failed else "not reached" if self.missed else "ok"
+        return f"{text}   {'aim: ' if line.aim else ''}{goal}: {verdict}"
 
 
 def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:

@@ -302,6 +302,12 @@ class Stores(unittest.TestCase):
         self.assertEqual([v.line.figure for v in verdicts if v.failed], ["first_s", "rate_ratio"])
         self.assertEqual(stores.table(verdicts).count("MISSED"), 2)
 
+    def test_a_missed_bound_fails_and_a_missed_aim_does_not(self):
+        figures = {line.figure: 1 for line in stores.LINES} | {"puts_1_kept": 0.8, "reads_50_p50_ratio": 2.1}
+        verdicts = stores.judge({stores.NEIGHBOUR: {"cairn": [figures]}})
+        self.assertEqual([v.line.figure for v in verdicts if v.failed], ["reads_50_p50_ratio", "quiet_errors"])
+        self.assertEqual(stores.table(verdicts).count("not reached"), 2)
+
     def test_an_unknown_shape_is_refused(self):
         self.assertRaisesRegex(ValueError, "stores-idle", stores.chosen, "put-64x8")
 
