@@ -32,6 +32,7 @@ from bench.suite import report
 MOST_IN_ROWS = 160
 
 SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
+NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 
 
 def script(name: str) -> tuple[str, str]:
@@ -45,6 +46,8 @@ WITH_USERS = {
 
 # Mutations that a specific test finds and a random run hardly ever would: mutation -> binary, test.
 UNITS = {
+    "busy-store-never-yields": (NEIGHBOURS, "FairTurnsTest.ABusyWriterKeepsTheLoopFullAndAQuietOneStaysQuick"),
+    "busy-store-starves": (NEIGHBOURS, "FairTurnsTest.AQuietGroupWithWorkInEveryTurnStarvesNobody"),
     "certificate-without-its-ca": ("src/net/tls/tls_test", "TlsTest.ACertificateOfAnotherAuthorityIsRefused"),
     "change-answered-when-applied": (
         "src/replication/replica/replica_test", "MembershipTest.AChangeIsConfirmedByTheLeaderBeforeItIsAnswered"),
@@ -69,6 +72,7 @@ UNITS = {
     "snapshot-over-newer-state": (
         "src/cluster/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
     "snapshot-old-membership": script("snapshot_membership"),
+    "window-limits-rate": (NEIGHBOURS, "FairTurnsTest.TheWindowIsNoLimitForMembersThatAreFarApart"),
     "witness-as-successor": script("witness_never_leads"),
     "witness-before-copies": script("witness_leader_dies"),
     "witness-before-disk": script("witness"),

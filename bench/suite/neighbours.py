@@ -50,7 +50,7 @@ def rate_of(load: Running) -> float:
     try:
         return float(load.finish()["rate"])
     except ShapeFailed as failure:
-        if str(failure) != "no call succeeded":
+        if not str(failure).startswith("no call succeeded"):
             raise
         return 0  # the disk has stalled for the whole slice
 
@@ -64,7 +64,7 @@ def measure_busy_load(context: Context, shared: Place, control: Place, busy: Seq
     for turn in range(PASSES * context.options.rounds):
         for rate, place in random.sample(slices, len(slices)):
             seconds = max(SLICE_S, 1 / rate)
-            with context.begin_load(place.busy, [*busy, f"--warmup={WARMUP_S}"], seconds) as load:
+            with context.begin_load(place.busy, [*busy, "--max-errors=1", f"--warmup={WARMUP_S}"], seconds) as load:
                 writes = begin_writes(context, place.quiet, rate, [quiet], seconds, turn).finish()
                 rates[rate, place].append(rate_of(load))
             latencies[rate, place] += writes["each_latency_us"]
@@ -128,7 +128,7 @@ def measure_list(context: Context, cluster: Cluster) -> Figures:
                 seconds, latencies = lists_beside_writes(context, each, turn)
                 lists[name] += seconds
                 writes[name] += latencies
-    figures = {}
+    figures: Figures = {}
     for name in clusters:
         figures |= {f"{name}list_s": statistics.median(lists[name]),
                     f"{name}write_p50": statistics.median(writes[name]) / 1000,

@@ -143,6 +143,10 @@ inline constexpr MutationInfo kMutations[] = {
     {"copy-deleted-while-it-votes", "a move ends before the old copies have left the group"},
     {"move-ended-by-an-earlier-one", "the end of a move also ends the move that has replaced it"},
     {"deletion-not-resumed", "a crash leaves the remains of a deleted copy for ever"},
+    // Fair turns.
+    {"busy-store-never-yields", "a busy store takes long turns beside a quiet one"},
+    {"busy-store-starves", "a busy store sits out every turn in which a quiet one has work"},
+    {"window-limits-rate", "a busy store's window is the same however long a commit takes"},
     // Apply.
     {"apply-depends-on-member", "the member that received a command applies it differently"},
 };

@@ -23,7 +23,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "how much of the past is kept: hours (or a duration such as 30m), or revisions; 0 keeps all"},
     {"auto-tls", kBool, "false", kClientTls,
      "TLS for clients with a certificate that this member makes for itself"},
-    {"busy-store-rate", kInteger, "5000", kClients,
+    {"busy-store-rate", kInteger, "0", kClients,
      "small writes, and reads, a second for a store while a much quieter one writes; 0: no limit"},
     {"cert-file", kPath, "", kClientTls,
      "certificate for clients that use https://, in PEM format"},

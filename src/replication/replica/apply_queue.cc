@@ -47,7 +47,7 @@ void ApplyQueue::Apply(const raft::Entries& committed) {
     ApplyOne(entry);
     ++begun;
     if (!turns_.running()) return;
-    if (unfinished_) break;
+    if (unfinished_ || turns_.TimeIsUp()) break;
     if (begun % kEntriesBetweenLooks == 0 && turns_.NowExact() - began > kApplyInTurn) break;
   }
   const LogIndex applied = machine_.applied().index;
@@ -96,7 +96,7 @@ void ApplyQueue::ApplyOne(const raft::Entry& entry) {
 }
 
 // All linearizable requests wait for a long entry, so it gets as much of a turn as many short ones.
-// In a simulation no time passes within a turn, and each slice has a turn of its own.
+// If a simulated clock stands still within a turn, each slice has a turn of its own.
 void ApplyQueue::ContinueOne() {
   const env::Time began = turns_.NowExact();
   StateMachine::Reply reply;
@@ -104,7 +104,8 @@ void ApplyQueue::ContinueOne() {
   do {
     reply = machine_.Continue();
     spent = turns_.NowExact() - began;
-  } while (!reply.has_value() && spent > env::Duration(0) && spent < kApplyInTurn);
+  } while (!reply.has_value() && spent > env::Duration(0) && spent < kApplyInTurn &&
+           !turns_.TimeIsUp());
   if (!reply.has_value()) return;
   const Unfinished done = *std::exchange(unfinished_, std::nullopt);
   // The client's deadline may have passed, and then it already has an answer.

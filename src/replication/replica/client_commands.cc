@@ -88,6 +88,7 @@ bool ClientCommands::Submit() {
     }
     command->state = PendingCommands::State::kSent;
     command->term = id->term;
+    room_.NoteAppended(*id);
     throttle_.Spend(WeightOf(command->data.size()));
     any = true;
   }

@@ -129,6 +129,7 @@ ReplicaImpl::ReplicaImpl(env::Env env, const Options& options, wal::Wal& wal,
       turns_(
           executor_, options.self, options.group, [this] { RunTurn(); }, [this] { OnEnd(); }),
       neighbour_(options.neighbours, options.group, executor_.Now()),
+      fair_turns_(options.group, neighbour_, turns_),
       write_throttle_(executor_, turns_),
       read_throttle_(executor_, turns_),
       ticks_(options.heartbeat_interval / options.ticks_per_heartbeat, options.ticks_per_heartbeat,

@@ -67,7 +67,9 @@ bool ForwardedCommands::Take(Held command) {
 
 Result<raft::EntryId> ForwardedCommands::Propose(const SharedBytes& data) {
   auto id = node_.Propose(data);
-  if (id.ok()) throttle_.Spend(WeightOf(data.size()));
+  if (!id.ok()) return id;
+  room_.NoteAppended(*id);
+  throttle_.Spend(WeightOf(data.size()));
   return id;
 }
 

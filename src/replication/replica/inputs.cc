@@ -48,6 +48,7 @@ void ReplicaImpl::Propose(std::string_view command, env::Time deadline, ProposeD
     commands_.CountFailure();
     return turns_.Answer(std::move(done), std::move(refusal));
   }
+  fair_turns_.NoteWork();
   commands_.Take(raft::EntryType::kNormal, command, deadline, std::move(done));
 }
 
@@ -71,6 +72,7 @@ void ReplicaImpl::ReadIndex(env::Time deadline, ReadDone done) {
     return turns_.Answer(std::move(done), std::move(refusal));
   }
   neighbour_.NoteRead();
+  fair_turns_.NoteRead();
   reads_.Add(deadline, std::move(done));
 }
 
@@ -120,6 +122,7 @@ bool ReplicaImpl::TakeFrame(NodeId from, FrameKind kind, const SharedBytes& payl
     case FrameKind::kRaft:
       return TakeMessage(from, payload);
     case FrameKind::kForward:
+      fair_turns_.NoteWork();
       return take(DecodeForward(payload), [&](const auto& f) { forwarded_.OnForward(from, f); });
     case FrameKind::kForwardRefused:
       return take(DecodeForwardRefused(payload), [&](const auto& f) { commands_.OnRefused(f); });
@@ -159,7 +162,12 @@ bool ReplicaImpl::TakeMessage(NodeId from, const SharedBytes& payload) {
     return false;
   }
   clock_.Tell();
-  IsHeartbeat(decoded->message) ? ticks_.NoteHeartbeat() : Wake();
+  if (IsHeartbeat(decoded->message)) {
+    ticks_.NoteHeartbeat();
+  } else {
+    Wake();
+    fair_turns_.NoteWork();
+  }
   node_.Step(std::move(decoded->message));
   turns_.Request();
   return true;

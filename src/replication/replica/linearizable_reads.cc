@@ -42,7 +42,7 @@ void LinearizableReads::Serve() {
     read->done(OkStatus());
     // If the replica has stopped, the others already have their answer.
     if (!turns_.running()) return;
-    if (turns_.NowExact() >= *serve_until_) return turns_.RequestLater();
+    if (turns_.NowExact() >= *serve_until_ || turns_.TimeIsUp()) return turns_.RequestLater();
   }
 }
 

@@ -49,5 +49,20 @@ TEST(LogRoomTest, AFullLogIsTriedAgainInTheNextTurn) {
   EXPECT_TRUE(room.full());
 }
 
+TEST(LogRoomTest, AWindowCountsTheCommandsOfItsTermOnly) {
+  LogRoom room;
+  const auto is_full = [&](Term term, uint64_t end) {
+    room.EndAt(term, LogIndex(end));
+    room.Share([] { return true; }, [] { return true; });
+    return room.full();
+  };
+  EXPECT_FALSE(is_full(Term(1), 10));
+  room.NoteAppended({Term(1), LogIndex(10)});
+  EXPECT_TRUE(room.full());
+  EXPECT_TRUE(is_full(Term(1), 10));
+  EXPECT_FALSE(is_full(Term(1), 11));
+  EXPECT_FALSE(is_full(Term(3), 5));
+}
+
 }  // namespace
 }  // namespace cairn::replica::log_room_test

@@ -1,6 +1,6 @@
 // Neighbours: the replicas of one process. They tick at the same moments, so their heartbeats leave
-// in one write to each peer. Their limits for memory count for all of them together. And a busy one
-// slows down while a quiet one is in use (docs/operating/sharing.md).
+// in one write to each peer. Their limits for memory count for all of them together. And they know
+// who uses how much of the loop, so that they can take fair turns (fair_turns.h).
 #pragma once
 
 #include <algorithm>
@@ -14,6 +14,18 @@
 #include "src/env/time.h"
 
 namespace cairn::replica {
+
+// The lightest users of the loop among the groups that have work.
+struct LightUsers {
+  struct User {
+    GroupId group;
+    env::Duration use{0};
+    env::Time until;  // it is forgotten then
+  };
+  User in_turn;  // has work in the loop's present turn
+  User working;
+  User writing;
+};
 
 class Neighbours {
  public:
@@ -38,6 +50,7 @@ class Neighbours {
   env::Time last_busy_until_, other_busy_until_;
   // The two groups in use that have the fewest requests a second, so one is always another's.
   std::array<Load, 2> quietest_;
+  LightUsers light_users_;
 };
 
 // One replica among them.
@@ -51,6 +64,7 @@ class Neighbour {
 
   bool alone() const { return counted_.all() == 1; }
   env::Time first_tick() const { return all_.first_tick_; }
+  LightUsers& light_users() const { return all_.light_users_; }
 
   // For the Tally of its unanswered commands.
   size_t* pending_sum() const { return &all_.pending_bytes_; }

@@ -28,15 +28,22 @@ constexpr size_t kUncommittedBesideOthers = 1 << 20;
 
 }  // namespace
 
-// Safety depends on this order. Each step says what would break if it came earlier.
 void ReplicaImpl::RunTurn() {
-  if (!turns_.running() || telling_install_) return;
+  if (!turns_.running() || telling_install_ || !fair_turns_.MaybeBegin()) return;
+  Work();
+  fair_turns_.End();
+}
+
+// Safety depends on this order. Each step says what would break if it came earlier.
+void ReplicaImpl::Work() {
   // 1. Everything that arrived since the last turn becomes one batch: one write, one frame for each
   // peer.
   clock_.Tell();
   if (commands_.count() > 0) Wake();
-  YieldToNeighbours();
-  room_.Share([this] { return commands_.Submit(); }, [this] { return forwarded_.Submit(); });
+  const std::optional<uint64_t> rate = neighbour_.RateLimit(options_.busy_rate, executor_.Now());
+  write_throttle_.Limit(rate);
+  read_throttle_.Limit(rate);
+  SubmitCommands();
   SubmitQueries();
   reads_.Submit();
   log_reads_.BeginTurn();
@@ -51,14 +58,20 @@ void ReplicaImpl::RunTurn() {
   if (turns_.running() && node_.HasReady()) turns_.RequestLater();
 }
 
-void ReplicaImpl::YieldToNeighbours() {
+void ReplicaImpl::SubmitCommands() {
   const env::Time now = executor_.Now();
-  const size_t most = options_.raft.max_uncommitted_bytes;
-  node_.LimitUncommitted(neighbour_.OthersWrite(now) ? std::min(most, kUncommittedBesideOthers)
-                                                     : most);
-  const std::optional<uint64_t> rate = neighbour_.RateLimit(options_.busy_rate, now);
-  write_throttle_.Limit(rate);
-  read_throttle_.Limit(rate);
+  size_t bytes = options_.raft.max_uncommitted_bytes;
+  if (neighbour_.OthersWrite(now)) bytes = std::min(bytes, kUncommittedBesideOthers);
+  std::optional<LogIndex> end;
+  if (fair_turns_.beside_writer()) {
+    const WriteWindow::Size window = window_.size();
+    bytes = std::min(bytes, window.bytes);
+    end = node_.commit_index() + window.entries;
+  }
+  node_.LimitUncommitted(bytes);
+  room_.EndAt(node_.term(), end);
+  room_.Share([this] { return commands_.Submit(); }, [this] { return forwarded_.Submit(); });
+  if (end) window_.Watch(room_.last(), node_.commit_index(), now);
 }
 
 void ReplicaImpl::HandleReady(raft::Ready ready) {
@@ -134,10 +147,16 @@ void ReplicaImpl::Write(raft::Persist persist) {
       machine_.Expect(CommandOf(entry.data.view()));
     }
   }
-  if (weight > 0) neighbour_.NoteWrite(weight, executor_.Now());
-  wal::Write write{options_.group, persist.hard_state,
+  if (weight > 0) {
+    neighbour_.NoteWrite(weight, executor_.Now());
+    fair_turns_.NoteWrite(weight);
+  }
+  wal::Write write{options_.group,
+                   persist.hard_state,
                    std::vector<raft::Entry>(persist.entries.begin(), persist.entries.end()),
-                   persist.must_sync, persist.reset};
+                   persist.must_sync,
+                   persist.reset,
+                   /*yields=*/fair_turns_.beside_writer()};
   disk_.WriteBegan(persist.must_sync);
   wal_.Append(std::move(write),
               turns_.Guard([this, id = persist.id, term = persist.term,
@@ -153,6 +172,7 @@ void ReplicaImpl::OnDurable(raft::WriteId id, Term term, std::vector<raft::Messa
   // (fsyncgate). So this replica makes no more promises.
   if (!status.ok()) return turns_.Stop(status);
   disk_.WriteEnded();
+  fair_turns_.NoteWork();
   SendAll(messages);
   node_.Step(raft::Appended{id, term});
   turns_.Request();

@@ -3,6 +3,7 @@
 //
 //   Turns, Ticks               when the replica works, and whether it has stopped
 //   Neighbour, Throttle        its share of what the process's replicas have together
+//   FairTurns, WriteWindow     how much it does at once beside a lighter replica
 //   ReadLeaseClock             the time for the core's read leases
 //   ClientCommands             commands of our clients; CommandForwarder sends them to the leader
 //   ForwardedCommands          commands that others send to us as the leader; LogRoom is for both
@@ -27,6 +28,7 @@
 #include "src/replication/replica/conf_applier.h"
 #include "src/replication/replica/conf_proposer.h"
 #include "src/replication/replica/disk_watch.h"
+#include "src/replication/replica/fair_turns.h"
 #include "src/replication/replica/forwarded_commands.h"
 #include "src/replication/replica/leadership_transfers.h"
 #include "src/replication/replica/linearizable_reads.h"
@@ -44,6 +46,7 @@
 #include "src/replication/replica/throttle.h"
 #include "src/replication/replica/ticks.h"
 #include "src/replication/replica/turns.h"
+#include "src/replication/replica/write_window.h"
 
 namespace cairn::replica {
 
@@ -96,7 +99,8 @@ class ReplicaImpl final : public Replica {
  private:
   // replica.cc
   void RunTurn();
-  void YieldToNeighbours();
+  void Work();
+  void SubmitCommands();
   void HandleReady(raft::Ready ready);
   void SendAll(std::vector<raft::Message>& messages);
   void Write(raft::Persist persist);
@@ -127,6 +131,8 @@ class ReplicaImpl final : public Replica {
 
   Turns turns_;
   Neighbour neighbour_;
+  FairTurns fair_turns_;
+  WriteWindow window_;
   Throttle write_throttle_, read_throttle_;
   Ticks ticks_;
   env::TimerId tick_timer_;

@@ -8,6 +8,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "src/base/check.h"
@@ -46,6 +47,11 @@ class Turns {
       Request();
     }));
   }
+  bool requested_later() const { return posted_; }
+
+  // When the present turn must stop applying and answering. nullopt: the parts' own limits suffice.
+  void Limit(std::optional<env::Time> end) { end_ = end; }
+  bool TimeIsUp() const { return end_ && NowExact() >= *end_; }
 
   void AtEnd(env::Task task) { executor_.AtTurnEnd(std::move(task)); }
   // Calls `done` with `status` at the turn's end: a completion never runs inside the call that
@@ -83,6 +89,7 @@ class Turns {
   env::TurnTask next_;
   env::Task on_end_;
   bool posted_ = false;
+  std::optional<env::Time> end_;
   Status stopped_;
   Lifetime lifetime_;
 };

@@ -64,6 +64,9 @@ struct Write {
   // A snapshot replaces the log up to this id. All old entries are removed before `entries` are
   // added, and the log begins again after the id. If the log holds the id, Cut is enough.
   std::optional<raft::EntryId> reset = {};
+  // Its group is busy, and yields to a quiet one. A record of such writes alone is synced by the
+  // worker, and no record waits for more of them.
+  bool yields = false;
 };
 
 // How far back a group needs the log.

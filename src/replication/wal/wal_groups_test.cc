@@ -61,6 +61,43 @@ TEST_F(WalGroupsTest, OnlyAfterManyWritesOfSeveralGroupsTheLogWaitsForMore) {
   EXPECT_EQ(completed, 42);
 }
 
+TEST_F(WalGroupsTest, GroupsThatYieldNeitherBlockTheLoopNorMakeTheLogWait) {
+  uint64_t index = 0;
+  const auto append_many = [&] {
+    for (int i = 0; i < 20; ++i) {
+      ++index;
+      for (uint64_t group = 1; group <= 2; ++group) {
+        wal->Append({GroupId(group), {}, {Entry(1, index, "a")}, true, {}, /*yields=*/true},
+                    [](const Status&) {});
+      }
+    }
+  };
+  append_many();
+  loop.Turn();
+  EXPECT_EQ(wal->stats().syncs, 0u);
+  EXPECT_TRUE(loop.Work("wal-write"));
+  append_many();
+  Append(3, {Entry(1, 1, "quiet")});
+  loop.Turn();
+  EXPECT_EQ(completed, 1);
+}
+
+TEST_F(WalGroupsTest, AQuietGroupPassesLargeWritesThatYieldButNotTwiceInARow) {
+  std::string order;
+  for (uint64_t i = 1; i <= 20; ++i) {
+    wal->Append({kFirstGroup, {}, {Entry(1, i, std::string(4000, 'x'))}, true, {}, /*yields=*/true},
+                [&](const Status&) { order += 'b'; });
+  }
+  wal->Append({kSecond, {}, {Entry(1, 1, "a")}}, [&](const Status&) {
+    order += 'q';
+    wal->Append({kSecond, {}, {Entry(1, 2, "a")}}, [&](const Status&) { order += 'q'; });
+  });
+  Reopen();
+  EXPECT_EQ(order.substr(0, 2), "qb");
+  EXPECT_EQ(ReadAll(1).size(), 20u);
+  EXPECT_EQ(ReadAll(2).size(), 2u);
+}
+
 TEST_F(WalGroupsTest, ASmallWriteOvertakesTheQueueOfAnotherGroup) {
   for (uint64_t i = 1; i <= 10; ++i) Append(1, {Entry(1, i, std::string(5000, 'x'))});
   Append(1, {Entry(1, 11, "keeps its place")});

@@ -28,10 +28,16 @@ bool IsEmpty(const Write& write) {
 bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
   size_t changes = 0, entries = 0;
   for (size_t i = 0; i < batch.size(); ++i) {
+    if (batch[i].write.yields) return false;
     entries += batch[i].write.entries.size();
     if (i > 0 && batch[i].write.group != batch[i - 1].write.group) ++changes;
   }
   return changes >= 2 && entries >= kCrowdEntries;
+}
+
+bool OnlyYields(const std::vector<WriteQueue::Item>& batch) {
+  return std::ranges::all_of(
+      batch, [](const WriteQueue::Item& item) { return item.write.yields || !item.write.sync; });
 }
 
 }  // namespace
@@ -100,7 +106,7 @@ void WalImpl::StartRecord(bool may_inline) {
   queue_.TakeBatch();
   crowded_ = IsCrowded(queue_.batch());
   BuildRecord();
-  if (EnsureRoom()) WriteRecord(may_inline);
+  if (EnsureRoom()) WriteRecord(may_inline && !OnlyYields(queue_.batch()));
 }
 
 void WalImpl::BuildRecord() {

@@ -2,7 +2,6 @@
 
 #include <iterator>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "src/base/check.h"
@@ -14,6 +13,8 @@ namespace {
 // Only a single large entry makes a record larger than this. The limit bounds what a crash can
 // tear, and what one sync writes.
 constexpr uint64_t kMaxBatchBytes = 4 << 20;
+// Fewer bytes of a yielding group hardly slow a record down, so they are not worth a second sync.
+constexpr uint64_t kLeastPassedBytes = 64 << 10;
 
 }  // namespace
 
@@ -36,6 +37,7 @@ void WriteQueue::Add(Write write, Wal::Done done) {
     if (i > from && bytes + entry_bytes > limit) {
       Write part{
           write.group, write.hard_state, {}, write.sync, std::exchange(write.reset, std::nullopt)};
+      part.yields = write.yields;
       part.entries.assign(
           std::make_move_iterator(entries.begin() + static_cast<std::ptrdiff_t>(from)),
           std::make_move_iterator(entries.begin() + static_cast<std::ptrdiff_t>(i)));
@@ -78,6 +80,8 @@ void WriteQueue::FailWaiting(const Status& status) {
 }
 
 void WriteQueue::TakeBatch() {
+  passed_ = !passed_ && MaybePassYielding();
+  if (passed_) return;
   const uint64_t limit = MaxBatchBytes();
   uint64_t bytes = 0;
   while (!waiting_.empty() && (batch_.empty() || bytes + waiting_.front().bytes <= limit)) {
@@ -86,7 +90,25 @@ void WriteQueue::TakeBatch() {
     waiting_.pop_front();
   }
   // A segment has room for the largest entry, but for no more beside it.
-  if (!waiting_.empty() && bytes + limit / 4 <= max_entry_bytes()) Overtake(limit / 4);
+  if (!waiting_.empty() && bytes + limit / 4 <= max_entry_bytes()) {
+    Overtake(limit / 4, {waiting_.front().write.group});
+  }
+}
+
+bool WriteQueue::MaybePassYielding() {
+  std::set<GroupId> yielding;
+  uint64_t bytes = 0;
+  for (const Item& item : waiting_) {
+    if (!item.write.yields) continue;
+    yielding.insert(item.write.group);
+    bytes += item.bytes;
+  }
+  const auto is_awaited = [&](const Item& item) {
+    return item.write.sync && !yielding.contains(item.write.group);
+  };
+  if (bytes < kLeastPassedBytes || std::ranges::none_of(waiting_, is_awaited)) return false;
+  Overtake(MaxBatchBytes(), std::move(yielding));
+  return !batch_.empty();
 }
 
 void WriteQueue::Take(Item&& item) {
@@ -95,8 +117,7 @@ void WriteQueue::Take(Item&& item) {
 }
 
 // A group with a long queue delays the others by one record at most.
-void WriteQueue::Overtake(uint64_t room) {
-  std::set<GroupId> held = {waiting_.front().write.group};
+void WriteQueue::Overtake(uint64_t room, std::set<GroupId> held) {
   for (Item& item : std::exchange(waiting_, {})) {
     if (item.bytes <= room && !held.contains(item.write.group)) {
       room -= item.bytes;

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <vector>
 
 #include "src/replication/wal/wal.h"
@@ -41,7 +42,8 @@ class WriteQueue {
   void FailWaiting(const Status& status);
 
   // ---- The batch of one record ----
-  // Takes the oldest writes. If not all fit, small writes overtake those of other groups.
+  // Takes the oldest writes. If not all fit, small writes overtake those of other groups. Beside
+  // large writes that yield, the others get every second record to themselves.
   void TakeBatch();
   const std::vector<Item>& batch() const { return batch_; }
   // Whether a caller waits for it. Otherwise it only holds commit indexes, or nothing.
@@ -75,12 +77,14 @@ class WriteQueue {
   void Push(Write&& write, Wal::Done&& done);
   void Complete(const Status& status);
   void Take(Item&& item);
-  void Overtake(uint64_t room);
+  bool MaybePassYielding();
+  void Overtake(uint64_t room, std::set<GroupId> held);
 
   const uint64_t segment_bytes_;
   std::deque<Item> waiting_;
   size_t waiting_syncs_ = 0;  // the number of them that ask for a sync
   std::vector<Item> batch_;
+  bool passed_ = false;           // the last batch has passed writes that yield
   std::vector<Item> completing_;  // their completions are being called
 };
 
