@@ -184,8 +184,10 @@ class Migrate(unittest.TestCase):
         running.process.send_signal(signal.SIGSTOP)
         fill(etcd)
         running.process.send_signal(signal.SIGCONT)
-        running.wait_for_line("etcd has compacted")
-        running.wait_for_line(f"following at revision {revision_of(etcd)}, 0 behind")
+        again = running.lines.index(running.wait_for_line("etcd has compacted"))
+        # The first attempt may have said the same, before it noticed the compaction.
+        caught_up = f"following at revision {revision_of(etcd)}, 0 behind"
+        running.wait_for(lambda lines: any(caught_up in line for line in lines[again:]), "the second attempt follows")
         add_users(etcd)
         running.wait_for_line("users or roles have changed")
         before, users = comparable(etcd)[:2], users_of(etcd.etcdctl)
