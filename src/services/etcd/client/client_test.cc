@@ -85,7 +85,7 @@ class ClientTest : public http::testing::ServerTest {
   std::string valid_ = "1";
   Status refusal_;
   std::unique_ptr<client::Dialer> dialer_;
-  std::optional<Client> client_;
+  std::optional<etcd::Client> client_;
 };
 
 TEST_F(ClientTest, ASilentStreamLastsAsLongAsTheServerAnswers) {
@@ -100,10 +100,10 @@ TEST_F(ClientTest, ASilentStreamLastsAsLongAsTheServerAnswers) {
   options.dial_timeout = env::seconds(20);
   options.command_timeout = env::milliseconds(200);
   const auto dialer = *client::Dialer::Create(world_.env(), options);
-  Client client(*dialer, client_->endpoint());
+  etcd::Client client(*dialer, client_->endpoint());
   std::optional<Status> end;
   client.Stream(
-      "/t.T/Record", "", Client::Requests::kOpen, [](std::string_view) {},
+      "/t.T/Record", "", etcd::Client::Requests::kOpen, [](std::string_view) {},
       [&](const Status& status) { end = status; });
   ASSERT_TRUE(Until([&] { return end.has_value(); }));
   EXPECT_EQ(*end, Status(StatusCode::kDeadlineExceeded, "the server has stopped answering"));
@@ -136,7 +136,7 @@ TEST_F(ClientTest, AStreamOutlivesItsTokenAndEndsWithTheServer) {
   std::string got;
   std::optional<Status> end;
   client_->Stream(
-      "/t.T/Bidi", "hello", Client::Requests::kOpen,
+      "/t.T/Bidi", "hello", etcd::Client::Requests::kOpen,
       [&](std::string_view message) { got = message; },
       [&](const Status& status) { end = status; });
   ASSERT_TRUE(Until([&] { return got == "hello"; }));
