@@ -66,7 +66,7 @@ class FairTurnsTest : public ::testing::Test {
     for (const size_t group : {kBusy, kQuiet}) {
       process(0).Post([this, group] { replica(0, group).Campaign(); });
     }
-    world_.RunFor(milliseconds(50));
+    world_.RunFor(milliseconds(1600));  // the quiet leader's first entry counts as a write
     EXPECT_EQ(replica(1, kBusy).leader(), NodeId(1));
   }
   ~FairTurnsTest() override {
