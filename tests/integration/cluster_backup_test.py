@@ -24,6 +24,7 @@ from kazoo.security import make_digest_acl
 from znodes import SUPER_DIGEST, session, tree
 
 STORES = {"shop": ["--quota=1GiB"], "mail": ["--members=m2,m3"], "logs": ["--members=m3", "--quota=none"]}
+NAMED_STORES = len(STORES) + (1 if WITH_ZOOKEEPER else 0)
 
 
 class Store:
@@ -135,7 +136,7 @@ class ClusterBackup(unittest.TestCase):
         cluster, m1, file = self.cluster, self.cluster.members[0], self.cluster.folder / "night"
         for name, flags in STORES.items():
             self.create(name, *flags)
-        places = self.places(4)
+        places = self.places(NAMED_STORES)
         passwords = {"default": "root", "shop": "of shop", "mail": None, "logs": "of logs"}
         for name, password in passwords.items():
             store = Store(m1, name)
@@ -157,7 +158,7 @@ class ClusterBackup(unittest.TestCase):
         with Load(stores) as load:
             wait_for(lambda: len(load.revisions) == len(stores), "all stores take writes")
             acknowledged = dict(load.revisions)
-            self.assertIn(f"saved {5 if WITH_ZOOKEEPER else 4} stores", self.cairn("backup", str(file), on=[m1]))
+            self.assertIn(f"saved {NAMED_STORES + 1} stores", self.cairn("backup", str(file), on=[m1]))
         before = {name: stores[name].contents(revision) for name, revision in acknowledged.items()}
         destroy(cluster)
         self.check_bad_files_are_refused(m1, file.read_bytes())
@@ -167,7 +168,7 @@ class ClusterBackup(unittest.TestCase):
         self.assertEqual(run_cairn("verify", f"--data-dir={m1.data_dir}").returncode, 0)
 
         start(cluster)
-        self.assertEqual(self.places(4), places)
+        self.assertEqual(self.places(NAMED_STORES), places)
         for name, revision in acknowledged.items():
             store = Store(m1, name, passwords[name])
             self.assertEqual(store.contents(revision), before[name], name)
@@ -184,7 +185,7 @@ class ClusterBackup(unittest.TestCase):
         told = self.cairn("store", "create", "shop2", f"--from={file}", "--from-store=shop")
         self.assertIn("left out: default", told)
         self.assertEqual(Store(m1, "shop2", "of shop").contents(acknowledged["shop"]), before["shop"])
-        self.assertEqual(self.places(5)["shop2"][2:], places["shop"][2:])
+        self.assertEqual(self.places(NAMED_STORES + 1)["shop2"][2:], places["shop"][2:])
         (cluster.folder / "password").write_text("new")
         self.cairn("store", "create", "closed", f"--from={file}", "--from-store=mail",
                    f"--root-password-file={cluster.folder}/password")
