@@ -63,6 +63,8 @@ void DrawWorld(Random& random, RunOptions* o) {
   disk.writeback_chance = OneOf(random, {0.0, 0.25, 0.75});
   o->world.task_time = microseconds(OneOf(random, {1, 5}));
   o->world.turn_time_max = microseconds(OneOf(random, {5, 50, 300}));
+  // So slow that these loads make a store busy, and that slices and turns end by the clock.
+  if (o->seed % 4 == 3) o->world.step_time = microseconds(50);
 }
 
 void DrawMember(Random& random, RunOptions* o) {

@@ -71,9 +71,12 @@ Time Process::Moment() const { return running_ ? world().now() + spent_ : world(
 
 Time Process::Now() const { return clock_.At(world().now()); }
 
-Time Process::NowExact() const { return clock_.At(Moment()); }
+Time Process::NowExact() const {
+  if (in_turn_) spent_ += world().options_.step_time;
+  return clock_.At(Moment());
+}
 
-Time Process::BootTime() const { return NowExact() + clock_.suspended(); }
+Time Process::BootTime() const { return clock_.At(Moment()) + clock_.suspended(); }
 
 // Timers already armed fire at the time computed with the old rate. If that is too early, they are
 // armed again.
@@ -148,7 +151,8 @@ TimerId Process::Schedule(Time at, Task task) {
 
 void Process::Arm(uint32_t slot) {
   const Timer& timer = timers_[slot];
-  const Time at = timer.at <= NowExact() ? Moment() : std::max(clock_.When(timer.at), Moment());
+  const Time now = Moment();
+  const Time at = timer.at <= clock_.At(now) ? now : std::max(clock_.When(timer.at), now);
   world().Push(at, World::Kind::kTimer, serial_, slot, timer.generation);
 }
 
@@ -180,7 +184,7 @@ void Process::RunItem(Item& item) {
   }
   Timer& timer = timers_[item.timer];
   if (!timer.waiting || timer.generation != item.generation) return;
-  if (NowExact() < timer.at) return Arm(item.timer);
+  if (clock_.At(Moment()) < timer.at) return Arm(item.timer);
   timer.waiting = false;
   free_timers_.push_back(item.timer);
   Task task = std::exchange(timer.task, nullptr);

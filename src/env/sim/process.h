@@ -136,7 +136,7 @@ class Process final : public Executor {
 
   Clock own_clock_;
   Clock& clock_ = main_.own_clock_;
-  Duration spent_{0};  // by the running turn or job
+  mutable Duration spent_{0};  // by the running turn or job
   bool in_turn_ = false;
   bool running_ = false;  // a turn or a worker's job
   bool turn_wanted_ = false;

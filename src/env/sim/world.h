@@ -47,6 +47,8 @@ struct WorldOptions {
   Duration task_time = microseconds(1);
   Duration turn_time_max = microseconds(20);      // in addition to its tasks; random up to this
   Duration worker_start_max = microseconds(100);  // until a worker wakes up; random up to this
+  // Work that is bounded by time reads NowExact after each step. So each reading costs this much.
+  Duration step_time{0};
 };
 
 class World {

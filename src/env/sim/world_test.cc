@@ -63,6 +63,18 @@ TEST(SimWorldTest, EventsDuringALongTurnShareTheNextTurn) {
   EXPECT_EQ(turns_with_work, 2);
 }
 
+TEST(SimWorldTest, EachStepOfWorkMayTakeTime) {
+  WorldOptions options;
+  options.step_time = milliseconds(1);
+  World world(1, options);
+  int steps = 0;
+  world.AddHost("a").Start([&](Process& p) {
+    for (const Time end = p.NowExact() + milliseconds(5); p.NowExact() < end;) ++steps;
+  });
+  world.RunFor(seconds(1));
+  EXPECT_EQ(steps, 4);
+}
+
 TEST(SimWorldTest, ALateTurnTakesWhatArrivedBeforeTimersThatWereDueEarlier) {
   World world(1);
   Host& host = world.AddHost("a");
