@@ -43,6 +43,7 @@ usage: ./x COMMAND
   test               build and run every test: units, 200 simulated seeds, three real members
   test PRESET        unit tests and simulation of debug, asan, tsan or clang alone
   test REGEX         only the tests whose name matches; builds and installs no more than these need
+  races [REGEX]      the integration tests, or those that match, on members with connection loops and ThreadSanitizer
   sim [options]      run the simulator (./x sim --help)
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
   fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N (./x fuzz --help)
@@ -347,6 +348,30 @@ cmd_test() {
   run_ctest release --no-tests=error -R "$what"
 }
 
+cmd_races() {
+  configure release
+  # Some tests run other builds of the program.
+  scripts=$(python3 -B tools/test_files.py build/release "^integration_.*${1:-}" |
+    xargs -r grep -LE 'cairn-next|cairn-portable|cairn_libraries' || true)
+  [ -n "$scripts" ] || die "no integration test matches"
+  # shellcheck disable=SC2046,SC2086
+  packages $CLIENT_PACKAGES $(test_packages $scripts)
+  case "$scripts" in *node_etcd3_test.py* | *zookeeper_clients_test.py*) node_client ;; esac
+  build tsan cairn
+  reports=$PWD/build/tsan/races
+  rm -rf "$reports"
+  mkdir "$reports"
+  failed=""
+  for script in $scripts; do
+    say "$script"
+    # Members are often killed, so their exit status would not tell of a race.
+    CAIRN_BINARY=$PWD/build/tsan/cairn ETCD_CONNECTION_LOOPS=2 TSAN_OPTIONS="log_path='$reports/race'" \
+      /usr/bin/python3 -B "$script" || failed="$failed $script"
+  done
+  [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
+  [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"
+}
+
 cmd_package() {
   [ $# -eq 0 ] || die "package takes no options; docs/operating/install.md says what it makes"
   build release cairn-portable cairn_libraries
@@ -470,7 +495,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
+  run | races | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}

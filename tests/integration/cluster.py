@@ -25,6 +25,8 @@ ETCD = BINARY.name == "etcd"
 COMMAND = [str(BINARY)] if ETCD else [str(BINARY), "server"]
 # If the service is taken out of the tree, tests of the whole program go on without its part.
 WITH_ZOOKEEPER = (ROOT / "src/services/zookeeper").is_dir()
+# All members get these from the environment of the test.
+INHERITED = {name: os.environ[name] for name in ("PATH", "ETCD_CONNECTION_LOOPS", "TSAN_OPTIONS") if name in os.environ}
 ELECTION_MS = 500
 # Far longer than anything takes here, even on a machine that is ten times as slow. So only something that never happens
 # fails.
@@ -139,7 +141,7 @@ class Member:
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*limit, *self.command, *self.flags()], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=True,
-                                            env={"PATH": os.environ["PATH"], **self.environment})
+                                            env={**INHERITED, **self.environment})
 
     def running(self):
         return self.process is not None and self.process.poll() is None
@@ -270,7 +272,7 @@ class Cluster:
 
     login = None  # what clients need to log in (secure.py)
 
-    def __init__(self, size=3, extra=(), election_ms=ELECTION_MS):
+    def __init__(self, size=3, extra=(), election_ms=ELECTION_MS, loops=None):
         require_binaries()
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-integration-"))
         self.etcdctl_flags = []
@@ -281,6 +283,8 @@ class Cluster:
             member.initial_cluster = initial
             member.extra = list(extra)
             member.election_ms = election_ms
+            if loops is not None:
+                member.environment["ETCD_CONNECTION_LOOPS"] = str(loops)
 
     def __enter__(self):
         for member in self.members:

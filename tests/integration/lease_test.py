@@ -14,7 +14,7 @@ TTL_S = 15
 
 class Leases(unittest.TestCase):
     def setUp(self):
-        self.cluster = Cluster()
+        self.cluster = Cluster(loops=1)
         self.cluster.__enter__()
         self.addCleanup(self.cluster.end)
 

@@ -1,4 +1,4 @@
-"""A cluster whose clients use TLS and log in. Tests of clients run a second time with it."""
+"""A cluster whose clients use TLS and log in. Tests of clients run a second time with it, and with connection loops."""
 
 from certificates import Authority
 from cluster import Cluster
@@ -29,8 +29,8 @@ def switch_users_on(etcdctl, user="ann", prefix=""):
 class SecureCluster(Cluster):
     """Clients must show a certificate. etcdctl logs in as root, and `login` is for other clients."""
 
-    def __init__(self, size=3, user="root", prefix="", **options):
-        super().__init__(size, **options)
+    def __init__(self, size=3, user="root", prefix="", loops=2, **options):
+        super().__init__(size, loops=loops, **options)
         self.authority = Authority(self.folder / "certificates")
         self.authority.sign("member")
         self.authority.sign("root")

@@ -29,8 +29,8 @@ from etcd3 import etcdrpc  # noqa: E402
 class StoresCluster(Cluster):
     """Each member has a port for each store in `ported`."""
 
-    def __init__(self, ported, size=3, extra=()):
-        super().__init__(size, ["--store-domain=etcd.test", "--bcrypt-cost=4", *extra], election_ms=1000)
+    def __init__(self, ported, size=3, extra=(), loops=None):
+        super().__init__(size, ["--store-domain=etcd.test", "--bcrypt-cost=4", *extra], election_ms=1000, loops=loops)
         self.doors = {}  # for etcdctl(on=...)
         for member in self.members:
             for name in ported:
@@ -289,7 +289,7 @@ class Stores(unittest.TestCase):
 
 class Snapshots(unittest.TestCase):
     def test_connections_and_the_watches_of_a_named_store_outlive_a_snapshot(self):
-        with StoresCluster("a", extra=CUT_EARLY) as cluster, contextlib.ExitStack() as stack:
+        with StoresCluster("a", extra=CUT_EARLY, loops=2) as cluster, contextlib.ExitStack() as stack:
             m1, m2, m3 = cluster.members
             cluster.create("a")
             cluster.wait_state("a", "ok")

@@ -25,6 +25,7 @@
 #include "src/env/posix/file.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_env.h"
+#include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/net/tls/network.h"
@@ -179,12 +180,27 @@ class Life {
     names_.SetSelf(config_.initial_cluster_state_existing ? kNobody : config_.self, config_.name);
   }
 
-  // Reads the certificates.
-  Status OpenNetworks() {
-    // Connections that have not finished their handshake must leave descriptors for the log.
+  // For one of `loops` that share a port. Connections that have not finished their handshake must
+  // leave descriptors for the log.
+  tls::Limits TlsLimits(size_t loops) const {
     tls::Limits limits;
     const size_t clients = config::ShareDescriptors(config_.open_files).clients;
-    limits.handshakes = std::clamp<size_t>(clients / 16, 1, limits.handshakes);
+    limits.handshakes = std::max<size_t>(std::min(clients / 16, limits.handshakes) / loops, 1);
+    return limits;
+  }
+
+  http::ConnectionLoops ConnectionLoops() {
+    // More than 8 would only wait for the main loop.
+    const size_t count =
+        config_.connection_loops.value_or(std::min<size_t>(env::posix::CoreLimit() / 4, 8));
+    return {&loops_, count, [this, count](const env::Env& env) {
+              return tls::Wrap(env, config_.client_tls, TlsLimits(count));
+            }};
+  }
+
+  // Reads the certificates.
+  Status OpenNetworks() {
+    const tls::Limits limits = TlsLimits(1);
     auto network = tls::Wrap(real_.env(), config_.client_tls, limits);
     if (!network.ok()) return network.status();
     client_network_ = *std::move(network);
@@ -274,7 +290,7 @@ class Life {
   void StartServer() {
     const auto start = config_.witness ? witness::StartProcess : server::Server::Start;
     auto started = start(
-        peers(), *client_network_, config_, names_, *lookout_,
+        peers(), *client_network_, ConnectionLoops(), config_, names_, *lookout_,
         [this] {
           first_start_.reset();
           probes_.reset();
@@ -302,6 +318,7 @@ class Life {
   config::Config config_;
   logging::LogNames names_;
   env::posix::RealEnv real_;
+  env::posix::RealLoops loops_{real_};
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
   std::unique_ptr<admin::Lookout> lookout_;

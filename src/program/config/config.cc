@@ -166,6 +166,9 @@ void ReadTimes(Reader* reader, Config* config) {
     config->grpc_keepalive_interval = keepalive_interval;
     config->grpc_keepalive_timeout = keepalive_timeout;
   }
+  if (reader->Word("connection-loops") != "auto") {
+    config->connection_loops = reader->Integer("connection-loops", 0, 16);
+  }
   config->busy_store_rate = reader->Integer("busy-store-rate", 0, 1'000'000'000);
 }
 

@@ -102,11 +102,12 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
 
 class ServerImpl final : public Server {
  public:
-  ServerImpl(env::Env env, env::Network& clients, config::Config config, logging::LogNames& names,
-             admin::Lookout& lookout, env::Task free_ports, env::Task restart, env::Task removed,
-             env::Task ready)
+  ServerImpl(env::Env env, env::Network& clients, http::ConnectionLoops loops,
+             config::Config config, logging::LogNames& names, admin::Lookout& lookout,
+             env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
+        loops_(std::move(loops)),
         config_(std::move(config)),
         names_(names),
         lookout_(lookout),
@@ -124,6 +125,8 @@ class ServerImpl final : public Server {
   etcd::Carrier& carrier() { return etcd::Carrier::Of(*services_.back()); }
   Status OpenMember();
   Status StartServices();
+  Result<std::unique_ptr<http::Server>> NewHttpServer(const http::Options& options);
+  env::Time ReadUntil();
   void StartAdmin();
   void LogTroubles();
   void HandOverAndStop();
@@ -134,6 +137,8 @@ class ServerImpl final : public Server {
 
   env::Env env_;
   env::Env client_env_;
+  const http::ConnectionLoops loops_;
+  std::vector<http::LoopServer*> loop_servers_;  // of services_
   config::Config config_;
   logging::LogNames& names_;
   admin::Lookout& lookout_;
@@ -193,6 +198,7 @@ Status ServerImpl::OpenMember() {
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
+  options.read_until = [this] { return ReadUntil(); };
   files_ = options.files;
   kinds_ = options.kinds;
   options.removed = [this] { OnRemoved(); };
@@ -220,11 +226,27 @@ Status ServerImpl::StartServices() {
          .config = config_,
          .budget = budget,
          .http = HttpForClients(config_, budget),
+         .new_http_server = std::bind_front(&ServerImpl::NewHttpServer, this),
          .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); }});
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }
   return OkStatus();
+}
+
+Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Options& options) {
+  if (loops_.count == 0) return http::Server::Create(client_env_, options);
+  auto server = http::LoopServer::Create(loops_, options);
+  if (!server.ok()) return server.status();
+  loop_servers_.push_back(server->get());
+  log::Info("serving clients on further loops", {{"connection-loops", loops_.count}});
+  return std::unique_ptr<http::Server>(*std::move(server));
+}
+
+env::Time ServerImpl::ReadUntil() {
+  env::Time until = env_.executor.Now();
+  for (http::LoopServer* server : loop_servers_) until = std::min(until, server->ReadUntil());
+  return until;
 }
 
 void ServerImpl::StartAdmin() {
@@ -325,11 +347,12 @@ void ServerImpl::SyncLog() {
 }  // namespace
 
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
+                                              const http::ConnectionLoops& loops,
                                               config::Config config, logging::LogNames& names,
                                               admin::Lookout& lookout, env::Task free_ports,
                                               env::Task restart, env::Task removed,
                                               env::Task ready) {
-  auto server = std::make_unique<ServerImpl>(env, clients, std::move(config), names, lookout,
+  auto server = std::make_unique<ServerImpl>(env, clients, loops, std::move(config), names, lookout,
                                              std::move(free_ports), std::move(restart),
                                              std::move(removed), std::move(ready));
   if (Status s = server->Start(); !s.ok()) return s;

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "src/env/env.h"
-#include "src/net/http/server.h"
+#include "src/net/http/loop_server.h"
 #include "src/program/config/config.h"
 #include "src/program/logging/log_names.h"
 #include "src/services/etcd/api/probes.h"
@@ -23,7 +23,7 @@ class Server {
   // listens, and the message says what to do. Serving begins at once; the log says when there is a
   // leader. Aborted: the member was found to be removed at an earlier start.
   //
-  // `env` has the network of the peers, `clients` is that of the clients.
+  // `env` has the network of the peers, `clients` is that of the clients. Their connections run on `loops`, if there are any.
   // `names` outlives the server, which keeps it up to date. So does `lookout`, which it tells the
   // directories.
   // `free_ports` runs once everything else is ready: what still listens at the member's addresses
@@ -34,6 +34,7 @@ class Server {
   // from the cluster, or has run before with data that is lost.
   // `ready` runs once there is a leader and the cluster knows this member.
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
+                                               const http::ConnectionLoops& loops,
                                                config::Config config, logging::LogNames& names,
                                                admin::Lookout& lookout, env::Task free_ports,
                                                env::Task restart, env::Task removed,

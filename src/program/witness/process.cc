@@ -163,12 +163,10 @@ Result<bool> MustJoin(env::FileSystem& files, const config::Config& config) {
   return true;
 }
 
-Result<std::unique_ptr<server::Server>> StartProcess(env::Env env, env::Network& clients,
-                                                     config::Config config,
-                                                     logging::LogNames& names,
-                                                     admin::Lookout& lookout, env::Task free_ports,
-                                                     env::Task restart, env::Task removed,
-                                                     env::Task ready) {
+Result<std::unique_ptr<server::Server>> StartProcess(
+    env::Env env, env::Network& clients, const http::ConnectionLoops&, config::Config config,
+    logging::LogNames& names, admin::Lookout& lookout, env::Task free_ports, env::Task restart,
+    env::Task removed, env::Task ready) {
   auto directory = Directory::Open(env.files, config);
   if (!directory.ok()) return directory.status();
   for (const membership::Member& member : config.initial_cluster) names.Set(member.id, member.name);

@@ -24,7 +24,8 @@ class Vitals;
 }  // namespace cairnpb
 namespace cairn::http {
 struct Options;
-}
+class Server;
+}  // namespace cairn::http
 namespace cairn::member {
 class Host;
 struct HostOptions;
@@ -55,6 +56,9 @@ struct Process {
   const config::Common& config;
   Budget budget;
   const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it
+  // Makes the server for the service's main port. It has connection loops if the member does, so
+  // call it only once, and only during Start.
+  std::function<Result<std::unique_ptr<http::Server>>(const http::Options&)> new_http_server;
   // Call this when a client has got a whole backup of a store.
   std::function<void(GroupId)> backup_sent;
 };

@@ -45,17 +45,17 @@ http::Options ToHttpOptions(const config::EtcdConfig& config, http::Options opti
 
 Result<std::unique_ptr<frontend::Running>> Carrier::Start(const config::EtcdConfig& config,
                                                           const frontend::Process& process) {
-  std::unique_ptr<Carrier> carrier(new Carrier(config, process));
+  auto http = process.new_http_server(ToHttpOptions(config, process.http));
+  if (!http.ok()) return http.status();
+  std::unique_ptr<Carrier> carrier(new Carrier(config, process, *std::move(http)));
   if (Status s = carrier->MakeFrontEnd(process); !s.ok()) return s;
   if (Status s = carrier->Listen(); !s.ok()) return s;
   return std::unique_ptr<Running>(std::move(carrier));
 }
 
-Carrier::Carrier(const config::EtcdConfig& config, const frontend::Process& process)
-    : env_(process.env),
-      config_(config),
-      member_(process.config),
-      http_(http::Server::Create(env_, ToHttpOptions(config, process.http))) {}
+Carrier::Carrier(const config::EtcdConfig& config, const frontend::Process& process,
+                 std::unique_ptr<http::Server> http)
+    : env_(process.env), config_(config), member_(process.config), http_(std::move(http)) {}
 
 Status Carrier::MakeFrontEnd(const frontend::Process& process) {
   const auto client_urls = [this, self = process.self](NodeId member,

@@ -48,7 +48,8 @@ class Carrier final : public frontend::Running {
   void AddMetrics(frontend::MetricsText*) const override {}  // it writes the page itself
 
  private:
-  Carrier(const config::EtcdConfig& config, const frontend::Process& process);
+  Carrier(const config::EtcdConfig& config, const frontend::Process& process,
+          std::unique_ptr<http::Server> http);
   Status MakeFrontEnd(const frontend::Process& process);
   Status Listen();
 
