@@ -5,6 +5,8 @@
 #include "sim/connection.h"
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/url.h"
+#include "src/env/sim/loops.h"
+#include "src/net/http/loop_server.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::sim {
@@ -235,6 +237,10 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.snapshots = SnapshotOptionsOf(options_);
   o.speaks = Speaks(i);
   o.min_lease_checkpoint_period = options_.lease_checkpoint;
+  o.read_until = [&node = *nodes_[i], &process] {
+    auto* const server = dynamic_cast<http::LoopServer*>(node.http.get());
+    return server != nullptr ? server->ReadUntil() : process.Now();
+  };
   o.interpose = [this, i, &process](transport::Sender& to) {
     return std::make_unique<LossyLink>(
         process, to, link_faults_,
@@ -338,7 +344,10 @@ Status Cluster::ServeUsers(size_t i, Process& process) {
   Node& node = *nodes_[i];
   http::Options http;
   http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
-  node.http = http::Server::Create(process.env(), http);
+  env::sim::SimLoops loops(process);
+  node.http = options_.connection_loops == 0
+                  ? http::Server::Create(process.env(), http)
+                  : *http::LoopServer::Create({&loops, options_.connection_loops}, http);
   etcd::EtcdFrontEndOptions options{
       .self = node.id,
       .speaks = Speaks(i),

@@ -152,6 +152,10 @@ bool Nemesis::Pause(Fault fault) {
   if (fault == Fault::kSuspend && random_.Chance(0.5)) i = cluster_.Leader().value_or(i);
   Process* process = cluster_.host(i).process();
   if (process == nullptr || process->paused()) return false;
+  if (const auto& loops = process->loops(); loops.size() > 1 && random_.Chance(0.5)) {
+    loops[random_.Below(loops.size())]->StallFor(std::min(Length(), 2 * options_.election));
+    return true;
+  }
   if (fault == Fault::kSuspend) {
     process->Suspend();
   } else {

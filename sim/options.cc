@@ -131,6 +131,7 @@ void DrawUsers(uint64_t seed, RunOptions* o) {
   }
   o->fault_on[static_cast<int>(Fault::kClockJump)] = random.Chance(0.2);
   if (!o->AnyFault()) o->fault_on[static_cast<int>(Fault::kIsolate)] = true;
+  o->connection_loops = random.Below(3);
 }
 
 }  // namespace
@@ -195,8 +196,8 @@ std::string RunOptions::ToString() const {
       segment_bytes >> 10, window_bytes >> 10, max_append_bytes, max_cache_bytes);
   if (workload != nullptr) text = workload->describe(*this) + "; " + text;
   if (with_users) {
-    text = fmt::format("tokens live for {} ms, changes every {} ms; ", ms(token_life),
-                       ms(change_gap_max)) +
+    text = fmt::format("{} connection loops, tokens live for {} ms, changes every {} ms; ",
+                       connection_loops, ms(token_life), ms(change_gap_max)) +
            text;
   }
   for (int i = 0; i < kFaults; ++i) {

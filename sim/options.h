@@ -117,6 +117,7 @@ struct RunOptions {
   // Whole servers serve users, who have permissions and tokens (users_run.h). The clients are these
   // users.
   bool with_users = false;
+  size_t connection_loops = 0;  // of each server
   env::Duration token_life = env::seconds(300);
   env::Duration change_gap_max = env::milliseconds(100);  // between two changes of permissions
 
