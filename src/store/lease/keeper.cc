@@ -96,8 +96,8 @@ void Keeper::OnTick() {
 // After a delay, keep-alives that arrived in time must be handled first.
 bool Keeper::HeldUp() {
   const Time now = executor_.Now();
-  const Time read = options_.read_until ? options_.read_until() : now;
-  const bool late = now - std::exchange(last_tick_, read) > options_.held_up;
+  if (options_.read_until) read_until_ = options_.read_until();
+  const bool late = now - std::exchange(last_tick_, now) > options_.held_up;
   const KeeperLog::Progress progress = log_.progress();
   if (progress.applied >= to_apply_) {
     to_apply_ = progress.committed;
@@ -300,6 +300,8 @@ void Keeper::AddEnding(int64_t id, Batch* batch) {
 void Keeper::LookAt(Shard& shard, Timer& timer, int64_t id, Batch* batch) {
   const Time now = executor_.Now();
   if (timer.ends <= now) {
+    // A keep-alive that came in time may still be in a socket of another loop.
+    if (timer.ends > read_until_) return Queue(shard, timer, id, now + options_.tick);
     timer.ending = true;
     timer.queued = Time::Never();
     return AddEnding(id, batch);

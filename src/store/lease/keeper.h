@@ -73,8 +73,8 @@ struct KeeperOptions {
   // while a committed entry waits this long to be applied, because keep-alives wait with it.
   // Clients may have to send those again, so no lease ends until `allowance` after that.
   env::Duration held_up = env::milliseconds(500);
-  // If other loops read the clients' sockets: up to when they all have. A tick counts as having
-  // happened then, so that one loop that is held up counts too. Empty: this loop reads them.
+  // If other loops read the clients' sockets: up to when they all have. No lease ends whose time ran
+  // out after that. Empty, or Time::Never: this loop reads them.
   std::function<env::Time()> read_until = nullptr;
   // A lease gets a checkpoint after half of its TTL, within these bounds. The time counts from the
   // last keep-alive or checkpoint.
@@ -235,6 +235,7 @@ class Keeper final : private LessorObserver {
   absl::flat_hash_map<int64_t, std::vector<Answer>> waiting_;
   env::TimerId tick_timer_;
   env::Time last_tick_;
+  env::Time read_until_ = env::Time::Never();
   bool held_up_ = false;   // no leases may end now
   uint64_t to_apply_ = 0;  // the commit index at to_apply_since_; must be applied within held_up
   env::Time to_apply_since_;

@@ -560,12 +560,11 @@ TEST_F(KeeperTest, NoLeaseEndsWhileAnotherLoopHasNotReadItsSockets) {
   Make();
   Lead(1);
   Grant(1, 5);
-  Pass(seconds(3));
+  Pass(env::milliseconds(4900));
   stalled_since = harness.host().process()->Now();
   Pass(seconds(60));
-  stalled_since.reset();
-  Pass(options.tick);  // for the keep-alives that the loop has found
   EXPECT_TRUE(Alive(1));
+  stalled_since.reset();
   Pass(2 * options.tick);
   EXPECT_FALSE(Alive(1));
 }
