@@ -97,7 +97,7 @@ void Connection::OnData(std::string_view bytes) {
     MarkDirty();
   }
   UpdateTimer();
-  if (server_.forwarding != nullptr && !closed_) server_.forwarding->OnChanged(*this);
+  if (server_.forwarding != nullptr && !closed_) server_.forwarding->OnRead(*this);
 }
 
 void Connection::Detect(std::string_view bytes) {
@@ -245,7 +245,7 @@ void Connection::UpdateReading() {
   if (closed_) return;
   // Do not read from a client that does not read its answers. Otherwise its requests would pile up
   // here.
-  const bool on = session_wants_reading_ && unwritten_.empty() && !server_.paused;
+  const bool on = session_wants_reading_ && unwritten_.empty() && !server_.paused && !held_;
   if (on == reading_) return;
   reading_ = on;
   stream_->SetReading(on);

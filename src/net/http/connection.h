@@ -29,6 +29,8 @@ class Forwarding {
   virtual void OnClosed(Connection& connection) = 0;
   // It has read or written, so its charge may have changed.
   virtual void OnChanged(Connection& connection) = 0;
+  // The same, after it has read.
+  virtual void OnRead(Connection& connection) = 0;
   // A large request waits for Session::LetIn.
   virtual void OnLarge(const Http2Stream& stream) = 0;
   // Part of an answer has left the queue of a call that is still open.
@@ -117,6 +119,11 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   bool closed() const { return closed_; }
   // Call this when ServerContext::paused has changed.
   void UpdateReading();
+  // It reads nothing while it is held, so that other connections get their turn.
+  void Hold(bool held) {
+    held_ = held;
+    UpdateReading();
+  }
   Session* session() const { return session_.get(); }  // null until the protocol is known
   uint32_t number() const { return number_; }          // from Forwarding
 
@@ -169,6 +176,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   bool closed_ = false;
   bool session_wants_reading_ = true;
   bool reading_ = true;
+  bool held_ = false;
 };
 
 }  // namespace cairn::http

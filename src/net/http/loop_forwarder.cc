@@ -178,6 +178,13 @@ void Forwarder::OnChanged(Connection& connection) {
   Report();
 }
 
+void Forwarder::OnRead(Connection& connection) {
+  OnChanged(connection);
+  if (!in_round_) return;
+  any_held_ = true;
+  connection.Hold(true);
+}
+
 void Forwarder::NoteChanged(uint32_t number) {
   if (!std::exchange(entries_[number].changed, true)) changed_.push_back(number);
 }
@@ -249,12 +256,29 @@ void Forwarder::Send() {
 void Forwarder::UpdateReading() {
   const bool ahead = told_.weight - taken_ + out_.bytes() + Growth() > slack_.window;
   if (std::exchange(context_->paused, ahead) != ahead) {
+    if (ahead) in_round_ = interrupted_ = true;
     for (const Entry& entry : entries_) {
       if (entry.connection != nullptr) entry.connection->UpdateReading();
     }
   }
-  if (ahead || !std::exchange(read_wanted_, false)) return;
-  loop_.AfterReading([this] { Add(Kind::kRead, {}); });
+  if (ahead || passing_ || !(in_round_ || read_wanted_)) return;
+  if (!any_held_ && std::exchange(read_wanted_, false)) read_covered_ = true;
+  passing_ = true;
+  interrupted_ = false;
+  loop_.AfterReading([this] {
+    passing_ = false;
+    if (!interrupted_) EndRound();
+    UpdateReading();
+  });
+}
+
+void Forwarder::EndRound() {
+  in_round_ = false;
+  if (std::exchange(read_covered_, false)) Add(Kind::kRead, {});
+  if (!std::exchange(any_held_, false)) return;
+  for (const Entry& entry : entries_) {
+    if (entry.connection != nullptr) entry.connection->Hold(false);
+  }
 }
 
 // ---- From the main loop.

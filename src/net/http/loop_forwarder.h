@@ -51,6 +51,7 @@ class Forwarder final : private Forwarding {
   uint32_t OnOpened(Connection& connection) override;
   void OnClosed(Connection& connection) override;
   void OnChanged(Connection& connection) override;
+  void OnRead(Connection& connection) override;
   void OnLarge(const Http2Stream& stream) override;
   void OnSent(const Connection& connection, CallRef call, size_t bytes) override;
   void OnHandled(const Http2Stream& stream, StatusCode code) override;
@@ -73,6 +74,7 @@ class Forwarder final : private Forwarding {
   void Report();
   void Send();
   void UpdateReading();
+  void EndRound();
 
   env::SideLoop& loop_;
   env::Executor& executor_;
@@ -92,7 +94,14 @@ class Forwarder final : private Forwarding {
   size_t elsewhere_ = 0;  // included in the context's budget_used
   uint64_t taken_ = 0;
   bool ending_ = false;  // applies an event with which the main loop has ended a call
-  bool read_wanted_ = false;
+  // A pause begins a round, in which each connection reads only once. Otherwise those that come
+  // first could fill every window. The round ends when all sockets have had a turn without a pause.
+  bool in_round_ = false;
+  bool any_held_ = false;
+  bool passing_ = false;       // waits for SideLoop::AfterReading
+  bool interrupted_ = false;   // a pause has begun meanwhile
+  bool read_wanted_ = false;   // the main loop has asked
+  bool read_covered_ = false;  // it asked before any connection was held, so this round answers it
   env::TimerId report_timer_;
   env::TurnTask send_;
 };

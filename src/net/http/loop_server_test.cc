@@ -99,6 +99,7 @@ struct Rig {
 
 TEST(Loops, StreamsArriveWholeAndInOrderWhileLoopsStall) {
   std::vector<std::string> expected;
+  expected.reserve(200);
   for (size_t n = 0; n < 200; ++n) expected.push_back(Numbered(n));
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     Rig rig(1 + seed % 2, {}, seed);
@@ -160,6 +161,44 @@ TEST(Loops, ALoopStopsReadingWhileTheMainLoopIsBehind) {
   EXPECT_GT(client.Send(call, ""), 2'000'000u) << "this much is still with the client";
   rig.Run(seconds(2));
   EXPECT_EQ(rig.streams[0].messages.size(), 401u) << rig.streams[0].status;
+}
+
+TEST(Loops, ConnectionsThatFillEveryWindowDoNotStarveAnother) {
+  Options options;
+  options.server_budget_bytes = 512 << 10;
+  Rig rig(1, options);
+  struct Slow final : StreamHandler {
+    Slow(env::sim::Process* p, size_t* c) : process(p), count(c) {}
+    void OnMessage(std::string_view) override {
+      process->Spend(env::microseconds(50));
+      ++*count;
+    }
+    void OnHalfClose() override {}
+    void OnCancelled() override {}
+    env::sim::Process* process;
+    size_t* count;
+  };
+  size_t flooded = 0;
+  rig.server->HandleStream("/t.T/Flood", [&](const CallInfo&, StreamCall) {
+    return std::make_unique<Slow>(rig.main, &flooded);
+  });
+  for (int i = 0; i < 4; ++i) rig.Connect();
+  rig.Run();
+  constexpr size_t kEach = 20'000;
+  for (size_t i = 0; i < 3; ++i) {
+    const ClientCallId call = rig.Open(*rig.clients[i], "/t.T/Flood");
+    for (size_t n = 0; n < kEach; ++n) rig.clients[i]->Send(call, "");
+  }
+  rig.Run(milliseconds(20));
+  rig.CallLater(*rig.clients[3]);
+  rig.Run(milliseconds(20));
+  const env::Time arrived = rig.main->Now();
+  ASSERT_TRUE(rig.world.RunUntil(rig.world.now() + seconds(5),
+                                 [&] { return rig.server->ReadUntil() >= arrived; }));
+  EXPECT_EQ(rig.held.size(), 1u);
+  EXPECT_LT(flooded, 3 * kEach);
+  rig.Run(seconds(5));
+  EXPECT_EQ(flooded, 3 * kEach);
 }
 
 TEST(Loops, AStalledLoopDelaysOnlyItsOwnClients) {

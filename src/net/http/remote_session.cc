@@ -205,7 +205,7 @@ void RemoteSession::OnConnectionClosed() {
 
 bool RemoteSession::FitsAnswer(size_t bytes) const {
   // Short answers are reported late, so a few of them must not keep a long one from being alone.
-  const bool alone = report_.backlog == 0 && in_flight() <= kStreamWindow;
+  const bool alone = report_.backlog + in_flight() <= kStreamWindow;
   return server_.FitsAnswer(report_.charged + in_flight(), bytes, alone);
 }
 
