@@ -3,7 +3,7 @@ set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc jso
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
   cairn_proto cairn_transport cairn_wal)
 # For fuzz_test, which links whole libraries where cairn-fuzz has cairn_fuzzed_files.
-set(whole_libraries cairn_archive cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
+set(whole_libraries cairn_archive cairn_config cairn_etcd_config cairn_etcd_json cairn_etcd_restore)
 
 # The libraries of these parsers need nearly the whole server. So only their files are compiled, and the linker drops
 # the functions that no target calls. If it misses a symbol, add that file here.
