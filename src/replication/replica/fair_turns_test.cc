@@ -169,6 +169,26 @@ TEST_F(FairTurnsTest, SoDoesABusyReader) {
   EXPECT_LT(waits_[waits_.size() / 2].count(), Duration(milliseconds(1)).count());
 }
 
+TEST_F(FairTurnsTest, ApplyingLeavesTimeForTheSameGroupsReads) {
+  AddClients(0, 500);
+  int reads = 0;
+  std::function<void()> read = [&] {
+    replica(0, kBusy).ReadIndex(Time::Never(), [&](const Status& status) {
+      if (!status.ok()) return;
+      ++reads;
+      read();
+    });
+  };
+  for (int i = 0; i < 500; ++i) process(0).Post(read);
+  std::function<void()> ask = [&] {
+    process(0).Post([&] { replica(0, kQuiet).ReadIndex(Time::Never(), [](const Status&) {}); });
+    world_.After(milliseconds(20), ask);
+  };
+  ask();
+  Measure(milliseconds(100));
+  EXPECT_GT(reads, 3000);
+}
+
 TEST_F(FairTurnsTest, AQuietGroupWithWorkInEveryTurnStarvesNobody) {
   AddClients(0, 500);
   std::function<void()> ask = [&] {

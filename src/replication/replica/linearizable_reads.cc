@@ -8,6 +8,8 @@ namespace {
 
 // Reads are answered for this long in one turn, because after an election there may be very many.
 constexpr env::Duration kServeInTurn = env::milliseconds(1);
+// In a limited turn. Applying comes first and may use all of the limit, so reads have their own.
+constexpr env::Duration kServeInShortTurn = env::microseconds(250);
 // The throttle delays no read for longer, because the keep-alives of leases wait in the same line.
 constexpr env::Duration kLongestPause = env::milliseconds(100);
 
@@ -38,11 +40,13 @@ void LinearizableReads::Serve() {
     std::optional<PendingReads::Read> read = pending_.TakeServable(applied);
     if (!read) return;
     if (!overdue) throttle_.Spend(1);
-    if (!serve_until_) serve_until_ = turns_.NowExact() + kServeInTurn;
+    if (!serve_until_) {
+      serve_until_ = turns_.NowExact() + (turns_.limited() ? kServeInShortTurn : kServeInTurn);
+    }
     read->done(OkStatus());
     // If the replica has stopped, the others already have their answer.
     if (!turns_.running()) return;
-    if (turns_.NowExact() >= *serve_until_ || turns_.TimeIsUp()) return turns_.RequestLater();
+    if (turns_.NowExact() >= *serve_until_) return turns_.RequestLater();
   }
 }
 

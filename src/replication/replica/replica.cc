@@ -65,7 +65,7 @@ void ReplicaImpl::SubmitCommands() {
   std::optional<LogIndex> end;
   if (fair_turns_.beside_writer()) {
     const WriteWindow::Size window = window_.size();
-    bytes = std::min(bytes, window.bytes);
+    bytes = std::min({bytes, window.bytes, kUncommittedBesideOthers});
     end = node_.commit_index() + window.entries;
   }
   node_.LimitUncommitted(bytes);

@@ -49,8 +49,9 @@ class Turns {
   }
   bool requested_later() const { return posted_; }
 
-  // When the present turn must stop applying and answering. nullopt: the parts' own limits suffice.
+  // When the present turn must stop applying. nullopt: the parts' own limits suffice.
   void Limit(std::optional<env::Time> end) { end_ = end; }
+  bool limited() const { return end_.has_value(); }
   bool TimeIsUp() const { return end_ && NowExact() >= *end_; }
 
   void AtEnd(env::Task task) { executor_.AtTurnEnd(std::move(task)); }
