@@ -237,9 +237,9 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
   o.snapshots = SnapshotOptionsOf(options_);
   o.speaks = Speaks(i);
   o.min_lease_checkpoint_period = options_.lease_checkpoint;
-  o.read_until = [&node = *nodes_[i], &process] {
+  o.read_until = [&node = *nodes_[i]] {
     auto* const server = dynamic_cast<http::LoopServer*>(node.http.get());
-    return server != nullptr ? server->ReadUntil() : process.Now();
+    return server != nullptr ? server->ReadUntil() : env::Time::Never();
   };
   o.interpose = [this, i, &process](transport::Sender& to) {
     return std::make_unique<LossyLink>(

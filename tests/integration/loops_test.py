@@ -15,7 +15,7 @@ def loops_of(member):
 
 
 class Loops(unittest.TestCase):
-    def test_the_default_follows_the_cores(self):
+    def test_auto_follows_the_cores(self):
         cluster = Cluster(size=1)
         member = cluster.members[0]
         member.environment["ETCD_CONNECTION_LOOPS"] = "auto"

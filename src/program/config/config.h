@@ -39,7 +39,7 @@ struct Config : Common {
 
   std::vector<membership::Url> listen_peer_urls;
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
-  std::optional<size_t> connection_loops;            // not set: by the cores
+  std::optional<size_t> connection_loops = 0;        // not set: by the cores
   uint64_t busy_store_rate = 0;
   std::vector<membership::Url> advertise_peer_urls;
 

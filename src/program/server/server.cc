@@ -244,7 +244,7 @@ Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Opti
 }
 
 env::Time ServerImpl::ReadUntil() {
-  env::Time until = env_.executor.Now();
+  env::Time until = env::Time::Never();
   for (http::LoopServer* server : loop_servers_) until = std::min(until, server->ReadUntil());
   return until;
 }
