@@ -179,10 +179,10 @@ struct Batch {
   size_t bytes() const { return events.size() * sizeof(Event) + texts.bytes(); }
   // Leaves an empty batch, with room for about as much.
   Batch Take() {
-    constexpr size_t kMostEvents = 1024, kMostBytes = 256 << 10;
+    constexpr size_t kKeptEvents = 1024, kKeptTextBytes = 256 << 10;
     Batch taken = std::exchange(*this, {});
-    events.reserve(std::min(taken.events.size(), kMostEvents));
-    texts.Reserve(std::min(taken.texts.end(), kMostBytes));
+    events.reserve(std::min(taken.events.size(), kKeptEvents));
+    texts.Reserve(std::min(taken.texts.end(), kKeptTextBytes));
     return taken;
   }
 
