@@ -684,6 +684,7 @@ TEST_F(SmallBudgetTest, AResetOfALongQueueGivesTheWithheldWindowBack) {
   raw->Send(Headers(1, GrpcFields("/t.T/Record")));
   ASSERT_TRUE(Until([&] { return !recorded_.cancelled(); }));
   for (int i = 0; i < 8; ++i) recorded_.Send(std::string(100'000, 'm'));
+  ASSERT_TRUE(Until([&] { return !raw->frames.Data(1).empty(); }));  // they are in the queue
   // Sends more than half of the connection's window, which makes a WINDOW_UPDATE due.
   std::string bytes;
   for (uint32_t s = 3; s < 200; s += 2) {

@@ -136,6 +136,8 @@ class ServerTest : public ::testing::Test {
     EXPECT_EQ(Call(*client, "/t.T/Echo", "alive").message, "alive");
     client.reset();
     EXPECT_TRUE(Until([&] { return server_->stats().connections == 0; }));
+    // A connection loop reports later what it has dropped.
+    Until([&] { return server_->stats().budget_used == 0 && server_->stats().streams == 0; });
     EXPECT_EQ(server_->stats().budget_used, 0u);
     EXPECT_EQ(server_->stats().streams, 0u);
   }
