@@ -107,6 +107,7 @@ class Http1Session final : public Session {
   // Reads requests until one is being served or the bytes are used up. Returns the number of bytes
   // used.
   size_t Parse(std::string_view bytes);
+  size_t Put(std::string_view bytes, Http1Parser::ErrorCode& error);
   void AwaitAnswer();
   void Dispatch();
   // Acts on what the parser has just read of an upload: its header or a piece.
@@ -143,6 +144,7 @@ class Http1Session final : public Session {
   bool closing_ = false;  // close after sending the queued output
   env::Time last_progress_;
   env::Time request_since_;
+  size_t head_room_ = 0;  // for the rest of the request's head
   env::Time serving_since_;
   // The time to close after a refusal. Closing while data is unread would reset the connection.
   env::Time linger_until_;
@@ -178,6 +180,20 @@ void Http1Session::UpdateReading() {
   connection_.SetReading(serving() ? room && !Patient() : out_.bytes() == 0);
 }
 
+// The parser's own limit for the head begins anew with each piece.
+size_t Http1Session::Put(std::string_view bytes, Http1Parser::ErrorCode& error) {
+  const bool in_head = !parser_->is_header_done();
+  const size_t size = in_head ? std::min(bytes.size(), head_room_) : bytes.size();
+  const size_t used = parser_->put(boost::asio::const_buffer(bytes.data(), size), error);
+  if (!in_head) return used;
+  head_room_ -= used;
+  if (size < bytes.size() && error == beast::http::error::need_more) {
+    error = parser_->is_header_done() ? Http1Parser::ErrorCode()
+                                      : Http1Parser::ErrorCode(beast::http::error::header_limit);
+  }
+  return used;
+}
+
 size_t Http1Session::Parse(std::string_view bytes) {
   const size_t all = bytes.size();
   while (!bytes.empty() && Parses() && !closing_) {
@@ -185,12 +201,13 @@ size_t Http1Session::Parse(std::string_view bytes) {
       request_ = Request::kArriving;
       parser_.emplace(server_.options, server_.router, connection_.site());
       request_since_ = last_progress_;
+      head_room_ = server_.options.max_header_bytes;
       parser_->eager(true);
       parser_->header_limit(static_cast<uint32_t>(server_.options.max_header_bytes));
       parser_->body_limit(server_.options.max_body_bytes());
     }
     Http1Parser::ErrorCode error;
-    const size_t used = parser_->put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
+    const size_t used = Put(bytes, error);
     bytes.remove_prefix(used);
     if (!parser_->upload) ChargeBody();
     if (closing_) break;

@@ -250,6 +250,16 @@ TEST_F(Http1Test, Refusals) {
   ExpectHealthy();
 }
 
+TEST_F(Http1Test, TheLimitOfTheHeadCountsAllItsPieces) {
+  std::string fields;
+  for (int i = 0; i < 1000; ++i) fields += "X-Header: 012345678901234567890123456789\r\n";
+  auto c = Raw();
+  const std::string first = "GET /echo HTTP/1.1\r\nHost: x\r\n" + fields;
+  c->Send(first);
+  ASSERT_TRUE(Until([&] { return server_->stats().bytes_received == first.size(); }));
+  EXPECT_THAT(Ask(*c, fields + "\r\n"), StartsWith("HTTP/1.1 431"));
+}
+
 TEST_F(Http1Test, ARepeatedFieldMustNotContradictItself) {
   auto c = Raw();
   const std::string get = "GET /echo HTTP/1.1\r\nHost: x\r\nColor: red\r\n";
