@@ -1,4 +1,4 @@
-// What the targets for flags and files of settings share. Values that name files or hosts stay text:
+// Shared by the targets for flags and files of settings. Values that name files or hosts stay text:
 // nothing is opened or looked up.
 #pragma once
 

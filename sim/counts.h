@@ -1,4 +1,4 @@
-// What runs of a service's workload have exercised.
+// Counts of the cases that a service's workload has exercised.
 #pragma once
 
 #include <cstddef>

@@ -19,7 +19,7 @@ struct Workload {
   std::string_view help;
   // Adapts the options that the seed has drawn. The command line overrides them afterwards.
   void (*adapt)(RunOptions* options);
-  // What else the seed decides, for the first line of a run.
+  // The other choices of the seed, for the first line of a run.
   std::string (*describe)(const RunOptions& options);
   // Like Run. It also fills RunResult::counts.
   RunResult (*run)(const RunOptions& options, bool log);

@@ -21,7 +21,7 @@ class Mode:
     name: str  # of its option
     help: str
     defaults: dict[str, Any]
-    # Starts no member yet. What must be ended afterwards goes on options.stack. ValueError says what is wrong.
+    # Starts no member yet. Put cleanups on options.stack. ValueError says what is wrong.
     prepare: Callable[[argparse.Namespace], Prepared]
     judge: Callable[[Runs], Sequence[Any]]  # verdicts, each with `failed`
     text: Callable[[Any], str]              # of these verdicts

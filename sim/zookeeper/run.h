@@ -5,7 +5,7 @@
 
 namespace cairn::sim::zk {
 
-// What the seed decides besides the RunOptions.
+// The choices of the seed besides the RunOptions.
 struct Settings {
   bool linearizable_reads;
   env::Duration session_timeout;

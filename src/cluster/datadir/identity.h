@@ -66,7 +66,7 @@ inline constexpr std::string_view kRestoreMark = "restoring";
 // A random id, so that no other cluster has the same one, whatever URLs and token it was given.
 ClusterId DrawClusterId(Random& random);
 
-// What to do about a file or folder that belongs to another user; empty for other errors.
+// Advice for a file or folder that belongs to another user; empty for other errors.
 std::string_view AsWhom(const Status& why);
 
 // Checks that the log in `wal_dir`, if there is one, belongs to this member. FailedPrecondition: it

@@ -31,7 +31,7 @@ struct RestoreOptions {
   std::string backup;  // path
   bool check_hash = true;
   uint64_t bump_revision = 0;  // the revision rises by this much, and counts as compacted
-  // Who the member will be, as at a first start. `complete` and `log` are set here.
+  // The member's identity, as at a first start. `complete` and `log` are set here.
   datadir::Identity identity;
   // Must not hold a member. The files are created here, so `files` must allow that.
   OfflineFolder folder;
@@ -41,7 +41,7 @@ struct MadeMember {
   std::string data_dir;
   Identity identity;
 };
-// Who and where it is. For people.
+// Describes the member and its place, for people.
 std::string DescribePlace(const MadeMember& member);
 // What to do after a restore. The member called `witness` needs none.
 std::string NextSteps(const Identity& identity, const std::string& witness = "");
