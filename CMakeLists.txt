@@ -73,7 +73,7 @@ set(folders
   store/mvcc store/alarm store/auth store/auth/login store/lease
   cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply cluster/archive cluster/leader
   cluster/witness cluster/member cluster/datadir
-  services
+  objects services
   program/config program/offline program/logging program/admin program/server
   program/witness program/cli)
 list(TRANSFORM folders PREPEND src/)

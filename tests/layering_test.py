@@ -9,14 +9,16 @@ from sources import check_all, includes_of, is_test
 # The parts of a folder, from the lowest to the highest. A part may include those before the last "<" in front of it.
 # "." stands for the files in the folder itself.
 LAYERS = {
-    "src": "base < env raft < net < replication < library store < cluster < services < program",
+    "src": "base < env raft < net < replication < library store < cluster < objects < services < program",
     "src/net": "tls < transport http < relay",
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",
     "src/cluster": "membership < version monitor < placement < apply archive leader witness < member < datadir",
-    "src/services": "common < etcd zookeeper",
+    "src/objects": ". < disk ledger < chain catalog < client manager < node",
+    "src/services": "common < etcd s3 zookeeper",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration < . < wiring",
+    "src/services/s3": "protocol < gateway < config < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
     "src/program": "config < offline logging < admin < server < witness < cli",
 }
