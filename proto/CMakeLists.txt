@@ -1,6 +1,28 @@
-# The messages of the APIs that we serve: cairn_proto. Our warning flags do not apply to generated
-# code.
-set(protos
+# A library of messages. Our warning flags do not apply to generated code.
+add_custom_target(cairn_proto_sources)
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
+function(cairn_messages library)
+  set(generated)
+  foreach(proto ${ARGN})
+    string(REGEX REPLACE "\\.proto$" ".pb" stem ${PROJECT_BINARY_DIR}/generated/${proto})
+    list(APPEND generated ${stem}.cc ${stem}.h)
+    add_custom_command(
+      OUTPUT ${stem}.cc ${stem}.h
+      COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR}/generated
+        ${PROJECT_SOURCE_DIR}/${proto}
+      DEPENDS ${PROJECT_SOURCE_DIR}/${proto} protobuf::protoc
+      VERBATIM)
+  endforeach()
+  add_custom_target(${library}_generated DEPENDS ${generated})
+  add_dependencies(cairn_proto_sources ${library}_generated)
+  add_library(${library} STATIC ${generated})
+  add_dependencies(${library} ${library}_generated)
+  target_link_libraries(${library} PUBLIC protobuf::libprotobuf)
+  target_include_directories(${library} SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)
+endfunction()
+
+# The APIs that we serve.
+cairn_messages(cairn_proto
   proto/cairn/backup.proto
   proto/cairn/monitor.proto
   proto/cairn/stores.proto
@@ -11,21 +33,6 @@ set(protos
   proto/etcd/rpc.proto
   proto/grpc/health.proto)
 
-set(generated)
-foreach(proto ${protos})
-  string(REGEX REPLACE "\\.proto$" ".pb" stem ${PROJECT_BINARY_DIR}/generated/${proto})
-  list(APPEND generated ${stem}.cc ${stem}.h)
-  add_custom_command(
-    OUTPUT ${stem}.cc ${stem}.h
-    COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${PROJECT_BINARY_DIR}/generated
-      ${PROJECT_SOURCE_DIR}/${proto}
-    DEPENDS ${PROJECT_SOURCE_DIR}/${proto} protobuf::protoc
-    VERBATIM)
-endforeach()
-file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/generated)
-
-add_custom_target(cairn_proto_sources DEPENDS ${generated})
-add_library(cairn_proto STATIC ${generated})
-add_dependencies(cairn_proto cairn_proto_sources)
-target_link_libraries(cairn_proto PUBLIC protobuf::libprotobuf)
-target_include_directories(cairn_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/generated)
+# The records and commands of the store `files`.
+cairn_messages(cairn_objects_proto
+  proto/cairn/ledger.proto)

@@ -1,0 +1,56 @@
+// Manager: watches the nodes, frees garbage and repairs copies. Every member with a copy of `files`
+// has one on its main loop, once the ledger has started. Only the leader's acts. Its steps follow
+// from the records and the nodes' reports, and each may run twice. So the next leader simply goes on.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/env/executor.h"
+
+namespace cairn::mvcc {
+class Store;
+}
+
+namespace cairn::objects {
+
+class NodeClient;
+
+struct ManagerOptions {
+  env::Duration trash_time = env::seconds(120);    // --objects-trash-time
+  env::Duration repair_after = env::seconds(600);  // --repair-after
+  env::Duration away_after = env::seconds(5);      // a silent node gets no new extents
+  env::Duration tick = env::milliseconds(500);
+};
+
+class Manager {
+ public:
+  using Applied = absl::AnyInvocable<void(Result<std::string>)>;
+  // All of these outlive the manager.
+  struct Parts {
+    env::Executor& executor;
+    mvcc::Store& store;
+    NodeClient& nodes;
+    ClusterId cluster;
+    std::function<bool()> leads;
+    // As Replica::Propose, with a deadline of some seconds. `done` runs once, in a later turn.
+    std::function<void(std::string command, Applied done)> propose;
+    // Whether the cluster has a member with a node's name. The lost disks of others are removed.
+    std::function<bool(std::string_view node)> is_member;
+  };
+
+  Manager(Parts parts, const ManagerOptions& options);
+  ~Manager();
+
+ private:
+  struct Tasks;
+  const std::unique_ptr<Tasks> tasks_;
+};
+
+}  // namespace cairn::objects
