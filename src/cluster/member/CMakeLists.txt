@@ -11,6 +11,8 @@ cairn_library(member
     groups/map_follower.cc groups/mover.cc groups/store_admin.cc groups/urgent_groups.cc witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
+cairn_library(service_store SOURCES service_store.cc DEPS cairn_member)
+
 # The files of a real member.
 cairn_library(member_rocksdb
   SOURCES snapshots/rocksdb_files_kind.cc

@@ -1,7 +1,7 @@
 # Puts ZooKeeper's protocol on a member. The simulator runs this too.
 cairn_library(zookeeper_wiring
   SOURCES host_members.cc hosted_front_end.cc space.cc
-  DEPS cairn_member cairn_frontend cairn_zookeeper_api)
+  DEPS cairn_service_store cairn_frontend cairn_zookeeper_api)
 
 # The service, as the process sees it.
 cairn_library(zookeeper_service

@@ -1,0 +1,109 @@
+#include "src/cluster/member/service_store.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/cluster/member/host.h"
+
+namespace cairn::member {
+namespace {
+
+constexpr env::Duration kCreateRetry = env::milliseconds(100);
+constexpr env::Duration kCreatePatience = env::seconds(5);
+
+const placement::StoreRecord* FindOfItsKind(const Host& host, const std::string& name) {
+  const placement::StoreRecord* store = host.stores().Find(name);
+  return store != nullptr && store->kind == name ? store : nullptr;
+}
+
+}  // namespace
+
+ServiceStore::ServiceStore(env::Executor& executor, Host& host, Options options)
+    : executor_(executor),
+      host_(host),
+      options_(std::move(options)),
+      follow_(executor, [this] { Follow(); }) {
+  warnings_.Allow(executor_.Now());  // a new cluster needs a moment, which is worth no warning
+  host_.AddObserver(this);
+  follow_.Request();
+}
+
+ServiceStore::~ServiceStore() {
+  host_.RemoveObserver(this);
+  executor_.Cancel(create_timer_);
+  executor_.Cancel(copy_timer_);
+}
+
+void ServiceStore::OnOpened(GroupMember& group) {
+  if (group.name() != options_.name || group.kind() != options_.name) return;
+  // A store that was removed may close after its successor has opened.
+  if (group_ != nullptr) OnClosing(*group_);
+  group_ = &group;
+  options_.opened(group);
+  follow_.Request();
+}
+
+void ServiceStore::OnClosing(GroupMember& group) {
+  if (&group != group_) return;
+  if (std::exchange(attached_, false)) options_.detach();
+  options_.closing();
+  group_ = nullptr;
+}
+
+void ServiceStore::Follow() {
+  if (!options_.clients.empty()) Demand();
+  const bool serves = group_ != nullptr && group_->serves();
+  if (std::exchange(attached_, serves) == serves) return;
+  serves ? options_.attach(*group_) : options_.detach();
+}
+
+void ServiceStore::Demand() {
+  const placement::StoreRecord* store = FindOfItsKind(host_, options_.name);
+  if (store == nullptr) return Create();
+  if (group_ != nullptr) return;
+  host_.Hurry(store->group);
+  WarnIfNoCopyComes();
+}
+
+void ServiceStore::WarnIfNoCopyComes() {
+  if (copy_timer_ != env::TimerId()) return;
+  copy_timer_ = executor_.Schedule(executor_.Now() + kCreatePatience, [this] {
+    copy_timer_ = {};
+    if (group_ != nullptr) return;
+    log::Warn(options_.clients +
+              " are refused, because this member has no copy of their store yet; a learner gets "
+              "one after `etcdctl member promote`");
+  });
+}
+
+void ServiceStore::Create() {
+  if (std::exchange(creating_, true)) return;
+  // StoreAdmin checks the version of named stores itself.
+  const GroupMember* first = host_.Find(kFirstGroup);
+  if (options_.since > version::kManyGroups) {
+    if (first == nullptr) return;  // the process is about to start again
+    const Status agreed = first->versions().Check(options_.since);
+    if (!agreed.ok()) return OnCreated(agreed);
+  }
+  host_.admin().Create(
+      {.name = options_.name,
+       .kind = options_.name,
+       .where = {.copies = placement::kEverywhere},
+       .quota_bytes = options_.quota_bytes},
+      executor_.Now() + kCreatePatience,
+      [this](const Result<placement::StoreRecord>& made) { OnCreated(made.status()); });
+}
+
+void ServiceStore::OnCreated(const Status& made) {
+  const bool exists = FindOfItsKind(host_, options_.name) != nullptr;
+  if (!made.ok() && !exists && warnings_.Allow(executor_.Now())) {
+    log::Warn(options_.clients + " are refused, because their store cannot be made yet",
+              {{"error", made}});
+  }
+  create_timer_ = executor_.Schedule(executor_.Now() + kCreateRetry, [this] {
+    creating_ = false;
+    Follow();
+  });
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,62 @@
+// ServiceStore: the one store of a service, such as `zookeeper`, as a member sees it. Its kind has its
+// name. This follows the member's copy, and can have the store made on all members.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "src/cluster/member/group_observer.h"
+#include "src/cluster/version/version.h"
+#include "src/env/executor.h"
+#include "src/env/log_limit.h"
+
+namespace cairn::member {
+
+class Host;
+
+class ServiceStore final : private GroupObserver {
+ public:
+  struct Options {
+    std::string name;
+    // For warnings, such as "ZooKeeper's clients". Empty: this member has none, so it neither makes
+    // the store nor misses it.
+    std::string clients;
+    version::Version since = version::kManyGroups;  // the format version of its kind
+    int64_t quota_bytes = 0;                        // as in placement::StoreRecord
+    // See GroupObserver.
+    std::function<void(GroupMember&)> opened = [](GroupMember&) {};
+    std::function<void()> closing = [] {};
+    // The copy begins to serve, or ends. They alternate between the two above.
+    std::function<void(GroupMember&)> attach;
+    std::function<void()> detach;
+  };
+
+  // `host` must outlive this object, but no further turn. Its destruction calls nobody.
+  ServiceStore(env::Executor& executor, Host& host, Options options);
+  ServiceStore(const ServiceStore&) = delete;
+  ServiceStore& operator=(const ServiceStore&) = delete;
+  ~ServiceStore();
+
+ private:
+  void OnOpened(GroupMember& group) override;
+  void OnClosing(GroupMember& group) override;
+  void OnStoresChanged() override { follow_.Request(); }
+  // Acts on the present state of the store and of this member's copy.
+  void Follow();
+  void Demand();
+  void Create();
+  void OnCreated(const Status& made);
+  void WarnIfNoCopyComes();
+
+  env::Executor& executor_;
+  Host& host_;
+  const Options options_;
+  GroupMember* group_ = nullptr;  // null while the store is not open here
+  bool attached_ = false, creating_ = false;
+  env::TurnTask follow_;
+  env::TimerId create_timer_, copy_timer_;
+  env::LogLimit warnings_;
+};
+
+}  // namespace cairn::member
