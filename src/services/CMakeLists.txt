@@ -1,4 +1,5 @@
 add_subdirectory(common)
+add_subdirectory(s3)
 
 # Each has a library cairn_NAME_service, and a line in src/program/cli/services.cc.
 add_library(cairn_services INTERFACE)

@@ -11,6 +11,7 @@
 #include "src/cluster/apply/kind_applier.h"
 #include "src/cluster/membership/cluster.h"
 #include "src/cluster/version/versions.h"
+#include "src/env/time.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/directory.h"
 #include "src/store/lease/lessor.h"
@@ -19,6 +20,7 @@
 
 namespace cairn::member {
 
+class GroupMember;
 struct GroupOptions;
 
 // Every group has these parts. They outlive its state machine.
@@ -49,6 +51,10 @@ struct StoreKind {
   // the value that the restored store should have, for example without secrets or old members. It
   // runs on another thread. Empty: the records are saved as they are.
   std::function<std::string(std::string_view name, std::string_view value)> save = {};
+  // Runs before `cairn backup` reads this copy. It must commit an entry, so that the copy is
+  // recent when `done` gets Ok. `done` runs at most once, and never inside the call. May be empty.
+  std::function<void(GroupMember&, env::Time deadline, std::function<void(const Status&)> done)>
+      before_save = {};
 };
 
 }  // namespace cairn::member

@@ -6,9 +6,9 @@
 
 #include "src/base/types.h"
 
-// Builds with this set to 4 are for upgrade tests: docs/operating/versions.md, "How it is tested".
+// Builds with this set to 5 are for upgrade tests: docs/operating/versions.md, "How it is tested".
 #ifndef CAIRN_FORMAT_VERSION
-#define CAIRN_FORMAT_VERSION 3
+#define CAIRN_FORMAT_VERSION 4
 #endif
 
 namespace cairn::version {
@@ -23,8 +23,10 @@ inline constexpr Version kFirst{1};
 inline constexpr Version kGuardedCommands{2};
 // More groups than the first, stores of other kinds, and witnesses.
 inline constexpr Version kManyGroups{3};
+// The store `files`, which has the metadata of objects.
+inline constexpr Version kObjects{4};
 // Stands in for the next version in upgrade tests. Never released.
-inline constexpr Version kRehearsal{4};
+inline constexpr Version kRehearsal{5};
 
 // The versions that a program supports.
 struct Range {

@@ -1,6 +1,6 @@
 # What `cairn status`, `cairn store`, `cairn backup` and the status page ask.
 cairn_library(admin
-  SOURCES backup_book.cc backup_readings.cc backup_service.cc lookout.cc status_access.cc
+  SOURCES backup_book.cc backup_readings.cc backup_service.cc lookout.cc root_calls.cc status_access.cc
     status_service.cc status_source.cc stores_service.cc
   DEPS cairn_config cairn_etcd_restore cairn_etcd_service cairn_monitor cairn_tls)
 

@@ -100,7 +100,12 @@ Status BackupReadings::Begin(uint64_t id, GroupId group_id) {
     OnReady(id, BackupPieceOf(BackupPiece::FAILED,
                               "no leader confirms that its copy is recent: " + fresh.message()));
   };
-  group->replica().ReadIndex(executor_.Now() + patience_, lifetime_.Guard(on_fresh));
+  const env::Time deadline = executor_.Now() + patience_;
+  if (const auto& before_save = kinds_.at(group->kind()).before_save) {
+    before_save(*group, deadline, lifetime_.Guard(on_fresh));
+  } else {
+    group->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
+  }
   return OkStatus();
 }
 

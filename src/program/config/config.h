@@ -37,11 +37,9 @@ struct Config : Common {
   uint64_t memory_limit = 0;  // the same, in bytes; 0: no limit
   bool witness = false;       // the command is `cairn witness`
 
-  std::vector<membership::Url> listen_peer_urls;
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
   std::optional<size_t> connection_loops = 0;        // not set: by the cores
   uint64_t busy_store_rate = 0;
-  std::vector<membership::Url> advertise_peer_urls;
 
   // The first members with their ids, in order of id. The one named `name` has the id `self` and
   // the URLs of advertise_peer_urls.
@@ -74,7 +72,6 @@ struct Config : Common {
 
   bool pre_vote = true;
   env::Duration election_delay{0};
-  std::optional<env::Duration> witness_after;  // not set: never
   bool leader_lease = false;
   uint32_t leader_lease_drift_percent = 0;
   env::Duration corrupt_check_time{0};  // 0: the member's default
@@ -94,7 +91,6 @@ struct Config : Common {
   std::vector<std::string> allowed_hosts;  // empty: all
 
   LogConfig log;
-  tls::Settings peer_tls;
 
   // How version 0.1.0 understood the same flags (FlagValues::before). A member that began with that
   // version may have this name and these directories.

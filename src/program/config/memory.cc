@@ -14,6 +14,7 @@ constexpr uint64_t kMostClientBytes = 512 << 20;
 constexpr uint64_t kMostAnswers = 512 << 20;
 constexpr uint64_t kMostWatches = 512 << 20;
 constexpr uint64_t kMostCommands = 256 << 20;
+constexpr uint64_t kMostBuffers = 512 << 20;
 // What everything else takes, whatever the limit: RocksDB, the log, connections. A member with
 // little more than this exceeds its limit.
 constexpr uint64_t kRest = 96 << 20;
@@ -29,11 +30,13 @@ uint64_t MemoryGiven(uint64_t limit, uint64_t machine) {
   return limit == 0 || limit >= machine ? machine / 4 : limit;
 }
 
-Memory ShareMemory(uint64_t given) {
+Memory ShareMemory(uint64_t given, bool with_buffers) {
   given = std::max(given, 2 * kRest) - kRest;
   const auto part = [](uint64_t share, uint64_t most) {
     return static_cast<size_t>(std::min(share, most));
   };
+  const size_t buffers = with_buffers ? part(given / 4, kMostBuffers) : 0;
+  given -= buffers;
   return {.key_table = part(given / 16 * 7, UINT64_MAX),
           .value_cache = part(given / 8, kMostValues),
           .window = part(given / 32, kMostWindow),
@@ -41,7 +44,8 @@ Memory ShareMemory(uint64_t given) {
           .clients = part(given / 12, kMostClientBytes),
           .answers = part(given / 16, kMostAnswers),
           .watches = part(given / 32, kMostWatches),
-          .commands = part(given / 24, kMostCommands)};
+          .commands = part(given / 24, kMostCommands),
+          .buffers = buffers};
 }
 
 }  // namespace cairn::config

@@ -18,6 +18,7 @@ struct Memory {
   size_t watches = 0;  // the same
   // replica::Options: writes in progress. The log's newest part gets the same again.
   size_t commands = 0;
+  size_t buffers = 0;  // frontend::Budget
 };
 
 // The machine's total memory.
@@ -30,6 +31,6 @@ uint64_t MemoryGiven(uint64_t limit, uint64_t machine);
 // Divides what remains after about 100 MB for everything else. The store's parts stop growing at
 // 1.4 GiB, those for clients at 6 GiB. The key table is the exception. It only takes memory for
 // existing keys, and looking up a key in the files costs ten times as much as a put.
-Memory ShareMemory(uint64_t given);
+Memory ShareMemory(uint64_t given, bool with_buffers = false);
 
 }  // namespace cairn::config

@@ -23,14 +23,16 @@ http::Options HttpWithin(const config::Config& config, size_t connections, size_
 }  // namespace
 
 config::Memory MemoryOf(const config::Config& config) {
+  const bool buffers = std::ranges::any_of(
+      config.services, [](const auto& setup) { return setup->needs_buffers(); });
   return config::ShareMemory(
-      config::MemoryGiven(config.memory_limit, config::PhysicalMemoryBytes()));
+      config::MemoryGiven(config.memory_limit, config::PhysicalMemoryBytes()), buffers);
 }
 
 frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
   size_t all = 0;
   for (const auto& setup : config.services) all += setup->weight();
-  CHECK(all >= weight && weight > 0);
+  CHECK(all >= weight && all > 0);
   const size_t connections = config::ShareDescriptors(config.open_files).clients;
   const config::Memory memory = MemoryOf(config);
   const uint64_t machine = config::PhysicalMemoryBytes();
@@ -39,6 +41,7 @@ frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
       .client_bytes = memory.clients * weight / all,
       .answer_bytes = memory.answers,
       .watch_bytes = memory.watches,
+      .buffer_bytes = memory.buffers,
       .memory_limit = config.memory_limit > 0 ? std::min(machine, config.memory_limit) : machine};
 }
 

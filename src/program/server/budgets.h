@@ -11,7 +11,7 @@
 namespace cairn::server {
 
 config::Memory MemoryOf(const config::Config& config);
-// For the service of this weight, which is not 0, among those of `config`.
+// For the service of this weight, among those of `config`.
 frontend::Budget BudgetOf(const config::Config& config, size_t weight);
 
 http::Options HttpForClients(const config::Config& config, const frontend::Budget& budget);

@@ -15,6 +15,7 @@
 #include "src/net/http/server.h"
 #include "src/program/admin/backup_service.h"
 #include "src/program/admin/lookout.h"
+#include "src/program/admin/root_calls.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
 #include "src/program/config/data_dir.h"
@@ -216,11 +217,10 @@ Status ServerImpl::OpenMember() {
 
 Status ServerImpl::StartServices() {
   for (auto setup = config_.services.rbegin(); setup != config_.services.rend(); ++setup) {
-    const size_t weight = (*setup)->weight();
-    if (weight == 0) continue;
-    const frontend::Budget budget = BudgetOf(config_, weight);
+    const frontend::Budget budget = BudgetOf(config_, (*setup)->weight());
     auto running = (*setup)->Start(
         {.env = client_env_,
+         .loops = *loops_.source,
          .host = *host_,
          .self = dir_->identity().self,
          .config = config_,
@@ -229,7 +229,7 @@ Status ServerImpl::StartServices() {
          .new_http_server = std::bind_front(&ServerImpl::NewHttpServer, this),
          .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); }});
     if (!running.ok()) return running.status();
-    services_.push_back(*std::move(running));
+    if (*running != nullptr) services_.push_back(*std::move(running));
   }
   return OkStatus();
 }
@@ -261,6 +261,7 @@ void ServerImpl::StartAdmin() {
   backups_ = admin::BackupService::Make(
       env_.executor, *host_, front_end,
       {dir_->identity().self, kinds_, timeout, [this] { status_->OnClusterBackupSent(); }});
+  for (const auto& service : services_) admin::ServeRootCalls(front_end, service->RootCalls());
 }
 
 void ServerImpl::LogTroubles() {

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "src/base/status.h"
 
@@ -13,12 +15,25 @@ namespace cairn::frontend {
 
 struct NewMember;  // new_member.h
 
+// Makes calls that need the role root of a running cluster, and waits for their answers. Errors say what
+// to do.
+class RootClient {
+ public:
+  virtual ~RootClient() = default;
+  // For a request that may run twice. It tries all endpoints.
+  virtual Result<std::string> Ask(const std::string& path, const std::string& request) = 0;
+  // Sends the request once, to the member that has answered last.
+  virtual Result<std::string> Tell(const std::string& path, const std::string& request) = 0;
+};
+
 struct Invocation {
   std::span<const std::string> arguments;    // behind the command's name
   std::span<const std::string> environment;  // "NAME=value"
   // Checks flags of `cairn server`, such as "--name=m1", as a first start does. InvalidArgument has
   // one line that says what to do.
   std::function<Result<NewMember>(std::span<const std::string> flags)> read_member = {};
+  // Reads the flags of client::ReadOptions, and appends all other arguments to `rest`.
+  std::function<Result<std::unique_ptr<RootClient>>(std::vector<std::string>* rest)> connect = {};
 };
 
 struct Command {

@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "src/base/status.h"
@@ -22,6 +24,9 @@ namespace cairnpb {
 class Report;
 class Vitals;
 }  // namespace cairnpb
+namespace cairn::env {
+class Loops;
+}
 namespace cairn::http {
 struct Options;
 class Server;
@@ -45,12 +50,14 @@ struct Budget {
   // These are of the whole process.
   size_t answer_bytes = 0;  // answers being made
   size_t watch_bytes = 0;
+  size_t buffer_bytes = 0;    // bulk data on its way; 0 unless a Setup asks for it
   uint64_t memory_limit = 0;  // or else the machine's memory
 };
 
 // What the process gives a service. The references outlive it, except `http`.
 struct Process {
-  env::Env env;  // its network has the TLS of clients
+  env::Env env;       // its network has the TLS of clients
+  env::Loops& loops;  // for bulk data, which must stay off the main loop
   member::Host& host;
   NodeId self;
   const config::Common& config;
@@ -63,7 +70,15 @@ struct Process {
   std::function<void(GroupId)> backup_sent;
 };
 
-// A service that takes clients. Use it on the executor's thread.
+// A call of a Command. It comes through the default store, and needs its role root.
+struct RootCall {
+  using Answer = std::function<void(Result<std::string>)>;
+
+  std::string path;  // such as "/cairnpb.Objects/AddKey"
+  std::function<void(std::string_view request, env::Time deadline, Answer answer)> handler;
+};
+
+// A service at work. Use it on the executor's thread.
 class Running {
  public:
   virtual ~Running() = default;
@@ -76,6 +91,7 @@ class Running {
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;
   // Adds to /metrics.
   virtual void AddMetrics(MetricsText* page) const = 0;
+  virtual std::vector<RootCall> RootCalls() { return {}; }
 };
 
 // A service with checked settings. Every member has one of each service, also if it opens no port
@@ -84,21 +100,37 @@ class Setup {
  public:
   virtual ~Setup() = default;
 
-  // Its part of the connections and memory for clients, relative to the other services. 0: it is
-  // switched off, and is not started.
+  // Its part of the connections and memory for clients, relative to the other services. 0: it
+  // takes no clients.
   virtual size_t weight() const = 0;
+  // Whether it needs Budget::buffer_bytes. All else then gets less memory.
+  virtual bool needs_buffers() const { return false; }
   // In bytes. The member keeps room for two such writes.
   virtual size_t largest_request() const = 0;
   virtual void AddStoreKinds(member::HostOptions& options) const = 0;
   // Adds its warnings about the whole cluster, for the status and the log.
   virtual void AddRisks(const cairnpb::Report& report, std::vector<monitor::Risk>* risks) const = 0;
-  // Opens its ports. An error says what to do. This object outlives the result.
+  // Opens its ports. An error says what to do. This object outlives the result, which is null if the
+  // service has nothing to do on this member.
   virtual Result<std::unique_ptr<Running>> Start(const Process& process) const = 0;
+};
+
+// A kind of store whose records name data outside it. A backup lacks that data, and after a restore or
+// `cairn recover` the records may be older than it.
+struct OutsideData {
+  std::string_view kind;
+  // Whole lines for the operator.
+  std::string_view after_backup;
+  std::string_view after_going_back;
+  // `cairn recover` appends this command to the store's log. A restore needs none, because the state
+  // machine sees a new cluster id.
+  std::string (*recover_command)();
 };
 
 struct Service {
   config::FlagSet flags;
   std::vector<Command> commands = {};
+  std::vector<OutsideData> outside_data = {};
   // Turns its own files of settings into flags, which may also be those of the process. It runs
   // before any flag is checked. May be null.
   Status (*add_files)(config::TextOfFile read, config::FlagValues* values) = nullptr;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,6 +25,11 @@ struct Common {
   std::vector<membership::Url> listen_client_urls;  // those of --listen-client-http-urls included
   std::vector<membership::Url> advertise_client_urls;
   tls::Settings client_tls;  // for the ports of all services
+
+  std::vector<membership::Url> listen_peer_urls;
+  std::vector<membership::Url> advertise_peer_urls;
+  tls::Settings peer_tls;
+  std::optional<env::Duration> witness_after;  // not set: never
 
   env::Duration heartbeat_interval{0};
   env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s

@@ -147,6 +147,7 @@ class ZooKeeperSetup final : public frontend::Setup {
   }
   Result<std::unique_ptr<frontend::Running>> Start(
       const frontend::Process& process) const override {
+    if (weight() == 0) return std::unique_ptr<frontend::Running>();
     auto ports = std::make_unique<Ports>();
     if (Status s = ports->Open(config_, process); !s.ok()) return s;
     return std::unique_ptr<frontend::Running>(std::move(ports));
