@@ -1,6 +1,6 @@
 // The words of the object store. An *extent* is an append-only row of blocks with one writer. Each
 // disk of its *chain* has a *copy*. A *slice* is a range of its data, and an object is a list of
-// slices. docs/internals/objects.md has the design.
+// slices.
 #pragma once
 
 #include <compare>
