@@ -1,0 +1,26 @@
+// The head of an HTTP/1 request as it came, for a service that speaks HTTP itself (exchange.h).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+namespace cairn::http {
+
+struct Field {
+  std::string_view name;   // in lower case
+  std::string_view value;  // without the blanks around it
+};
+
+struct RawRequest {
+  std::string_view method = {};
+  std::string_view target = {};         // the path and the query, not decoded
+  std::span<const Field> fields = {};   // all of them, in their order
+  std::optional<uint64_t> length = {};  // Content-Length
+  bool chunked = false;                 // with neither this nor a length, the body is empty
+  std::string_view peer = {};           // such as "127.0.0.1:50312"
+  bool encrypted = false;
+};
+
+}  // namespace cairn::http

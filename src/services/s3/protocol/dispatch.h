@@ -1,0 +1,58 @@
+// Chooses the operation of a request, and refuses whatever is not served.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "src/services/s3/protocol/errors.h"
+#include "src/services/s3/protocol/request.h"
+
+namespace cairn::s3 {
+
+enum class Operation : uint8_t {
+  kListBuckets,
+  kCreateBucket,
+  kHeadBucket,
+  kDeleteBucket,
+  kGetBucketLocation,
+  kListObjects,
+  kListObjectsV2,
+  kListObjectVersions,
+  kPutObject,
+  kGetObject,
+  kHeadObject,
+  kDeleteObject,
+  kDeleteObjects,
+  kCopyObject,
+  kCreateMultipartUpload,
+  kUploadPart,
+  kUploadPartCopy,
+  kCompleteMultipartUpload,
+  kAbortMultipartUpload,
+  kListParts,
+  kListMultipartUploads,
+  kGetBucketAcl,
+  kGetObjectAcl,
+  kPutBucketAcl,
+  kPutObjectAcl,
+  kGetObjectTagging,
+  kGetBucketSetting,  // one that no bucket has: see UnsetSetting
+};
+inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketSetting) + 1;
+
+std::string_view NameOf(Operation operation);  // such as "PutObject"
+
+// After Ok, the request has no sub-resource and no header that would have to be ignored. So these
+// are refused here: encryption, locks, tags, grants, ACLs but "private", storage classes but
+// STANDARD, redirects, record append, versions but "null", and an offset, a copy source or a
+// condition on a write that does not take it. The name for CreateBucket is valid.
+//
+// The caller checks the values of the operation's own parameters, and x-amz-expected-bucket-owner.
+MaybeError Dispatch(const Request& request, Operation* operation);
+
+// For kGetBucketSetting (versioning, policy, CORS, tags, ...), once the bucket is known to exist.
+// Returns the error, or else gives the name of the empty element that is the answer.
+MaybeError UnsetSetting(const Request& request, std::string_view* element);
+
+}  // namespace cairn::s3
