@@ -35,4 +35,5 @@ cairn_messages(cairn_proto
 
 # The records and commands of the store `files`.
 cairn_messages(cairn_objects_proto
-  proto/cairn/ledger.proto)
+  proto/cairn/ledger.proto
+  proto/cairn/objects.proto)

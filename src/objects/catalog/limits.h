@@ -1,0 +1,23 @@
+// The limits of the catalog. The state machine refuses what is beyond them, so they are part of the
+// format.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace cairn::objects {
+
+inline constexpr size_t kMaxKeyBytes = 1024;
+// For buckets, accounts, access keys and their secrets, ETags, checksums and digests.
+inline constexpr size_t kMaxNameBytes = 128;
+inline constexpr size_t kMaxHeaderBytes = 16 << 10;  // all names and values of one object
+inline constexpr size_t kMaxInlineBytes = 1024;      // Body::data
+inline constexpr int kMaxGrants = 100;
+inline constexpr int kMaxAccessKeys = 10'000;
+inline constexpr int kMaxDeleteTargets = 1000;
+inline constexpr uint32_t kMaxListed = 1000;
+inline constexpr uint32_t kMaxParts = 10'000;
+// The sum of the weights (commands.h) of the writes in one command.
+inline constexpr size_t kMaxBatchWeight = 2048;
+
+}  // namespace cairn::objects

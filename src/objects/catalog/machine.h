@@ -1,0 +1,19 @@
+// The state machine of the store `files`. It applies the catalog's command and passes the others
+// on, to the ledger or to apply::CommonApplier.
+#pragma once
+
+#include <memory>
+
+#include "src/base/status.h"
+#include "src/cluster/apply/kind_applier.h"
+#include "src/store/alarm/alarms.h"
+#include "src/store/lease/lessor.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::objects {
+
+// For member::StoreKind::make. The arguments outlive the machine.
+Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease::Lessor& lessor,
+                                                       alarm::Alarms& alarms);
+
+}  // namespace cairn::objects

@@ -1,0 +1,91 @@
+// Client: how the data loop uses the store `files`, which is on the main loop. A turn's requests go
+// there in one Post, and a turn's answers come back in one. The writes of a turn are one command,
+// and its reads share one ReadIndex. Requests that are open at the same time have no order.
+//
+// A callback runs once, on the data loop, and never inside the call that takes it. Destroying the
+// Client destroys the open callbacks without running them. Nothing else cancels a request, so a
+// callback must check that its owner still exists. The errors of all requests:
+//
+//   - Unavailable: the store does not serve here or has no leader, or the time is over. With
+//     outcome_unknown(), a write may still be applied. It is never sent again.
+//
+//   - ResourceExhausted: too many requests are open.
+//
+//   - Any other: the store is damaged.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/base/status.h"
+#include "src/env/executor.h"
+#include "src/objects/chain/extents.h"
+
+namespace cairn::mvcc {
+class Store;
+}
+namespace cairn::replica {
+class Replica;
+}
+
+namespace cairn::objects {
+
+class Session;
+
+struct ClientOptions {
+  // For each request. It includes the wait for a store that does not serve yet.
+  env::Duration timeout = std::chrono::seconds(7);
+  size_t max_open_requests = 8192;
+  size_t max_open_bytes = 16 << 20;  // of writes
+  size_t max_listings = 8;           // further lists wait
+  // How often it looks for chores, such as dropping the parts of a large upload.
+  env::Duration sweep_interval = std::chrono::seconds(1);
+};
+
+class Client {
+ public:
+  // Make and destroy it on the main loop, while the data loop does not run. Both executors outlive
+  // it. They may be the same.
+  static std::unique_ptr<Client> Create(env::Executor& data, env::Executor& main,
+                                        ClientOptions options = {});
+  virtual ~Client() = default;
+
+  // ---- On the main loop
+
+  // The group is open. Requests wait until it serves.
+  virtual void Attach(replica::Replica& replica, mvcc::Store& store) = 0;
+  // Follows GroupMember::serves(). False after Attach.
+  virtual void SetServes(bool serves) = 0;
+  // The group closes. Requests that it has taken fail.
+  virtual void Detach() = 0;
+
+  // ---- On the data loop
+
+  // Whether the store served here and had a leader, a moment ago.
+  virtual bool serves() const = 0;
+
+  // Linearizable. The caller's key and rights are judged at the revision of the answer.
+  virtual void Read(catalogpb::Read read, Done<catalogpb::ReadReply> done) = 0;
+  // A body may have any number of slices and ranges. A long one takes several commands, and only
+  // the last makes it visible.
+  virtual void Write(catalogpb::Write write, Done<catalogpb::WriteReply> done) = 0;
+
+  // ---- On the data loop, for the session
+
+  // Writes are made in the name of its id(), and it holds their drafts. Null removes it.
+  virtual void SetSession(Session* session) = 0;
+  // As Replica::Propose and Replica::AskLeader, with their errors.
+  virtual void Propose(std::string command, Done<std::string> done) = 0;
+  virtual void AskLeader(std::string query, Done<std::string> done) = 0;
+  // Runs `look` on the main loop, after the turn's ReadIndex. It must be short, and own what it
+  // uses. Either loop may destroy it.
+  using Looker = absl::AnyInvocable<Result<std::string>(mvcc::Store&)>;
+  virtual void Look(Looker look, Done<std::string> done) = 0;
+};
+
+}  // namespace cairn::objects
