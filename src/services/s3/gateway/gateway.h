@@ -1,0 +1,70 @@
+// Gateway: serves S3's operations. It keeps no state that matters: records are in the store, and
+// bytes on the chains. So a client may send each request to another member. Use it on the data loop.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/duration_histogram.h"
+#include "src/base/status.h"
+#include "src/env/env.h"
+
+namespace cairn::objects {
+class Client;
+class Extents;
+}  // namespace cairn::objects
+
+namespace cairn::s3 {
+
+struct GatewayOptions {
+  std::string region;  // empty: every region is accepted, and answers name us-east-1
+  std::string domain;  // not empty: the host BUCKET.DOMAIN names a bucket
+  size_t max_connections = 4096;
+  // For bodies that wait to be hashed or parsed. Extents has a budget of its own.
+  size_t memory_bytes = 32 << 20;
+  size_t hash_workers = 2;  // threads; they start with the first large body
+  // A download that lasts longer gives its slices to the session. Keep it at half of the trash's
+  // time at most.
+  env::Duration pin_after = env::seconds(60);
+};
+
+// A plain value, so it may be posted to another loop.
+struct GatewayStats {
+  static constexpr auto kBounds = DoublingBounds<16>(env::microseconds(500));
+
+  struct Operation {
+    std::string_view name;            // such as "PutObject"; it lives as long as the program
+    std::map<int, uint64_t> answers;  // by HTTP status; 499: broken off, by either side
+    DurationHistogram time{kBounds};  // from a request's head to the end of its answer
+  };
+
+  std::vector<Operation> operations;  // those that have had an answer
+  uint64_t connections = 0;
+  uint64_t requests_in_flight = 0;
+  uint64_t object_bytes_received = 0;
+  uint64_t object_bytes_sent = 0;
+};
+
+class Gateway {
+ public:
+  // `client` and `extents` must outlive the gateway. env.network adds TLS, if it is wanted.
+  static std::unique_ptr<Gateway> Create(env::Env env, objects::Client& client,
+                                         objects::Extents& extents, const GatewayOptions& options);
+  // Closes all connections.
+  virtual ~Gateway() = default;
+
+  // May be called for several addresses. Returns the one in use.
+  virtual Result<env::Address> Listen(const env::Address& address) = 0;
+  // Stops accepting connections. Requests may finish until `grace` has passed. Then all connections
+  // are closed, and `done` runs.
+  virtual void Shutdown(env::Duration grace, env::Task done) = 0;
+
+  virtual GatewayStats stats() const = 0;
+};
+
+}  // namespace cairn::s3
