@@ -17,6 +17,7 @@
 namespace cairn::objects {
 class Client;
 class Extents;
+class Session;
 }  // namespace cairn::objects
 
 namespace cairn::s3 {
@@ -25,8 +26,10 @@ struct GatewayOptions {
   std::string region;  // empty: every region is accepted, and answers name us-east-1
   std::string domain;  // not empty: the host BUCKET.DOMAIN names a bucket
   size_t max_connections = 4096;
-  // For bodies that wait to be hashed or parsed. Extents has a budget of its own.
+  // For bodies that wait to be hashed, parsed or sent. Extents has a budget of its own. Each large
+  // transfer needs 128 KiB of it to begin, and gets 503 if it has waited for `patience`.
   size_t memory_bytes = 32 << 20;
+  env::Duration patience = env::seconds(15);
   size_t hash_workers = 2;  // threads; they start with the first large body
   // A download that lasts longer gives its slices to the session. Keep it at half of the trash's
   // time at most.
@@ -52,9 +55,10 @@ struct GatewayStats {
 
 class Gateway {
  public:
-  // `client` and `extents` must outlive the gateway. env.network adds TLS, if it is wanted.
+  // `client`, `session` and `extents` must outlive the gateway. env.network adds TLS, if it is wanted.
   static std::unique_ptr<Gateway> Create(env::Env env, objects::Client& client,
-                                         objects::Extents& extents, const GatewayOptions& options);
+                                         objects::Session& session, objects::Extents& extents,
+                                         const GatewayOptions& options);
   // Closes all connections.
   virtual ~Gateway() = default;
 
