@@ -27,8 +27,9 @@
 #include "src/objects/chain/extents.h"
 
 namespace cairn::mvcc {
+class SortedFiles;
 class Store;
-}
+}  // namespace cairn::mvcc
 namespace cairn::replica {
 class Replica;
 }
@@ -57,8 +58,8 @@ class Client {
 
   // ---- On the main loop
 
-  // The group is open. Requests wait until it serves.
-  virtual void Attach(replica::Replica& replica, mvcc::Store& store) = 0;
+  // The group is open. Requests wait until it serves. With `files`, a worker reads ahead for lists.
+  virtual void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files) = 0;
   // Follows GroupMember::serves(). False after Attach.
   virtual void SetServes(bool serves) = 0;
   // The group closes. Requests that it has taken fail.
