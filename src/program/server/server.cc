@@ -223,6 +223,7 @@ Status ServerImpl::StartServices() {
          .loops = *loops_.source,
          .host = *host_,
          .self = dir_->identity().self,
+         .name = dir_->identity().name,
          .config = config_,
          .budget = budget,
          .http = HttpForClients(config_, budget),

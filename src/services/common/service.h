@@ -60,6 +60,7 @@ struct Process {
   env::Loops& loops;  // for bulk data, which must stay off the main loop
   member::Host& host;
   NodeId self;
+  const std::string& name;  // by the data directory; `config` may lack it
   const config::Common& config;
   Budget budget;
   const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it

@@ -21,6 +21,8 @@ struct Common {
   std::string name;
   std::string data_dir;
   std::string wal_dir;  // `<data_dir>/member/wal` unless given
+  // Resolves links and relative paths. The process sets it before it starts its services.
+  std::string (*real_path)(const std::string&) = nullptr;
 
   std::vector<membership::Url> listen_client_urls;  // those of --listen-client-http-urls included
   std::vector<membership::Url> advertise_client_urls;
