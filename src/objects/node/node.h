@@ -1,0 +1,88 @@
+// Node: the object store on one member. Every member has one, because any may lead the store `files`
+// and must then run the manager. A member with disks or clients also has a data loop, and has the
+// store made.
+//
+//     main loop                              data loop
+//     store `files`  <------ Client ------>  Session, Extents, and the owner's gateway
+//     Manager ----------- data ports ----->  DataNode, disks
+//
+// Use it on the main loop. Make it, build on writer(), and Start. To end: Stop, destroy what was
+// built, and then the node.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/side_loop.h"
+#include "src/objects/chain/port.h"
+#include "src/objects/client/client.h"
+#include "src/objects/client/session.h"
+#include "src/objects/manager/manager.h"
+
+namespace cairn::member {
+class GroupMember;
+class Host;
+}  // namespace cairn::member
+
+namespace cairn::objects {
+
+struct NodeOptions {
+  NodeId self{};
+  std::string name{};   // the member's; also its zone
+  bool writes = false;  // it has clients, who need a Writer
+
+  std::vector<std::string> disks{};
+  // As in DiskOptions.
+  std::string mounts_folder{};
+  std::string log_path{};
+  size_t open_files = 64;
+
+  std::vector<env::Address> listen{};  // the data port; not empty if there are disks
+  // Not set: the host of the member's peer URL, with the port of the first of `listen`.
+  std::optional<env::Address> advertise{};
+  // Puts the data port's TLS around the network of a loop. Null: no TLS.
+  std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
+
+  PortOptions port{};
+  ClientOptions client{};
+  SessionOptions session{};  // `node` is set from `name`
+  ManagerOptions manager{};
+};
+
+// What a gateway needs. It all belongs to the data loop, and stays while the store is away.
+struct Writer {
+  env::Env env;  // without TLS
+  Client& client;
+  Session& session;
+  Extents& extents;
+};
+
+class Node {
+ public:
+  // Opens the data port. `loops` is used only during the call. `host` must outlive the node, but no
+  // further turn.
+  static Result<std::unique_ptr<Node>> Make(env::Loops& loops, member::Host& host,
+                                            NodeOptions options);
+  virtual ~Node() = default;
+
+  // Only with NodeOptions::writes. Between Start and Stop, reach it by Post alone.
+  virtual Writer writer() = 0;
+  virtual void Start() = 0;
+  // Waits for the data loop's current turn, which is its last.
+  virtual void Stop() = 0;
+
+  // Null unless this member's copy serves, the ledger has started, and it knows this member's disks.
+  // Valid in this turn.
+  virtual member::GroupMember* store() = 0;
+  // "PATH: REASON" for each.
+  virtual const std::vector<std::string>& unusable_disks() const = 0;
+  // Of the data loop; about a second old.
+  virtual const PortCounters& counters() const = 0;
+};
+
+}  // namespace cairn::objects

@@ -1,0 +1,53 @@
+// HostedGateway: the object store on a member, with S3's gateway on its data loop. Use it on the main
+// loop.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/objects/node/node.h"
+#include "src/objects/node/store_kind.h"
+#include "src/services/s3/gateway/gateway.h"
+
+namespace cairn::s3 {
+
+struct HostedGatewayOptions {
+  objects::NodeOptions node{};         // `writes` is set from `listen`
+  std::vector<env::Address> listen{};  // empty: the member has no gateway
+  // Puts the gateway's TLS around the network of the data loop. Null: no TLS.
+  std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
+  GatewayOptions gateway{};
+};
+
+class HostedGateway {
+ public:
+  // Every member needs one, and objects::AddStoreKind. `loops` is used only during the call. `host`
+  // must outlive the result, but no further turn.
+  static Result<std::unique_ptr<HostedGateway>> Make(env::Loops& loops, member::Host& host,
+                                                     HostedGatewayOptions options);
+  HostedGateway(env::Executor& main, std::unique_ptr<objects::Node> node);  // for Make
+  ~HostedGateway();
+
+  objects::Node& node() { return *node_; }
+  bool has_gateway() const { return gateway_ != nullptr; }
+  // About half a second old.
+  const GatewayStats& stats() const { return stats_; }
+  // See Gateway. The disks serve on.
+  void Shutdown(env::Duration grace, env::Task done);
+
+ private:
+  Status OpenGateway(const HostedGatewayOptions& options);
+  void PostStats();
+
+  env::Executor& main_;
+  GatewayStats stats_;
+  Lifetime lifetime_;
+  const std::unique_ptr<objects::Node> node_;
+  // These two are the data loop's.
+  std::unique_ptr<env::Network> network_;
+  std::unique_ptr<Gateway> gateway_;
+};
+
+}  // namespace cairn::s3
