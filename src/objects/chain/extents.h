@@ -57,6 +57,8 @@ class Extents {
   // Small uploads share appends. A large one, or one of unknown size, has an extent to itself.
   virtual std::unique_ptr<Upload> BeginUpload(std::optional<uint64_t> size) = 0;
   virtual std::unique_ptr<Download> BeginDownload(std::vector<Slice> slices) = 0;
+  // Seals the extent soon, as if it were full. Nothing happens if this writer does not have it open.
+  virtual void Retire(ExtentId extent) = 0;
   // The session holds nothing any more. Uploads fail if they have written to one of its extents.
   virtual void OnSessionEnded() = 0;
 };

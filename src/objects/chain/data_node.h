@@ -1,0 +1,38 @@
+// DataNode: serves the disks of a process: appends, reads, and the manager's orders (node_client.h).
+// It lives on the loop of its Port and its disks.
+#pragma once
+
+#include <memory>
+
+#include "src/base/status.h"
+#include "src/objects/chain/port.h"
+#include "src/objects/extent.h"
+
+namespace cairn::objects {
+
+class Disk;
+class ServedDisks;
+
+class DataNode {
+ public:
+  explicit DataNode(Port& port);
+  DataNode(const DataNode&) = delete;
+  DataNode& operator=(const DataNode&) = delete;
+  ~DataNode();
+
+  // Returns the address in use. Call it once for each address.
+  Result<env::Address> Listen(const env::Address& address);
+  // `disk` is open, for the store of the port's key. It is served while it is healthy. Remove it, or
+  // destroy this node, before it is destroyed.
+  void AddDisk(Disk& disk);
+  void RemoveDisk(Disk& disk);
+
+  // How this loop's Extents reaches the disks without a socket.
+  ServedDisks& disks();
+
+ private:
+  class Server;
+  std::unique_ptr<Server> server_;
+};
+
+}  // namespace cairn::objects
