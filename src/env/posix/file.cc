@@ -76,14 +76,30 @@ Status StopCopyOnWrite(int fd, const std::string& path) {
   return done ? OkStatus() : FileError("set the flag NOCOW of", path, errno);
 }
 
-class PosixFile final : public File {
+// Returns whether that changed anything. Some file systems refuse direct I/O.
+bool SetDirect(int fd, bool on) {
+  const int flags = ::fcntl(fd, F_GETFL);
+  if (flags < 0 || ((flags & O_DIRECT) != 0) == on) return false;
+  return ::fcntl(fd, F_SETFL, flags ^ O_DIRECT) == 0;
+}
+
+// Like Retry. If direct I/O is refused only now, the file goes through the page cache from here on.
+template <class Call>
+ssize_t Transfer(int fd, Call call) {
+  const ssize_t n = Retry(call);
+  if (n >= 0 || errno != EINVAL) return n;
+  SetDirect(fd, false);
+  return Retry(call);
+}
+
+class PosixFile final : public BulkFile {
  public:
   PosixFile(std::string path, Descriptor fd) : path_(std::move(path)), fd_(std::move(fd)) {}
 
   Result<size_t> ReadAt(uint64_t offset, std::span<char> into) override {
     size_t done = 0;
     while (done < into.size()) {
-      const ssize_t n = Retry([&] {
+      const ssize_t n = Transfer(fd_.get(), [&] {
         return ::pread(fd_.get(), into.data() + done, into.size() - done,
                        static_cast<off_t>(offset + done));
       });
@@ -108,7 +124,7 @@ class PosixFile final : public File {
         }
         if (end == 0) return OkStatus();
       }
-      const ssize_t n = Retry([&] {
+      const ssize_t n = Transfer(fd_.get(), [&] {
         return ::pwritev(fd_.get(), &vectors[begin], static_cast<int>(end - begin),
                          static_cast<off_t>(offset));
       });
@@ -155,6 +171,22 @@ class PosixFile final : public File {
     struct stat info {};
     if (::fstat(fd_.get(), &info) != 0) return FileError("stat", path_, errno);
     return static_cast<uint64_t>(info.st_size);
+  }
+
+  bool ReadCached(uint64_t offset, std::span<char> into) override {
+    const iovec all{into.data(), into.size()};
+    return ::preadv2(fd_.get(), &all, 1, static_cast<off_t>(offset), RWF_NOWAIT) ==
+           static_cast<ssize_t>(into.size());
+  }
+
+  Status Punch(uint64_t offset, uint64_t bytes) override {
+    const int result = Retry([&] {
+      return ::fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                         static_cast<off_t>(offset), static_cast<off_t>(bytes));
+    });
+    if (result == 0) return OkStatus();
+    if (errno != EOPNOTSUPP) return FileError("punch a hole in", path_, errno);
+    return Status(StatusCode::kUnimplemented, "the file system of " + path_ + " has no holes");
   }
 
  private:
@@ -226,13 +258,22 @@ class PosixLock final : public FileLock {
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& path, OpenMode mode) {
+  auto file = OpenBulk(path, mode, Caching::kCached);
+  if (!file.ok()) return file.status();
+  return std::unique_ptr<File>(std::move(*file));
+}
+
+Result<std::unique_ptr<BulkFile>> PosixFileSystem::OpenBulk(const std::string& path, OpenMode mode,
+                                                            Caching caching) {
   int flags = O_RDWR;
   if (mode == OpenMode::kRead) flags = O_RDONLY;
   if (mode == OpenMode::kCreate) flags = O_RDWR | O_CREAT;
   if (mode == OpenMode::kCreateNew) flags = O_RDWR | O_CREAT | O_EXCL;
   Descriptor fd(OpenRetry(path, flags));
   if (fd.get() < 0) return FileError("open", path, errno);
-  return std::unique_ptr<File>(std::make_unique<PosixFile>(path, std::move(fd)));
+  // Not as a flag of open, which would create the file and then fail.
+  if (caching == Caching::kDirect) SetDirect(fd.get(), true);
+  return std::unique_ptr<BulkFile>(std::make_unique<PosixFile>(path, std::move(fd)));
 }
 
 Status PosixFileSystem::CreateDirectories(const std::string& path) {
@@ -313,6 +354,20 @@ Result<DiskSpace> PosixFileSystem::Space(const std::string& path) {
   }
   return DiskSpace{uint64_t{info.f_bavail} * info.f_frsize,
                    uint64_t{info.f_blocks} * info.f_frsize};
+}
+
+Result<Mount> PosixFileSystem::MountOf(const std::string& path) {
+  Mount mount;
+  for (std::string at = RealPath(path);; at = ParentOf(at)) {
+    struct stat info {};
+    if (::stat(at.c_str(), &info) == 0) {
+      if (!mount.point.empty() && info.st_dev != mount.device) return mount;
+      mount = {at, info.st_dev};
+    } else if (errno != ENOENT) {
+      return FileError("stat", at, errno);
+    }
+    if (at == "/" || at == ".") return mount;
+  }
 }
 
 std::string RealPath(const std::string& path) {

@@ -1,13 +1,14 @@
 // The files of this machine.
 #pragma once
 
+#include "src/env/bulk_file.h"
 #include "src/env/file.h"
 
 namespace cairn::env::posix {
 
 // Stateless, so any number of threads may share one. Only the owner can access new files (mode
 // 0600, folders 0700).
-class PosixFileSystem final : public FileSystem {
+class PosixFileSystem final : public FileSystem, public BulkFiles {
  public:
   Result<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override;
   // Also makes the names of all folders that it creates durable.
@@ -22,6 +23,11 @@ class PosixFileSystem final : public FileSystem {
   // process's lock.
   Result<std::unique_ptr<FileLock>> Lock(const std::string& path) override;
   Result<DiskSpace> Space(const std::string& path) override;
+
+  Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
+                                             Caching caching) override;
+  // A bind mount within one file system is not seen.
+  Result<Mount> MountOf(const std::string& path) override;
 };
 
 // The real location of a path: absolute, with links resolved as far as the path exists.

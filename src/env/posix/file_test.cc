@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <string>
@@ -182,6 +183,32 @@ TEST_F(PosixFileTest, RemovesATree) {
   EXPECT_TRUE(RemoveTree(files_, root).ok());
   EXPECT_FALSE(files_.Exists(root));
   EXPECT_TRUE(RemoveTree(files_, root).ok()) << "nothing to remove";
+}
+
+TEST_F(PosixFileTest, ADirectFileTakesAnyWriteAndGetsHoles) {
+  alignas(kDirectAlignment) std::array<char, 2 * kDirectAlignment> aligned;
+  aligned.fill('a');
+  auto file = *files_.OpenBulk(Path("f"), OpenMode::kCreateNew, Caching::kDirect);
+  ASSERT_TRUE(file->WriteAt(0, std::string_view(aligned.data(), aligned.size())).ok());
+  ASSERT_TRUE(file->WriteAt(aligned.size(), "odd").ok());
+  const Status punched = file->Punch(0, kDirectAlignment);
+  if (punched.code() == StatusCode::kUnimplemented) GTEST_SKIP() << punched;
+  ASSERT_TRUE(punched.ok());
+  EXPECT_EQ(*ReadWholeFile(files_, Path("f")),
+            std::string(kDirectAlignment, '\0') + std::string(kDirectAlignment, 'a') + "odd");
+
+  auto cached = *files_.OpenBulk(Path("f"), OpenMode::kRead, Caching::kCached);
+  std::string end(3, '?');
+  EXPECT_TRUE(!cached->ReadCached(aligned.size(), end) || end == "odd");
+  EXPECT_FALSE(cached->ReadCached(aligned.size() + 1, end));
+}
+
+TEST_F(PosixFileTest, APathThatDoesNotExistYetHasTheMountOfItsFolder) {
+  const Mount mount = *files_.MountOf(folder_);
+  EXPECT_EQ(files_.MountOf(Path("a/b"))->point, mount.point);
+  EXPECT_EQ(files_.MountOf(mount.point)->point, mount.point);
+  EXPECT_EQ(files_.MountOf("/proc/self/fd")->point, "/proc");
+  EXPECT_NE(files_.MountOf("/proc")->device, mount.device);
 }
 
 }  // namespace

@@ -185,7 +185,10 @@ Status Disk::SyncDirectory(const std::string& path) {
 
 uint64_t Disk::used_bytes() const {
   uint64_t sum = 0;
-  for (const std::string& path : Paths()) sum += Lookup(path)->data.size();
+  for (const std::string& path : Paths()) {
+    const InodePtr file = Lookup(path);
+    sum += file->data.size() - file->holes.size() * kBlockBytes;
+  }
   return sum;
 }
 
@@ -213,6 +216,7 @@ void Disk::Resize(Inode& file, uint64_t size) {
   if (size < file.data.size())
     Dirty(file, size / kSectorBytes, (file.data.size() - 1) / kSectorBytes);
   file.data.resize(size);
+  file.holes.erase(file.holes.lower_bound(size / kBlockBytes), file.holes.end());
   file.sizes.push_back(size);
 }
 
@@ -221,6 +225,8 @@ void Disk::WritePart(Inode& file, uint64_t offset, std::span<const std::string_v
   if (bytes == 0) return;
   if (offset + bytes > file.data.size()) Resize(file, offset + bytes);
   Dirty(file, offset / kSectorBytes, (offset + bytes - 1) / kSectorBytes);
+  file.holes.erase(file.holes.lower_bound(offset / kBlockBytes),
+                   file.holes.upper_bound((offset + bytes - 1) / kBlockBytes));
   for (const std::string_view piece : pieces) {
     const size_t n = std::min(bytes, piece.size());
     std::memcpy(file.data.data() + offset, piece.data(), n);
@@ -252,6 +258,25 @@ Status Disk::SetSize(Inode& file, uint64_t size, bool may_shrink) {
   if (Status s = RoomFor(file, size); !s.ok()) return s;
   if (size > file.data.size() || may_shrink) Resize(file, size);
   return OkStatus();
+}
+
+Status Disk::Punch(Inode& file, uint64_t offset, uint64_t bytes) {
+  if (random_.Chance(faults_.write_error)) {
+    return Status(StatusCode::kInternal, "input/output error");
+  }
+  const uint64_t end = std::min<uint64_t>(offset + bytes, file.data.size());
+  if (offset >= end) return OkStatus();
+  Dirty(file, offset / kSectorBytes, (end - 1) / kSectorBytes);
+  std::memset(file.data.data() + offset, 0, end - offset);
+  AddHoles(file, offset, end);
+  return OkStatus();
+}
+
+void Disk::AddHoles(Inode& file, uint64_t begin, uint64_t end) {
+  for (uint64_t b = (begin + kBlockBytes - 1) / kBlockBytes; b < end / kBlockBytes; ++b) {
+    file.holes.insert(b);
+    file.bad_blocks.erase(b);
+  }
 }
 
 Status Disk::Sync(Inode& file) {
@@ -301,6 +326,11 @@ void Disk::CrashFile(Inode& file) {
   file.medium.clear();
   file.stale.clear();
   file.sizes = {size};
+  std::erase_if(file.holes, [&](uint64_t block) {
+    if ((block + 1) * kBlockBytes > size) return true;
+    const auto bytes = std::string_view(file.data).substr(block * kBlockBytes, kBlockBytes);
+    return bytes.find_first_not_of('\0') != std::string_view::npos;
+  });
 }
 
 void Disk::CrashTree(const InodePtr& directory) {
@@ -356,9 +386,11 @@ bool Disk::Garble(const std::string& path, uint64_t offset, uint64_t bytes) {
   return at > offset;
 }
 
-uint64_t Disk::FileBytes(const std::string& path) const {
+uint64_t Disk::FileBytes(const std::string& path) const { return Peek(path).size(); }
+
+std::string_view Disk::Peek(const std::string& path) const {
   const InodePtr file = Lookup(path);
-  return file == nullptr || file->directory ? 0 : file->data.size();
+  return file == nullptr ? std::string_view() : file->data;
 }
 
 std::map<std::string, std::string> Disk::Contents() const {

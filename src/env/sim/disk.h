@@ -64,6 +64,8 @@ class Disk {
   ~Disk();
 
   DiskFaults& faults() { return faults_; }
+  // The folders that MountOf takes for file systems of their own, besides "/".
+  std::set<std::string>& mount_points() { return mount_points_; }
 
   // Reduces the disk to what survives a power loss.
   void PowerLoss();
@@ -88,9 +90,12 @@ class Disk {
   std::vector<std::string> Paths() const;
   // 0 if the file does not exist.
   uint64_t FileBytes(const std::string& path) const;
+  // What a reader would see, until the next change. Empty if the file does not exist.
+  std::string_view Peek(const std::string& path) const;
   // The contents of all files, for tests that compare them.
   std::map<std::string, std::string> Contents() const;
 
+  // Holes take no room.
   uint64_t used_bytes() const;
 
  private:
@@ -106,6 +111,7 @@ class Disk {
     std::map<uint64_t, std::string> stale;
     std::vector<uint64_t> sizes = {0};  // the durable size, then every size since then
     std::set<uint64_t> bad_blocks;      // by block number
+    std::set<uint64_t> holes;           // likewise; only a BulkFile gets them
     // For directories.
     std::map<std::string, std::shared_ptr<Inode>> entries;
     std::map<std::string, std::shared_ptr<Inode>> durable_entries;
@@ -148,6 +154,9 @@ class Disk {
   void WritePart(Inode& file, uint64_t offset, std::span<const std::string_view> pieces,
                  size_t bytes);
   Status SetSize(Inode& file, uint64_t size, bool may_shrink);
+  Status Punch(Inode& file, uint64_t offset, uint64_t bytes);
+  // Notes that the whole blocks in [begin, end), which are zeros, take no room.
+  static void AddHoles(Inode& file, uint64_t begin, uint64_t end);
   Status Sync(Inode& file);
   Duration SyncTime(Time begin);
 
@@ -165,6 +174,7 @@ class Disk {
   InodePtr root_;
   std::vector<Change> changes_;  // directory changes, oldest first
   std::set<std::string> locks_;
+  std::set<std::string> mount_points_;
   bool lose_next_write_ = false;
   bool misdirect_next_write_ = false;
 };

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/checksum.h"
+#include "src/env/bulk_file.h"
 #include "src/env/sim/process.h"
 
 namespace cairn::env::sim {
@@ -12,10 +13,10 @@ Status Dead() { return Status(StatusCode::kInternal, "the simulated process is d
 
 }  // namespace
 
-class SimFile final : public File {
+class SimFile final : public BulkFile {
  public:
-  SimFile(Process& process, std::shared_ptr<Disk::Inode> inode)
-      : process_(process), disk_(process.host().disk()), inode_(std::move(inode)) {
+  SimFile(Process& process, std::shared_ptr<Disk::Inode> inode, bool sparse)
+      : process_(process), disk_(process.host().disk()), inode_(std::move(inode)), sparse_(sparse) {
     ++process_.objects;
   }
   ~SimFile() override { --process_.objects; }
@@ -49,7 +50,22 @@ class SimFile final : public File {
       return Dead();
     }
     process_.Spend(disk_.options_.write_time);
-    return disk_.WriteAt(*inode_, offset, pieces);
+    const uint64_t old_size = inode_->data.size();
+    Status written = disk_.WriteAt(*inode_, offset, pieces);
+    if (sparse_ && inode_->data.size() > offset) Disk::AddHoles(*inode_, old_size, offset);
+    return written;
+  }
+
+  bool ReadCached(uint64_t offset, std::span<char> into) override {
+    if (!disk_.random_.Chance(0.5)) return false;
+    const Result<size_t> read = ReadAt(offset, into);
+    return read.ok() && *read == into.size();
+  }
+
+  Status Punch(uint64_t offset, uint64_t bytes) override {
+    if (!process_.FileOperation("punch", offset ^ (bytes << 32))) return Dead();
+    process_.Spend(disk_.options_.write_time);
+    return disk_.Punch(*inode_, offset, bytes);
   }
 
   Status Sync() override {
@@ -80,19 +96,29 @@ class SimFile final : public File {
   Process& process_;
   Disk& disk_;
   std::shared_ptr<Disk::Inode> inode_;
+  const bool sparse_;  // a write beyond the end leaves a hole
 };
 
-class SimFileSystem final : public FileSystem {
+class SimFileSystem final : public FileSystem, public BulkFiles {
  public:
   explicit SimFileSystem(Process& process) : process_(process), disk_(process.host().disk()) {}
 
   Result<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override {
-    const bool changes = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
-    if (!process_.alive() && (changes || !process_.inspecting())) return Dead();
-    if (changes && !Begin("open", path)) return Dead();
-    auto inode = disk_.OpenFile(path, mode);
-    if (!inode.ok()) return inode.status();
-    return std::unique_ptr<File>(std::make_unique<SimFile>(process_, std::move(*inode)));
+    return OpenAs<File>(path, mode, /*sparse=*/false);
+  }
+
+  // A disk has a cache of its own, so direct writes fare no better in a power loss.
+  Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
+                                             Caching) override {
+    return OpenAs<BulkFile>(path, mode, /*sparse=*/true);
+  }
+
+  Result<Mount> MountOf(const std::string& path) override {
+    if (!process_.alive()) return Dead();
+    for (std::string at = NormalPath(path); at != "/" && at != "."; at = ParentOf(at)) {
+      if (disk_.mount_points_.contains(at)) return Mount{at, Checksum(at)};
+    }
+    return Mount{"/", 0};
   }
 
   Status CreateDirectories(const std::string& path) override {
@@ -139,6 +165,16 @@ class SimFileSystem final : public FileSystem {
   }
 
  private:
+  template <class Kind>
+  Result<std::unique_ptr<Kind>> OpenAs(const std::string& path, OpenMode mode, bool sparse) {
+    const bool changes = mode == OpenMode::kCreate || mode == OpenMode::kCreateNew;
+    if (!process_.alive() && (changes || !process_.inspecting())) return Dead();
+    if (changes && !Begin("open", path)) return Dead();
+    auto inode = disk_.OpenFile(path, mode);
+    if (!inode.ok()) return inode.status();
+    return std::unique_ptr<Kind>(std::make_unique<SimFile>(process_, std::move(*inode), sparse));
+  }
+
   bool Begin(std::string_view kind, const std::string& path) {
     if (!process_.FileOperation(kind, Checksum(path))) return false;
     process_.Spend(disk_.options_.write_time);
