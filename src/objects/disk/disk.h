@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -95,6 +96,8 @@ class Disk {
   // Not Ok: it is not open, or its folder was emptied or cannot be read. It then takes no new copy.
   // To use an emptied folder as a new disk, make a new Disk.
   virtual Status health() const = 0;
+  // Those that List would call damaged, until they are deleted or replaced.
+  virtual const std::set<CopyId>& damaged() const = 0;
 
   // Begins a copy in a chain. Each Append must begin where the last one ended, the first at 0.
   // Progress means that the blocks and the file's name are durable.

@@ -1,0 +1,2 @@
+cairn_library(objects_disk SOURCES blocks.cc copy_file.cc disk.cc folder.cc reader.cc DEPS cairn_env)
+cairn_test(objects_disk_test SOURCES blocks_test.cc disk_test.cc DEPS cairn_objects_disk cairn_env_sim)

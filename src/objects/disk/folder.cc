@@ -1,0 +1,210 @@
+#include "src/objects/disk/folder.h"
+
+#include <array>
+#include <charconv>
+#include <cinttypes>
+#include <cstdio>
+#include <optional>
+#include <utility>
+
+#include "src/base/checksum.h"
+#include "src/base/log.h"
+#include "src/base/wire.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr std::string_view kDiskMagic = "cairn-dk";
+constexpr uint32_t kDiskVersion = 1;
+constexpr std::array<const char*, 2> kIdentityFiles = {"/identity", "/identity.copy"};
+constexpr std::string_view kPartSuffix = ".part";
+constexpr size_t kCopyNameLength = 16 + 1 + 16 + 1 + 8;
+
+std::string CopyName(CopyId copy) {
+  std::array<char, kCopyNameLength + 1> name{};
+  std::snprintf(name.data(), name.size(), "%016" PRIx64 "-%016" PRIx64 "-%08" PRIx32,
+                copy.extent.number, copy.extent.random, copy.generation);
+  return name.data();
+}
+
+std::optional<CopyId> ParseCopyName(std::string_view name) {
+  if (name.size() != kCopyNameLength) return std::nullopt;
+  CopyId copy;
+  std::from_chars(name.data(), name.data() + 16, copy.extent.number, 16);
+  std::from_chars(name.data() + 17, name.data() + 33, copy.extent.random, 16);
+  std::from_chars(name.data() + 34, name.data() + 42, copy.generation, 16);
+  if (CopyName(copy) != name) return std::nullopt;
+  return copy;
+}
+
+std::string EncodeDiskIdentity(DiskId disk, uint64_t store) {
+  std::string bytes;
+  WireWriter writer(&bytes);
+  writer.Bytes(kDiskMagic);
+  writer.U32(kDiskVersion);
+  writer.U64(disk.value);
+  writer.U64(store);
+  writer.U64(Checksum(bytes));
+  return bytes;
+}
+
+Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path, uint64_t store) {
+  const Result<std::string> bytes = env::ReadWholeFileAround(files, path);
+  if (!bytes.ok()) return bytes.status();
+  const std::string_view all = *bytes;
+  const std::string_view body = all.substr(0, all.size() - sizeof(uint64_t));
+  WireReader reader(body);
+  if (reader.Bytes(kDiskMagic.size()) != kDiskMagic ||
+      WireReader(all.substr(body.size())).U64() != Checksum(body)) {
+    return Status(StatusCode::kDataLoss, path + " is damaged; empty the folder to make a new disk");
+  }
+  if (reader.U32() != kDiskVersion) {
+    return Status(StatusCode::kFailedPrecondition, path + " was written by a newer program");
+  }
+  const DiskId disk(reader.U64());
+  if (reader.U64() != store) {
+    return Status(StatusCode::kFailedPrecondition,
+                  env::ParentOf(path) +
+                      " holds the objects of another store; choose another "
+                      "folder, or empty it if they are no longer needed");
+  }
+  return disk;
+}
+
+}  // namespace
+
+DiskFolder::DiskFolder(env::FileSystem& files, DiskOptions options)
+    : files_(files),
+      bulk_(env::BulkFiles::Of(files)),
+      options_(std::move(options)),
+      extents_(options_.path + "/extents") {}
+
+std::string DiskFolder::PathOf(CopyId copy) const { return extents_ + "/" + CopyName(copy); }
+
+std::string DiskFolder::PartPathOf(CopyId copy) const { return PathOf(copy).append(kPartSuffix); }
+
+Result<DiskFolder::Claim> DiskFolder::Open(DiskId fresh) const {
+  const std::string& path = options_.path;
+  if (!files_.Exists(path + kIdentityFiles[0]) && !files_.Exists(path + kIdentityFiles[1])) {
+    if (Status s = MayBecomeNew(); !s.ok()) return s;
+    if (Status s = files_.CreateDirectories(path); !s.ok()) return s;
+  }
+  auto lock = files_.Lock(path + "/lock");
+  if (!lock.ok()) return lock.status();
+  const Result<DiskId> id = Identify(fresh);
+  if (!id.ok()) return id.status();
+  if (Status s = Tidy(); !s.ok()) return s;
+
+  const Result<env::Mount> mount = bulk_.MountOf(path);
+  if (!mount.ok()) return mount.status();
+  if (Status s = NoteMount(mount->point); !s.ok()) return s;
+  bool beside_log = false;
+  if (!options_.log_path.empty()) {
+    const Result<env::Mount> log_mount = bulk_.MountOf(options_.log_path);
+    beside_log = !log_mount.ok() || log_mount->device == mount->device;
+  }
+  const Result<env::DiskSpace> space = Measure();
+  if (!space.ok()) return space.status();
+  return Claim{std::move(*lock), *id, beside_log, *space};
+}
+
+Status DiskFolder::MayBecomeNew() const {
+  const std::string& path = options_.path;
+  if (!options_.mounts_folder.empty() && files_.Exists(MountNote())) {
+    const Result<std::string> note = env::ReadWholeFile(files_, MountNote());
+    if (!note.ok()) return note.status();
+    const std::string point = note->substr(0, note->rfind('\n'));
+    const Result<env::Mount> now = bulk_.MountOf(point);
+    if (!now.ok() || now->point != point) {
+      return {StatusCode::kNotFound, "the disk " + path + " is missing; mount " + point +
+                                         ", or remove " + MountNote() + " to make a new disk"};
+    }
+  }
+  const Result<std::vector<std::string>> names = files_.List(path);
+  if (names.status().code() == StatusCode::kNotFound) return OkStatus();
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    // A crash during the first start may leave the last two.
+    if (name == "lost+found" || name == "lock" || name == "identity.new") continue;
+    return {StatusCode::kFailedPrecondition,
+            path + " has no identity file, but has " + name + "; a new disk needs an empty folder"};
+  }
+  return OkStatus();
+}
+
+Result<DiskId> DiskFolder::Identify(DiskId fresh) const {
+  std::optional<DiskId> id;
+  Status damage;
+  std::vector<std::string> lacking;
+  for (const char* name : kIdentityFiles) {
+    const Result<DiskId> read = ReadDiskIdentity(files_, options_.path + name, options_.store_id);
+    if (read.ok()) {
+      if (!id) id = *read;
+      continue;
+    }
+    if (read.status().code() == StatusCode::kDataLoss) {
+      damage = read.status();
+    } else if (read.status().code() != StatusCode::kNotFound) {
+      return read.status();
+    }
+    lacking.push_back(options_.path + name);
+  }
+  if (!id && !damage.ok()) return damage;
+  const std::string bytes = EncodeDiskIdentity(id.value_or(fresh), options_.store_id);
+  for (const std::string& path : lacking) {
+    // One good file is enough, so a full disk still opens.
+    if (Status s = env::ReplaceFile(files_, path, bytes); !s.ok() && !id) return s;
+  }
+  return id.value_or(fresh);
+}
+
+// The last process may have been killed before its syncs. So all names that this one finds are made
+// durable before it reports them.
+Status DiskFolder::Tidy() const {
+  if (Status s = env::SyncFoldersAbove(files_, extents_); !s.ok()) return s;
+  if (!files_.Exists(extents_)) {
+    if (Status s = files_.CreateDirectories(extents_); !s.ok()) return s;
+    if (Status s = files_.SyncDirectory(options_.path); !s.ok()) return s;
+  }
+  const Result<std::vector<std::string>> names = files_.List(extents_);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    if (!name.ends_with(kPartSuffix)) continue;
+    if (Status s = files_.Remove(extents_ + "/" + name); !s.ok()) return s;
+  }
+  return SyncNames();
+}
+
+std::string DiskFolder::MountNote() const {
+  return options_.mounts_folder + "/" + log::Hex(Checksum(env::NormalPath(options_.path)));
+}
+
+Status DiskFolder::NoteMount(const std::string& point) const {
+  if (options_.mounts_folder.empty()) return OkStatus();
+  const std::string line = point + "\n";
+  if (const auto note = env::ReadWholeFile(files_, MountNote()); !note.ok() || *note != line) {
+    if (Status s = files_.CreateDirectories(options_.mounts_folder); !s.ok()) return s;
+    if (Status s = env::ReplaceFile(files_, MountNote(), line); !s.ok()) return s;
+  }
+  return env::SyncFoldersAbove(files_, MountNote());
+}
+
+Result<env::DiskSpace> DiskFolder::Measure() const {
+  if (files_.Exists(extents_)) return files_.Space(extents_);
+  return Status(StatusCode::kNotFound, extents_ + " is gone, or cannot be read");
+}
+
+// The names have a fixed width, so their order is that of the ids.
+Result<std::vector<CopyId>> DiskFolder::List() const {
+  const Result<std::vector<std::string>> names = files_.List(extents_);
+  if (!names.ok()) return names.status();
+  // A repair's file has its name a moment before that is durable.
+  if (Status s = SyncNames(); !s.ok()) return s;
+  std::vector<CopyId> copies;
+  for (const std::string& name : *names) {
+    if (const std::optional<CopyId> copy = ParseCopyName(name)) copies.push_back(*copy);
+  }
+  return copies;
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,89 @@
+#include "src/objects/disk/reader.h"
+
+#include "src/objects/disk/blocks.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr size_t kReadLanes = 16;
+// Up to here, a copy from the page cache costs the loop less than the way to a worker and back.
+constexpr uint32_t kBlocksReadOnLoop = 32;
+
+}  // namespace
+
+struct DiskReader::Job {
+  CopyId copy;
+  uint64_t offset = 0;
+  BlockBuffer buffer;
+  std::shared_ptr<env::BulkFile> file;
+  Status status;
+};
+
+DiskReader::DiskReader(env::Executor& executor, const DiskFolder& folder, std::string_view threads)
+    : folder_(folder),
+      answer_(executor,
+              [this] {
+                for (auto& [done, result] : std::exchange(answers_, {})) done(std::move(result));
+              }),
+      lanes_(executor, threads, kReadLanes) {}
+
+void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
+  if (blocks.begin >= blocks.end || blocks.end > kExtentBlocks) {
+    return AnswerSoon(std::move(done), Status(StatusCode::kInvalidArgument, "no such blocks"));
+  }
+  const uint32_t count = blocks.end - blocks.begin;
+  const uint64_t offset = uint64_t{blocks.begin} * kBlockBytes;
+  BlockBuffer buffer = AllocateBlocks(count);
+  const std::shared_ptr<OpenCopy>& open = Use(copy);
+  if (open->file && count <= kBlocksReadOnLoop && open->file->ReadCached(offset, buffer.memory)) {
+    return AnswerSoon(std::move(done), std::move(buffer.bytes));
+  }
+  auto job = std::make_shared<Job>(Job{copy, offset, std::move(buffer), open->file, {}});
+  lanes_.Run([this, job] { job->status = ReadOnWorker(*job); },
+             [job, entry = std::weak_ptr(open), then = std::move(done)]() mutable {
+               if (const auto kept = entry.lock(); kept && !kept->file) kept->file = job->file;
+               if (job->status.ok()) return then(std::move(job->buffer.bytes));
+               if (job->status.code() != StatusCode::kInternal) return then(job->status);
+               then(Status(StatusCode::kDataLoss, job->status.message()));
+             });
+}
+
+Status DiskReader::ReadOnWorker(Job& job) const {
+  if (job.file == nullptr) {
+    auto file = folder_.bulk().OpenBulk(folder_.PathOf(job.copy), env::OpenMode::kRead,
+                                        env::Caching::kCached);
+    if (!file.ok()) return file.status();
+    job.file = std::move(*file);
+  }
+  const Result<size_t> read = job.file->ReadAt(job.offset, job.buffer.memory);
+  if (!read.ok() || *read == job.buffer.memory.size()) return read.status();
+  return {StatusCode::kDataLoss, folder_.PathOf(job.copy) + " is too short"};
+}
+
+void DiskReader::AnswerSoon(OnBlocks done, Result<SharedBytes> result) {
+  answers_.emplace_back(std::move(done), std::move(result));
+  answer_.Request();
+}
+
+const std::shared_ptr<DiskReader::OpenCopy>& DiskReader::Use(CopyId copy) {
+  if (const auto it = open_.find(copy); it != open_.end()) {
+    recent_.splice(recent_.begin(), recent_, it->second);
+    return recent_.front();
+  }
+  if (!recent_.empty() && recent_.size() >= folder_.options().open_files) {
+    Forget(recent_.back()->copy);
+  }
+  recent_.push_front(std::make_shared<OpenCopy>(OpenCopy{copy, nullptr}));
+  open_[copy] = recent_.begin();
+  return recent_.front();
+}
+
+std::shared_ptr<env::BulkFile> DiskReader::Forget(CopyId copy) {
+  const auto entry = open_.extract(copy);
+  if (entry.empty()) return nullptr;
+  std::shared_ptr<env::BulkFile> file = std::move((*entry.mapped())->file);
+  recent_.erase(entry.mapped());
+  return file;
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,50 @@
+// DiskReader: the reads of a Disk, and the files that stay open for them. Reads go through the page
+// cache. Use it on one loop.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <list>
+#include <map>
+#include <memory>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "src/objects/disk/folder.h"
+#include "src/objects/disk/lanes.h"
+
+namespace cairn::objects {
+
+class DiskReader {
+ public:
+  using OnBlocks = absl::AnyInvocable<void(Result<SharedBytes>)>;
+
+  DiskReader(env::Executor& executor, const DiskFolder& folder, std::string_view threads);
+
+  // See Disk::Read.
+  void Read(CopyId copy, BlockRange blocks, OnBlocks done);
+  // Later reads open the file anew. Returns the open one, if any, so that a worker can close it.
+  std::shared_ptr<env::BulkFile> Forget(CopyId copy);
+
+ private:
+  struct OpenCopy {
+    CopyId copy;
+    std::shared_ptr<env::BulkFile> file;  // null until a read has opened it
+  };
+  using Recent = std::list<std::shared_ptr<OpenCopy>>;  // the last used first
+  struct Job;
+
+  const std::shared_ptr<OpenCopy>& Use(CopyId copy);
+  Status ReadOnWorker(Job& job) const;
+  void AnswerSoon(OnBlocks done, Result<SharedBytes> result);
+
+  const DiskFolder& folder_;
+  Recent recent_;
+  std::map<CopyId, Recent::iterator> open_;
+  std::vector<std::pair<OnBlocks, Result<SharedBytes>>> answers_;
+  env::TurnTask answer_;
+  DiskLanes lanes_;
+};
+
+}  // namespace cairn::objects
