@@ -12,7 +12,7 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
-  libsnappy-dev zlib1g-dev protobuf-compiler"
+  libexpat1-dev libsnappy-dev zlib1g-dev protobuf-compiler"
 # What a user talks to a running cluster with, and the integration tests too.
 CLIENT_PACKAGES="etcd-client"
 # The linker of test programs.
@@ -49,7 +49,7 @@ usage: ./x COMMAND
   fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N (./x fuzz --help)
   model [options]    search small worlds of the core exhaustively (./x model --help)
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
-  bench [options]    measure beside Debian's etcd or ZooKeeper, or beside an older build (./x bench --help)
+  bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   fmt                format all sources

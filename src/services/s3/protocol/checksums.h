@@ -11,6 +11,8 @@
 
 namespace cairn::s3 {
 
+inline constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
+
 struct ChecksumKind {
   Algorithm algorithm;
   std::string_view name;

@@ -1,6 +1,7 @@
 // How bytes and numbers are written in requests and answers.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -25,6 +26,13 @@ std::optional<std::string> FromHex(std::string_view text);
 
 std::string Base64(std::string_view bytes);
 std::optional<std::string> FromBase64(std::string_view text);  // needs its padding
+
+// Removes the text up to the first `separator`, or all of it, and returns it without the separator.
+inline std::string_view TakeUntil(char separator, std::string_view& text) {
+  const std::string_view taken = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(taken.size() + 1, text.size()));
+  return taken;
+}
 
 // Decimal digits only, and below 2^63.
 std::optional<uint64_t> ParseNumber(std::string_view text);

@@ -49,7 +49,9 @@ class Hasher {
 };
 
 Digest Hash(Algorithm algorithm, std::string_view bytes);
-// The CRC of two rows of bytes after one another. It takes about a microsecond.
+// Like ==, but its time does not tell where signatures differ.
+bool SameSignature(std::string_view a, std::string_view b);
+// The CRC of two rows of bytes after one another. It takes a few microseconds.
 Digest CombineCrcs(Algorithm crc, const Digest& first, const Digest& second, uint64_t second_bytes);
 
 // HMAC with SHA-1 or SHA-256. The work for the key is done once.

@@ -19,6 +19,8 @@ namespace cairn::s3 {
 
 using NamedValues = std::vector<std::pair<std::string, std::string>>;
 
+std::optional<std::string_view> FindValue(const NamedValues& values, std::string_view name);
+
 // It uses the views of the RawRequest.
 struct Request {
   http::RawRequest raw = {};
@@ -27,21 +29,38 @@ struct Request {
   std::string key = {};            // empty: the bucket
   bool bucket_in_host = false;
   NamedValues query = {};  // decoded, in the order of the request
+  // A link carries headers as parameters. These are the x-amz-* ones that are not headers too, with
+  // names in lower case. They count as headers, except for a signature of version 4.
+  NamedValues link_headers = {};
 
   // The first of that name. A parameter without '=' has an empty value.
   std::optional<std::string_view> Query(std::string_view name) const;
   std::optional<std::string_view> Header(std::string_view lower_case_name) const;
+  // Calls visit(name, value) until it returns an error.
+  template <class Visit>
+  MaybeError ForEachHeader(Visit visit) const {
+    for (const http::Field& field : raw.fields) {
+      if (MaybeError error = visit(field.name, field.value)) return error;
+    }
+    for (const auto& [name, value] : link_headers) {
+      if (MaybeError error = visit(name, value)) return error;
+    }
+    return {};
+  }
 };
 
 // With a `domain`, the host BUCKET.DOMAIN names a bucket. The key is checked (names.h).
 MaybeError ParseRequest(const http::RawRequest& raw, std::string_view domain, Request* request);
+
+// Only objects without versions exist, so any version but "null" is an error.
+MaybeError CheckVersionId(std::string_view version);
 
 struct CopySource {
   std::string bucket = {};
   std::string key = {};
 };
 
-// For the value of x-amz-copy-source. A version other than "null" is an error.
+// For the value of x-amz-copy-source.
 MaybeError ParseCopySource(std::string_view text, CopySource* source);
 
 // The headers that are stored with an object: Content-Type and its like, and x-amz-meta-*. Names are

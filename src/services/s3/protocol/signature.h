@@ -40,6 +40,8 @@ class ChunkSigner {
   Digest SignTrailer(const Digest& sha256);
 
  private:
+  Digest Sign(std::string_view kind, const Digest& headers, const Digest& sha256);
+
   Hmac key_;
   std::string time_and_scope_;
   Digest previous_;
@@ -64,6 +66,7 @@ class Verifier {
                     int64_t now, Payload* payload);
 
  private:
+  MaybeError CheckScope(const Credentials& credentials, std::string_view time) const;
   const Hmac& KeyFor(std::string_view secret, std::string_view scope);
 
   std::string region_;

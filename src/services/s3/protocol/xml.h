@@ -34,6 +34,7 @@ class XmlWriter {
 
   XmlWriter& Open(std::string_view name, std::string_view attributes = {});
   XmlWriter& Close();
+  XmlWriter& Content(std::string_view text);  // in the open element
   XmlWriter& Text(std::string_view name, std::string_view text);
   XmlWriter& Number(std::string_view name, uint64_t number);
   XmlWriter& Bool(std::string_view name, bool value);

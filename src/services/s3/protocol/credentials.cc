@@ -1,0 +1,148 @@
+// ReadCredentials of signature.h.
+#include <algorithm>
+#include <array>
+
+#include "src/base/text.h"
+#include "src/services/s3/protocol/canonical.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/limits.h"
+#include "src/services/s3/protocol/signature.h"
+#include "src/services/s3/protocol/times.h"
+
+namespace cairn::s3 {
+namespace {
+
+constexpr size_t kMaxScopeBytes = 128;
+
+Error MalformedCredentials(const Credentials& credentials, std::string why) {
+  return {credentials.form == Credentials::Form::kHeader
+              ? ErrorCode::kAuthorizationHeaderMalformed
+              : ErrorCode::kAuthorizationQueryParametersError,
+          std::move(why)};
+}
+
+MaybeError CheckAlgorithm(std::string_view algorithm, const Credentials& credentials) {
+  if (algorithm == kSignatureAlgorithm) return {};
+  if (algorithm.starts_with("AWS4-ECDSA")) {
+    return Error{ErrorCode::kNotImplemented,
+                 "signatures of version 4A are not served; use version 4"};
+  }
+  if (algorithm == "AWS") {
+    return Error{
+        ErrorCode::kInvalidRequest,
+        "signatures of version 2 are served only in links; use version 4, AWS4-HMAC-SHA256"};
+  }
+  return MalformedCredentials(credentials, "the signature's algorithm must be AWS4-HMAC-SHA256");
+}
+
+// A name that came twice would let a short request make a long canonical one.
+bool AreDistinctNames(std::string_view names) {
+  std::array<std::string_view, 16> few;
+  size_t count = 0;
+  for (std::string_view rest = names; !rest.empty(); ++count) {
+    if (count == few.size()) {
+      std::vector<std::string_view> all = Split(names, ';');
+      std::ranges::sort(all);
+      return all.size() <= kMaxHeaders && std::ranges::adjacent_find(all) == all.end();
+    }
+    few[count] = TakeUntil(';', rest);
+    if (std::count(few.begin(), few.begin() + count, few[count]) > 0) return false;
+  }
+  return count > 0;
+}
+
+// Reads `credential`, and checks the other parts.
+MaybeError FinishVersion4(std::string_view credential, Credentials* credentials) {
+  credentials->access_key = TakeUntil('/', credential);
+  credentials->scope = credential;
+  if (credentials->access_key.empty() || credential.size() > kMaxScopeBytes ||
+      credential.find('/') != 8 || std::ranges::count(credential, '/') != 3 ||
+      !credential.ends_with(kScopeEnd)) {
+    return MalformedCredentials(*credentials,
+                                "the credential must be KEY/DATE/REGION/s3/aws4_request");
+  }
+  if (!AreDistinctNames(credentials->signed_headers)) {
+    return MalformedCredentials(*credentials, "SignedHeaders must name each signed header once");
+  }
+  if (credentials->signature.empty()) {
+    return MalformedCredentials(*credentials, "the signature is missing");
+  }
+  return {};
+}
+
+MaybeError ReadAuthorization(const Request& request, std::string_view text,
+                             Credentials* credentials) {
+  if (MaybeError error = CheckAlgorithm(TakeUntil(' ', text), *credentials)) return error;
+  std::string_view credential;
+  while (!text.empty()) {
+    std::string_view value = Trim(TakeUntil(',', text));
+    const std::string_view name = TakeUntil('=', value);
+    if (name == "Credential") credential = value;
+    if (name == "SignedHeaders") credentials->signed_headers = value;
+    if (name == "Signature") credentials->signature = value;
+  }
+  if (MaybeError error = FinishVersion4(credential, credentials)) return error;
+  const std::string_view date =
+      request.Header("x-amz-date").value_or(request.Header("date").value_or(""));
+  std::optional<int64_t> time = ParseAmzTime(date);
+  if (!time) time = ParseHttpTime(date);
+  if (!time) {
+    return Error{ErrorCode::kAccessDenied, "a signed request needs a valid x-amz-date or Date"};
+  }
+  credentials->signed_at = *time;
+  return {};
+}
+
+MaybeError ReadLink(const Request& request, Credentials* credentials) {
+  const auto parameter = [&](std::string_view name) { return request.Query(name).value_or(""); };
+  credentials->form = Credentials::Form::kQuery;
+  credentials->signed_headers = parameter("X-Amz-SignedHeaders");
+  credentials->signature = parameter("X-Amz-Signature");
+  if (MaybeError error = CheckAlgorithm(parameter("X-Amz-Algorithm"), *credentials)) return error;
+  if (MaybeError error = FinishVersion4(parameter("X-Amz-Credential"), credentials)) return error;
+  const std::optional<int64_t> time = ParseAmzTime(parameter("X-Amz-Date"));
+  if (!time) return MalformedCredentials(*credentials, "X-Amz-Date must be like 20260102T030405Z");
+  const auto seconds = static_cast<int64_t>(ParseNumber(parameter("X-Amz-Expires")).value_or(0));
+  if (seconds < 1 || seconds > kMaxExpiresSeconds) {
+    return MalformedCredentials(*credentials, "X-Amz-Expires must be 1 to " +
+                                                  std::to_string(kMaxExpiresSeconds) + " seconds");
+  }
+  credentials->signed_at = *time;
+  credentials->expires_at = *time + seconds;
+  return {};
+}
+
+MaybeError ReadLinkOfVersion2(const Request& request, Credentials* credentials) {
+  credentials->form = Credentials::Form::kQueryV2;
+  credentials->access_key = request.Query("AWSAccessKeyId").value_or("");
+  credentials->signature = request.Query("Signature").value_or("");
+  const std::optional<uint64_t> expires = ParseNumber(request.Query("Expires").value_or(""));
+  if (credentials->access_key.empty() || credentials->signature.empty() || !expires) {
+    return MalformedCredentials(*credentials,
+                                "a link of version 2 needs AWSAccessKeyId, Expires and Signature");
+  }
+  credentials->expires_at = static_cast<int64_t>(*expires);
+  return {};
+}
+
+}  // namespace
+
+MaybeError ReadCredentials(const Request& request, Credentials* credentials) {
+  *credentials = {};
+  const std::string_view header = request.Header("authorization").value_or("");
+  const bool link = request.Query("X-Amz-Algorithm") || request.Query("X-Amz-Credential") ||
+                    request.Query("X-Amz-Signature");
+  const bool link_of_2 = request.Query("AWSAccessKeyId") || request.Query("Signature");
+  if ((!header.empty() && (link || link_of_2)) || (link && link_of_2)) {
+    return Error{ErrorCode::kInvalidArgument, "the request has two signatures"};
+  }
+  if (!request.Header("x-amz-security-token").value_or("").empty()) {
+    return Error{ErrorCode::kExpiredToken, "there are no sessions; unset AWS_SESSION_TOKEN"};
+  }
+  if (!header.empty()) return ReadAuthorization(request, header, credentials);
+  if (link) return ReadLink(request, credentials);
+  if (link_of_2) return ReadLinkOfVersion2(request, credentials);
+  return Error{ErrorCode::kAccessDenied, "the request has no signature"};
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,252 @@
+#include "src/services/s3/protocol/dispatch.h"
+
+#include <algorithm>
+#include <array>
+
+#include "src/base/quoted.h"
+#include "src/services/s3/protocol/names.h"
+
+namespace cairn::s3 {
+namespace {
+
+enum class Resource : uint8_t { kService, kBucket, kObject };
+
+struct OperationRow {
+  std::string_view name;
+  std::string_view method;  // empty: Refine chooses it
+  Resource resource = Resource::kObject;
+  std::string_view sub_resource = {};
+};
+
+// In the order of Operation.
+constexpr std::array<OperationRow, kOperations> kOperationRows = {{
+    {"ListBuckets", "GET", Resource::kService},
+    {"CreateBucket", "PUT", Resource::kBucket},
+    {"HeadBucket", "HEAD", Resource::kBucket},
+    {"DeleteBucket", "DELETE", Resource::kBucket},
+    {"GetBucketLocation", "GET", Resource::kBucket, "location"},
+    {"ListObjects", "GET", Resource::kBucket},
+    {"ListObjectsV2", ""},
+    {"ListObjectVersions", "GET", Resource::kBucket, "versions"},
+    {"PutObject", "PUT", Resource::kObject},
+    {"GetObject", "GET", Resource::kObject},
+    {"HeadObject", "HEAD", Resource::kObject},
+    {"DeleteObject", "DELETE", Resource::kObject},
+    {"DeleteObjects", "POST", Resource::kBucket, "delete"},
+    {"CopyObject", ""},
+    {"CreateMultipartUpload", "POST", Resource::kObject, "uploads"},
+    {"UploadPart", "PUT", Resource::kObject, "uploadId"},
+    {"UploadPartCopy", ""},
+    {"CompleteMultipartUpload", "POST", Resource::kObject, "uploadId"},
+    {"AbortMultipartUpload", "DELETE", Resource::kObject, "uploadId"},
+    {"ListParts", "GET", Resource::kObject, "uploadId"},
+    {"ListMultipartUploads", "GET", Resource::kBucket, "uploads"},
+    {"GetBucketAcl", "GET", Resource::kBucket, "acl"},
+    {"GetObjectAcl", "GET", Resource::kObject, "acl"},
+    {"PutBucketAcl", "PUT", Resource::kBucket, "acl"},
+    {"PutObjectAcl", "PUT", Resource::kObject, "acl"},
+    {"GetObjectTagging", "GET", Resource::kObject, "tagging"},
+    {"GetBucketSetting", ""},
+}};
+
+// The answer is the error, or else the empty element.
+struct SettingRow {
+  std::string_view sub_resource;
+  std::optional<ErrorCode> error;
+  std::string_view element = {};
+};
+
+constexpr auto kSettingRows = std::to_array<SettingRow>({
+    {"cors", ErrorCode::kNoSuchCORSConfiguration},
+    {"encryption", ErrorCode::kServerSideEncryptionConfigurationNotFoundError},
+    {"lifecycle", ErrorCode::kNoSuchLifecycleConfiguration},
+    {"logging", std::nullopt, "BucketLoggingStatus"},
+    {"notification", std::nullopt, "NotificationConfiguration"},
+    {"object-lock", ErrorCode::kObjectLockConfigurationNotFoundError},
+    {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
+    {"policy", ErrorCode::kNoSuchBucketPolicy},
+    {"tagging", ErrorCode::kNoSuchTagSet},
+    {"versioning", std::nullopt, "VersioningConfiguration"},
+    {"website", ErrorCode::kNoSuchWebsiteConfiguration},
+});
+
+// Those that neither table has. "append" and "events" come from other servers' clients.
+// clang-format off
+constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
+    "abac", "accelerate", "analytics", "annotation", "annotationName", "append", "attributes",
+    "events", "intelligent-tiering", "inventory", "legal-hold", "metadataAnnotationTable",
+    "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
+    "metrics", "policyStatus", "publicAccessBlock", "renameObject", "replication", "requestPayment",
+    "restore", "retention", "select", "session", "torrent"});
+// clang-format on
+
+// A header that begins like this is refused, unless it is empty or has the harmless value.
+struct UnservedHeader {
+  std::string_view prefix;
+  std::string_view why;
+  std::string_view harmless = {};
+  ErrorCode code = ErrorCode::kNotImplemented;
+};
+
+constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
+    {"x-amz-acl", "the only ACL is private", "private", ErrorCode::kAccessControlListNotSupported},
+    {"x-amz-grant-", "the only ACL is private", "", ErrorCode::kAccessControlListNotSupported},
+    {"x-amz-storage-class", "the only class is STANDARD", "STANDARD",
+     ErrorCode::kInvalidStorageClass},
+    {"x-amz-server-side-encryption", "the server does not encrypt objects"},
+    {"x-amz-copy-source-server-side-encryption", "the server does not encrypt objects"},
+    {"x-amz-object-lock-", "objects have no locks"},
+    {"x-amz-bucket-object-lock-enabled", "objects have no locks", "false"},
+    {"x-amz-tagging", "objects have no tags"},
+    {"x-amz-website-redirect-location", "buckets are not websites"},
+    {"x-amz-rename-source", "copy the object, and delete the old one"},
+    {"x-cairn-", "append with x-amz-write-offset-bytes"},
+});
+
+template <class... Operations>
+constexpr uint32_t SetOf(Operations... operations) {
+  return (0u | ... | (1u << static_cast<int>(operations)));
+}
+static_assert(kOperations <= 32);
+
+// These change what a write does, so only the writes that obey them may have them.
+struct WriteHeader {
+  std::string_view name;
+  uint32_t operations;
+};
+
+constexpr uint32_t kObjectMakers =
+    SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCompleteMultipartUpload);
+constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
+    {"content-range", SetOf()},
+    {"if-match", kObjectMakers | SetOf(Operation::kDeleteObject)},
+    {"if-none-match", kObjectMakers},
+    {"if-unmodified-since", SetOf()},
+    {"x-amz-copy-source", SetOf(Operation::kCopyObject, Operation::kUploadPartCopy)},
+    {"x-amz-copy-source-range", SetOf(Operation::kUploadPartCopy)},
+    {"x-amz-if-match-initiated-time", SetOf(Operation::kAbortMultipartUpload)},
+    {"x-amz-if-match-last-modified-time", SetOf(Operation::kDeleteObject)},
+    {"x-amz-if-match-size", SetOf(Operation::kDeleteObject)},
+    {"x-amz-write-offset-bytes", SetOf(Operation::kPutObject)},
+});
+
+bool IsSetting(std::string_view name) {
+  return std::ranges::count(kSettingRows, name, &SettingRow::sub_resource) > 0;
+}
+
+MaybeError FindSubResource(const Request& request, std::string_view* found) {
+  for (const auto& parameter : request.query) {
+    const std::string_view name = parameter.first;
+    if (name.empty() || name == *found) continue;
+    if (!IsSetting(name) && std::ranges::count(kUnservedSubResources, name) == 0 &&
+        std::ranges::count(kOperationRows, name, &OperationRow::sub_resource) == 0) {
+      continue;
+    }
+    if (!found->empty()) {
+      return Error{ErrorCode::kNotImplemented,
+                   "no operation has both ?" + std::string(*found) + " and ?" + std::string(name)};
+    }
+    *found = name;
+  }
+  return {};
+}
+
+MaybeError FindOperation(const Request& request, Operation* operation) {
+  std::string_view sub_resource;
+  if (MaybeError error = FindSubResource(request, &sub_resource)) return error;
+  const std::string_view method = request.raw.method;
+  const Resource resource = request.bucket.empty() ? Resource::kService
+                            : request.key.empty()  ? Resource::kBucket
+                                                   : Resource::kObject;
+  for (size_t i = 0; i < kOperations; ++i) {
+    const OperationRow& row = kOperationRows[i];
+    if (row.resource != resource || row.method != method || row.sub_resource != sub_resource)
+      continue;
+    *operation = static_cast<Operation>(i);
+    return {};
+  }
+  if (method == "GET" && resource == Resource::kBucket && IsSetting(sub_resource)) {
+    *operation = Operation::kGetBucketSetting;
+    return {};
+  }
+  if (!sub_resource.empty()) {
+    return Error{ErrorCode::kNotImplemented,
+                 std::string(method) + " with ?" + std::string(sub_resource) + " is not served"};
+  }
+  if (method == "OPTIONS") return Error{ErrorCode::kNotImplemented, "CORS is not served"};
+  if (method == "POST" && resource == Resource::kBucket) {
+    return Error{ErrorCode::kNotImplemented, "forms are not served; upload with a presigned PUT"};
+  }
+  return Error{ErrorCode::kMethodNotAllowed, "this resource has no method " + Quoted(method)};
+}
+
+MaybeError Refine(const Request& request, bool writes, Operation* operation) {
+  if (writes && request.Query("partNumber").has_value() != (*operation == Operation::kUploadPart)) {
+    return Error{ErrorCode::kInvalidArgument, "a part needs PUT, partNumber and uploadId"};
+  }
+  switch (*operation) {
+    case Operation::kPutObject:
+      if (request.Header("x-amz-copy-source")) *operation = Operation::kCopyObject;
+      return {};
+    case Operation::kUploadPart:
+      if (request.Header("x-amz-copy-source")) *operation = Operation::kUploadPartCopy;
+      return {};
+    case Operation::kListObjects: {
+      const std::string_view type = request.Query("list-type").value_or("1");
+      if (type == "2") *operation = Operation::kListObjectsV2;
+      if (type == "1" || type == "2") return {};
+      return Error{ErrorCode::kInvalidArgument, "list-type can only be 2"};
+    }
+    case Operation::kCreateBucket:
+      return CheckBucketName(request.bucket);
+    default:
+      return {};
+  }
+}
+
+MaybeError CheckServed(std::string_view name, std::string_view value) {
+  // No object has tags, so it does not matter whether a copy keeps them.
+  if (!name.starts_with("x-") || value.empty() || name == "x-amz-tagging-directive") return {};
+  for (const UnservedHeader& header : kUnservedHeaders) {
+    if (!name.starts_with(header.prefix) || value == header.harmless) continue;
+    return Error{header.code,
+                 "the header " + std::string(name) + " is not served: " + std::string(header.why)};
+  }
+  return {};
+}
+
+MaybeError CheckObeyed(std::string_view name, Operation write) {
+  const auto header = std::ranges::find(kWriteHeaders, name, &WriteHeader::name);
+  if (header == kWriteHeaders.end() || (header->operations & SetOf(write)) != 0) return {};
+  return Error{ErrorCode::kNotImplemented,
+               std::string(NameOf(write)) + " does not take the header " + std::string(name)};
+}
+
+}  // namespace
+
+std::string_view NameOf(Operation operation) {
+  return kOperationRows.at(static_cast<size_t>(operation)).name;
+}
+
+MaybeError Dispatch(const Request& request, Operation* operation) {
+  const bool writes = request.raw.method != "GET" && request.raw.method != "HEAD";
+  if (MaybeError error = FindOperation(request, operation)) return error;
+  if (MaybeError error = Refine(request, writes, operation)) return error;
+  if (MaybeError error = CheckVersionId(request.Query("versionId").value_or(""))) return error;
+  return request.ForEachHeader([&](std::string_view name, std::string_view value) {
+    if (MaybeError error = CheckServed(name, value)) return error;
+    return writes ? CheckObeyed(name, *operation) : MaybeError();
+  });
+}
+
+MaybeError UnsetSetting(const Request& request, std::string_view* element) {
+  for (const SettingRow& row : kSettingRows) {
+    if (!request.Query(row.sub_resource)) continue;
+    *element = row.element;
+    if (!row.error) return {};
+    return Error{*row.error, "the bucket has no setting ?" + std::string(row.sub_resource)};
+  }
+  return Error{ErrorCode::kInvalidRequest, "the request names no setting"};
+}
+
+}  // namespace cairn::s3

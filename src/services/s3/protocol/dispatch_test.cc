@@ -1,0 +1,148 @@
+#include "src/services/s3/protocol/dispatch.h"
+
+#include <gtest/gtest.h>
+
+#include "src/services/s3/protocol/test_message.h"
+
+namespace cairn::s3::testing::dispatch_test {
+namespace {
+
+// The operation or the error.
+std::string_view Chosen(std::string text) {
+  Message message(std::move(text));
+  Operation operation = {};
+  MaybeError error = message.Parse();
+  if (!error) error = Dispatch(message.request, &operation);
+  return error ? Outcome(error) : NameOf(operation);
+}
+
+TEST(Address, IsDecodedOnceAndNeverNormalised) {
+  const auto of = [](const std::string& target, const std::string& host = "gate:9000") {
+    Message m("GET " + target + "\nhost: " + host);
+    const MaybeError error = m.Parse("s3.test");
+    return error ? std::string(Outcome(error)) : m.request.bucket + "|" + m.request.key;
+  };
+  EXPECT_EQ(of("/"), "|");
+  EXPECT_EQ(of("/b"), "b|");
+  EXPECT_EQ(of("/b/?a=/c"), "b|");
+  EXPECT_EQ(of("/b//a/../c++%20%2523/"), "b|/a/../c++ %23/");
+  EXPECT_EQ(of("/a/k", "My.Bucket.S3.test:9000"), "my.bucket|a/k");
+  for (const char* host : {"s3.test", "bs3.test", "[::1]:9000"}) EXPECT_EQ(of("/a/k", host), "a|k");
+  for (const char* bad : {"b", "//k", "/b/%", "/b/%ff", "/b?%"}) EXPECT_EQ(of(bad), "InvalidURI");
+  EXPECT_EQ(of("/b/k?x-amz-meta-a=1%0Ab"), "InvalidArgument");
+}
+
+TEST(Address, OfACopysSource) {
+  const auto of = [](std::string_view text) {
+    CopySource source;
+    const MaybeError error = ParseCopySource(text, &source);
+    return error ? std::string(Outcome(error)) : source.bucket + "|" + source.key;
+  };
+  EXPECT_EQ(of("/b/c++%20file%25231"), "b|c++ file%231");
+  EXPECT_EQ(of("b%2F/k%3FversionId=1?versionId=null"), "b|/k?versionId=1");
+  EXPECT_EQ(of("b/k?versionId=1"), "NotImplemented");
+  for (const char* bad : {"", "/b", "b/", "b/%"}) EXPECT_EQ(of(bad), "InvalidArgument");
+}
+
+TEST(Headers, ThoseThatAreStored) {
+  Message m(
+      "PUT /b/k?X-Amz-Meta-Link=l&x-amz-meta-a=0\nx-amz-meta-a: 1\nhost: h\nx-amz-meta-a: 2\n"
+      "content-encoding: aws-chunked, br, gzip\nx-amz-meta-empty:\ncontent-type:");
+  NamedValues stored;
+  ASSERT_FALSE(m.Parse() || ReadStoredHeaders(m.request, &stored));
+  EXPECT_EQ(stored, (NamedValues{{"x-amz-meta-a", "1,2"},
+                                 {"content-encoding", "br, gzip"},
+                                 {"x-amz-meta-empty", ""},
+                                 {"x-amz-meta-link", "l"}}));
+  for (const size_t size : {2047, 2048}) {
+    Message large("PUT /b/k\nx-amz-meta-a: " + std::string(size, 'x'));
+    ASSERT_FALSE(large.Parse());
+    EXPECT_EQ(Outcome(ReadStoredHeaders(large.request, &stored)),
+              size == 2047 ? "Ok" : "MetadataTooLarge");
+  }
+}
+
+TEST(Dispatch, FindsEveryOperation) {
+  const NamedValues requests = {
+      {"GET /", "ListBuckets"},
+      {"PUT /bucket/\nx-amz-bucket-object-lock-enabled: false", "CreateBucket"},
+      {"HEAD /b", "HeadBucket"},
+      {"DELETE /b", "DeleteBucket"},
+      {"GET /b?location=", "GetBucketLocation"},
+      {"GET /b?prefix=acl&unknown&=", "ListObjects"},
+      {"GET /b?list-type=2", "ListObjectsV2"},
+      {"GET /b?versions", "ListObjectVersions"},
+      {"PUT /b/k?x-id=GetObject\nx-amz-acl: private\nx-amz-write-offset-bytes: 0", "PutObject"},
+      {"GET /b/k?partNumber=1&versionId=null\nif-unmodified-since: x", "GetObject"},
+      {"HEAD /b/k", "HeadObject"},
+      {"DELETE /b/k\nif-match: e", "DeleteObject"},
+      {"POST /b?delete", "DeleteObjects"},
+      {"PUT /b/k\nx-amz-copy-source: b/j\nx-amz-tagging-directive: COPY", "CopyObject"},
+      {"POST /b/k?uploads\nx-amz-storage-class: STANDARD", "CreateMultipartUpload"},
+      {"PUT /b/k?partNumber=1&uploadId=u", "UploadPart"},
+      {"PUT /b/k?partNumber=1&uploadId=u&x-amz-copy-source=b/j", "UploadPartCopy"},
+      {"POST /b/k?uploadId=u\nif-none-match: *", "CompleteMultipartUpload"},
+      {"DELETE /b/k?uploadId=", "AbortMultipartUpload"},
+      {"GET /b/k?uploadId=u", "ListParts"},
+      {"GET /b?uploads", "ListMultipartUploads"},
+      {"GET /b?acl", "GetBucketAcl"},
+      {"GET /b/k?acl", "GetObjectAcl"},
+      {"PUT /b?acl", "PutBucketAcl"},
+      {"PUT /b/k?acl", "PutObjectAcl"},
+      {"GET /b/k?tagging", "GetObjectTagging"},
+      {"GET /b?tagging", "GetBucketSetting"}};
+  ASSERT_EQ(requests.size(), kOperations);
+  for (size_t i = 0; i < kOperations; ++i) {
+    EXPECT_EQ(Chosen(requests[i].first), requests[i].second);
+    EXPECT_EQ(NameOf(static_cast<Operation>(i)), requests[i].second);
+  }
+}
+
+TEST(Dispatch, WhatIsNotServedNeverBecomesAnotherOperation) {
+  for (const char* request :
+       {"PUT /b/k?tagging",
+        "DELETE /b/k?tagging",
+        "DELETE /b?cors",
+        "PUT /b?versioning",
+        "GET /b/k?attributes",
+        "GET /b?replication",
+        "PUT /b/k?renameObject",
+        "HEAD /b?acl",
+        "PUT /b/k?acl&uploadId=u",
+        "POST /b",
+        "OPTIONS /b/k",
+        "DELETE /b/k?versionId=1",
+        "PUT /b/k?x-amz-tagging=a%3Db",
+        "PUT /b/k\nx-amz-server-side-encryption-customer-key: k",
+        "PUT /b/k\nx-amz-object-lock-mode: COMPLIANCE",
+        "PUT /b/k\nx-cairn-append: true",
+        "PUT /bucket\nx-amz-bucket-object-lock-enabled: true",
+        "PUT /b/k\ncontent-range: x",
+        "DELETE /b/k\nif-none-match: *",
+        "POST /b/k?uploads\nif-match: e",
+        "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-write-offset-bytes: 1",
+        "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-copy-source-range: bytes=0-1"}) {
+    EXPECT_EQ(Chosen(request), "NotImplemented") << request;
+  }
+  for (const char* request : {"PUT /b/k?partNumber=1", "PUT /b/k?uploadId=u",
+                              "DELETE /b/k?partNumber=1", "GET /b?list-type=3"}) {
+    EXPECT_EQ(Chosen(request), "InvalidArgument") << request;
+  }
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-acl: public-read"), "AccessControlListNotSupported");
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-grant-read: id=1"), "AccessControlListNotSupported");
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-storage-class: GLACIER"), "InvalidStorageClass");
+  EXPECT_EQ(Chosen("PUT /b"), "InvalidBucketName");
+  EXPECT_EQ(Chosen("PATCH /b/k"), "MethodNotAllowed");
+}
+
+TEST(Dispatch, SettingsThatNoBucketHas) {
+  Message policy("GET /b?policy"), versioning("GET /b?versioning");
+  ASSERT_FALSE(policy.Parse() || versioning.Parse());
+  std::string_view element;
+  EXPECT_EQ(Outcome(UnsetSetting(policy.request, &element)), "NoSuchBucketPolicy");
+  EXPECT_EQ(Outcome(UnsetSetting(versioning.request, &element)), "Ok");
+  EXPECT_EQ(element, "VersioningConfiguration");
+}
+
+}  // namespace
+}  // namespace cairn::s3::testing::dispatch_test
