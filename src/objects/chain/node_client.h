@@ -25,7 +25,7 @@ struct DiskReport {
   uint64_t total_bytes = 0;  // of the file system
   uint64_t free_bytes = 0;   // what appends may still take; the reserve is not in it
   bool stalled = false;      // it has work, and has finished none for seconds
-  // A write or a sync of these has failed. They are listed until they are deleted.
+  // A sync of these has failed. They are listed until they are deleted.
   std::vector<CopyId> damaged;
 };
 

@@ -1,0 +1,126 @@
+#include "src/objects/chain/caller.h"
+
+#include <absl/container/btree_map.h>
+
+#include "src/objects/chain/channel.h"
+#include "src/objects/chain/ticker.h"
+
+namespace cairn::objects {
+
+// One connection, and the calls that wait on it.
+class Caller::Line final : private Channel::Handler {
+ public:
+  Line(Caller& caller, const env::Address& address)
+      : caller_(caller),
+        channel_(caller.port_, *this, address),
+        ticker_(caller.port_.executor, [this] { return Tick(); }) {}
+
+  bool ended() const { return channel_.closed(); }
+
+  void Call(FrameType type, std::string_view fields, OnReply done) {
+    if (calls_.empty()) silent_ticks_ = 0;
+    if (++last_call_ == kPingCall) ++last_call_;
+    const uint64_t deadline = type == FrameType::kPull ? UINT64_MAX : ticks_ + kHungTicks;
+    calls_.emplace(last_call_, Waiting{std::move(done), deadline});
+    channel_.Send(type, last_call_, fields);
+    ticker_.Start();
+  }
+
+ private:
+  static constexpr uint32_t kPingCall = 0;
+  static constexpr uint32_t kTicksPerPing = 10;
+
+  struct Waiting {
+    OnReply done;
+    uint64_t deadline;  // in ticks_
+  };
+
+  bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes blocks) override {
+    WireReader in(fields);
+    Status status;
+    if (head.type != FrameType::kAnswer || !field::Get(in, &status)) return false;
+    const auto call = calls_.find(head.call);
+    if (call == calls_.end()) return true;
+    OnReply done = std::move(call->second.done);
+    calls_.erase(call);
+    if (status.ok()) {
+      caller_.Finish(std::move(done), Reply{std::string(in.rest()), std::move(blocks)});
+    } else {
+      caller_.Finish(std::move(done), std::move(status));
+    }
+    return true;
+  }
+
+  void OnEnd(const Status& why) override {
+    for (auto& [number, call] : calls_) caller_.Finish(std::move(call.done), why);
+    calls_.clear();
+    caller_.a_line_ended_ = true;
+    caller_.deliver_.Request();
+  }
+
+  bool Tick() {
+    if (calls_.empty()) return false;
+    silent_ticks_ = channel_.TakeReceived() ? 0 : silent_ticks_ + 1;
+    if (silent_ticks_ >= kSilentTicks) {
+      channel_.Close();
+      OnEnd({StatusCode::kUnavailable, channel_.peer() + " does not answer"});
+      return false;
+    }
+    if (silent_ticks_ > 0 && silent_ticks_ % kTicksPerPing == 0) {
+      channel_.Send(FrameType::kPing, kPingCall, {});
+    }
+    if (++ticks_ % kTicksPerPing == 0) ExpireCalls();
+    return true;
+  }
+
+  void ExpireCalls() {
+    for (auto call = calls_.begin(); call != calls_.end();) {
+      if (call->second.deadline > ticks_) {
+        ++call;
+        continue;
+      }
+      caller_.Finish(std::move(call->second.done),
+                     Status(StatusCode::kUnavailable, "a disk of " + channel_.peer() + " hangs"));
+      call = calls_.erase(call);
+    }
+  }
+
+  Caller& caller_;
+  Channel channel_;
+  Ticker ticker_;
+  absl::btree_map<uint32_t, Waiting> calls_;
+  uint32_t last_call_ = 0;
+  uint32_t silent_ticks_ = 0;
+  uint64_t ticks_ = 0;
+};
+
+Caller::Caller(Port& port) : port_(port), deliver_(port.executor, [this] { Deliver(); }) {}
+
+Caller::~Caller() = default;
+
+void Caller::Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
+                  OnReply done) {
+  auto line = lines_.find(std::tie(lane.disk, lane.bulk, address.text));
+  if (line == lines_.end()) {
+    line = lines_.emplace(std::tuple(lane.disk, lane.bulk, address.text), nullptr).first;
+  }
+  if (line->second == nullptr || line->second->ended()) {
+    line->second = std::make_unique<Line>(*this, address);
+  }
+  line->second->Call(type, fields, std::move(done));
+}
+
+void Caller::Finish(OnReply done, Result<Reply> reply) {
+  finished_.emplace_back(std::move(done), std::move(reply));
+  deliver_.Request();
+}
+
+void Caller::Deliver() {
+  if (std::exchange(a_line_ended_, false)) {
+    std::erase_if(lines_, [](const auto& line) { return line.second->ended(); });
+  }
+  auto deliver = lifetime_.Guard([](auto& call) { call.first(std::move(call.second)); });
+  for (auto& call : std::exchange(finished_, {})) deliver(call);
+}
+
+}  // namespace cairn::objects

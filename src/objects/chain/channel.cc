@@ -1,0 +1,275 @@
+#include "src/objects/chain/channel.h"
+
+#include <absl/container/inlined_vector.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "src/store/auth/login/digest.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr size_t kJoinedTextBytes = 64 << 10;
+// Only a peer that asks without reading the answers gets this far.
+constexpr size_t kMaxUnsentTextBytes = 16 << 20;
+constexpr size_t kPiecesPerWrite = 256;
+
+Status BadFrame(const std::string& peer) {
+  return {StatusCode::kInvalidArgument, peer + " does not follow the data port's protocol"};
+}
+
+Status OtherKey(const std::string& peer) {
+  return {StatusCode::kUnauthenticated,
+          peer + " belongs to another cluster or store, or has another secret"};
+}
+
+}  // namespace
+
+Channel::Channel(Port& port, Handler& handler, const env::Address& address)
+    : Channel(port, handler, port.network.Connect(address), address.text, FrameType::kChallenge) {}
+
+Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> accepted)
+    : Channel(port, handler, std::move(accepted), "", FrameType::kHello) {
+  peer_ = stream_->PeerName();
+}
+
+Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stream,
+                 std::string peer, FrameType expected)
+    : port_(port),
+      handler_(handler),
+      stream_(std::move(stream)),
+      peer_(std::move(peer)),
+      expected_(expected),
+      flush_(port.executor, [this] { Flush(); }) {
+  stream_->Start(this);
+}
+
+void Channel::Close() {
+  stream_.reset();
+  output_.clear();
+  unsent_block_bytes_ = 0;
+}
+
+void Channel::End(const Status& why) {
+  Close();
+  handler_.OnEnd(why);
+}
+
+void Channel::OnClosed(const Status& why) {
+  // A client leaves without a word if it dislikes the server's proof.
+  if (why.ok() && expected_ == FrameType::kProof) return End(OtherKey(peer_));
+  End({StatusCode::kUnavailable, why.ok() ? peer_ + " closed the connection" : why.message()});
+}
+
+// ---- Handshake ----
+
+std::string Channel::NewNonce() {
+  std::string nonce(kNonceBytes, '\0');
+  port_.executor.FillSecret(nonce);
+  return nonce;
+}
+
+void Channel::Greet(FrameType type, std::string_view fields) {
+  AppendFrame(type, 0, fields, 0, &greeting_);
+  flush_.Request();
+}
+
+void Channel::OnConnected() {
+  client_nonce_ = NewNonce();
+  Greet(FrameType::kHello, EncodeFields(kPortVersion, client_nonce_));
+}
+
+Status Channel::Shake(std::string_view fields) {
+  const PortKey& key = port_.key;
+  if (key.secret.empty()) return {StatusCode::kUnavailable, "the data port has no secret yet"};
+  const auto proof_of = [&](Prover who) { return Proof(key, who, client_nonce_, server_nonce_); };
+  uint32_t version = 0;
+  std::string proof;
+  if (expected_ == FrameType::kHello) {
+    if (!DecodeFields(fields, &version, &client_nonce_)) return BadFrame(peer_);
+    server_nonce_ = NewNonce();
+    if (version == kPortVersion) proof = proof_of(Prover::kServer);
+    Greet(FrameType::kChallenge, EncodeFields(kPortVersion, server_nonce_, proof));
+    expected_ = FrameType::kProof;
+    return OkStatus();
+  }
+  if (expected_ == FrameType::kChallenge) {
+    if (!DecodeFields(fields, &version, &server_nonce_, &proof)) return BadFrame(peer_);
+    if (version != kPortVersion) {
+      return {StatusCode::kUnauthenticated,
+              peer_ + " speaks version " + std::to_string(version) + " of the data port"};
+    }
+    if (!auth::SameSecret(proof, proof_of(Prover::kServer))) return OtherKey(peer_);
+    Greet(FrameType::kProof, EncodeFields(proof_of(Prover::kClient)));
+  } else {
+    if (!DecodeFields(fields, &proof)) return BadFrame(peer_);
+    if (!auth::SameSecret(proof, proof_of(Prover::kClient))) return OtherKey(peer_);
+  }
+  expected_ = FrameType{};
+  proved_.cluster = key.cluster;
+  proved_.store = key.store;
+  handler_.OnTrusted();
+  return OkStatus();
+}
+
+// ---- Input ----
+
+void Channel::OnData(std::string_view bytes) {
+  received_ = true;
+  Consume(bytes);
+}
+
+void Channel::Resume() {
+  if (closed()) return;
+  paused_ = false;
+  Consume(std::exchange(unread_, {}));
+  if (!closed() && !paused_) stream_->SetReading(true);
+}
+
+void Channel::IgnoreInput() {
+  ignoring_ = true;
+  paused_ = false;
+  frame_.clear();
+  blocks_ = {};
+  unread_ = std::string();
+  if (!closed()) stream_->SetReading(true);
+}
+
+void Channel::Consume(std::string_view bytes) {
+  while (!closed() && !ignoring_) {
+    if (paused_) {
+      unread_.append(bytes);
+      return stream_->SetReading(false);
+    }
+    if (!has_fields_) {
+      if (!ReadFields(bytes)) return;
+      has_fields_ = true;
+      paused_ = head_.blocks > 0 && !handler_.OnBlocksAhead(head_);
+    } else {
+      if (!ReadBlocks(bytes)) return;
+      Dispatch();
+    }
+  }
+}
+
+bool Channel::Gather(size_t size, std::string_view& bytes) {
+  if (frame_.size() >= size) return true;
+  const std::string_view part = bytes.substr(0, size - frame_.size());
+  frame_.append(part);
+  bytes.remove_prefix(part.size());
+  return frame_.size() == size;
+}
+
+bool Channel::ReadFields(std::string_view& bytes) {
+  if (!Gather(kFrameHeadBytes, bytes)) return false;
+  head_ = ParseFrameHead(frame_);
+  const bool allowed =
+      trusted()
+          ? head_.field_bytes <= kMaxFieldBytes && head_.blocks <= kMaxFrameBlocks
+          : head_.field_bytes <= kMaxHandshakeBytes && head_.blocks == 0 && head_.type == expected_;
+  if (allowed && !Gather(kFrameHeadBytes + head_.field_bytes, bytes)) return false;
+  if (allowed && HasRightChecksum(frame_)) return true;
+  End(BadFrame(peer_));
+  return false;
+}
+
+bool Channel::ReadBlocks(std::string_view& bytes) {
+  if (head_.blocks == 0) return true;
+  if (bytes.empty()) return false;
+  if (block_bytes_ == 0) blocks_ = AllocateBlocks(head_.blocks);
+  const size_t size = std::min(bytes.size(), blocks_.memory.size() - block_bytes_);
+  std::memcpy(blocks_.memory.data() + block_bytes_, bytes.data(), size);
+  bytes.remove_prefix(size);
+  block_bytes_ += size;
+  return block_bytes_ == blocks_.memory.size();
+}
+
+void Channel::Dispatch() {
+  const std::string_view fields = std::string_view(frame_).substr(kFrameHeadBytes);
+  Status status;
+  if (!trusted()) {
+    status = Shake(fields);
+  } else if (proved_.cluster != port_.key.cluster || proved_.store != port_.key.store) {
+    status = OtherKey(peer_);
+  } else if (!handler_.OnFrame(head_, fields, std::move(blocks_.bytes))) {
+    status = BadFrame(peer_);
+  }
+  const bool was_large = frame_.size() > kBlockBytes;
+  frame_.clear();
+  if (was_large) frame_.shrink_to_fit();
+  has_fields_ = false;
+  block_bytes_ = 0;
+  if (!status.ok() && !closed()) End(status);
+}
+
+// ---- Output ----
+
+void Channel::Send(FrameType type, uint32_t call, std::string_view fields, SharedBytes blocks,
+                   Budget::Loan loan) {
+  if (closed()) return;
+  if (output_.empty() || !output_.back().blocks.empty() ||
+      output_.back().text.size() > kJoinedTextBytes) {
+    output_.emplace_back();
+  }
+  Output& output = output_.back();
+  AppendFrame(type, call, fields, BlocksIn(blocks.size()), &output.text);
+  unsent_text_bytes_ += kFrameHeadBytes + fields.size();
+  unsent_block_bytes_ += blocks.size();
+  output.blocks = std::move(blocks);
+  output.loan = std::move(loan);
+  flush_.Request();
+}
+
+void Channel::OnWritable() {
+  writable_ = true;
+  flush_.Request();
+}
+
+void Channel::Flush() {
+  if (closed()) return;
+  if (unsent_text_bytes_ > kMaxUnsentTextBytes) {
+    return End({StatusCode::kUnavailable, peer_ + " does not read"});
+  }
+  const size_t block_bytes_before = unsent_block_bytes_;
+  while (writable_ && (!greeting_.empty() || (trusted() && has_unsent()))) {
+    absl::InlinedVector<std::string_view, 8> pieces;
+    size_t size = 0;
+    const auto add = [&](std::string_view piece, size_t& skip) {
+      const size_t skipped = std::min(skip, piece.size());
+      skip -= skipped;
+      if (skipped < piece.size()) size += pieces.emplace_back(piece.substr(skipped)).size();
+    };
+    size_t nothing = 0;
+    add(greeting_, nothing);
+    size_t skip = sent_of_first_;
+    for (const Output& output : output_) {
+      if (!trusted() || pieces.size() >= kPiecesPerWrite) break;
+      add(output.text, skip);
+      add(output.blocks.view(), skip);
+    }
+    const size_t taken = stream_->Write(pieces);
+    writable_ = taken == size;
+    sent_ = sent_ || taken > 0;
+    DropSent(taken);
+  }
+  if (unsent_block_bytes_ < block_bytes_before) handler_.OnBlocksSent();
+}
+
+void Channel::DropSent(size_t bytes) {
+  const size_t of_greeting = std::min(bytes, greeting_.size());
+  greeting_.erase(0, of_greeting);
+  sent_of_first_ += bytes - of_greeting;
+  while (has_unsent()) {
+    const Output& first = output_.front();
+    const size_t size = first.text.size() + first.blocks.size();
+    if (sent_of_first_ < size) break;
+    sent_of_first_ -= size;
+    unsent_text_bytes_ -= first.text.size();
+    unsent_block_bytes_ -= first.blocks.size();
+    output_.pop_front();
+  }
+}
+
+}  // namespace cairn::objects

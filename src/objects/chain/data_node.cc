@@ -1,0 +1,215 @@
+#include "src/objects/chain/data_node.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/env/log_limit.h"
+#include "src/objects/chain/channel.h"
+#include "src/objects/chain/served_calls.h"
+#include "src/objects/chain/served_chain.h"
+#include "src/objects/chain/ticker.h"
+
+namespace cairn::objects {
+namespace {
+
+// Connections without a proof. The oldest makes way, so idle ones cannot lock members out.
+constexpr size_t kMaxStrangers = 512;
+
+}  // namespace
+
+class DataNode::Server {
+ public:
+  explicit Server(Port& port)
+      : port_(port),
+        disks_(port),
+        fetcher_(port, &disks_),
+        reap_(port.executor, [this] { Reap(); }) {}
+
+  ServedDisks& disks() { return disks_; }
+  Result<env::Address> Listen(const env::Address& address);
+  void AddDisk(Disk& disk);
+  void RemoveDisk(Disk& disk);
+
+ private:
+  class Visitor;
+
+  void Accept(std::unique_ptr<env::Stream> stream);
+  void Refused(const Status& why);
+  void Reap();
+
+  Port& port_;
+  ServedDisks disks_;
+  Fetcher fetcher_;
+  Pullers pullers_;
+  std::map<uint64_t, std::unique_ptr<Visitor>> visitors_;
+  std::set<uint64_t> strangers_;
+  std::vector<uint64_t> gone_;
+  uint64_t last_visitor_ = 0;
+  env::LogLimit log_limit_;
+  env::TurnTask reap_;
+  std::vector<std::unique_ptr<env::Listener>> listeners_;
+};
+
+// An accepted connection. Its first frame after the handshake says what it carries.
+class DataNode::Server::Visitor final : private Channel::Handler {
+ public:
+  Visitor(Server& server, uint64_t number, std::unique_ptr<env::Stream> stream)
+      : server_(server),
+        number_(number),
+        channel_(server.port_, *this, std::move(stream)),
+        ticker_(server.port_.executor, [this] { return Tick(); }),
+        idle_(server.port_.executor) {
+    ticker_.Start();
+  }
+
+  bool carries_calls() const { return calls_.has_value(); }
+
+  void Dismiss() {
+    channel_.Close();
+    if (chain_) chain_->Close();
+    server_.strangers_.erase(number_);
+    server_.gone_.push_back(number_);
+    server_.reap_.Request();
+  }
+
+  void Refuse(const char* why) {
+    server_.Refused({StatusCode::kUnavailable, channel_.peer() + why});
+    Dismiss();
+  }
+
+ private:
+  void OnTrusted() override {
+    server_.strangers_.erase(number_);
+    WatchForIdleness();
+  }
+
+  // A peer that has lost power never closes its connections.
+  void WatchForIdleness() {
+    used_ = false;
+    idle_.After(std::max<env::Duration>(2 * server_.port_.options.seal_after, env::seconds(600)),
+                [this] { used_ ? WatchForIdleness() : Dismiss(); });
+  }
+
+  bool OnBlocksAhead(const FrameHead& head) override {
+    ticker_.Start();
+    return !chain_ || chain_->OnBlocksAhead(head.blocks);
+  }
+
+  bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes blocks) override {
+    used_ = true;
+    if (chain_) {
+      return head.type == FrameType::kAppend && chain_->OnAppend(fields, std::move(blocks));
+    }
+    if (!blocks.empty()) return false;
+    if (!calls_ && head.type == FrameType::kOpen) return OnOpen(fields);
+    if (!calls_) calls_.emplace(server_.disks_, server_.pullers_, channel_);
+    ticker_.Start();
+    return calls_->OnCall(head, fields);
+  }
+
+  bool OnOpen(std::string_view fields) {
+    ExtentId extent;
+    std::vector<Place> places;
+    if (!DecodeFields(fields, &extent, &places)) return false;
+    if (places.empty() || places.size() > kMaxChainLength) return false;
+    chain_.emplace(server_.port_, server_.disks_, channel_, extent, places);
+    return true;
+  }
+
+  void OnBlocksSent() override { calls_->BeginReads(); }
+
+  void OnEnd(const Status& why) override {
+    if (why.code() != StatusCode::kUnavailable) server_.Refused(why);
+    Dismiss();
+  }
+
+  bool Tick() {
+    if (channel_.closed()) return false;
+    if (!channel_.trusted()) {
+      if (++stranger_ticks_ >= kSilentTicks) Refuse(" sent no proof in time");
+      return true;
+    }
+    starved_ticks_ = channel_.TakeReceived() || !channel_.mid_frame() ? 0 : starved_ticks_ + 1;
+    clogged_ticks_ = channel_.TakeSent() || !channel_.has_unsent() ? 0 : clogged_ticks_ + 1;
+    if (std::max(starved_ticks_, clogged_ticks_) >= kSilentTicks) {
+      Dismiss();
+      return false;
+    }
+    const bool has_work = chain_ ? chain_->Tick(starved_ticks_) : calls_ && calls_->is_reading();
+    return has_work || channel_.mid_frame() || channel_.has_unsent();
+  }
+
+  Server& server_;
+  const uint64_t number_;
+  Channel channel_;
+  std::optional<ServedChain> chain_;
+  std::optional<ServedCalls> calls_;
+  Ticker ticker_;
+  node::Timer idle_;
+  bool used_ = false;
+  uint32_t stranger_ticks_ = 0;
+  uint32_t starved_ticks_ = 0;  // the peer does not go on with a frame
+  uint32_t clogged_ticks_ = 0;  // the peer does not read
+};
+
+Result<env::Address> DataNode::Server::Listen(const env::Address& address) {
+  auto listener = port_.network.Listen(
+      address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
+  if (!listener.ok()) return listener.status();
+  return listeners_.emplace_back(*std::move(listener))->BoundTo();
+}
+
+void DataNode::Server::Accept(std::unique_ptr<env::Stream> stream) {
+  const bool is_full = visitors_.size() >= port_.options.max_connections + gone_.size();
+  if (is_full && strangers_.empty()) {
+    return Refused({StatusCode::kResourceExhausted, "the data port has too many connections"});
+  }
+  if (is_full || strangers_.size() >= kMaxStrangers) {
+    visitors_.at(*strangers_.begin())->Refuse(" sent no proof, and others wait");
+  }
+  const uint64_t number = ++last_visitor_;
+  strangers_.insert(number);
+  visitors_.emplace(number, std::make_unique<Visitor>(*this, number, std::move(stream)));
+}
+
+void DataNode::Server::Refused(const Status& why) {
+  ++port_.counters.refused_connections;
+  if (const auto left_out = log_limit_.Allow(port_.executor.Now())) {
+    log::Warn("the data port refused a connection", {{"error", why}, {"left_out", *left_out}});
+  }
+}
+
+void DataNode::Server::Reap() {
+  for (const uint64_t number : std::exchange(gone_, {})) visitors_.erase(number);
+}
+
+void DataNode::Server::AddDisk(Disk& disk) {
+  pullers_[&disk] = std::make_unique<Puller>(port_, disks_.Add(disk), fetcher_);
+}
+
+void DataNode::Server::RemoveDisk(Disk& disk) {
+  // Calls that the disk has would never be answered.
+  for (const auto& [number, visitor] : visitors_) {
+    if (visitor->carries_calls()) visitor->Dismiss();
+  }
+  pullers_.erase(&disk);
+  disks_.Remove(disk);
+}
+
+DataNode::DataNode(Port& port) : server_(std::make_unique<Server>(port)) {}
+DataNode::~DataNode() = default;
+
+Result<env::Address> DataNode::Listen(const env::Address& address) {
+  return server_->Listen(address);
+}
+
+void DataNode::AddDisk(Disk& disk) { server_->AddDisk(disk); }
+void DataNode::RemoveDisk(Disk& disk) { server_->RemoveDisk(disk); }
+ServedDisks& DataNode::disks() { return server_->disks(); }
+
+}  // namespace cairn::objects

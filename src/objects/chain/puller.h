@@ -1,0 +1,64 @@
+// Puller: makes new copies on one disk, one at a time, from the other copies of their extents.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "src/library/node/timer.h"
+#include "src/objects/chain/budget.h"
+#include "src/objects/chain/fetcher.h"
+#include "src/objects/chain/served_disk.h"
+
+namespace cairn::objects {
+
+class Puller {
+ public:
+  Puller(Port& port, ServedDisk& disk, Fetcher& fetcher)
+      : port_(port), disk_(disk), fetcher_(fetcher), pause_(port.executor), hung_(port.executor) {}
+
+  // See NodeClient::Pull. A repeated order takes over from the earlier one, and the work goes on.
+  // `done` may run inside a call of this class, and must not call it.
+  void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live,
+            Disk::OnStatus done);
+  void Abort(CopyId copy);
+
+ private:
+  struct Order {
+    CopyId copy;
+    std::shared_ptr<const Chain> sources;
+    std::deque<BlockRange> missing;  // not yet asked for
+    Disk::OnStatus done;
+  };
+  // The state of the first order.
+  struct Run {
+    std::unique_ptr<CopyWriter> writer;
+    uint32_t step_blocks = 0;
+    Budget::Loan memory;
+    std::shared_ptr<Fetcher::Fetch> fetch;
+    std::deque<uint32_t> unwritten;  // the ends of the appends
+    env::Time step_began;
+    bool pausing = false;
+    bool publishing = false;
+  };
+
+  void Begin();
+  void Advance();
+  void OnFetched(BlockRange blocks, Result<SharedBytes> bytes);
+  void OnWritten(const Result<uint32_t>& end);
+  void Watch();
+  void End(const Status& outcome);
+
+  Port& port_;
+  ServedDisk& disk_;
+  Fetcher& fetcher_;
+  std::deque<Order> orders_;
+  Run run_;
+  node::Timer pause_;
+  node::Timer hung_;
+};
+
+}  // namespace cairn::objects

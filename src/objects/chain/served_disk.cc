@@ -1,0 +1,156 @@
+#include "src/objects/chain/served_disk.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr env::Duration kHangsAfter = env::seconds(3);
+constexpr env::Duration kDemandLasts = env::seconds(1);
+constexpr size_t kMaxReportedDamage = 1024;
+
+}  // namespace
+
+Status NoSuchDisk(DiskId disk) {
+  return {StatusCode::kUnavailable, "the node does not serve the disk " + log::Hex(disk.value)};
+}
+
+void ServedDisk::Backlog::Add(size_t count, env::Time now) {
+  if (jobs == 0) moved = now;
+  jobs += count;
+}
+
+void ServedDisk::Backlog::Finish(size_t count, env::Time now) {
+  jobs -= count;
+  moved = now;
+}
+
+bool ServedDisk::Backlog::Hangs(env::Time now) const {
+  return jobs > 0 && now - moved >= kHangsAfter;
+}
+
+ServedDisk::ServedDisk(Port& port, Disk& disk)
+    : port_(port), disk_(disk), read_memory_(port, 0), pull_memory_(port, 0) {
+  for (auto& memory : append_memory_) memory = std::make_unique<Budget>(port, 0);
+}
+
+ServedDisk::~ServedDisk() {
+  for (auto& [copy, writing] : writing_) {
+    if (writing.appender != nullptr) writing.appender->OnDiskFailed(NoSuchDisk(disk_.id()));
+  }
+}
+
+DiskReport ServedDisk::Report() const {
+  const env::Time now = port_.executor.Now();
+  const DiskRoom room = disk_.room();
+  const std::set<CopyId>& damaged = disk_.damaged();
+  const size_t listed = std::min(damaged.size(), kMaxReportedDamage);
+  return {.disk = disk_.id(),
+          .total_bytes = room.total_bytes,
+          .free_bytes = room.room_bytes,
+          .stalled = writes_.Hangs(now) || reads_.Hangs(now),
+          .damaged = {damaged.begin(), std::next(damaged.begin(), listed)}};
+}
+
+bool ServedDisk::in_demand() const { return port_.executor.Now() < in_demand_until_; }
+
+void ServedDisk::SetMemory(size_t bytes) {
+  for (auto& memory : append_memory_) memory->SetLimit(bytes / 2 / kMaxChainLength);
+  pull_memory_.SetLimit(bytes / 16);
+  read_memory_.SetLimit(bytes / 2 - pull_memory_.limit());
+}
+
+Status ServedDisk::Hanging() const {
+  return {StatusCode::kUnavailable, "the disk " + disk_.path() + " hangs"};
+}
+
+Status ServedDisk::Begin(CopyId copy, Appender& appender) {
+  if (writes_.Hangs(port_.executor.Now())) return Hanging();
+  const auto [at, is_new] = writing_.try_emplace(copy);
+  if (!is_new) return {StatusCode::kAlreadyExists, "another connection has begun this copy"};
+  at->second.appender = &appender;
+  at->second.writer =
+      disk_.Create(copy, [this, copy](const Result<uint32_t>& end) { OnProgress(copy, end); });
+  return OkStatus();
+}
+
+void ServedDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
+  const env::Time now = port_.executor.Now();
+  in_demand_until_ = now + kDemandLasts;
+  const uint32_t count = BlocksIn(blocks.size());
+  writes_.Add(count, now);
+  Writing& writing = writing_.at(copy);
+  writing.appended += count;
+  writing.writer->Append(first, std::move(blocks));
+}
+
+void ServedDisk::End(CopyId copy) {
+  Writing& writing = writing_.at(copy);
+  writing.appender = nullptr;
+  if (writing.synced == writing.appended) writing_.erase(copy);
+}
+
+void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
+  Writing& writing = writing_.at(copy);
+  Appender* const appender = writing.appender;
+  const uint32_t settled = end.ok() ? *end : writing.appended;
+  writes_.Finish(settled - writing.synced, port_.executor.Now());
+  ++syncs_;
+  writing.synced = settled;
+  if (!end.ok() || (appender == nullptr && settled == writing.appended)) writing_.erase(copy);
+  if (appender == nullptr) return;
+  if (end.ok()) return appender->OnSynced(settled);
+  appender->OnDiskFailed(end.status());
+}
+
+Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
+                        absl::AnyInvocable<void(Result<SharedBytes>)> done) {
+  const env::Time now = port_.executor.Now();
+  if (reads_.Hangs(now)) return Hanging();
+  if (!for_repair) in_demand_until_ = now + kDemandLasts;
+  reads_.Add(1, now);
+  disk_.Read(copy, blocks,
+             lifetime_.Guard([this, done = std::move(done)](Result<SharedBytes> bytes) mutable {
+               reads_.Finish(1, port_.executor.Now());
+               done(std::move(bytes));
+             }));
+  return OkStatus();
+}
+
+ServedDisk& ServedDisks::Add(Disk& disk) {
+  disks_.push_back(std::make_unique<ServedDisk>(port_, disk));
+  ShareMemory();
+  return *disks_.back();
+}
+
+void ServedDisks::Remove(Disk& disk) {
+  std::erase_if(disks_, [&](const auto& served) { return &served->disk() == &disk; });
+  ShareMemory();
+}
+
+// Each disk has its own, so one that hangs cannot hold that of the others.
+void ServedDisks::ShareMemory() {
+  for (const auto& disk : disks_) disk->SetMemory(port_.options.memory_bytes / 2 / disks_.size());
+}
+
+ServedDisk* ServedDisks::Find(DiskId id) const {
+  for (const auto& served : disks_) {
+    if (served->disk().id() == id && served->disk().health().ok()) return served.get();
+  }
+  return nullptr;
+}
+
+std::vector<DiskReport> ServedDisks::Report() const {
+  std::vector<DiskReport> reports;
+  for (const auto& served : disks_) {
+    if (served->disk().health().ok()) reports.push_back(served->Report());
+  }
+  return reports;
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,115 @@
+// ServedDisk: a Disk as the data port sees it: its memory, the copies that chains write, and
+// whether it gets on. No callback runs inside the call that takes it.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/objects/chain/budget.h"
+#include "src/objects/chain/frames.h"
+#include "src/objects/chain/port.h"
+#include "src/objects/disk/disk.h"
+
+namespace cairn::objects {
+
+class ServedDisk {
+ public:
+  class Appender {
+   public:
+    virtual void OnSynced(uint32_t end) = 0;
+    // The last event. Do not call the disk for this copy any more.
+    virtual void OnDiskFailed(const Status& why) = 0;
+
+   protected:
+    ~Appender() = default;
+  };
+
+  ServedDisk(Port& port, Disk& disk);
+  ServedDisk(const ServedDisk&) = delete;
+  ServedDisk& operator=(const ServedDisk&) = delete;
+  ~ServedDisk();
+
+  Disk& disk() { return disk_; }
+  DiskReport Report() const;
+  // Rises whenever some append is done.
+  uint64_t syncs() const { return syncs_; }
+  // Whether a client has used it in the last second.
+  bool in_demand() const;
+
+  void SetMemory(size_t bytes);
+  // `followers`: how many disks come after this one in the chain.
+  Budget& append_memory(size_t followers) { return *append_memory_[followers]; }
+  Budget& read_memory() { return read_memory_; }
+  // A pull waits for the reads of other nodes, so it must not hold what theirs need.
+  Budget& pull_memory() { return pull_memory_; }
+
+  // This and Read refuse a disk that hangs, because memory would pile up in its queue.
+  Status Begin(CopyId copy, Appender& appender);
+  void Append(CopyId copy, uint32_t first, SharedBytes blocks);
+  // No event follows.
+  void End(CopyId copy);
+
+  // If the result is not Ok, `done` is dropped. So it is when this object is destroyed.
+  Status Read(CopyId copy, BlockRange blocks, bool for_repair,
+              absl::AnyInvocable<void(Result<SharedBytes>)> done);
+
+ private:
+  // Jobs of one kind that the disk has not finished.
+  struct Backlog {
+    size_t jobs = 0;
+    env::Time moved;  // when one was last finished, or when the first came
+
+    void Add(size_t count, env::Time now);
+    void Finish(size_t count, env::Time now);
+    bool Hangs(env::Time now) const;
+  };
+  // It stays after End until the disk has answered, so that the backlog is right.
+  struct Writing {
+    std::unique_ptr<CopyWriter> writer;
+    Appender* appender = nullptr;
+    uint32_t appended = 0;
+    uint32_t synced = 0;
+  };
+
+  void OnProgress(CopyId copy, const Result<uint32_t>& end);
+  Status Hanging() const;
+
+  Port& port_;
+  Disk& disk_;
+  std::array<std::unique_ptr<Budget>, kMaxChainLength> append_memory_;
+  Budget read_memory_;
+  Budget pull_memory_;
+  std::map<CopyId, Writing> writing_;
+  Backlog writes_;  // in blocks
+  Backlog reads_;
+  uint64_t syncs_ = 0;
+  env::Time in_demand_until_;
+  Lifetime lifetime_;
+};
+
+class ServedDisks {
+ public:
+  explicit ServedDisks(Port& port) : port_(port) {}
+
+  ServedDisk& Add(Disk& disk);
+  void Remove(Disk& disk);
+  // Null if there is no such disk, or if it is not healthy.
+  ServedDisk* Find(DiskId id) const;
+  std::vector<DiskReport> Report() const;
+
+ private:
+  void ShareMemory();
+
+  Port& port_;
+  std::vector<std::unique_ptr<ServedDisk>> disks_;
+};
+
+Status NoSuchDisk(DiskId disk);
+
+}  // namespace cairn::objects
