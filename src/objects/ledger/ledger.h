@@ -86,8 +86,9 @@ class Ledger {
   // NotFound: it was dropped, and has left the trash. OutOfRange: it is shorter than the range.
   Result<uint64_t> Copy(const pb::SliceList& from, ListRange range, size_t max_slices,
                         pb::SliceList* to);
-  // Its owner gives the list up. This takes one write, however long the list is.
-  void Drop(const pb::SliceList& list);
+  // Its owner gives the list up. This takes one write, however long the list is. `copied`: another
+  // list has all its bytes, so the status does not count them as trash.
+  void Drop(const pb::SliceList& list, bool copied = false);
 
   // A *draft* is a list that grows over several entries. A session owns it, and drops it when it
   // releases the handle or ends. An unused handle has the empty list. Aborted: the session has
@@ -107,7 +108,8 @@ class Ledger {
 // ---- Reads, on the store's loop. Other errors than those named come from the store's files.
 
 // The slices of a range of a list, cut to fit. It stops after `max_slices`; ask again for the rest.
-// `list` may come from an earlier read. NotFound and OutOfRange: as for Ledger::Copy.
+// `list` may come from an earlier read. NotFound: its pages have been purged. OutOfRange: it is
+// shorter than the range.
 Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& list,
                                       ListRange range, size_t max_slices);
 // The same without a store, on any thread. Nothing: the slices are in pages, or the range is wrong.
@@ -117,9 +119,7 @@ std::optional<std::vector<Slice>> InlineSlices(const pb::SliceList& list, ListRa
 pb::LedgerState ReadLedgerState(const mvcc::Store& store);
 std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store);
 // Whether the store comes from a restore or a recovery, and nobody has said Resume since.
-inline bool IsFrozen(const pb::LedgerState& state, ClusterId cluster) {
-  return state.cluster() != cluster.value;
-}
+bool IsFrozen(const pb::LedgerState& state, ClusterId cluster);
 
 // For Replica::Propose.
 std::string EncodeCommand(const pb::LedgerCommand& command);

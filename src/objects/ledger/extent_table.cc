@@ -1,0 +1,290 @@
+#include "src/objects/ledger/extent_table.h"
+
+#include <absl/algorithm/container.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::objects {
+namespace {
+
+pb::Copy* FindCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation) {
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (copy.disk() == disk && copy.generation() == generation) return &copy;
+  }
+  return nullptr;
+}
+
+void AddCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation, pb::Copy::State state) {
+  pb::Copy* copy = record->add_copies();
+  copy->set_disk(disk);
+  copy->set_generation(generation);
+  copy->set_state(state);
+  record->set_generation(std::max(record->generation(), generation));
+}
+
+template <class Predicate>
+void EraseCopies(pb::ExtentRecord* record, Predicate erased) {
+  auto& copies = *record->mutable_copies();
+  copies.erase(std::remove_if(copies.begin(), copies.end(), erased), copies.end());
+}
+
+void MarkDamaged(pb::Copy* copy) {
+  if (copy != nullptr && (copy->state() == pb::Copy::GOOD || copy->state() == pb::Copy::AWAY)) {
+    copy->set_state(pb::Copy::DAMAGED);
+  }
+}
+
+}  // namespace
+
+ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
+  Indexed indexed;
+  if (!IsDead(record)) indexed.good = std::min(GoodCopies(record), kMaxCopies);
+  indexed.disks.reserve(record.copies_size());
+  for (const pb::Copy& copy : record.copies()) indexed.disks.push_back(copy.disk());
+  absl::c_sort(indexed.disks);
+  indexed.disks.erase(std::unique(indexed.disks.begin(), indexed.disks.end()), indexed.disks.end());
+  indexed.waiting = record.waiting();
+  return indexed;
+}
+
+ExtentTable::Entry* ExtentTable::Load(uint64_t extent) {
+  const auto [at, added] = entries_.try_emplace(extent);
+  Entry& entry = at->second;
+  if (!added) return &entry;
+  if (!txn_.Get(LedgerKey::Extent(extent), &entry.record)) {
+    entries_.erase(at);
+    return nullptr;
+  }
+  entry.stored = IndexOf(entry.record);
+  return &entry;
+}
+
+ExtentTable::Entry* ExtentTable::Change(uint64_t extent) {
+  Entry* entry = Load(extent);
+  if (entry != nullptr) entry->changed = true;
+  return entry;
+}
+
+ExtentTable::Entry* ExtentTable::ChangeNamed(uint64_t extent) {
+  Entry* entry = Change(extent);
+  if (entry == nullptr) txn_.Note(DamagedLedger());
+  return entry;
+}
+
+const pb::ExtentRecord* ExtentTable::Find(uint64_t extent) {
+  const Entry* entry = Load(extent);
+  return entry != nullptr ? &entry->record : nullptr;
+}
+
+Result<uint64_t> ExtentTable::Create(const Command::CreateExtent& request) {
+  const Result<std::vector<uint64_t>> disks = ChooseChain(request, nodes_.all());
+  if (!disks.ok()) return disks.status();
+  const uint64_t extent = txn_.NextId();
+  Entry& entry = entries_[extent];
+  entry.changed = true;
+  entry.record.set_random(request.random());
+  entry.record.set_session(request.session());
+  for (const uint64_t disk : *disks) AddCopy(&entry.record, disk, 1, pb::Copy::GOOD);
+  return extent;
+}
+
+void ExtentTable::Seal(const Command::Seal& seal) {
+  const pb::ExtentRecord* found = Find(seal.extent());
+  if (found == nullptr || found->session() != seal.session() || found->sealed()) return;
+  pb::ExtentRecord& record = Change(seal.extent())->record;
+  record.set_sealed(true);
+  record.set_blocks(std::min(seal.blocks(), kExtentBlocks));
+}
+
+void ExtentTable::Release(uint64_t extent) {
+  Entry* entry = ChangeNamed(extent);
+  if (entry == nullptr) return;
+  entry->record.set_session(0);
+  entry->record.set_sealed(true);
+  entry->collect = true;
+}
+
+void ExtentTable::AddReference(uint64_t extent) {
+  Entry* entry = ChangeNamed(extent);
+  if (entry != nullptr) entry->record.set_references(entry->record.references() + 1);
+}
+
+void ExtentTable::RemoveReference(uint64_t extent) {
+  Entry* entry = ChangeNamed(extent);
+  if (entry == nullptr) return;
+  const bool forgets_others = MUTATION("objects-other-owner-ignored");
+  entry->record.set_references(forgets_others ? 0 : entry->record.references() - 1);
+  entry->collect = true;
+}
+
+void ExtentTable::Damage(const Command::Damage& damage) {
+  const pb::ExtentRecord* found = Find(damage.extent());
+  if (found == nullptr || found->random() != damage.random()) return;
+  Entry* entry = Change(damage.extent());
+  MarkDamaged(FindCopy(&entry->record, damage.disk(), damage.generation()));
+}
+
+void ExtentTable::Survey(const Command::Survey& survey) {
+  const pb::DiskRecord* disk = FindDisk(nodes_.all(), survey.disk()).disk;
+  if (disk == nullptr || disk->turn() != survey.turn() || disk->surveyed() == disk->turn()) return;
+  for (const Command::Survey::Item& item : survey.items()) {
+    const pb::ExtentRecord* found = Find(item.extent());
+    if (found == nullptr || found->random() != item.random()) continue;
+    Entry* entry = Change(item.extent());
+    if (disk->state() == pb::DiskRecord::UP) {
+      SurveyFiles(disk->id(), item, entry);
+    } else if (disk->state() == pb::DiskRecord::REMOVED) {
+      EraseCopies(&entry->record, [&](const pb::Copy& copy) { return copy.disk() == disk->id(); });
+    } else {
+      for (pb::Copy& copy : *entry->record.mutable_copies()) {
+        if (copy.disk() != disk->id() || copy.state() != pb::Copy::GOOD) continue;
+        copy.set_state(pb::Copy::AWAY);
+      }
+    }
+  }
+  if (survey.last()) nodes_.Change(survey.disk())->set_surveyed(survey.turn());
+}
+
+void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry) {
+  pb::ExtentRecord& record = entry->record;
+  for (const uint32_t generation : item.absent()) MarkDamaged(FindCopy(&record, disk, generation));
+  for (const uint32_t generation : item.present()) {
+    pb::Copy* copy = FindCopy(&record, disk, generation);
+    if (copy == nullptr) {
+      // Nobody knows which blocks this file has, but those with a right checksum are right.
+      AddCopy(&record, disk, generation, pb::Copy::DAMAGED);
+    } else if (copy->state() == pb::Copy::AWAY) {
+      copy->set_state(pb::Copy::GOOD);
+    }
+  }
+  entry->collect = record.owed() || GoodCopies(record) < static_cast<size_t>(record.copies_size());
+}
+
+Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
+  const pb::ExtentRecord* found = Find(begin.extent());
+  const auto is_good_there = [&](const pb::Copy& copy) {
+    return copy.disk() == begin.disk() && copy.state() == pb::Copy::GOOD;
+  };
+  if (found == nullptr || !found->sealed() || IsDead(*found) ||
+      !FindDisk(nodes_.all(), begin.disk()).surveyed() ||
+      GoodCopies(*found) >= WantedCopies(nodes_.all()) ||
+      absl::c_any_of(found->copies(), is_good_there)) {
+    return Status(StatusCode::kFailedPrecondition, Reason::kOther, "the copy is not needed now");
+  }
+  Entry* entry = Change(begin.extent());
+  for (pb::Copy& copy : *entry->record.mutable_copies()) {
+    if (copy.state() != pb::Copy::PENDING) continue;  // there is at most one
+    if (copy.disk() == begin.disk()) return copy.generation();
+    copy.set_state(pb::Copy::DROPPED);
+    entry->collect = true;
+  }
+  AddCopy(&entry->record, begin.disk(), entry->record.generation() + 1, pb::Copy::PENDING);
+  return entry->record.generation();
+}
+
+void ExtentTable::EndCopy(const Command::EndCopy& end) {
+  Entry* entry = Load(end.extent());
+  pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
+  if (copy == nullptr || copy->state() != pb::Copy::PENDING) return;
+  copy->set_state(FindDisk(nodes_.all(), end.disk()).up() ? pb::Copy::GOOD : pb::Copy::AWAY);
+  entry->changed = entry->collect = true;
+}
+
+void ExtentTable::Collected(const Command::Collected::Item& item) {
+  const pb::ExtentRecord* found = Find(item.extent());
+  if (found == nullptr || !found->waiting()) return;
+  Entry* entry = Change(item.extent());
+  pb::ExtentRecord& record = entry->record;
+  const auto confirmed = [&](const pb::Copy& copy) {
+    return absl::c_any_of(item.confirmed(), [&](const pb::Copy& done) {
+      return done.disk() == copy.disk() && done.generation() == copy.generation() &&
+             (done.state() == pb::Copy::DROPPED) == (copy.state() == pb::Copy::DROPPED);
+    });
+  };
+  EraseCopies(&record, [&](const pb::Copy& copy) {
+    return copy.state() == pb::Copy::DROPPED && confirmed(copy);
+  });
+  if (record.queued() != item.queued()) return;
+
+  bool owed = false, vouched = true;
+  for (const pb::Copy& copy : record.copies()) {
+    if (copy.state() == pb::Copy::PENDING) continue;
+    const FoundDisk disk = FindDisk(nodes_.all(), copy.disk());
+    if (!confirmed(copy) && disk.up()) return;
+    owed |= !confirmed(copy);
+    if (copy.state() == pb::Copy::GOOD) vouched &= confirmed(copy) && disk.surveyed();
+  }
+  // Copies are given up only for others that have just answered, on disks whose files are known.
+  pb::ExtentRecord smaller = record;
+  if (!DropSurplus(&smaller)) {
+    record.set_waiting(false);
+    record.set_owed(owed);
+  } else if (vouched) {
+    record = std::move(smaller);
+    entry->collect = true;
+  }
+}
+
+bool ExtentTable::DropSurplus(pb::ExtentRecord* record) {
+  const bool enough = GoodCopies(*record) >= WantedCopies(nodes_.all());
+  bool dropped = false;
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
+    const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
+      return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD;
+    });
+    if (!enough && !replaced) continue;
+    copy.set_state(pb::Copy::DROPPED);
+    dropped = true;
+  }
+  return dropped;
+}
+
+void ExtentTable::Save() {
+  for (auto& [extent, entry] : entries_) {
+    if (!entry.changed) continue;
+    pb::ExtentRecord& record = entry.record;
+    if (IsDead(record)) {
+      for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
+    }
+    if (entry.collect && (record.session() == 0 || MUTATION("objects-free-while-held"))) {
+      record.set_queued(record.queued() + 1);
+      record.set_waiting(true);
+    }
+    if (IsDead(record) && record.copies().empty()) {
+      txn_.Delete(LedgerKey::Extent(extent));
+      Reindex(extent, entry.stored, Indexed());
+    } else {
+      txn_.Put(LedgerKey::Extent(extent), record);
+      Reindex(extent, entry.stored, IndexOf(record));
+    }
+  }
+  entries_.clear();
+}
+
+void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& to) {
+  for (const bool adding : {false, true}) {
+    const Indexed& side = adding ? to : from;
+    const Indexed& other = adding ? from : to;
+    const auto moved = [&](uint64_t count) { return adding ? count + 1 : count - 1; };
+    if (side.good != other.good && side.good != Indexed::kDead) {
+      uint64_t& count = (*txn_.ChangeState().mutable_extents())[static_cast<int>(side.good)];
+      count = moved(count);
+      if (side.good < kMaxCopies) txn_.Mark(LedgerKey::Weak(side.good, extent), adding);
+    }
+    if (side.waiting && !other.waiting) {
+      txn_.ChangeState().set_queued_extents(moved(txn_.state().queued_extents()));
+      txn_.Mark(LedgerKey::Queued(extent), adding);
+    }
+    for (const uint64_t id : side.disks) {
+      if (absl::c_linear_search(other.disks, id)) continue;
+      txn_.Mark(LedgerKey::OnDisk(id, extent), adding);
+      if (pb::DiskRecord* disk = nodes_.Change(id)) disk->set_copies(moved(disk->copies()));
+    }
+  }
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,69 @@
+// ExtentTable: the extents and their copies. An entry changes them in memory. Save writes each once,
+// and brings all indexes and counters in line, so no rule here has to think of those.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/objects/ledger/node_table.h"
+#include "src/objects/ledger/records.h"
+
+namespace cairn::objects {
+
+class ExtentTable {
+ public:
+  using Command = pb::LedgerCommand;
+
+  ExtentTable(LedgerTxn& txn, NodeTable& nodes) : txn_(txn), nodes_(nodes) {}
+
+  // Null: there is no such extent. Valid until Save.
+  const pb::ExtentRecord* Find(uint64_t extent);
+  // Returns its number. Errors are those of ChooseChain.
+  Result<uint64_t> Create(const Command::CreateExtent& request);
+  void Seal(const Command::Seal& seal);
+  void Release(uint64_t extent);
+  void AddReference(uint64_t extent);
+  void RemoveReference(uint64_t extent);
+
+  void Damage(const Command::Damage& damage);
+  void Survey(const Command::Survey& survey);
+  // Returns the generation of the pending copy.
+  Result<uint32_t> BeginCopy(const Command::BeginCopy& begin);
+  void EndCopy(const Command::EndCopy& end);
+  void Collected(const Command::Collected::Item& item);
+
+  // At the end of an entry, before NodeTable::Save.
+  void Save();
+
+ private:
+  // What the indexes and counters say of an extent.
+  struct Indexed {
+    static constexpr uint32_t kDead = UINT32_MAX;
+    uint32_t good = kDead;        // at most kMaxCopies
+    std::vector<uint64_t> disks;  // sorted, each once
+    bool waiting = false;
+  };
+  struct Entry {
+    pb::ExtentRecord record;
+    Indexed stored;
+    bool changed = false;
+    bool collect = false;  // it may have garbage now
+  };
+
+  static Indexed IndexOf(const pb::ExtentRecord& record);
+  Entry* Load(uint64_t extent);
+  Entry* Change(uint64_t extent);
+  // For an extent that another record names.
+  Entry* ChangeNamed(uint64_t extent);
+  void SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry);
+  bool DropSurplus(pb::ExtentRecord* record);
+  void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);
+
+  LedgerTxn& txn_;
+  NodeTable& nodes_;
+  std::map<uint64_t, Entry> entries_;  // of this entry of the log
+};
+
+}  // namespace cairn::objects

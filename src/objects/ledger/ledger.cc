@@ -1,0 +1,220 @@
+#include "src/objects/ledger/ledger.h"
+
+#include <utility>
+
+#include "src/base/mutation.h"
+#include "src/cluster/apply/common_commands.h"
+#include "src/cluster/apply/context.h"
+#include "src/objects/ledger/extent_table.h"
+#include "src/objects/ledger/list_table.h"
+#include "src/objects/ledger/node_table.h"
+#include "src/objects/ledger/records.h"
+#include "src/objects/ledger/session_table.h"
+#include "src/store/lease/entries.h"
+
+namespace cairn::objects {
+namespace {
+
+using LedgerCommand = pb::LedgerCommand;
+
+Status Precondition(const char* why) {
+  return {StatusCode::kFailedPrecondition, Reason::kOther, why};
+}
+
+bool ParseState(const mvcc::Store& store, pb::LedgerState* state) {
+  const bool parsed = ParseRecord(store.System(kLedgerStateRecord).value_or(""), state);
+  state->mutable_extents()->Resize(kMaxCopies + 1, 0);
+  return parsed;
+}
+
+bool ParseNodes(const mvcc::Store& store, NodeRecords* nodes) {
+  bool parsed = true;
+  store.VisitSystem(kLedgerNodePrefix, [&](std::string_view, std::string_view value) {
+    parsed &= ParseRecord(value, &nodes->emplace_back());
+  });
+  return parsed;
+}
+
+}  // namespace
+
+struct Ledger::Parts {
+  Parts(pb::LedgerState state, NodeRecords records, lease::Lessor& leases)
+      : lessor(leases), txn(std::move(state)), nodes(txn, std::move(records)) {}
+
+  Status Start(const LedgerCommand::Start& start) {
+    if (start.store_id() == 0 || start.secret().empty()) return command::Malformed();
+    if (txn.state().store_id() != 0) return OkStatus();
+    pb::LedgerState& state = txn.ChangeState();
+    state.set_store_id(start.store_id());
+    state.set_secret(start.secret());
+    state.set_cluster(start.cluster());
+    return OkStatus();
+  }
+
+  Status Expire(Term term, std::string_view body) {
+    const std::optional<lease::Expire> expire = lease::DecodeExpire(body);
+    if (!expire) return command::Malformed();
+    if (expire->term != term) return apply::OfAnotherTerm();
+    for (const int64_t id : expire->ids) {
+      if (!lessor.IsAbsent(id, expire->decided_at)) sessions.Close(SessionId(id));
+    }
+    return OkStatus();
+  }
+
+  Status CreateExtent(const LedgerCommand::CreateExtent& request, pb::LedgerReply* reply) {
+    const Result<uint64_t> extent = sessions.CreateExtent(request);
+    if (!extent.ok()) return extent.status();
+    reply->set_extent(*extent);
+    DescribeChain(*extents.Find(*extent), nodes.all(), reply);
+    return OkStatus();
+  }
+
+  Status Purge(const LedgerCommand::Purge& purge) {
+    if (IsFrozen(txn.state(), ClusterId(purge.cluster()))) {
+      return Precondition("nothing is freed until `cairn objects resume`");
+    }
+    lists.Purge(purge.trash_end());
+    return OkStatus();
+  }
+
+  // The commands that may be refused.
+  Status Do(const LedgerCommand& command, pb::LedgerReply* reply) {
+    if (command.has_start()) return Start(command.start());
+    if (txn.state().store_id() == 0) return Precondition("the ledger has not started");
+    if (command.has_register_node()) return nodes.Register(command.register_node());
+    if (command.has_create_extent()) return CreateExtent(command.create_extent(), reply);
+    if (command.has_pin()) return sessions.Pin(command.pin());
+    if (command.has_purge()) return Purge(command.purge());
+    if (command.has_open_session()) {
+      const Result<SessionId> session = sessions.Open(command.open_session().ttl_seconds());
+      if (session.ok()) reply->set_session(session->value);
+      return session.status();
+    }
+    if (command.has_begin_copy()) {
+      const Result<uint32_t> generation = extents.BeginCopy(command.begin_copy());
+      if (generation.ok()) reply->set_generation(*generation);
+      return generation.status();
+    }
+    return Note(command) ? OkStatus() : command::Unknown();
+  }
+
+  // The others. They do nothing if they come too late.
+  bool Note(const LedgerCommand& command) {
+    if (command.has_resume()) {
+      txn.ChangeState().set_cluster(command.resume().cluster());
+    } else if (command.has_hold()) {
+      lists.Hold(command.hold());
+    } else if (command.has_close_session()) {
+      sessions.Close(SessionId(command.close_session().session()));
+    } else if (command.has_seal()) {
+      extents.Seal(command.seal());
+    } else if (command.has_release()) {
+      const SessionId session(command.release().session());
+      for (const uint64_t handle : command.release().handles()) sessions.Release({session, handle});
+    } else if (command.has_damage()) {
+      extents.Damage(command.damage());
+    } else if (command.has_update_disks()) {
+      nodes.Update(command.update_disks());
+    } else if (command.has_survey()) {
+      extents.Survey(command.survey());
+    } else if (command.has_end_copy()) {
+      extents.EndCopy(command.end_copy());
+    } else if (command.has_collected()) {
+      for (const auto& item : command.collected().items()) extents.Collected(item);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  lease::Lessor& lessor;
+  LedgerTxn txn;
+  NodeTable nodes;
+  ExtentTable extents{txn, nodes};
+  ListTable lists{txn, extents};
+  SessionTable sessions{txn, lessor, extents, lists};
+};
+
+Result<std::unique_ptr<Ledger>> Ledger::Open(mvcc::Store& store, lease::Lessor& lessor) {
+  pb::LedgerState state;
+  NodeRecords nodes;
+  if (!ParseState(store, &state) || !ParseNodes(store, &nodes)) return DamagedLedger();
+  return std::unique_ptr<Ledger>(
+      new Ledger(std::make_unique<Parts>(std::move(state), std::move(nodes), lessor)));
+}
+
+Ledger::Ledger(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+Ledger::~Ledger() = default;
+
+Result<std::string> Ledger::Apply(apply::Context& context, command::Kind kind,
+                                  std::string_view body) {
+  LedgerCommand command;
+  if (kind == kLedgerCommand && !ParseRecord(body, &command)) return command::Malformed();
+  pb::LedgerReply reply;
+  Begin(context.txn());
+  const Status status = kind == kLedgerCommand ? parts_->Do(command, &reply)
+                                               : parts_->Expire(context.entry().term, body);
+  context.store_failure = End();
+  if (!status.ok()) return status;
+  return context.reply_wanted ? reply.SerializeAsString() : std::string();
+}
+
+void Ledger::Begin(mvcc::WriteTxn& txn) { parts_->txn.Begin(txn); }
+
+Status Ledger::End() {
+  parts_->extents.Save();
+  parts_->nodes.Save();
+  return parts_->txn.End();
+}
+
+bool Ledger::IsAlive(SessionId session) { return parts_->sessions.IsAlive(session); }
+
+Status Ledger::MayName(SessionId session, std::span<const Slice> slices) {
+  return parts_->sessions.MayName(session, slices);
+}
+
+void Ledger::Add(std::span<const Slice> slices, pb::SliceList* to) {
+  parts_->lists.Add(slices, to);
+}
+
+Result<uint64_t> Ledger::Copy(const pb::SliceList& from, ListRange range, size_t max_slices,
+                              pb::SliceList* to) {
+  return parts_->lists.Copy(from, range, max_slices, to);
+}
+
+void Ledger::Drop(const pb::SliceList& list, bool copied) { parts_->lists.Drop(list, copied); }
+
+Result<pb::SliceList> Ledger::FindDraft(Handle handle) {
+  return parts_->sessions.FindDraft(handle);
+}
+
+void Ledger::SaveDraft(Handle handle, const pb::SliceList& list) {
+  parts_->sessions.SaveDraft(handle, list);
+}
+
+void Ledger::TakeDraft(Handle handle) { parts_->sessions.TakeDraft(handle); }
+
+// Open has checked these records.
+pb::LedgerState ReadLedgerState(const mvcc::Store& store) {
+  pb::LedgerState state;
+  ParseState(store, &state);
+  return state;
+}
+
+std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store) {
+  NodeRecords nodes;
+  ParseNodes(store, &nodes);
+  return nodes;
+}
+
+bool IsFrozen(const pb::LedgerState& state, ClusterId cluster) {
+  return state.cluster() != cluster.value && !MUTATION("objects-collector-after-restore");
+}
+
+std::string EncodeCommand(const pb::LedgerCommand& command) {
+  std::string bytes(1, static_cast<char>(kLedgerCommand));
+  command.AppendToString(&bytes);
+  return bytes;
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,238 @@
+// For tests: a ledger on a simulated store, without Raft. Each call is one entry.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "src/cluster/apply/context.h"
+#include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/records.h"
+#include "src/store/lease/entries.h"
+#include "src/store/lease/lessor.h"
+#include "src/store/mvcc/store_harness.h"
+
+namespace cairn::objects {
+
+class LedgerHarness {
+ public:
+  static constexpr ClusterId kCluster{7};
+  struct Made {
+    ExtentId id;
+    Handle handle;
+    std::vector<uint64_t> disks;
+    Slice Blocks(uint32_t begin, uint32_t end) const {
+      return {id, begin * kBlockDataBytes, (end - begin) * kBlockDataBytes};
+    }
+  };
+
+  // Node "nI" has the address "aI", and the disk I.
+  explicit LedgerHarness(uint64_t machines = 3) {
+    files_.OnDeath([this] {
+      ledger_.reset();
+      lessor_.reset();
+    });
+    Open();
+    pb::LedgerCommand command;
+    command.mutable_start()->set_store_id(1);
+    command.mutable_start()->set_secret("secret");
+    command.mutable_start()->set_cluster(kCluster.value);
+    Must(command);
+    for (uint64_t i = 1; i <= machines; ++i) Register(i, i);
+  }
+
+  mvcc::Store& store() { return files_.store(); }
+  lease::Lessor& lessor() { return *lessor_; }
+  env::sim::World& world() { return files_.world(); }
+  env::Executor& executor() { return *files_.host().process(); }
+  pb::LedgerState state() { return ReadLedgerState(store()); }
+  void Restart() {
+    files_.FlushAll();
+    files_.Restart();
+    Open();
+  }
+
+  Result<std::string> Apply(std::string_view command) {
+    apply::Context context(store(), files_.next(), kCluster, NodeId(1), true, 1000, 1 << 20,
+                           stats_);
+    Result<std::string> reply =
+        ledger_->Apply(context, command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
+    EXPECT_EQ(context.store_failure, OkStatus());
+    context.txn().Commit();
+    return reply;
+  }
+  Status Try(const pb::LedgerCommand& command) { return Apply(EncodeCommand(command)).status(); }
+  pb::LedgerReply Must(const pb::LedgerCommand& command) {
+    pb::LedgerReply reply;
+    EXPECT_TRUE(reply.ParseFromString(*Apply(EncodeCommand(command))));
+    return reply;
+  }
+  // As a command of the catalog.
+  template <class Work>
+  void Entry(Work work) {
+    mvcc::WriteTxn& txn = store().Begin(files_.next());
+    ledger_->Begin(txn);
+    work(*ledger_);
+    EXPECT_EQ(ledger_->End(), OkStatus());
+    txn.Commit();
+  }
+
+  void Register(uint64_t node, uint64_t disk, const std::string& zone = "") {
+    pb::LedgerCommand command;
+    pb::NodeRecord& record = *command.mutable_register_node();
+    record.set_name("n" + std::to_string(node));
+    record.set_address("a" + std::to_string(node));
+    record.set_zone(zone);
+    record.add_disks()->set_id(disk);
+    record.mutable_disks(0)->set_path("/disk");
+    Must(command);
+  }
+  pb::DiskRecord Disk(uint64_t disk) {
+    const NodeRecords nodes = ReadNodes(store());
+    const pb::DiskRecord* found = FindDisk(nodes, disk).disk;
+    return found != nullptr ? *found : pb::DiskRecord();
+  }
+  SessionId OpenSession() {
+    pb::LedgerCommand command;
+    command.mutable_open_session()->set_ttl_seconds(10);
+    return SessionId(Must(command).session());
+  }
+  void Expire(SessionId session) {
+    const lease::Expire expire{Term(1), store().applied().index, {int64_t(session.value)}};
+    std::string command;
+    command::Encode(command::Kind::kLeaseExpire, lease::Encode(expire), &command);
+    EXPECT_EQ(Apply(command).status(), OkStatus());
+  }
+  Handle NewHandle(SessionId session) { return {session, ++last_handle_}; }
+  static pb::LedgerCommand CreateCommand(Handle handle) {
+    pb::LedgerCommand command;
+    command.mutable_create_extent()->set_session(handle.session.value);
+    command.mutable_create_extent()->set_handle(handle.number);
+    command.mutable_create_extent()->set_random(handle.number * 977);
+    command.mutable_create_extent()->set_node("n1");
+    return command;
+  }
+  Made Create(SessionId session) {
+    const Handle handle = NewHandle(session);
+    const pb::LedgerReply reply = Must(CreateCommand(handle));
+    Made made{{reply.extent(), handle.number * 977}, handle, {}};
+    for (const auto& place : reply.chain()) made.disks.push_back(place.disk());
+    return made;
+  }
+  void Seal(const Made& extent, uint32_t blocks) {
+    pb::LedgerCommand command;
+    command.mutable_seal()->set_session(extent.handle.session.value);
+    command.mutable_seal()->set_extent(extent.id.number);
+    command.mutable_seal()->set_blocks(blocks);
+    Must(command);
+  }
+  void Release(Handle handle) {
+    pb::LedgerCommand command;
+    command.mutable_release()->set_session(handle.session.value);
+    command.mutable_release()->add_handles(handle.number);
+    Must(command);
+  }
+  void Damage(ExtentId extent, uint64_t disk, uint32_t generation) {
+    pb::LedgerCommand command;
+    command.mutable_damage()->set_extent(extent.number);
+    command.mutable_damage()->set_random(extent.random);
+    command.mutable_damage()->set_disk(disk);
+    command.mutable_damage()->set_generation(generation);
+    Must(command);
+  }
+  Result<pb::SliceList> Name(SessionId session, const std::vector<Slice>& slices,
+                             pb::SliceList list = {}) {
+    Status status;
+    Entry([&](Ledger& ledger) {
+      status = ledger.MayName(session, slices);
+      if (status.ok()) ledger.Add(slices, &list);
+    });
+    if (!status.ok()) return status;
+    return list;
+  }
+  Result<pb::SliceList> Copy(const pb::SliceList& from, ListRange range) {
+    pb::SliceList list;
+    Status status;
+    Entry([&](Ledger& ledger) { status = ledger.Copy(from, range, SIZE_MAX, &list).status(); });
+    if (!status.ok()) return status;
+    return list;
+  }
+  void Drop(const pb::SliceList& list) {
+    Entry([&](Ledger& ledger) { ledger.Drop(list); });
+  }
+
+  // The default value if there is no such extent.
+  pb::ExtentRecord Extent(ExtentId id) {
+    pb::ExtentRecord record;
+    EXPECT_TRUE(ReadRecord(store(), LedgerKey::Extent(id.number), &record).ok());
+    return record;
+  }
+  std::map<std::string, std::string> Table(char letter) {
+    const std::string from{'L', letter}, to{'L', static_cast<char>(letter + 1)};
+    std::map<std::string, std::string> records;
+    for (const auto& kv : files_.Range({.keys = {from, to}}).kvs) records[kv.key] = kv.value;
+    return records;
+  }
+
+  // Compares all indexes and counters with the records that they stand for.
+  void CheckBooks() {
+    std::map<uint64_t, uint64_t> references, copies;
+    uint64_t named = 0;
+    for (const auto& [key, value] : Table('r')) {
+      pb::Reference reference;
+      ASSERT_TRUE(reference.ParseFromString(value));
+      ++references[LedgerKey::FirstNumber(key)];
+      named += reference.length();
+    }
+    std::map<char, std::map<std::string, std::string>> indexes;
+    const auto index = [&](const LedgerKey& key) {
+      return indexes[key.view()[1]].emplace(key.view(), "").second;
+    };
+    std::vector<uint64_t> extents(kMaxCopies + 1);
+    for (const auto& [key, value] : Table('e')) {
+      const uint64_t number = LedgerKey::LastNumber(key);
+      pb::ExtentRecord extent;
+      ASSERT_TRUE(extent.ParseFromString(value));
+      EXPECT_EQ(extent.references(), references[number]);
+      references.erase(number);
+      const uint32_t good = std::min(GoodCopies(extent), kMaxCopies);
+      if (!IsDead(extent)) ++extents[good];
+      if (!IsDead(extent) && good < kMaxCopies) index(LedgerKey::Weak(good, number));
+      if (extent.waiting()) index(LedgerKey::Queued(number));
+      for (const pb::Copy& copy : extent.copies()) {
+        copies[copy.disk()] += index(LedgerKey::OnDisk(copy.disk(), number));
+      }
+    }
+    EXPECT_TRUE(references.empty());
+    for (const char letter : {'w', 'q', 'd'})
+      EXPECT_TRUE(Table(letter) == indexes[letter]) << letter;
+    for (const auto& [disk, count] : copies) EXPECT_EQ(Disk(disk).copies(), count);
+    const pb::LedgerState now = state();
+    EXPECT_EQ(now.named_bytes(), named);
+    EXPECT_EQ(now.queued_extents(), indexes['q'].size());
+    EXPECT_TRUE(std::equal(extents.begin(), extents.end(), now.extents().begin()));
+    EXPECT_EQ(now.trash_end() - now.trash_begin(), Table('t').size());
+  }
+
+ private:
+  void Open() {
+    lessor_ = std::make_unique<lease::Lessor>(store());
+    EXPECT_EQ(lessor_->Load(), OkStatus());
+    ledger_ = *Ledger::Open(store(), *lessor_);
+  }
+
+  // These two end with the simulated process, so they are declared before it.
+  std::unique_ptr<lease::Lessor> lessor_;
+  std::unique_ptr<Ledger> ledger_;
+  mvcc::StoreHarness files_{1};
+  apply::Stats stats_;
+  uint64_t last_handle_ = 0;
+};
+
+}  // namespace cairn::objects

@@ -1,0 +1,272 @@
+#include "src/objects/ledger/list_table.h"
+
+#include <absl/algorithm/container.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/base/mutation.h"
+#include "src/objects/ledger/slices.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr uint32_t kInlineSlices = 4;
+constexpr uint32_t kPageSlices = 128;
+constexpr int kMaxHolds = 64;
+
+using StoredSlices = google::protobuf::RepeatedPtrField<pb::Slice>;
+
+bool IsPaged(const pb::SliceList& list) { return list.count() > kInlineSlices; }
+
+Status ListIsGone() { return {StatusCode::kNotFound, Reason::kOther, "the bytes were deleted"}; }
+
+Status BeyondList() {
+  return {StatusCode::kOutOfRange, Reason::kOther, "the range ends beyond the list"};
+}
+
+bool Covers(const pb::SliceList& list, ListRange range) {
+  return range.offset <= list.bytes() && range.length <= list.bytes() - range.offset;
+}
+
+// Moves from `range` to `to` what lies in `slices`. These begin at the list's byte `start`.
+void Cut(const StoredSlices& slices, uint64_t start, size_t max_slices, ListRange* range,
+         std::vector<Slice>* to) {
+  for (const pb::Slice& slice : slices) {
+    if (range->length == 0 || to->size() >= max_slices) return;
+    const uint64_t skipped = range->offset - start;
+    start += slice.length();
+    if (range->offset >= start) continue;
+    const uint64_t length = std::min(slice.length() - skipped, range->length);
+    to->push_back({{slice.extent(), slice.random()},
+                   static_cast<uint32_t>(slice.offset() + skipped),
+                   static_cast<uint32_t>(length)});
+    range->offset += length;
+    range->length -= length;
+  }
+}
+
+// Pages only grow, so they also serve an older head of their list.
+template <class From>
+Result<std::vector<Slice>> ReadList(From& from, const pb::SliceList& list, ListRange range,
+                                    size_t max_slices) {
+  if (!Covers(list, range)) return BeyondList();
+  std::vector<Slice> slices;
+  if (!IsPaged(list)) {
+    Cut(list.slices(), 0, max_slices, &range, &slices);
+    return slices;
+  }
+  pb::SlicePage page;
+  const auto load = [&](uint32_t number) {
+    const Result<bool> found = ReadRecord(from, LedgerKey::Page(list.id(), number), &page);
+    return found.ok() && !*found ? ListIsGone() : found.status();
+  };
+  uint32_t first = 0;
+  for (uint32_t last = (list.count() - 1) / kPageSlices; first < last && range.offset > 0;) {
+    const uint32_t middle = last - (last - first) / 2;
+    if (Status s = load(middle); !s.ok()) return s;
+    if (page.start() <= range.offset) {
+      first = middle;
+    } else {
+      last = middle - 1;
+    }
+  }
+  while (range.length > 0 && slices.size() < max_slices) {
+    if (Status s = load(first++); !s.ok()) return s;
+    Cut(page.slices(), page.start(), max_slices, &range, &slices);
+  }
+  return slices;
+}
+
+}  // namespace
+
+Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& list,
+                                      ListRange range, size_t max_slices) {
+  return ReadList(store, list, range, max_slices);
+}
+
+std::optional<std::vector<Slice>> InlineSlices(const pb::SliceList& list, ListRange range) {
+  if (IsPaged(list) || !Covers(list, range)) return std::nullopt;
+  std::vector<Slice> slices;
+  Cut(list.slices(), 0, kInlineSlices, &range, &slices);
+  return slices;
+}
+
+uint64_t UnheldTrashEnd(const pb::LedgerState& state) {
+  uint64_t end = state.trash_end();
+  if (MUTATION("objects-backup-ignored")) return end;
+  for (const pb::BackupHold& hold : state.holds()) end = std::min(end, hold.trash_from());
+  return end;
+}
+
+void ListTable::Add(std::span<const Slice> slices, pb::SliceList* to) {
+  if (slices.empty()) return;
+  const bool fresh = to->id() == 0;
+  if (fresh) to->set_id(txn_.NextId());
+  if (to->count() + slices.size() > kInlineSlices) {
+    AddToPages(slices, to);
+  } else {
+    for (const Slice& slice : slices) SetSlice(slice, to->add_slices());
+  }
+  pb::Reference reference;
+  for (const Slice& slice : slices) {
+    reference.set_offset(slice.offset);
+    reference.set_length(slice.length);
+    txn_.Put(LedgerKey::Reference(slice.extent.number, to->id(), to->count()), reference, fresh);
+    extents_.AddReference(slice.extent.number);
+    to->set_count(to->count() + 1);
+    to->set_bytes(to->bytes() + slice.length);
+    txn_.ChangeState().set_named_bytes(txn_.state().named_bytes() + slice.length);
+  }
+}
+
+void ListTable::AddToPages(std::span<const Slice> slices, pb::SliceList* to) {
+  uint32_t number = to->count() / kPageSlices;
+  uint64_t bytes = to->bytes();
+  pb::SlicePage page;
+  if (!IsPaged(*to)) {
+    page.mutable_slices()->Swap(to->mutable_slices());
+  } else if (to->count() % kPageSlices == 0) {
+    page.set_start(bytes);
+  } else if (!txn_.Get(LedgerKey::Page(to->id(), number), &page)) {
+    txn_.Note(DamagedLedger());
+  }
+  for (const Slice& slice : slices) {
+    if (page.slices_size() == static_cast<int>(kPageSlices)) {
+      txn_.Put(LedgerKey::Page(to->id(), number++), page);
+      page.clear_slices();
+      page.set_start(bytes);
+    }
+    SetSlice(slice, page.add_slices());
+    bytes += slice.length;
+  }
+  txn_.Put(LedgerKey::Page(to->id(), number), page);
+}
+
+// A purge removes the first reference first.
+bool ListTable::IsIntact(const pb::SliceList& list) {
+  pb::SlicePage page;
+  if (IsPaged(list) && !txn_.Get(LedgerKey::Page(list.id(), 0), &page)) return false;
+  const StoredSlices& first = IsPaged(list) ? page.slices() : list.slices();
+  pb::Reference reference;
+  return !first.empty() &&
+         txn_.Get(LedgerKey::Reference(first[0].extent(), list.id(), 0), &reference);
+}
+
+Result<uint64_t> ListTable::Copy(const pb::SliceList& from, ListRange range, size_t max_slices,
+                                 pb::SliceList* to) {
+  if (!Covers(from, range)) return BeyondList();
+  if (range.length == 0) return uint64_t{0};
+  if (!IsIntact(from) && !MUTATION("objects-copy-not-checked")) return ListIsGone();
+  const Result<std::vector<Slice>> slices = ReadList(txn_.raw(), from, range, max_slices);
+  if (!slices.ok()) {
+    if (slices.status().code() != StatusCode::kNotFound) txn_.Note(slices.status());
+    return slices.status();
+  }
+  const uint64_t before = to->bytes();
+  Add(*slices, to);
+  return to->bytes() - before;
+}
+
+void ListTable::Drop(const pb::SliceList& list, bool copied) {
+  if (list.count() == 0) return;
+  if (!copied) {
+    txn_.ChangeState().set_dropped_bytes(txn_.state().dropped_bytes() + list.bytes());
+    return Enqueue(list);
+  }
+  pb::SliceList marked = list;
+  marked.set_copied(true);
+  Enqueue(marked);
+}
+
+void ListTable::Enqueue(const pb::SliceList& list) {
+  pb::LedgerState& state = txn_.ChangeState();
+  txn_.Put(LedgerKey::Trash(state.trash_end()), list, /*fresh=*/true);
+  state.set_trash_end(state.trash_end() + 1);
+}
+
+Status ListTable::Pin(const pb::SliceList& list) {
+  if (list.count() > 0 && !IsIntact(list)) return ListIsGone();
+  pb::PinRecord pin;
+  txn_.Get(LedgerKey::Pin(list.id()), &pin);
+  pin.set_count(pin.count() + 1);
+  txn_.Put(LedgerKey::Pin(list.id()), pin);
+  return OkStatus();
+}
+
+void ListTable::Unpin(uint64_t list) {
+  pb::PinRecord pin;
+  if (!txn_.Get(LedgerKey::Pin(list), &pin)) return txn_.Note(DamagedLedger());
+  pin.set_count(pin.count() - 1);
+  if (pin.count() > 0) return txn_.Put(LedgerKey::Pin(list), pin);
+  txn_.Delete(LedgerKey::Pin(list));
+  if (pin.has_dropped()) Enqueue(pin.dropped());
+}
+
+void ListTable::Hold(const pb::LedgerCommand::Hold& hold) {
+  auto& holds = *txn_.ChangeState().mutable_holds();
+  const auto found = absl::c_find_if(holds, [&](const auto& h) { return h.id() == hold.id(); });
+  if (found != holds.end()) {
+    found->set_until_ms(hold.until_ms());
+    if (hold.until_ms() == 0) holds.erase(found);
+    return;
+  }
+  if (hold.until_ms() == 0) return;
+  // Frequent backups must not fail. The newest hold then also serves for this one, so it keeps more.
+  if (holds.size() == kMaxHolds) {
+    pb::BackupHold& newest = holds[kMaxHolds - 1];
+    newest.set_until_ms(std::max(newest.until_ms(), hold.until_ms()));
+    newest.set_id(txn_.NextId());  // neither backup may end it
+    return;
+  }
+  pb::BackupHold* added = holds.Add();
+  added->set_id(hold.id());
+  added->set_until_ms(hold.until_ms());
+  added->set_trash_from(txn_.state().trash_end());
+  added->set_dropped_bytes(txn_.state().dropped_bytes());
+}
+
+void ListTable::Purge(uint64_t trash_end) {
+  trash_end = std::min(trash_end, UnheldTrashEnd(txn_.state()));
+  pb::SliceList list;
+  pb::PinRecord pin;
+  for (size_t work = 0; work < kSlicesAtOnce && txn_.state().trash_begin() < trash_end; ++work) {
+    pb::LedgerState& state = txn_.ChangeState();
+    const LedgerKey key = LedgerKey::Trash(state.trash_begin());
+    if (!txn_.Get(key, &list)) return txn_.Note(DamagedLedger());
+    if (state.purged_slices() == 0 && txn_.Get(LedgerKey::Pin(list.id()), &pin)) {
+      *pin.mutable_dropped() = list;
+      txn_.Put(LedgerKey::Pin(list.id()), pin);
+    } else {
+      const uint32_t purged = PurgePage(list);
+      work += purged;
+      state.set_purged_slices(state.purged_slices() + purged);
+      if (state.purged_slices() < list.count()) continue;
+      if (!list.copied()) state.set_purged_bytes(state.purged_bytes() + list.bytes());
+    }
+    txn_.Delete(key);
+    state.set_trash_begin(state.trash_begin() + 1);
+    state.set_purged_slices(0);
+  }
+}
+
+uint32_t ListTable::PurgePage(const pb::SliceList& list) {
+  pb::LedgerState& state = txn_.ChangeState();
+  uint32_t index = state.purged_slices();
+  pb::SlicePage page;
+  if (IsPaged(list)) {
+    const LedgerKey key = LedgerKey::Page(list.id(), index / kPageSlices);
+    if (!txn_.Get(key, &page)) txn_.Note(DamagedLedger());
+    txn_.Delete(key);
+  }
+  for (const pb::Slice& slice : IsPaged(list) ? page.slices() : list.slices()) {
+    txn_.Delete(LedgerKey::Reference(slice.extent(), list.id(), index++));
+    extents_.RemoveReference(slice.extent());
+    state.set_named_bytes(state.named_bytes() - slice.length());
+  }
+  return index - state.purged_slices();
+}
+
+}  // namespace cairn::objects

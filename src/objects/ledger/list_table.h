@@ -1,0 +1,46 @@
+// ListTable: lists of slices, with their pages and references; the trash, and what delays it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+#include "src/base/status.h"
+#include "src/objects/ledger/extent_table.h"
+#include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/records.h"
+
+namespace cairn::objects {
+
+// The position up to which backups allow the trash to be purged.
+uint64_t UnheldTrashEnd(const pb::LedgerState& state);
+
+class ListTable {
+ public:
+  ListTable(LedgerTxn& txn, ExtentTable& extents) : txn_(txn), extents_(extents) {}
+
+  // These three are as Ledger's.
+  void Add(std::span<const Slice> slices, pb::SliceList* to);
+  Result<uint64_t> Copy(const pb::SliceList& from, ListRange range, size_t max_slices,
+                        pb::SliceList* to);
+  void Drop(const pb::SliceList& list, bool copied);
+
+  // NotFound: its purge has begun.
+  Status Pin(const pb::SliceList& list);
+  void Unpin(uint64_t list);
+  void Hold(const pb::LedgerCommand::Hold& hold);
+  void Purge(uint64_t trash_end);
+
+ private:
+  // Whether all references of the list still exist.
+  bool IsIntact(const pb::SliceList& list);
+  void AddToPages(std::span<const Slice> slices, pb::SliceList* to);
+  void Enqueue(const pb::SliceList& list);
+  // Removes the next page of the trash's first list, and returns the number of its slices.
+  uint32_t PurgePage(const pb::SliceList& list);
+
+  LedgerTxn& txn_;
+  ExtentTable& extents_;
+};
+
+}  // namespace cairn::objects

@@ -1,0 +1,38 @@
+// NodeTable: the data nodes and their disks. They are few, so all are in memory.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "src/base/status.h"
+#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/records.h"
+
+namespace cairn::objects {
+
+class NodeTable {
+ public:
+  NodeTable(LedgerTxn& txn, NodeRecords nodes) : txn_(txn), nodes_(std::move(nodes)) {}
+
+  const NodeRecords& all() const { return nodes_; }
+  // Null: there is no such disk.
+  pb::DiskRecord* Change(uint64_t disk);
+
+  Status Register(const pb::NodeRecord& started);
+  void Update(const pb::LedgerCommand::UpdateDisks& update);
+  // At the end of an entry. Forgets the removed disks that no extent names.
+  void Save();
+
+ private:
+  void SetState(pb::DiskRecord::State state, pb::DiskRecord* disk);
+  // Takes the disk away from its node. The record is new if there was none.
+  pb::DiskRecord Take(uint64_t disk);
+
+  LedgerTxn& txn_;
+  NodeRecords nodes_;
+  std::set<std::string> changed_;  // names
+};
+
+}  // namespace cairn::objects

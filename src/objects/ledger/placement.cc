@@ -1,0 +1,199 @@
+#include "src/objects/ledger/placement.h"
+
+#include <absl/algorithm/container.h>
+#include <absl/functional/function_ref.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "src/base/random.h"
+
+namespace cairn::objects {
+namespace {
+
+using DiskFilter = absl::FunctionRef<bool(FoundDisk)>;
+
+bool HasNode(const std::vector<FoundDisk>& disks, const pb::NodeRecord* node) {
+  return absl::c_any_of(disks, [&](FoundDisk disk) { return disk.node == node; });
+}
+
+// Adds a disk with room on a further machine, if possible in a further zone. The chance of each is
+// its share of the free space.
+bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, Random& random,
+             std::vector<FoundDisk>* taken) {
+  FoundDisk best;
+  bool best_is_apart = false;
+  uint64_t weights = 0;
+  for (const pb::NodeRecord& node : nodes) {
+    if (HasNode(*taken, &node)) continue;
+    const bool apart =
+        absl::c_none_of(*taken, [&](FoundDisk disk) { return disk.node->zone() == node.zone(); });
+    for (const pb::DiskRecord& disk : node.disks()) {
+      const FoundDisk found{&node, &disk};
+      if (!found.up() || disk.full() || !allowed(found) || (best_is_apart && !apart)) continue;
+      if (std::exchange(best_is_apart, apart) != apart) weights = 0;
+      const uint64_t weight = 1 + (disk.free_bytes() >> 20);
+      weights += weight;
+      if (random.Below(weights) < weight) best = found;
+    }
+  }
+  if (best.disk != nullptr) taken->push_back(best);
+  return best.disk != nullptr;
+}
+
+bool IsFull(const pb::NodeRecord& node) {
+  bool up = false;
+  for (const pb::DiskRecord& disk : node.disks()) {
+    if (disk.state() != pb::DiskRecord::UP) continue;
+    if (!disk.full()) return false;
+    up = true;
+  }
+  return up;
+}
+
+// The disks of the good copies, and of those that are expected back.
+std::vector<FoundDisk> CountingDisks(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  std::vector<FoundDisk> disks;
+  for (const pb::Copy& copy : extent.copies()) {
+    const FoundDisk found = FindDisk(nodes, copy.disk());
+    if (found.disk == nullptr) continue;
+    const bool expected = found.up() || found.disk->state() == pb::DiskRecord::AWAY;
+    if (copy.state() == pb::Copy::GOOD || (copy.state() == pb::Copy::AWAY && expected)) {
+      disks.push_back(found);
+    }
+  }
+  return disks;
+}
+
+// A disk that has not shown its files may already have the generation that a new copy would get.
+std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                                     std::vector<FoundDisk> taken) {
+  const auto begun = [&](FoundDisk found) {
+    return found.surveyed() && absl::c_any_of(extent.copies(), [&](const pb::Copy& copy) {
+             return copy.state() == pb::Copy::PENDING && copy.disk() == found.disk->id();
+           });
+  };
+  const auto any = [](FoundDisk found) { return found.surveyed(); };
+  Random random(extent.random());
+  if (!AddDisk(nodes, begun, random, &taken) && !AddDisk(nodes, any, random, &taken)) {
+    return std::nullopt;
+  }
+  return taken.back().disk->id();
+}
+
+}  // namespace
+
+FoundDisk FindDisk(const NodeRecords& nodes, uint64_t disk) {
+  for (const pb::NodeRecord& node : nodes) {
+    for (const pb::DiskRecord& record : node.disks()) {
+      if (record.id() == disk) return {&node, &record};
+    }
+  }
+  return {};
+}
+
+Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes) {
+  const FoundDisk found = FindDisk(nodes, copy.disk());
+  return {DiskId(copy.disk()), copy.generation(),
+          env::Address{found.node != nullptr ? found.node->address() : ""}};
+}
+
+uint32_t WantedCopies(const NodeRecords& nodes) {
+  const auto machines = absl::c_count_if(nodes, [](const pb::NodeRecord& node) {
+    return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
+      return disk.state() != pb::DiskRecord::REMOVED;
+    });
+  });
+  return std::clamp(static_cast<uint32_t>(machines), 1u, kMaxCopies);
+}
+
+uint32_t GoodCopies(const pb::ExtentRecord& extent) {
+  return static_cast<uint32_t>(absl::c_count_if(
+      extent.copies(), [](const pb::Copy& copy) { return copy.state() == pb::Copy::GOOD; }));
+}
+
+uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes) {
+  const int wanted = static_cast<int>(WantedCopies(nodes));
+  uint64_t missing = 0;
+  for (int good = 0; good < std::min(wanted, state.extents_size()); ++good) {
+    missing += state.extents(good) * (wanted - good);
+  }
+  return missing;
+}
+
+std::vector<pb::Copy> ReadableCopies(const pb::ExtentRecord& extent) {
+  std::vector<pb::Copy> copies;
+  for (const pb::Copy::State state : {pb::Copy::GOOD, pb::Copy::DAMAGED, pb::Copy::AWAY}) {
+    for (const pb::Copy& copy : extent.copies()) {
+      if (copy.state() == state) copies.push_back(copy);
+    }
+  }
+  return copies;
+}
+
+void DescribeChain(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                   pb::LedgerReply* reply) {
+  for (const pb::Copy& copy : ReadableCopies(extent)) {
+    pb::LedgerReply::Place* place = reply->add_chain();
+    place->set_disk(copy.disk());
+    place->set_generation(copy.generation());
+    place->set_address(PlaceOf(copy, nodes).address.text);
+  }
+}
+
+Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent& request,
+                                          const NodeRecords& nodes) {
+  const uint32_t wanted = WantedCopies(nodes);
+  const uint32_t least = wanted == kMaxCopies || (wanted == 2 && request.never_alone()) ? 2 : 1;
+  Random random(request.random());
+  std::vector<FoundDisk> chain;
+  const auto fill = [&](uint32_t length, bool avoiding) {
+    const auto allowed = [&](FoundDisk found) {
+      return !avoiding || !absl::c_linear_search(request.avoid(), found.disk->id());
+    };
+    const auto own = [&](FoundDisk found) {
+      return found.node->name() == request.node() && allowed(found);
+    };
+    if (chain.empty()) AddDisk(nodes, own, random, &chain);
+    while (chain.size() < length && AddDisk(nodes, allowed, random, &chain)) {
+    }
+  };
+  fill(wanted, /*avoiding=*/true);
+  // A writer that avoids all disks does not know which one has failed.
+  fill(chain.empty() ? wanted : least, /*avoiding=*/false);
+
+  if (chain.size() < wanted && absl::c_any_of(nodes, IsFull)) {
+    return Status(StatusCode::kResourceExhausted, Reason::kNoSpace,
+                  "too few machines have room on their disks");
+  }
+  if (chain.size() < least) {
+    return Status(StatusCode::kUnavailable, Reason::kOther, "too few machines with disks are up");
+  }
+  std::vector<uint64_t> disks;
+  disks.reserve(chain.size());
+  for (const FoundDisk found : chain) disks.push_back(found.disk->id());
+  return disks;
+}
+
+std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  const bool empty = extent.session() != 0 ? extent.blocks() == 0 : extent.references() == 0;
+  const uint32_t good = GoodCopies(extent), wanted = WantedCopies(nodes);
+  if (!extent.sealed() || empty || good >= wanted) return std::nullopt;
+  std::vector<FoundDisk> counting = CountingDisks(extent, nodes);
+  if (good > 1 && counting.size() >= wanted) return std::nullopt;
+  const bool has_source = absl::c_any_of(ReadableCopies(extent), [&](const pb::Copy& copy) {
+    return FindDisk(nodes, copy.disk()).up();
+  });
+  if (!has_source) return std::nullopt;
+  return ChooseTarget(extent, nodes, std::move(counting));
+}
+
+bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  const uint32_t good = GoodCopies(extent);
+  if (good < static_cast<uint32_t>(extent.copies_size())) return true;
+  return good < WantedCopies(nodes) &&
+         ChooseTarget(extent, nodes, CountingDisks(extent, nodes)).has_value();
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,52 @@
+// Where copies are, and where they should be: pure functions of the ledger's records.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "proto/cairn/ledger.pb.h"
+#include "src/base/status.h"
+#include "src/objects/extent.h"
+
+namespace cairn::objects {
+
+inline constexpr uint32_t kMaxCopies = 3;
+
+using NodeRecords = std::vector<pb::NodeRecord>;  // by name
+
+// Both are null if there is no such disk.
+struct FoundDisk {
+  const pb::NodeRecord* node = nullptr;
+  const pb::DiskRecord* disk = nullptr;
+
+  bool up() const { return disk != nullptr && disk->state() == pb::DiskRecord::UP; }
+  // It is up, and has shown its files since.
+  bool surveyed() const { return up() && disk->surveyed() == disk->turn(); }
+};
+FoundDisk FindDisk(const NodeRecords& nodes, uint64_t disk);
+Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes);
+
+// One for each machine with a disk, within [1, kMaxCopies].
+uint32_t WantedCopies(const NodeRecords& nodes);
+uint32_t GoodCopies(const pb::ExtentRecord& extent);
+uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes);
+inline bool IsDead(const pb::ExtentRecord& extent) {
+  return extent.session() == 0 && extent.references() == 0;
+}
+// The copies that may have blocks, the most promising first.
+std::vector<pb::Copy> ReadableCopies(const pb::ExtentRecord& extent);
+// Sets `chain` to their places.
+void DescribeChain(const pb::ExtentRecord& extent, const NodeRecords& nodes,
+                   pb::LedgerReply* reply);
+
+// The disks of a new extent. The result is part of the log's format. ResourceExhausted, with
+// Reason::kNoSpace: a machine is full. Unavailable: too few are up.
+Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent& request,
+                                          const NodeRecords& nodes);
+// The disk that should pull a copy of a sealed extent now, if any.
+std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+// Whether its writer should seal an open extent, because a new one would have more good copies.
+bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+
+}  // namespace cairn::objects
