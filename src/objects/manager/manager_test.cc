@@ -1,0 +1,452 @@
+#include "src/objects/manager/manager.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "src/base/log.h"
+#include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/ledger_harness.h"
+#include "src/objects/manager/figures.h"
+
+namespace cairn::objects::manager_test {
+
+using Blocks = std::set<uint32_t>;
+
+// Disks that are sets of blocks. An order takes effect after a random delay.
+class FakeNodes final : public NodeClient {
+ public:
+  struct FakeDisk {
+    std::string node;
+    bool up = true;
+    uint64_t free_bytes = 1 << 30;
+    std::map<CopyId, Blocks> files = {};
+    std::vector<CopyId> damaged = {};
+  };
+
+  explicit FakeNodes(env::Executor& executor) : executor_(executor) {}
+
+  void Later(env::Task task) {
+    const auto delay = env::milliseconds(1 + executor_.random().Below(max_delay_ms));
+    executor_.Schedule(executor_.Now() + delay, std::move(task));
+  }
+  void Report(const env::Address& node, Answer<NodeReport> done) override {
+    NodeReport report;
+    for (const auto& [id, disk] : disks) {
+      if (disk.node != node.text || !disk.up) continue;
+      report.disks.push_back({DiskId(id), 1 << 30, disk.free_bytes, false, disk.damaged});
+    }
+    Later([report, done = std::move(done)]() mutable { done(report); });
+  }
+  void List(const env::Address&, DiskId id, CopyId after,
+            Answer<std::vector<CopyId>> done) override {
+    const FakeDisk& disk = disks[id.value];
+    std::vector<CopyId> files;
+    for (auto at = disk.files.upper_bound(after); at != disk.files.end(); ++at) {
+      if (files.size() < kListPage) files.push_back(at->first);
+    }
+    Later([up = disk.up, files, done = std::move(done)]() mutable {
+      up ? done(files) : done(Away());
+    });
+  }
+  void Punch(ExtentId extent, const Place& place, std::vector<BlockRange> dead,
+             Confirm done) override {
+    Order(place, std::move(done), [extent, place, dead](FakeDisk& disk) {
+      const auto file = disk.files.find({extent, place.generation});
+      if (file == disk.files.end()) return OkStatus();
+      Blocks& blocks = file->second;
+      for (const BlockRange range : dead) {
+        blocks.erase(blocks.lower_bound(range.begin), blocks.lower_bound(range.end));
+      }
+      return OkStatus();
+    });
+  }
+  void Delete(ExtentId extent, const Place& place, Confirm done) override {
+    Order(place, std::move(done), [extent, place](FakeDisk& disk) {
+      disk.files.erase({extent, place.generation});
+      return OkStatus();
+    });
+  }
+  void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
+            Confirm done) override {
+    pulled.push_back(extent);
+    Order(to, std::move(done), [this, extent, to, from, live](FakeDisk& disk) {
+      Blocks blocks;
+      for (const BlockRange range : live) {
+        for (uint32_t block = range.begin; block < range.end; ++block) {
+          const auto has = [&](const Place& place) {
+            return disks[place.disk.value].up &&
+                   Has(place.disk.value, {extent, place.generation}, block);
+          };
+          if (std::none_of(from.begin(), from.end(), has)) return Status(StatusCode::kDataLoss, "");
+          blocks.insert(block);
+        }
+      }
+      disk.files.try_emplace({extent, to.generation}, blocks);
+      return OkStatus();
+    });
+  }
+  bool Has(uint64_t disk, CopyId copy, uint32_t block) {
+    const auto file = disks[disk].files.find(copy);
+    return file != disks[disk].files.end() && file->second.contains(block);
+  }
+
+  std::map<uint64_t, FakeDisk> disks;
+  std::vector<ExtentId> pulled;
+  uint64_t max_delay_ms = 5;
+
+ private:
+  static Status Away() { return {StatusCode::kUnavailable, "away"}; }
+  void Order(const Place& place, Confirm done, std::function<Status(FakeDisk&)> work) {
+    Later([this, id = place.disk.value, work = std::move(work), done = std::move(done)]() mutable {
+      done(disks[id].up ? work(disks[id]) : Away());
+    });
+  }
+
+  env::Executor& executor_;
+};
+
+class ManagerTest : public testing::Test, public LedgerHarness {
+ protected:
+  ManagerTest() : LedgerHarness(0) {
+    log::SetSink([](auto...) {}, log::Level::kError);
+    for (uint64_t i = 1; i <= 3; ++i) AddDisk(i, i);
+    StartManager();
+  }
+  void TearDown() override { CheckBooks(); }
+
+  void AddDisk(uint64_t node, uint64_t disk) {
+    nodes_.disks[disk].node = "a" + std::to_string(node);
+    Register(node, disk);
+  }
+  std::unique_ptr<Manager> NewManager(ClusterId cluster) {
+    const auto propose = [this](std::string command, Manager::Applied done) {
+      nodes_.Later([this, command = std::move(command), done = std::move(done)]() mutable {
+        done(Apply(command));
+      });
+    };
+    return std::make_unique<Manager>(
+        Manager::Parts{executor(), store(), nodes_, cluster, [this] { return leads_; }, propose,
+                       [this](std::string_view node) { return node != departed_; }},
+        ManagerOptions{.trash_time = env::seconds(10), .repair_after = env::seconds(60)});
+  }
+  void StartManager(ClusterId cluster = kCluster) { manager_ = NewManager(cluster); }
+  void Run(int seconds) { world().RunFor(env::seconds(seconds)); }
+  Figures figures() { return ReadFigures(store(), kCluster); }
+
+  // An extent with this many blocks on all disks of its chain.
+  Made Write(uint32_t blocks) {
+    const Made made = Create(session_);
+    for (const uint64_t disk : made.disks) {
+      for (uint32_t i = 0; i < blocks; ++i) nodes_.disks[disk].files[{made.id, 1}].insert(i);
+    }
+    return made;
+  }
+  // The same, released, with one object.
+  Made Store(uint32_t blocks, pb::SliceList* list = nullptr) {
+    const Made made = Write(blocks);
+    const pb::SliceList named = *Name(session_, {made.Blocks(0, blocks)});
+    if (list != nullptr) *list = named;
+    Release(made.handle);
+    return made;
+  }
+  // "DISK.GENERATION:BLOCKS" for each file.
+  std::string Files(const Made& extent) {
+    std::string text;
+    for (const auto& [id, disk] : nodes_.disks) {
+      for (const auto& [copy, blocks] : disk.files) {
+        if (copy.extent != extent.id) continue;
+        text += (text.empty() ? "" : " ") + std::to_string(id) + ".";
+        text += std::to_string(copy.generation) + ":";
+        for (const uint32_t block : blocks) text += std::to_string(block);
+      }
+    }
+    return text;
+  }
+  void ExpectIdle() {
+    const LogIndex before = store().applied().index;
+    Run(40);
+    EXPECT_EQ(store().applied().index, before);
+  }
+
+  FakeNodes nodes_{executor()};
+  const SessionId session_ = OpenSession();
+  bool leads_ = true;
+  std::string departed_;
+  std::unique_ptr<Manager> manager_;
+};
+
+TEST_F(ManagerTest, DeadBlocksGoAfterTheTrashTimeButNeverWhileHeld) {
+  const Made extent = Write(6);
+  const pb::SliceList first = *Name(session_, {extent.Blocks(0, 2)});
+  const pb::SliceList second = *Name(session_, {{extent.id, 3 * kBlockDataBytes - 1, 2}});
+  const pb::SliceList copy = *Copy(first, {kBlockDataBytes, 1});
+  Drop(first);
+  Run(20);
+  EXPECT_EQ(Files(extent), "1.1:012345 2.1:012345 3.1:012345");
+  Release(extent.handle);
+  Drop(second);
+  Run(9);
+  EXPECT_EQ(Files(extent), "1.1:123 2.1:123 3.1:123");
+  EXPECT_EQ(figures().trash_bytes, 2u);
+  Run(3);
+  EXPECT_EQ(Files(extent), "1.1:1 2.1:1 3.1:1");
+  ExpectIdle();
+  Drop(copy);
+  Run(12);
+  EXPECT_EQ(Files(extent), "");
+  EXPECT_EQ(figures().extents + figures().named_bytes + figures().trash_bytes, 0u);
+  EXPECT_TRUE(Table('e').empty());
+}
+
+TEST_F(ManagerTest, AllThatAnEndedSessionHadIsFreed) {
+  const SessionId other = OpenSession();
+  const Made kept = Create(other), extent = Write(3);
+  for (int i = 0; i < 100; ++i) Write(1);
+  EXPECT_TRUE(Name(session_, {extent.Blocks(0, 1)}).ok());
+  const pb::SliceList draft = *Name(session_, {extent.Blocks(1, 2)});
+  Entry([&](Ledger& ledger) { ledger.SaveDraft(NewHandle(session_), draft); });
+  Expire(session_);
+  Run(15);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 3.1:0");
+  EXPECT_EQ(nodes_.disks[1].files.size(), 1u);
+  EXPECT_EQ(Extent(kept.id).session(), other.value);
+  EXPECT_EQ(Table('h').size(), 1u);
+}
+
+TEST_F(ManagerTest, ABackupHoldsTheTrashUntilItsTime) {
+  pb::SliceList list;
+  const Made extent = Store(1, &list);
+  pb::LedgerCommand command;
+  command.mutable_hold()->set_id(5);
+  command.mutable_hold()->set_until_ms(executor().UnixNanos() / 1'000'000 + 100'000);
+  Must(command);
+  Drop(list);
+  Run(20);
+  ExpectIdle();
+  EXPECT_EQ(figures().backup_bytes, kBlockDataBytes);
+  EXPECT_NE(Files(extent), "");
+  Run(45);
+  EXPECT_EQ(Files(extent), "");
+}
+
+TEST_F(ManagerTest, OnlyTheLeaderActs) {
+  leads_ = false;
+  const Made extent = Write(1);
+  Release(extent.handle);
+  ExpectIdle();
+  leads_ = true;
+  Run(2);
+  EXPECT_EQ(Files(extent), "");
+}
+
+TEST_F(ManagerTest, AFrozenStoreRepairsButFreesNothing) {
+  StartManager(ClusterId(8));
+  pb::SliceList list;
+  const Made dropped = Store(1, &list), dead = Write(1), damaged = Store(1);
+  Drop(list);
+  Release(dead.handle);
+  Damage(damaged.id, 2, 1);
+  Run(30);
+  ExpectIdle();
+  EXPECT_TRUE(ReadFigures(store(), ClusterId(8)).frozen);
+  EXPECT_EQ(Files(dropped), "1.1:0 2.1:0 3.1:0");
+  EXPECT_EQ(Files(dead), "1.1:0 2.1:0 3.1:0");
+  EXPECT_EQ(Files(damaged), "1.1:0 2.1:0 2.2:0 3.1:0");
+  pb::LedgerCommand command;
+  command.mutable_resume()->set_cluster(8);
+  Must(command);
+  Run(5);
+  EXPECT_EQ(Files(dropped) + Files(dead), "");
+  EXPECT_EQ(Files(damaged), "1.1:0 2.2:0 3.1:0");
+}
+
+TEST_F(ManagerTest, CopiesThatMovedAfterABackupAreFound) {
+  const Made extent = Store(2);
+  const CopyId orphan{{9999, 1}, 1};
+  nodes_.disks[4].files = {{{extent.id, 5}, {0, 1}}, {orphan, {0}}};
+  for (uint64_t i = 1; i <= 3; ++i) nodes_.disks[i].files.clear();
+  AddDisk(4, 4);
+  Run(20);
+  EXPECT_EQ(figures().missing_copies, 0u);
+  EXPECT_EQ(Extent(extent.id).copies_size(), 3);
+  for (const pb::Copy& copy : ReadableCopies(Extent(extent.id))) {
+    EXPECT_TRUE(nodes_.Has(copy.disk(), {extent.id, copy.generation()}, 1));
+  }
+  EXPECT_TRUE(nodes_.Has(4, orphan, 0));
+}
+
+TEST_F(ManagerTest, ThreeDamagedCopiesMendEachOther) {
+  const Made extent = Store(3);
+  Run(2);
+  for (uint32_t disk = 1; disk <= 3; ++disk) {
+    nodes_.disks[disk].files[{extent.id, 1}].erase(disk - 1);
+    nodes_.disks[disk].damaged = {{extent.id, 1}};
+  }
+  Run(10);
+  for (uint64_t disk = 1; disk <= 3; ++disk) {
+    ASSERT_EQ(nodes_.disks[disk].files.size(), 1u);
+    EXPECT_EQ(nodes_.disks[disk].files.begin()->second, (Blocks{0, 1, 2}));
+  }
+  ExpectIdle();
+}
+
+TEST_F(ManagerTest, ABlockThatIsLostEverywhereCostsNoOther) {
+  const Made extent = Store(2);
+  for (uint64_t disk = 1; disk <= 3; ++disk) {
+    nodes_.disks[disk].files[{extent.id, 1}].erase(0);
+    Damage(extent.id, disk, 1);
+  }
+  Run(100);
+  EXPECT_EQ(Files(extent), "1.1:1 2.1:1 3.1:1");
+  EXPECT_EQ(figures().extents_without_good_copy, 1u);
+  EXPECT_LT(nodes_.pulled.size(), 15u);
+}
+
+TEST_F(ManagerTest, AHeldExtentIsCopiedWhole) {
+  const Made extent = Write(3);
+  Run(2);
+  Damage(extent.id, 3, 1);
+  Run(5);
+  EXPECT_TRUE(nodes_.pulled.empty());
+  Seal(extent, 2);
+  Run(5);
+  EXPECT_EQ(Files(extent), "1.1:012 2.1:012 3.1:012 3.2:01");
+}
+
+TEST_F(ManagerTest, ARebootCopiesOnlyWhatWasWrittenMeanwhile) {
+  pb::SliceList list;
+  const Made kept = Store(1), dropped = Store(1, &list), open = Create(session_);
+  nodes_.disks[3].up = false;
+  Run(4);
+  EXPECT_EQ(Disk(3).state(), pb::DiskRecord::UP);
+  Run(3);
+  EXPECT_EQ(figures().missing_copies, 3u);
+  const Made meanwhile = Store(1);
+  Drop(list);
+  Run(80);
+  EXPECT_EQ(Disk(3).state(), pb::DiskRecord::LOST);
+  EXPECT_EQ(Files(dropped), "3.1:0");
+  ExpectIdle();
+
+  nodes_.disks[3].up = true;
+  Run(5);
+  EXPECT_EQ(figures().missing_copies, 0u);
+  EXPECT_EQ(nodes_.pulled, std::vector{meanwhile.id});
+  EXPECT_EQ(Files(kept), "1.1:0 2.1:0 3.1:0");
+  EXPECT_EQ(Files(dropped), "");
+  EXPECT_EQ(GoodCopies(Extent(open.id)), 3u);
+}
+
+TEST_F(ManagerTest, ALostCopyIsReplacedInTimeAndTheLastOneAtOnce) {
+  const Made extent = Store(1);
+  AddDisk(4, 4);
+  nodes_.disks[3].up = false;
+  Run(60);
+  EXPECT_TRUE(nodes_.pulled.empty());
+  Run(10);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 3.1:0 4.2:0");
+  nodes_.disks[3].up = true;
+  Run(5);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 4.2:0");
+  nodes_.disks[1].up = nodes_.disks[2].up = false;
+  Run(10);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 3.3:0 4.2:0");
+
+  departed_ = "n1";
+  Run(70);
+  EXPECT_EQ(figures().nodes.size(), 3u);
+}
+
+TEST_F(ManagerTest, AnEmptiedDiskIsFilledAgain) {
+  const Made first = Store(1), second = Store(2);
+  Run(2);
+  nodes_.disks.erase(3);
+  AddDisk(3, 9);
+  Run(5);
+  EXPECT_EQ(Files(second), "1.1:01 2.1:01 9.2:01");
+  EXPECT_EQ(Disk(3).id(), 0u);
+  nodes_.disks[1].files.erase({first.id, 1});
+  Register(1, 1);
+  Run(5);
+  EXPECT_EQ(Files(first), "1.3:0 2.1:0 9.2:0");
+  EXPECT_FALSE(figures().counting);
+  ExpectIdle();
+}
+
+TEST_F(ManagerTest, ASurveyGoesThroughSeveralPages) {
+  const Made first = Store(1);
+  // Files without records fill the first page of the list.
+  for (uint64_t i = 1; i < NodeClient::kListPage; ++i)
+    nodes_.disks[1].files[{{first.id.number, i * 2}, 1}];
+  const Made second = Store(1), third = Store(1);
+  nodes_.disks[1].files.erase({third.id, 1});
+  Run(5);
+  EXPECT_EQ(nodes_.pulled, std::vector{third.id});
+  EXPECT_EQ(Files(second), "1.1:0 2.1:0 3.1:0");
+}
+
+TEST_F(ManagerTest, AFullDiskIsNotedOnce) {
+  nodes_.disks[2].free_bytes = 1 << 20;
+  Run(2);
+  EXPECT_TRUE(Disk(2).full());
+  nodes_.disks[2].free_bytes = 2 << 20;
+  ExpectIdle();
+  nodes_.disks[2].free_bytes = 200 << 20;
+  Run(2);
+  EXPECT_FALSE(Disk(2).full());
+}
+
+// Two managers both take themselves for the leader, and their orders and commands take seconds.
+TEST_F(ManagerTest, LateOrdersNeverHitANamedBlock) {
+  AddDisk(4, 4);
+  nodes_.max_delay_ms = 3000;
+  std::unique_ptr<Manager> rival;
+  std::vector<pb::SliceList> lists;
+  const auto check = [&] {
+    for (const pb::SliceList& list : lists) {
+      const Slice slice = InlineSlices(list, {0, list.bytes()})->front();
+      const std::vector<pb::Copy> copies = ReadableCopies(Extent(slice.extent));
+      ASSERT_GE(copies.size(), 2u);
+      for (const pb::Copy& copy : copies) {
+        const CopyId id{slice.extent, copy.generation()};
+        // A pull that ends after its copy was deleted leaves a file that is adopted and deleted again.
+        if (copy.state() == pb::Copy::DAMAGED) continue;
+        ASSERT_TRUE(nodes_.Has(copy.disk(), id, slice.offset / kBlockDataBytes));
+      }
+    }
+  };
+  Random random(1);
+  for (int step = 0; step < 150 && !HasFatalFailure(); ++step) {
+    const Made extent = Write(3);
+    for (uint32_t i = 0; i < 2; ++i) lists.push_back(*Name(session_, {extent.Blocks(i, i + 1)}));
+    Release(extent.handle);
+    lists.push_back(*Copy(lists[random.Below(lists.size())], {0, 1}));
+    while (lists.size() > 15) {
+      std::swap(lists[random.Below(lists.size())], lists.back());
+      Drop(lists.back());
+      lists.pop_back();
+    }
+    const ExtentId some = InlineSlices(lists[random.Below(lists.size())], {0, 1})->front().extent;
+    const pb::Copy copy = ReadableCopies(Extent(some)).front();
+    Damage(some, copy.disk(), copy.generation());
+    if (step % 30 == 0) {
+      const uint64_t away = 1 + random.Below(4);
+      for (auto& [id, disk] : nodes_.disks) disk.up = id != away;
+      rival = NewManager(kCluster);
+    }
+    if (step % 30 == 15)
+      for (auto& [id, disk] : nodes_.disks) disk.up = true;
+    Run(3);
+    check();
+  }
+  nodes_.max_delay_ms = 5;
+  Run(100);
+  check();
+  EXPECT_EQ(figures().missing_copies + figures().queued_extents + figures().trash_bytes, 0u);
+  ExpectIdle();
+}
+
+}  // namespace cairn::objects::manager_test

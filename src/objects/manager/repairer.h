@@ -1,0 +1,42 @@
+// Repairer: has disks pull the copies that are missing, for the weakest extents first.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "src/objects/manager/desk.h"
+
+namespace cairn::objects {
+
+class Repairer {
+ public:
+  explicit Repairer(ManagerDesk& desk) : desk_(desk), scanner_(desk), timer_(desk) {}
+  void Tick();
+
+ private:
+  // How many extents have fewer good copies than those at which the pass is.
+  uint64_t CountWeaker() const;
+  void MoveTo(uint32_t good);
+  void GoOn();
+  void ReadMore();
+  void Begin(uint64_t number);
+  void FindLive(uint64_t number, const pb::Copy& copy);
+  void Pull(uint64_t number, const pb::Copy& copy, std::vector<BlockRange> live);
+  void End(uint64_t number, const Status& status);
+
+  ManagerDesk& desk_;
+  // Where the pass is:
+  uint32_t good_ = 0;
+  uint64_t from_ = 0;
+  uint64_t weaker_ = 0;  // CountWeaker when it came there
+  bool reading_ = false, repaired_ = false, failed_ = false;
+  std::deque<uint64_t> left_;
+  std::map<uint64_t, LedgerScanner> running_;  // by extent
+  LedgerScanner scanner_;
+  PassTimer timer_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::objects

@@ -1,0 +1,141 @@
+#include "src/objects/manager/watcher.h"
+
+#include <absl/algorithm/container.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr size_t kDamageLookedAt = 256, kDamageProposed = 16;  // for each disk and report
+
+// Returns whether the change is worth an entry in the log.
+bool TakeSpace(const DiskReport& report, pb::DiskRecord* disk) {
+  // A disk takes no new extents shortly before it refuses appends, and only well after that again.
+  const uint64_t least = std::clamp<uint64_t>(report.total_bytes / 32, 8 << 20, 64 << 20);
+  const bool full = report.free_bytes < (disk->full() ? least + least / 2 : least);
+  const auto differs = [&](uint64_t a, uint64_t b) {
+    return std::max(a, b) - std::min(a, b) > report.total_bytes / 64;
+  };
+  const bool matters = full != disk->full() || differs(report.free_bytes, disk->free_bytes()) ||
+                       differs(report.total_bytes, disk->total_bytes());
+  disk->set_full(full);
+  disk->set_total_bytes(report.total_bytes);
+  disk->set_free_bytes(report.free_bytes);
+  return matters;
+}
+
+void LogDisk(const pb::NodeRecord& node, const pb::DiskRecord& disk) {
+  const bool well = disk.state() == pb::DiskRecord::UP && !disk.full();
+  log::Write(well ? log::Level::kInfo : log::Level::kWarn, "a disk for objects has a new state",
+             {{"node", node.name()},
+              {"path", disk.path()},
+              {"state", pb::DiskRecord::State_Name(disk.state())},
+              {"full", disk.full()}});
+}
+
+}  // namespace
+
+void DiskWatcher::Tick() {
+  std::erase_if(heard_,
+                [&](const auto& heard) { return !FindDisk(desk_.nodes(), heard.first).up(); });
+  for (const pb::NodeRecord& node : desk_.nodes()) {
+    if (!busy_.insert(node.name()).second) continue;
+    desk_.parts.nodes.Report(
+        env::Address{node.address()},
+        lifetime_.Guard([this, name = node.name()](const Result<NodeReport>& report) {
+          OnReport(name, report.ok() ? *report : NodeReport());
+        }));
+  }
+}
+
+// A disk is judged only when a question has ended, so a pause of this member is nobody's silence.
+void DiskWatcher::OnReport(const std::string& name, const NodeReport& report) {
+  std::vector<pb::LedgerCommand> commands;
+  pb::LedgerCommand update;
+  for (const pb::NodeRecord& node : desk_.nodes()) {
+    if (node.name() != name) continue;
+    for (const pb::DiskRecord& known : node.disks()) {
+      const auto found = absl::c_find_if(report.disks, [&](const DiskReport& disk) {
+        return disk.disk.value == known.id() && !disk.stalled;
+      });
+      const DiskReport* working = found != report.disks.end() ? &*found : nullptr;
+      pb::DiskRecord disk = known;
+      disk.set_state(Judge(node, known, working));
+      const bool moved = working != nullptr && TakeSpace(*working, &disk);
+      if (working != nullptr) NoteDamage(*working, &commands);
+      if (disk.state() != known.state() || disk.full() != known.full()) LogDisk(node, disk);
+      if (disk.state() != known.state() || moved)
+        *update.mutable_update_disks()->add_disks() = disk;
+    }
+  }
+  if (update.has_update_disks()) commands.push_back(std::move(update));
+  ProposeAll(name, std::move(commands));
+}
+
+pb::DiskRecord::State DiskWatcher::Judge(const pb::NodeRecord& node, const pb::DiskRecord& disk,
+                                         const DiskReport* report) {
+  const pb::DiskRecord::State state = disk.state();
+  if (state == pb::DiskRecord::REMOVED) return state;
+  if (report != nullptr) {
+    heard_[disk.id()] = desk_.now();
+    return pb::DiskRecord::UP;
+  }
+  const env::Time since = desk_.TurnBegan(disk);
+  if (state == pb::DiskRecord::UP) {
+    const env::Duration silence = desk_.now() - std::max({began_, since, heard_[disk.id()]});
+    return silence >= desk_.options.away_after ? pb::DiskRecord::AWAY : state;
+  }
+  if (state == pb::DiskRecord::AWAY) {
+    return desk_.now() - since >= desk_.options.repair_after ? pb::DiskRecord::LOST : state;
+  }
+  // A member's last disk stays, or the store would be content with fewer copies.
+  const bool has_another = absl::c_any_of(node.disks(), [](const pb::DiskRecord& other) {
+    return other.state() == pb::DiskRecord::UP;
+  });
+  const bool replaced = has_another && disk.surveyed() == disk.turn() &&
+                        MissingCopies(desk_.state(), desk_.nodes()) == 0;
+  return replaced || !desk_.parts.is_member(node.name()) ? pb::DiskRecord::REMOVED : state;
+}
+
+void DiskWatcher::NoteDamage(const DiskReport& report,
+                             std::vector<pb::LedgerCommand>* commands) const {
+  if (report.damaged.empty()) return;
+  const size_t enough = commands->size() + kDamageProposed;
+  const size_t first = desk_.parts.executor.random().Below(report.damaged.size());
+  const size_t count = std::min(report.damaged.size(), kDamageLookedAt);
+  for (size_t i = 0; i < count && commands->size() < enough; ++i) {
+    const CopyId& id = report.damaged[(first + i) % report.damaged.size()];
+    const auto counts = [&](const pb::Copy& copy) {
+      return copy.disk() == report.disk.value && copy.generation() == id.generation &&
+             copy.state() == pb::Copy::GOOD;
+    };
+    const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(id.extent.number);
+    if (!extent || extent->random() != id.extent.random) continue;
+    if (absl::c_none_of(extent->copies(), counts)) continue;
+    pb::LedgerCommand::Damage& damage = *commands->emplace_back().mutable_damage();
+    damage.set_extent(id.extent.number);
+    damage.set_random(id.extent.random);
+    damage.set_disk(report.disk.value);
+    damage.set_generation(id.generation);
+  }
+}
+
+void DiskWatcher::ProposeAll(const std::string& name, std::vector<pb::LedgerCommand> commands) {
+  if (commands.empty()) {
+    busy_.erase(name);
+    return;
+  }
+  const pb::LedgerCommand command = std::move(commands.back());
+  commands.pop_back();
+  desk_.Propose(command, lifetime_.Guard([this, name, commands = std::move(commands)](
+                                             const Result<pb::LedgerReply>& reply) mutable {
+    if (!reply.ok()) commands.clear();  // the next report brings them again
+    ProposeAll(name, std::move(commands));
+  }));
+}
+
+}  // namespace cairn::objects

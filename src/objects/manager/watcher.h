@@ -1,0 +1,36 @@
+// DiskWatcher: asks each node for a report, and records which disks are up, full, away or lost.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "src/objects/chain/node_client.h"
+#include "src/objects/manager/desk.h"
+
+namespace cairn::objects {
+
+class DiskWatcher {
+ public:
+  explicit DiskWatcher(ManagerDesk& desk) : desk_(desk), began_(desk.now()) {}
+  void Tick();
+
+ private:
+  void OnReport(const std::string& name, const NodeReport& report);
+  // `report` is null if the disk does not work.
+  pb::DiskRecord::State Judge(const pb::NodeRecord& node, const pb::DiskRecord& disk,
+                              const DiskReport* report);
+  void NoteDamage(const DiskReport& report, std::vector<pb::LedgerCommand>* commands) const;
+  // One after the other. Then the node may be asked again.
+  void ProposeAll(const std::string& name, std::vector<pb::LedgerCommand> commands);
+
+  ManagerDesk& desk_;
+  const env::Time began_;
+  std::set<std::string> busy_;           // nodes
+  std::map<uint64_t, env::Time> heard_;  // by disk
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::objects
