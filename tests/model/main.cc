@@ -1,4 +1,4 @@
-// cairn-model: an exhaustive search of small worlds of the core. See `./x model --help`.
+// cairn-model: an exhaustive search of small worlds of the core and of an extent. See `./x model --help`.
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -7,6 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/base/mutation_list.h"
 #include "tests/model/explorer.h"
+#include "tests/model/extent_model.h"
 
 namespace {
 
@@ -52,6 +53,22 @@ bool SwitchOn([[maybe_unused]] const std::string& name) {
   return false;
 }
 
+bool SearchExtents(const Arguments& a) {
+  for (const auto& world : cairn::objects::model::ExtentWorlds(a.scale)) {
+    if (!a.only.empty() && world.name != a.only) continue;
+    const auto e = cairn::objects::model::Search(world, a.max_states);
+    if (!e.loss.empty()) {
+      std::fprintf(stderr, "model '%s': %s\n", world.name.c_str(), e.loss.c_str());
+      return false;
+    }
+    std::printf("%-28s %10llu states %11llu steps%s\n", world.name.c_str(),
+                static_cast<unsigned long long>(e.states), static_cast<unsigned long long>(e.steps),
+                e.complete ? "" : ", not all: more states than --max-states");
+    std::fflush(stdout);
+  }
+  return true;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -70,5 +87,5 @@ int main(int argc, char** argv) {
         e.deepest, e.most_committed, e.complete ? "" : ", not all: more states than --max-states");
     std::fflush(stdout);
   }
-  return 0;
+  return SearchExtents(a) ? 0 : 1;
 }
