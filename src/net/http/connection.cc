@@ -111,7 +111,8 @@ void Connection::Detect(std::string_view bytes) {
   if (bytes.front() == kTlsHandshake) WarnOfTls();
   const size_t known = std::min(bytes.size(), kHttp2Preface.size());
   if (bytes.substr(0, known) != kHttp2Preface.substr(0, known)) {
-    session_ = NewHttp1Session(*this);
+    session_ = server_.exchanges != nullptr ? NewExchangeSession(*this)
+                                            : std::make_unique<Http1Session>(*this);
   } else if (known < kHttp2Preface.size()) {
     preface_ = bytes;
     return;
@@ -170,8 +171,14 @@ void Connection::Flush(std::string& scratch) {
     scratch.clear();
     session_->Fill(scratch, kFillBytes);
     if (scratch.empty()) {
-      if (session_->finished()) Close();
-      break;
+      const std::span<const std::string_view> pieces = session_->Lend(kTurnBytes);
+      if (pieces.empty()) {
+        if (session_->finished()) Close();
+        break;
+      }
+      written += WriteLent(pieces);
+      if (lent_unwritten_) break;
+      continue;
     }
     const std::string_view piece = scratch;
     const size_t taken = stream_->Write({&piece, 1});
@@ -188,6 +195,17 @@ void Connection::Flush(std::string& scratch) {
   UpdateReading();
   UpdateTimer();
   if (server_.forwarding != nullptr) server_.forwarding->OnChanged(*this);
+}
+
+size_t Connection::WriteLent(std::span<const std::string_view> pieces) {
+  size_t wanted = 0;
+  for (const std::string_view piece : pieces) wanted += piece.size();
+  const size_t taken = stream_->Write(pieces);
+  server_.stats.bytes_sent += taken;
+  if (taken > 0 || !lent_unwritten_) write_progress_ = server_.env.executor.Now();
+  lent_unwritten_ = taken < wanted;
+  session_->OnWritten(taken);
+  return taken;
 }
 
 void Connection::StartDrain() {
@@ -245,7 +263,7 @@ void Connection::UpdateReading() {
   if (closed_) return;
   // Do not read from a client that does not read its answers. Otherwise its requests would pile up
   // here.
-  const bool on = session_wants_reading_ && unwritten_.empty() && !server_.paused && !held_;
+  const bool on = session_wants_reading_ && !unwritten() && !server_.paused && !held_;
   if (on == reading_) return;
   reading_ = on;
   stream_->SetReading(on);
@@ -254,7 +272,7 @@ void Connection::UpdateReading() {
 env::Time Connection::NextTimer() const {
   env::Time earliest =
       session_ != nullptr ? session_->NextTimer() : opened_ + server_.options.idle_request_timeout;
-  if (!unwritten_.empty()) {
+  if (unwritten()) {
     earliest = std::min(earliest, write_progress_ + server_.options.stalled_write_timeout);
   }
   return earliest;
@@ -271,7 +289,7 @@ void Connection::UpdateTimer() {
 void Connection::OnTimer() {
   const env::Time now = server_.env.executor.Now();
   const bool stalled =
-      !unwritten_.empty() && write_progress_ + server_.options.stalled_write_timeout <= now;
+      unwritten() && write_progress_ + server_.options.stalled_write_timeout <= now;
   const bool silent = session_ == nullptr && opened_ + server_.options.idle_request_timeout <= now;
   if (stalled || silent || (session_ != nullptr && !session_->OnTimer())) {
     Close();

@@ -17,6 +17,7 @@
 namespace cairn::http {
 
 class Connection;
+class ExchangeHandler;
 class Http2Shared;
 struct Http2Stream;
 
@@ -77,10 +78,11 @@ struct ServerContext {
   TimingWheel connection_timers;  // idle connections; coarse
   std::unique_ptr<Http2Shared> http2;
   bool draining = false;
-  bool crowded = false;              // the warning about connections is already logged
-  Forwarding* forwarding = nullptr;  // null: the handlers are on this loop
-  bool paused = false;               // no connection reads, because the main loop is behind
-  Gatekeeper gatekeeper;             // may be empty
+  bool crowded = false;                  // the warning about connections is already logged
+  Forwarding* forwarding = nullptr;      // null: the handlers are on this loop
+  ExchangeHandler* exchanges = nullptr;  // null: requests go to the router
+  bool paused = false;                   // no connection reads, because the main loop is behind
+  Gatekeeper gatekeeper;                 // may be empty
   env::LogLimit tls_limit;
   env::LogLimit host_limit;
   Admission admission{*this};
@@ -146,7 +148,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   void Release(size_t bytes);
   size_t charged() const { return charged_; }
   // Whether the socket has not accepted all output yet.
-  bool unwritten() const { return !unwritten_.empty(); }
+  bool unwritten() const { return !unwritten_.empty() || lent_unwritten_; }
   // Backpressure by the session: an HTTP/1.1 session pauses while it serves a request.
   void SetReading(bool on);
 
@@ -158,6 +160,8 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   // preface.
   void Detect(std::string_view bytes);
   void WarnOfTls();
+  // Returns the number of bytes that the socket has taken.
+  size_t WriteLent(std::span<const std::string_view> pieces);
 
   ServerContext& server_;
   std::unique_ptr<env::Stream> stream_;
@@ -170,8 +174,9 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   size_t unwritten_begin_ = 0;
   size_t charged_ = 0;
   env::Time opened_;
-  env::Time write_progress_;  // the last time that unwritten_ got shorter
+  env::Time write_progress_;  // the last time that the socket took unwritten output
   uint32_t number_ = 0;
+  bool lent_unwritten_ = false;  // the socket has not taken all of Session::Lend
   bool dirty_ = false;
   bool closed_ = false;
   bool session_wants_reading_ = true;

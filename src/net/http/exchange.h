@@ -26,7 +26,7 @@ class AnswerFields {
   std::string_view text() const { return text_; }
 
  private:
-  std::string text_;
+  std::string text_;  // each field begins with CRLF
 };
 
 // A plain value like HttpCall. Once the exchange has ended, all calls do nothing. No call runs a

@@ -1,6 +1,7 @@
 // Http1Parser: collects one HTTP/1.1 request, and checks its header.
 #pragma once
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
 #include <boost/beast/http/basic_parser.hpp>
@@ -10,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/net/http/raw_request.h"
 #include "src/net/http/router.h"
 #include "src/net/http/server.h"
 #include "src/net/http/site_name.h"
@@ -18,17 +20,51 @@ namespace cairn::http {
 
 namespace beast = boost::beast;
 
+// All fields of a head. One request after another uses its memory.
+class RawHead {
+ public:
+  void Clear() {
+    text_.clear();
+    sizes_.clear();
+  }
+  void Add(std::string_view name, std::string_view value) {
+    const size_t begin = text_.size();
+    text_ += name;
+    for (char& c : std::span(text_).subspan(begin)) c = absl::ascii_tolower(c);
+    text_ += value;
+    sizes_.emplace_back(name.size(), value.size());
+  }
+  // Valid until the next call of any function.
+  std::span<const Field> Fields() {
+    fields_.clear();
+    const char* at = text_.data();
+    for (const auto& [name, value] : sizes_) {
+      fields_.push_back({{at, name}, {at + name, value}});
+      at += name + value;
+    }
+    return fields_;
+  }
+
+ private:
+  std::string text_;
+  std::vector<std::pair<size_t, size_t>> sizes_;
+  std::vector<Field> fields_;
+};
+
 class Http1Parser final : public beast::http::basic_parser<true> {
  public:
   using ErrorCode = boost::system::error_code;
 
-  // `options` and `router` must outlive the parser.
-  Http1Parser(const Options& options, Router& router, std::string listeners_site)
+  // `options` and `router` must outlive the parser. With `raw_head`, every request is an upload.
+  Http1Parser(const Options& options, Router& router, std::string listeners_site, RawHead* raw_head)
       : site(std::move(listeners_site)),
         metadata(options.metadata.size()),
         options_(options),
         router_(router),
-        names_(options.metadata) {}
+        names_(options.metadata),
+        raw_head_(raw_head) {
+    if (raw_head_ != nullptr) raw_head_->Clear();
+  }
 
   // The path and query.
   std::string_view Target() const {
@@ -70,8 +106,8 @@ class Http1Parser final : public beast::http::basic_parser<true> {
     verb = View(method);
     target = View(path);
     version = http_version;
-    const HttpRoute* route = FindRoute();
-    upload = route != nullptr && route->body == HttpRoute::Body::kUpload;
+    const HttpRoute* route = raw_head_ == nullptr ? FindRoute() : nullptr;
+    upload = raw_head_ != nullptr || (route != nullptr && route->body == HttpRoute::Body::kUpload);
     if (!upload) return;
     eager(false);
     body_limit(boost::none);
@@ -79,6 +115,10 @@ class Http1Parser final : public beast::http::basic_parser<true> {
   void on_response_impl(int, beast::string_view, int, ErrorCode&) override {}
   void on_field_impl(beast::http::field field, beast::string_view name, beast::string_view value,
                      ErrorCode& error) override {
+    if (raw_head_ != nullptr) {
+      if (is_header_done()) return;  // a trailer
+      raw_head_->Add(View(name), View(value));
+    }
     for (size_t i = 0; i < names_.size(); ++i) {
       if (!absl::EqualsIgnoreCase(names_[i], absl::string_view(name.data(), name.size()))) continue;
       if (metadata[i].empty()) {
@@ -144,6 +184,7 @@ class Http1Parser final : public beast::http::basic_parser<true> {
   const Options& options_;
   Router& router_;
   const std::vector<std::string>& names_;
+  RawHead* const raw_head_;
   uint64_t length_ = 0;  // of the body, if known
   bool has_host_ = false;
   int refusal_ = 0;  // a status that ends the request

@@ -14,141 +14,11 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/net/http/allowed_hosts.h"
-#include "src/net/http/connection.h"
 #include "src/net/http/cors.h"
-#include "src/net/http/http1_parser.h"
-#include "src/net/http/http2_stream.h"
 #include "src/net/http/page_policy.h"
 #include "src/net/http/site_name.h"
 
 namespace cairn::http {
-namespace {
-
-// The limit for pipelined bytes that wait while a request is served. Above it, the session stops
-// reading.
-constexpr size_t kPipelineBytes = 64 << 10;
-
-// How long a refused client has to read the reason. What it still sends is dropped.
-constexpr env::Duration kLinger = env::seconds(2);
-
-class Http1Session final : public Session {
- public:
-  explicit Http1Session(Connection& connection)
-      : connection_(connection),
-        server_(connection.server()),
-        last_progress_(server_.env.executor.Now()) {}
-
-  bool OnData(std::string_view bytes) override;
-  void Fill(std::string& out, size_t limit) override;
-  bool finished() const override {
-    return closing_ && !serving() && out_.bytes() == 0 &&
-           linger_until_ <= server_.env.executor.Now();
-  }
-  void OnConnectionClosed() override {
-    answer_ = Answer::kNone;
-    maker_.reset();
-  }
-  env::Time NextTimer() const override;
-  bool OnTimer() override;
-  void StartDrain() override;
-  void WantFlush() override { connection_.MarkDirty(); }
-  const Connection* connection() const override { return &connection_; }
-  size_t Backlog() const override { return out_.bytes(); }
-
-  void Reply(CallRef, std::string, bool) override {}
-  size_t Send(CallRef, std::string) override { return 0; }
-  void Finish(CallRef, const Status&) override {}
-  void Begin(CallRef, uint64_t, bool) override {}
-  size_t SendPiece(CallRef, std::string) override { return 0; }
-  void Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) override {
-    if (Current(ref)) maker_ = std::move(maker);
-  }
-  size_t UnsentBytes(CallRef ref) const override { return Current(ref) ? out_.bytes() : 0; }
-  bool Cancelled(CallRef ref) const override { return !Current(ref); }
-  void HttpReply(CallRef ref, int status, std::string_view type, std::string body) override;
-  void HttpBegin(CallRef ref, int status, std::string_view type) override;
-  size_t HttpSend(CallRef ref, std::string piece) override;
-  void HttpEnd(CallRef ref) override;
-  void HttpBreak(CallRef ref) override;
-  void HttpConsume(CallRef ref, size_t bytes) override;
-
- private:
-  // A request and its answer move on independently, because a handler may take an open body.
-  enum class Request : uint8_t {
-    kNone,      // the last one is answered, and the next has not begun
-    kArriving,  // not dispatched yet
-    kOpenBody,  // dispatched, and the rest of its body will follow
-    kEnded,     // dispatched, and no more of it is read
-  };
-  enum class Answer : uint8_t {
-    kNone,        // no request is being served
-    kAwaited,     // nothing of it is sent
-    kInChunks,    // its pieces are being sent
-    kUntilClose,  // the same for HTTP/1.0: closing the connection marks its end
-  };
-  bool serving() const { return answer_ != Answer::kNone; }
-  bool streaming() const { return answer_ == Answer::kInChunks || answer_ == Answer::kUntilClose; }
-  bool body_open() const { return request_ == Request::kOpenBody; }
-
-  CallRef CurrentRef() const { return slot_.Ref(0, request_number_); }
-  bool Current(CallRef ref) const { return serving() && ref.stream() == request_number_; }
-  // A request is served when its body is complete, unless its handler accepts an open body.
-  bool Parses() const { return !serving() || body_open(); }
-  // The client has not sent a complete request, or the handler has not started to answer an open
-  // body. An upload is awaited unless we hold it back.
-  bool AwaitsRequest() const {
-    return !serving() || (body_open() && (parser_->upload ? !HoldsBack() : !streaming()));
-  }
-  bool HoldsBack() const {
-    return body_open() && parser_->upload && charged_body_ >= kUploadWindow;
-  }
-  // An upload is answered, and the client may still be sending it.
-  bool DropsUpload() const { return body_open() && !serving(); }
-  // Reads requests until one is being served or the bytes are used up. Returns the number of bytes
-  // used.
-  size_t Parse(std::string_view bytes);
-  size_t Put(std::string_view bytes, Http1Parser::ErrorCode& error);
-  void AwaitAnswer();
-  void Dispatch();
-  // Acts on what the parser has just read of an upload: its header or a piece.
-  void ContinueUpload();
-  // Tells a client that waits for it to send its body.
-  void InviteUpload();
-  // Gives up on the rest of an open body. The client gets a moment to read the answer.
-  void AbandonBody();
-  void RefuseHost();
-  // Ends the current request with an error, and then the connection.
-  void Refuse(int status);
-  bool Push(std::string bytes);
-  std::string Head(int status, std::string_view type) const;
-  std::string_view Date() const;
-  void EndAnswer();
-  void ChargeBody();
-  void UpdateReading();
-  env::Time PatientUntil() const { return serving_since_ + server_.options.half_closed_patience; }
-  bool Patient() const { return server_.env.executor.Now() < PatientUntil(); }
-  void TellDrained(CallRef ref);
-
-  Connection& connection_;
-  ServerContext& server_;
-  std::optional<Http1Parser> parser_;   // for the request that is being read or served
-  std::string input_;                   // not parsed yet; charged
-  SendQueue out_;                       // charged
-  std::unique_ptr<AnswerMaker> maker_;  // for the request that is being served
-  size_t charged_body_ = 0;             // of an upload: what its maker has not consumed
-  size_t unsent_pieces_ = 0;  // the bytes of HttpSend that Forwarding was not told to be sent
-  int32_t request_number_ = 0;
-  Request request_ = Request::kNone;
-  Answer answer_ = Answer::kNone;
-  bool keep_alive_ = false;
-  bool closing_ = false;  // close after sending the queued output
-  env::Time last_progress_;
-  env::Time request_since_;
-  size_t head_room_ = 0;  // for the rest of the request's head
-  env::Time serving_since_;
-  // The time to close after a refusal. Closing while data is unread would reset the connection.
-  env::Time linger_until_;
-};
 
 bool Http1Session::OnData(std::string_view bytes) {
   if (closing_) return true;  // drop the bytes
@@ -163,9 +33,7 @@ bool Http1Session::OnData(std::string_view bytes) {
     input_.append(bytes);
     if (Parses()) {
       connection_.MarkDirty();  // Fill parses the rest
-      const size_t used = Parse(input_);
-      input_.erase(0, used);
-      connection_.Release(used);
+      ParseInput();
     }
   }
   UpdateReading();
@@ -177,7 +45,7 @@ bool Http1Session::OnData(std::string_view bytes) {
 void Http1Session::UpdateReading() {
   const bool room = input_.size() <= kPipelineBytes;
   if (body_open()) return connection_.SetReading(!HoldsBack());
-  connection_.SetReading(serving() ? room && !Patient() : out_.bytes() == 0);
+  connection_.SetReading(serving() ? room && !Patient() : Backlog() == 0);
 }
 
 // The parser's own limit for the head begins anew with each piece.
@@ -199,7 +67,7 @@ size_t Http1Session::Parse(std::string_view bytes) {
   while (!bytes.empty() && Parses() && !closing_) {
     if (request_ == Request::kNone) {
       request_ = Request::kArriving;
-      parser_.emplace(server_.options, server_.router, connection_.site());
+      parser_.emplace(server_.options, server_.router, connection_.site(), raw_head_);
       request_since_ = last_progress_;
       head_room_ = server_.options.max_header_bytes;
       parser_->eager(true);
@@ -231,7 +99,7 @@ size_t Http1Session::Parse(std::string_view bytes) {
     }
     if (parser_->is_header_done() && parser_->expects_continue && !parser_->continued) {
       parser_->continued = true;
-      if (bytes.empty()) Push("HTTP/1.1 100 Continue\r\n\r\n");
+      if (bytes.empty()) Push(std::string(kContinue));
     }
     if (!serving() && !parser_->body.empty()) {
       const HttpRoute* route = parser_->FindRoute();
@@ -240,6 +108,13 @@ size_t Http1Session::Parse(std::string_view bytes) {
     if (error == beast::http::error::need_more || used == 0) break;
   }
   return all - bytes.size();
+}
+
+size_t Http1Session::ParseInput() {
+  const size_t used = Parse(input_);
+  input_.erase(0, used);
+  connection_.Release(used);
+  return used;
 }
 
 void Http1Session::ContinueUpload() {
@@ -266,7 +141,7 @@ void Http1Session::ContinueUpload() {
 void Http1Session::InviteUpload() {
   if (!serving() || streaming() || !body_open()) return;
   if (!parser_->expects_continue || parser_->version < 11) return;
-  if (!std::exchange(parser_->continued, true)) Push("HTTP/1.1 100 Continue\r\n\r\n");
+  if (!std::exchange(parser_->continued, true)) Push(std::string(kContinue));
 }
 
 void Http1Session::HttpConsume(CallRef ref, size_t bytes) {
@@ -389,11 +264,27 @@ std::string_view Http1Session::Date() const {
   return text;
 }
 
-std::string Http1Session::Head(int status, std::string_view type) const {
-  std::string head = "HTTP/1.1 " + std::to_string(status) + " ";
-  head += std::string(beast::http::obsolete_reason(static_cast<beast::http::status>(status)));
+void Http1Session::AppendStatusAndDate(int status, std::string& head) const {
+  const auto reason = beast::http::obsolete_reason(static_cast<beast::http::status>(status));
+  head += "HTTP/1.1 ";
+  head += std::to_string(status);
+  head += ' ';
+  head.append(reason.data(), reason.size());
   head += "\r\nDate: ";
   head += Date();
+}
+
+void Http1Session::AppendConnection(std::string& head) const {
+  if (!keep_alive_) {
+    head += "\r\nConnection: close";
+  } else if (parser_.has_value() && parser_->version < 11) {
+    head += "\r\nConnection: keep-alive";
+  }
+}
+
+std::string Http1Session::Head(int status, std::string_view type) const {
+  std::string head;
+  AppendStatusAndDate(status, head);
   if (!type.empty()) {
     head += "\r\nContent-Type: ";
     head += type;
@@ -414,11 +305,7 @@ std::string Http1Session::Head(int status, std::string_view type) const {
     }
   }
   if (status == 405) head += "\r\nAllow: GET, HEAD, POST, PUT, DELETE, OPTIONS, PATCH";
-  if (!keep_alive_) {
-    head += "\r\nConnection: close";
-  } else if (parser_.has_value() && parser_->version < 11) {
-    head += "\r\nConnection: keep-alive";
-  }
+  AppendConnection(head);
   return head;
 }
 
@@ -499,10 +386,7 @@ void Http1Session::EndAnswer() {
 void Http1Session::Fill(std::string& out, size_t limit) {
   // The last answer is complete, so start the next pipelined request.
   while (!serving() && !closing_ && !input_.empty()) {
-    const size_t used = Parse(input_);
-    input_.erase(0, used);
-    connection_.Release(used);
-    if (used == 0) break;
+    if (ParseInput() == 0) break;
   }
   const size_t size = std::min(out_.bytes(), limit);
   out_.Take(size, out);
@@ -515,23 +399,28 @@ void Http1Session::Fill(std::string& out, size_t limit) {
     if (!streaming() || unsent_pieces_ <= out_.bytes()) return;
     server_.forwarding->OnSent(connection_, CurrentRef(), unsent_pieces_ - out_.bytes());
     unsent_pieces_ = out_.bytes();
-  } else if (out_.bytes() == 0 && streaming() && maker_ != nullptr) {
-    server_.env.executor.Post([ref = CurrentRef()] {
-      Session* session = ref.session();
-      if (session != nullptr) static_cast<Http1Session*>(session)->TellDrained(ref);
-    });
+  } else {
+    TellDrainedLater();
   }
 }
 
+void Http1Session::TellDrainedLater() {
+  if (Backlog() > 0 || !streaming() || maker_ == nullptr) return;
+  server_.env.executor.Post([ref = CurrentRef()] {
+    Session* session = ref.session();
+    if (session != nullptr) static_cast<Http1Session*>(session)->TellDrained(ref);
+  });
+}
+
 void Http1Session::TellDrained(CallRef ref) {
-  if (Current(ref) && streaming() && maker_ != nullptr && out_.bytes() == 0) maker_->OnDrained();
+  if (Current(ref) && streaming() && maker_ != nullptr && Backlog() == 0) maker_->OnDrained();
 }
 
 // A client that is still reading its answer is not idle. If it has stopped reading, the
 // connection's own timer handles it.
 env::Time Http1Session::NextTimer() const {
   if (!AwaitsRequest()) return Patient() ? PatientUntil() : env::Time::Never();
-  if (out_.bytes() > 0 || connection_.unwritten()) return env::Time::Never();
+  if (Backlog() > 0 || connection_.unwritten()) return env::Time::Never();
   if (closing_) return linger_until_;
   if (request_ == Request::kNone) return last_progress_ + server_.options.idle_http1_timeout;
   // The timeout applies to the whole header, but to each pause within a body.
@@ -555,12 +444,6 @@ bool Http1Session::OnTimer() {
 void Http1Session::StartDrain() {
   keep_alive_ = false;
   if (!serving() && request_ == Request::kNone) closing_ = true;
-}
-
-}  // namespace
-
-std::unique_ptr<Session> NewHttp1Session(Connection& connection) {
-  return std::make_unique<Http1Session>(connection);
 }
 
 }  // namespace cairn::http

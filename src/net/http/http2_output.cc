@@ -21,7 +21,7 @@ nghttp2_nv StaticField(std::string_view name, std::string_view value) {
 }
 
 // A field whose name is never freed.
-nghttp2_nv Field(std::string_view name, std::string_view value) {
+nghttp2_nv Pair(std::string_view name, std::string_view value) {
   return {Bytes(name), Bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 
@@ -97,7 +97,7 @@ void Http2Output::SubmitTrailersOnly(Http2Stream& stream) {
   fields[n++] = StaticField(":status", "200");
   fields[n++] = StaticField("content-type", "application/grpc");
   fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
-  if (!stream.answer.message.empty()) fields[n++] = Field("grpc-message", stream.answer.message);
+  if (!stream.answer.message.empty()) fields[n++] = Pair("grpc-message", stream.answer.message);
   if (stream.answer.status == StatusCode::kUnimplemented) {
     fields[n++] = StaticField("grpc-accept-encoding", "identity");
   }
@@ -108,7 +108,7 @@ void Http2Output::SubmitTrailers(Http2Stream& stream) {
   std::array<nghttp2_nv, 2> fields;
   size_t n = 0;
   fields[n++] = StaticField("grpc-status", StatusCodeText(stream.answer.status));
-  if (!stream.answer.message.empty()) fields[n++] = Field("grpc-message", stream.answer.message);
+  if (!stream.answer.message.empty()) fields[n++] = Pair("grpc-message", stream.answer.message);
   wire_.SubmitTrailers(stream.id(), {fields.data(), n});
 }
 
@@ -120,14 +120,14 @@ void Http2Output::SubmitHttpHeaders(Http2Stream& stream, int status, std::string
   const std::string length_text = std::to_string(length);
   std::array<nghttp2_nv, 7> fields;
   size_t n = 0;
-  fields[n++] = Field(":status", status_text);
-  if (!type.empty()) fields[n++] = Field("content-type", type);
+  fields[n++] = Pair(":status", status_text);
+  if (!type.empty()) fields[n++] = Pair("content-type", type);
   if (IsPage(type)) fields[n++] = StaticField("content-security-policy", kPagePolicy);
-  if (length >= 0) fields[n++] = Field("content-length", length_text);
+  if (length >= 0) fields[n++] = Pair("content-length", length_text);
   if (const std::string_view origin = AllowedOrigin(server_.options, stream.head.origin);
       !origin.empty()) {
     fields[n++] = StaticField("access-control-allow-methods", kCorsMethods);
-    fields[n++] = Field("access-control-allow-origin", origin);
+    fields[n++] = Pair("access-control-allow-origin", origin);
     fields[n++] = StaticField("access-control-allow-headers", kCorsHeaders);
   }
   wire_.Respond(stream, {fields.data(), n}, body_follows);

@@ -58,6 +58,10 @@ class Session {
   virtual bool OnData(std::string_view /*bytes*/) { return true; }
   // Appends data to send until `out` has `limit` bytes or slightly more.
   virtual void Fill(std::string& /*out*/, size_t /*limit*/) {}
+  // Asked when Fill gives nothing. Returns about `limit` bytes that are written without a copy. They
+  // stay with the session until OnWritten has counted them.
+  virtual std::span<const std::string_view> Lend(size_t /*limit*/) { return {}; }
+  virtual void OnWritten(size_t /*bytes*/) {}
   // Whether the session is complete. Close the connection once everything is written.
   virtual bool finished() const { return false; }
   // The connection is gone. Ends every call. The session must not be used afterwards.
