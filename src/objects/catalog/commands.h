@@ -1,7 +1,8 @@
-// The catalog's command, for those who propose it.
+// The catalog's commands, for those who propose them.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "proto/cairn/objects.pb.h"
@@ -11,10 +12,19 @@ namespace cairn::objects {
 
 // The body is a catalogpb::Batch, and the reply a catalogpb::BatchReply.
 inline constexpr command::Kind kCatalogBatch{112};
+// The body is a catalogpb::Sweep, and the reply is empty.
+inline constexpr command::Kind kCatalogSweep{113};
 
 std::string EncodeBatch(const catalogpb::Batch& batch);
+std::string EncodeSweep(int64_t time);
 
-// Roughly the number of objects, slices or chores that the write changes.
+// Null if this kind of write has none.
+const catalogpb::Body* BodyOf(const catalogpb::Write& write);
+// The most slices that writing the body adds.
+uint64_t SlicesOf(const catalogpb::Body& body);
+// Roughly the number of objects and slices that the write changes. At most kMaxBatchWeight.
 size_t WeightOf(const catalogpb::Write& write);
+// Whether it is within the limits. This depends on no record.
+bool IsWellFormed(const catalogpb::Write& write);
 
 }  // namespace cairn::objects

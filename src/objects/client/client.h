@@ -51,7 +51,7 @@ struct ClientOptions {
 class Client {
  public:
   // Make and destroy it on the main loop, while the data loop does not run. Both executors outlive
-  // it. They may be the same.
+  // it, and so does a group that is still attached. The executors may be the same.
   static std::unique_ptr<Client> Create(env::Executor& data, env::Executor& main,
                                         ClientOptions options = {});
   virtual ~Client() = default;

@@ -1,0 +1,5 @@
+# Buckets, objects, uploads and access keys: the state machine of the store `files`, and its reads.
+cairn_library(objects_catalog
+  SOURCES bodies.cc chores.cc commands.cc judge.cc keys.cc listing.cc lists.cc machine.cc reads.cc records.cc writes.cc
+  DEPS cairn_objects_ledger cairn_objects_proto cairn_apply cairn_alarm cairn_lease cairn_mvcc)
+cairn_test(objects_catalog_test SOURCES lists_test.cc machine_test.cc DEPS cairn_objects_catalog cairn_env_sim)

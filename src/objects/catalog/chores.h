@@ -1,0 +1,25 @@
+// Chores: what a write leaves to later entries, so that its own stays short. They wait in two
+// queues. Any member may propose the command Sweep, which does some of them.
+#pragma once
+
+#include <cstdint>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::objects {
+
+class CatalogRecords;
+class Ledger;
+
+// `completed`: an object names all bytes of the parts.
+void DropPartsLater(CatalogRecords& records, uint64_t bucket, const catalogpb::Upload& upload,
+                    bool completed);
+void ForgetCompletionLater(CatalogRecords& records, uint64_t bucket, uint64_t upload, int64_t now);
+
+// Whether a Sweep with this time would do something. Outside of entries.
+bool HasChores(mvcc::Store& store, int64_t now);
+// The command Sweep. It must be all of its entry, because it lists `store` as it was before.
+void DoChores(mvcc::Store& store, CatalogRecords& records, Ledger& ledger, int64_t now);
+
+}  // namespace cairn::objects

@@ -1,0 +1,144 @@
+#include "src/objects/catalog/commands.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "src/objects/catalog/limits.h"
+#include "src/objects/ledger/ledger.h"
+
+namespace cairn::objects {
+namespace {
+
+using catalogpb::Write;
+
+std::string Encoded(command::Kind kind, const google::protobuf::MessageLite& body) {
+  std::string command(1, static_cast<char>(kind));
+  body.AppendToString(&command);
+  return command;
+}
+
+bool IsName(std::string_view name) { return !name.empty() && name.size() <= kMaxNameBytes; }
+bool IsKey(std::string_view key) { return !key.empty() && key.size() <= kMaxKeyBytes; }
+
+template <class Op>
+bool HasShortHashes(const Op& op) {
+  return op.etag().size() <= kMaxNameBytes && op.checksum().value().size() <= kMaxNameBytes;
+}
+
+bool AreHeaders(const google::protobuf::RepeatedPtrField<catalogpb::Header>& headers) {
+  size_t bytes = 0;
+  for (const catalogpb::Header& header : headers) {
+    if (header.name().empty()) return false;
+    bytes += header.name().size() + header.value().size();
+  }
+  return bytes <= kMaxHeaderBytes;
+}
+
+bool AreRanges(const catalogpb::Body& body) {
+  return std::ranges::all_of(body.shared(), [](const catalogpb::Range& range) {
+    const uint64_t bytes = range.list().bytes();
+    return range.list().count() > 0 && bytes <= kMaxObjectBytes && range.length() > 0 &&
+           range.length() <= bytes && range.offset() <= bytes - range.length();
+  });
+}
+
+bool IsBody(const catalogpb::Body& body, size_t max_data) {
+  const uint64_t slices = SlicesOf(body);
+  return body.data().size() <= max_data && AreRanges(body) &&
+         (body.has_draft() ? slices == 0 : slices < kMaxBatchWeight);
+}
+
+bool IsStage(const catalogpb::Body& body) {
+  const size_t items = static_cast<size_t>(body.slices_size() + body.shared_size());
+  return body.has_draft() && body.data().empty() && items > 0 && items <= kSlicesAtOnce &&
+         AreRanges(body);
+}
+
+bool IsPut(const catalogpb::Put& put) {
+  // Copying a range may fail halfway, and an object's list cannot be shortened again.
+  if (put.has_append_at() && (put.body().has_draft() || !put.body().shared().empty())) return false;
+  return IsBody(put.body(), put.append_at() == 0 ? kMaxInlineBytes : 0) && HasShortHashes(put) &&
+         AreHeaders(put.headers());
+}
+
+bool IsComplete(const catalogpb::Complete& complete) {
+  return !complete.sizes().empty() && static_cast<uint32_t>(complete.sizes_size()) <= kMaxParts &&
+         std::ranges::all_of(complete.sizes(), [](uint64_t n) { return n <= kMaxObjectBytes; }) &&
+         IsBody(complete.body(), 0) && HasShortHashes(complete) && IsName(complete.digest());
+}
+
+bool IsAccessKey(const catalogpb::AccessKey& key) {
+  return IsName(key.id()) && IsName(key.secret()) && IsName(key.name()) && IsName(key.account()) &&
+         key.grants_size() <= kMaxGrants &&
+         std::ranges::all_of(key.grants(), [](const catalogpb::Grant& grant) {
+           return IsName(grant.bucket()) && grant.prefix().size() <= kMaxKeyBytes;
+         });
+}
+
+}  // namespace
+
+std::string EncodeBatch(const catalogpb::Batch& batch) { return Encoded(kCatalogBatch, batch); }
+
+std::string EncodeSweep(int64_t time) {
+  catalogpb::Sweep sweep;
+  sweep.set_time(time);
+  return Encoded(kCatalogSweep, sweep);
+}
+
+const catalogpb::Body* BodyOf(const Write& write) {
+  if (write.has_put()) return &write.put().body();
+  if (write.has_put_part()) return &write.put_part().body();
+  if (write.has_complete()) return &write.complete().body();
+  return nullptr;
+}
+
+uint64_t SlicesOf(const catalogpb::Body& body) {
+  auto slices = static_cast<uint64_t>(body.slices_size());
+  for (const catalogpb::Range& range : body.shared()) slices += range.list().count();
+  return slices;
+}
+
+size_t WeightOf(const Write& write) {
+  if (write.has_stage()) return kSlicesAtOnce;
+  const catalogpb::Body* body = BodyOf(write);
+  const uint64_t items = body != nullptr
+                             ? SlicesOf(*body)
+                             : static_cast<uint64_t>(write.delete_objects().targets_size());
+  return std::min<uint64_t>(1 + items, kMaxBatchWeight);
+}
+
+bool IsWellFormed(const Write& write) {
+  const bool names_object = IsName(write.bucket()) && IsKey(write.key());
+  switch (write.op_case()) {
+    case Write::kAddAccessKey:
+      return IsAccessKey(write.add_access_key());
+    case Write::kRemoveAccessKey:
+      return IsName(write.remove_access_key());
+    case Write::kSetQuota:
+    case Write::kCreateBucket:
+    case Write::kDeleteBucket:
+      return IsName(write.bucket());
+    case Write::kPut:
+      return names_object && IsPut(write.put());
+    case Write::kDeleteObjects:
+      return IsName(write.bucket()) && write.delete_objects().targets_size() <= kMaxDeleteTargets;
+    case Write::kCreateUpload:
+      return names_object && write.create_upload().checksum().value().empty() &&
+             AreHeaders(write.create_upload().headers());
+    case Write::kPutPart:
+      return names_object && write.put_part().number() >= 1 &&
+             write.put_part().number() <= kMaxParts && IsBody(write.put_part().body(), 0) &&
+             HasShortHashes(write.put_part());
+    case Write::kComplete:
+      return names_object && IsComplete(write.complete());
+    case Write::kAbortUpload:
+      return names_object;
+    case Write::kStage:
+      return IsStage(write.stage());
+    case Write::OP_NOT_SET:
+      break;
+  }
+  return false;
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,31 @@
+// The keys of the catalog's records. docs/reference/formats/catalog.md lists them.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace cairn::objects::catalog_keys {
+
+inline constexpr std::string_view kState = "catalog/state";  // a system record
+
+// With an empty name, each of these is the prefix of all such keys.
+std::string AccessKey(std::string_view id);
+std::string AccessKeyName(std::string_view name);
+std::string Bucket(std::string_view name);
+std::string Object(uint64_t bucket, std::string_view key);
+
+// The prefix of all uploads whose keys begin with `prefix`.
+std::string Uploads(uint64_t bucket, std::string_view prefix);
+std::string Upload(uint64_t bucket, std::string_view key, uint64_t upload);
+std::string Parts(uint64_t bucket, uint64_t upload);
+std::string Part(uint64_t bucket, uint64_t upload, uint32_t number);
+std::string Completion(uint64_t bucket, uint64_t upload);
+
+enum class Queue : char { kNow = 'n', kLater = 'l' };
+std::string Chore(Queue queue, uint64_t position);
+
+// The first key behind all that begin with `prefix`, which is one of the above.
+std::string Behind(std::string prefix);
+
+}  // namespace cairn::objects::catalog_keys
