@@ -26,8 +26,8 @@ struct GatewayOptions {
   std::string region;  // empty: every region is accepted, and answers name us-east-1
   std::string domain;  // not empty: the host BUCKET.DOMAIN names a bucket
   size_t max_connections = 4096;
-  // For bodies that wait to be hashed, parsed or sent. Extents has a budget of its own. Each large
-  // transfer needs 128 KiB of it to begin, and gets 503 if it has waited for `patience`.
+  // For bodies that wait to be hashed or parsed. Extents has a budget of its own. Each large
+  // upload needs 128 KiB of it to begin, and gets 503 if it has waited for `patience`.
   size_t memory_bytes = 32 << 20;
   env::Duration patience = env::seconds(15);
   size_t hash_workers = 2;  // threads; they start with the first large body

@@ -1,0 +1,5 @@
+# S3's operations.
+cairn_library(s3_gateway
+  SOURCES acl.cc buckets.cc call.cc conditions.cc copy.cc delete.cc document.cc gateway.cc get.cc hash_queue.cc
+    lists.cc multipart.cc object_reader.cc operations.cc outcomes.cc put.cc records.cc transfers.cc
+  DEPS cairn_s3_protocol cairn_objects_client cairn_http absl::flat_hash_map)

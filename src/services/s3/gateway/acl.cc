@@ -1,0 +1,77 @@
+// The ACLs of buckets and objects. There is only one, "private": the owner has full control.
+#include <utility>
+
+#include "src/services/s3/gateway/document.h"
+#include "src/services/s3/gateway/operations.h"
+#include "src/services/s3/gateway/records.h"
+
+namespace cairn::s3 {
+namespace {
+
+bool IsPrivate(const XmlElement& policy, std::string_view account) {
+  const XmlElement* owner = policy.Child("Owner");
+  if (owner != nullptr && owner->TextOf("ID").value_or(account) != account) return false;
+  const XmlElement* grants = policy.Child("AccessControlList");
+  if (grants == nullptr || grants->children.empty()) return false;
+  for (const XmlElement& grant : grants->children) {
+    const XmlElement* grantee = grant.Child("Grantee");
+    if (grantee == nullptr || grantee->TextOf("ID") != account) return false;
+    if (grant.TextOf("Permission") != "FULL_CONTROL") return false;
+  }
+  return true;
+}
+
+MaybeError CheckPolicy(std::string_view document, std::string_view account) {
+  XmlElement policy;
+  if (auto error = ParseXml(document, "AccessControlPolicy", &policy)) {
+    if (error->code == ErrorCode::kMalformedXML) error->code = ErrorCode::kMalformedACLError;
+    return error;
+  }
+  if (IsPrivate(policy, account)) return std::nullopt;
+  return Error{ErrorCode::kAccessControlListNotSupported,
+               "the only ACL is \"private\"; give rights with `cairn key add` instead"};
+}
+
+}  // namespace
+
+void GetAcl(Call& call) {
+  catalogpb::Read read = call.NewRead();
+  if (call.operation() == Operation::kGetBucketAcl) {
+    read.set_get_bucket(true);
+  } else {
+    read.mutable_get()->set_head(true);
+  }
+  call.Read(std::move(read), [&call](const catalogpb::ReadReply& reply) {
+    XmlWriter xml("AccessControlPolicy");
+    AddAccount("Owner", reply.account(), xml);
+    xml.Open("AccessControlList").Open("Grant");
+    xml.Open("Grantee",
+             R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
+    xml.Text("ID", reply.account()).Text("DisplayName", reply.account()).Close();
+    xml.Text("Permission", "FULL_CONTROL");
+    call.ReplyXml(xml);
+  });
+}
+
+// It changes nothing, but the caller needs the right to change the bucket or the object.
+void PutAcl(Call& call) {
+  ReadDocument(call, [&call](std::string_view body) {
+    const bool of_object = call.operation() == Operation::kPutObjectAcl;
+    catalogpb::Read read;
+    catalogpb::Write& write = *read.mutable_check()->mutable_write() = call.NewWrite();
+    if (of_object) {
+      write.mutable_put()->mutable_conditions()->add_if_match("*");
+    } else {
+      write.set_delete_bucket(true);
+    }
+    call.Read(std::move(read), [&call, document = std::string(body)](const auto& reply) {
+      // Dispatch has refused any other value of the header.
+      if (!document.empty() || !call.request().Header("x-amz-acl")) {
+        if (auto error = CheckPolicy(document, reply.account())) return call.Fail(*error);
+      }
+      call.Reply(200);
+    });
+  });
+}
+
+}  // namespace cairn::s3

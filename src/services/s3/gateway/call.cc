@@ -1,0 +1,172 @@
+#include "src/services/s3/gateway/call.h"
+
+#include "src/base/log.h"
+#include "src/objects/catalog/limits.h"
+#include "src/objects/client/session.h"
+#include "src/services/s3/gateway/operations.h"
+#include "src/services/s3/gateway/records.h"
+
+namespace cairn::s3 {
+namespace {
+
+constexpr int kBrokenOff = 499;  // as in nginx's log
+
+}  // namespace
+
+http::AnswerFields& BeginFields(GatewayContext& context, std::string_view request_id) {
+  context.fields.Clear();
+  return context.fields.Add("Server", "cairn").Add("x-amz-request-id", request_id);
+}
+
+std::string NewRequestId(GatewayContext& context) {
+  return IdText(context.executor.random().Next());
+}
+
+Call::Call(GatewayContext& context, http::Exchange exchange)
+    : context_(context),
+      exchange_(exchange),
+      began_(context.executor.Now()),
+      id_(NewRequestId(context)),
+      ticket_(context.transfers) {
+  ++context_.totals.requests_in_flight;
+}
+
+Call::~Call() {
+  if (!ended_) End(kBrokenOff);
+}
+
+void Call::Start(const http::RawRequest& raw) {
+  if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
+  if (request_.bucket == "_cairn") return AnswerOwnPath();
+  if (auto error = ReadCredentials(request_, &credentials_)) return Fail(*error);
+  const auto known = context_.secrets.find(
+      absl::string_view(credentials_.access_key.data(), credentials_.access_key.size()));
+  // Only the store's present secret can prove a signature wrong.
+  if (known == context_.secrets.end() || Verify(known->second)) return FetchSecret();
+  Run();
+}
+
+void Call::AnswerOwnPath() {
+  if (request_.key != "health") {
+    return Fail(ErrorCode::kNoSuchKey, "the only path below /_cairn/ is /_cairn/health");
+  }
+  if (request_.raw.method != "GET" && request_.raw.method != "HEAD") {
+    return Fail(ErrorCode::kMethodNotAllowed, "/_cairn/health takes GET and HEAD");
+  }
+  if (!context_.client.serves() || context_.session.id() == objects::SessionId{}) {
+    return Fail(ErrorCode::kServiceUnavailable,
+                "the store \"files\" does not serve on this member, or has no leader");
+  }
+  Reply(200, Fields().Add("Content-Type", "text/plain"), "ok\n");
+}
+
+// An unknown key is not remembered. So a new one works at once, and wrong ones take no memory.
+void Call::FetchSecret() {
+  if (credentials_.access_key.size() > objects::kMaxNameBytes) {
+    return Fail(catalogpb::NO_SUCH_ACCESS_KEY);
+  }
+  catalogpb::Read read;
+  read.mutable_caller()->set_access_key(std::string(credentials_.access_key));
+  read.set_get_access_key(true);
+  Read(std::move(read), [this](const catalogpb::ReadReply& reply) {
+    const catalogpb::AccessKey& key = reply.access_keys(0);
+    // A removed key stays here until somebody uses it.
+    if (context_.secrets.size() > size_t{objects::kMaxAccessKeys}) context_.secrets.clear();
+    const KnownSecret& known = context_.secrets[key.id()] = {key.secret(), key.serial()};
+    if (auto error = Verify(known)) return Fail(*error);
+    Run();
+  });
+}
+
+MaybeError Call::Verify(const KnownSecret& known) {
+  key_serial_ = known.serial;
+  const int64_t now = context_.executor.UnixNanos() / 1'000'000'000;
+  return context_.verifier.Verify(request_, credentials_, known.secret, now, &payload_);
+}
+
+void Call::Run() {
+  Operation chosen{};
+  if (auto error = Dispatch(request_, &chosen)) return Fail(*error);
+  operation_ = static_cast<size_t>(chosen);
+  expected_owner_ = request_.Header("x-amz-expected-bucket-owner").value_or("");
+  RunOperation(*this);
+}
+
+void Call::OnUpload(std::string_view piece, bool last) {
+  if (!ended_) progress_->OnUpload(piece, last);
+}
+
+void Call::OnDrained() {
+  if (!ended_ && progress_) progress_->OnDrained();
+}
+
+void Call::Admit(size_t bytes, env::Task then) {
+  if (bytes <= kSmallBodyBytes) return then();
+  ticket_.Await(bytes, Guard([this, then = std::move(then)](bool admitted) mutable {
+                  if (admitted) return then();
+                  Fail(ErrorCode::kSlowDown,
+                       "this member has no memory for another large body; try again");
+                }));
+}
+
+void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
+                  objects::Done<catalogpb::WriteReply> done) {
+  if (!upload) return context_.client.Write(std::move(write), std::move(done));
+  // The callback cannot own it, because the client may outlive Extents.
+  auto& committing = context_.committing;
+  const auto kept = committing.insert(committing.end(), std::move(upload));
+  auto release = [&committing, kept,
+                  done = std::move(done)](Result<catalogpb::WriteReply>&& reply) mutable {
+    committing.erase(kept);
+    done(std::move(reply));
+  };
+  context_.client.Write(std::move(write), context_.lifetime.Guard(std::move(release)));
+}
+
+void Call::Reply(int status, const http::AnswerFields& fields, std::string_view body) {
+  End(status);
+  exchange_.Reply(status, fields, body);
+}
+
+void Call::ReplyXml(XmlWriter& xml, http::AnswerFields& fields) {
+  Reply(200, fields.Add("Content-Type", "application/xml"), xml.Finish());
+}
+
+void Call::Fail(const Error& error, http::AnswerFields& fields) {
+  if (error.code == ErrorCode::kInternalError) Log("an S3 request has failed", error);
+  Reply(HttpStatusOf(error.code), fields.Add("Content-Type", "application/xml"),
+        ErrorDocument(error, request_.raw_path, id_));
+}
+
+void Call::Fail(catalogpb::Outcome outcome) {
+  if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) {
+    context_.secrets.erase(std::string(credentials_.access_key));
+  }
+  Fail(ErrorOfOutcome(outcome));
+}
+
+void Call::End(int status) {
+  CHECK(!ended_, "a call is answered once");
+  ended_ = true;
+  --context_.totals.requests_in_flight;
+  GatewayStats::Operation& counts = context_.counts[operation_];
+  ++counts.answers[status];
+  counts.time.Observe(context_.executor.Now() - began_);
+}
+
+void Call::Break(const Error& why) {
+  Log("an S3 download is broken off", why);
+  End(kBrokenOff);
+  exchange_.Break();
+}
+
+void Call::Log(std::string_view message, const Error& error) {
+  if (const auto left_out = context_.log_limit.Allow(context_.executor.Now())) {
+    log::Warn(message, {{"request-id", id_},
+                        {"path", request_.raw_path},
+                        {"error", error.message},
+                        {"left-out", *left_out}});
+  }
+}
+
+}  // namespace cairn::s3

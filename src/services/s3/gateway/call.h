@@ -1,0 +1,161 @@
+// Call: one request, from its head to its answer. It checks the signature, and then runs the
+// operation, which reaches the store and the client through it. The server owns it, and destroys
+// it when the exchange has ended. That stops all its work, except a write that is on its way.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/base/lifetime.h"
+#include "src/net/http/exchange.h"
+#include "src/objects/client/client.h"
+#include "src/services/s3/gateway/context.h"
+#include "src/services/s3/gateway/outcomes.h"
+#include "src/services/s3/protocol/request.h"
+#include "src/services/s3/protocol/xml.h"
+
+namespace cairn::s3 {
+
+// The state of an operation that takes several steps. It lives as long as its call.
+class Progress {
+ public:
+  virtual ~Progress() = default;
+  virtual void OnUpload(std::string_view /*piece*/, bool /*last*/) {}
+  virtual void OnDrained() {}
+};
+
+// The fields that every answer has, in the buffer of the context.
+http::AnswerFields& BeginFields(GatewayContext& context, std::string_view request_id);
+std::string NewRequestId(GatewayContext& context);
+
+class Call final : public http::AnswerMaker {
+ public:
+  Call(GatewayContext& context, http::Exchange exchange);
+  ~Call() override;
+
+  void Start(const http::RawRequest& raw);
+  void OnUpload(std::string_view piece, bool last) override;
+  void OnDrained() override;
+
+  GatewayContext& context() { return context_; }
+  http::Exchange& exchange() { return exchange_; }
+  const Request& request() const { return request_; }
+  Operation operation() const { return static_cast<Operation>(operation_); }
+  Payload TakePayload() { return std::move(payload_); }
+
+  template <class T, class... Arguments>
+  T& Keep(Arguments&&... arguments) {
+    CHECK(progress_ == nullptr, "a call has one operation");
+    progress_ = std::make_unique<T>(*this, std::forward<Arguments>(arguments)...);
+    return static_cast<T&>(*progress_);
+  }
+  // Wraps a callback. It does nothing once the call has ended, because the request's views are gone.
+  template <class Callback>
+  auto Guard(Callback callback) {
+    return lifetime_.Guard([this, callback = std::move(callback)](auto&&... arguments) mutable {
+      if (!ended_) callback(std::forward<decltype(arguments)>(arguments)...);
+    });
+  }
+  // Runs `then` once the memory has room for a body of `bytes`, which may be at once. Call it once.
+  void Admit(size_t bytes, env::Task then);
+
+  // ---- The store. If it does not answer, the call fails, and `then` does not run.
+
+  // With the request's caller, bucket and key.
+  catalogpb::Read NewRead() const { return Addressed<catalogpb::Read>(); }
+  catalogpb::Write NewWrite() const { return Addressed<catalogpb::Write>(); }
+  // `then` gets the reply, whatever its outcome.
+  template <class Then>
+  void TryRead(catalogpb::Read read, Then then) {
+    context_.client.Read(std::move(read), OnReply<catalogpb::ReadReply>(std::move(then)));
+  }
+  // `upload` has written the body's slices. It stays until the write has an outcome.
+  template <class Then>
+  void TryWrite(catalogpb::Write write, std::shared_ptr<objects::Upload> upload, Then then) {
+    Commit(std::move(write), std::move(upload), OnReply<catalogpb::WriteReply>(std::move(then)));
+  }
+  // With another outcome than OK, these two fail the call too.
+  template <class Then>
+  void Read(catalogpb::Read read, Then then) {
+    TryRead(std::move(read), IfOk(std::move(then)));
+  }
+  template <class Then>
+  void Write(catalogpb::Write write, Then then) {
+    TryWrite(std::move(write), nullptr, IfOk(std::move(then)));
+  }
+
+  // ---- The answer. All but Fields end the call.
+
+  // Begins the fields of the answer. All calls share their buffer, so answer before you return.
+  http::AnswerFields& Fields() { return BeginFields(context_, id_); }
+  void Reply(int status, const http::AnswerFields& fields, std::string_view body = {});
+  void Reply(int status) { Reply(status, Fields()); }
+  void ReplyXml(XmlWriter& xml, http::AnswerFields& fields);
+  void ReplyXml(XmlWriter& xml) { ReplyXml(xml, Fields()); }
+  void Fail(const Error& error, http::AnswerFields& fields);
+  void Fail(const Error& error) { Fail(error, Fields()); }
+  void Fail(ErrorCode code, std::string message) { Fail({code, std::move(message)}); }
+  void Fail(catalogpb::Outcome outcome);
+  // An answer that was begun on the exchange is complete.
+  void End(int status);
+  // It cannot be completed.
+  void Break(const Error& why);
+
+ private:
+  template <class Message>
+  Message Addressed() const {
+    Message message;
+    message.mutable_caller()->set_access_key(std::string(credentials_.access_key));
+    message.mutable_caller()->set_key_serial(key_serial_);
+    if (!expected_owner_.empty()) {
+      message.mutable_caller()->set_expected_owner(std::string(expected_owner_));
+    }
+    message.set_bucket(request_.bucket);
+    message.set_key(request_.key);
+    return message;
+  }
+  template <class Message, class Then>
+  auto OnReply(Then then) {
+    return Guard([this, then = std::move(then)](Result<Message>&& reply) mutable {
+      if (!reply.ok()) return Fail(ErrorOfStore(reply.status()));
+      then(*reply);
+    });
+  }
+  template <class Then>
+  auto IfOk(Then then) {
+    return [this, then = std::move(then)](auto& reply) mutable {
+      if (reply.outcome() != catalogpb::OK) return Fail(reply.outcome());
+      then(reply);
+    };
+  }
+
+  void AnswerOwnPath();
+  void FetchSecret();
+  MaybeError Verify(const KnownSecret& known);
+  void Run();
+  void Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
+              objects::Done<catalogpb::WriteReply> done);
+  void Log(std::string_view message, const Error& error);
+
+  GatewayContext& context_;
+  http::Exchange exchange_;
+  const env::Time began_;
+  const std::string id_;
+  Request request_;
+  Credentials credentials_;
+  uint64_t key_serial_ = 0;
+  Payload payload_;
+  std::string_view expected_owner_;
+  size_t operation_ = kOperations;
+  bool ended_ = false;
+  Transfers::Ticket ticket_;
+  std::unique_ptr<Progress> progress_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::s3

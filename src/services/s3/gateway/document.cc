@@ -1,0 +1,54 @@
+#include "src/services/s3/gateway/document.h"
+
+#include <string>
+#include <utility>
+
+#include "src/services/s3/protocol/body.h"
+#include "src/services/s3/protocol/limits.h"
+
+namespace cairn::s3 {
+namespace {
+
+class DocumentReader final : public Progress {
+ public:
+  DocumentReader(Call& call, const BodyPlan& plan, absl::AnyInvocable<void(std::string_view)> then)
+      : call_(call), decoder_(plan), hasher_(plan), then_(std::move(then)) {}
+
+  void OnUpload(std::string_view piece, bool last) override {
+    const size_t before = text_.size();
+    const auto append = [this](std::string_view content) { text_ += content; };
+    if (auto error = decoder_.Feed(piece, last, append)) return call_.Fail(*error);
+    hasher_.Announce(decoder_.TakeChunks());
+    hasher_.Update(std::string_view(text_).substr(before));
+    if (!last) return;
+    BodyDigests digests;
+    if (auto error = hasher_.Finish(decoder_, &digests)) return call_.Fail(*error);
+    then_(std::exchange(text_, {}));
+  }
+
+ private:
+  Call& call_;
+  BodyDecoder decoder_;
+  BodyHasher hasher_;
+  std::string text_;
+  absl::AnyInvocable<void(std::string_view)> then_;
+};
+
+}  // namespace
+
+void ReadDocument(Call& call, absl::AnyInvocable<void(std::string_view)> then) {
+  const bool completes = call.operation() == Operation::kCompleteMultipartUpload;
+  const BodyKind kind = completes ? BodyKind::kCompletion : BodyKind::kXml;
+  BodyPlan plan;
+  if (auto error = PlanBody(call.request(), call.TakePayload(), kind, &plan)) {
+    return call.Fail(*error);
+  }
+  if (call.operation() == Operation::kDeleteObjects && plan.md5.empty() && !plan.checksum_given()) {
+    return call.Fail(ErrorCode::kInvalidRequest,
+                     "DeleteObjects needs Content-MD5 or an x-amz-checksum header");
+  }
+  call.Keep<DocumentReader>(plan, std::move(then));
+  call.Admit(plan.size.value_or(kMaxXmlBytes), [&call] { call.exchange().ReadBody(); });
+}
+
+}  // namespace cairn::s3

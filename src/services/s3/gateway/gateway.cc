@@ -1,0 +1,77 @@
+#include "src/services/s3/gateway/gateway.h"
+
+#include <utility>
+
+#include "src/net/http/exchange.h"
+#include "src/services/s3/gateway/call.h"
+#include "src/services/s3/gateway/context.h"
+#include "src/services/s3/protocol/limits.h"
+
+namespace cairn::s3 {
+namespace {
+
+http::Options ServerOptionsOf(const GatewayOptions& options) {
+  http::Options server;
+  server.max_header_bytes = kMaxHeadBytes;
+  server.max_connections = options.max_connections;
+  return server;
+}
+
+class ServingGateway final : public Gateway, http::ExchangeHandler {
+ public:
+  ServingGateway(env::Env env, objects::Client& client, objects::Session& session,
+                 objects::Extents& extents, const GatewayOptions& options)
+      : context_{env.executor, client, session, extents, options},
+        server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
+    for (size_t i = 0; i < kOperations; ++i) {
+      context_.counts[i].name = NameOf(static_cast<Operation>(i));
+    }
+    context_.counts[kOperations].name = "Other";
+  }
+
+  Result<env::Address> Listen(const env::Address& address) override {
+    return server_->Listen(address);
+  }
+
+  void Shutdown(env::Duration grace, env::Task done) override {
+    server_->Shutdown(grace, std::move(done));
+  }
+
+  GatewayStats stats() const override {
+    GatewayStats stats = context_.totals;
+    stats.connections = server_->stats().connections;
+    for (const GatewayStats::Operation& counts : context_.counts) {
+      if (!counts.answers.empty()) stats.operations.push_back(counts);
+    }
+    return stats;
+  }
+
+ private:
+  void OnRequest(const http::RawRequest& request, http::Exchange exchange) override {
+    auto owned = std::make_unique<Call>(context_, exchange);
+    Call& call = *owned;
+    exchange.Attach(std::move(owned));
+    if (!exchange.ended()) call.Start(request);
+  }
+
+  void OnRefused(int status, http::Exchange exchange) override {
+    const Error error = ErrorOfRefusal(status);
+    const std::string id = NewRequestId(context_);
+    exchange.Reply(HttpStatusOf(error.code),
+                   BeginFields(context_, id).Add("Content-Type", "application/xml"),
+                   ErrorDocument(error, {}, id));
+  }
+
+  GatewayContext context_;
+  const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first
+};
+
+}  // namespace
+
+std::unique_ptr<Gateway> Gateway::Create(env::Env env, objects::Client& client,
+                                         objects::Session& session, objects::Extents& extents,
+                                         const GatewayOptions& options) {
+  return std::make_unique<ServingGateway>(env, client, session, extents, options);
+}
+
+}  // namespace cairn::s3

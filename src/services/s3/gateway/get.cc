@@ -1,0 +1,178 @@
+// GetObject and HeadObject. A small object costs one read of the store, and one of a disk.
+#include <array>
+#include <string>
+#include <utility>
+
+#include "src/services/s3/gateway/conditions.h"
+#include "src/services/s3/gateway/object_reader.h"
+#include "src/services/s3/gateway/operations.h"
+#include "src/services/s3/gateway/records.h"
+#include "src/services/s3/protocol/ranges.h"
+#include "src/services/s3/protocol/times.h"
+
+namespace cairn::s3 {
+namespace {
+
+// The stored headers that a parameter may replace. Some clients know only HTTP's usual spelling.
+struct ContentHeader {
+  std::string_view stored, spelled, parameter;
+};
+constexpr std::array<ContentHeader, 6> kContentHeaders = {{
+    {"content-type", "Content-Type", "response-content-type"},
+    {"content-encoding", "Content-Encoding", "response-content-encoding"},
+    {"content-language", "Content-Language", "response-content-language"},
+    {"content-disposition", "Content-Disposition", "response-content-disposition"},
+    {"cache-control", "Cache-Control", "response-cache-control"},
+    {"expires", "Expires", "response-expires"},
+}};
+
+void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
+                      http::AnswerFields& fields) {
+  for (const ContentHeader& known : kContentHeaders) {
+    std::optional<std::string_view> value = request.Query(known.parameter);
+    for (const catalogpb::Header& header : stored) {
+      if (!value && header.name() == known.stored) value = header.value();
+    }
+    if (!value && known.stored == "content-type") value = "binary/octet-stream";
+    if (value) fields.Add(known.spelled, *value);
+  }
+  for (const catalogpb::Header& header : stored) {
+    if (header.name().starts_with("x-amz-meta-")) fields.Add(header.name(), header.value());
+  }
+}
+
+http::AnswerFields& VersionFields(Call& call, const catalogpb::Object& object) {
+  return call.Fields()
+      .Add("ETag", QuotedEtag(object.etag()))
+      .Add("Last-Modified", HttpTime(object.modified() / 1000));
+}
+
+// `partial`: a range or a part was asked for.
+int StatusOfFound(const catalogpb::ReadReply& found, bool partial) {
+  // Content-Range cannot name an empty part.
+  return partial && found.length() > 0 ? 206 : 200;
+}
+
+http::AnswerFields& FieldsOfFound(Call& call, const catalogpb::ReadReply& found, bool partial) {
+  const Request& request = call.request();
+  const catalogpb::Object& object = found.object();
+  http::AnswerFields& fields = VersionFields(call, object).Add("Accept-Ranges", "bytes");
+  AddStoredHeaders(request, found.headers(), fields);
+  if (StatusOfFound(found, partial) == 206) {
+    fields.Add("Content-Range",
+               ContentRange(ByteRange{found.offset(), found.length()}, object.size()));
+  }
+  if (object.parts() > 0 && request.Query("partNumber")) {
+    fields.Add("x-amz-mp-parts-count", uint64_t{object.parts()});
+  }
+  if (!partial && request.Header("x-amz-checksum-mode") == "ENABLED") {
+    AddChecksumFields(object, fields);
+  }
+  return fields;
+}
+
+// Sends bytes from the disks. The head waits for the first of them, so that a failure up to then
+// is an error that the client can read.
+class ObjectSender final : public Progress {
+ public:
+  ObjectSender(Call& call, catalogpb::ReadReply found, bool partial)
+      : call_(call), found_(std::move(found)), partial_(partial), reader_(call.context(), found_) {}
+
+  // Extents counts the pieces against its memory until it is asked for more.
+  void OnDrained() override {
+    if (std::exchange(awaits_client_, false)) Pull();
+  }
+
+  // Only this object ends the call, and never while it pulls. So there is no need for a guard.
+  void Pull() {
+    reader_.Next([this](const Result<ObjectReader::Pieces>& pieces) {
+      if (pieces.ok()) return Send(*pieces);
+      const Error error = ErrorOfBytes(pieces.status());
+      begun_ ? call_.Break(error) : call_.Fail(error);
+    });
+  }
+
+ private:
+  void Send(const ObjectReader::Pieces& pieces) {
+    const int status = StatusOfFound(found_, partial_);
+    if (!std::exchange(begun_, true)) {
+      call_.exchange().Begin(status, FieldsOfFound(call_, found_, partial_), found_.length());
+    }
+    GatewayContext& context = call_.context();
+    for (const SharedBytes& piece : pieces) context.totals.object_bytes_sent += piece.size();
+    call_.exchange().Send(pieces);
+    if (reader_.at_end()) return call_.End(status);
+    awaits_client_ = true;
+  }
+
+  Call& call_;
+  const catalogpb::ReadReply found_;
+  const bool partial_;
+  ObjectReader reader_;
+  bool begun_ = false;
+  bool awaits_client_ = false;
+};
+
+void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t part);
+
+void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool partial) {
+  if (!found.has_object()) return call.Fail(found.outcome());
+  const catalogpb::Object& object = found.object();
+  const Verdict verdict = JudgeRead(call.request(), kReadConditions, object);
+  if (verdict == Verdict::kFails) return call.Fail(catalogpb::PRECONDITION_FAILED);
+  if (verdict == Verdict::kNotModified) return call.Reply(304, VersionFields(call, object));
+  if (ranged && !RangeApplies(call.request(), object)) return FindObject(call, std::nullopt, 0);
+  if (found.outcome() == catalogpb::INVALID_RANGE) {
+    return call.Fail(ErrorOfOutcome(found.outcome()),
+                     call.Fields().Add("Content-Range", ContentRange(std::nullopt, object.size())));
+  }
+  if (found.outcome() != catalogpb::OK) return call.Fail(found.outcome());
+
+  const int status = StatusOfFound(found, partial);
+  if (call.operation() == Operation::kHeadObject) {
+    call.exchange().Begin(status, FieldsOfFound(call, found, partial), found.length());
+    return call.End(status);
+  }
+  if (found.data().size() == found.length()) {
+    call.context().totals.object_bytes_sent += found.length();
+    return call.Reply(status, FieldsOfFound(call, found, partial), found.data());
+  }
+  call.Keep<ObjectSender>(std::move(found), partial).Pull();
+}
+
+void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t part) {
+  catalogpb::Read read = call.NewRead();
+  catalogpb::Get& get = *read.mutable_get();
+  get.set_head(call.operation() == Operation::kHeadObject);
+  get.set_part(part);
+  if (range && range->first) get.set_first(*range->first);
+  if (range && range->last) get.set_last(*range->last);
+  call.TryRead(std::move(read), [&call, ranged = range.has_value(), part](auto& found) {
+    AnswerFound(call, found, ranged, ranged || part != 0);
+  });
+}
+
+}  // namespace
+
+void GetObject(Call& call) {
+  const Request& request = call.request();
+  const auto range = request.Header("range");
+  uint32_t part = 0;
+  if (request.Query("partNumber")) {
+    if (auto error = ReadPartNumber(request, &part)) return call.Fail(*error);
+    if (range) return call.Fail(ErrorCode::kInvalidRequest, "give Range or partNumber, not both");
+  }
+  FindObject(call, range ? ParseRange(*range) : std::nullopt, part);
+}
+
+// No object has tags. Clients ask for them before a large copy.
+void GetObjectTagging(Call& call) {
+  catalogpb::Read read = call.NewRead();
+  read.mutable_get()->set_head(true);
+  call.Read(std::move(read), [&call](const catalogpb::ReadReply&) {
+    XmlWriter xml("Tagging");
+    call.ReplyXml(xml.Open("TagSet"));
+  });
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,49 @@
+// Threads for the hashes of large bodies. MD5 alone would take most of the data loop.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/env/executor.h"
+
+namespace cairn::s3 {
+
+class HashWorkers {
+ public:
+  HashWorkers(env::Executor& executor, size_t count);
+
+ private:
+  friend class HashQueue;
+  struct Lane {
+    std::unique_ptr<env::Worker> worker;  // made when it is first needed
+    size_t queued_bytes = 0;
+  };
+  Lane& LeastBusy();
+
+  env::Executor& executor_;
+  std::vector<Lane> lanes_;
+};
+
+// The jobs of one body. They run in order, and never two at once.
+class HashQueue {
+ public:
+  // `on_progress` runs on the loop after each job, unless the queue is destroyed.
+  HashQueue(HashWorkers& workers, env::Task on_progress);
+
+  // `work` hashes this many bytes. It may outlive the queue, so it must own all that it uses.
+  void Run(size_t bytes, env::Task work);
+  size_t queued_bytes() const { return queued_bytes_; }
+  bool idle() const { return jobs_ == 0; }
+
+ private:
+  HashWorkers& workers_;
+  env::Task on_progress_;
+  HashWorkers::Lane* lane_ = nullptr;
+  size_t jobs_ = 0;
+  size_t queued_bytes_ = 0;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::s3

@@ -1,0 +1,79 @@
+#include "src/services/s3/gateway/outcomes.h"
+
+#include <string>
+
+namespace cairn::s3 {
+
+Error ErrorOfOutcome(catalogpb::Outcome outcome) {
+  using enum ErrorCode;
+  switch (outcome) {
+    case catalogpb::MALFORMED:
+      return {kInvalidArgument, "a name, a header or a condition is longer than the store allows"};
+    case catalogpb::NO_SUCH_ACCESS_KEY:
+      return {kInvalidAccessKeyId, "the access key does not exist; see `cairn key ls`"};
+    case catalogpb::ACCESS_DENIED:
+      return {kAccessDenied,
+              "the access key has no right to this, or the bucket has another owner"};
+    case catalogpb::NO_SUCH_BUCKET:
+      return {kNoSuchBucket, "the bucket does not exist"};
+    case catalogpb::NO_SUCH_OBJECT:
+      return {kNoSuchKey, "the bucket has no object with this key"};
+    case catalogpb::NO_SUCH_UPLOAD:
+      return {kNoSuchUpload, "the key has no such upload; it may have been completed or aborted"};
+    case catalogpb::NO_SUCH_PART:
+      return {kInvalidPart, "the object has no part with this number"};
+    case catalogpb::ALREADY_EXISTS:
+      return {kBucketAlreadyExists, "another account has a bucket with this name"};
+    case catalogpb::BUCKET_NOT_EMPTY:
+      return {kBucketNotEmpty, "the bucket still has objects; delete them first"};
+    case catalogpb::PRECONDITION_FAILED:
+      return {kPreconditionFailed, "a condition of the request does not hold for the object"};
+    case catalogpb::INVALID_WRITE_OFFSET:
+      return {kInvalidWriteOffset, "x-amz-write-offset-bytes is not the size of the object"};
+    case catalogpb::INVALID_RANGE:
+      return {kInvalidRange, "the object has no byte in this range"};
+    case catalogpb::QUOTA_EXCEEDED:
+      return {kQuotaExceeded, "the bucket would exceed its quota; see `cairn bucket ls`"};
+    case catalogpb::NO_SPACE:
+      return {kStorageFull, "the store \"files\" has no room for more records; deletes work"};
+    case catalogpb::CHANGED:
+      return {kServiceUnavailable, "other writes kept changing what this one needs; try again"};
+    case catalogpb::SESSION_ENDED:
+      return {kServiceUnavailable, "this member was cut off during the write; try again"};
+    default:
+      return {kInternalError, "the store gave the outcome " + std::to_string(outcome)};
+  }
+}
+
+Error ErrorOfStore(const Status& status) {
+  using enum ErrorCode;
+  if (status.outcome_unknown()) {
+    return {kServiceUnavailable, "the write may or may not take effect: " + status.message()};
+  }
+  switch (status.code()) {
+    case StatusCode::kUnavailable:
+    case StatusCode::kDeadlineExceeded:
+      return {kServiceUnavailable, "the store \"files\" does not answer: " + status.message()};
+    case StatusCode::kResourceExhausted:
+      return {kSlowDown, "this member has too many open requests: " + status.message()};
+    default:
+      return {kInternalError, "the store \"files\" has failed: " + status.message()};
+  }
+}
+
+Error ErrorOfBytes(const Status& status) {
+  using enum ErrorCode;
+  switch (status.code()) {
+    case StatusCode::kResourceExhausted:
+      return {kStorageFull, "the disks are full; reads and deletes work: " + status.message()};
+    case StatusCode::kUnavailable:
+    case StatusCode::kDeadlineExceeded:
+      return {kServiceUnavailable, "the disks cannot be reached: " + status.message()};
+    case StatusCode::kNotFound:
+      return {kServiceUnavailable, "the object was deleted meanwhile: " + status.message()};
+    default:
+      return {kInternalError, "the bytes of the object cannot be read: " + status.message()};
+  }
+}
+
+}  // namespace cairn::s3

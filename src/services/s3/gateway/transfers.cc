@@ -1,0 +1,59 @@
+#include "src/services/s3/gateway/transfers.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::s3 {
+
+Transfers::Ticket::~Ticket() {
+  if (admitted_) {
+    transfers_.used_bytes_ -= bytes_;
+    --transfers_.running_;
+  } else if (done_) {
+    transfers_.waiting_.erase(place_);
+    transfers_.executor_.Cancel(timer_);
+  }
+  if (!transfers_.waiting_.empty()) transfers_.admit_.Request();
+}
+
+void Transfers::Ticket::Await(size_t bytes, absl::AnyInvocable<void(bool)> done) {
+  CHECK(!admitted_ && !done_, "a ticket is used once");
+  // Otherwise it would never fit.
+  bytes_ = std::min(bytes, transfers_.memory_bytes_);
+  done_ = std::move(done);
+  const bool first = transfers_.waiting_.empty();
+  place_ = transfers_.waiting_.insert(transfers_.waiting_.end(), this);
+  if (first && transfers_.used_bytes_ + bytes_ <= transfers_.memory_bytes_) return EndWait(true);
+  env::Executor& executor = transfers_.executor_;
+  timer_ = executor.Schedule(executor.Now() + transfers_.patience_, [this] {
+    timer_ = {};
+    EndWait(false);
+  });
+}
+
+void Transfers::Ticket::EndWait(bool admit) {
+  transfers_.waiting_.erase(place_);
+  if (timer_ != env::TimerId{}) transfers_.executor_.Cancel(timer_);
+  if (admit) {
+    admitted_ = true;
+    transfers_.used_bytes_ += bytes_;
+    ++transfers_.running_;
+  }
+  std::exchange(done_, nullptr)(admit);
+}
+
+Transfers::Transfers(env::Executor& executor, size_t memory_bytes, env::Duration patience)
+    : executor_(executor), memory_bytes_(memory_bytes), patience_(patience) {}
+
+size_t Transfers::window() const {
+  constexpr size_t kMostBytes = 1 << 20;
+  return std::clamp(memory_bytes_ / std::max<size_t>(running_, 1), kStreamBytes, kMostBytes);
+}
+
+void Transfers::AdmitWaiting() {
+  while (!waiting_.empty() && used_bytes_ + waiting_.front()->bytes_ <= memory_bytes_) {
+    waiting_.front()->EndWait(true);
+  }
+}
+
+}  // namespace cairn::s3

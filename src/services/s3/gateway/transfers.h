@@ -1,0 +1,61 @@
+// Transfers: shares the gateway's memory among large bodies. One that does not fit waits for its
+// turn, and meanwhile nothing of it is read.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstddef>
+#include <list>
+
+#include "src/env/executor.h"
+
+namespace cairn::s3 {
+
+// A body up to this size never waits, and is hashed on the loop.
+inline constexpr size_t kSmallBodyBytes = 64 << 10;
+// What a streaming body needs to begin. It gets more while few others stream.
+inline constexpr size_t kStreamBytes = 128 << 10;
+
+class Transfers {
+ public:
+  // A place in the queue, and then a share of the memory. Destroying it gives up either.
+  class Ticket {
+   public:
+    explicit Ticket(Transfers& transfers) : transfers_(transfers) {}
+    Ticket(const Ticket&) = delete;
+    Ticket& operator=(const Ticket&) = delete;
+    ~Ticket();
+
+    // Call it once. `done` gets false if the patience has run out. It may run inside this call.
+    void Await(size_t bytes, absl::AnyInvocable<void(bool)> done);
+
+   private:
+    friend class Transfers;
+    void EndWait(bool admit);
+
+    Transfers& transfers_;
+    size_t bytes_ = 0;
+    bool admitted_ = false;
+    absl::AnyInvocable<void(bool)> done_;  // set while it is in the queue
+    std::list<Ticket*>::iterator place_;
+    env::TimerId timer_;
+  };
+
+  Transfers(env::Executor& executor, size_t memory_bytes, env::Duration patience);
+
+  // How many bytes one streaming body may hold now.
+  size_t window() const;
+
+ private:
+  void AdmitWaiting();
+
+  env::Executor& executor_;
+  const size_t memory_bytes_;
+  const env::Duration patience_;
+  size_t used_bytes_ = 0;
+  size_t running_ = 0;
+  std::list<Ticket*> waiting_;
+  env::TurnTask admit_{executor_, [this] { AdmitWaiting(); }};
+};
+
+}  // namespace cairn::s3
