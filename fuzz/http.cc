@@ -3,13 +3,15 @@
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
 #include "src/net/http/client.h"
+#include "src/net/http/exchange.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"
 
 namespace cairn::http::http_target {
 
 constexpr uint8_t kTight = 1, kSites = 2, kWaits = 4, kShutsDown = 8;
-constexpr uint8_t kToClient = 16;  // http2 only: the bytes are a server's
+constexpr uint8_t kToClient = 16;   // http2 only: the bytes are a server's
+constexpr uint8_t kExchanges = 32;  // the server is one of exchange.h
 constexpr env::Duration kMoment = env::milliseconds(1);
 
 // The other side.
@@ -99,6 +101,43 @@ void AddHandlers(Server& server, env::Executor& executor) {
   });
 }
 
+// The letters of the target say what it does: 'l' acts late, 'n' answers without the body, and 'p'
+// pauses after each piece.
+struct ExchangeTaker final : ExchangeHandler {
+  struct Taker final : AnswerMaker {
+    Taker(ExchangeTaker& o, Exchange e, bool p) : owner(o), exchange(e), pauses(p) {}
+    void OnUpload(std::string_view piece, bool last) override {
+      CHECK(!exchange.ended() && !std::exchange(ended, last));
+      if (last || piece.starts_with('!')) return exchange.Begin(200, {}, 0);
+      if (!pauses) return;
+      exchange.PauseBody();
+      owner.Later([e = exchange]() mutable { e.ReadBody(); });
+    }
+    ExchangeTaker& owner;
+    Exchange exchange;
+    bool pauses;
+    bool ended = false;
+  };
+
+  explicit ExchangeTaker(env::Executor& e) : executor(e) {}
+  void Later(env::Task task) { executor.Schedule(executor.Now() + 3 * kMoment, std::move(task)); }
+  void OnRequest(const RawRequest& request, Exchange exchange) override {
+    const auto has = [&](char c) { return request.target.find(c) != std::string_view::npos; };
+    exchange.Attach(std::make_unique<Taker>(*this, exchange, has('p')));
+    auto act = [&request, exchange, refuses = has('n')]() mutable {
+      if (exchange.ended()) return;
+      if (!refuses) return exchange.ReadBody();
+      AnswerFields fields;
+      for (const Field& field : request.fields) fields.Add(field.name, field.value);
+      exchange.Reply(403, fields, request.target);
+    };
+    has('l') ? Later(act) : act();
+  }
+  void OnRefused(int status, Exchange exchange) override { exchange.Reply(status, {}, "refused"); }
+
+  env::Executor& executor;
+};
+
 Options OptionsOf(uint8_t settings) {
   Options options;
   options.metadata = {"token"};
@@ -122,7 +161,10 @@ Options OptionsOf(uint8_t settings) {
 
 void ToServer(uint8_t settings, const std::vector<std::string_view>& pieces) {
   fuzz::Machine machine;
-  const auto server = Server::Create(machine.env(), OptionsOf(settings));
+  ExchangeTaker taker(machine.env().executor);
+  const auto server = (settings & kExchanges) != 0
+                          ? NewExchangeServer(machine.env(), OptionsOf(settings), &taker)
+                          : Server::Create(machine.env(), OptionsOf(settings));
   AddHandlers(*server, machine.env().executor);
   Peer client;
   client.stream = machine.env().network.Connect(server->Listen({"m:1"}).value());
@@ -199,13 +241,17 @@ std::vector<std::string> Http1Seeds() {
   const std::string chunks =
       "Transfer-Encoding: chunked\r\n\r\n3;a=b\r\nabc\r\n1\r\n!\r\n0\r\n\r\n";
   const std::string body = "Expect: 100-continue\r\nContent-Length: 4\r\n\r\nbody";
-  return WithSettings({
+  std::vector<std::string> seeds = WithSettings({
       "GET /late" + head + "\r\nHEAD http://a/echo/x?y" + head + "token: t\r\nsite: a\r\n\r\n",
       "OPTIONS *" + head + "Origin: http://page\r\n\r\n",
       "GET /open HTTP/1.0\r\nHost: a.stores:1\r\nConnection: keep-alive\r\n\r\n",
       "POST /echo/" + head + body + "POST /open" + head + chunks,
       "PUT /upload" + head + body + "PUT /upload" + head + chunks,
   });
+  const std::string puts =
+      "PUT /l" + head + body + "PUT /p" + head + chunks + "PUT /n" + head + chunks;
+  seeds.push_back(fuzz::WithByte(kExchanges | kWaits, fuzz::WithByte(7, puts)));
+  return seeds;
 }
 
 std::vector<std::string> Http2Seeds() {
