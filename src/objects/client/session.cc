@@ -1,0 +1,303 @@
+#include "src/objects/client/session.h"
+
+#include <absl/container/flat_hash_map.h>
+
+#include <set>
+#include <utility>
+
+#include "src/base/lifetime.h"
+#include "src/base/log.h"
+#include "src/objects/client/client.h"
+#include "src/objects/ledger/placement.h"
+#include "src/objects/ledger/records.h"
+#include "src/store/lease/query.h"
+
+namespace cairn::objects {
+namespace {
+
+// Further damage is reported when a read meets it again.
+constexpr size_t kMaxDamageReports = 1024;
+
+Status NoSession() { return {StatusCode::kUnavailable, "this writer has no session in the store"}; }
+
+Result<pb::LedgerReply> ParseLedgerReply(const Result<std::string>& bytes) {
+  if (!bytes.ok()) return bytes.status();
+  pb::LedgerReply reply;
+  if (!ParseRecord(*bytes, &reply)) return DamagedLedger();
+  return reply;
+}
+
+Chain ChainOfReply(ExtentId extent, const pb::LedgerReply& reply) {
+  Chain chain{extent, {}};
+  chain.places.reserve(reply.chain_size());
+  for (const pb::LedgerReply::Place& place : reply.chain()) {
+    chain.places.push_back({DiskId(place.disk()), place.generation(), {place.address()}});
+  }
+  return chain;
+}
+
+Result<std::string> LookUpExtent(mvcc::Store& store, ExtentId extent) {
+  pb::ExtentRecord record;
+  const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
+  if (!found.ok()) return found.status();
+  if (!*found || record.random() != extent.random || IsDead(record)) {
+    return Status(StatusCode::kNotFound, "the extent was freed");
+  }
+  pb::LedgerReply reply;
+  DescribeChain(record, ReadNodes(store), &reply);
+  return reply.SerializeAsString();
+}
+
+// One byte for each extent, which is 1 if it should be sealed.
+Result<std::string> ReviewExtents(mvcc::Store& store, const std::vector<ExtentId>& extents) {
+  const NodeRecords nodes = ReadNodes(store);
+  std::string verdicts;
+  pb::ExtentRecord record;
+  for (const ExtentId extent : extents) {
+    const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
+    if (!found.ok()) return found.status();
+    verdicts.push_back(*found && ShouldRetire(record, nodes) ? 1 : 0);
+  }
+  return verdicts;
+}
+
+class StoreSession final : public Session {
+ public:
+  StoreSession(env::Executor& executor, Client& client, SessionOptions options)
+      : executor_(executor), client_(client), options_(std::move(options)) {
+    client_.SetSession(this);
+    Open();
+    ScheduleTick();
+  }
+  ~StoreSession() override { client_.SetSession(nullptr); }
+
+  void SetExtents(Extents* extents) override { extents_ = extents; }
+  SessionId id() const override { return id_; }
+
+  std::unique_ptr<Held> Hold() override {
+    if (id_ == SessionId()) return nullptr;
+    const Handle handle{id_, ++last_handle_};
+    // Its release shuts out lower handles that are not used yet, so it gives them a moment.
+    return std::make_unique<HeldHandle>(handle, lifetime_.Guard([this, handle] {
+      After(options_.retry, [this, handle] { ReleaseHandle(handle); });
+    }));
+  }
+
+  void Pin(const pb::SliceList& list, Done<std::unique_ptr<Held>> done) override {
+    std::unique_ptr<Held> held = Hold();
+    if (held == nullptr) {
+      return After({}, [done = std::move(done)]() mutable { done(NoSession()); });
+    }
+    pb::LedgerCommand command;
+    command.mutable_pin()->set_session(id_.value);
+    command.mutable_pin()->set_handle(held->handle().number);
+    *command.mutable_pin()->mutable_list() = list;
+    Propose(command, [held = std::move(held),
+                      done = std::move(done)](const Result<pb::LedgerReply>& reply) mutable {
+      if (!reply.ok()) return done(reply.status());
+      done(std::move(held));
+    });
+  }
+
+  void Create(std::vector<DiskId> avoid, Done<Chain> done) override {
+    if (id_ == SessionId()) return waiting_.push_back({std::move(avoid), std::move(done)});
+    const Handle handle{id_, ++last_handle_};
+    const uint64_t random = executor_.random().Next();
+    pb::LedgerCommand command;
+    pb::LedgerCommand::CreateExtent& create = *command.mutable_create_extent();
+    create.set_session(id_.value);
+    create.set_handle(handle.number);
+    create.set_random(random);
+    create.set_node(options_.node);
+    create.set_never_alone(options_.never_alone);
+    for (const DiskId disk : avoid) create.add_avoid(disk.value);
+    Propose(command, [this, handle, random,
+                      done = std::move(done)](const Result<pb::LedgerReply>& reply) mutable {
+      done(OnCreated(handle, random, reply));
+    });
+  }
+
+  void Seal(ExtentId extent, uint32_t blocks) override {
+    if (open_.erase(extent) == 0) return;
+    pb::LedgerCommand command;
+    command.mutable_seal()->set_session(id_.value);
+    command.mutable_seal()->set_extent(extent.number);
+    command.mutable_seal()->set_blocks(blocks);
+    Repeat(id_, command);
+  }
+
+  void Release(ExtentId extent) override {
+    open_.erase(extent);
+    if (const auto held = handles_.extract(extent)) ReleaseHandle({id_, held.mapped()});
+  }
+
+  void Locate(ExtentId extent, Done<Chain> done) override {
+    client_.Look(
+        [extent](mvcc::Store& store) { return LookUpExtent(store, extent); },
+        lifetime_.Guard([extent, done = std::move(done)](const Result<std::string>& bytes) mutable {
+          const Result<pb::LedgerReply> reply = ParseLedgerReply(bytes);
+          if (!reply.ok()) return done(reply.status());
+          done(ChainOfReply(extent, *reply));
+        }));
+  }
+
+  void ReportDamage(CopyId copy, DiskId disk) override {
+    if (damage_.size() < kMaxDamageReports && damage_.insert({copy, disk}).second) {
+      SendDamage(copy, disk);
+    }
+  }
+
+ private:
+  class HeldHandle final : public Held {
+   public:
+    HeldHandle(Handle handle, env::Task release) : handle_(handle), release_(std::move(release)) {}
+    ~HeldHandle() override { release_(); }
+    Handle handle() const override { return handle_; }
+
+   private:
+    const Handle handle_;
+    env::Task release_;
+  };
+  struct Waiting {
+    std::vector<DiskId> avoid;
+    Done<Chain> done;
+  };
+  using OnReply = absl::AnyInvocable<void(const Result<pb::LedgerReply>&)>;
+
+  void After(env::Duration delay, env::Task task) {
+    executor_.Schedule(executor_.Now() + delay, lifetime_.Guard(std::move(task)));
+  }
+
+  void Propose(const pb::LedgerCommand& command, OnReply done) {
+    client_.Propose(
+        EncodeCommand(command),
+        lifetime_.Guard([done = std::move(done)](const Result<std::string>& bytes) mutable {
+          done(ParseLedgerReply(bytes));
+        }));
+  }
+
+  // For commands that are never refused. The manager cleans up after a session that has ended.
+  void Repeat(SessionId session, const pb::LedgerCommand& command) {
+    if (session != id_) return;
+    Propose(command, [this, session, command](const Result<pb::LedgerReply>& reply) {
+      if (reply.ok()) return;
+      After(options_.retry, [this, session, command] { Repeat(session, command); });
+    });
+  }
+
+  void ReleaseHandle(Handle handle) {
+    pb::LedgerCommand command;
+    command.mutable_release()->set_session(handle.session.value);
+    command.mutable_release()->add_handles(handle.number);
+    Repeat(handle.session, command);
+  }
+
+  // A session that is opened with an unknown outcome holds nothing, and expires.
+  void Open() {
+    pb::LedgerCommand command;
+    command.mutable_open_session()->set_ttl_seconds(static_cast<uint32_t>(options_.ttl.count()));
+    Propose(command, [this](const Result<pb::LedgerReply>& reply) {
+      if (reply.ok()) {
+        id_ = SessionId(reply->session());
+      } else {
+        After(options_.retry, [this] { Open(); });
+      }
+      for (Waiting& waiting : std::exchange(waiting_, {})) {
+        if (reply.ok()) {
+          Create(std::move(waiting.avoid), std::move(waiting.done));
+        } else {
+          After({}, [done = std::move(waiting.done)]() mutable { done(NoSession()); });
+        }
+      }
+    });
+  }
+
+  Result<Chain> OnCreated(Handle handle, uint64_t random, const Result<pb::LedgerReply>& reply) {
+    if (handle.session != id_) return NoSession();
+    if (reply.ok()) {
+      const ExtentId extent{reply->extent(), random};
+      handles_[extent] = handle.number;
+      open_.insert(extent);
+      return ChainOfReply(extent, *reply);
+    }
+    const Status status = reply.status();
+    if (status.outcome_unknown()) After(options_.retry, [this, handle] { ReleaseHandle(handle); });
+    if (status.code() == StatusCode::kAborted) KeepAlive();
+    if (status.reason() == Reason::kNoSpace) return status;
+    return Status(StatusCode::kUnavailable, status.message());
+  }
+
+  void SendDamage(CopyId copy, DiskId disk) {
+    pb::LedgerCommand command;
+    pb::LedgerCommand::Damage& damage = *command.mutable_damage();
+    damage.set_extent(copy.extent.number);
+    damage.set_random(copy.extent.random);
+    damage.set_disk(disk.value);
+    damage.set_generation(copy.generation);
+    Propose(command, [this, copy, disk](const Result<pb::LedgerReply>& reply) {
+      if (!reply.ok()) return After(options_.retry, [this, copy, disk] { SendDamage(copy, disk); });
+      damage_.erase({copy, disk});
+    });
+  }
+
+  void ScheduleTick() {
+    After(options_.keep_alive, [this] {
+      KeepAlive();
+      Review();
+      ScheduleTick();
+    });
+  }
+
+  void KeepAlive() {
+    if (id_ == SessionId() || std::exchange(asking_, true)) return;
+    const lease::Query query{command::QueryKind::kKeepAlive, static_cast<int64_t>(id_.value)};
+    client_.AskLeader(lease::Encode(query), lifetime_.Guard([this](const Result<std::string>& ttl) {
+      asking_ = false;
+      if (ttl.ok() && lease::DecodeKeepAliveAnswer(*ttl) == 0) OnEnded();
+    }));
+  }
+
+  void OnEnded() {
+    log::Warn("this writer's session in the object store has ended; it opens another");
+    id_ = SessionId();
+    handles_.clear();
+    open_.clear();
+    Open();
+    if (extents_ != nullptr) extents_->OnSessionEnded();
+  }
+
+  // Only sealed extents are repaired.
+  void Review() {
+    if (open_.empty() || std::exchange(reviewing_, true)) return;
+    const std::vector<ExtentId> open(open_.begin(), open_.end());
+    client_.Look([open](mvcc::Store& store) { return ReviewExtents(store, open); },
+                 lifetime_.Guard([this, open](const Result<std::string>& verdicts) {
+                   reviewing_ = false;
+                   for (size_t i = 0; verdicts.ok() && i < open.size(); ++i) {
+                     if ((*verdicts)[i] == 1 && extents_ != nullptr) extents_->Retire(open[i]);
+                   }
+                 }));
+  }
+
+  env::Executor& executor_;
+  Client& client_;
+  const SessionOptions options_;
+  Extents* extents_ = nullptr;
+  SessionId id_;  // 0 while Open is tried
+  uint64_t last_handle_ = 0;
+  absl::flat_hash_map<ExtentId, uint64_t> handles_;  // of the extents that it holds
+  std::set<ExtentId> open_;                          // those that are not sealed
+  std::vector<Waiting> waiting_;                     // for Open
+  std::set<std::pair<CopyId, DiskId>> damage_;       // being reported
+  bool asking_ = false, reviewing_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+std::unique_ptr<Session> Session::Make(env::Executor& executor, Client& client,
+                                       SessionOptions options) {
+  return std::make_unique<StoreSession>(executor, client, std::move(options));
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,147 @@
+#include "src/objects/client/session.h"
+
+#include <gtest/gtest.h>
+
+#include <optional>
+
+#include "src/objects/client/client.h"
+#include "src/objects/ledger/ledger_harness.h"
+#include "src/store/lease/query.h"
+
+namespace cairn::objects::session_test {
+
+// Applies commands to a ledger, or holds them back and says that their outcome is unknown.
+class DirectClient final : public Client {
+ public:
+  explicit DirectClient(LedgerHarness& ledger) : ledger_(ledger) {}
+
+  void Propose(std::string command, Done<std::string> done) override {
+    if (!cut_off) return Answer(ledger_.Apply(command), std::move(done));
+    late.push_back(std::move(command));
+    Answer(Status::OutcomeUnknown(StatusCode::kUnavailable, "cut off"), std::move(done));
+  }
+  void AskLeader(std::string query, Done<std::string> done) override {
+    const auto lease = ledger_.lessor().Find(lease::DecodeQuery(query)->id);
+    Answer(lease::EncodeKeepAliveAnswer(lease ? lease->ttl : 0), std::move(done));
+  }
+  void Look(Looker look, Done<std::string> done) override {
+    Answer(look(ledger_.store()), std::move(done));
+  }
+  void SetSession(Session*) override {}
+  void Attach(replica::Replica&, mvcc::Store&, mvcc::SortedFiles*) override {}
+  void SetServes(bool) override {}
+  void Detach() override {}
+  bool serves() const override { return true; }
+  void Read(catalogpb::Read, Done<catalogpb::ReadReply>) override {}
+  void Write(catalogpb::Write, Done<catalogpb::WriteReply>) override {}
+
+  bool cut_off = false;
+  std::vector<std::string> late;
+
+ private:
+  void Answer(Result<std::string> answer, Done<std::string> done) {
+    ledger_.executor().Post(
+        [answer = std::move(answer), done = std::move(done)]() mutable { done(answer); });
+  }
+
+  LedgerHarness& ledger_;
+};
+
+class Writer final : public Extents {
+ public:
+  std::unique_ptr<Upload> BeginUpload(std::optional<uint64_t>) override { return nullptr; }
+  std::unique_ptr<Download> BeginDownload(std::vector<Slice>) override { return nullptr; }
+  void Retire(ExtentId extent) override { retired.insert(extent); }
+  void OnSessionEnded() override { ++ended; }
+
+  std::set<ExtentId> retired;
+  int ended = 0;
+};
+
+class SessionTest : public testing::Test {
+ protected:
+  SessionTest() { session_->SetExtents(&writer_); }
+
+  void Run(int seconds) { ledger_.world().RunFor(env::seconds(seconds)); }
+  template <class T, class Call>
+  Result<T> Await(Call call) {
+    std::optional<Result<T>> result;
+    call([&](Result<T> r) { result.emplace(std::move(r)); });
+    EXPECT_TRUE(ledger_.world().RunUntil(ledger_.world().now() + env::seconds(5),
+                                         [&] { return result.has_value(); }));
+    return *std::move(result);
+  }
+  Result<Chain> Create() {
+    return Await<Chain>([&](Done<Chain> done) { session_->Create({}, std::move(done)); });
+  }
+  Result<Chain> Locate(ExtentId extent) {
+    return Await<Chain>([&](Done<Chain> done) { session_->Locate(extent, std::move(done)); });
+  }
+
+  LedgerHarness ledger_;
+  DirectClient client_{ledger_};
+  Writer writer_;
+  const std::unique_ptr<Session> session_ =
+      Session::Make(ledger_.executor(), client_, {.node = "n2"});
+};
+
+TEST_F(SessionTest, SealsAndReleasesAreRepeated) {
+  const Chain chain = *Create();
+  EXPECT_EQ(chain.places.front(), (Place{DiskId(2), 1, {"a2"}}));
+  EXPECT_EQ(Locate(chain.extent)->places, chain.places);
+  client_.cut_off = true;
+  session_->Seal(chain.extent, 5);
+  session_->Release(chain.extent);
+  Run(1);
+  client_.cut_off = false;
+  Run(1);
+  EXPECT_EQ(ledger_.Extent(chain.extent).blocks(), 5u);
+  EXPECT_EQ(Locate(chain.extent).status().code(), StatusCode::kNotFound);
+}
+
+TEST_F(SessionTest, AnUnknownOutcomeLeavesNothingHeld) {
+  Run(1);
+  for (const bool before_the_release : {true, false}) {
+    client_.cut_off = true;
+    EXPECT_EQ(Create().status().code(), StatusCode::kUnavailable);
+    client_.cut_off = false;
+    if (!before_the_release) Run(1);
+    EXPECT_EQ(ledger_.Apply(client_.late.back()).ok(), before_the_release);
+    Run(1);
+    EXPECT_TRUE(ledger_.Table('h').empty());
+  }
+}
+
+TEST_F(SessionTest, AnotherOpensWhenItHasEnded) {
+  EXPECT_TRUE(Create().ok());
+  const SessionId first = session_->id();
+  ledger_.Expire(first);
+  Run(3);
+  EXPECT_EQ(writer_.ended, 1);
+  EXPECT_GT(session_->id(), first);
+  EXPECT_EQ(ledger_.Extent(Create()->extent).session(), session_->id().value);
+}
+
+TEST_F(SessionTest, AnOpenExtentWithDamageIsRetired) {
+  const Chain sound = *Create(), damaged = *Create();
+  const LogIndex before = ledger_.store().applied().index;
+  for (int i = 0; i < 10; ++i) session_->ReportDamage({damaged.extent, 1}, DiskId(2));
+  Run(30);
+  EXPECT_EQ(ledger_.store().applied().index, before.Next());
+  EXPECT_EQ(writer_.retired, std::set{damaged.extent});
+  EXPECT_EQ(Locate(damaged.extent)->places.back().disk, DiskId(2));
+}
+
+TEST_F(SessionTest, APinLastsAsLongAsItsHandle) {
+  const ExtentId extent = Create()->extent;
+  const pb::SliceList list = *ledger_.Name(session_->id(), {{extent, 0, 1}});
+  std::unique_ptr<Held> pin = *Await<std::unique_ptr<Held>>(
+      [&](Done<std::unique_ptr<Held>> done) { session_->Pin(list, std::move(done)); });
+  Run(1);
+  EXPECT_EQ(ledger_.Table('n').size(), 1u);
+  pin.reset();
+  Run(1);
+  EXPECT_TRUE(ledger_.Table('n').empty());
+}
+
+}  // namespace cairn::objects::session_test
