@@ -67,7 +67,8 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--idle-watches", type=int, default=100_000, help="default 100,000; a tenth of it as streams")
     result.add_argument("--restart-mb", type=float, default=1000,
                         help="data of the restart, join, backup and migration shapes (default 1,000)")
-    result.add_argument("--large-mb", type=float, default=4096, help="data of the limited shape (default 4,096 MiB)")
+    result.add_argument("--large-mb", type=float, default=4096,
+                        help="data of the limited shape (default 4,096 MiB), or of the large objects of --s3")
     result.add_argument("--limit-mb", type=float, default=1024,
                         help="memory of each of its members (default 1,024 MiB)")
     result.add_argument("--failovers", type=int, default=5, help="leaders killed, or asked to end (default 5)")

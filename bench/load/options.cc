@@ -68,7 +68,7 @@ void AddKeys(CLI::App& app, Options& o) {
       ->check(CLI::Range(8, 4096))
       ->capture_default_str();
   app.add_option("--value-size", o.value_size, "bytes")
-      ->check(CLI::Range(0, 1 << 20))
+      ->check(CLI::Range(0, 1 << 30))
       ->capture_default_str();
   app.add_option("--preload", o.preload, "put this many of the keys first, not measured");
 }
@@ -106,7 +106,7 @@ void ReadBody(const std::string& file, Options& o) {
 
 Options ParseCommandLine(int argc, char** argv) {
   Options o;
-  CLI::App app("Load for any etcd v3 or ZooKeeper endpoint: rates and latencies.");
+  CLI::App app("Load for any etcd v3, ZooKeeper or S3 endpoint: rates and latencies.");
   app.require_subcommand(1);
   app.fallthrough();
   std::string endpoints, user, body_file;

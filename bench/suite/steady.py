@@ -89,12 +89,16 @@ def come_to_rest(cluster: Cluster) -> None:
 
 
 def measure_counted(context: Context, cluster: Cluster, arguments: Sequence[str], share: float) -> Figures:
-    """From rest to rest, so that the costs include the flushes and merges that the load leaves behind."""
     total = max(1, round(share * context.options.keys))
     come_to_rest(cluster)
+    return measure_to_rest(context, cluster, [*arguments, f"--total={total}"], total / SLOWEST_RATE)
+
+
+def measure_to_rest(context: Context, cluster: Cluster, arguments: Sequence[str], longest_s: float) -> Figures:
+    """Of a cluster at rest. The costs include the flushes and merges that the load leaves behind."""
     cluster.reset_peaks()
     before = cluster.usage()
-    figures = context.load(cluster, [*arguments, f"--total={total}"], extra_s=total / SLOWEST_RATE)
+    figures = context.load(cluster, arguments, extra_s=longest_s)
     come_to_rest(cluster)
     used = cluster.usage() - before
     return {**figures, **used.per_operation(figures["ops"]), "peak_rss_mb": cluster.peak_rss_bytes() / 1e6}

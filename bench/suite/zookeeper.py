@@ -5,15 +5,14 @@ ZooKeeper runs with the heap that its own start script gives it. Its reads may b
 """
 
 import argparse
+import functools
 import pathlib
 import socket
-from dataclasses import dataclass
 from typing import Sequence
 
-from . import report, shapes, steady
+from . import goals, report, shapes, steady
 from .context import Context, Outcomes
 from .errors import ShapeFailed
-from .loading import Figures
 from .mode import Mode, Prepared, beside
 from .page import MS, Row, Table
 from .processes import Cluster, Member, first_number, free_ports
@@ -30,7 +29,6 @@ LOADS = {"get-64x8": ("zk-get", None), "get-64x8-10k": ("zk-get", 10_000), "set-
          "set-64x8-10k": ("zk-set", 10_000), "set-64x8-sustained": ("zk-set", None),
          "create-64x8": ("zk-create", None)}
 SUSTAINED = "set-64x8-sustained"  # as many sets as there are nodes
-# Shape, figure, and the bound for Cairn's figure divided by ZooKeeper's.
 GOALS = [("create-64x8", "rate", 4.0), ("create-64x8", "cpu_us_per_op", 0.2), ("set-64x8", "rate", 4.0),
          ("set-64x8", "cpu_us_per_op", 0.2), ("get-64x8", "rate", 4.0), ("memory", "rss_mb", 1 / 3)]
 
@@ -120,32 +118,10 @@ TABLE = Table("zookeeper", peer="ZooKeeper", headline="sets a second", rows=[
 ])
 
 
-@dataclass(frozen=True)
-class Verdict:
-    text: str
-    failed: bool
-
-
-def judge(runs: dict[str, dict[str, list[Figures]]]) -> list[Verdict]:
-    """Of the goals that were measured on both systems."""
-    medians = report.medians_of(runs)
-    verdicts = []
-    for shape, figure, bound in GOALS:
-        if len(medians.get(shape, {})) == 2:
-            ratio = medians[shape][OURS][figure] / medians[shape][THEIRS][figure]
-            verdicts.append(Verdict(f"{shape}, {figure}: {ratio:.2f} of ZooKeeper's; the goal is {bound:.2f}",
-                                    ratio < bound if figure == "rate" else ratio > bound))
-    return verdicts
-
-
-def table(verdicts: list[Verdict]) -> str:
-    return "\n".join(f"{'MISSED' if verdict.failed else 'ok':<8}{verdict.text}" for verdict in verdicts)
-
-
 def prepare(options: argparse.Namespace) -> Prepared:
     return shapes.chosen(options.shapes, GROUPS), beside(options, THEIRS, lambda: COMMAND)
 
 
 MODE = Mode("zookeeper", f"compare with Debian's ZooKeeper, in the shapes {', '.join(GROUPS[0].shapes)}; status 1 if "
-            "a goal is missed", DEFAULTS, prepare, judge, table, pair=(THEIRS, OURS), shows_medians=True,
-            versions=versions, tables=[TABLE])
+            "a goal is missed", DEFAULTS, prepare, functools.partial(goals.judge, GOALS, "ZooKeeper"), goals.table,
+            pair=(THEIRS, OURS), shows_medians=True, versions=versions, tables=[TABLE])

@@ -1,0 +1,183 @@
+"""S3: three members of Cairn beside MinIO, with the same load generator.
+
+MinIO is one process with four folders, two of them parity. Like Cairn's three copies, that survives the loss of two
+disks, and both sync before they answer. But MinIO writes each byte only twice, and needs no network for it.
+
+One cluster of each system serves all shapes of a round. PUTs are measured from rest to rest, so that their costs
+include the work that they leave behind.
+"""
+
+import argparse
+import functools
+import os
+import pathlib
+import re
+import secrets
+import shutil
+import subprocess
+import urllib.request
+from typing import Sequence
+
+from . import goals, report, shapes, steady
+from .context import Context, Outcomes
+from .errors import ShapeFailed, Skipped
+from .loading import Figures
+from .mode import Mode, Prepared, beside
+from .page import MS, OURS, Row, Table
+from .processes import START_TIMEOUT_S, Cluster, Member, free_ports
+
+THEIRS = "minio"
+PREFIX = pathlib.Path(__file__).resolve().parents[2] / "build/minio"
+DEFAULTS = {"systems": f"{THEIRS},{OURS}", "keys": 100_000, "large_mb": 1024.0, "rounds": 1}
+SMALL, LARGE = 4 << 10, 4 << 20
+SLOWEST_PUTS = {SMALL: 20, LARGE: 1}  # a second; below that, filling is given up
+# Name: the generator's workload, the size of objects, and the connections. s3-fill comes before the reads of its size.
+LOADS = {"put-4k": ("s3-fill", SMALL, 64), "get-4k": ("s3-get", SMALL, 64), "get-4k-lone": ("s3-get", SMALL, 1),
+         "list": ("s3-list", SMALL, 1), "put-4k-lone": ("s3-put", SMALL, 1), "put-4m": ("s3-fill", LARGE, 4),
+         "get-4m": ("s3-get", LARGE, 4)}
+FILLS = {SMALL: "put-4k", LARGE: "put-4m"}
+GOALS = [("put-4k", "cpu_us_per_op", 1 / 8), ("put-4k-lone", "p50_us", 1.5), ("get-4k", "cpu_us_per_op", 1 / 5),
+         ("put-4m", "cpu_us_per_op", 1.0), ("put-4m", "mb_per_s", 2 / 3), ("get-4m", "cpu_us_per_op", 0.8)]
+MINIO_SETTINGS = ["MINIO_STORAGE_CLASS_STANDARD=EC:2", "MINIO_SITE_REGION=us-east-1",
+                  "MINIO_CI_CD=1",  # lets its folders share a disk
+                  "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
+                  "AWS_EC2_METADATA_DISABLED=true"]
+
+
+def minio() -> list[str]:
+    """Debian has none."""
+    program = PREFIX / "bin/minio"
+    if not program.exists():
+        if not shutil.which("micromamba"):
+            raise Skipped(f"MinIO is missing: install micromamba, or put the program at {program}")
+        command = ["micromamba", "create", "-qy", "-p", str(PREFIX), "-c", "conda-forge", "minio-server"]
+        if subprocess.run(command, check=False).returncode != 0:
+            raise Skipped(f"MinIO could not be installed: put the program at {program}")
+    return [str(program)]
+
+
+def versions() -> dict[str, str]:
+    """MinIO's version is a date."""
+    if not (PREFIX / "bin/minio").exists():
+        return {}
+    date = re.search(r"(\d{4})-(\d\d)-(\d\d)", report.first_line(*minio(), "--version"))
+    return {THEIRS: f"MinIO {'.'.join(date.groups())}"} if date else {}
+
+
+class Gateway(Member):
+    """A process whose `client` address speaks S3."""
+
+    def healthy(self) -> bool:
+        path = "/minio/health/cluster" if self.name == THEIRS else "/_cairn/health"
+        try:
+            with urllib.request.urlopen(f"http://{self.client}{path}", timeout=2):
+                return True
+        except OSError:
+            return False
+
+
+class Store(Cluster):
+    def make_member(self, number: int, size: int, *flags: str) -> Member:
+        last_port = int(self.addresses[-1][1].split(":")[1])
+        address = f"127.0.0.1:{free_ports(size, last_port + 1)[number]}"
+        member = super().make_member(number, size, f"--listen-s3-urls=http://{address}", *flags)
+        return Gateway(member.name, member.command, address, member.peer, self.folder)
+
+    def start(self) -> float:
+        """Also gives the generator an access key."""
+        if self.system.name == OURS:
+            super().start()
+            user = self.add_key()
+        else:
+            user = self.make_minio()
+            super().start()
+        self.client_flags = [f"--user={user}"]
+        return self.start_s
+
+    def add_key(self) -> str:
+        done = subprocess.run([self.system.command[0], "key", "add", "bench", f"--endpoints={self.addresses[0][0]}"],
+                              capture_output=True, text=True, check=False, timeout=START_TIMEOUT_S,
+                              env={"PATH": os.environ["PATH"]})
+        values = re.findall(r"^export AWS_\w+=(\S+)$", done.stdout, re.MULTILINE)
+        if len(values) != 2:
+            raise ShapeFailed(f"no access key: {done.stderr}")
+        return ":".join(values)
+
+    def make_minio(self) -> str:
+        secret, address = secrets.token_hex(20), self.members[0].client
+        command = ["env", f"HOME={self.folder}", "MINIO_ROOT_USER=bench", f"MINIO_ROOT_PASSWORD={secret}",
+                   *MINIO_SETTINGS, *self.system.command, "server", "--quiet", f"--certs-dir={self.folder}/certs",
+                   f"--address={address}", f"{self.folder}/{{1...4}}"]
+        self.members = [Gateway(THEIRS, command, address, "", self.folder)]
+        return f"bench:{secret}"
+
+
+def objects_of(options: argparse.Namespace, size: int) -> int:
+    return int(options.keys if size == SMALL else max(1, options.large_mb * (1 << 20) // size))
+
+
+def measure_one(context: Context, store: Store, shape: str) -> Figures:
+    workload, size, connections = LOADS[shape]
+    objects = objects_of(context.options, size)
+    arguments = [workload, f"--connections={connections}", f"--keys={objects}", f"--value-size={size}"]
+    if workload == "s3-list":
+        return {"list_s": context.load(store, arguments, extra_s=context.options.preload_timeout)["seconds"]}
+    if workload == "s3-fill":
+        steady.come_to_rest(store)
+        had = store.disk_bytes()
+        figures = steady.measure_to_rest(context, store, [*arguments, "--max-errors=0"], objects / SLOWEST_PUTS[size])
+        figures["disk_per_byte"] = (store.disk_bytes() - had) / (objects * size)
+    else:
+        figures = steady.measure_one(context, store, arguments)
+    return {**figures, "mb_per_s": figures["rate"] * size / 1e6}
+
+
+def with_fills(wanted: Sequence[str]) -> list[str]:
+    needed = {FILLS[LOADS[shape][1]] for shape in wanted if LOADS[shape][0] != "s3-put"}
+    return [shape for shape in LOADS if shape in wanted or shape in needed]
+
+
+def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
+    with Store(context.system, context.options.disk, context.options.ports) as store:
+        for shape in with_fills(wanted):
+            try:
+                outcome: Figures | ShapeFailed = measure_one(context, store, shape)
+            except ShapeFailed as failure:
+                if shape in FILLS.values():
+                    raise
+                outcome = failure
+            if shape in wanted:
+                yield shape, outcome
+
+
+def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
+    fills = {"put-4k": 6 + options.keys / 400, "put-4m": 6 + options.large_mb / 100}
+    return float(sum(fills.get(shape, options.seconds + options.warmup) for shape in with_fills(wanted)))
+
+
+GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True)]
+
+TABLE = Table("s3", peer="MinIO", rows=[
+    Row("**PUTs of 4 KiB a second**", "put-4k", "rate"),
+    Row("CPU for each, us", "put-4k", "cpu_us_per_op"),
+    Row("median of one client alone, ms", "put-4k-lone", "p50_us", MS),
+    Row("**GETs of 4 KiB a second**", "get-4k", "rate"),
+    Row("CPU for each, us", "get-4k", "cpu_us_per_op"),
+    Row("median of one client alone, ms", "get-4k-lone", "p50_us", MS),
+    Row("**PUTs of 4 MiB, MB/s**", "put-4m", "mb_per_s"),
+    Row("CPU for each, ms", "put-4m", "cpu_us_per_op", MS),
+    Row("bytes on disk for each byte", "put-4m", "disk_per_byte"),
+    Row("peak memory of a process meanwhile, MB", "put-4m", "peak_rss_mb"),
+    Row("**GETs of 4 MiB, MB/s**", "get-4m", "mb_per_s"),
+    Row("CPU for each, ms", "get-4m", "cpu_us_per_op", MS),
+    Row("**a list of 100,000 keys, s**", "list", "list_s"),
+])
+
+
+def prepare(options: argparse.Namespace) -> Prepared:
+    return shapes.chosen(options.shapes, GROUPS), beside(options, THEIRS, minio)
+
+
+MODE = Mode("s3", f"compare with MinIO, in the shapes {', '.join(LOADS)}; status 1 if a goal is missed", DEFAULTS,
+            prepare, functools.partial(goals.judge, GOALS, "MinIO"), goals.table, pair=(THEIRS, OURS),
+            shows_medians=True, versions=versions, tables=[TABLE])
