@@ -242,6 +242,7 @@ int Context::OnCertificates(X509_STORE_CTX* store, void* context) {
 
 int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {
   const bool dials = role_ == Role::kDials;
+  const std::lock_guard lock(judging_);
   const std::optional<Flaw> flaw = FindChain(sent, {authorities_, revocations_, dials});
   if (flaw && !MUTATION("certificate-without-its-ca")) {
     const bool revoked = flaw->error == X509_V_ERR_CERT_REVOKED;

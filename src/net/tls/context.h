@@ -1,8 +1,9 @@
 // Context: the certificates and rules for one direction of one network, as the files were when it
-// was made. Connections keep the one that they began with.
+// was made. Connections keep the one that they began with. Several loops may use it at once.
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <vector>
@@ -77,6 +78,7 @@ class Context {
   const Role role_;
   SslContextPtr ssl_;
   decltype(&OnSecurityQuestion) usual_security_ = nullptr;
+  mutable std::mutex judging_;       // guards the next two
   mutable Authorities authorities_;  // those of the system are read late
   std::vector<RevocationListPtr> revocations_;
   std::string protocols_;  // as ALPN encodes them

@@ -14,7 +14,7 @@ constexpr env::Duration kBetweenLooks = env::seconds(1);
 
 Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
                                                        const Settings& settings) {
-  std::unique_ptr<Credentials> credentials(new Credentials(env, settings));
+  std::unique_ptr<Credentials> credentials(new Credentials(env.files, settings));
   if (settings.self_signed && settings.CanListen()) {
     if (Status s = credentials->MakeOwnFiles(); !s.ok()) return s;
   }
@@ -26,7 +26,7 @@ Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
 }
 
 Status Credentials::MakeOwnFiles() const {
-  env::FileSystem& files = env_.files;
+  env::FileSystem& files = system_;
   if (files.Exists(settings_.cert_file) && files.Exists(settings_.key_file)) {
     const auto certificate = env::ReadWholeFile(files, settings_.cert_file);
     if (!certificate.ok()) return certificate.status();
@@ -49,7 +49,7 @@ Result<FileContents> Credentials::Read() const {
   Status wrong;
   const auto read = [&](const std::string& path, const std::string& flag, std::string* to) {
     if (path.empty() || !wrong.ok()) return;
-    auto contents = env::ReadWholeFile(env_.files, path);
+    auto contents = env::ReadWholeFile(system_, path);
     if (contents.ok()) {
       *to = *std::move(contents);
     } else {
@@ -69,11 +69,11 @@ Result<FileContents> Credentials::Read() const {
 Status Credentials::Use(FileContents files) {
   std::shared_ptr<const Context> accepting;
   if (settings_.CanListen()) {
-    auto made = Context::Make(settings_, files, Role::kAccepts, env_.files);
+    auto made = Context::Make(settings_, files, Role::kAccepts, system_);
     if (!made.ok()) return made.status();
     accepting = *std::move(made);
   }
-  auto dialling = Context::Make(settings_, files, Role::kDials, env_.files);
+  auto dialling = Context::Make(settings_, files, Role::kDials, system_);
   if (!dialling.ok()) return dialling.status();
   accepting_ = std::move(accepting);
   dialling_ = *std::move(dialling);
@@ -81,8 +81,7 @@ Status Credentials::Use(FileContents files) {
   return OkStatus();
 }
 
-void Credentials::Refresh() {
-  const env::Time now = env_.executor.Now();
+void Credentials::Refresh(env::Time now) {
   if (now < next_look_) return;
   next_look_ = now + kBetweenLooks;
   auto files = Read();
@@ -105,14 +104,16 @@ void Credentials::Refresh() {
             {{"error", status}});
 }
 
-const std::shared_ptr<const Context>& Credentials::ForAccepting() {
-  Refresh();
-  return accepting_;
+std::shared_ptr<const Context> Credentials::For(Role role, const env::Executor& caller) {
+  const std::lock_guard lock(mutex_);
+  Refresh(caller.Now());
+  return role == Role::kAccepts ? accepting_ : dialling_;
 }
 
-const std::shared_ptr<const Context>& Credentials::ForDialling() {
-  Refresh();
-  return dialling_;
+FileContents Credentials::InUse(const env::Executor& caller) {
+  const std::lock_guard lock(mutex_);
+  Refresh(caller.Now());
+  return files_;
 }
 
 }  // namespace cairn::tls

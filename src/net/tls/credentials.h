@@ -1,7 +1,9 @@
-// Credentials: the current contexts of one network. Changed files are used without a restart.
+// Credentials: the current contexts of one port. Changed files are used without a restart. All loops
+// of the port share this object, so they have the same files and accept each other's tickets.
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <string>
 
 #include "src/base/status.h"
@@ -18,23 +20,21 @@ class Credentials {
   const Settings& settings() const { return settings_; }
   // For a handshake that begins now. Reads the files again if the last time was a second ago. Files
   // that cannot be used are logged, and the earlier ones stay in use.
-  const std::shared_ptr<const Context>& ForAccepting();
-  const std::shared_ptr<const Context>& ForDialling();
-  // The files that these were made of.
-  const FileContents& InUse() {
-    Refresh();
-    return files_;
-  }
+  std::shared_ptr<const Context> For(Role role, const env::Executor& caller);
+  // The files that the contexts were made of.
+  FileContents InUse(const env::Executor& caller);
 
  private:
-  Credentials(const env::Env& env, const Settings& settings) : env_(env), settings_(settings) {}
+  Credentials(env::FileSystem& system, const Settings& settings)
+      : system_(system), settings_(settings) {}
   Status MakeOwnFiles() const;
   Result<FileContents> Read() const;
   Status Use(FileContents files);
-  void Refresh();
+  void Refresh(env::Time now);
 
-  const env::Env env_;
+  env::FileSystem& system_;
   const Settings settings_;
+  std::mutex mutex_;  // guards the rest
   env::Time next_look_;
   FileContents files_;
   std::string last_error_;

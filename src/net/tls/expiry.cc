@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "src/net/tls/chain.h"
-#include "src/net/tls/credentials.h"
+#include "src/net/tls/context.h"
 #include "src/net/tls/pem.h"
 
 namespace cairn::tls {
@@ -83,8 +83,8 @@ void MarkSpareIssuers(std::vector<Dated>& own, const std::vector<Dated>& trusted
 
 const std::vector<Validity>& Expiry::Look() {
   if (user_ == nullptr) return found_;
-  const Settings& settings = user_->credentials().settings();
-  const FileContents& files = user_->credentials().InUse();
+  const Settings& settings = user_->settings();
+  const FileContents files = user_->FilesInUse();
   std::vector<std::string> texts = {files.cert, files.client_cert, files.ca};
   if (texts == texts_) return found_;
   texts_ = std::move(texts);

@@ -9,13 +9,15 @@
 
 namespace cairn::tls {
 
-class Credentials;
+struct FileContents;
+struct Settings;
 
 // The part of a network from Wrap that Expiry looks at.
 class CredentialsUser {
  public:
   virtual ~CredentialsUser() = default;
-  virtual Credentials& credentials() = 0;
+  virtual const Settings& settings() const = 0;
+  virtual FileContents FilesInUse() = 0;
 };
 
 struct Validity {

@@ -102,8 +102,9 @@ class SecureListener final : public env::Listener {
     }
     const uint64_t id = ++last_id_;
     Handshake& handshake = handshakes_[id];
-    handshake.connection = std::make_unique<Connection>(shared_, credentials_.ForAccepting(),
-                                                        std::move(stream), Role::kAccepts);
+    handshake.connection =
+        std::make_unique<Connection>(shared_, credentials_.For(Role::kAccepts, shared_.executor),
+                                     std::move(stream), Role::kAccepts);
     handshake.timeout =
         shared_.executor.Schedule(shared_.executor.Now() + limits_.handshake_timeout, [this, id] {
           Fail(id,
@@ -200,10 +201,11 @@ class SecureListener final : public env::Listener {
 
 class SecureNetwork final : public env::Network, public CredentialsUser {
  public:
-  SecureNetwork(const env::Env& env, std::unique_ptr<Credentials> credentials, const Limits& limits,
+  SecureNetwork(const env::Env& env, std::shared_ptr<Credentials> credentials, const Limits& limits,
                 const Resolver& resolver)
       : inner_(env.network),
         limits_(limits),
+        resolver_(resolver),
         credentials_(std::move(credentials)),
         shared_(env.executor, limits.bytes_per_key),
         sources_(env.executor, resolver) {}
@@ -227,16 +229,23 @@ class SecureNetwork final : public env::Network, public CredentialsUser {
     if (!address.text.starts_with(kPrefix)) return inner_.Connect(address);
     const env::Address inner = Inner(address);
     return std::make_unique<SecureStream>(
-        shared_, std::make_unique<Connection>(shared_, credentials_->ForDialling(),
-                                              inner_.Connect(inner), Role::kDials, HostOf(inner)));
+        shared_,
+        std::make_unique<Connection>(shared_, credentials_->For(Role::kDials, shared_.executor),
+                                     inner_.Connect(inner), Role::kDials, HostOf(inner)));
   }
 
-  Credentials& credentials() override { return *credentials_; }
+  const Settings& settings() const override { return credentials_->settings(); }
+  FileContents FilesInUse() override { return credentials_->InUse(shared_.executor); }
+
+  std::unique_ptr<env::Network> ForLoop(const env::Env& env, const Limits& limits) const {
+    return std::make_unique<SecureNetwork>(env, credentials_, limits, resolver_);
+  }
 
  private:
   env::Network& inner_;
   const Limits limits_;
-  std::unique_ptr<Credentials> credentials_;
+  const Resolver resolver_;
+  const std::shared_ptr<Credentials> credentials_;
   Shared shared_;
   SourceCheck sources_;
 };
@@ -250,6 +259,11 @@ Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& 
   if (!credentials.ok()) return credentials.status();
   return std::unique_ptr<env::Network>(
       std::make_unique<SecureNetwork>(env, *std::move(credentials), limits, resolver));
+}
+
+std::unique_ptr<env::Network> WrapLike(const env::Network& first, const env::Env& env,
+                                       const Limits& limits) {
+  return dynamic_cast<const SecureNetwork&>(first).ForLoop(env, limits);
 }
 
 }  // namespace cairn::tls

@@ -42,4 +42,8 @@ Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& 
                                            const Limits& limits = {},
                                            const Resolver& resolver = {});
 
+// For a further loop of the same port. It shares the certificates of `first`, which Wrap has made.
+std::unique_ptr<env::Network> WrapLike(const env::Network& first, const env::Env& env,
+                                       const Limits& limits);
+
 }  // namespace cairn::tls

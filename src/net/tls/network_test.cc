@@ -91,6 +91,9 @@ class TlsTest : public testing::Test {
     auto network = Wrap(real_.env(), settings, limits, kResolver);
     ASSERT_TRUE(network.ok()) << network.status().message();
     server_network_ = *std::move(network);
+    Listen();
+  }
+  void Listen() {
     auto listener =
         server_network_->Listen({"tls:127.0.0.1:0"}, [this](std::unique_ptr<env::Stream> stream) {
           server_.Begin(std::move(stream));
@@ -306,6 +309,22 @@ class ResumingClient {
   SslContextPtr context_;
   SSL_SESSION* session_ = nullptr;
 };
+
+TEST_F(TlsTest, TheLoopsOfAPortShareTheirFilesAndTickets) {
+  Serve(Using("server"));
+  ResumingClient client(Path("client.pem"), Path("client.key"));
+  server_.to_send = "x";
+  EXPECT_FALSE(client.Connect(real_.loop(), PlainAddress()));
+  server_ = {};
+  listener_.reset();
+
+  Write("server.key", "being replaced");
+  const std::unique_ptr<env::Network> first = std::move(server_network_);
+  server_network_ = WrapLike(*first, real_.env(), {});
+  Listen();
+  server_.to_send = "x";
+  EXPECT_TRUE(client.Connect(real_.loop(), PlainAddress()));
+}
 
 TEST_F(TlsTest, AResumedSessionKeepsTheCertificateUntilItExpires) {
   const env::Time expired = real_.loop().NowExact() + env::seconds(3);

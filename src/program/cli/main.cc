@@ -194,7 +194,7 @@ class Life {
     const size_t count =
         config_.connection_loops.value_or(std::min<size_t>(env::posix::CoreLimit() / 4, 8));
     return {&loops_, count, [this, count](const env::Env& env) {
-              return tls::Wrap(env, config_.client_tls, TlsLimits(count));
+              return tls::WrapLike(*client_network_, env, TlsLimits(count));
             }};
   }
 
