@@ -79,6 +79,9 @@ TEST_F(WalGroupsTest, GroupsThatYieldNeitherBlockTheLoopNorMakeTheLogWait) {
   append_many();
   Append(3, {Entry(1, 1, "quiet")});
   loop.Turn();
+  EXPECT_EQ(completed, 0);
+  EXPECT_TRUE(loop.Work("wal-write"));
+  loop.Turn();
   EXPECT_EQ(completed, 1);
 }
 

@@ -35,9 +35,8 @@ bool IsCrowded(const std::vector<WriteQueue::Item>& batch) {
   return changes >= 2 && entries >= kCrowdEntries;
 }
 
-bool OnlyYields(const std::vector<WriteQueue::Item>& batch) {
-  return std::ranges::all_of(
-      batch, [](const WriteQueue::Item& item) { return item.write.yields || !item.write.sync; });
+bool AnyYields(const std::vector<WriteQueue::Item>& batch) {
+  return std::ranges::any_of(batch, [](const WriteQueue::Item& item) { return item.write.yields; });
 }
 
 }  // namespace
@@ -105,8 +104,10 @@ void WalImpl::Gather() {
 void WalImpl::StartRecord(bool may_inline) {
   queue_.TakeBatch();
   crowded_ = IsCrowded(queue_.batch());
+  // Beside a busy group every sync is slow, and the loop has the quiet one's messages to pass on.
+  const bool last_yielded = std::exchange(yielded_, AnyYields(queue_.batch()));
   BuildRecord();
-  if (EnsureRoom()) WriteRecord(may_inline && !OnlyYields(queue_.batch()));
+  if (EnsureRoom()) WriteRecord(may_inline && !last_yielded && !yielded_);
 }
 
 void WalImpl::BuildRecord() {

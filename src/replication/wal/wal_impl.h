@@ -105,6 +105,7 @@ class WalImpl final : public Wal {
 
   Phase phase_ = Phase::kReady;
   bool crowded_ = false;  // the last record held many writes of several groups
+  bool yielded_ = false;  // the last record had a write that yields
   Status failed_;         // the first error; nothing is written after it
   RecordBuilder builder_;
   Stats stats_;
