@@ -12,6 +12,7 @@ from collections import defaultdict
 from typing import NamedTuple, Sequence
 
 from .context import Context
+from .disk_probe import DiskProbe
 from .errors import ShapeFailed
 from .loading import Figures, Running
 from .processes import Cluster, System
@@ -23,6 +24,7 @@ QUIET_RATES = (1, 50, 200)
 WARMUP_S, SLICE_S = 0.1, 0.4
 PASSES = 2  # in each round
 ROUND_S = 27
+STALL_S, MOST_STALLS = 2, 20
 LIST_KEYS, LIST_VALUE_BYTES, LIST_WRITE_RATE = 100_000, 1000, 100
 LIST_SLICE_S = 1.5
 
@@ -31,6 +33,13 @@ class Place(NamedTuple):
     """The clusters of the two stores."""
     busy: Cluster
     quiet: Cluster
+
+
+class Slice(NamedTuple):
+    busy_rate: float
+    latencies: list[float]  # of the quiet store, like the errors
+    errors: int
+    stalls: int             # of the disk, in earlier tries
 
 
 def quantile(values: Sequence[float], share: float) -> float:
@@ -46,13 +55,28 @@ def begin_writes(context: Context, cluster: Cluster, rate: int, arguments: Seque
                               seconds, cluster.members[first:] + cluster.members[:first])
 
 
-def rate_of(load: Running) -> float:
+def figures_or_none(load: Running) -> Figures | None:
+    """None if no call has succeeded."""
     try:
-        return float(load.finish()["rate"])
+        return load.finish()
     except ShapeFailed as failure:
         if not str(failure).startswith("no call succeeded"):
             raise
-        return 0  # the disk has stalled for the whole slice
+        return None
+
+
+def measure_slice(context: Context, place: Place, busy: Sequence[str], quiet: str, rate: int, turn: int) -> Slice:
+    """If the quiet store's calls fail while the disk itself stalls, that says nothing. It is measured again then."""
+    seconds = max(SLICE_S, 1 / rate)
+    for stalls in range(MOST_STALLS):
+        with (DiskProbe(context.options.disk) as probe,
+              context.begin_load(place.busy, [*busy, "--max-errors=1", f"--warmup={WARMUP_S}"], seconds) as load):
+            writes = figures_or_none(begin_writes(context, place.quiet, rate, [quiet], seconds, turn))
+            loaded = figures_or_none(load)
+        errors = sum(writes["errors"].values()) if writes else round(rate * seconds)
+        if errors == 0 or probe.slowest_s < STALL_S:
+            return Slice(loaded["rate"] if loaded else 0, writes["each_latency_us"] if writes else [], errors, stalls)
+    raise ShapeFailed(f"the disk has stalled {MOST_STALLS} times in a row, each time for over {STALL_S} s")
 
 
 def measure_busy_load(context: Context, shared: Place, control: Place, busy: Sequence[str], quiet: str) -> Figures:
@@ -60,16 +84,15 @@ def measure_busy_load(context: Context, shared: Place, control: Place, busy: Seq
     slices = [(rate, place) for rate in QUIET_RATES for place in (shared, control)]
     rates: dict[tuple[int, Place], list[float]] = defaultdict(list)
     latencies: dict[tuple[int, Place], list[float]] = defaultdict(list)
-    errors = 0
+    errors = stalls = 0
     for turn in range(PASSES * context.options.rounds):
         for rate, place in random.sample(slices, len(slices)):
-            seconds = max(SLICE_S, 1 / rate)
-            with context.begin_load(place.busy, [*busy, "--max-errors=1", f"--warmup={WARMUP_S}"], seconds) as load:
-                writes = begin_writes(context, place.quiet, rate, [quiet], seconds, turn).finish()
-                rates[rate, place].append(rate_of(load))
-            latencies[rate, place] += writes["each_latency_us"]
-            errors += sum(writes["errors"].values()) if place == shared else 0
-    figures = {"rate": statistics.mean(rates[1, control]), "errors": errors}
+            measured = measure_slice(context, place, busy, quiet, rate, turn)
+            rates[rate, place].append(measured.busy_rate)
+            latencies[rate, place] += measured.latencies
+            errors += measured.errors if place == shared else 0
+            stalls += measured.stalls
+    figures = {"rate": statistics.mean(rates[1, control]), "errors": errors, "stalls": stalls}
     for rate in QUIET_RATES:
         together, apart = latencies[rate, shared], latencies[rate, control]
         figures |= {f"{rate}_kept": statistics.mean(rates[rate, shared]) / figures["rate"],
@@ -86,10 +109,11 @@ def measure_stores(context: Context, shared: Place, control: Place, busy: str, q
     for place in (shared, control):
         context.load(place.busy, ["put", *full, "--total=1", f"--preload={keys}"])
     control.busy.settle()
-    figures: Figures = {"quiet_errors": 0}
+    figures: Figures = {"quiet_errors": 0, "disk_stalls": 0}
     for name, (_, arguments) in BUSY_LOADS.items():
         measured = measure_busy_load(context, shared, control, [*arguments, *full], quiet)
         figures["quiet_errors"] += measured.pop("errors")
+        figures["disk_stalls"] += measured.pop("stalls")
         figures |= {f"{name}_{key}": value for key, value in measured.items()}
     return figures
 

@@ -14,6 +14,7 @@ from .context import Context, each_on_its_own
 from .errors import ShapeFailed
 from .loading import Figures
 from .mode import Mode, Prepared
+from .page import Row, Table
 from .processes import START_TIMEOUT_S, Cluster, System
 from .shapes import Group, Plan
 
@@ -181,6 +182,7 @@ LINES = [
       for line in [Line(NEIGHBOUR, f"{load}_rate", f"a busy store alone: {what}/s"),
                    *(each for rate in neighbours.QUIET_RATES for each in neighbour_lines(load, rate))]),
     Line(NEIGHBOUR, "quiet_errors", "calls of the quiet store that failed", most=0),
+    Line(NEIGHBOUR, "disk_stalls", "slices repeated because the disk stalled"),
     Line(LIST, "list_s", "a list of 100 MB beside 100 writes/s, s"),
     Line(LIST, "etcd_list_s", "  on etcd"),
     Line(LIST, "list_ratio", "  ratio", most=0.5, aim=True),
@@ -230,5 +232,13 @@ def prepare(options: argparse.Namespace) -> Prepared:
     return chosen(options.shapes), [System("cairn", [str(options.cairn.resolve()), "server"])]
 
 
+TABLES = [
+    Table("neighbours", columns={f"{rate} writes/s": str(rate) for rate in neighbours.QUIET_RATES}, rows=[
+        row for load, (what, _) in neighbours.BUSY_LOADS.items()
+        for row in [Row(f"busy with {what}: the share of its rate that it keeps", NEIGHBOUR, f"{load}_{{}}_kept"),
+                    Row("the quiet store's median, divided by the control's", NEIGHBOUR, f"{load}_{{}}_p50_ratio")]
+    ], options={"rounds": DEFAULTS["rounds"]}),
+]
+
 MODE = Mode("stores", f"many named stores, in the shapes {', '.join(SHAPES)}; status 1 if a goal is missed", DEFAULTS,
-            prepare, judge, table)
+            prepare, judge, table, tables=TABLES)
