@@ -27,7 +27,10 @@ class RemoteLink final : public ChainLink, private Channel::Handler {
 
   Holdup Tick() override {
     if (durable_ == appended_ || channel_.closed()) return {disk_, 0};
-    ++silent_ticks_;
+    // A loop takes its time over a burst of TLS handshakes, so that its other work goes on.
+    if (!channel_.in_tls_handshake() || ++handshake_ticks_ % kHandshakeSlowness == 0) {
+      ++silent_ticks_;
+    }
     if (silent_ticks_ >= kSilentTicks) {
       OnEnd({StatusCode::kUnavailable, channel_.peer() + " does not answer"});
     }
@@ -39,6 +42,9 @@ class RemoteLink final : public ChainLink, private Channel::Handler {
  private:
   // For so long, the peer's last word is believed.
   static constexpr uint32_t kFreshTicks = 3;
+  static constexpr uint32_t kHandshakeSlowness = 4;
+
+  void OnTrusted() override { silent_ticks_ = 0; }
 
   bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes /*blocks*/) override {
     silent_ticks_ = 0;
@@ -72,6 +78,7 @@ class RemoteLink final : public ChainLink, private Channel::Handler {
   uint32_t appended_ = 0;
   uint32_t durable_ = 0;
   uint32_t silent_ticks_ = 0;
+  uint32_t handshake_ticks_ = 0;
   Holdup told_{disk_, 0};
 };
 

@@ -12,7 +12,9 @@
 #include "src/base/log.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/objects/chain/channel.h"
+#include "src/net/tls/network.h"
+#include "src/net/tls/self_signed.h"
+#include "src/objects/chain/frames.h"
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/disk/blocks.h"
@@ -138,11 +140,25 @@ struct Get {
   std::optional<Status> result;
 };
 
+// With TLS for the addresses that ask for it.
+std::unique_ptr<env::Network> NetworkOf(const env::Env& env) {
+  static const tls::KeyPair pair = tls::MakeCertificate({.ends_in = seconds(3600)});
+  tls::Settings settings;
+  settings.cert_file = "/cert";
+  settings.key_file = "/key";
+  settings.self_signed = true;
+  CHECK(env::ReplaceFile(env.files, settings.cert_file, pair.certificate).ok());
+  CHECK(env::ReplaceFile(env.files, settings.key_file, pair.key).ok());
+  return *tls::Wrap(env, settings);
+}
+
 struct Member {
-  Member(env::Env env, Records& records, size_t index, const PortOptions& options)
-      : port{env.executor, env.network, options, {ClusterId(7), 9, "secret"}},
+  Member(env::Env env, Records& records, size_t index, const PortOptions& options, bool tls)
+      : secure(tls ? NetworkOf(env) : nullptr),
+        port{env.executor, tls ? *secure : env.network, options, {ClusterId(7), 9, "secret"}},
         ledger(env.executor, records, index) {}
 
+  std::unique_ptr<env::Network> secure;
   Port port;
   FakeLedger ledger;
   std::unique_ptr<Disk> disk;
@@ -180,7 +196,7 @@ class ChainTest : public testing::Test {
   void Start(size_t i) {
     env::sim::Process& process = Host(i).Start([](env::sim::Process&) {});
     process.OnDeath([this, i] { members_[i].reset(); });
-    members_[i] = std::make_unique<Member>(process.env(), records_, i, options_);
+    members_[i] = std::make_unique<Member>(process.env(), records_, i, options_, tls_);
     Member& m = *members_[i];
     if (i != gateway_) {
       DiskOptions options;
@@ -190,7 +206,8 @@ class ChainTest : public testing::Test {
       ASSERT_EQ(Call<Status>(i, [&](auto done) { m.disk->Open(done); }), OkStatus());
       m.node = std::make_unique<DataNode>(m.port);
       m.node->AddDisk(*m.disk);
-      records_.disks[i] = {m.disk->id(), 1, *m.node->Listen({Host(i).name() + ":1"})};
+      const env::Address address{(tls_ ? "tls:" : "") + Host(i).name() + ":1"};
+      records_.disks[i] = {m.disk->id(), 1, *m.node->Listen(address)};
     }
     m.extents = NewExtents(m.port, m.ledger, m.node.get());
     m.client = NewNodeClient(m.port);
@@ -305,6 +322,7 @@ class ChainTest : public testing::Test {
   }
 
   PortOptions options_;
+  bool tls_ = false;
   Records records_;
   std::vector<std::unique_ptr<Member>> members_;
   size_t gateway_ = 0;
@@ -451,6 +469,17 @@ TEST_F(ChainTest, NeitherASlowNetworkNorAPausedWriterIsAStall) {
   Host(0).process()->Resume();
   ExpectOnAllDisks(*End(put));
   EXPECT_EQ(Counters(0).failed_chains, 0u);
+}
+
+TEST_F(ChainTest, ChainsWorkOverTlsAndWaitForSlowHandshakes) {
+  tls_ = true;
+  options_.memory_bytes = kMiB;
+  Begin(3);
+  const std::string bytes = Bytes(600 * kKiB);
+  Host(2).process()->StallFor(seconds(2));
+  const std::array puts{&BeginPut(0, bytes), &BeginPut(gateway_, bytes), &BeginPut(0, bytes)};
+  for (Put* put : puts) EXPECT_TRUE(Reads(gateway_, *End(*put), bytes));
+  EXPECT_EQ(Counters(0).failed_chains + Counters(gateway_).failed_chains, 0u);
 }
 
 TEST_F(ChainTest, AFailedSyncMarksTheCopyUntilItIsDeleted) {

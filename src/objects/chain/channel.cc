@@ -59,7 +59,10 @@ void Channel::End(const Status& why) {
 
 void Channel::OnClosed(const Status& why) {
   // A client leaves without a word if it dislikes the server's proof.
-  if (why.ok() && expected_ == FrameType::kProof) return End(OtherKey(peer_));
+  if (why.ok() && expected_ == FrameType::kProof) {
+    return End({StatusCode::kUnauthenticated,
+                peer_ + " left without a proof; it may belong to another cluster or store"});
+  }
   End({StatusCode::kUnavailable, why.ok() ? peer_ + " closed the connection" : why.message()});
 }
 

@@ -56,6 +56,7 @@ class Channel final : private env::StreamHandler {
 
   bool closed() const { return stream_ == nullptr; }
   bool trusted() const { return expected_ == FrameType{}; }
+  bool in_tls_handshake() const { return !closed() && !trusted() && stream_->IsEncrypted(); }
   // A part of a frame has come, and the channel is ready for the rest.
   bool mid_frame() const { return !paused_ && !frame_.empty(); }
   bool has_unsent() const { return !output_.empty(); }
