@@ -5,9 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
-#include <memory>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,69 +13,25 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/machine.h"
 #include "src/objects/catalog/reads.h"
-#include "src/objects/ledger/ledger.h"
-#include "src/store/mvcc/store_harness.h"
+#include "src/objects/ledger/ledger_harness.h"
+#include "src/objects/ledger/slices.h"
 
 namespace cairn::objects {
 
-class CatalogHarness {
+class CatalogHarness : public LedgerHarness {
  public:
   explicit CatalogHarness(mvcc::StoreOptions options = {}, mvcc::StoreHarness::WrapFiles wrap = {})
-      : stores(1, options, std::move(wrap)) {
-    Open();
-    pb::LedgerCommand command;
-    command.mutable_start()->set_store_id(1);
-    command.mutable_start()->set_secret("secret");
-    ToLedger(command);
-    pb::NodeRecord& node = *command.mutable_register_node();
-    node.set_name("node");
-    node.set_zone("zone");
-    node.set_address("node:1");
-    pb::DiskRecord& disk = *node.add_disks();
-    disk.set_id(1);
-    disk.set_path("/disk");
-    disk.set_free_bytes(1 << 30);
-    ToLedger(command);
-    command.mutable_open_session()->set_ttl_seconds(10);
-    session = ToLedger(command).session();
-    command.mutable_create_extent()->set_session(session);
-    command.mutable_create_extent()->set_handle(1);
-    extent = ToLedger(command).extent();
+      : LedgerHarness(1, NewMachine, options, std::move(wrap)) {
     EXPECT_EQ(Try(AddKey("alice", "a")), catalogpb::OK);
     EXPECT_EQ(Try(CreateBucket("b")), catalogpb::OK);
   }
 
-  mvcc::Store& store() { return stores.store(); }
-  void Restart() {
-    stores.FlushAll();
-    machine_.reset();
-    alarms_.reset();
-    lessor_.reset();
-    stores.Restart();
-    Open();
-  }
-
   // ---- Entries
 
-  Result<std::string> Apply(std::string_view command) {
-    apply::Context context(store(), stores.next(), ClusterId(1), NodeId(1), true, 256, 1 << 20,
-                           stats_);
-    const command::Kind kind{static_cast<uint8_t>(command[0])};
-    machine_->Expect(kind, command.substr(1));
-    Result<std::string> reply = machine_->Apply(context, kind, command.substr(1));
-    EXPECT_TRUE(context.store_failure.ok()) << context.store_failure;
-    context.txn().Commit();
-    return reply;
-  }
-  pb::LedgerReply ToLedger(const pb::LedgerCommand& command) {
-    pb::LedgerReply reply;
-    EXPECT_TRUE(reply.ParseFromString(Apply(EncodeCommand(command)).value()));
-    return reply;
-  }
   catalogpb::BatchReply DoAll(const std::vector<catalogpb::Write>& writes) {
     catalogpb::Batch batch;
     batch.set_time(now);
-    batch.set_session(session);
+    batch.set_session(session.value);
     for (const catalogpb::Write& write : writes) *batch.add_writes() = write;
     catalogpb::BatchReply reply;
     EXPECT_TRUE(reply.ParseFromString(Apply(EncodeBatch(batch)).value()));
@@ -94,12 +48,10 @@ class CatalogHarness {
   // Empties the trash, and returns the bytes that are still named.
   uint64_t Purge() {
     pb::LedgerCommand command;
+    command.mutable_purge()->set_cluster(kCluster.value);
     command.mutable_purge()->set_trash_end(UINT64_MAX);
-    while (true) {
-      const pb::LedgerState state = ReadLedgerState(store());
-      if (state.trash_begin() == state.trash_end()) return state.named_bytes();
-      ToLedger(command);
-    }
+    while (state().trash_begin() < state().trash_end()) Must(command);
+    return state().named_bytes();
   }
 
   // ---- Requests of "alice" for the bucket "b"
@@ -154,10 +106,7 @@ class CatalogHarness {
   catalogpb::Body Slices(int count, uint32_t length) {
     catalogpb::Body body;
     for (int i = 0; i < count; ++i) {
-      pb::Slice& slice = *body.add_slices();
-      slice.set_extent(extent);
-      slice.set_offset(std::exchange(offset_, offset_ + length + 1));
-      slice.set_length(length);
+      SetSlice({extent_, std::exchange(offset_, offset_ + length + 1), length}, body.add_slices());
     }
     return body;
   }
@@ -233,24 +182,12 @@ class CatalogHarness {
     return bytes;
   }
 
-  mvcc::StoreHarness stores;
   int64_t now = 1'000'000;
-  uint64_t session = 0;
-  uint64_t extent = 0;
+  const SessionId session = OpenSession();
 
  private:
-  void Open() {
-    lessor_ = std::make_unique<lease::Lessor>(store());
-    EXPECT_TRUE(lessor_->Load().ok());
-    alarms_ = std::make_unique<alarm::Alarms>(store());
-    machine_ = NewMachine(store(), *lessor_, *alarms_).value();
-  }
-
+  const ExtentId extent_ = Create(session).id;
   uint32_t offset_ = 0;
-  apply::Stats stats_;
-  std::unique_ptr<lease::Lessor> lessor_;
-  std::unique_ptr<alarm::Alarms> alarms_;
-  std::unique_ptr<apply::KindApplier> machine_;
 };
 
 }  // namespace cairn::objects

@@ -16,7 +16,7 @@ using catalogpb::List;
 using catalogpb::Read;
 using catalogpb::Write;
 // A key or a prefix, with the id of an upload or 0.
-using Entry = std::pair<std::string, uint64_t>;
+using Listed = std::pair<std::string, uint64_t>;
 
 class Lists : public ::testing::Test, public CatalogHarness {
  protected:
@@ -36,9 +36,9 @@ class Lists : public ::testing::Test, public CatalogHarness {
   }
 
   // The dumb twin: all pages at once.
-  static std::vector<Entry> Expected(const std::set<Entry>& all, const List& list) {
-    std::set<Entry> entries;
-    for (const Entry& entry : all) {
+  static std::vector<Listed> Expected(const std::set<Listed>& all, const List& list) {
+    std::set<Listed> entries;
+    for (const Listed& entry : all) {
       const std::string& key = entry.first;
       if (!key.starts_with(list.prefix()) || key <= list.after()) continue;
       const size_t at = key.find(list.delimiter(), list.prefix().size());
@@ -52,13 +52,13 @@ class Lists : public ::testing::Test, public CatalogHarness {
     return {entries.begin(), entries.end()};
   }
 
-  std::vector<Entry> AllPages(List list, bool uploads) {
-    std::vector<Entry> entries;
+  std::vector<Listed> AllPages(List list, bool uploads) {
+    std::vector<Listed> entries;
     while (true) {
       auto read = For<Read>("");
       *(uploads ? read.mutable_list_uploads() : read.mutable_list_objects()) = list;
       const catalogpb::ReadReply reply = Ask(read);
-      std::vector<Entry> page;
+      std::vector<Listed> page;
       for (const auto& listed : reply.objects()) page.emplace_back(listed.key(), 0);
       for (const auto& upload : reply.uploads()) page.emplace_back(upload.key(), upload.id());
       const auto keys = std::ssize(page);
@@ -106,7 +106,7 @@ TEST_F(Lists, ObjectsAndUploadsAreListedAsByTheTwin) {
   Write neighbour = Put("in another bucket");
   neighbour.set_bucket("second");
   DoAll({CreateBucket("second"), neighbour});
-  std::set<Entry> objects, uploads;
+  std::set<Listed> objects, uploads;
   for (int round = 0; round < 4; ++round) {
     for (int i = 0; i < 250; ++i) {
       const std::string key = Text(1, 5);
@@ -120,7 +120,7 @@ TEST_F(Lists, ObjectsAndUploadsAreListedAsByTheTwin) {
         objects.emplace(key, 0);
       }
     }
-    if (round % 2 == 0) stores.FlushAll();
+    if (round % 2 == 0) stores().FlushAll();
     for (int i = 0; i < 60; ++i) {
       const List list = AnyList();
       ASSERT_EQ(AllPages(list, false), Expected(objects, list)) << list.ShortDebugString();
@@ -138,8 +138,8 @@ TEST_F(Lists, APageIsMadeInStepsAtOneRevision) {
   while (reply.objects().empty()) ASSERT_TRUE(rest.listing->Step().value());
   EXPECT_LT(reply.objects_size(), 600);
   DoAll({Delete("k998"), Put("k997", "new"), Put("k9970")});
-  stores.Compact(store().revision());
-  stores.FlushAll();
+  stores().Compact(store().revision());
+  stores().FlushAll();
   Steps(*rest.listing);
   ASSERT_EQ(reply.objects_size(), 1000);
   EXPECT_EQ(reply.objects(998).object().etag(), "");
@@ -151,14 +151,14 @@ TEST_F(Lists, FoldersAndDeletedKeysAreNotWalked) {
   PutMany("a/", 1000);
   PutMany("b/", 1000);
   Do(Put("c"));
-  stores.FlushAll();
+  stores().FlushAll();
   catalogpb::ReadReply reply;
   EXPECT_EQ(Steps(ListOf("/", 1000), &reply), 1);
   EXPECT_EQ(reply.prefixes_size(), 2);
 
   ForMany("a/", 1000, Delete);
   ForMany("b/", 1000, Delete);
-  stores.FlushAll();
+  stores().FlushAll();
   reply.Clear();
   EXPECT_LE(Steps(ListOf("", 1000), &reply), 3);
   EXPECT_EQ(reply.objects_size(), 1);

@@ -24,6 +24,8 @@ using ::testing::ElementsAre;
 
 class Catalog : public ::testing::Test, public CatalogHarness {
  protected:
+  void TearDown() override { CheckBooks(); }
+
   template <class Request>
   static Request As(const std::string& access_key, Request request) {
     request.mutable_caller()->set_access_key(access_key);
@@ -73,7 +75,7 @@ class Catalog : public ::testing::Test, public CatalogHarness {
     write.mutable_caller()->set_is_operator(true);
     EXPECT_EQ(Try(write), OK);
   }
-  int64_t RecordsOfBuckets() { return stores.Range({.keys = {"O", "R"}}).count; }
+  int64_t RecordsOfBuckets() { return stores().Range({.keys = {"O", "R"}}).count; }
 };
 
 TEST_F(Catalog, AnObjectSurvivesARestartWithAllThatWasPut) {
@@ -309,9 +311,7 @@ TEST_F(Catalog, ACopyOutlivesItsSourceUnlessThatWasPurgedFirst) {
 
 TEST_F(Catalog, AWriterWhoseSessionHasEndedNamesNothing) {
   Do(Put("k", "old"));
-  pb::LedgerCommand command;
-  command.mutable_close_session()->set_session(session);
-  ToLedger(command);
+  Expire(session);
   EXPECT_EQ(Try(PutBody("k", Slices(1, 5))), SESSION_ENDED);
   EXPECT_EQ(Try(Append("k", 3, Slices(1, 5))), SESSION_ENDED);
   EXPECT_EQ(Ask(Get("k")).object().size(), 3u);

@@ -57,9 +57,9 @@ class OneReplica final : public replica::IdleReplica {
 class FixedSession final : public Session {
  public:
   explicit FixedSession(CatalogHarness& catalog) : catalog_(catalog) {}
-  SessionId id() const override { return SessionId(catalog_.session); }
+  SessionId id() const override { return catalog_.session; }
   std::unique_ptr<Held> Hold() override {
-    return std::make_unique<Draft>(catalog_, Handle{id(), ++handles_});
+    return std::make_unique<Draft>(catalog_, catalog_.NewHandle(id()));
   }
   void SetExtents(Extents*) override {}
   void Pin(const pb::SliceList&, Done<std::unique_ptr<Held>>) override {}
@@ -73,12 +73,7 @@ class FixedSession final : public Session {
   class Draft final : public Held {
    public:
     Draft(CatalogHarness& catalog, Handle handle) : catalog_(catalog), handle_(handle) {}
-    ~Draft() override {
-      pb::LedgerCommand command;
-      command.mutable_release()->set_session(handle_.session.value);
-      command.mutable_release()->add_handles(handle_.number);
-      catalog_.ToLedger(command);
-    }
+    ~Draft() override { catalog_.Release(handle_); }
     Handle handle() const override { return handle_; }
 
    private:
@@ -87,7 +82,6 @@ class FixedSession final : public Session {
   };
 
   CatalogHarness& catalog_;
-  uint64_t handles_ = 1;
 };
 
 // All that is not in the store's memory would have to wait for the disk.
@@ -119,7 +113,7 @@ class ClientTest : public ::testing::Test, public FilesOfStore, public CatalogHa
   }
 
   void Start(ClientOptions options = {}) {
-    env::sim::Process& main = *stores.host().process();
+    env::sim::Process& main = *stores().host().process();
     now = main.UnixNanos() / 1'000'000;
     replica_.emplace(main, *this);
     loop_ = env::sim::SimLoops(main).NewLoop("data");
@@ -155,7 +149,7 @@ class ClientTest : public ::testing::Test, public FilesOfStore, public CatalogHa
     loop_->env().executor.Post([turn = std::exchange(turn_, {})]() mutable {
       for (env::Task& task : turn) task();
     });
-    CHECK(stores.world().RunUntil(stores.world().now() + env::seconds(30), condition));
+    CHECK(world().RunUntil(world().now() + env::seconds(30), condition));
   }
   template <class Reply>
   Result<Reply> Await(const Answer<Reply>& answer) {
@@ -204,7 +198,7 @@ TEST_F(ClientTest, AWriteWithAnUnknownOutcomeIsNotSentAgain) {
   const Status staged = Await(Send(PutBody("long", Slices(600, 1)))).status();
   EXPECT_EQ(staged.code(), StatusCode::kUnavailable);
   EXPECT_FALSE(staged.outcome_unknown());
-  stores.world().RunFor(env::seconds(20));
+  world().RunFor(env::seconds(20));
   EXPECT_EQ(replica_->commands, 2);
   EXPECT_EQ(Purge(), 0u);
 }
@@ -230,8 +224,8 @@ TEST_F(ClientTest, RequestsFailWithTheirGroupAndWaitForTheNext) {
   EXPECT_FALSE(late.outcome_unknown());
   const auto waiting = Send(Get("k"));
   client_->Attach(*replica_, store(), files);
-  const env::Time then = stores.world().now() + env::seconds(1);
-  RunUntil([&] { return stores.world().now() >= then; });
+  const env::Time then = world().now() + env::seconds(1);
+  RunUntil([&] { return world().now() >= then; });
   EXPECT_FALSE(waiting->has_value());
   client_->SetServes(true);
   EXPECT_EQ(Await(waiting)->data(), "v");

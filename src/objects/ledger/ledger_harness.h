@@ -4,16 +4,19 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "src/cluster/apply/context.h"
+#include "src/cluster/apply/kind_applier.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
+#include "src/store/alarm/alarms.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
 #include "src/store/mvcc/store_harness.h"
@@ -32,10 +35,18 @@ class LedgerHarness {
     }
   };
 
-  // Node "nI" has the address "aI", and the disk I.
-  explicit LedgerHarness(uint64_t machines = 3) {
+  using MakeMachine = std::function<Result<std::unique_ptr<apply::KindApplier>>(
+      mvcc::Store&, lease::Lessor&, alarm::Alarms&)>;
+
+  // Node "nI" has the address "aI", and the disk I. With `make`, commands go to a state machine that
+  // has the ledger inside, so Entry cannot be used.
+  explicit LedgerHarness(uint64_t machines = 3, MakeMachine make = {},
+                         mvcc::StoreOptions options = {}, mvcc::StoreHarness::WrapFiles wrap = {})
+      : make_(std::move(make)), files_(1, options, std::move(wrap)) {
     files_.OnDeath([this] {
+      machine_.reset();
       ledger_.reset();
+      alarms_.reset();
       lessor_.reset();
     });
     Open();
@@ -47,6 +58,7 @@ class LedgerHarness {
     for (uint64_t i = 1; i <= machines; ++i) Register(i, i);
   }
 
+  mvcc::StoreHarness& stores() { return files_; }
   mvcc::Store& store() { return files_.store(); }
   lease::Lessor& lessor() { return *lessor_; }
   env::sim::World& world() { return files_.world(); }
@@ -61,8 +73,11 @@ class LedgerHarness {
   Result<std::string> Apply(std::string_view command) {
     apply::Context context(store(), files_.next(), kCluster, NodeId(1), true, 1000, 1 << 20,
                            stats_);
+    const command::Kind kind{static_cast<uint8_t>(command[0])};
+    command.remove_prefix(1);
+    if (machine_) machine_->Expect(kind, command);
     Result<std::string> reply =
-        ledger_->Apply(context, command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
+        machine_ ? machine_->Apply(context, kind, command) : ledger_->Apply(context, kind, command);
     EXPECT_EQ(context.store_failure, OkStatus());
     context.txn().Commit();
     return reply;
@@ -80,6 +95,13 @@ class LedgerHarness {
     ledger_->Begin(txn);
     work(*ledger_);
     EXPECT_EQ(ledger_->End(), OkStatus());
+    txn.Commit();
+  }
+
+  void SetAlarm(alarm::Type type, bool raised) {
+    mvcc::WriteTxn& txn = store().Begin(files_.next());
+    raised ? alarms_->Activate(txn, {type, NodeId(1)})
+           : alarms_->Deactivate(txn, {type, NodeId(1)});
     txn.Commit();
   }
 
@@ -224,13 +246,21 @@ class LedgerHarness {
   void Open() {
     lessor_ = std::make_unique<lease::Lessor>(store());
     EXPECT_EQ(lessor_->Load(), OkStatus());
-    ledger_ = *Ledger::Open(store(), *lessor_);
+    alarms_ = std::make_unique<alarm::Alarms>(store());
+    if (make_) {
+      machine_ = *make_(store(), *lessor_, *alarms_);
+    } else {
+      ledger_ = *Ledger::Open(store(), *lessor_);
+    }
   }
 
-  // These two end with the simulated process, so they are declared before it.
+  const MakeMachine make_;
+  // These end with the simulated process, so they are declared before it.
   std::unique_ptr<lease::Lessor> lessor_;
+  std::unique_ptr<alarm::Alarms> alarms_;
   std::unique_ptr<Ledger> ledger_;
-  mvcc::StoreHarness files_{1};
+  std::unique_ptr<apply::KindApplier> machine_;
+  mvcc::StoreHarness files_;
   apply::Stats stats_;
   uint64_t last_handle_ = 0;
 };
