@@ -20,13 +20,6 @@ constexpr size_t kMaxDamageReports = 1024;
 
 Status NoSession() { return {StatusCode::kUnavailable, "this writer has no session in the store"}; }
 
-Result<pb::LedgerReply> ParseLedgerReply(const Result<std::string>& bytes) {
-  if (!bytes.ok()) return bytes.status();
-  pb::LedgerReply reply;
-  if (!ParseRecord(*bytes, &reply)) return DamagedLedger();
-  return reply;
-}
-
 Chain ChainOfReply(ExtentId extent, const pb::LedgerReply& reply) {
   Chain chain{extent, {}};
   chain.places.reserve(reply.chain_size());
@@ -135,7 +128,7 @@ class StoreSession final : public Session {
     client_.Look(
         [extent](mvcc::Store& store) { return LookUpExtent(store, extent); },
         lifetime_.Guard([extent, done = std::move(done)](const Result<std::string>& bytes) mutable {
-          const Result<pb::LedgerReply> reply = ParseLedgerReply(bytes);
+          const Result<pb::LedgerReply> reply = DecodeLedgerReply(bytes);
           if (!reply.ok()) return done(reply.status());
           done(ChainOfReply(extent, *reply));
         }));
@@ -172,7 +165,7 @@ class StoreSession final : public Session {
     client_.Propose(
         EncodeCommand(command),
         lifetime_.Guard([done = std::move(done)](const Result<std::string>& bytes) mutable {
-          done(ParseLedgerReply(bytes));
+          done(DecodeLedgerReply(bytes));
         }));
   }
 
@@ -228,13 +221,7 @@ class StoreSession final : public Session {
   }
 
   void SendDamage(CopyId copy, DiskId disk) {
-    pb::LedgerCommand command;
-    pb::LedgerCommand::Damage& damage = *command.mutable_damage();
-    damage.set_extent(copy.extent.number);
-    damage.set_random(copy.extent.random);
-    damage.set_disk(disk.value);
-    damage.set_generation(copy.generation);
-    Propose(command, [this, copy, disk](const Result<pb::LedgerReply>& reply) {
+    Propose(DamageCommand(copy, disk), [this, copy, disk](const Result<pb::LedgerReply>& reply) {
       if (!reply.ok()) return After(options_.retry, [this, copy, disk] { SendDamage(copy, disk); });
       damage_.erase({copy, disk});
     });

@@ -1,5 +1,6 @@
 #include "src/objects/ledger/ledger.h"
 
+#include <optional>
 #include <utility>
 
 #include "src/base/mutation.h"
@@ -104,8 +105,6 @@ struct Ledger::Parts {
       txn.ChangeState().set_cluster(command.resume().cluster());
     } else if (command.has_hold()) {
       lists.Hold(command.hold());
-    } else if (command.has_close_session()) {
-      sessions.Close(SessionId(command.close_session().session()));
     } else if (command.has_seal()) {
       extents.Seal(command.seal());
     } else if (command.has_release()) {
@@ -167,8 +166,6 @@ Status Ledger::End() {
   return parts_->txn.End();
 }
 
-bool Ledger::IsAlive(SessionId session) { return parts_->sessions.IsAlive(session); }
-
 Status Ledger::MayName(SessionId session, std::span<const Slice> slices) {
   return parts_->sessions.MayName(session, slices);
 }
@@ -215,6 +212,23 @@ std::string EncodeCommand(const pb::LedgerCommand& command) {
   std::string bytes(1, static_cast<char>(kLedgerCommand));
   command.AppendToString(&bytes);
   return bytes;
+}
+
+Result<pb::LedgerReply> DecodeLedgerReply(const Result<std::string>& bytes) {
+  if (!bytes.ok()) return bytes.status();
+  pb::LedgerReply reply;
+  if (!ParseRecord(*bytes, &reply)) return DamagedLedger();
+  return reply;
+}
+
+pb::LedgerCommand DamageCommand(CopyId copy, DiskId disk) {
+  pb::LedgerCommand command;
+  pb::LedgerCommand::Damage& damage = *command.mutable_damage();
+  damage.set_extent(copy.extent.number);
+  damage.set_random(copy.extent.random);
+  damage.set_disk(disk.value);
+  damage.set_generation(copy.generation);
+  return command;
 }
 
 }  // namespace cairn::objects

@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -74,7 +73,6 @@ class Ledger {
   void Begin(mvcc::WriteTxn& txn);
   Status End();
 
-  bool IsAlive(SessionId session);
   // For slices that the session has just written. Aborted: it no longer holds one of the extents.
   // InvalidArgument: a slice is empty, or lies beyond its extent's end.
   Status MayName(SessionId session, std::span<const Slice> slices);
@@ -112,8 +110,6 @@ class Ledger {
 // shorter than the range.
 Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& list,
                                       ListRange range, size_t max_slices);
-// The same without a store, on any thread. Nothing: the slices are in pages, or the range is wrong.
-std::optional<std::vector<Slice>> InlineSlices(const pb::SliceList& list, ListRange range);
 
 // Has the store's id and the data port's secret. The id is 0 until the command Start.
 pb::LedgerState ReadLedgerState(const mvcc::Store& store);
@@ -123,5 +119,7 @@ bool IsFrozen(const pb::LedgerState& state, ClusterId cluster);
 
 // For Replica::Propose.
 std::string EncodeCommand(const pb::LedgerCommand& command);
+Result<pb::LedgerReply> DecodeLedgerReply(const Result<std::string>& bytes);
+pb::LedgerCommand DamageCommand(CopyId copy, DiskId disk);
 
 }  // namespace cairn::objects

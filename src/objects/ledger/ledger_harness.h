@@ -161,12 +161,7 @@ class LedgerHarness {
     Must(command);
   }
   void Damage(ExtentId extent, uint64_t disk, uint32_t generation) {
-    pb::LedgerCommand command;
-    command.mutable_damage()->set_extent(extent.number);
-    command.mutable_damage()->set_random(extent.random);
-    command.mutable_damage()->set_disk(disk);
-    command.mutable_damage()->set_generation(generation);
-    Must(command);
+    Must(DamageCommand({extent, generation}, DiskId(disk)));
   }
   Result<pb::SliceList> Name(SessionId session, const std::vector<Slice>& slices,
                              pb::SliceList list = {}) {

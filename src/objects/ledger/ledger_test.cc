@@ -154,7 +154,7 @@ TEST_F(LedgerTest, EveryRangeOfALongListIsFound) {
   for (const pb::SliceList& head : heads) {
     EXPECT_EQ(*ReadSlices(store(), head, {0, head.bytes()}, 1000),
               std::vector(all.begin(), all.begin() + head.count()));
-    EXPECT_EQ(InlineSlices(head, {0, head.bytes()}).has_value(), head.count() <= 4);
+    EXPECT_EQ(head.slices().empty(), head.count() > 4);
   }
   for (uint32_t i = 0; i + 1 < all.size(); ++i) {
     EXPECT_EQ(*ReadSlices(store(), list, {i * 10, 3}, 9),

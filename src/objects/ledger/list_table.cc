@@ -3,7 +3,6 @@
 #include <absl/algorithm/container.h>
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -85,13 +84,6 @@ Result<std::vector<Slice>> ReadList(From& from, const pb::SliceList& list, ListR
 Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& list,
                                       ListRange range, size_t max_slices) {
   return ReadList(store, list, range, max_slices);
-}
-
-std::optional<std::vector<Slice>> InlineSlices(const pb::SliceList& list, ListRange range) {
-  if (IsPaged(list) || !Covers(list, range)) return std::nullopt;
-  std::vector<Slice> slices;
-  Cut(list.slices(), 0, kInlineSlices, &range, &slices);
-  return slices;
 }
 
 uint64_t UnheldTrashEnd(const pb::LedgerState& state) {

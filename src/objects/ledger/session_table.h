@@ -29,13 +29,13 @@ class SessionTable {
   void Release(Handle handle);
 
   // These are as Ledger's.
-  bool IsAlive(SessionId session) const;
   Status MayName(SessionId session, std::span<const Slice> slices);
   Result<pb::SliceList> FindDraft(Handle handle);
   void SaveDraft(Handle handle, const pb::SliceList& list);
   void TakeDraft(Handle handle);
 
  private:
+  bool IsAlive(SessionId session) const;
   // Aborted if the handle is in use, or can no longer be taken.
   Status MayTake(Handle handle);
 

@@ -63,11 +63,8 @@ void ManagerDesk::Propose(const pb::LedgerCommand& command,
   parts.propose(
       EncodeCommand(command),
       lifetime_.Guard([this, done = std::move(done)](const Result<std::string>& bytes) mutable {
-        if (!bytes.ok()) return done(bytes.status());
         Refresh();
-        pb::LedgerReply reply;
-        if (!ParseRecord(*bytes, &reply)) return done(DamagedLedger());
-        done(std::move(reply));
+        done(DecodeLedgerReply(bytes));
       }));
 }
 

@@ -9,6 +9,7 @@
 #include "src/base/log.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/ledger_harness.h"
+#include "src/objects/ledger/slices.h"
 #include "src/objects/manager/figures.h"
 
 namespace cairn::objects::manager_test {
@@ -407,7 +408,7 @@ TEST_F(ManagerTest, LateOrdersNeverHitANamedBlock) {
   std::vector<pb::SliceList> lists;
   const auto check = [&] {
     for (const pb::SliceList& list : lists) {
-      const Slice slice = InlineSlices(list, {0, list.bytes()})->front();
+      const Slice slice = SliceOf(list.slices(0));
       const std::vector<pb::Copy> copies = ReadableCopies(Extent(slice.extent));
       ASSERT_GE(copies.size(), 2u);
       for (const pb::Copy& copy : copies) {
@@ -429,7 +430,7 @@ TEST_F(ManagerTest, LateOrdersNeverHitANamedBlock) {
       Drop(lists.back());
       lists.pop_back();
     }
-    const ExtentId some = InlineSlices(lists[random.Below(lists.size())], {0, 1})->front().extent;
+    const ExtentId some = SliceOf(lists[random.Below(lists.size())].slices(0)).extent;
     const pb::Copy copy = ReadableCopies(Extent(some)).front();
     Damage(some, copy.disk(), copy.generation());
     if (step % 30 == 0) {

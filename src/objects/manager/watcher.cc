@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
 namespace {
@@ -116,11 +117,7 @@ void DiskWatcher::NoteDamage(const DiskReport& report,
     const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(id.extent.number);
     if (!extent || extent->random() != id.extent.random) continue;
     if (absl::c_none_of(extent->copies(), counts)) continue;
-    pb::LedgerCommand::Damage& damage = *commands->emplace_back().mutable_damage();
-    damage.set_extent(id.extent.number);
-    damage.set_random(id.extent.random);
-    damage.set_disk(report.disk.value);
-    damage.set_generation(id.generation);
+    commands->push_back(DamageCommand(id, report.disk));
   }
 }
 
