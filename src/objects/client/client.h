@@ -11,7 +11,7 @@
 //
 //   - ResourceExhausted: too many requests are open.
 //
-//   - Any other: the store is damaged.
+//   - Any other: the store is damaged, or has the alarm CORRUPT.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -67,7 +67,7 @@ class Client {
 
   // ---- On the data loop
 
-  // Whether the store served here and had a leader, a moment ago.
+  // Whether the store served here, had a leader and no alarm CORRUPT, a moment ago.
   virtual bool serves() const = 0;
 
   // Linearizable. The caller's key and rights are judged at the revision of the answer.

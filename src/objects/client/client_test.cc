@@ -209,6 +209,17 @@ TEST_F(ClientTest, NoReadIsAnsweredWithoutItsReadIndex) {
   EXPECT_EQ(Await(Send(Get("k"))).status(), replica_->read_status);
 }
 
+TEST_F(ClientTest, NoReadIsAnsweredWhileTheStatesOfTheMembersDiffer) {
+  Do(Put("k", "v"));
+  Start();
+  SetAlarm(alarm::Type::kCorrupt, true);
+  EXPECT_EQ(Await(Send(Get("k"))).status().reason(), Reason::kCorrupt);
+  EXPECT_FALSE(client_->serves());
+  SetAlarm(alarm::Type::kCorrupt, false);
+  EXPECT_EQ(Await(Send(Get("k")))->data(), "v");
+  EXPECT_TRUE(client_->serves());
+}
+
 TEST_F(ClientTest, RequestsFailWithTheirGroupAndWaitForTheNext) {
   Start();
   const auto write = Send(Put("k", "v"));

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <iterator>
 
+#include "src/cluster/apply/common_commands.h"
 #include "src/objects/catalog/chores.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
 #include "src/replication/replica/replica.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::objects {
 namespace {
@@ -24,6 +26,11 @@ Status NotServed() {
 bool IsRead(const StoreCall& call) {
   return std::holds_alternative<StoreCall::Read>(call.request) ||
          std::holds_alternative<Client::Looker>(call.request);
+}
+
+// Nobody knows then which member is right. A client that mirrors a wrong list deletes its own files.
+bool StatesDiffer(const mvcc::Store& store) {
+  return alarm::Alarms(store).IsRaised(alarm::Type::kCorrupt);
 }
 
 }  // namespace
@@ -76,7 +83,8 @@ void StoreLink::Detach() {
 }
 
 bool StoreLink::Serves() const {
-  return group_ != nullptr && group_->serves && group_->replica.leader() != kNobody;
+  return group_ != nullptr && group_->serves && group_->replica.leader() != kNobody &&
+         !StatesDiffer(group_->store);
 }
 
 void StoreLink::Tick() {
@@ -119,7 +127,8 @@ void StoreLink::Start(StoreCalls calls) {
   if (calls.empty()) return;
   const env::Time deadline = calls.back()->deadline;
   const uint64_t ticket = Park(std::move(calls));
-  group_->replica.ReadIndex(deadline, group_->lifetime.Guard([this, ticket](const Status& status) {
+  group_->replica.ReadIndex(deadline, group_->lifetime.Guard([this, ticket](Status status) {
+    if (status.ok() && StatesDiffer(group_->store)) status = apply::CorruptCluster();
     for (Call& call : Unpark(ticket)) {
       if (status.ok()) {
         group_->fresh.push_back(std::move(call));

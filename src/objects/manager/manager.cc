@@ -11,6 +11,7 @@
 #include "src/objects/manager/repairer.h"
 #include "src/objects/manager/surveyor.h"
 #include "src/objects/manager/watcher.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::objects {
 namespace {
@@ -65,7 +66,9 @@ struct Manager::Tasks {
     timer = desk.parts.executor.Schedule(desk.now() + desk.options.tick, [this] {
       Schedule();
       desk.Observe();
-      if (!desk.parts.leads()) return leader.reset();
+      // Under that alarm the records may be wrong, and no order to a disk can be taken back.
+      const bool corrupt = alarm::Alarms(desk.parts.store).IsRaised(alarm::Type::kCorrupt);
+      if (corrupt || !desk.parts.leads()) return leader.reset();
       if (!leader) leader.emplace(desk);
       leader->Tick();
     });

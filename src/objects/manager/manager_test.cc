@@ -243,6 +243,17 @@ TEST_F(ManagerTest, OnlyTheLeaderActs) {
   EXPECT_EQ(Files(extent), "");
 }
 
+TEST_F(ManagerTest, NoDiskGetsAnOrderWhileTheStatesOfTheMembersDiffer) {
+  const Made extent = Write(1);
+  Release(extent.handle);
+  SetAlarm(alarm::Type::kCorrupt, true);
+  ExpectIdle();
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 3.1:0");
+  SetAlarm(alarm::Type::kCorrupt, false);
+  Run(2);
+  EXPECT_EQ(Files(extent), "");
+}
+
 TEST_F(ManagerTest, AFrozenStoreRepairsButFreesNothing) {
   StartManager(ClusterId(8));
   pb::SliceList list;
