@@ -31,6 +31,18 @@ void EraseCopies(pb::ExtentRecord* record, Predicate erased) {
   copies.erase(std::remove_if(copies.begin(), copies.end(), erased), copies.end());
 }
 
+// For a whole copy on a disk that is up. One that adds nothing does not count, and so goes the way
+// of a damaged one. Otherwise it would stay for ever, or stand in for another machine's copy.
+void Admit(const pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* copy) {
+  const pb::NodeRecord* node = FindDisk(nodes, copy->disk()).node;
+  const auto is_beside = [&](const pb::Copy& other) {
+    return other.state() == pb::Copy::GOOD && FindDisk(nodes, other.disk()).node == node;
+  };
+  const bool surplus =
+      GoodCopies(record) >= kMaxCopies || absl::c_any_of(record.copies(), is_beside);
+  copy->set_state(surplus ? pb::Copy::DAMAGED : pb::Copy::GOOD);
+}
+
 void MarkDamaged(pb::Copy* copy) {
   if (copy != nullptr && (copy->state() == pb::Copy::GOOD || copy->state() == pb::Copy::AWAY)) {
     copy->set_state(pb::Copy::DAMAGED);
@@ -157,7 +169,7 @@ void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, 
       // Nobody knows which blocks this file has, but those with a right checksum are right.
       AddCopy(&record, disk, generation, pb::Copy::DAMAGED);
     } else if (copy->state() == pb::Copy::AWAY) {
-      copy->set_state(pb::Copy::GOOD);
+      Admit(record, nodes_.all(), copy);
     }
   }
   entry->collect = record.owed() || GoodCopies(record) < static_cast<size_t>(record.copies_size());
@@ -189,7 +201,8 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
   if (copy == nullptr || copy->state() != pb::Copy::PENDING) return;
-  copy->set_state(FindDisk(nodes_.all(), end.disk()).up() ? pb::Copy::GOOD : pb::Copy::AWAY);
+  copy->set_state(pb::Copy::AWAY);
+  if (FindDisk(nodes_.all(), end.disk()).up()) Admit(entry->record, nodes_.all(), copy);
   entry->changed = entry->collect = true;
 }
 

@@ -372,6 +372,36 @@ TEST_F(ManagerTest, ALostCopyIsReplacedInTimeAndTheLastOneAtOnce) {
   EXPECT_EQ(figures().nodes.size(), 3u);
 }
 
+TEST_F(ManagerTest, ACopyThatReturnsAsTheFourthIsDeleted) {
+  const Made extent = Store(1);
+  AddDisk(4, 4);
+  nodes_.disks[1].up = nodes_.disks[2].up = false;
+  Run(10);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 3.1:0 4.2:0");
+  nodes_.disks[1].up = nodes_.disks[2].up = true;
+  Run(10);
+  EXPECT_EQ(Files(extent).size(), std::string("1.1:0 3.1:0 4.2:0").size());
+  EXPECT_EQ(figures().missing_copies, 0u);
+  ExpectIdle();
+}
+
+TEST_F(ManagerTest, TwoCopiesOnOneMachineCountAsOne) {
+  const Made extent = Store(1);
+  AddDisk(4, 4);
+  nodes_.disks[3].up = false;
+  Run(10);
+  // The disk of the dead machine is plugged into another.
+  nodes_.disks[3].node = "a2";
+  nodes_.disks[3].up = true;
+  pb::LedgerCommand command;
+  pb::NodeRecord& node = *command.mutable_register_node() = ReadNodes(store())[1];
+  node.add_disks()->set_id(3);
+  Must(command);
+  Run(10);
+  EXPECT_EQ(Files(extent), "1.1:0 2.1:0 4.2:0");
+  ExpectIdle();
+}
+
 TEST_F(ManagerTest, AnEmptiedDiskIsFilledAgain) {
   const Made first = Store(1), second = Store(2);
   Run(2);
