@@ -71,7 +71,7 @@ struct Ledger::Parts {
   }
 
   Status Purge(const LedgerCommand::Purge& purge) {
-    if (IsFrozen(txn.state(), ClusterId(purge.cluster()))) {
+    if (!MayPurge(txn.state(), ClusterId(purge.cluster()))) {
       return Precondition("nothing is freed until `cairn objects resume`");
     }
     lists.Purge(purge.trash_end());
@@ -206,6 +206,10 @@ std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store) {
 
 bool IsFrozen(const pb::LedgerState& state, ClusterId cluster) {
   return state.cluster() != cluster.value && !MUTATION("objects-collector-after-restore");
+}
+
+bool MayPurge(const pb::LedgerState& state, ClusterId cluster) {
+  return !IsFrozen(state, cluster) || !state.holds().empty();
 }
 
 std::string EncodeCommand(const pb::LedgerCommand& command) {

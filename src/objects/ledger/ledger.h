@@ -116,6 +116,9 @@ pb::LedgerState ReadLedgerState(const mvcc::Store& store);
 std::vector<pb::NodeRecord> ReadNodes(const mvcc::Store& store);
 // Whether the store comes from a restore or a recovery, and nobody has said Resume since.
 bool IsFrozen(const pb::LedgerState& state, ClusterId cluster);
+// A frozen store purges only the lists before its holds, which frees no byte yet. The cluster that
+// made the backup may have freed their bytes since, and those must not count as lost.
+bool MayPurge(const pb::LedgerState& state, ClusterId cluster);
 
 // For Replica::Propose.
 std::string EncodeCommand(const pb::LedgerCommand& command);

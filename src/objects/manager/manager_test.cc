@@ -275,6 +275,33 @@ TEST_F(ManagerTest, AFrozenStoreRepairsButFreesNothing) {
   EXPECT_EQ(Files(damaged), "1.1:0 2.2:0 3.1:0");
 }
 
+TEST_F(ManagerTest, TrashThatWasFreedAfterABackupIsNoLoss) {
+  const Made shared = Write(2);
+  pb::SliceList list;
+  const Made freed = Store(1, &list);
+  Drop(list);
+  Drop(*Name(session_, {shared.Blocks(0, 1)}));
+  list = *Name(session_, {shared.Blocks(1, 2)});
+  Release(shared.handle);
+  pb::LedgerCommand command;
+  command.mutable_hold()->set_until_ms(INT64_MAX);
+  Must(command);
+  Drop(list);
+
+  // These records are restored. Meanwhile the older trash was freed, and a disk was emptied.
+  for (auto& [id, disk] : nodes_.disks) {
+    disk.files.erase({freed.id, 1});
+    disk.files[{shared.id, 1}].erase(0);
+  }
+  nodes_.disks[3].files.clear();
+  StartManager(ClusterId(8));
+  Run(40);
+  EXPECT_EQ(figures().extents_without_good_copy + figures().missing_copies, 0u);
+  EXPECT_EQ(Files(shared), "1.1:1 2.1:1 3.2:1");
+  EXPECT_EQ(figures().backup_bytes, kBlockDataBytes);
+  ExpectIdle();
+}
+
 TEST_F(ManagerTest, CopiesThatMovedAfterABackupAreFound) {
   const Made extent = Store(2);
   const CopyId orphan{{9999, 1}, 1};
