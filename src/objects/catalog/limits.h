@@ -15,6 +15,7 @@ inline constexpr size_t kMaxInlineBytes = 1024;      // Body::data
 inline constexpr uint64_t kMaxObjectBytes = uint64_t{1} << 50;  // so that no sum overflows
 inline constexpr int kMaxGrants = 100;
 inline constexpr uint32_t kMaxAccessKeys = 10'000;
+inline constexpr uint32_t kMaxBuckets = 10'000;  // a list of them is one answer
 inline constexpr int kMaxDeleteTargets = 1000;
 inline constexpr uint32_t kMaxListed = 1000;
 inline constexpr uint32_t kMaxParts = 10'000;

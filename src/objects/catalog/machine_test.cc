@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/objects/catalog/catalog_harness.h"
@@ -171,6 +172,18 @@ TEST_F(Catalog, AccountsKeepTheirBucketsToThemselves) {
   EXPECT_EQ(Ask(list).buckets(0).name(), "b");
   list.mutable_caller()->set_is_operator(true);
   EXPECT_EQ(Ask(list).buckets_size(), 2);
+}
+
+TEST_F(Catalog, TheNumberOfBucketsHasALimit) {
+  std::vector<Write> writes;
+  for (uint32_t buckets = 2; buckets <= kMaxBuckets; ++buckets) {
+    writes.push_back(CreateBucket(std::to_string(buckets)));
+    if (buckets % 1000 == 0) DoAll(std::exchange(writes, {}));
+  }
+  EXPECT_EQ(Try(CreateBucket("more")), catalogpb::TOO_MANY_BUCKETS);
+  EXPECT_EQ(Try(CreateBucket("b")), OK);
+  EXPECT_EQ(Try(DeleteBucket()), OK);
+  EXPECT_EQ(Try(CreateBucket("more")), OK);
 }
 
 TEST_F(Catalog, AKeyMayBeLimitedToReadingOrToAPrefix) {

@@ -114,6 +114,9 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Judge& judge, const Write& write)
   const Outcome outcome = judge.CreateBucket(write.bucket());
   if (outcome != catalogpb::OK || judge.bucket.id() != 0) return outcome;
   if (full_) return catalogpb::NO_SPACE;
+  catalogpb::State& state = records_.state();
+  if (state.buckets() >= kMaxBuckets) return catalogpb::TOO_MANY_BUCKETS;
+  state.set_buckets(state.buckets() + 1);
   judge.bucket.set_id(records_.NewId());
   judge.bucket.set_name(write.bucket());
   judge.bucket.set_account(judge.access_key.account());
@@ -127,6 +130,7 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Judge& judge, const Write& write)
   if (outcome != catalogpb::OK) return outcome;
   if (judge.bucket.objects() > 0) return catalogpb::BUCKET_NOT_EMPTY;
   records_.DeleteBucket(write.bucket());
+  records_.state().set_buckets(records_.state().buckets() - 1);
   catalogpb::Chore chore;
   chore.set_bucket(judge.bucket.id());
   chore.set_drop_uploads(true);

@@ -26,6 +26,8 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kBucketAlreadyExists, "another account has a bucket with this name"};
     case catalogpb::BUCKET_NOT_EMPTY:
       return {kBucketNotEmpty, "the bucket still has objects; delete them first"};
+    case catalogpb::TOO_MANY_BUCKETS:
+      return {kTooManyBuckets, "the cluster has as many buckets as it may; delete one first"};
     case catalogpb::PRECONDITION_FAILED:
       return {kPreconditionFailed, "a condition of the request does not hold for the object"};
     case catalogpb::INVALID_WRITE_OFFSET:

@@ -69,6 +69,7 @@ constexpr auto kErrorRows = std::to_array<ErrorRow>({
     {"SignatureDoesNotMatch", 403},
     {"SlowDown", 503},
     {"StorageFull", 507},
+    {"TooManyBuckets", 400},
     {"XAmzContentSHA256Mismatch", 400},
 });
 static_assert(kErrorRows.size() == static_cast<size_t>(ErrorCode::kXAmzContentSHA256Mismatch) + 1);

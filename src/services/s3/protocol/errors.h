@@ -67,6 +67,7 @@ enum class ErrorCode : uint8_t {
   kSignatureDoesNotMatch,
   kSlowDown,
   kStorageFull,
+  kTooManyBuckets,
   kXAmzContentSHA256Mismatch,
 };
 
