@@ -8,6 +8,7 @@
 
 #include "src/base/text.h"
 #include "src/cluster/monitor/finding.h"
+#include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/cluster/monitor/words.h"
 
@@ -321,6 +322,7 @@ void Diagnose(const Risks& risks, Report* report) {
   for (const Member& member : report->members()) CheckMember(*report, member, found);
   CheckSpace(*report, found);
   CheckStores(*report, found);
+  CheckObjects(*report, found);
   CheckVersions(*report, found);
   CheckRisks(*report, risks, found);
   report->set_health(Report::HEALTHY);

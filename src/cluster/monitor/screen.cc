@@ -181,6 +181,24 @@ std::string Services(const Report& report) {
   return out;
 }
 
+std::string ObjectsLine(const cairnpb::Objects& objects) {
+  using Reported = cairnpb::Objects::Disk;
+  uint64_t working = 0, free = 0, total = 0;
+  for (const Reported& disk : objects.disks()) {
+    if (disk.state() != Reported::OK && disk.state() != Reported::FULL) continue;
+    ++working;
+    free += disk.free_bytes();
+    total += disk.total_bytes();
+  }
+  const std::string held =
+      objects.backup_bytes() > 0 ? " (" + Size(objects.backup_bytes()) + " for backups)" : "";
+  return Paragraph("Objects",
+                   Size(objects.bytes()) + ", trash " + Size(objects.trash_bytes()) + held + "; " +
+                       Counted(objects.missing_copies(), "copy", "copies") + " missing") +
+         Paragraph("", Grouped(working) + " of " + Counted(objects.disks_size(), "disk", "disks") +
+                           " in use, with " + Size(free) + " free of " + Size(total));
+}
+
 std::string Backup(const Report& report) {
   const auto ago = [&report](int64_t time_ms) { return Ago(time_ms, report.time_ms()); };
   std::vector<std::string> parts;
@@ -234,6 +252,7 @@ std::string Facts(const Report& report) {
                                         " beside the default one; see `cairn store ls`")
               : "") +
          (report.has_load() ? Paragraph("Load", Load(report.load())) : "") + Services(report) +
+         (report.has_objects() ? ObjectsLine(report.objects()) : "") +
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
          // An older member tells nothing of these. In an outage, the problems need the room.
          (std::ranges::any_of(report.members(), &Member::has_machine)
@@ -265,6 +284,8 @@ std::string Problems(const Report& report, bool colour) {
   return out.empty() ? out : "\n" + out;
 }
 
+}  // namespace
+
 std::string Table(const std::vector<std::vector<std::string>>& rows) {
   std::vector<size_t> widths(rows[0].size());
   for (const auto& row : rows) {
@@ -280,7 +301,16 @@ std::string Table(const std::vector<std::vector<std::string>>& rows) {
   return out;
 }
 
-}  // namespace
+std::string DisksScreen(const cairnpb::Objects& objects) {
+  std::vector<std::vector<std::string>> rows = {
+      {"MEMBER", "PATH", "STATE", "FREE", "SIZE", "COPIES"}};
+  for (const cairnpb::Objects::Disk& disk : objects.disks()) {
+    rows.push_back({disk.member(), disk.path(),
+                    Word(cairnpb::Objects::Disk::State_Name(disk.state())), Size(disk.free_bytes()),
+                    Size(disk.total_bytes()), Grouped(disk.copies())});
+  }
+  return Table(rows);
+}
 
 std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store>& stores) {
   std::vector<std::vector<std::string>> rows = {

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <string>
+#include <vector>
 
 #include "proto/cairn/monitor.pb.h"
 
@@ -13,7 +14,11 @@ inline constexpr size_t kScreenColumns = 80;
 // Lines of at most kScreenColumns. No value in the report can control the terminal.
 std::string Screen(const cairnpb::Report& report, bool colour);
 
-// For `cairn store`. Scripts read these too, so nothing in their tables is shortened.
+// Aligns the columns. Scripts read tables too, so nothing is shortened.
+std::string Table(const std::vector<std::vector<std::string>>& rows);
+// For `cairn disk ls`.
+std::string DisksScreen(const cairnpb::Objects& objects);
+// For `cairn store`.
 std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store>& stores);
 std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms);
 

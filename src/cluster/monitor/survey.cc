@@ -205,6 +205,7 @@ Member Survey::Describe(const membership::Member& member) const {
     to.set_uptime_seconds(vitals->uptime_seconds());
     if (vitals->has_machine()) *to.mutable_machine() = vitals->machine();
     to.set_zookeeper_open(vitals->zookeeper_open());
+    *to.mutable_unusable_disks() = vitals->unusable_disks();
   }
   if (member.id == seen_.self) to.set_clock_ahead_ms(0);
   DescribeLinks(member.id, &to);
@@ -226,6 +227,8 @@ cairnpb::Report Survey::Facts() const {
   for (const auto& [id, vitals] : fresh_) {
     const bool fewer = !report.has_data_copies() || vitals->data_copies() < report.data_copies();
     if (vitals->has_data_copies() && fewer) report.set_data_copies(vitals->data_copies());
+    if (vitals->objects().applied_index() > report.objects().applied_index())
+      *report.mutable_objects() = vitals->objects();
   }
   report.set_format_version(seen_.format_version);
   report.set_revision(seen_.revision);

@@ -114,6 +114,23 @@ const storeColumns = (now) => ({
   Copies: (s) => s.copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", "),
 });
 
+const DISK_COLUMNS = {
+  Disk: (d) => [html("strong", {}, d.member), small(html("code", {}, d.path))],
+  State: (d) => badge(d.state),
+  Free: (d) => [size(d.free_bytes), small(`of ${size(d.total_bytes)}`)],
+  Copies: (d) => number(d.copies),
+};
+
+function showObjects(objects) {
+  byId("objects").hidden = !objects;
+  show(byId("disks"), objects && table(DISK_COLUMNS, objects.disks));
+  show(byId("extents"), objects && [
+    `${size(objects.bytes)} in ${counted(objects.extents, "extent")}. `,
+    `Missing copies: ${number(objects.missing_copies)}. `,
+    `Trash: ${size(objects.trash_bytes)}, of which backups hold ${size(objects.backup_bytes)}.`,
+  ]);
+}
+
 function table(cells, items) {
   const columns = Object.entries(cells);
   const row = (item, i) =>
@@ -145,6 +162,7 @@ export function showReport(report) {
   show(byId("machines"), table(machineColumns(report.time_ms), report.members));
   show(byId("backups"), `Last backup of the whole cluster: ${backup(report.cluster_backup_ms, report.time_ms)}. `,
     `Of the default store: ${backup(report.default_backup_ms, report.time_ms)}.`);
+  showObjects(report.objects);
   byId("named").hidden = report.store_count === 0;
   show(byId("stores"), report.store_count > 0 && table(storeColumns(report.time_ms), report.stores));
   const more = report.store_count - report.stores.length;

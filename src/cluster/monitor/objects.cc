@@ -1,0 +1,76 @@
+#include "src/cluster/monitor/objects.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::monitor {
+namespace {
+
+using cairnpb::Objects;
+
+void WarnOfObjects(const char* code, std::string what, std::string advice, Findings& found) {
+  found.push_back({cairnpb::Problem::WARNING, code, std::move(what), std::move(advice),
+                   "docs/operating/objects.md#status"});
+}
+
+void CheckDisksOfObjects(const Objects& objects, Findings& found) {
+  const auto warn = [&](Objects::Disk::State state, const char* code, const std::string& what,
+                        const char* advice) {
+    std::vector<std::string> disks;
+    for (const Objects::Disk& disk : objects.disks()) {
+      if (disk.state() == state) disks.push_back(disk.path() + " of " + disk.member());
+    }
+    if (disks.empty()) return;
+    const bool one = disks.size() == 1;
+    WarnOfObjects(
+        code, (one ? "The disk " : "The disks ") + Listed(disks) + (one ? " is " : " are ") + what,
+        advice, found);
+  };
+  warn(Objects::Disk::AWAY, "objects_disk_away", "away.",
+       "Start its member, or mount it. Check that the other members reach the data port.");
+  warn(Objects::Disk::LOST, "objects_disk_lost", "lost, after a long time away.",
+       "Bring it back, or put an empty one in its place.");
+  warn(Objects::Disk::FULL, "objects_disk_full", "full.", "Delete objects, or add a disk.");
+  if (objects.disks().empty()) {
+    WarnOfObjects("objects_no_disk", "No disk for objects is known, so uploads fail.",
+                  "If this lasts, start a member with --disk, and read its log.", found);
+  }
+}
+
+void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
+  if (objects.extents_without_good_copy() > 0) {
+    WarnOfObjects("objects_unreadable",
+                  Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
+                      " no good copy. Reads of some objects may fail.",
+                  "Bring back the disks that are away.", found);
+  }
+  if (objects.missing_copies() > 0) {
+    WarnOfObjects("objects_lack_copies",
+                  "The bytes of objects lack " +
+                      Counted(objects.missing_copies(), "copy", "copies") + " of extents.",
+                  "They are made again by themselves, if enough members have a disk with room.",
+                  found);
+  } else if (objects.counting() && objects.extents() > 0) {
+    WarnOfObjects("objects_counting", "A disk has come or gone, and its copies are being counted.",
+                  "Wait a moment.", found);
+  }
+}
+
+}  // namespace
+
+void CheckObjects(const cairnpb::Report& report, Findings& found) {
+  for (const cairnpb::Member& member : report.members()) {
+    for (const std::string& disk : member.unusable_disks()) {
+      WarnOfObjects("objects_disk_unusable", member.name() + " cannot use its disk " + disk + ".",
+                    "The member tries again by itself, once the cause is gone.", found);
+    }
+  }
+  if (!report.has_objects()) return;
+  CheckDisksOfObjects(report.objects(), found);
+  CheckCopiesOfObjects(report.objects(), found);
+}
+
+}  // namespace cairn::monitor

@@ -1,0 +1,11 @@
+// What is wrong with the disks and the copies of objects.
+#pragma once
+
+#include "proto/cairn/monitor.pb.h"
+#include "src/cluster/monitor/finding.h"
+
+namespace cairn::monitor {
+
+void CheckObjects(const cairnpb::Report& report, Findings& found);
+
+}  // namespace cairn::monitor
