@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -11,10 +10,9 @@
 #include "src/base/text.h"
 #include "src/cluster/archive/file.h"
 #include "src/cluster/monitor/words.h"
-#include "src/env/posix/real_env.h"
 #include "src/program/cli/backup_output.h"
-#include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/client/client.h"
+#include "src/program/cli/root_client.h"
+#include "src/program/cli/services.h"
 
 namespace cairn::cli {
 namespace {
@@ -23,21 +21,21 @@ using cairnpb::BackupPiece;
 using cairnpb::BackupPlan;
 
 constexpr env::Duration kBetweenProgressLines = env::seconds(2);
-constexpr env::Duration kBetweenAttempts = env::milliseconds(250);
 // In command timeouts: how long a store's copies are tried, and how long one may take for a piece.
 constexpr int kStorePatience = 2, kPiecePatience = 12;
 
 class BackupCommand {
  public:
-  BackupCommand(env::posix::Loop& loop, client::Dialer& dialer, BackupOutput& output)
-      : loop_(loop), dialer_(dialer), output_(output) {}
+  BackupCommand(ClusterClient& cluster, BackupOutput& output)
+      : cluster_(cluster), output_(output) {}
 
-  // Returns the number of stores.
-  Result<size_t> Run() {
+  // Returns the kinds of the stores that it has saved.
+  Result<std::vector<std::string>> Run() {
     const Result<BackupPlan> plan = Ask<BackupPlan>("Plan", cairnpb::BackupPlanRequest());
     if (!plan.ok()) return plan.status();
     if (Status s = output_.Write(writer_.Begin(plan->head())); !s.ok()) return s;
-    size_t saved = 0, number = 0;
+    std::vector<std::string> saved;
+    size_t number = 0;
     for (const BackupPlan::Source& source : plan->sources()) {
       const std::string& name = source.store().name();
       label_ =
@@ -47,7 +45,7 @@ class BackupCommand {
         return Status(exists.status().code(), "the store " + Quoted(name) +
                                                   " cannot be saved: " + exists.status().message());
       }
-      if (*exists) ++saved;
+      if (*exists) saved.push_back(source.store().kind());
     }
     if (Status s = output_.Write(writer_.End()); !s.ok()) return s;
     if (Status s = output_.Finish(); !s.ok()) return s;
@@ -62,7 +60,7 @@ class BackupCommand {
  private:
   // Tries one copy after another. False: the store has been removed meanwhile.
   Result<bool> Save(BackupPlan::Source source) {
-    const env::Time until = Now() + kStorePatience * dialer_.options().command_timeout;
+    const env::Time until = Now() + kStorePatience * cluster_.options().command_timeout;
     while (true) {
       std::vector<BackupPlan::Holder> holders(source.holders().begin(), source.holders().end());
       std::stable_partition(holders.begin(), holders.end(),
@@ -76,7 +74,7 @@ class BackupCommand {
         errors.push_back(holder.name() + ": " + *failure);
       }
       const bool last_round = Now() >= until;
-      Pause();
+      cluster_.Pause();
       const Result<BackupPlan> plan = Ask<BackupPlan>("Plan", cairnpb::BackupPlanRequest());
       if (plan.ok()) {
         const auto found = std::ranges::find(plan->sources(), source.store().group(),
@@ -99,7 +97,7 @@ class BackupCommand {
     const uint64_t begin = output_.size();
     const auto amount = [&] { return monitor::Size(output_.size() - begin); };
     cairnpb::BackupReadRequest request;
-    request.set_reading(loop_.random().Next());
+    request.set_reading(cluster_.real().loop().random().Next());
     request.set_holder(holder.id());
     request.set_group(store.group());
     for (;; request.set_number(request.number() + 1)) {
@@ -126,7 +124,7 @@ class BackupCommand {
 
   // Asks until the piece is ready. A holder that has begun may be unreachable for a moment.
   Result<BackupPiece> Fetch(const cairnpb::BackupReadRequest& request) {
-    const env::Duration timeout = dialer_.options().command_timeout;
+    const env::Duration timeout = cluster_.options().command_timeout;
     const env::Time began = Now();
     while (true) {
       Result<BackupPiece> piece = Ask<BackupPiece>("Read", request);
@@ -139,68 +137,29 @@ class BackupCommand {
           Now() - began >= timeout) {
         return piece;
       }
-      Pause();
+      cluster_.Pause();
     }
   }
 
-  // Any member can answer any call. Each is tried twice, because a connection may have been lost.
   template <class Answer>
   Result<Answer> Ask(const std::string& method, const google::protobuf::Message& request) {
-    const std::vector<membership::Url>& endpoints = dialer_.options().endpoints;
-    std::vector<std::string> errors(endpoints.size());
-    for (size_t attempt = 0; attempt < 2 * endpoints.size(); ++attempt) {
-      if (!client_) client_.emplace(dialer_, endpoints[endpoint_]);
-      const Result<std::string> bytes = Call(method, request);
-      Answer answer;
-      if (bytes.ok() && answer.ParseFromString(*bytes)) return answer;
-      const Status why = bytes.ok() ? Invalid("its answer is malformed") : bytes.status();
-      if (why.code() == StatusCode::kPermissionDenied ||
-          etcd::IsEtcdError(why, Reason::kUserEmpty)) {
-        return Status(why.code(),
-                      "this needs the role root of the default store; log in with --user, or with "
-                      "--cert and --key");
-      }
-      if (etcd::IsEtcdError(why, Reason::kAuthFailed)) return why;
-      errors[endpoint_] = endpoints[endpoint_].text +
-                          (why.code() == StatusCode::kUnimplemented
-                               ? " is the address of a named store, of etcd, or of an older Cairn"
-                               : ": " + why.message());
-      client_.reset();
-      endpoint_ = (endpoint_ + 1) % endpoints.size();
-    }
-    return Status(StatusCode::kUnavailable, Join(errors, "; "));
+    const auto bytes = cluster_.Ask("/cairnpb.Backup/" + method, request.SerializeAsString());
+    if (!bytes.ok()) return bytes.status();
+    Answer answer;
+    if (!answer.ParseFromString(*bytes)) return Invalid("the member's answer is malformed");
+    return answer;
   }
 
-  Result<std::string> Call(const std::string& method, const google::protobuf::Message& request) {
-    std::optional<Result<std::string>> answer;
-    client_->Call("/cairnpb.Backup/" + method, request.SerializeAsString(),
-                  [&](Result<std::string> message) { answer = std::move(message); });
-    while (!answer) loop_.RunTurn(env::seconds(1));
-    return *std::move(answer);
-  }
-
-  // The loop's clock stands still while a write blocks, and timeouts count from it.
-  env::Time Now() {
-    loop_.RunTurn(env::Duration(0));
-    return loop_.Now();
-  }
-
-  void Pause() {
-    const env::Time next = Now() + kBetweenAttempts;
-    while (loop_.Now() < next) loop_.RunTurn(next - loop_.Now());
-  }
+  env::Time Now() { return cluster_.Now(); }
 
   void Report(const std::string& text) {
     next_line_ = Now() + kBetweenProgressLines;
     std::fprintf(stderr, "%s\n", monitor::Printable(label_ + ": " + text).c_str());
   }
 
-  env::posix::Loop& loop_;
-  client::Dialer& dialer_;
+  ClusterClient& cluster_;
   BackupOutput& output_;
   archive::Writer writer_;
-  std::optional<etcd::Client> client_;
-  size_t endpoint_ = 0;
   std::set<uint64_t> failed_;  // these members are tried last
   std::string label_;          // of the current store
   env::Time next_line_ = Now() + kBetweenProgressLines;
@@ -224,7 +183,8 @@ std::string BackupUsage() {
          "ZooKeeper's tree, with their users, quotas and copies. The file has every write that\n"
          "was acknowledged before the command began. With - as FILE, it goes to the standard\n"
          "output. With users on, this needs the role root of the default store. `cairn restore`\n"
-         "reads the file. See docs/operating/backup.md.\n"
+         "reads the file. It has the names of S3's objects, but not their bytes. See\n"
+         "docs/operating/backup.md.\n"
          "\n"
          "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
          std::string(client::kOptionsHelp) +
@@ -236,24 +196,22 @@ std::string BackupUsage() {
 Result<int> RunBackup(std::span<const std::string> arguments,
                       std::span<const std::string> environment) {
   std::vector<std::string> rest;
-  auto options = client::ReadOptions(arguments, environment, &rest);
-  if (!options.ok()) return options.status();
+  const auto cluster = ClusterClient::Make(arguments, environment, &rest);
+  if (!cluster.ok()) return cluster.status();
   const Result<std::string> path = BackupPathOf(rest);
   if (!path.ok()) return path.status();
-  env::posix::RealEnv real;
-  const auto dialer = client::Dialer::Create(real.env(), *std::move(options));
-  if (!dialer.ok()) return dialer.status();
-  BackupOutput output(real.env().files);
+  BackupOutput output((*cluster)->real().env().files);
   const Status opened = output.Open(*path);
-  const Result<size_t> stores =
-      opened.ok() ? BackupCommand(real.loop(), **dialer, output).Run() : opened;
+  const Result<std::vector<std::string>> stores =
+      opened.ok() ? BackupCommand(**cluster, output).Run() : opened;
   if (!stores.ok()) {
     std::fprintf(stderr, "cairn: %s\n", monitor::Printable(stores.status().message()).c_str());
     return 1;
   }
-  std::fprintf(output.is_pipe() ? stderr : stdout, "saved %s in %s: %s\n",
-               monitor::Counted(*stores, "store", "stores").c_str(), Quoted(*path).c_str(),
-               monitor::Size(output.size()).c_str());
+  std::fprintf(output.is_pipe() ? stderr : stdout, "saved %s in %s: %s\n%s",
+               monitor::Counted(stores->size(), "store", "stores").c_str(), Quoted(*path).c_str(),
+               monitor::Size(output.size()).c_str(),
+               NotesOn(*stores, &frontend::OutsideData::after_backup).c_str());
   return 0;
 }
 

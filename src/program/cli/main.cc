@@ -34,6 +34,8 @@
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/member_flags.h"
 #include "src/program/cli/restore_command.h"
+#include "src/program/cli/root_client.h"
+#include "src/program/cli/services.h"
 #include "src/program/cli/status_command.h"
 #include "src/program/cli/store_command.h"
 #include "src/program/config/data_dir.h"
@@ -84,6 +86,7 @@ Status ForceNewCluster(const config::Config& config) {
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
   if (plan->alone_already) return OkStatus();
+  plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/false,
                                               [&](const Status& status) {
@@ -125,6 +128,7 @@ class Life {
  public:
   explicit Life(config::Config config) : config_(std::move(config)) {
     config_.speaks.highest = version::Version(CAIRN_FORMAT_VERSION);
+    config_.real_path = env::posix::RealPath;
   }
 
   int Run() {
@@ -371,6 +375,7 @@ int Recover(const FolderFlags& flags) {
     std::fputs("Nothing was changed. Give --yes to do it.\n", stdout);
     return kCannotStart;
   }
+  plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/true,
                                               [&](const Status& status) {
@@ -384,6 +389,8 @@ int Recover(const FolderFlags& flags) {
       "--initial-cluster-state=existing.\n",
       stdout);
   std::fputs(place.c_str(), stdout);
+  std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),
+             stdout);
   return 0;
 }
 
@@ -431,6 +438,18 @@ Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
   return frontend::NewMember{NewIdentity(*config, real.loop().random()), NewFolder(*config)};
 }
 
+int RunOfService(const frontend::Command& command, std::span<const std::string> arguments,
+                 std::span<const std::string> environment) {
+  using Connected = Result<std::unique_ptr<frontend::RootClient>>;
+  const auto connect = [&](std::vector<std::string>* rest) -> Connected {
+    auto cluster = ClusterClient::Make(arguments, environment, rest);
+    if (!cluster.ok()) return cluster.status();
+    (*cluster)->BePatient();
+    return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
+  };
+  return command.run({arguments, environment, ReadNewMember, connect});
+}
+
 // A member ignores these signals. People send the first three to have files read again or logs
 // reopened. With the last one ignored, a write fails with an error if its reader is gone. This begins
 // before the settings are read, because that may wait for a name server.
@@ -473,7 +492,7 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
   if (request->action == Action::kOfService)
-    return request->command->run({std::span(arguments).subspan(2), environment, ReadNewMember});
+    return RunOfService(*request->command, std::span(arguments).subspan(2), environment);
   std::fputs(request->text.c_str(), stdout);
   return 0;
 }

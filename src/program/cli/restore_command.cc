@@ -2,15 +2,30 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/pipe.h"
+#include "src/program/cli/services.h"
 #include "src/program/offline/restore_archive.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
 
 namespace cairn::cli {
+namespace {
+
+std::string NotesOf(const etcd::restore::Restored&) { return ""; }
+
+std::string NotesOf(const offline::RestoredArchive& restored) {
+  std::vector<std::string> kinds;
+  kinds.reserve(restored.stores.size());
+  for (const offline::RestoredArchive::Store& store : restored.stores) kinds.push_back(store.kind);
+  return NotesOn(kinds, &frontend::OutsideData::after_backup) +
+         NotesOn(kinds, &frontend::OutsideData::after_going_back);
+}
+
+}  // namespace
 
 Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOptions options,
                                const RestoreFlags& flags) {
@@ -31,7 +46,8 @@ Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOption
   }
   Result<std::string> outcome = Status(StatusCode::kInternal, "it did not end");
   const auto done = [&](const auto& restored) {
-    outcome = restored.ok() ? Result<std::string>(Describe(*restored)) : restored.status();
+    outcome = restored.ok() ? Result<std::string>(Describe(*restored) + NotesOf(*restored))
+                            : restored.status();
     real.loop().Stop();
   };
   const auto restoring =

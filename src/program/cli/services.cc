@@ -1,5 +1,6 @@
 #include "src/program/cli/services.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "src/program/config/config.h"
@@ -23,6 +24,26 @@ const config::FlagTable& AllFlags() {
     return table;
   }();
   return kTable;
+}
+
+std::string NotesOn(std::span<const std::string> kinds,
+                    std::string_view frontend::OutsideData::*note) {
+  std::string notes;
+  for (const frontend::Service& service : AllServices()) {
+    for (const frontend::OutsideData& data : service.outside_data) {
+      if (std::ranges::count(kinds, data.kind) > 0) notes += data.*note;
+    }
+  }
+  return notes;
+}
+
+std::map<std::string, std::string> RecoverCommands() {
+  std::map<std::string, std::string> commands;
+  for (const frontend::Service& service : AllServices()) {
+    for (const frontend::OutsideData& data : service.outside_data)
+      commands.emplace(data.kind, data.recover_command());
+  }
+  return commands;
 }
 
 }  // namespace cairn::cli

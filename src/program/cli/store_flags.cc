@@ -1,10 +1,8 @@
 #include "src/program/cli/store_flags.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <cmath>
 #include <optional>
 #include <string_view>
 
@@ -43,25 +41,17 @@ bool IsAmong(std::string_view word, std::string_view words) {
 
 Status SeeHelp(const std::string& what) { return Invalid(what + "; see `cairn help store`"); }
 
-// "500MB", "1.5GiB", "8Gi" or bytes.
 Status ReadQuota(const std::string& given, cairnpb::StoreRequest* to) {
-  std::string text = absl::AsciiStrToLower(given);
+  const std::string text = absl::AsciiStrToLower(given);
   if (text == "none" || text == "default") {
     to->set_quota_bytes(text == "none" ? -1 : 0);
     return OkStatus();
   }
-  if (text.ends_with('b')) text.pop_back();
-  const bool binary = text.ends_with('i');
-  if (binary) text.pop_back();
-  const size_t power = text.empty() ? 0 : std::string_view("kmgt").find(text.back()) + 1;
-  if (power > 0) text.pop_back();
-  double bytes = 0;
-  const bool valid = absl::SimpleAtod(text, &bytes) && (power > 0 || !binary);
-  bytes *= std::pow(binary ? 1024 : 1000, power);
-  if (!valid || !(bytes >= 1 && bytes < 1e18))
+  const std::optional<int64_t> bytes = config::ParseSize(text);
+  if (!bytes)
     return Invalid(Quoted(given) +
                    " is no quota; give a size such as 500MB or 8GiB, none or default");
-  to->set_quota_bytes(static_cast<int64_t>(bytes));
+  to->set_quota_bytes(*bytes);
   return OkStatus();
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/raft/conf_change/conf_change.h"
+#include "src/replication/replica/command_tag.h"
 
 namespace cairn::offline {
 namespace {
@@ -76,6 +77,13 @@ Result<StoresPlan> PlanStores(const placement::StoreMap& applied, uint64_t unapp
   return plan;
 }
 
+std::vector<std::string> StoresPlan::KeptKinds() const {
+  std::vector<std::string> kinds;
+  kinds.reserve(kept.size());
+  for (const auto& [group, log] : kept) kinds.push_back(catalog.map.Find(group)->kind);
+  return kinds;
+}
+
 std::string Describe(const StoresPlan& plan, const Inspection& found) {
   std::string kept, lost;
   for (const auto& [group, store] : plan.catalog.map.all()) {
@@ -109,9 +117,16 @@ void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& fou
   alone.voters = {self};
   const SharedBytes change =
       raft::conf_change::Encode({alone, {{raft::ConfChangeKind::kAddVoter, self}}, {}});
+  BytesArena arena(0);
   for (const auto& [group, next] : plan.kept) {
-    AppendFirst(log, group, found.copies.at(group), next, self,
-                {{next.term, next.keep.Next(), raft::EntryType::kConfChange, change}},
+    std::vector<raft::Entry> entries = {
+        {next.term, next.keep.Next(), raft::EntryType::kConfChange, change}};
+    const auto command = plan.commands.find(plan.catalog.map.Find(group)->kind);
+    if (command != plan.commands.end()) {
+      entries.push_back({next.term, entries.back().index.Next(), raft::EntryType::kNormal,
+                         replica::TagCommand(arena, {}, command->second)});
+    }
+    AppendFirst(log, group, found.copies.at(group), next, self, std::move(entries),
                 [](const Status&) {});
   }
 }

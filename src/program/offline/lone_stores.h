@@ -29,6 +29,10 @@ void AppendFirst(wal::Wal& log, GroupId group, const GroupInspection& found, con
 struct StoresPlan {
   member::Catalog catalog;  // the new one; its map has the version 0 if there never were stores
   std::map<GroupId, LogPlan> kept;
+  // By kind: a command that such a store applies before any new one. The caller may set this.
+  std::map<std::string, std::string> commands;
+
+  std::vector<std::string> KeptKinds() const;
 };
 
 // `applied` is the map in the default store's state, after all but `unapplied` of the entries that are

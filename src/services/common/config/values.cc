@@ -1,6 +1,7 @@
 #include "src/services/common/config/values.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 
 #include <algorithm>
 #include <array>
@@ -114,6 +115,20 @@ std::optional<env::Duration> ParseDuration(std::string_view text) {
   if (total >= 9.2e18) return std::nullopt;
   const auto nanos = static_cast<int64_t>(std::llround(total));
   return env::Duration(negative ? -nanos : nanos);
+}
+
+std::optional<int64_t> ParseSize(std::string_view text) {
+  std::string number = absl::AsciiStrToLower(std::string(text));
+  if (number.ends_with('b')) number.pop_back();
+  const bool binary = number.ends_with('i');
+  if (binary) number.pop_back();
+  const size_t power = number.empty() ? 0 : std::string_view("kmgt").find(number.back()) + 1;
+  if (power > 0) number.pop_back();
+  double bytes = 0;
+  const bool valid = absl::SimpleAtod(number, &bytes) && (power > 0 || !binary);
+  bytes *= std::pow(binary ? 1024 : 1000, power);
+  if (!valid || !(bytes >= 1 && bytes < 1e18)) return std::nullopt;
+  return static_cast<int64_t>(bytes);
 }
 
 }  // namespace cairn::config

@@ -22,5 +22,7 @@ inline constexpr std::string_view kPaddedDoubt =
     ": leave out the zero in front, which some read as octal";
 // "1h30m", "100ms", "1.5s", "-2s", "0".
 std::optional<env::Duration> ParseDuration(std::string_view text);
+// "500MB", "1.5GiB", "8Gi" or bytes; at least 1.
+std::optional<int64_t> ParseSize(std::string_view text);
 
 }  // namespace cairn::config

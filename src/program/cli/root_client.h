@@ -1,0 +1,44 @@
+// ClusterClient: makes a command's calls for the role root, through whichever member answers.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "src/env/posix/real_env.h"
+#include "src/services/common/command.h"
+#include "src/services/etcd/client/client.h"
+
+namespace cairn::cli {
+
+class ClusterClient final : public frontend::RootClient {
+ public:
+  // See frontend::Invocation::connect.
+  static Result<std::unique_ptr<ClusterClient>> Make(std::span<const std::string> arguments,
+                                                     std::span<const std::string> environment,
+                                                     std::vector<std::string>* rest);
+
+  env::posix::RealEnv& real() { return real_; }
+  const client::Options& options() const { return dialer_->options(); }
+  // From now on Ask goes on for the command's timeout, because members may be starting.
+  void BePatient() { patience_ = options().command_timeout; }
+
+  Result<std::string> Ask(const std::string& path, const std::string& request) override;
+  Result<std::string> Tell(const std::string& path, const std::string& request) override;
+
+  // The loop's clock stands still while a write blocks, and timeouts count from it.
+  env::Time Now();
+  // Between two attempts.
+  void Pause();
+
+ private:
+  env::posix::RealEnv real_;
+  std::unique_ptr<client::Dialer> dialer_;
+  std::optional<etcd::Client> client_;
+  size_t endpoint_ = 0;
+  env::Duration patience_{0};
+};
+
+}  // namespace cairn::cli
