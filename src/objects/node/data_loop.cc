@@ -1,0 +1,83 @@
+#include "src/objects/node/data_loop.h"
+
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/objects/chain/new_extents.h"
+
+namespace cairn::objects {
+
+DataLoop::DataLoop(env::Loops& loops, const NodeOptions& options, Hooks hooks)
+    : main_(loops.env().executor),
+      options_(options),
+      hooks_(std::move(hooks)),
+      loop_(loops.NewLoop("data")) {}
+
+DataLoop::~DataLoop() {
+  Stop();
+  if (session_ != nullptr) session_->SetExtents(nullptr);
+}
+
+Status DataLoop::Build() {
+  const env::Env env = loop_->env();
+  if (options_.wrap) {
+    auto network = options_.wrap(env);
+    if (!network.ok()) return network.status();
+    network_ = *std::move(network);
+  }
+  port_.emplace(Port{env.executor, network_ ? *network_ : env.network, options_.port});
+  if (Status s = options_.disks.empty() ? OkStatus() : ServeDisks(); !s.ok()) return s;
+  if (!options_.writes) return OkStatus();
+  client_ = Client::Create(env.executor, main_, options_.client);
+  SessionOptions session = options_.session;
+  session.node = options_.name;
+  session_ = Session::Make(env.executor, *client_, std::move(session));
+  extents_ = NewExtents(*port_, *session_, data_node_ ? &*data_node_ : nullptr);
+  session_->SetExtents(extents_.get());
+  return OkStatus();
+}
+
+Status DataLoop::ServeDisks() {
+  CHECK(!options_.listen.empty(), "disks need a data port");
+  data_node_.emplace(*port_);
+  for (const env::Address& address : options_.listen) {
+    const Result<env::Address> bound = data_node_->Listen(address);
+    if (!bound.ok()) return bound.status();
+    log::Info("serving the data port", {{"address", bound->text}});
+    if (bound_.text.empty()) bound_ = *bound;
+  }
+  std::vector<DiskOptions> disks;
+  disks.reserve(options_.disks.size());
+  for (const std::string& path : options_.disks) {
+    disks.push_back({.path = path,
+                     .mounts_folder = options_.mounts_folder,
+                     .log_path = options_.log_path,
+                     .open_files = options_.open_files});
+  }
+  disks_.emplace(loop_->env(), *data_node_, std::move(disks), [this](DiskList changed) {
+    main_.Post(lifetime_.Guard([this, list = std::move(changed)] { hooks_.disks_changed(list); }));
+  });
+  return OkStatus();
+}
+
+void DataLoop::Start() {
+  loop_->env().executor.Post([this] { Tick(); });
+  loop_->Start();
+}
+
+void DataLoop::SetKey(PortKey key) {
+  loop_->env().executor.Post([this, key = std::move(key)] {
+    port_->key = key;
+    if (disks_) disks_->SetStore(key.store);
+  });
+}
+
+void DataLoop::Tick() {
+  env::Executor& executor = port_->executor;
+  executor.Schedule(executor.Now() + env::seconds(1), [this] { Tick(); });
+  if (disks_) disks_->Check();
+  main_.Post(lifetime_.Guard([this, counters = port_->counters] { hooks_.counted(counters); }));
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,261 @@
+#include "src/objects/node/node.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/lifetime.h"
+#include "src/base/log.h"
+#include "src/cluster/member/host.h"
+#include "src/cluster/member/service_store.h"
+#include "src/cluster/membership/url.h"
+#include "src/net/tls/network.h"
+#include "src/objects/chain/node_client.h"
+#include "src/objects/ledger/ledger.h"
+#include "src/objects/node/data_loop.h"
+#include "src/objects/node/store_kind.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr env::Duration kProposalPatience = env::seconds(5);
+constexpr env::Duration kProposalRetry = env::milliseconds(100);
+constexpr env::Duration kBetweenLooks = env::seconds(1);
+constexpr size_t kPortSecretBytes = 32;
+
+class HostedNode final : public Node {
+ public:
+  HostedNode(const env::Env& env, member::Host& host, NodeOptions options)
+      : env_(env),
+        host_(host),
+        cluster_(host.group().cluster().id()),
+        options_(std::move(options)) {}
+  ~HostedNode() override {
+    Stop();
+    env_.executor.Cancel(timer_);
+  }
+
+  Status Build(env::Loops& loops);
+
+  Writer writer() override { return data_->writer(); }
+  void Start() override {
+    if (data_) data_->Start();
+  }
+  void Stop() override {
+    if (data_) data_->Stop();
+  }
+  member::GroupMember* store() override { return ready_ ? &serving_->group : nullptr; }
+  const std::vector<std::string>& unusable_disks() const override { return disks_.unusable; }
+  const PortCounters& counters() const override { return counters_; }
+
+ private:
+  // It exists while this member's copy serves.
+  struct Serving {
+    explicit Serving(member::GroupMember& serving) : group(serving) {}
+
+    member::GroupMember& group;
+    bool proposing = false;
+    std::optional<Port> port;  // these three once the ledger has started
+    std::unique_ptr<NodeClient> nodes;
+    std::optional<Manager> manager;
+    Lifetime lifetime;
+  };
+
+  Client* client() { return data_ ? data_->client() : nullptr; }
+  void FollowStore();
+  void SetReady(bool ready);
+  void Look();
+  void LookAfter(env::Duration pause);
+  void Propose(std::string_view command, Manager::Applied done);
+  void Submit(const pb::LedgerCommand& command, env::Task applied);
+  void StartLedger();
+  Status StartManager();
+  bool IsMember(std::string_view name);
+  void Register();
+  std::string OwnAddress();
+
+  const env::Env env_;
+  member::Host& host_;
+  const ClusterId cluster_;
+  const NodeOptions options_;
+  PortKey key_;
+  DiskList disks_;
+  PortCounters counters_;
+  uint64_t disk_lists_ = 0;  // how many have come
+  uint64_t registered_ = 0;  // the last of them that the store knows; 0: none of this store
+  bool ready_ = false;
+  env::TimerId timer_;
+  env::LogLimit errors_;
+  std::optional<DataLoop> data_;
+  std::unique_ptr<env::Network> network_;  // the manager's; null without TLS
+  std::optional<Serving> serving_;
+  std::optional<member::ServiceStore> store_;
+};
+
+Status HostedNode::Build(env::Loops& loops) {
+  if (options_.writes || !options_.disks.empty()) {
+    const auto on_disks = [this](DiskList list) {
+      disks_ = std::move(list);
+      ++disk_lists_;
+      Look();
+    };
+    data_.emplace(loops, options_,
+                  DataLoop::Hooks{on_disks, [this](const PortCounters& now) { counters_ = now; }});
+    if (Status s = data_->Build(); !s.ok()) return s;
+  }
+  FollowStore();
+  return OkStatus();
+}
+
+void HostedNode::FollowStore() {
+  member::ServiceStore::Options store;
+  store.name = kStoreName;
+  if (data_) store.clients = "objects";
+  store.since = version::kObjects;
+  store.quota_bytes = -1;
+  if (client() != nullptr) {
+    store.opened = [this](member::GroupMember& group) {
+      client()->Attach(group.replica(), group.store(), group.files());
+    };
+    store.closing = [this] { client()->Detach(); };
+  }
+  store.attach = [this](member::GroupMember& group) {
+    serving_.emplace(group);
+    Look();
+  };
+  store.detach = [this] {
+    SetReady(false);
+    serving_.reset();
+  };
+  store_.emplace(env_.executor, host_, std::move(store));
+}
+
+void HostedNode::SetReady(bool ready) {
+  if (std::exchange(ready_, ready) != ready && client() != nullptr) client()->SetServes(ready);
+}
+
+// Takes the next step that the store lacks. Clients wait for this member's disks, because an upload
+// would otherwise find no room in a new cluster.
+void HostedNode::Look() {
+  if (!serving_ || serving_->proposing) return;
+  LookAfter(kBetweenLooks);
+  if (!serving_->manager) {
+    const pb::LedgerState state = ReadLedgerState(serving_->group.store());
+    if (state.store_id() == 0) return StartLedger();
+    if (state.store_id() != key_.store) {
+      key_ = {cluster_, state.store_id(), state.secret()};
+      registered_ = 0;
+      if (data_) data_->SetKey(key_);
+    }
+    if (Status s = StartManager(); !s.ok() && errors_.Allow(env_.executor.Now()))
+      log::Error("this member cannot repair or free the bytes of objects", {{"error", s}});
+  }
+  SetReady(options_.disks.empty() || registered_ > 0);
+  if (disks_.store_id == key_.store) Register();
+}
+
+void HostedNode::LookAfter(env::Duration pause) {
+  env_.executor.Cancel(timer_);
+  timer_ = env_.executor.Schedule(env_.executor.Now() + pause, [this] { Look(); });
+}
+
+void HostedNode::Propose(std::string_view command, Manager::Applied done) {
+  serving_->group.replica().Propose(command, env_.executor.Now() + kProposalPatience,
+                                    serving_->lifetime.Guard(std::move(done)));
+}
+
+// Looks again afterwards, which repeats a command that has failed.
+void HostedNode::Submit(const pb::LedgerCommand& command, env::Task applied) {
+  serving_->proposing = true;
+  Propose(EncodeCommand(command),
+          [this, applied = std::move(applied)](const Result<std::string>& outcome) mutable {
+            serving_->proposing = false;
+            if (outcome.ok()) applied();
+            LookAfter(outcome.ok() ? env::Duration(0) : kProposalRetry);
+          });
+}
+
+void HostedNode::StartLedger() {
+  std::string secret(kPortSecretBytes, '\0');
+  env_.executor.FillSecret(secret);
+  pb::LedgerCommand command;
+  command.mutable_start()->set_store_id(env_.executor.random().Next() | 1);
+  command.mutable_start()->set_secret(std::move(secret));
+  command.mutable_start()->set_cluster(cluster_.value);
+  Submit(command, [] {});
+}
+
+Status HostedNode::StartManager() {
+  if (options_.wrap && network_ == nullptr) {
+    auto network = options_.wrap(env_);
+    if (!network.ok()) return network.status();
+    network_ = *std::move(network);
+  }
+  member::GroupMember& group = serving_->group;
+  Port& port = serving_->port.emplace(
+      Port{env_.executor, network_ ? *network_ : env_.network, options_.port, key_});
+  serving_->nodes = NewNodeClient(port);
+  serving_->manager.emplace(
+      Manager::Parts{.executor = env_.executor,
+                     .store = group.store(),
+                     .nodes = *serving_->nodes,
+                     .cluster = cluster_,
+                     .leads = [this, &group] { return group.replica().leader() == options_.self; },
+                     .propose = std::bind_front(&HostedNode::Propose, this),
+                     .is_member = std::bind_front(&HostedNode::IsMember, this)},
+      options_.manager);
+  return OkStatus();
+}
+
+// In doubt it is one. A member that has just been added has no name yet.
+bool HostedNode::IsMember(std::string_view name) {
+  member::GroupMember* first = host_.Find(kFirstGroup);
+  if (first == nullptr || !first->serves()) return true;
+  return std::ranges::any_of(first->cluster().Members(), [name](const membership::Member& member) {
+    return member.name.empty() || member.name == name;
+  });
+}
+
+// The record may also be wrong because a command of an earlier start was applied late, or because
+// the member has got another peer URL.
+void HostedNode::Register() {
+  const std::string address = OwnAddress();
+  const auto is_recorded = [&](const pb::NodeRecord& node) {
+    return node.name() == options_.name && node.address() == address;
+  };
+  const bool recorded =
+      disks_.open.empty() || std::ranges::any_of(ReadNodes(serving_->group.store()), is_recorded);
+  if (address.empty() || (registered_ == disk_lists_ && recorded)) return;
+  pb::LedgerCommand command;
+  pb::NodeRecord& node = *command.mutable_register_node();
+  node.set_name(options_.name);
+  node.set_zone(options_.name);
+  node.set_address(address);
+  for (const pb::DiskRecord& disk : disks_.open) *node.add_disks() = disk;
+  Submit(command, [this, list = disk_lists_] { registered_ = list; });
+}
+
+// Empty: it is not known at the moment.
+std::string HostedNode::OwnAddress() {
+  if (options_.advertise) return options_.advertise->text;
+  member::GroupMember* first = host_.Find(kFirstGroup);
+  const auto self = first != nullptr ? first->cluster().Find(options_.self) : std::nullopt;
+  if (!self || self->peer_urls.empty()) return "";
+  const std::string& bound = data_->bound().text;
+  Result<membership::Url> url = membership::ParseUrl(self->peer_urls.front());
+  if (!url.ok() || url->port.empty()) return bound;
+  const bool secure = options_.listen.front().text.starts_with(tls::kPrefix);
+  url->scheme = secure ? membership::Scheme::kHttps : membership::Scheme::kHttp;
+  url->port = bound.substr(bound.rfind(':') + 1);
+  return url->ToAddress().text;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Node>> Node::Make(env::Loops& loops, member::Host& host,
+                                         NodeOptions options) {
+  auto node = std::make_unique<HostedNode>(loops.env(), host, std::move(options));
+  if (Status s = node->Build(loops); !s.ok()) return s;
+  return std::unique_ptr<Node>(std::move(node));
+}
+
+}  // namespace cairn::objects

@@ -1,0 +1,111 @@
+#include "src/objects/node/node.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/objects/catalog/slices.h"
+#include "src/objects/manager/figures.h"
+#include "src/objects/node/node_harness.h"
+
+namespace cairn::objects::node_test {
+namespace {
+
+constexpr size_t kObjectBytes = 10'000;
+
+class NodeTest : public testing::Test, public NodesBase {
+ protected:
+  NodeTest() : NodesBase(1) {}
+  ~NodeTest() override { End(); }
+
+  bool HasStore() { return processes_[0]->stores().Find(kStoreName) != nullptr; }
+  Figures FiguresAt(size_t i) { return ReadFigures(StoreOf(i)->store(), cluster_); }
+
+  void Do(catalogpb::Write write) {
+    write.set_bucket("bucket");
+    const auto reply = Write(0, std::move(write));
+    ASSERT_TRUE(reply.ok()) << reply.status();
+    ASSERT_EQ(reply->outcome(), catalogpb::OK);
+  }
+  // It replaces the last one, which goes to the trash.
+  void PutObject() {
+    std::unique_ptr<Upload> upload;
+    const auto slices = Await<std::vector<Slice>>(0, [&](const Writer& writer, auto done) {
+      std::vector<SharedBytes> copied;
+      upload = writer.extents.BeginUpload(kObjectBytes);
+      upload->Write(std::string(kObjectBytes, 'x'), &copied);
+      upload->Finish(std::move(done));
+    });
+    ASSERT_TRUE(slices.ok()) << slices.status();
+    catalogpb::Write write;
+    write.set_key("key");
+    for (const Slice& slice : *slices)
+      SetSlice(slice, write.mutable_put()->mutable_body()->add_slices());
+    Do(write);
+    ASSERT_TRUE(Await<bool>(0, [&](const Writer&, auto done) {
+                  upload.reset();
+                  done(true);
+                }).ok());
+  }
+  void StartWithBucket() {
+    ASSERT_TRUE(StartNodes());
+    catalogpb::Write write;
+    write.set_create_bucket(true);
+    Do(write);
+  }
+};
+
+TEST_F(NodeTest, TheStoreIsMadeOnlyWhenAllMembersSpeakItsVersion) {
+  StartNode(0);
+  StartNode(1);
+  StartNode(2, version::kManyGroups);
+  world_.RunFor(env::seconds(20));
+  ASSERT_EQ(members_[0]->versions().agreed(), version::kManyGroups);
+  EXPECT_FALSE(HasStore());
+  Kill(2);
+  StartNode(2);
+  EXPECT_TRUE(Until([&] { return StoreOf(0) && StoreOf(1) && StoreOf(2); }));
+}
+
+TEST_F(NodeTest, AMemberWithoutDisksAndClientsEmptiesTheTrashWhenItLeads) {
+  adjust_node_ = [](size_t i, NodeOptions& options) {
+    options.manager.trash_time = i == 2 ? env::seconds(1) : env::seconds(3600);
+    if (i != 2) return;
+    options.writes = false;
+    options.disks.clear();
+  };
+  StartWithBucket();
+  PutObject();
+  PutObject();
+  // Whoever else leads is stopped for a moment.
+  for (int round = 0; round < 20 && StoreOf(2)->replica().leader() != first_[2].id; ++round) {
+    const size_t leader = StoreOf(2)->replica().leader() == first_[0].id ? 0 : 1;
+    Kill(leader);
+    world_.RunFor(env::seconds(4));
+    StartNode(leader);
+    ASSERT_TRUE(Until([&] { return StoreOf(leader) != nullptr; }));
+  }
+  EXPECT_TRUE(Until([&] { return FiguresAt(2).named_bytes == kObjectBytes; }));
+}
+
+TEST_F(NodeTest, NothingIsFreedBetweenARecoveryAndResume) {
+  adjust_node_ = [](size_t, NodeOptions& options) { options.manager.trash_time = env::seconds(1); };
+  StartWithBucket();
+  const auto resume = [&](ClusterId cluster) {
+    return Await<std::string>(0, [cluster](const Writer& writer, auto done) {
+      writer.client.Propose(ResumeCommand(cluster), std::move(done));
+    });
+  };
+  ASSERT_TRUE(resume(ClusterId()).ok());
+  PutObject();
+  PutObject();
+  world_.RunFor(env::seconds(10));
+  EXPECT_EQ(FiguresAt(0).trash_bytes, kObjectBytes);
+  ASSERT_TRUE(resume(cluster_).ok());
+  EXPECT_TRUE(Until([&] { return FiguresAt(0).trash_bytes == 0; }));
+}
+
+}  // namespace
+}  // namespace cairn::objects::node_test

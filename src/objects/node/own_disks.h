@@ -1,0 +1,60 @@
+// OwnDisks: keeps this member's disks open and served. It tries again those that fail, so a disk may
+// be mounted late, or emptied, while the member runs. Use it on the data loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "proto/cairn/ledger.pb.h"
+#include "src/env/env.h"
+#include "src/objects/chain/data_node.h"
+#include "src/objects/disk/disk.h"
+
+namespace cairn::objects {
+
+struct DiskList {
+  uint64_t store_id = 0;
+  std::vector<pb::DiskRecord> open;
+  std::vector<std::string> unusable;  // "PATH: REASON"
+};
+
+class OwnDisks {
+ public:
+  using OnChanged = std::function<void(DiskList)>;
+
+  // `node` outlives this object. There is one DiskOptions for each disk.
+  OwnDisks(env::Env env, DataNode& node, std::vector<DiskOptions> disks, OnChanged changed);
+  OwnDisks(const OwnDisks&) = delete;
+  OwnDisks& operator=(const OwnDisks&) = delete;
+  ~OwnDisks();
+
+  // Closes all disks, and opens them for this store.
+  void SetStore(uint64_t store_id);
+  // Call this about once a second.
+  void Check();
+
+ private:
+  struct Slot {
+    DiskOptions options;
+    std::unique_ptr<Disk> disk = nullptr;
+    bool opening = false, served = false;
+    Status failure = {};  // of the last attempt
+  };
+
+  void Open(Slot& slot);
+  void OnOpened(Slot& slot, const Status& opened);
+  void Close(Slot& slot);
+  void TellIfChanged();
+
+  const env::Env env_;
+  DataNode& node_;
+  const OnChanged on_changed_;
+  std::vector<Slot> slots_;
+  uint64_t store_id_ = 0;
+  bool changed_ = false;
+};
+
+}  // namespace cairn::objects

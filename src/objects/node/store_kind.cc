@@ -1,0 +1,52 @@
+#include "src/objects/node/store_kind.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "src/cluster/member/group_member.h"
+#include "src/objects/catalog/machine.h"
+#include "src/objects/ledger/ledger.h"
+
+namespace cairn::objects {
+namespace {
+
+// Only long lists, and a member that catches up by an increment, need history.
+constexpr env::Duration kFilesHistory = env::seconds(60);
+constexpr size_t kFilesEntryCacheBytes = 16 << 20;
+
+// The backups of one hour share a hold, so there are never many.
+void HoldForBackup(member::GroupMember& group, env::Time deadline,
+                   std::function<void(const Status&)> done) {
+  using std::chrono::milliseconds;
+  const milliseconds now(group.env().executor.UnixNanos() / 1'000'000);
+  pb::LedgerCommand command;
+  command.mutable_hold()->set_id(1 + now / std::chrono::hours(1));
+  command.mutable_hold()->set_until_ms(milliseconds(now + kBackupHoldTime).count());
+  group.replica().Propose(
+      EncodeCommand(command), deadline,
+      [done = std::move(done)](const Result<std::string>& held) { done(held.status()); });
+}
+
+}  // namespace
+
+void AddStoreKind(member::HostOptions& options) {
+  member::StoreKind& kind = options.kinds[std::string(kStoreName)];
+  kind.make = [](const member::MachineParts& parts) {
+    return NewMachine(parts.store, parts.lessor, parts.alarms);
+  };
+  kind.adjust = [](member::GroupOptions& group) {
+    group.auto_compaction = {.period = kFilesHistory};
+    size_t& entries = group.replica.raft.max_cache_bytes;
+    entries = std::min(entries, kFilesEntryCacheBytes);
+  };
+  kind.before_save = HoldForBackup;
+}
+
+std::string ResumeCommand(ClusterId cluster) {
+  pb::LedgerCommand command;
+  command.mutable_resume()->set_cluster(cluster.value);
+  return EncodeCommand(command);
+}
+
+}  // namespace cairn::objects
