@@ -1,9 +1,8 @@
 add_subdirectory(common)
-add_subdirectory(s3)
 
 # Each has a library cairn_NAME_service, and a line in src/program/cli/services.cc.
 add_library(cairn_services INTERFACE)
-foreach(service etcd zookeeper)
+foreach(service etcd zookeeper s3)
   add_subdirectory(${service})
   target_link_libraries(cairn_services INTERFACE cairn_${service}_service)
 endforeach()

@@ -5,6 +5,7 @@
 
 #include "src/program/config/config.h"
 #include "src/services/etcd/wiring/service.h"
+#include "src/services/s3/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
 namespace cairn::cli {
@@ -13,6 +14,7 @@ std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
       etcd::AsService(),
       zookeeper::AsService(),
+      s3::AsService(),
   };
   return kServices;
 }

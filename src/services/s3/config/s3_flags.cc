@@ -1,0 +1,184 @@
+#include "src/services/s3/config/s3_flags.h"
+
+#include <algorithm>
+#include <array>
+#include <tuple>
+#include <utility>
+
+#include "src/env/file.h"
+#include "src/services/common/config/flag_reader.h"
+
+namespace cairn::config {
+namespace {
+
+using enum FlagKind;
+using enum FlagTopic;
+using membership::Url;
+
+constexpr std::array kS3Flags = std::to_array<FlagSpec>({
+    {"advertise-data-url", kText, "", kOwn,
+     "where other members reach the data port (default: where it listens, or the peer URL's host)"},
+    {"disk", kPaths, "", kOwn,
+     "a folder for the bytes of objects; may be repeated (default with S3: DATA-DIR.objects)",
+     true},
+    {"listen-data-urls", kList, "", kOwn,
+     "the data port, where other members use the disks (default: the peer address, with any free "
+     "port)"},
+    {"listen-s3-urls", kList, "", kOwn, "where to listen for S3's clients, comma-separated"},
+    {"objects-trash-time", kDuration, "2m", kOwn, "how long the bytes of a deleted object stay"},
+    {"repair-after", kDuration, "10m", kOwn,
+     "how long a disk may be away before its copies are made again"},
+    {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},
+    {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
+    {"s3-key-file", kPath, "", kOwn, "the key of --s3-cert-file"},
+    {"s3-region", kText, "", kOwn, "the only region that signatures may name (default: any)"},
+});
+
+static_assert(std::ranges::is_sorted(kS3Flags, {}, &FlagSpec::name));
+
+bool IsWildcard(const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; }
+
+std::vector<env::Address> ToAddresses(const Urls& urls) {
+  std::vector<env::Address> addresses;
+  addresses.reserve(urls.size());
+  for (const Url& url : urls) addresses.push_back(url.ToAddress());
+  return addresses;
+}
+
+std::string ReadName(std::string_view flag, const char* example, Reader* reader) {
+  const std::string name = reader->Text(flag);
+  const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '.'; };
+  if (!std::ranges::all_of(name, fits) || name.starts_with('.') || name.ends_with('.'))
+    reader->RefuseValue(flag, std::string(": give a name such as ") + example);
+  return name;
+}
+
+// S3's clients have no certificates.
+void ReadGatewayTls(const Urls& urls, const Common& member, Reader* reader, S3Config* s3) {
+  const tls::Settings& clients = member.client_tls;
+  tls::Settings& own = s3->tls;
+  own.cert_file = reader->Text("s3-cert-file");
+  own.key_file = reader->Text("s3-key-file");
+  if (own.cert_file.empty() != own.key_file.empty())
+    reader->Fail("--s3-cert-file and --s3-key-file go together");
+  if (own.cert_file.empty()) {
+    own.cert_file = clients.cert_file;
+    own.key_file = clients.key_file;
+  }
+  own.min_version = clients.min_version;
+  own.max_version = clients.max_version;
+  own.cipher_suites = clients.cipher_suites;
+  own.protocols = {"http/1.1"};
+  const auto secure = std::ranges::find_if(urls, &Url::tls);
+  if (secure != urls.end() && !own.CanListen()) {
+    reader->Refuse("listen-s3-urls", ": " + Quoted(secure->text) +
+                                         " asks for TLS, which needs --s3-cert-file and "
+                                         "--s3-key-file, or --cert-file and --key-file");
+  }
+}
+
+void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Config* s3) {
+  const Urls urls = reader->ReadOptionalUrls("listen-s3-urls");
+  CheckListenUrls("listen-s3-urls", urls, reader);
+  s3->listen = ToAddresses(urls);
+  s3->domain = absl::AsciiStrToLower(ReadName("s3-domain", "s3.example.com", reader));
+  s3->region = ReadName("s3-region", "us-east-1", reader);
+  ReadGatewayTls(urls, *member, reader, s3);
+  for (const std::string_view flag : {"s3-cert-file", "s3-domain", "s3-region"}) {
+    if (urls.empty() && values.Given(flag))
+      member->warnings.push_back(values.Shown(flag) + " has no effect without --listen-s3-urls");
+  }
+  for (const Url& url : urls) {
+    if (url.tls() || !values.Given("s3-cert-file")) continue;
+    member->warnings.push_back(Quoted(url.text) +
+                               " is served without TLS, so --s3-cert-file does not protect it; "
+                               "write https:// to have TLS");
+  }
+}
+
+void ReadDisks(const FlagValues& values, Common* member, Reader* reader, S3Config* s3) {
+  for (const std::string& given : values.GetList("disk")) {
+    std::string disk = env::NormalPath(given);
+    if (std::ranges::count(s3->disks, disk) == 0) s3->disks.push_back(std::move(disk));
+  }
+  if (s3->disks.empty() && !s3->listen.empty()) {
+    s3->disks = {member->data_dir + ".objects"};
+    member->warnings.push_back("--disk is not given, using " + Quoted(s3->disks.front()));
+  }
+  for (const std::string& disk : s3->disks) {
+    if (Status s = CheckDiskPlace(member->data_dir, disk); !s.ok()) reader->Fail(s.message());
+  }
+}
+
+// Beside the peer address that the other members most likely use.
+Url DefaultDataUrl(const Common& member) {
+  Url url = *std::ranges::max_element(member.listen_peer_urls, {}, [&](const Url& peer) {
+    const bool advertised =
+        std::ranges::count(member.advertise_peer_urls, peer.host, &Url::host) > 0;
+    const bool loopback = peer.host == "localhost" || peer.host.starts_with("127.");
+    return std::tuple(peer.tls(), !peer.port.empty(), IsWildcard(peer), advertised, !loopback);
+  });
+  if (url.port.empty()) {
+    url.host += ".data";
+  } else {
+    url.port = "0";
+  }
+  return url;
+}
+
+void ReadDataPort(const FlagValues& values, Common* member, Reader* reader, S3Config* s3) {
+  // The port has a proof of its own, so any certificate of the peers' authority will do.
+  s3->data_tls = member->peer_tls;
+  s3->data_tls.allowed_common_names.clear();
+  s3->data_tls.allowed_host_names.clear();
+  s3->data_tls.wrong_source = tls::WrongSource::kAccept;
+  s3->data_tls.protocols = {"cairn-data"};
+
+  Urls urls = reader->ReadOptionalUrls("listen-data-urls");
+  Urls advertised = reader->ReadOptionalUrls("advertise-data-url");
+  CheckListenUrls("listen-data-urls", urls, reader);
+  const bool peers_secure = std::ranges::any_of(member->listen_peer_urls, &Url::tls);
+  for (const auto& [flag, given] :
+       {std::pair("listen-data-urls", &urls), std::pair("advertise-data-url", &advertised)}) {
+    if (s3->disks.empty() && !given->empty())
+      member->warnings.push_back(values.Shown(flag) + " has no effect without --disk");
+    if (peers_secure && !std::ranges::all_of(*given, &Url::tls))
+      reader->RefuseValue(flag, " has no TLS, although the peers do; write https://");
+    if (Status s = NeedCertificate(flag, *given, s3->data_tls); !s.ok()) reader->Fail(s.message());
+  }
+  if (advertised.size() > 1 || std::ranges::any_of(advertised, IsWildcard))
+    reader->RefuseValue("advertise-data-url", ": give one URL that the other members can reach");
+  if (!advertised.empty() && urls.empty())
+    reader->Refuse("advertise-data-url", " needs --listen-data-urls, so that the port is known");
+  if (s3->disks.empty()) return;
+  if (urls.empty()) urls = {DefaultDataUrl(*member)};
+  s3->listen_data = ToAddresses(urls);
+  if (advertised.empty() && !IsWildcard(urls.front()) && urls.front().port != "0")
+    advertised = urls;
+  if (!advertised.empty()) s3->advertise_data = advertised.front().ToAddress();
+}
+
+}  // namespace
+
+FlagSet S3Flags() { return {kS3Flags, "S3 and the disks for its objects:"}; }
+
+Result<S3Config> ReadS3(const FlagValues& values, Common* member) {
+  Reader reader(values, &member->warnings);
+  S3Config s3;
+  ReadGateway(values, member, &reader, &s3);
+  ReadDisks(values, member, &reader, &s3);
+  ReadDataPort(values, member, &reader, &s3);
+  s3.trash_time = reader.NotNegative("objects-trash-time");
+  s3.repair_after = reader.NotNegative("repair-after");
+  if (!reader.status().ok()) return reader.status();
+  return s3;
+}
+
+Status CheckDiskPlace(const std::string& data_dir, const std::string& disk) {
+  if (!(disk + "/").starts_with(data_dir + "/")) return OkStatus();
+  return Invalid("the disk " + Quoted(disk) +
+                 " is in the data directory, which is emptied to replace a member; give --disk "
+                 "with a folder elsewhere");
+}
+
+}  // namespace cairn::config

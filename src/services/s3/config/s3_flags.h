@@ -1,0 +1,36 @@
+// The flags of the S3 service (docs/operating/objects.md).
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/network.h"
+#include "src/services/common/config/common.h"
+#include "src/services/common/config/flags.h"
+
+namespace cairn::config {
+
+struct S3Config {
+  std::vector<env::Address> listen;  // empty: no gateway
+  tls::Settings tls;                 // of the gateway
+  std::string domain, region;
+
+  std::vector<std::string> disks;              // not empty if there is a gateway
+  std::vector<env::Address> listen_data;       // not empty if there are disks
+  std::optional<env::Address> advertise_data;  // not set: the host of the peer URL
+  tls::Settings data_tls;                      // also for the manager, on every member
+
+  env::Duration trash_time{0}, repair_after{0};
+};
+
+FlagSet S3Flags();
+
+// InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
+Result<S3Config> ReadS3(const FlagValues& values, Common* member);
+
+// InvalidArgument if the disk is in the data directory. Both paths are in the same form.
+Status CheckDiskPlace(const std::string& data_dir, const std::string& disk);
+
+}  // namespace cairn::config

@@ -1,0 +1,89 @@
+#include "src/services/s3/config/s3_flags.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/program/config/config.h"
+
+namespace cairn::config::s3_flags_test {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+Result<S3Config> Read(Texts flags) {
+  FlagTable table = ProcessFlags();
+  table.Add(S3Flags());
+  flags.emplace_back("--data-dir=/srv/m1/");
+  const FlagValues values = *ReadFlags(table, flags, {});
+  Config config = *MakeConfig(values);
+  return ReadS3(values, &config);
+}
+
+// Where the data port listens, and what it advertises.
+std::string DataPort(Texts flags) {
+  flags.emplace_back("--disk=/d");
+  const S3Config s3 = *Read(std::move(flags));
+  return s3.listen_data.at(0).text + " " + s3.advertise_data.value_or(env::Address{"peer"}).text;
+}
+
+Texts WithPeerTls(const std::string& flag) {
+  return {"--listen-peer-urls=https://10.0.0.1:2380",
+          "--peer-cert-file=c",
+          "--peer-key-file=k",
+          "--peer-trusted-ca-file=ca",
+          "--peer-cert-allowed-cn=member",
+          flag};
+}
+
+TEST(S3Flags, TheGatewayAloneGetsADiskBesideTheDataDirectory) {
+  EXPECT_EQ(Read({})->disks, Texts());
+  EXPECT_TRUE(Read({})->listen_data.empty());
+  EXPECT_EQ(Read({"--listen-s3-urls=http://127.0.0.1:9000"})->disks, Texts{"/srv/m1.objects"});
+  EXPECT_EQ(Read({"--disk=/a", "--disk=/b", "--disk=/a/"})->disks, (Texts{"/a", "/b"}));
+}
+
+TEST(S3Flags, TheDataPortFollowsThePeerAddress) {
+  EXPECT_EQ(DataPort({}), "localhost:0 peer");
+  EXPECT_EQ(DataPort({"--listen-peer-urls=http://localhost:1,http://10.0.0.1:2",
+                      "--initial-advertise-peer-urls=http://m1:2"}),
+            "10.0.0.1:0 peer");
+  EXPECT_EQ(DataPort(WithPeerTls("--name=a")), "tls:10.0.0.1:0 peer");
+  EXPECT_EQ(DataPort({"--listen-data-urls=http://0.0.0.0:7"}), "0.0.0.0:7 peer");
+  EXPECT_EQ(DataPort({"--listen-data-urls=http://10.1.0.1:7"}), "10.1.0.1:7 10.1.0.1:7");
+  EXPECT_EQ(DataPort({"--listen-data-urls=http://10.1.0.1:7", "--advertise-data-url=http://a:8"}),
+            "10.1.0.1:7 a:8");
+}
+
+TEST(S3Flags, NeitherPortTakesOverRulesForCertificates) {
+  const S3Config s3 = *Read({"--listen-s3-urls=https://127.0.0.1:9000", "--cert-file=c",
+                             "--key-file=k", "--trusted-ca-file=ca", "--client-cert-auth"});
+  EXPECT_EQ(s3.tls.cert_file, "c");
+  EXPECT_FALSE(s3.tls.AsksForCertificates());
+  const tls::Settings data = Read(WithPeerTls("--disk=/d"))->data_tls;
+  EXPECT_TRUE(data.AsksForCertificates());
+  EXPECT_TRUE(data.allowed_common_names.empty());
+}
+
+TEST(S3Flags, WrongValuesSayWhatToDo) {
+  const std::vector<std::pair<Texts, std::string>> cases = {
+      {{"--disk=/srv/m1/objects"}, "a folder elsewhere"},
+      {{"--disk=/srv/m1"}, "a folder elsewhere"},
+      {{"--listen-s3-urls=https://127.0.0.1:9000"}, "--s3-cert-file"},
+      {{"--listen-s3-urls=http://example.com:9000"}, "IP address"},
+      {{"--s3-cert-file=c"}, "go together"},
+      {{"--s3-domain=http://s3.example.com"}, "such as s3.example.com"},
+      {{"--repair-after=-1s"}, "below zero"},
+      {{"--advertise-data-url=http://a:8"}, "needs --listen-data-urls"},
+      {{"--listen-data-urls=https://10.0.0.1:7"}, "--peer-cert-file"},
+      {WithPeerTls("--listen-data-urls=http://10.0.0.1:7"), "write https://"}};
+  for (const auto& [flags, advice] : cases) {
+    const std::string message = Read(flags).status().message();
+    EXPECT_NE(message.find(advice), std::string::npos) << flags.back() << ": " << message;
+  }
+}
+
+}  // namespace
+}  // namespace cairn::config::s3_flags_test

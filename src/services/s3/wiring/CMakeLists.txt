@@ -1,0 +1,7 @@
+# Puts the object store and S3's gateway on a member. The simulator runs this too.
+cairn_library(s3_wiring SOURCES hosted_gateway.cc DEPS cairn_objects_node cairn_s3_gateway)
+
+# The service, as the process sees it.
+cairn_library(s3_service
+  SOURCES objects_command.cc operator_calls.cc report.cc service.cc
+  DEPS cairn_s3_config cairn_s3_wiring cairn_client cairn_frontend cairn_monitor cairn_service absl::time)

@@ -1,0 +1,330 @@
+#include "src/services/s3/wiring/objects_command.h"
+
+#include <absl/time/time.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/screen.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/real_env.h"
+#include "src/objects/catalog/limits.h"
+#include "src/services/common/client/options.h"
+#include "src/services/common/config/values.h"
+#include "src/services/s3/wiring/calls.h"
+
+namespace cairn::s3 {
+namespace {
+
+using frontend::RootClient;
+using Rows = std::vector<std::vector<std::string>>;
+
+// What follows a command's verb.
+struct Arguments {
+  std::vector<std::string> names;
+  std::map<std::string, std::string, std::less<>> flags;
+
+  std::string Flag(std::string_view name) const {
+    const auto found = flags.find(name);
+    return found == flags.end() ? "" : found->second;
+  }
+};
+
+// The text for stdout. InvalidArgument: the command line is wrong.
+using Printed = Result<std::string>;
+
+template <class Reply>
+Result<Reply> ParsedReply(const Result<std::string>& bytes) {
+  if (!bytes.ok()) return bytes.status();
+  Reply reply;
+  if (reply.ParseFromString(*bytes)) return reply;
+  return Status(StatusCode::kInternal, "the member's answer is malformed");
+}
+
+// Sends a change once, to a member that has just answered a read.
+template <class Reply>
+Result<Reply> Change(RootClient& cluster, const char* path, const std::string& request) {
+  if (const auto found = cluster.Ask(calls::kFigures, ""); !found.ok()) return found.status();
+  Result<Reply> reply = ParsedReply<Reply>(cluster.Tell(path, request));
+  const StatusCode code = reply.status().code();
+  if (code != StatusCode::kUnavailable && code != StatusCode::kDeadlineExceeded) return reply;
+  return Status(code, reply.status().message() + "; the change may still be made");
+}
+
+// `refusals` explain the outcomes that the write can have.
+Status WriteAsOperator(RootClient& cluster, const catalogpb::Write& write,
+                       const std::map<catalogpb::Outcome, std::string>& refusals) {
+  const auto reply =
+      Change<catalogpb::WriteReply>(cluster, calls::kWrite, write.SerializeAsString());
+  if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
+  const auto known = refusals.find(reply->outcome());
+  return {StatusCode::kFailedPrecondition,
+          known != refusals.end() ? known->second
+                                  : "it is refused: " + catalogpb::Outcome_Name(reply->outcome())};
+}
+
+// The size of `letters` divides 256, so all are equally likely.
+std::string DrawText(env::Executor& executor, size_t length, std::string_view letters) {
+  std::string text(length, '\0');
+  executor.FillSecret(text);
+  for (char& c : text) c = letters[static_cast<uint8_t>(c) % letters.size()];
+  return text;
+}
+
+Status CheckOwnName(const char* what, const std::string& name) {
+  if (!name.empty() && name.size() <= objects::kMaxNameBytes && monitor::Printable(name) == name)
+    return OkStatus();
+  return Invalid(std::string(what) + " must be printable, and have 1 to " +
+                 std::to_string(objects::kMaxNameBytes) + " bytes");
+}
+
+// An empty list must not pass for no limit: it may come from a variable that is not set.
+Status ReadGrants(const Arguments& given, catalogpb::AccessKey* key) {
+  const std::string buckets = given.Flag("buckets"), prefixes = given.Flag("prefixes");
+  if (!given.flags.contains("buckets"))
+    return given.flags.contains("prefixes") ? Invalid("--prefixes needs --buckets") : OkStatus();
+  const std::vector<std::string_view> parts =
+      given.flags.contains("prefixes") ? SplitList(prefixes) : std::vector<std::string_view>{""};
+  for (const std::string_view bucket : SplitList(buckets)) {
+    if (bucket.find_first_of("/*:") != std::string_view::npos)
+      return Invalid(Quoted(bucket) + " is not a bucket's name; limit the keys with --prefixes");
+    for (const std::string_view prefix : parts) {
+      catalogpb::Grant& grant = *key->add_grants();
+      grant.set_bucket(std::string(bucket));
+      grant.set_prefix(std::string(prefix));
+    }
+  }
+  if (!key->grants().empty() && key->grants_size() <= objects::kMaxGrants) return OkStatus();
+  return Invalid("--buckets and --prefixes must make 1 to " + std::to_string(objects::kMaxGrants) +
+                 " pairs");
+}
+
+Printed AddKey(RootClient& cluster, const Arguments& given) {
+  catalogpb::Write write;
+  catalogpb::AccessKey& key = *write.mutable_add_access_key();
+  key.set_name(given.names[0]);
+  key.set_account(given.flags.contains("account") ? given.Flag("account") : "default");
+  key.set_read_only(given.flags.contains("read-only"));
+  for (const Status& s : {CheckOwnName("the name", key.name()),
+                          CheckOwnName("--account", key.account()), ReadGrants(given, &key)}) {
+    if (!s.ok()) return s;
+  }
+  // Neither needs quotes in a shell, or escapes in a URL.
+  env::posix::RealEnv real;
+  key.set_id(DrawText(real.loop(), 20, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"));
+  key.set_secret(DrawText(real.loop(), 40, "abcdefghijklmnopqrstuvwxyz234567"));
+  const Status added = WriteAsOperator(
+      cluster, write,
+      {{catalogpb::ALREADY_EXISTS, "the key " + Quoted(key.name()) +
+                                       " exists already; choose another name, or remove it first"},
+       {catalogpb::MALFORMED, "a bucket's name or a prefix is too long"},
+       {catalogpb::NO_SPACE, "there are too many keys, or the store `files` is full"}});
+  if (!added.ok()) return added;
+  return "export AWS_ACCESS_KEY_ID=" + key.id() + "\nexport AWS_SECRET_ACCESS_KEY=" + key.secret() +
+         "\n";
+}
+
+std::string DayOf(int64_t unix_ms) {
+  return absl::FormatTime("%Y-%m-%d", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
+}
+
+Printed ListKeys(RootClient& cluster, const Arguments&) {
+  catalogpb::Read read;
+  read.set_list_access_keys(true);
+  const auto reply =
+      ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
+  if (!reply.ok()) return reply.status();
+  Rows rows = {{"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"}};
+  for (const catalogpb::AccessKey& key : reply->access_keys()) {
+    std::vector<std::string> places;
+    for (const catalogpb::Grant& grant : key.grants())
+      places.push_back(grant.bucket() + "/" + grant.prefix() + "*");
+    rows.push_back({key.name(), key.id(), key.account(), DayOf(key.created()),
+                    key.read_only() ? "read" : "write", places.empty() ? "*" : Join(places, ",")});
+  }
+  std::sort(rows.begin() + 1, rows.end());
+  return monitor::Table(rows);
+}
+
+Printed RemoveKey(RootClient& cluster, const Arguments& given) {
+  catalogpb::Write write;
+  write.set_remove_access_key(given.names[0]);
+  const std::string unknown = "there is no key " + Quoted(given.names[0]) + "; see `cairn key ls`";
+  const Status removed = WriteAsOperator(
+      cluster, write, {{catalogpb::NO_SUCH_ACCESS_KEY, unknown}, {catalogpb::MALFORMED, unknown}});
+  if (!removed.ok()) return removed;
+  return "removed the key " + given.names[0] + "\n";
+}
+
+Printed ListBuckets(RootClient& cluster, const Arguments&) {
+  catalogpb::Read read;
+  read.set_list_buckets(true);
+  const auto reply =
+      ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
+  if (!reply.ok()) return reply.status();
+  Rows rows = {{"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"}};
+  for (const catalogpb::Bucket& bucket : reply->buckets()) {
+    rows.push_back({bucket.name(), bucket.account(), DayOf(bucket.created()),
+                    monitor::Grouped(bucket.objects()),
+                    monitor::Size(bucket.bytes() + bucket.upload_bytes()),
+                    bucket.quota() == 0 ? "none" : monitor::Size(bucket.quota())});
+  }
+  return monitor::Table(rows);
+}
+
+Printed SetBucketQuota(RootClient& cluster, const Arguments& given) {
+  const std::string &bucket = given.names[0], &size = given.names[1];
+  const std::optional<int64_t> bytes = config::ParseSize(size);
+  if (!bytes && size != "none")
+    return Invalid(Quoted(size) + " is not a quota; give a size such as 500MB or 8GiB, or none");
+  catalogpb::Write write;
+  write.set_bucket(bucket);
+  write.set_set_quota(static_cast<uint64_t>(bytes.value_or(0)));
+  const std::string unknown = "there is no bucket " + Quoted(bucket) + "; see `cairn bucket ls`";
+  const Status set = WriteAsOperator(
+      cluster, write, {{catalogpb::NO_SUCH_BUCKET, unknown}, {catalogpb::MALFORMED, unknown}});
+  if (!set.ok()) return set;
+  return "set the quota of " + bucket + "\n";
+}
+
+Printed ListDisks(RootClient& cluster, const Arguments&) {
+  const auto figures = ParsedReply<cairnpb::Objects>(cluster.Ask(calls::kFigures, ""));
+  if (!figures.ok()) return figures.status();
+  return monitor::DisksScreen(*figures);
+}
+
+Printed RemoveDisk(RootClient& cluster, const Arguments& given) {
+  cairnpb::Objects::Disk disk;
+  disk.set_member(monitor::Printable(given.names[0]));
+  disk.set_path(monitor::Printable(given.names[1]));
+  const auto done = Change<cairnpb::Objects>(cluster, calls::kRemoveDisk, disk.SerializeAsString());
+  if (!done.ok()) return done.status();
+  return "removed the disk " + disk.path() + " of " + disk.member() + "\n";
+}
+
+Printed ResumeFreeing(RootClient& cluster, const Arguments&) {
+  const auto before = Change<cairnpb::Objects>(cluster, calls::kResume, "");
+  if (!before.ok()) return before.status();
+  return std::string(before->frozen() ? "the bytes of deleted objects are freed again\n"
+                                      : "the bytes of deleted objects were being freed already\n");
+}
+
+struct Verb {
+  std::string_view command, name;
+  Printed (*run)(RootClient&, const Arguments&);
+  std::string_view names = {};  // that follow it, with blanks between
+  std::string_view flags = {};  // likewise; one that takes a value ends with '='
+};
+
+constexpr Verb kVerbs[] = {
+    {"key", "add", AddKey, "NAME", "account= read-only buckets= prefixes="},
+    {"key", "ls", ListKeys},
+    {"key", "rm", RemoveKey, "NAME"},
+    {"bucket", "ls", ListBuckets},
+    {"bucket", "quota", SetBucketQuota, "NAME SIZE"},
+    {"disk", "ls", ListDisks},
+    {"disk", "rm", RemoveDisk, "MEMBER PATH"},
+    {"objects", "resume", ResumeFreeing},
+};
+
+Result<Arguments> ReadArguments(const Verb& verb, std::span<const std::string> words) {
+  const std::string command =
+      "`cairn " + std::string(verb.command) + " " + std::string(verb.name) + "`";
+  const auto has = [&](const std::string& flag) {
+    return !flag.empty() && std::ranges::count(Split(verb.flags, ' '), flag) > 0;
+  };
+  Arguments given;
+  for (size_t i = 0; i < words.size(); ++i) {
+    if (!words[i].starts_with('-')) {
+      given.names.push_back(words[i]);
+      continue;
+    }
+    auto [name, value] = frontend::SplitFlag(words[i]);
+    if (has(name + "=")) {
+      if (!value && i + 1 < words.size() && !words[i + 1].starts_with('-')) value = words[++i];
+      if (!value) return Invalid("--" + name + " needs a value");
+    } else if (!has(name) || value) {
+      return Invalid(command + " has no flag " + Quoted(words[i]));
+    }
+    if (!given.flags.emplace(name, value.value_or("")).second)
+      return Invalid("--" + name + " is given twice");
+  }
+  if (given.names.size() == (verb.names.empty() ? 0 : Split(verb.names, ' ').size())) return given;
+  return Invalid(command +
+                 (verb.names.empty() ? " takes no name" : " needs " + std::string(verb.names)));
+}
+
+Printed RunVerb(std::string_view command, const frontend::Invocation& call) {
+  std::vector<std::string> words;
+  const auto cluster = call.connect(&words);
+  if (!cluster.ok()) return cluster.status();
+  std::vector<std::string> known;
+  for (const Verb& verb : kVerbs) {
+    if (verb.command != command) continue;
+    known.emplace_back(verb.name);
+    if (words.empty() || words.front() != verb.name) continue;
+    const Result<Arguments> given = ReadArguments(verb, std::span(words).subspan(1));
+    if (!given.ok()) return given.status();
+    return verb.run(**cluster, *given);
+  }
+  return Invalid("`cairn " + std::string(command) + "` needs a verb: " + Join(known, ", "));
+}
+
+int RunCommand(const std::string& command, const frontend::Invocation& call) {
+  const Printed printed = RunVerb(command, call);
+  const std::string why = monitor::Printable(printed.status().message());
+  if (printed.status().code() == StatusCode::kInvalidArgument)
+    return frontend::Complain(why + "; see `cairn help " + command + "`",
+                              frontend::kBadCommandLine);
+  if (!printed.ok()) return frontend::Complain(why, frontend::kFailed);
+  if (std::fputs(printed->c_str(), stdout) >= 0 && std::fflush(stdout) == 0) return 0;
+  return frontend::Complain("it is done, but its output cannot be written", frontend::kFailed);
+}
+
+std::string ObjectsUsage() {
+  return "usage: cairn key add NAME [flags]\n"
+         "       cairn key ls [flags]\n"
+         "       cairn key rm NAME [flags]\n"
+         "       cairn bucket ls [flags]\n"
+         "       cairn bucket quota NAME SIZE [flags]\n"
+         "       cairn disk ls [flags]\n"
+         "       cairn disk rm MEMBER PATH [flags]\n"
+         "       cairn objects resume [flags]\n"
+         "\n"
+         "These manage the S3 store. `key add` prints the two lines that AWS's clients need.\n"
+         "A SIZE is like 500MB or 8GiB, or none. `disk rm` forgets a disk that is lost.\n"
+         "`objects resume` lets bytes be freed again after a restore or a recovery. With users\n"
+         "on, all need the role root of the default store. See docs/operating/objects.md.\n"
+         "\n"
+         "  --account NAME     key add: who owns its buckets; default: default\n"
+         "  --read-only        key add: it may not write\n"
+         "  --buckets NAMES    key add: only these buckets, with commas\n"
+         "  --prefixes LIST    key add: only objects that begin so, in each of those buckets\n"
+         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
+         std::string(client::kOptionsHelp) +
+         "\n"
+         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
+}
+
+}  // namespace
+
+std::vector<frontend::Command> ObjectsCommands() {
+  using Call = const frontend::Invocation&;
+  return {
+      {"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
+       [](Call call) { return RunCommand("key", call); }},
+      {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
+       [](Call call) { return RunCommand("bucket", call); }},
+      {"disk", "  disk VERB        list the disks for S3's objects, and forget lost ones\n",
+       ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
+      {"objects", "  objects resume   free deleted objects again, after a restore or a recovery\n",
+       ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
+}
+
+}  // namespace cairn::s3

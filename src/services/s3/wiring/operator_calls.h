@@ -1,0 +1,46 @@
+// OperatorCalls: serves the calls of calls.h on the main loop, also on a member without a gateway.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/objects/node/node.h"
+#include "src/services/common/service.h"
+
+namespace cairn::s3 {
+
+class OperatorCalls {
+ public:
+  // The references outlive this object.
+  OperatorCalls(env::Executor& executor, member::Host& host, objects::Node& node);
+
+  std::vector<frontend::RootCall> All();
+
+ private:
+  struct Call {
+    std::string request;
+    env::Time deadline;
+    frontend::RootCall::Answer answer;
+  };
+  using Handler = void (OperatorCalls::*)(member::GroupMember& files, const Call& call);
+
+  // Runs the handler once this member's copy is recent.
+  void Begin(Handler handler, const Call& call);
+  void Read(member::GroupMember& files, const Call& call);
+  void Write(member::GroupMember& files, const Call& call);
+  void Figures(member::GroupMember& files, const Call& call);
+  void Resume(member::GroupMember& files, const Call& call);
+  void RemoveDisk(member::GroupMember& files, const Call& call);
+  void ProposeToLedger(member::GroupMember& files, const std::string& command, const Call& call);
+
+  env::Executor& executor_;
+  member::Host& host_;
+  objects::Node& node_;
+  const ClusterId cluster_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::s3

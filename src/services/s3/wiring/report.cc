@@ -1,0 +1,159 @@
+#include "src/services/s3/wiring/report.h"
+
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "src/base/log.h"
+#include "src/cluster/monitor/service_rows.h"
+#include "src/cluster/monitor/words.h"
+#include "src/objects/manager/figures.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::s3 {
+namespace {
+
+using ReportedDisk = cairnpb::Objects::Disk;
+
+ReportedDisk::State StateOf(const objects::pb::DiskRecord& disk) {
+  switch (disk.state()) {
+    case objects::pb::DiskRecord::UP:
+      return disk.full() ? ReportedDisk::FULL : ReportedDisk::OK;
+    case objects::pb::DiskRecord::AWAY:
+      return ReportedDisk::AWAY;
+    case objects::pb::DiskRecord::LOST:
+      return ReportedDisk::LOST;
+    default:
+      return ReportedDisk::REMOVED;
+  }
+}
+
+double AsMetric(uint64_t number) { return static_cast<double>(number); }
+
+}  // namespace
+
+cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
+  const objects::Figures figures = objects::ReadFigures(files, cluster);
+  cairnpb::Objects report;
+  report.set_applied_index(files.applied().index.value);
+  for (const objects::pb::NodeRecord& node : figures.nodes) {
+    for (const objects::pb::DiskRecord& disk : node.disks()) {
+      ReportedDisk& to = *report.add_disks();
+      to.set_id(log::Hex(disk.id()));
+      to.set_member(monitor::Printable(node.name()));
+      to.set_path(monitor::Printable(disk.path()));
+      to.set_state(StateOf(disk));
+      to.set_free_bytes(disk.free_bytes());
+      to.set_total_bytes(disk.total_bytes());
+      to.set_copies(disk.copies());
+    }
+  }
+  report.set_bytes(figures.named_bytes - figures.trash_bytes);
+  report.set_extents(figures.extents);
+  report.set_wanted_copies(figures.wanted_copies);
+  report.set_missing_copies(figures.missing_copies);
+  report.set_extents_without_good_copy(figures.extents_without_good_copy);
+  report.set_counting(figures.counting);
+  report.set_trash_bytes(figures.trash_bytes);
+  report.set_backup_bytes(figures.backup_bytes);
+  if (figures.backup_until_ms > 0) report.set_backup_until_ms(figures.backup_until_ms);
+  report.set_frozen(figures.frozen);
+  return report;
+}
+
+void AddGatewayRow(const GatewayStats& stats, cairnpb::Vitals* vitals) {
+  monitor::ServiceRow row{.service = "S3", .own = {{"connections", stats.connections}}};
+  for (const GatewayStats::Operation& operation : stats.operations) {
+    row.requests += operation.time.count();
+    row.time += std::chrono::duration_cast<env::Duration>(
+        std::chrono::duration<double>(operation.time.sum_seconds()));
+  }
+  monitor::AddRow(row, vitals);
+}
+
+void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
+  if (!report.has_objects()) return;
+  if (!report.users()) {
+    risks->push_back(
+        {"anybody can make an access key for S3",
+         "access keys",
+         {cairnpb::Problem::NOTE, "keys_open",
+          "Anybody who reaches etcd's port can make an access key for S3.",
+          "Switch users on in the default store.", "docs/operating/objects.md#access-keys"}});
+  }
+  if (report.objects().frozen()) {
+    risks->push_back({"the bytes of deleted objects are not freed",
+                      "objects",
+                      {cairnpb::Problem::NOTE, "objects_frozen",
+                       "Since a restore or a recovery, the bytes of deleted objects are not freed.",
+                       "Check your objects. If you will not try another backup, run:",
+                       "docs/operating/objects.md#backups", "cairn objects resume"}});
+  }
+}
+
+void AddGatewayMetrics(const GatewayStats& stats, frontend::MetricsText* page) {
+  for (const GatewayStats::Operation& operation : stats.operations) {
+    for (const auto& [code, count] : operation.answers) {
+      page->Counter("cairn_s3_requests_total", "Answers by HTTP status; 499: broken off",
+                    AsMetric(count),
+                    {{"operation", std::string(operation.name)}, {"code", std::to_string(code)}});
+    }
+  }
+  for (const GatewayStats::Operation& operation : stats.operations) {
+    page->Histogram("cairn_s3_request_duration_seconds", "From a request to the end of its answer",
+                    operation.time, {{"operation", std::string(operation.name)}});
+  }
+  page->Gauge("cairn_s3_connections", "Connections of S3's clients to this member",
+              AsMetric(stats.connections));
+  page->Gauge("cairn_s3_requests_in_flight", "Requests that have begun and not ended",
+              AsMetric(stats.requests_in_flight));
+  page->Counter("cairn_s3_received_bytes_total", "Bytes of objects from clients",
+                AsMetric(stats.object_bytes_received));
+  page->Counter("cairn_s3_sent_bytes_total", "Bytes of objects to clients",
+                AsMetric(stats.object_bytes_sent));
+}
+
+void AddPortMetrics(const objects::PortCounters& port, frontend::MetricsText* page) {
+  const auto count = [page](const std::string& name, const char* help, uint64_t value) {
+    page->Counter("cairn_objects_" + name + "_total", help, AsMetric(value));
+  };
+  count("appends", "Appends that this member has sent to chains", port.appends);
+  count("failed_chains", "Extents sealed because a disk failed or stalled", port.failed_chains);
+  count("second_reads", "Reads whose first copy was slow, bad or away", port.second_reads);
+  count("damaged_reads", "Reads that found a copy damaged", port.damaged_reads);
+  count("repaired_bytes", "Bytes copied to this member's disks", port.pulled_bytes);
+  count("refused_connections", "Connections that the data port refused", port.refused_connections);
+  page->Gauge("cairn_objects_buffered_bytes", "Memory for bytes on their way",
+              AsMetric(port.buffered_bytes));
+}
+
+void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* page) {
+  const auto gauge = [page](const std::string& name, const char* help, uint64_t value) {
+    page->Gauge("cairn_objects_" + name, help, AsMetric(value));
+  };
+  gauge("bytes", "Bytes of objects and open uploads", objects.bytes());
+  gauge("extents", "Extents that are in use", objects.extents());
+  gauge("missing_copies", "Copies of extents that are away, damaged or not made",
+        objects.missing_copies());
+  gauge("extents_without_good_copy", "Extents of which no good copy can be reached",
+        objects.extents_without_good_copy());
+  gauge("trash_bytes", "Bytes of deleted objects that are not freed yet", objects.trash_bytes());
+  gauge("backup_bytes", "The part of the trash that backups hold", objects.backup_bytes());
+  gauge("frozen", "1: nothing is freed until `cairn objects resume`", objects.frozen());
+  const auto of_disks = [&](const std::string& name, const char* help, auto value) {
+    for (const ReportedDisk& disk : objects.disks()) {
+      // Its successor has the same labels.
+      if (disk.state() == ReportedDisk::REMOVED) continue;
+      page->Gauge("cairn_objects_disk_" + name, help, AsMetric(value(disk)),
+                  {{"member", disk.member()}, {"path", disk.path()}});
+    }
+  };
+  of_disks("up", "1: the disk answers", [](const ReportedDisk& disk) {
+    return disk.state() == ReportedDisk::OK || disk.state() == ReportedDisk::FULL;
+  });
+  of_disks("free_bytes", "Roughly what may still be written",
+           std::mem_fn(&ReportedDisk::free_bytes));
+  of_disks("total_bytes", "The size of its file system", std::mem_fn(&ReportedDisk::total_bytes));
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""The flags, commands and status of the S3 store (docs/operating/objects.md)."""
+
+import json
+import unittest
+
+from certificates import Authority
+from cluster import PATIENCE_S, Cluster, run_cairn, wait_for
+from s3_cluster import S3Cluster
+
+BODY = bytes(range(256)) * 40
+
+
+class Operator(unittest.TestCase):
+    def cairn(self, *arguments, status=0):
+        done = self.cluster.cairn(*arguments)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def report(self):
+        return json.loads(self.cluster.running()[0].get("/status/report")[1])
+
+    def wait_problems(self, *codes):
+        wait_for(lambda: {problem["code"] for problem in self.report()["problems"]} == set(codes),
+                 f"the problems are {codes}", explain=lambda: str(self.report()["problems"]))
+
+    def test_one_member_with_keys_quotas_and_users(self):
+        with S3Cluster(size=1) as self.cluster:
+            s3, member = self.cluster.client(), self.cluster.members[0]
+            s3.put("bucket").ok()
+            s3.put("bucket/in/a", BODY).ok()
+            key = self.cluster.add_key("reader", "--read-only", "--buckets", "bucket", "--prefixes=in/")
+            listed = self.cairn("key", "ls")
+            self.assertRegex(listed, rf"reader +{key.id} +default +\S+ +read +bucket/in/\*\n")
+            self.assertNotIn(key.secret, listed)
+            self.assertIn("exists already", self.cairn("key", "add", "reader", status=1))
+            for wrong in (["add"], ["add", "a", "--buckets="], ["add", "a", "--prefixes=p"], ["add", "a", "--all"], []):
+                self.assertIn("cairn help key", self.cairn("key", *wrong, status=2))
+            self.assertEqual(self.cluster.client(key=key).read("bucket/in/a"), BODY)
+            self.cairn("key", "rm", "reader")
+            self.assertEqual(self.cluster.client(key=key).get("bucket/in/a").status, 403)
+            self.assertIn("there is no key", self.cairn("key", "rm", "reader", status=1))
+
+            self.cairn("bucket", "quota", "bucket", "15KiB")
+            self.assertRegex(self.cairn("bucket", "ls"), r"bucket +default +\S+ +1 +10(\.0)? KiB +15(\.0)? KiB\n")
+            self.assertGreaterEqual(s3.put("bucket/b", BODY).status, 400)
+            self.assertRegex(self.cairn("disk", "ls"), rf"m1 +{member.disk} +ok ")
+            self.assertRegex(self.cairn("status"), r"(?s)HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
+            wait_for(lambda: 'cairn_s3_requests_total{operation="PutObject",code="200"} 1' in member.get("/metrics")[1],
+                     "the put is counted", explain=lambda: member.get("/metrics")[1])
+
+            for command in ("user add root:secret", "role add root", "user grant-role root root", "user add app:word",
+                            "auth enable"):
+                self.cluster.etcdctl(*command.split())
+            for login in ([], ["--user=app:word"]):
+                for command in ("key add other", "key ls", "bucket ls", "disk ls", "objects resume"):
+                    self.assertIn("needs the role root", self.cairn(*command.split(), *login, status=1))
+            self.cairn("key", "add", "other", "--user=root:secret")
+            self.assertNotIn("access key", self.cairn("status", "--user=root:secret"))
+            self.assertEqual(member.terminate(), 0)
+
+    def test_the_status_follows_the_disks_over_the_peers_tls(self):
+        self.cluster = S3Cluster(extra=["--repair-after=1s"])
+        authority = Authority(self.cluster.folder / "certificates")
+        authority.sign("peer")
+        for member in self.cluster.members:
+            member.peer_scheme = "https"
+            member.initial_cluster = member.initial_cluster.replace("http:", "https:")
+            member.extra += authority.server_flags("peer", prefix="--peer-")
+        with self.cluster:
+            s3, last = self.cluster.client(), self.cluster.members[-1]
+            s3.put("bucket").ok()
+            s3.put("bucket/a", BODY).ok()
+            self.wait_problems("keys_open")
+            self.assertRegex(last.log_text(), r"serving the data port.*tls:")
+
+            # A folder with other files is not taken for a disk.
+            other = self.cluster.folder / "other"
+            (other / "photos").mkdir(parents=True)
+            self.assertEqual(last.terminate(), 0)
+            last.extra.append(f"--disk={other}")
+            last.start()
+            self.cluster.wait_objects(lambda o: "lost" in {disk["state"] for disk in o["disks"]}, "the disk is lost")
+            wait_for(lambda: f"{last.name} cannot use its disk {other}" in str(self.report()), "the status says why")
+            self.assertEqual(self.report()["health"], "degraded")
+
+            (other / "photos").rmdir()
+            self.wait_problems("keys_open", "objects_disk_lost")
+            self.assertIn("no lost disk", self.cairn("disk", "rm", last.name, other, status=1))
+            self.cairn("disk", "rm", last.name, last.disk)
+            self.wait_problems("keys_open")
+            self.assertEqual(self.cluster.client(last).read("bucket/a"), BODY)
+
+    def test_without_its_flags_the_service_leaves_no_trace(self):
+        with Cluster(size=1) as self.cluster:
+            member = self.cluster.members[0]
+            wait_for(lambda: self.report()["format_version"] == 4, "the version is agreed on")
+            told = run_cairn("key", "add", "me", f"--endpoints={member.endpoint()}", "--command-timeout=1s")
+            self.assertEqual((told.returncode, told.stdout), (1, ""))
+            self.assertIn("--listen-s3-urls", told.stderr)
+            self.assertEqual((self.report()["store_count"], self.report()["objects"]), (0, None))
+            self.assertNotRegex(member.get("/metrics")[1], "cairn_(s3|objects)_")
+            self.assertEqual(sorted(path.name for path in self.cluster.folder.iterdir()), ["m1", "m1.log"])
+
+            member.kill()
+            (self.cluster.folder / "link").symlink_to(member.data_dir)
+            member.extra.append(f"--disk={self.cluster.folder}/link/objects")
+            member.start()
+            self.assertEqual(member.process.wait(PATIENCE_S), 1)
+            self.assertIn("is in the data directory", member.log_text())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
