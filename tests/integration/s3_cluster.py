@@ -8,6 +8,9 @@ import unittest
 from cluster import Cluster, free_ports, wait_for
 from s3_client import BROKEN, Client, Key
 
+# An election timeout for tests that kill nobody. With a shorter one, a busy machine may cause an answer 503.
+STEADY_MS = 2000
+
 
 def aws_environment(key, home):
     """For a real client. It then reads no configuration of this machine, and asks no other host for keys."""
