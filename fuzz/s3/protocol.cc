@@ -31,9 +31,9 @@ void CheckError(const MaybeError& error, std::string_view resource) {
 void ReadValue(std::string_view value) {
   CopySource source;
   CheckError(ParseCopySource(value, &source), "");
-  const std::optional<RangeHeader> header = ParseRange(value);
-  if (const auto range = header ? header->Within(10) : std::nullopt) {
-    CHECK(range->length > 0 && range->offset + range->length <= 10);
+  if (const std::optional<RangeHeader> range = ParseRange(value)) {
+    CHECK(range->first ? range->last.value_or(UINT64_MAX) >= *range->first
+                       : range->last.has_value());
   }
   for (const auto& time : {ParseHttpTime(value), ParseXmlTime(value), ParseAmzTime(value)}) {
     if (time && *time >= 0) CHECK(ParseHttpTime(HttpTime(*time)) == time);

@@ -105,6 +105,8 @@ void ExchangeSession::ContinueUpload() {
 }
 
 void ExchangeSession::StartExchange() {
+  // An answer that is complete but unsent has no maker that could count it.
+  if (server_.stats.budget_used > server_.options.server_budget_bytes) return Refuse(503);
   AwaitAnswer();
   ++server_.stats.requests;
   empty_body_ = parser_->is_done();
@@ -115,7 +117,6 @@ void ExchangeSession::StartExchange() {
           .target = parser_->Target(),
           .fields = head_.Fields(),
           .chunked = parser_->chunked(),
-          .peer = connection_.peer(),
           .encrypted = connection_.encrypted()};
   if (const auto length = parser_->content_length()) raw_.length = *length;
   server_.exchanges->OnRequest(raw_, Exchange(CurrentRef()));
@@ -294,10 +295,6 @@ size_t Exchange::Send(std::span<const SharedBytes> pieces) {
 }
 void Exchange::Break() {
   if (ExchangeSession* s = ExchangeSession::Of(ref_)) s->HttpBreak(ref_);
-}
-size_t Exchange::unsent_bytes() const {
-  const ExchangeSession* s = ExchangeSession::Of(ref_);
-  return s == nullptr ? 0 : s->Backlog();
 }
 bool Exchange::ended() const { return ExchangeSession::Of(ref_) == nullptr; }
 

@@ -59,13 +59,12 @@ class Exchange {
   // `length` is 0 or the request is HEAD.
   void Begin(int status, const AnswerFields& fields, uint64_t length);
   // The pieces are not copied. They must not exceed the length. Returns the number of unsent bytes,
-  // which the caller must limit: they are charged to the server's budget, but never refused.
-  // OnDrained follows when all are sent, unless the answer is complete.
+  // which the caller must limit. They are never refused, but beyond the server's budget, new
+  // requests are. OnDrained follows when all are sent, unless the answer is complete.
   size_t Send(std::span<const SharedBytes> pieces);
   // Closes the connection after what is queued, so the client sees that the answer is incomplete.
   void Break();
 
-  size_t unsent_bytes() const;
   bool ended() const;
 
  private:

@@ -55,16 +55,27 @@ class Exchanges : public ::testing::Test, public ExchangeHandler {
   void SetUp() override {
     s_.Start([this](env::sim::Process& p) {
       p.OnDeath([this] { server_.reset(); });
-      server_ = NewExchangeServer(p.env(), {}, this);
+      Options options;
+      options.server_budget_bytes = 20 << 20;
+      server_ = NewExchangeServer(p.env(), options, this);
       ASSERT_TRUE(server_->Listen({"s:1"}).ok());
     });
     Run();
-    c_.Start([this](env::sim::Process& p) {
+    clients_ = &c_.Start([this](env::sim::Process& p) {
       p.OnDeath([this] { client_.reset(); });
       client_ = std::make_unique<RawClient>(p.env(), env::Address{"s:1"});
       client_->parse = false;
     });
     Run();
+  }
+  // Sends `bytes` on a connection of its own, and returns the answer.
+  std::string Aside(const std::string& bytes) {
+    RawClient other(clients_->env(), env::Address{"s:1"});
+    other.parse = false;
+    Run();
+    other.Send(bytes);
+    Run();
+    return other.received;
   }
   void TearDown() override {
     client_->Close();
@@ -92,6 +103,7 @@ class Exchanges : public ::testing::Test, public ExchangeHandler {
   bool pause_ = false;
   std::unique_ptr<Server> server_;
   std::unique_ptr<RawClient> client_;
+  env::sim::Process* clients_ = nullptr;
   env::sim::World world_{1};
   env::sim::Host& s_ = world_.AddHost("s");
   env::sim::Host& c_ = world_.AddHost("c");
@@ -238,6 +250,35 @@ TEST_F(Exchanges, TheLineOfAChunkHasALimit) {
   EXPECT_THAT(Received(), StartsWith("HTTP/1.1 400"));
 }
 
+TEST_F(Exchanges, ChunksThatAProxyMayCutElsewhereAreRefused) {
+  on_request_ = [this] { exchange_.ReadBody(); };
+  const std::string fields = "\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+  EXPECT_THAT(Aside("PUT / HTTP/1.0" + fields + "1\r\na\r\n0\r\n\r\n"), StartsWith("HTTP/1.1 400"));
+  EXPECT_THAT(Aside("PUT / HTTP/1.1" + fields + "1;a=\"\n\"\r\na\r\n0\r\n\r\n"),
+              StartsWith("HTTP/1.1 400"));
+  EXPECT_EQ(body_, "");
+}
+
+TEST_F(Exchanges, TheNumberOfFieldsHasALimit) {
+  on_request_ = [this] { exchange_.Reply(200, {}); };
+  std::string head = "GET / HTTP/1.0\r\n";
+  for (int i = 0; i < 512; ++i) head += "a:\r\n";
+  EXPECT_THAT(Aside(head + "\r\n"), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(Aside(head + "a:\r\n\r\n"), StartsWith("HTTP/1.1 431"));
+}
+
+TEST_F(Exchanges, NoneBeginsWhileUnsentAnswersExceedTheBudget) {
+  on_request_ = [this] { exchange_.Reply(200, {}, std::string(21 << 20, 'x')); };
+  client_->SetReading(false);
+  Send(kGet);
+  on_request_ = [this] { exchange_.Reply(200, {}); };
+  // A head that comes in pieces needs memory itself, and the network cuts some.
+  for (int i = 0; i < 20; ++i) EXPECT_THAT(Aside(kGet), StartsWith("HTTP/1.1 503"));
+  client_->SetReading(true);
+  Run(env::seconds(5));
+  EXPECT_THAT(Aside(kGet), StartsWith("HTTP/1.1 200"));
+}
+
 TEST_F(Exchanges, ALongAnswerWaitsForItsReader) {
   std::string content;
   std::vector<SharedBytes> pieces;
@@ -250,7 +291,7 @@ TEST_F(Exchanges, ALongAnswerWaitsForItsReader) {
   exchange_.Begin(200, {}, content.size() + 1);
   EXPECT_GT(exchange_.Send(pieces), content.size());
   Run(env::seconds(50));
-  EXPECT_GT(exchange_.unsent_bytes(), 0u);
+  EXPECT_GT(server_->stats().budget_used, 0u);
   EXPECT_EQ(drained_, 0);
   client_->SetReading(true);
   Run(env::seconds(5));

@@ -34,6 +34,7 @@ class RawHead {
     text_ += value;
     sizes_.emplace_back(name.size(), value.size());
   }
+  bool full() const { return sizes_.size() == kMaxFields; }
   // Valid until the next call of any function.
   std::span<const Field> Fields() {
     fields_.clear();
@@ -117,6 +118,7 @@ class Http1Parser final : public beast::http::basic_parser<true> {
                      ErrorCode& error) override {
     if (raw_head_ != nullptr) {
       if (is_header_done()) return;  // a trailer
+      if (raw_head_->full()) return Refuse(431, error);
       raw_head_->Add(View(name), View(value));
     }
     for (size_t i = 0; i < names_.size(); ++i) {
@@ -159,6 +161,8 @@ class Http1Parser final : public beast::http::basic_parser<true> {
   }
   void on_header_impl(ErrorCode& error) override {
     if (version >= 11 && !has_host_) Refuse(400, error);
+    // HTTP/1.0 has no chunks, so a proxy may have taken them for the next request.
+    if (version < 11 && chunked() && raw_head_ != nullptr) Refuse(400, error);
   }
   void on_body_init_impl(const boost::optional<uint64_t>& length, ErrorCode&) override {
     length_ = length.value_or(0);
@@ -174,7 +178,10 @@ class Http1Parser final : public beast::http::basic_parser<true> {
     body.append(piece.data(), piece.size());
     return piece.size();
   }
-  void on_chunk_header_impl(uint64_t, beast::string_view, ErrorCode&) override {}
+  void on_chunk_header_impl(uint64_t, beast::string_view extensions, ErrorCode& error) override {
+    // Beast takes a line feed between quotes. A proxy may have ended the line there.
+    if (View(extensions).find('\n') != std::string_view::npos) Refuse(400, error);
+  }
   size_t on_chunk_body_impl(uint64_t, beast::string_view piece, ErrorCode& error) override {
     return on_body_impl(piece, error);
   }

@@ -1,12 +1,16 @@
 // The head of an HTTP/1 request as it came, for a service that speaks HTTP itself (exchange.h).
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
 #include <string_view>
 
 namespace cairn::http {
+
+// A field takes 48 bytes besides its text, and a connection keeps that memory.
+inline constexpr size_t kMaxFields = 512;
 
 struct Field {
   std::string_view name;   // in lower case
@@ -19,7 +23,6 @@ struct RawRequest {
   std::span<const Field> fields = {};   // all of them, in their order
   std::optional<uint64_t> length = {};  // Content-Length
   bool chunked = false;                 // with neither this nor a length, the body is empty
-  std::string_view peer = {};           // such as "127.0.0.1:50312"
   bool encrypted = false;
 };
 

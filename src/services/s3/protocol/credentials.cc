@@ -43,7 +43,7 @@ bool AreDistinctNames(std::string_view names) {
     if (count == few.size()) {
       std::vector<std::string_view> all = Split(names, ';');
       std::ranges::sort(all);
-      return all.size() <= kMaxHeaders && std::ranges::adjacent_find(all) == all.end();
+      return all.size() <= http::kMaxFields && std::ranges::adjacent_find(all) == all.end();
     }
     few[count] = TakeUntil(';', rest);
     if (std::count(few.begin(), few.begin() + count, few[count]) > 0) return false;

@@ -215,6 +215,14 @@ MaybeError CheckServed(std::string_view name, std::string_view value) {
   return {};
 }
 
+// Only the first of these would be read. And a signature does not tell "a,b" from "a" and "b".
+MaybeError CheckSingle(const Request& request, std::string_view name, std::string_view value) {
+  const bool single =
+      name.starts_with("x-amz-") ? !name.starts_with(kMetadataPrefix) : name == "content-md5";
+  if (!single || request.Header(name) == value) return {};
+  return Error{ErrorCode::kInvalidArgument, "the header " + std::string(name) + " has two values"};
+}
+
 MaybeError CheckObeyed(std::string_view name, Operation write) {
   const auto header = std::ranges::find(kWriteHeaders, name, &WriteHeader::name);
   if (header == kWriteHeaders.end() || (header->operations & SetOf(write)) != 0) return {};
@@ -235,6 +243,7 @@ MaybeError Dispatch(const Request& request, Operation* operation) {
   if (MaybeError error = CheckVersionId(request.Query("versionId").value_or(""))) return error;
   return request.ForEachHeader([&](std::string_view name, std::string_view value) {
     if (MaybeError error = CheckServed(name, value)) return error;
+    if (MaybeError error = CheckSingle(request, name, value)) return error;
     return writes ? CheckObeyed(name, *operation) : MaybeError();
   });
 }

@@ -135,6 +135,14 @@ TEST(Dispatch, WhatIsNotServedNeverBecomesAnotherOperation) {
   EXPECT_EQ(Chosen("PATCH /b/k"), "MethodNotAllowed");
 }
 
+// A signature of the value "b/x,y" fits the first of these too.
+TEST(Dispatch, NoSecondValueIsIgnored) {
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-copy-source: b/x\nx-amz-copy-source: y"), "InvalidArgument");
+  EXPECT_EQ(Chosen("PUT /b/k\ncontent-md5: a\ncontent-md5: b"), "InvalidArgument");
+  EXPECT_EQ(Chosen("PUT /b/k\nx-amz-meta-a: 1\nx-amz-meta-a: 2\nif-match: a\nif-match: b"),
+            "PutObject");
+}
+
 TEST(Dispatch, SettingsThatNoBucketHas) {
   Message policy("GET /b?policy"), versioning("GET /b?versioning");
   ASSERT_FALSE(policy.Parse() || versioning.Parse());

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "src/net/http/raw_request.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/xml.h"
 
@@ -57,7 +58,6 @@ constexpr auto kErrorRows = std::to_array<ErrorRow>({
     {"NoSuchWebsiteConfiguration", 404},
     {"NotImplemented", 501},
     {"ObjectLockConfigurationNotFoundError", 404},
-    {"OperationAborted", 409},
     {"OwnershipControlsNotFoundError", 404},
     {"PreconditionFailed", 412},
     {"QuotaExceeded", 403},
@@ -96,7 +96,9 @@ Error ErrorOfRefusal(int http_status) {
       return {ErrorCode::kInvalidRequest, "the header Expect can only be 100-continue"};
     case 431:
       return {ErrorCode::kRequestHeaderSectionTooLarge,
-              "path and headers have more than " + std::to_string(kMaxHeadBytes) + " bytes"};
+              "path and headers have more than " + std::to_string(kMaxHeadBytes) +
+                  " bytes, or there are more than " + std::to_string(http::kMaxFields) +
+                  " headers"};
     case 501:
       return {ErrorCode::kNotImplemented, "the header Transfer-Encoding can only be chunked"};
     case 503:

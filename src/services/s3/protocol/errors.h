@@ -55,7 +55,6 @@ enum class ErrorCode : uint8_t {
   kNoSuchWebsiteConfiguration,
   kNotImplemented,
   kObjectLockConfigurationNotFoundError,
-  kOperationAborted,
   kOwnershipControlsNotFoundError,
   kPreconditionFailed,
   kQuotaExceeded,

@@ -10,8 +10,7 @@ inline constexpr size_t kMinBucketNameBytes = 3;
 inline constexpr size_t kMaxBucketNameBytes = 63;
 inline constexpr size_t kMaxKeyBytes = 1024;
 
-inline constexpr size_t kMaxHeadBytes = 32 << 10;  // for http::Options::max_header_bytes
-inline constexpr size_t kMaxHeaders = 512;
+inline constexpr size_t kMaxHeadBytes = 32 << 10;  // in at most http::kMaxFields headers
 inline constexpr size_t kMaxParameters = 128;
 inline constexpr size_t kMaxMetadataBytes = 2 << 10;      // names and values of x-amz-meta-*
 inline constexpr size_t kMaxStoredHeaderBytes = 8 << 10;  // with Content-Type and the like

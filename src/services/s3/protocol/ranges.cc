@@ -1,7 +1,5 @@
 #include "src/services/s3/protocol/ranges.h"
 
-#include <algorithm>
-
 #include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::s3 {
@@ -15,13 +13,6 @@ bool ReadRangeEnd(std::string_view text, std::optional<uint64_t>* end) {
 }
 
 }  // namespace
-
-std::optional<ByteRange> RangeHeader::Within(uint64_t size) const {
-  const uint64_t begin = first ? *first : size - std::min(last.value_or(0), size);
-  const uint64_t end = first && last && *last < size ? *last + 1 : size;
-  if (begin >= end) return std::nullopt;
-  return ByteRange{begin, end - begin};
-}
 
 std::optional<RangeHeader> ParseRange(std::string_view text) {
   constexpr std::string_view kUnit = "bytes=";

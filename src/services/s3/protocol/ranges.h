@@ -11,17 +11,12 @@ namespace cairn::s3 {
 struct ByteRange {
   uint64_t offset = 0;
   uint64_t length = 0;
-
-  friend bool operator==(const ByteRange&, const ByteRange&) = default;
 };
 
 // "bytes=a-b" has both numbers, "bytes=a-" only `first`, and "bytes=-n" only `last`, which is n.
 struct RangeHeader {
   std::optional<uint64_t> first = {};
   std::optional<uint64_t> last = {};
-
-  // The part of an object of `size` bytes. nullopt: it has no byte in the range (InvalidRange).
-  std::optional<ByteRange> Within(uint64_t size) const;
 };
 
 // nullopt: malformed, or several ranges. A GET then returns the whole object.

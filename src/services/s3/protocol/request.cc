@@ -14,7 +14,6 @@
 namespace cairn::s3 {
 namespace {
 
-constexpr std::string_view kMetadataPrefix = "x-amz-meta-";
 constexpr std::array<std::string_view, 6> kStoredHeaderNames = {
     "cache-control",    "content-disposition", "content-encoding",
     "content-language", "content-type",        "expires"};
@@ -101,10 +100,6 @@ std::optional<std::string_view> Request::Header(std::string_view lower_case_name
 MaybeError ParseRequest(const http::RawRequest& raw, std::string_view domain, Request* request) {
   std::string_view query = raw.target;
   *request = {.raw = raw, .raw_path = TakeUntil('?', query)};
-  if (raw.fields.size() > kMaxHeaders) {
-    return Error{ErrorCode::kRequestHeaderSectionTooLarge,
-                 "the request has more than " + std::to_string(kMaxHeaders) + " headers"};
-  }
   if (!request->raw_path.starts_with('/')) {
     return Error{ErrorCode::kInvalidURI, "the path must begin with /"};
   }

@@ -17,6 +17,8 @@
 
 namespace cairn::s3 {
 
+inline constexpr std::string_view kMetadataPrefix = "x-amz-meta-";
+
 using NamedValues = std::vector<std::pair<std::string, std::string>>;
 
 std::optional<std::string_view> FindValue(const NamedValues& values, std::string_view name);

@@ -17,12 +17,15 @@ namespace {
 constexpr size_t kMaxSigningKeys = 1024;
 constexpr std::string_view kPayloadHeader = "x-amz-content-sha256";
 
-// What version 2 signs of the query, besides the parameters that begin with "response-".
+// What version 2 signs of the query. Names and values are signed decoded, so a name that is not
+// listed could pass for a listed one with its value.
 // clang-format off
 constexpr auto kSignedByVersion2 = std::to_array<std::string_view>({
     "accelerate", "acl", "analytics", "cors", "delete", "inventory", "lifecycle", "location",
     "logging", "metrics", "notification", "object-lock", "partNumber", "policy", "replication",
-    "requestPayment", "restore", "select", "select-type", "tagging", "torrent", "uploadId",
+    "requestPayment", "response-cache-control", "response-content-disposition",
+    "response-content-encoding", "response-content-language", "response-content-type",
+    "response-expires", "restore", "select", "select-type", "tagging", "torrent", "uploadId",
     "uploads", "versionId", "versioning", "versions", "website"});
 // clang-format on
 
@@ -104,9 +107,7 @@ std::string StringToSignOfVersion2(const Request& request, std::string_view path
   text.append(request.raw_path).append(path_end);
   std::multimap<std::string_view, std::string_view> parameters;
   for (const auto& [name, value] : request.query) {
-    if (name.starts_with("response-") || std::ranges::count(kSignedByVersion2, name) > 0) {
-      parameters.emplace(name, value);
-    }
+    if (std::ranges::count(kSignedByVersion2, name) > 0) parameters.emplace(name, value);
   }
   char separator = '?';
   for (const auto& [name, value] : parameters) {
@@ -123,8 +124,9 @@ MaybeError VerifyVersion2(const Request& request, const Credentials& credentials
     const Digest signature = key.Sign(StringToSignOfVersion2(request, path_end));
     return SameSignature(Base64(signature.view()), credentials.signature);
   };
-  // For "/bucket", some clients sign "/bucket/".
-  if (!matches("") && !(request.key.empty() && matches("/"))) {
+  // For "/bucket", some clients sign "/bucket/". But "/bucket//" is the object "/".
+  const bool bare_bucket = request.key.empty() && !request.raw_path.ends_with('/');
+  if (!matches("") && !(bare_bucket && matches("/"))) {
     return Error{ErrorCode::kSignatureDoesNotMatch,
                  std::string(kWrongSignature),
                  {{"StringToSign", StringToSignOfVersion2(request, "")}}};

@@ -133,6 +133,21 @@ TEST_F(Signatures, InALinkOfVersion2) {
             "/johnsmith/photos/puppy.jpg?acl&uploadId=a b");
 }
 
+TEST_F(Signatures, ALinkOfVersion2ServesNoOtherRequestWithTheSameText) {
+  const auto with = [this](const std::string& signed_text, const std::string& target) {
+    const Digest signature = Hmac(Algorithm::kSha1, kSecret).Sign("GET\n\n\n9\n" + signed_text);
+    return Check("GET " + target + "&Expires=9&AWSAccessKeyId=" + kAccessKey +
+                     "&Signature=" + PercentEncoded(Base64(signature.view()), UrlPart::kQuery),
+                 0);
+  };
+  EXPECT_EQ(with("/b/", "/b?"), "Ok");
+  // The link is for the key "/", and the request lists the bucket.
+  EXPECT_EQ(with("/b//", "/b/?"), "SignatureDoesNotMatch");
+  const std::string saved = "/b/k?response-content-disposition=attachment";
+  EXPECT_EQ(with(saved, saved), "Ok");
+  EXPECT_EQ(with(saved, Replaced(saved, "=", "%3D")), "SignatureDoesNotMatch");
+}
+
 TEST_F(Signatures, OfChunks) {
   const std::string body(66560, 'a');
   ClientRequest put = {

@@ -49,22 +49,21 @@ TEST(Times, AllForms) {
   EXPECT_FALSE(ParseHttpTime("Fri, 02 anF 2026 03:04:05 GMT"));
 }
 
-TEST(Ranges, OfTenBytes) {
-  const auto of = [](std::string_view text, uint64_t size = 10) {
-    const std::optional<RangeHeader> range = ParseRange(text);
-    return range ? ContentRange(range->Within(size), size) : "whole";
+TEST(Ranges, AreReadAndWritten) {
+  using Ends = std::pair<std::optional<uint64_t>, std::optional<uint64_t>>;
+  const auto of = [](std::string_view text) {
+    const RangeHeader range = ParseRange(text).value_or(RangeHeader());
+    return Ends(range.first, range.last);
   };
-  EXPECT_EQ(of("bytes=2-2"), "bytes 2-2/10");
-  EXPECT_EQ(of("bytes=2-"), "bytes 2-9/10");
-  EXPECT_EQ(of("bytes=2-99999999999999999999"), "bytes 2-9/10");
-  EXPECT_EQ(of("bytes=-3"), "bytes 7-9/10");
-  EXPECT_EQ(of("bytes=-30"), "bytes 0-9/10");
-  for (const char* none : {"bytes=10-", "bytes=10-11", "bytes=-0"})
-    EXPECT_EQ(of(none), "bytes */10");
-  EXPECT_EQ(of("bytes=-1", 0), "bytes */0");
+  EXPECT_EQ(of("bytes=2-2"), Ends(2, 2));
+  EXPECT_EQ(of("bytes=2-"), Ends(2, std::nullopt));
+  EXPECT_EQ(of("bytes=2-99999999999999999999"), Ends(2, INT64_MAX));
+  EXPECT_EQ(of("bytes=-3"), Ends(std::nullopt, 3));
   for (const char* bad : {"bytes=3-2", "bytes=-", "bytes=1", "bytes=0-1,3-4", "items=0-1"}) {
-    EXPECT_EQ(of(bad), "whole") << bad;
+    EXPECT_FALSE(ParseRange(bad)) << bad;
   }
+  EXPECT_EQ(ContentRange(ByteRange{7, 3}, 10), "bytes 7-9/10");
+  EXPECT_EQ(ContentRange(std::nullopt, 10), "bytes */10");
 }
 
 TEST(Names, OfBucketsAndKeys) {
