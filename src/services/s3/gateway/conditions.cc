@@ -16,14 +16,15 @@ namespace {
 // with `weak`, and otherwise keeps its mark, so that it matches nothing.
 std::vector<std::string_view> EtagsOf(const Request& request, std::string_view name, bool weak) {
   std::vector<std::string_view> etags;
-  for (const http::Field& field : request.raw.fields) {
-    if (field.name != name) continue;
-    for (std::string_view etag : Split(field.value, ',')) {
+  request.ForEachHeader([&](std::string_view header, std::string_view value) {
+    if (header != name) return MaybeError();
+    for (std::string_view etag : Split(value, ',')) {
       etag = Trim(etag);
       if (weak && etag.starts_with("W/")) etag.remove_prefix(2);
       etags.push_back(BareEtag(etag));
     }
-  }
+    return MaybeError();
+  });
   return etags;
 }
 

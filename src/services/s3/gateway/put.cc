@@ -58,6 +58,7 @@ class ObjectReceiver final : public Progress {
   void OnUpload(std::string_view piece, bool last) override {
     const auto take = [this](std::string_view content) { Take(content); };
     if (auto error = decoder_.Feed(piece, last, take)) return call_.Fail(*error);
+    if (last) WriteGathered();
     if (upload_ && !upload_->status().ok()) return call_.Fail(ErrorOfBytes(upload_->status()));
     received_ = last;
     if (unhashed_bytes_ >= (last ? 1 : window() / 4)) HashOnWorker();
@@ -114,8 +115,7 @@ class ObjectReceiver final : public Progress {
 
   void Take(std::string_view content) {
     if (content.empty()) return;
-    GatewayContext& context = call_.context();
-    context.totals.object_bytes_received += content.size();
+    call_.context().totals.object_bytes_received += content.size();
     if (small()) {
       hashes_->body.Announce(decoder_.TakeChunks());
       hashes_->Update(content);
@@ -125,7 +125,20 @@ class ObjectReceiver final : public Progress {
         return;
       }
     }
-    if (!upload_) upload_ = context.extents.BeginUpload(plan_.size);
+    // Each piece for the disks and the workers has a cost, and a client may send single bytes.
+    const bool tiny = content.size() < objects::kBlockBytes && content.size() != plan_.size;
+    if (tiny) gathered_ += content;
+    if (!tiny || gathered_.size() >= objects::kBlockBytes) WriteGathered();
+    if (!tiny) WriteToDisks(content);
+  }
+
+  void WriteGathered() {
+    if (!gathered_.empty()) WriteToDisks(gathered_);
+    gathered_.clear();
+  }
+
+  void WriteToDisks(std::string_view content) {
+    if (!upload_) upload_ = call_.context().extents.BeginUpload(plan_.size);
     upload_->Write(content, small() ? nullptr : &unhashed_);
     unhashed_bytes_ += small() ? 0 : content.size();
   }
@@ -234,6 +247,7 @@ class ObjectReceiver final : public Progress {
   BodyDigests digests_;
 
   std::shared_ptr<objects::Upload> upload_;  // null while no byte has gone to the disks
+  std::string gathered_;                     // not given to it yet
   bool awaits_disks_ = false;
   bool paused_ = false;
   bool received_ = false;

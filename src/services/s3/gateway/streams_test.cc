@@ -1,0 +1,194 @@
+// Bodies that take time, and what happens to them when clients, disks and members fail.
+#include "src/services/s3/gateway/gateway_harness.h"
+
+namespace cairn::s3::streams_test {
+
+using env::milliseconds;
+using env::seconds;
+
+class Streams : public GatewaysBase {
+ protected:
+  explicit Streams(size_t members = 1) : GatewaysBase(members) {
+    adjust_node_ = [](size_t, objects::NodeOptions& node) {
+      node.manager.trash_time = seconds(4);
+      node.port.seal_after = seconds(1);
+      node.port.memory_bytes = 2 << 20;
+    };
+    options_.pin_after = seconds(2);
+  }
+
+  env::sim::Disk& disk() { return hosts_[0]->disk(); }
+  std::vector<std::string> ExtentFiles() {
+    std::vector<std::string> paths = disk().Paths();
+    std::erase_if(paths, [this](const std::string& path) {
+      return !path.starts_with("/disk/") || disk().FileBytes(path) < 100'000;
+    });
+    return paths;
+  }
+  // The client reads nothing for longer than the trash's time. Returns the status.
+  int DownloadWhileDeleted() {
+    Begin();
+    const std::string bytes = RandomBytes(4 << 20);
+    Expect({{{"PUT /box/k", {}, bytes}}});
+    Wire& wire = Open(Message({"GET /box/k"}));
+    wire.SetReading(false);
+    world_.RunFor(milliseconds(200));
+    Expect({{{"DELETE /box/k"}, 204}});
+    world_.RunFor(seconds(10));
+    EXPECT_LT(gateways_[0]->stats().object_bytes_sent, 2u << 20);
+    wire.SetReading(true);
+    const ClientAnswer answer = AnswerOn(wire);
+    EXPECT_TRUE(bytes.starts_with(answer.body));
+    return answer.status;
+  }
+};
+
+TEST_F(Streams, ContinueComesOnlyForAWriteThatCanSucceed) {
+  Begin();
+  const auto head = [this](const std::string& line, const std::string& body, NamedValues headers) {
+    headers.emplace_back("expect", "100-continue");
+    const std::string message = Message({line, headers, body});
+    return message.substr(0, message.size() - body.size());
+  };
+  Wire& wire = Open(head("PUT /box/empty", "", {}));
+  EXPECT_EQ(AnswerOn(wire).status, 200);
+  EXPECT_TRUE(std::exchange(wire.continued, false));
+  wire.Send(head("PUT /box/k", "body", {}));
+  ASSERT_TRUE(Until([&] { return wire.continued; }));
+  wire.Send("body");
+  EXPECT_EQ(AnswerOn(wire).status, 200);
+
+  catalogpb::Write quota;
+  quota.set_bucket("box");
+  quota.set_set_quota(6);
+  ASSERT_TRUE(Write(0, quota).ok());
+  for (const auto& [message, status] : {std::pair{head("PUT /none/k", "body", {}), 404},
+                                        {head("PUT /box/k", "body", {{"if-none-match", "*"}}), 412},
+                                        {head("PUT /box/j", "body", {}), 403}}) {
+    Wire& refused = Open(message);
+    EXPECT_EQ(AnswerOn(refused).status, status);
+    EXPECT_FALSE(refused.continued);
+  }
+}
+
+TEST_F(Streams, AnUploadThatBreaksOffLeavesNothing) {
+  Begin();
+  const std::string message = Message({"PUT /box/k", {}, RandomBytes(2 << 20)});
+  Wire& wire = Open(message.substr(0, message.size() - 1));
+  ASSERT_TRUE(Until([&] { return wire.unsent_bytes() == 0 && !ExtentFiles().empty(); }));
+  wire.Close();
+  Expect({{{"HEAD /box/k"}, 404}});
+  EXPECT_TRUE(Until([&] { return ExtentFiles().empty(); }));
+
+  const GatewayStats stats = gateways_[0]->stats();
+  EXPECT_EQ(stats.requests_in_flight, 0u);
+  const auto put = std::ranges::find(stats.operations, "PutObject", &GatewayStats::Operation::name);
+  ASSERT_NE(put, stats.operations.end());
+  EXPECT_EQ(put->answers, (std::map<int, uint64_t>{{499, 1}}));
+}
+
+TEST_F(Streams, ASlowDiskStopsTheReading) {
+  Begin();
+  const std::string bytes = RandomBytes(4 << 20);
+  Expect({{{"PUT /box/first", {}, bytes.substr(0, 100'000)}}});
+  Wire& wire = Open(Message({"PUT /box/k", {}, bytes}));
+  ASSERT_TRUE(Until([&] { return gateways_[0]->stats().object_bytes_received > 200'000; }));
+  disk().faults().hangs_until = world_.now() + milliseconds(500);
+  world_.RunFor(milliseconds(400));
+  EXPECT_LT(gateways_[0]->stats().object_bytes_received, 2u << 20);
+  EXPECT_EQ(AnswerOn(wire).status, 200);
+  Expect({{{"GET /box/k"}, 200, {"=" + bytes}}});
+}
+
+TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
+  options_.memory_bytes = 128 << 10;
+  options_.patience = seconds(1);
+  Begin();
+  const std::string message = Message({"PUT /box/k", {}, std::string(200'000, 'a')});
+  Wire& first = Open(message.substr(0, message.size() - 1));
+  world_.RunFor(milliseconds(100));
+  Expect({
+      {{"PUT /box/small", {}, std::string(5000, 'a')}},
+      {{"PUT /box/large", {}, std::string(200'000, 'a')}, 503, {"SlowDown"}},
+  });
+  Wire& second = Open(message);
+  world_.RunFor(milliseconds(500));
+  EXPECT_FALSE(second.reader.done());
+  first.Send("a");
+  EXPECT_EQ(AnswerOn(first).status, 200);
+  EXPECT_EQ(AnswerOn(second).status, 200);
+}
+
+TEST_F(Streams, ASlowDownloadKeepsItsBytesAlive) {
+  EXPECT_EQ(DownloadWhileDeleted(), 200);
+  EXPECT_TRUE(Until([&] { return ExtentFiles().empty(); }));
+}
+
+TEST_F(Streams, WithoutItsPinItIsBrokenOff) {
+  options_.pin_after = seconds(100);
+  EXPECT_EQ(DownloadWhileDeleted(), 0);
+}
+
+TEST_F(Streams, LostBytesAreAnErrorOrABrokenConnection) {
+  Begin();
+  const std::string bytes = RandomBytes(3 << 20);
+  Expect({{{"PUT /box/k", {}, bytes}}});
+  ASSERT_EQ(ExtentFiles().size(), 1u);
+  ASSERT_TRUE(disk().FlipBit(ExtentFiles()[0], (3 << 20) - 100, 0));
+  const ClientAnswer broken = Do({"GET /box/k"});
+  EXPECT_EQ(broken.status, 0);
+  EXPECT_TRUE(!broken.body.empty() && bytes.starts_with(broken.body));
+  Expect({{{"GET /box/k", {{"range", "bytes=-10000"}}}, 500, {"InternalError"}}});
+}
+
+TEST_F(Streams, AFullDiskRefusesWritesAndServesTheRest) {
+  Begin();
+  const std::string bytes = RandomBytes(100'000);
+  Expect({{{"PUT /box/k", {}, bytes}}});
+  // It is within the disk's reserve, which the log may still use.
+  disk().faults().capacity_bytes = disk().used_bytes() + (1 << 20);
+  world_.RunFor(seconds(5));
+  Expect({
+      {{"PUT /box/j", {}, RandomBytes(2 << 20)}, 507, {"StorageFull"}},
+      {{"GET /box/k"}, 200, {"=" + bytes}},
+      {{"DELETE /box/k"}, 204},
+  });
+}
+
+class ThreeGateways : public Streams {
+ protected:
+  ThreeGateways() : Streams(3) { Begin(); }
+};
+
+TEST_F(ThreeGateways, OneOfTheRacingWritersWins) {
+  for (const NamedValues& condition :
+       {NamedValues{{"if-none-match", "*"}}, NamedValues{{"x-amz-write-offset-bytes", "5000"}}}) {
+    std::vector<Wire*> wires;
+    for (size_t i = 0; i < 6; ++i) {
+      wires.push_back(&Open(Message({"PUT /box/k", condition, RandomBytes(5000)}), i % 3));
+    }
+    std::map<int, int> statuses;
+    for (Wire* wire : wires) ++statuses[AnswerOn(*wire).status];
+    const int lost = condition[0].first == "if-none-match" ? 412 : 400;
+    EXPECT_EQ(statuses, (std::map<int, int>{{200, 1}, {lost, 5}}));
+  }
+}
+
+TEST_F(ThreeGateways, AnUploadOutlivesAnotherMemberAndALoneOneSaysSo) {
+  const std::string bytes = RandomBytes(2 << 20), health = "GET /_cairn/health HTTP/1.0\r\n\r\n";
+  Wire& wire = Open(Message({"PUT /box/k", {}, bytes}));
+  ASSERT_TRUE(Until([&] { return wire.unsent_bytes() < (1 << 20); }));
+  Kill(1);
+  EXPECT_EQ(AnswerOn(wire).status, 200);
+  Expect({{{"GET /box/k"}, 200, {"=" + bytes}}}, 2);
+  EXPECT_EQ(AnswerOn(Open(health)).status, 200);
+
+  Kill(2);
+  Expect({
+      {{"DELETE /box/k"}, 503, {"ServiceUnavailable"}},
+      {{"GET /box/k"}, 503},
+  });
+  EXPECT_EQ(AnswerOn(Open(health)).status, 503);
+}
+
+}  // namespace cairn::s3::streams_test
