@@ -103,7 +103,7 @@ void ListKeys(Call& call, std::string_view root, std::string_view after, void (*
   list.set_limit(limit);
   const std::string_view after_upload = request.Query("upload-id-marker").value_or("");
   if (uploads && !after.empty() && !after_upload.empty()) {
-    list.set_after_upload(IdOfText(after_upload));
+    list.set_after_upload(UploadIdOfText(after_upload));
   }
   call.Read(std::move(read), [&call, root, limit, fill](const catalogpb::ReadReply& reply) {
     ListPage page(call, root, reply, limit);
@@ -124,7 +124,7 @@ void FillV2(ListPage& page) {
   XmlWriter& xml = page.xml();
   xml.Number("KeyCount", page.reply().objects_size() + page.reply().prefixes_size());
   if (const auto token = page.Query("continuation-token")) xml.Text("ContinuationToken", *token);
-  if (page.truncated()) xml.Text("NextContinuationToken", Hex(page.reply().next()));
+  if (page.truncated()) xml.Text("NextContinuationToken", "t" + Hex(page.reply().next()));
   if (const auto after = page.Query("start-after")) page.Name("StartAfter", *after);
   page.Objects("Contents", page.Query("fetch-owner") == "true");
 }
@@ -148,12 +148,13 @@ void FillUploads(ListPage& page) {
   xml.Text("UploadIdMarker", page.Query("upload-id-marker").value_or(""));
   if (page.truncated()) {
     page.Name("NextKeyMarker", reply.next());
-    xml.Text("NextUploadIdMarker", reply.next_upload() == 0 ? "" : IdText(reply.next_upload()));
+    xml.Text("NextUploadIdMarker",
+             reply.next_upload() == 0 ? "" : UploadIdText(reply.next_upload()));
   }
   for (const catalogpb::Upload& upload : reply.uploads()) {
     xml.Open("Upload");
     page.Name("Key", upload.key());
-    xml.Text("UploadId", IdText(upload.id()));
+    xml.Text("UploadId", UploadIdText(upload.id()));
     AddAccount("Initiator", reply.account(), xml);
     AddAccount("Owner", reply.account(), xml);
     xml.Text("StorageClass", "STANDARD").Text("Initiated", XmlTime(upload.created()));
@@ -165,7 +166,7 @@ void FillUploads(ListPage& page) {
 void AnswerParts(Call& call, const catalogpb::ReadReply& reply, uint32_t after, uint32_t limit) {
   XmlWriter xml("ListPartsResult");
   xml.Text("Bucket", call.request().bucket).Text("Key", call.request().key);
-  xml.Text("UploadId", IdText(reply.upload().id()));
+  xml.Text("UploadId", UploadIdText(reply.upload().id()));
   AddAccount("Initiator", reply.account(), xml);
   AddAccount("Owner", reply.account(), xml);
   xml.Text("StorageClass", "STANDARD");
@@ -191,9 +192,12 @@ void ListObjects(Call& call) {
   ListKeys(call, "ListBucketResult", call.request().Query("marker").value_or(""), FillV1);
 }
 
-// A token is the position in hex, so it works on every member.
+// A token is the position in hex, so it works on every member. A letter comes first, so that no
+// client takes it for a number.
 void ListObjectsV2(Call& call) {
-  const auto position = FromHex(call.request().Query("continuation-token").value_or(""));
+  std::string_view token = call.request().Query("continuation-token").value_or("");
+  if (token.starts_with('t')) token.remove_prefix(1);
+  const auto position = FromHex(token);
   if (!position) {
     return call.Fail(ErrorCode::kInvalidArgument, "continuation-token does not come from a list");
   }

@@ -278,7 +278,7 @@ void CreateMultipartUpload(Call& call) {
     }
     XmlWriter xml("InitiateMultipartUploadResult");
     xml.Text("Bucket", call.request().bucket).Text("Key", call.request().key);
-    call.ReplyXml(xml.Text("UploadId", IdText(reply.upload())), fields);
+    call.ReplyXml(xml.Text("UploadId", UploadIdText(reply.upload())), fields);
   });
 }
 

@@ -44,7 +44,7 @@ void RunOperation(Call& call) {
 }
 
 uint64_t UploadIdOf(const Request& request) {
-  return IdOfText(request.Query("uploadId").value_or(""));
+  return UploadIdOfText(request.Query("uploadId").value_or(""));
 }
 
 MaybeError ReadPartNumber(const Request& request, uint32_t* number) {

@@ -312,6 +312,7 @@ TEST_F(Operations, Lists) {
   }
   const std::string v2 = "GET /box?list-type=2&delimiter=/&max-keys=2";
   const std::string token = TextIn(Do({v2}), "NextContinuationToken");
+  EXPECT_EQ(token[0], 't') << "it must not look like a number";
   Expect({
       {{"HEAD /box/out"}, 404},
       {{"GET /box"}, 200, {"<Key>out/_temporary/0/<", "<Owner>", "<MaxKeys>1000<", "!Delimiter"}},
@@ -346,6 +347,7 @@ TEST_F(Operations, Multipart) {
   const std::string etag =
       Md5Of(std::string(Hash(kMd5, big).view()) + std::string(Hash(kMd5, tail).view())) + "-2";
   const std::string other = BeginUpload("k");
+  EXPECT_TRUE(id.starts_with("?uploadId=u")) << "it must not look like a number";
   Expect({
       {{put + "0"}, 400, {"InvalidArgument"}},
       {{"PUT /box/j" + id + "&partNumber=1"}, 404, {"NoSuchUpload"}},

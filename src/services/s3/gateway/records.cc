@@ -18,11 +18,12 @@ std::string IdText(uint64_t id) {
   return text;
 }
 
-uint64_t IdOfText(std::string_view text) {
+std::string UploadIdText(uint64_t id) { return "u" + IdText(id); }
+
+uint64_t UploadIdOfText(std::string_view text) {
   uint64_t id = 0;
-  const bool read =
-      std::from_chars(text.data(), text.data() + text.size(), id, 16).ec == std::errc{};
-  return read && id != 0 && IdText(id) == text ? id : UINT64_MAX;
+  if (!text.empty()) std::from_chars(text.data() + 1, text.data() + text.size(), id, 16);
+  return id != 0 && UploadIdText(id) == text ? id : UINT64_MAX;
 }
 
 std::string QuotedEtag(std::string_view etag) {

@@ -14,10 +14,11 @@
 
 namespace cairn::s3 {
 
-// 16 hex digits, so that texts sort like their numbers.
-std::string IdText(uint64_t id);
-// For any other text it is an id that nothing has.
-uint64_t IdOfText(std::string_view text);
+std::string IdText(uint64_t id);  // 16 hex digits
+// It begins with a letter, because npm's minio takes digits in XML for a number, and drops zeros.
+std::string UploadIdText(uint64_t id);
+// For any other text it is an id that no upload has.
+uint64_t UploadIdOfText(std::string_view text);
 
 std::string QuotedEtag(std::string_view etag);
 std::string_view BareEtag(std::string_view text);
