@@ -92,6 +92,16 @@ ssize_t Transfer(int fd, Call call) {
   return Retry(call);
 }
 
+Result<Descriptor> OpenIn(OpenMode mode, const std::string& path) {
+  int flags = O_RDWR;
+  if (mode == OpenMode::kRead) flags = O_RDONLY;
+  if (mode == OpenMode::kCreate) flags = O_RDWR | O_CREAT;
+  if (mode == OpenMode::kCreateNew) flags = O_RDWR | O_CREAT | O_EXCL;
+  Descriptor fd(OpenRetry(path, flags));
+  if (fd.get() < 0) return FileError("open", path, errno);
+  return fd;
+}
+
 class PosixFile final : public BulkFile {
  public:
   PosixFile(std::string path, Descriptor fd) : path_(std::move(path)), fd_(std::move(fd)) {}
@@ -258,22 +268,20 @@ class PosixLock final : public FileLock {
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& path, OpenMode mode) {
-  auto file = OpenBulk(path, mode, Caching::kCached);
-  if (!file.ok()) return file.status();
-  return std::unique_ptr<File>(std::move(*file));
+  Result<Descriptor> fd = OpenIn(mode, path);
+  if (!fd.ok()) return fd.status();
+  return std::unique_ptr<File>(std::make_unique<PosixFile>(path, std::move(*fd)));
 }
 
+// The flags come after the open, which would create the file and then fail if it refuses one.
 Result<std::unique_ptr<BulkFile>> PosixFileSystem::OpenBulk(const std::string& path, OpenMode mode,
                                                             Caching caching) {
-  int flags = O_RDWR;
-  if (mode == OpenMode::kRead) flags = O_RDONLY;
-  if (mode == OpenMode::kCreate) flags = O_RDWR | O_CREAT;
-  if (mode == OpenMode::kCreateNew) flags = O_RDWR | O_CREAT | O_EXCL;
-  Descriptor fd(OpenRetry(path, flags));
-  if (fd.get() < 0) return FileError("open", path, errno);
-  // Not as a flag of open, which would create the file and then fail.
-  if (caching == Caching::kDirect) SetDirect(fd.get(), true);
-  return std::unique_ptr<BulkFile>(std::make_unique<PosixFile>(path, std::move(fd)));
+  Result<Descriptor> fd = OpenIn(mode, path);
+  if (!fd.ok()) return fd.status();
+  // To note the time of access, ReadCached would wait for the journal. Only the owner may omit it.
+  if (mode == OpenMode::kRead) (void)::fcntl(fd->get(), F_SETFL, O_NOATIME);
+  if (caching == Caching::kDirect) SetDirect(fd->get(), true);
+  return std::unique_ptr<BulkFile>(std::make_unique<PosixFile>(path, std::move(*fd)));
 }
 
 Status PosixFileSystem::CreateDirectories(const std::string& path) {

@@ -1,9 +1,11 @@
 #include "src/env/posix/file.h"
 
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
@@ -201,6 +203,18 @@ TEST_F(PosixFileTest, ADirectFileTakesAnyWriteAndGetsHoles) {
   std::string end(3, '?');
   EXPECT_TRUE(!cached->ReadCached(aligned.size(), end) || end == "odd");
   EXPECT_FALSE(cached->ReadCached(aligned.size() + 1, end));
+}
+
+TEST_F(PosixFileTest, ReadingABulkFileDoesNotWriteItsInode) {
+  ASSERT_TRUE(ReplaceFile(files_, Path("f"), "bytes").ok());
+  const std::array<timespec, 2> times{{{1, 0}, {2, 0}}};
+  ASSERT_EQ(::utimensat(AT_FDCWD, Path("f").c_str(), times.data(), 0), 0);
+  auto file = *files_.OpenBulk(Path("f"), OpenMode::kRead, Caching::kCached);
+  std::string bytes(5, '?');
+  EXPECT_TRUE(file->ReadCached(0, bytes) || file->ReadAt(0, bytes).ok());
+  struct stat info {};
+  ASSERT_EQ(::stat(Path("f").c_str(), &info), 0);
+  EXPECT_EQ(info.st_atime, 1);
 }
 
 TEST_F(PosixFileTest, APathThatDoesNotExistYetHasTheMountOfItsFolder) {
