@@ -204,7 +204,7 @@ void FolderDisk::MeasureLater() {
 void FolderDisk::Measure() {
   if (std::exchange(measuring_, true)) return;
   Offload(
-      looks_, [this] { return folder_.Measure(); },
+      looks_, [this, disk = id()] { return folder_.Measure(disk); },
       [this, ended = ended_bytes_](const Result<env::DiskSpace>& space) {
         measuring_ = false;
         health_ = space.status();

@@ -93,8 +93,8 @@ class Disk {
   virtual const std::string& path() const = 0;
   virtual DiskId id() const = 0;
   virtual DiskRoom room() const = 0;
-  // Not Ok: it is not open, or its folder was emptied or cannot be read. It then takes no new copy.
-  // To use an emptied folder as a new disk, make a new Disk.
+  // Not Ok: it is not open, or its folder was emptied, replaced or cannot be read. It then takes no
+  // new copy. To use what the folder is now, make a new Disk.
   virtual Status health() const = 0;
   // Those that List would call damaged, until they are deleted or replaced.
   virtual const std::set<CopyId>& damaged() const = 0;

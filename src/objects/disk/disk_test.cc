@@ -374,5 +374,26 @@ TEST_F(DiskTest, AnUnmountedDiskIsMissingAndAnEmptiedOneIsNew) {
   EXPECT_NE(disk->id(), id);
 }
 
+// `rm -r` leaves the folder of the copies if a writer has made a file there meanwhile.
+TEST_F(DiskTest, ADiskThatLosesItsIdentityFailsAtOnce) {
+  host.disk().faults().read_error = 1;
+  host.disk().Lose("/mnt/d/identity");
+  world.RunFor(seconds(2));
+  EXPECT_TRUE(disk->health().ok());
+  host.disk().Lose("/mnt/d/identity.copy");
+  world.RunFor(seconds(2));
+  EXPECT_EQ(Write(kCopy, 1).error, StatusCode::kNotFound);
+}
+
+TEST_F(DiskTest, AnotherDiskAtItsPathIsNotTakenForIt) {
+  host.disk().Lose("/mnt/d");
+  const std::unique_ptr<Disk> other = NewDisk(host.process()->env(), options);
+  host.disk().ReleaseLocks();
+  ASSERT_EQ(Await<Status>([&](auto done) { other->Open(done); }), OkStatus());
+  world.RunFor(seconds(2));
+  EXPECT_FALSE(disk->health().ok());
+  EXPECT_TRUE(other->health().ok());
+}
+
 }  // namespace
 }  // namespace cairn::objects::disk_test

@@ -1,5 +1,6 @@
 #include "src/objects/disk/folder.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cinttypes>
@@ -103,7 +104,7 @@ Result<DiskFolder::Claim> DiskFolder::Open(DiskId fresh) const {
     const Result<env::Mount> log_mount = bulk_.MountOf(options_.log_path);
     beside_log = !log_mount.ok() || log_mount->device == mount->device;
   }
-  const Result<env::DiskSpace> space = Measure();
+  const Result<env::DiskSpace> space = Measure(*id);
   if (!space.ok()) return space.status();
   return Claim{std::move(*lock), *id, beside_log, *space};
 }
@@ -189,9 +190,19 @@ Status DiskFolder::NoteMount(const std::string& point) const {
   return env::SyncFoldersAbove(files_, MountNote());
 }
 
-Result<env::DiskSpace> DiskFolder::Measure() const {
-  if (files_.Exists(extents_)) return files_.Space(extents_);
-  return Status(StatusCode::kNotFound, extents_ + " is gone, or cannot be read");
+Result<env::DiskSpace> DiskFolder::Measure(DiskId id) const {
+  if (!files_.Exists(extents_)) {
+    return Status(StatusCode::kNotFound, extents_ + " is gone, or cannot be read");
+  }
+  // A file that cannot be read now proves nothing.
+  const auto may_be_own = [&](const char* name) {
+    const Result<DiskId> read = ReadDiskIdentity(files_, options_.path + name, options_.store_id);
+    if (read.ok()) return *read == id;
+    const StatusCode code = read.status().code();
+    return code != StatusCode::kNotFound && code != StatusCode::kFailedPrecondition;
+  };
+  if (std::ranges::any_of(kIdentityFiles, may_be_own)) return files_.Space(extents_);
+  return Status(StatusCode::kNotFound, options_.path + " has lost its identity, or has another");
 }
 
 // The names have a fixed width, so their order is that of the ids.

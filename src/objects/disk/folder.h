@@ -34,8 +34,8 @@ class DiskFolder {
 
   // The errors are those of Disk::Open. A new disk gets `fresh`.
   Result<Claim> Open(DiskId fresh) const;
-  // Fails if the folder was emptied.
-  Result<env::DiskSpace> Measure() const;
+  // Fails if the folder was emptied, or is no longer the disk `id`.
+  Result<env::DiskSpace> Measure(DiskId id) const;
   Result<std::vector<CopyId>> List() const;
   // Makes the names of the copies durable.
   Status SyncNames() const { return files_.SyncDirectory(extents_); }
