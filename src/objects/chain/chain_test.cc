@@ -17,6 +17,7 @@
 #include "src/objects/chain/frames.h"
 #include "src/objects/chain/new_extents.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/chain/served_disk.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/disk.h"
 
@@ -604,6 +605,50 @@ TEST_F(ChainTest, IdleDownloadsStarveNobodyAndLoseWhatTheyReadAhead) {
   first.idle = false;
   On(0, [&] { first.Pump(); });
   EXPECT_TRUE(End(first).ok() && first.bytes == bytes);
+}
+
+TEST_F(ChainTest, TheHalfFramesOfADeadPeerStarveNobody) {
+  options_.memory_bytes = 8 * kMiB;
+  Begin(2);
+  const auto fast = world_->network().options();
+  world_->network().options().bytes_per_second = 200 * kKiB;
+  world_->network().options().buffer_bytes = 8 * kKiB;
+  const std::string bytes = Bytes(kMiB);
+  for (size_t i = 0; i < 12; ++i) BeginPut(0, bytes);
+  world_->RunFor(milliseconds(300));
+  Host(0).Kill(CrashKind::kPower);
+  world_->network().options() = fast;
+  const env::Time crashed = world_->now();
+  const Slices slices = Write(gateway_, bytes);
+  EXPECT_LT(world_->now() - crashed, milliseconds(2000));
+  EXPECT_TRUE(Reads(1, slices, bytes));
+  world_->RunFor(seconds(10));
+  EXPECT_EQ(Counters(1).buffered_bytes, 0u);
+}
+
+// The disk does not hang, but it is slower than those who give up on it.
+TEST_F(ChainTest, WorkThatNobodyWaitsForDoesNotPileUpAtADisk) {
+  options_.memory_bytes = 4 * kMiB;
+  Begin(1);
+  const std::string bytes = Bytes(kMiB);
+  const Slices slices = Write(0, bytes);
+  ServedDisk& disk = *members_[0]->node->disks().Find(DiskOf(0));
+  size_t queued = 0;
+  On(0, [&] {
+    for (size_t i = 0; i < 20; ++i) {
+      const auto drop = [](const Result<SharedBytes>&) {};
+      if (disk.Read({slices[0].extent, 1}, {0, 128}, false, drop).ok()) queued += BytesOf(128);
+    }
+  });
+  EXPECT_LT(queued, options_.memory_bytes / 2);
+  // Together these take more than all memory, but they wait for their reads.
+  world_->RunFor(milliseconds(10));
+  const env::Time began = world_->now();
+  std::vector<Get*> gets;
+  for (size_t i = 0; i < 200; ++i) gets.push_back(&BeginGet(0, {{slices[0].extent, 0, 30'000}}));
+  for (Get* get : gets) EXPECT_EQ(End(*get), OkStatus());
+  EXPECT_LT(world_->now() - began, milliseconds(100));
+  EXPECT_EQ(records_.locates, 0u);
 }
 
 // ---- Reading ----

@@ -1,6 +1,11 @@
 #include "src/objects/chain/served_chain.h"
 
 namespace cairn::objects {
+namespace {
+
+constexpr uint32_t kStarvedTicksWithMemory = 2;
+
+}  // namespace
 
 ServedChain::ServedChain(Port& port, ServedDisks& disks, Channel& channel, ExtentId extent,
                          const std::vector<Place>& places)
@@ -36,12 +41,16 @@ bool ServedChain::OnAppend(std::string_view fields, SharedBytes blocks) {
     return false;
   }
   appended_ += count;
+  if (arriving_.bytes() == 0) arriving_ = memory_->Take(blocks.size());
   in_flight_.emplace_back(appended_, std::move(arriving_));
   link_->Append(std::move(blocks));
   return true;
 }
 
 bool ServedChain::Tick(uint32_t starved_ticks) {
+  // The peer may have lost power, and other chains must not wait until that is certain. Its own
+  // budget limits how much it has begun to send.
+  if (starved_ticks >= kStarvedTicksWithMemory) arriving_ = {};
   Holdup holdup{disk_, starved_ticks};
   if (!in_flight_.empty()) {
     const Holdup further = link_->Tick();

@@ -20,18 +20,18 @@ Status NoSuchDisk(DiskId disk) {
   return {StatusCode::kUnavailable, "the node does not serve the disk " + log::Hex(disk.value)};
 }
 
-void ServedDisk::Backlog::Add(size_t count, env::Time now) {
-  if (jobs == 0) moved = now;
-  jobs += count;
+void ServedDisk::Backlog::Add(uint32_t count, env::Time now) {
+  if (blocks == 0) moved = now;
+  blocks += count;
 }
 
-void ServedDisk::Backlog::Finish(size_t count, env::Time now) {
-  jobs -= count;
+void ServedDisk::Backlog::Finish(uint32_t count, env::Time now) {
+  blocks -= count;
   moved = now;
 }
 
 bool ServedDisk::Backlog::Hangs(env::Time now) const {
-  return jobs > 0 && now - moved >= kHangsAfter;
+  return blocks > 0 && now - moved >= kHangsAfter;
 }
 
 ServedDisk::ServedDisk(Port& port, Disk& disk)
@@ -65,12 +65,19 @@ void ServedDisk::SetMemory(size_t bytes) {
   read_memory_.SetLimit(bytes / 2 - pull_memory_.limit());
 }
 
-Status ServedDisk::Hanging() const {
-  return {StatusCode::kUnavailable, "the disk " + disk_.path() + " hangs"};
+Status ServedDisk::MayGrow(const Backlog& backlog) const {
+  if (backlog.Hangs(port_.executor.Now())) {
+    return {StatusCode::kUnavailable, "the disk " + disk_.path() + " hangs"};
+  }
+  // All who wait for the disk have a loan. Blocks beyond the loans are for those who have given up.
+  if (BytesOf(backlog.blocks) > port_.counters.buffered_bytes + port_.options.memory_bytes / 4) {
+    return {StatusCode::kUnavailable, "the disk " + disk_.path() + " lags behind"};
+  }
+  return OkStatus();
 }
 
 Status ServedDisk::Begin(CopyId copy, Appender& appender) {
-  if (writes_.Hangs(port_.executor.Now())) return Hanging();
+  if (Status status = MayGrow(writes_); !status.ok()) return status;
   const auto [at, is_new] = writing_.try_emplace(copy);
   if (!is_new) return {StatusCode::kAlreadyExists, "another connection has begun this copy"};
   at->second.appender = &appender;
@@ -110,15 +117,17 @@ void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
 
 Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
                         absl::AnyInvocable<void(Result<SharedBytes>)> done) {
+  if (Status status = MayGrow(reads_); !status.ok()) return status;
   const env::Time now = port_.executor.Now();
-  if (reads_.Hangs(now)) return Hanging();
   if (!for_repair) in_demand_until_ = now + kDemandLasts;
-  reads_.Add(1, now);
-  disk_.Read(copy, blocks,
-             lifetime_.Guard([this, done = std::move(done)](Result<SharedBytes> bytes) mutable {
-               reads_.Finish(1, port_.executor.Now());
-               done(std::move(bytes));
-             }));
+  const uint32_t count = blocks.end - blocks.begin;
+  reads_.Add(count, now);
+  disk_.Read(
+      copy, blocks,
+      lifetime_.Guard([this, count, done = std::move(done)](Result<SharedBytes> bytes) mutable {
+        reads_.Finish(count, port_.executor.Now());
+        done(std::move(bytes));
+      }));
   return OkStatus();
 }
 

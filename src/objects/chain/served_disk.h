@@ -49,7 +49,8 @@ class ServedDisk {
   // A pull waits for the reads of other nodes, so it must not hold what theirs need.
   Budget& pull_memory() { return pull_memory_; }
 
-  // This and Read refuse a disk that hangs, because memory would pile up in its queue.
+  // This and Read refuse a disk that hangs or lags far behind, because memory would pile up in its
+  // queue.
   Status Begin(CopyId copy, Appender& appender);
   void Append(CopyId copy, uint32_t first, SharedBytes blocks);
   // No event follows.
@@ -60,13 +61,13 @@ class ServedDisk {
               absl::AnyInvocable<void(Result<SharedBytes>)> done);
 
  private:
-  // Jobs of one kind that the disk has not finished.
+  // The reads or the writes that the disk has not finished.
   struct Backlog {
-    size_t jobs = 0;
-    env::Time moved;  // when one was last finished, or when the first came
+    uint32_t blocks = 0;
+    env::Time moved;  // when some were last finished, or when the first came
 
-    void Add(size_t count, env::Time now);
-    void Finish(size_t count, env::Time now);
+    void Add(uint32_t count, env::Time now);
+    void Finish(uint32_t count, env::Time now);
     bool Hangs(env::Time now) const;
   };
   // It stays after End until the disk has answered, so that the backlog is right.
@@ -78,7 +79,7 @@ class ServedDisk {
   };
 
   void OnProgress(CopyId copy, const Result<uint32_t>& end);
-  Status Hanging() const;
+  Status MayGrow(const Backlog& backlog) const;
 
   Port& port_;
   Disk& disk_;
@@ -86,7 +87,7 @@ class ServedDisk {
   Budget read_memory_;
   Budget pull_memory_;
   std::map<CopyId, Writing> writing_;
-  Backlog writes_;  // in blocks
+  Backlog writes_;
   Backlog reads_;
   uint64_t syncs_ = 0;
   env::Time in_demand_until_;
