@@ -1,5 +1,7 @@
 #include "src/objects/chain/served_calls.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <utility>
 #include <vector>
 
@@ -138,15 +140,12 @@ bool ServedCalls::OnList(uint32_t call, std::string_view fields) {
   if (!DecodeFields(fields, &id, &after)) return false;
   ServedDisk* disk = Admit(call, id);
   if (disk == nullptr) return true;
-  disk->disk().List(
-      lifetime_.Guard([this, call, after](const Result<std::vector<StoredCopy>>& copies) {
-        if (!copies.ok()) return Settle(call, copies.status());
-        std::vector<CopyId> page;
-        for (const StoredCopy& copy : *copies) {
-          if (copy.id > after && page.size() < NodeClient::kListPage) page.push_back(copy.id);
-        }
-        Settle(call, OkStatus(), EncodeFields(page));
-      }));
+  disk->disk().List(lifetime_.Guard([this, call, after](const Result<std::vector<CopyId>>& copies) {
+    if (!copies.ok()) return Settle(call, copies.status());
+    const auto first = std::ranges::upper_bound(*copies, after);
+    const auto count = std::min<ptrdiff_t>(copies->end() - first, NodeClient::kListPage);
+    Settle(call, OkStatus(), EncodeFields(std::vector<CopyId>(first, first + count)));
+  }));
   return true;
 }
 

@@ -82,7 +82,7 @@ class FolderDisk final : public Disk {
   }
   void Punch(CopyId copy, std::vector<BlockRange> dead, OnStatus done) override;
   void Delete(CopyId copy, OnStatus done) override;
-  void List(absl::AnyInvocable<void(Result<std::vector<StoredCopy>>)> done) override;
+  void List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) override;
 
   // For CopyWriters. These two act at the end of the turn.
   void Wake(const CopyInProgressPtr& writing);
@@ -217,16 +217,9 @@ void FolderDisk::Measure() {
       });
 }
 
-void FolderDisk::List(absl::AnyInvocable<void(Result<std::vector<StoredCopy>>)> done) {
+void FolderDisk::List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) {
   Offload(
-      looks_, [this] { return folder_.List(); },
-      [this, then = std::move(done)](const Result<std::vector<CopyId>>& found) mutable {
-        if (!found.ok()) return then(found.status());
-        std::vector<StoredCopy> copies;
-        copies.reserve(found->size());
-        for (const CopyId& copy : *found) copies.push_back({copy, damaged_.contains(copy)});
-        then(std::move(copies));
-      });
+      looks_, [this] { return folder_.List(); }, std::move(done));
 }
 
 void FolderDisk::NoteDamage(CopyId copy, const Status& why) {

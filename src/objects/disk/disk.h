@@ -42,13 +42,6 @@ struct DiskRoom {
   uint64_t room_bytes = 0;  // what may still be written: the free bytes less the reserve
 };
 
-struct StoredCopy {
-  CopyId id;
-  bool damaged = false;  // a sync failed since Open. It can still be read, but needs a successor
-
-  friend bool operator==(const StoredCopy&, const StoredCopy&) = default;
-};
-
 // Writes one new copy. Destroy it before its Disk. That never waits, drops what is not yet written,
 // and ends the callbacks.
 class CopyWriter {
@@ -96,7 +89,7 @@ class Disk {
   // Not Ok: it is not open, or its folder was emptied, replaced or cannot be read. It then takes no
   // new copy. To use what the folder is now, make a new Disk.
   virtual Status health() const = 0;
-  // Those that List would call damaged, until they are deleted or replaced.
+  // A sync of these has failed since Open. They can be read, until they are deleted or replaced.
   virtual const std::set<CopyId>& damaged() const = 0;
 
   // Begins a copy in a chain. Each Append must begin where the last one ended, the first at 0.
@@ -119,7 +112,7 @@ class Disk {
   virtual void Delete(CopyId copy, OnStatus done) = 0;
 
   // The copies that the folder has now, sorted.
-  virtual void List(absl::AnyInvocable<void(Result<std::vector<StoredCopy>>)> done) = 0;
+  virtual void List(absl::AnyInvocable<void(Result<std::vector<CopyId>>)> done) = 0;
 };
 
 // Does no I/O. `env.files` must be the real or the simulated file system.

@@ -83,8 +83,8 @@ class Rig {
   StatusCode Delete(CopyId copy) {
     return Await<Status>([&](auto done) { disk->Delete(copy, done); }).code();
   }
-  std::vector<StoredCopy> List() {
-    return *Await<Result<std::vector<StoredCopy>>>([&](auto done) { disk->List(done); });
+  std::vector<CopyId> List() {
+    return *Await<Result<std::vector<CopyId>>>([&](auto done) { disk->List(done); });
   }
 
   Writer& Begin(CopyId copy, bool repair = false) {
@@ -137,7 +137,7 @@ void AtEachCrashPoint(const std::function<void(Rig&)>& story,
       ASSERT_EQ(rig.Restart(), StatusCode::kOk);
       check(rig);
       const DiskId id = rig.disk->id();
-      const std::vector<StoredCopy> listed = rig.List();
+      const std::vector<CopyId> listed = rig.List();
       rig.Kill(CrashKind::kPower);
       ASSERT_EQ(rig.Restart(), StatusCode::kOk);
       check(rig);
@@ -250,14 +250,15 @@ TEST_F(DiskTest, AFailedSyncDamagesTheCopyUntilARepairReplacesIt) {
   Settle();
   host.disk().faults().sync_error = 0;
   EXPECT_EQ(writer.error, StatusCode::kInternal);
-  EXPECT_EQ(List(), (std::vector<StoredCopy>{{kCopy, true}}));
+  EXPECT_EQ(disk->damaged(), std::set{kCopy});
   EXPECT_TRUE(Has(kCopy, {0, 1}));
 
   const Writer& repair = Begin(kCopy, /*repair=*/true);
   repair.handle->Append(4, Blocks(kCopy, 4, 1));
   repair.handle->Publish();
   Settle();
-  EXPECT_EQ(List(), (std::vector<StoredCopy>{{kCopy, false}}));
+  EXPECT_EQ(List(), std::vector{kCopy});
+  EXPECT_TRUE(disk->damaged().empty());
   EXPECT_TRUE(Has(kCopy, {4, 5}));
 }
 
