@@ -94,6 +94,10 @@ const pb::ExtentRecord* ExtentTable::Find(uint64_t extent) {
 Result<uint64_t> ExtentTable::Create(const Command::CreateExtent& request) {
   const Result<std::vector<uint64_t>> disks = ChooseChain(request, nodes_.all());
   if (!disks.ok()) return disks.status();
+  if (disks->size() == 1 && txn_.state().awaits_machines()) {
+    return Status(StatusCode::kUnavailable, Reason::kOther,
+                  "the store is new, and waits for the disks of other members");
+  }
   const uint64_t extent = txn_.NextId();
   Entry& entry = entries_[extent];
   entry.changed = true;

@@ -49,6 +49,7 @@ struct Ledger::Parts {
     state.set_store_id(start.store_id());
     state.set_secret(start.secret());
     state.set_cluster(start.cluster());
+    state.set_awaits_machines(start.awaits_machines());
     return OkStatus();
   }
 
@@ -120,6 +121,8 @@ struct Ledger::Parts {
       extents.EndCopy(command.end_copy());
     } else if (command.has_collected()) {
       for (const auto& item : command.collected().items()) extents.Collected(item);
+    } else if (command.has_end_awaiting()) {
+      txn.ChangeState().set_awaits_machines(false);
     } else {
       return false;
     }

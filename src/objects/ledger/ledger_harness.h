@@ -38,7 +38,7 @@ class LedgerHarness {
   using MakeMachine = std::function<Result<std::unique_ptr<apply::KindApplier>>(
       mvcc::Store&, lease::Lessor&, alarm::Alarms&)>;
 
-  // Node "nI" has the address "aI", and the disk I. With `make`, commands go to a state machine that
+  // Node "nI" has the address "aI", and the disk I. Without machines, the ledger awaits them. With `make`, commands go to a state machine that
   // has the ledger inside, so Entry cannot be used.
   explicit LedgerHarness(uint64_t machines = 3, MakeMachine make = {},
                          mvcc::StoreOptions options = {}, mvcc::StoreHarness::WrapFiles wrap = {})
@@ -54,6 +54,7 @@ class LedgerHarness {
     command.mutable_start()->set_store_id(1);
     command.mutable_start()->set_secret("secret");
     command.mutable_start()->set_cluster(kCluster.value);
+    command.mutable_start()->set_awaits_machines(machines == 0);
     Must(command);
     for (uint64_t i = 1; i <= machines; ++i) Register(i, i);
   }

@@ -111,9 +111,12 @@ class FakeNodes final : public NodeClient {
 
 class ManagerTest : public testing::Test, public LedgerHarness {
  protected:
-  ManagerTest() : LedgerHarness(0) {
+  explicit ManagerTest(uint64_t machines = 3) : LedgerHarness(0) {
     log::SetSink([](auto...) {}, log::Level::kError);
-    for (uint64_t i = 1; i <= 3; ++i) AddDisk(i, i);
+    for (uint64_t i = 1; i <= machines; ++i) AddDisk(i, i);
+    pb::LedgerCommand command;
+    command.set_end_awaiting(true);
+    if (machines > 1) Must(command);
     StartManager();
   }
   void TearDown() override { CheckBooks(); }
@@ -178,6 +181,24 @@ class ManagerTest : public testing::Test, public LedgerHarness {
   std::string departed_;
   std::unique_ptr<Manager> manager_;
 };
+
+class NewStoreTest : public ManagerTest {
+ protected:
+  NewStoreTest() : ManagerTest(1) {}
+};
+
+TEST_F(NewStoreTest, TheFirstExtentWaitsForASecondMachine) {
+  Run(4);
+  EXPECT_EQ(Try(CreateCommand(NewHandle(session_))).code(), StatusCode::kUnavailable);
+  AddDisk(2, 2);
+  EXPECT_EQ(Create(session_).disks.size(), 2u);
+}
+
+TEST_F(NewStoreTest, OneMachineIsEnoughIfNoOtherComes) {
+  Run(7);
+  EXPECT_EQ(Create(session_).disks.size(), 1u);
+  ExpectIdle();
+}
 
 TEST_F(ManagerTest, DeadBlocksGoAfterTheTrashTimeButNeverWhileHeld) {
   const Made extent = Write(6);

@@ -51,6 +51,13 @@ void DiskWatcher::Tick() {
           OnReport(name, report.ok() ? *report : NodeReport());
         }));
   }
+  // Members without disks never say so.
+  const bool waited = desk_.now() - began_ >= desk_.options.away_after;
+  if (desk_.state().awaits_machines() && waited && busy_.insert("").second) {
+    pb::LedgerCommand command;
+    command.set_end_awaiting(true);
+    ProposeAll("", {command});
+  }
 }
 
 // A disk is judged only when a question has ended, so a pause of this member is nobody's silence.

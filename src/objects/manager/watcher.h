@@ -28,7 +28,7 @@ class DiskWatcher {
 
   ManagerDesk& desk_;
   const env::Time began_;
-  std::set<std::string> busy_;           // nodes
+  std::set<std::string> busy_;           // nodes; the empty name is the store itself
   std::map<uint64_t, env::Time> heard_;  // by disk
   Lifetime lifetime_;
 };
