@@ -159,7 +159,7 @@ std::vector<std::string> Seeds() {
       WithByte(Side::kToNode, frame(FrameType::kPing, 0) + frame(FrameType::kReport, 1) +
                                   frame(FrameType::kRead, 2, kTheDisk, kCopy, ranges[1], false) +
                                   frame(FrameType::kList, 3, kTheDisk, kCopy)),
-      WithByte(Side::kToNode, frame(FrameType::kPull, 1, kTheDisk, kCopy, places, ranges) +
+      WithByte(Side::kToNode, frame(FrameType::kPull, 1, kTheDisk, kCopy, places, ranges, true) +
                                   frame(FrameType::kPunch, 2, kTheDisk, kCopy, ranges) +
                                   frame(FrameType::kDelete, 3, kTheDisk, kCopy)),
       WithByte(Side::kToCaller, frame(FrameType::kAnswer, 1, OkStatus(), reports) +

@@ -302,11 +302,11 @@ class ChainTest : public testing::Test {
     }
   }
 
-  Status Pull(ExtentId extent, size_t to, std::vector<BlockRange> live) {
+  Status Pull(ExtentId extent, size_t to, std::vector<BlockRange> live, bool partial = false) {
     const Place place{DiskOf(to), 2, records_.disks[to].address};
     std::vector<Place>& places = records_.extents.at(extent).chain.places;
     Status status = Call<Status>(gateway_, [&](auto done) {
-      members_[gateway_]->client->Pull(extent, place, places, live, done);
+      members_[gateway_]->client->Pull(extent, place, places, live, partial, done);
     });
     if (status.ok()) places = {place};
     return status;
@@ -776,6 +776,18 @@ TEST_F(ChainTest, APullMakesAGoodCopyFromDamagedOnes) {
                     bytes.substr(0, 40'000) + bytes.substr(from)));
 }
 
+TEST_F(ChainTest, APartialPullTakesAllThatIsLeft) {
+  Begin(1);
+  const std::string bytes = Bytes(300 * kBlockDataBytes);
+  const ExtentId extent = Write(0, bytes)[0].extent;
+  for (const uint32_t block : {0, 150, 151, 299}) Flip(0, extent, block);
+  EXPECT_EQ(Pull(extent, 0, {{0, 300}}, /*partial=*/true), OkStatus());
+  for (const BlockRange left : {BlockRange{1, 150}, BlockRange{152, 299}}) {
+    const uint32_t from = left.begin * kBlockDataBytes, to = left.end * kBlockDataBytes;
+    EXPECT_TRUE(Reads(gateway_, {{extent, from, to - from}}, bytes.substr(from, to - from)));
+  }
+}
+
 TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   Begin(4);
   const std::string bytes = Bytes(4 * kMiB);
@@ -783,7 +795,7 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   const std::vector<Place> from = records_.extents.at(extent).chain.places;
   const auto pull = [&](uint32_t generation, auto done) {
     members_[0]->client->Pull(extent, {DiskOf(3), generation, records_.disks[3].address}, from,
-                              {{0, 1024}}, done);
+                              {{0, 1024}}, false, done);
   };
   const auto time_of = [&](uint32_t generation) {
     const env::Time began = world_->now();
@@ -810,7 +822,7 @@ TEST_F(ChainTest, TwoDisksPullFromEachOtherInLittleMemory) {
   On(gateway_, [&] {
     for (const size_t i : {0, 1}) {
       members_[gateway_]->client->Pull(extent, {DiskOf(i), 2, records_.disks[i].address},
-                                       {records_.disks[1 - i]}, {{0, 256}},
+                                       {records_.disks[1 - i]}, {{0, 256}}, false,
                                        [&](const Status& status) { outcomes.push_back(status); });
     }
   });

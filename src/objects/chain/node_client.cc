@@ -37,8 +37,9 @@ class PortNodeClient final : public NodeClient {
   }
 
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
-            Confirm done) override {
-    Order(to, FrameType::kPull, EncodeFields(to.disk, CopyId{extent, to.generation}, from, live),
+            bool partial, Confirm done) override {
+    Order(to, FrameType::kPull,
+          EncodeFields(to.disk, CopyId{extent, to.generation}, from, live, partial),
           std::move(done));
   }
 

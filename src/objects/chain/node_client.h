@@ -58,9 +58,11 @@ class NodeClient {
   // the same disk. Ok: the copy is durable. DataLoss: all sources answer, and none has some block.
   // ResourceExhausted: the disk is full. After an error, repeat the order or delete the copy.
   //
+  // A `partial` pull leaves holes instead of failing with DataLoss. A copy that exists stays as it is.
+  //
   // It takes as long as it needs. A disk runs one pull at a time, and queues the others.
   virtual void Pull(ExtentId extent, const Place& to, std::vector<Place> from,
-                    std::vector<BlockRange> live, Confirm done) = 0;
+                    std::vector<BlockRange> live, bool partial, Confirm done) = 0;
 };
 
 // `port` is that of the caller's loop.

@@ -1,6 +1,7 @@
 #include "src/objects/chain/puller.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "src/objects/chain/ticker.h"
@@ -14,18 +15,20 @@ constexpr size_t kPullSteps = 2;
 
 }  // namespace
 
-void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live,
+void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
                   Disk::OnStatus done) {
   auto sources = std::make_shared<const Chain>(Chain{copy.extent, std::move(from)});
   if (const auto same = std::ranges::find(orders_, copy, &Order::copy); same != orders_.end()) {
     // Dead blocks never come back to life, so the earlier order covers this one.
     same->sources = std::move(sources);
+    same->partial |= partial;
     std::exchange(same->done, std::move(done))({StatusCode::kAborted, "the order was repeated"});
     return;
   }
   if (orders_.size() >= kMaxPulls) return done({StatusCode::kUnavailable, "too many pulls wait"});
   std::erase_if(live, [](const BlockRange& range) { return range.begin == range.end; });
-  orders_.push_back({copy, std::move(sources), {live.begin(), live.end()}, std::move(done)});
+  orders_.push_back(
+      {copy, std::move(sources), {live.begin(), live.end()}, partial, std::move(done)});
   if (orders_.size() == 1) Begin();
 }
 
@@ -74,10 +77,24 @@ void Puller::Advance() {
 
 void Puller::OnFetched(BlockRange blocks, Result<SharedBytes> bytes) {
   run_.fetch.reset();
-  if (!bytes.ok()) return End(bytes.status());
+  if (!bytes.ok()) {
+    const bool goes_on = orders_.front().partial && bytes.status().code() == StatusCode::kDataLoss;
+    return goes_on ? Narrow(blocks) : End(bytes.status());
+  }
   port_.counters.pulled_bytes += bytes->size();
   run_.unwritten.push_back(blocks.end);
   run_.writer->Append(blocks.begin, *std::move(bytes));
+  Advance();
+}
+
+// Some of the blocks are lost. Halving finds them.
+void Puller::Narrow(BlockRange blocks) {
+  const uint32_t middle = std::midpoint(blocks.begin, blocks.end);
+  if (middle > blocks.begin) {
+    orders_.front().missing.push_front({middle, blocks.end});
+    orders_.front().missing.push_front({blocks.begin, middle});
+  }
+  Watch();
   Advance();
 }
 

@@ -22,7 +22,7 @@ class Puller {
 
   // See NodeClient::Pull. A repeated order takes over from the earlier one, and the work goes on.
   // `done` may run inside a call of this class, and must not call it.
-  void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live,
+  void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
             Disk::OnStatus done);
   void Abort(CopyId copy);
 
@@ -31,6 +31,7 @@ class Puller {
     CopyId copy;
     std::shared_ptr<const Chain> sources;
     std::deque<BlockRange> missing;  // not yet asked for
+    bool partial = false;
     Disk::OnStatus done;
   };
   // The state of the first order.
@@ -48,6 +49,7 @@ class Puller {
   void Begin();
   void Advance();
   void OnFetched(BlockRange blocks, Result<SharedBytes> bytes);
+  void Narrow(BlockRange blocks);
   void OnWritten(const Result<uint32_t>& end);
   void Watch();
   void End(const Status& outcome);

@@ -178,12 +178,14 @@ bool ServedCalls::OnPull(uint32_t call, std::string_view fields) {
   CopyId copy;
   std::vector<Place> from;
   std::vector<BlockRange> live;
-  if (!DecodeFields(fields, &id, &copy, &from, &live)) return false;
+  bool partial = false;
+  if (!DecodeFields(fields, &id, &copy, &from, &live, &partial)) return false;
   if (!AreInOrder(live) || from.size() > kMaxSources) {
     Answer(call, {StatusCode::kInvalidArgument,
                   "a pull has at most 64 sources, and its ranges are in order"});
   } else if (ServedDisk* disk = Admit(call, id)) {
-    pullers_.at(&disk->disk())->Pull(copy, std::move(from), std::move(live), Settler(call));
+    pullers_.at(&disk->disk())
+        ->Pull(copy, std::move(from), std::move(live), partial, Settler(call));
   }
   return true;
 }

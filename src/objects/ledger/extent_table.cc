@@ -205,9 +205,12 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
   if (copy == nullptr || copy->state() != pb::Copy::PENDING) return;
+  entry->changed = true;
+  if (end.lacks_blocks()) return copy->set_partial(true);
+  entry->collect = true;
+  if (copy->partial()) return copy->set_state(pb::Copy::DAMAGED);
   copy->set_state(pb::Copy::AWAY);
   if (FindDisk(nodes_.all(), end.disk()).up()) Admit(entry->record, nodes_.all(), copy);
-  entry->changed = entry->collect = true;
 }
 
 void ExtentTable::Collected(const Command::Collected::Item& item) {

@@ -66,6 +66,18 @@ std::vector<FoundDisk> CountingDisks(const pb::ExtentRecord& extent, const NodeR
   return disks;
 }
 
+// The same, and a disk of each further machine that has a damaged copy.
+std::vector<FoundDisk> KeepingDisks(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  std::vector<FoundDisk> disks = CountingDisks(extent, nodes);
+  for (const pb::Copy& copy : extent.copies()) {
+    const FoundDisk found = FindDisk(nodes, copy.disk());
+    if (copy.state() == pb::Copy::DAMAGED && found.up() && !HasNode(disks, found.node)) {
+      disks.push_back(found);
+    }
+  }
+  return disks;
+}
+
 // A disk that has not shown its files may already have the generation that a new copy would get.
 std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeRecords& nodes,
                                      std::vector<FoundDisk> taken) {
@@ -186,7 +198,16 @@ std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRec
     return FindDisk(nodes, copy.disk()).up();
   });
   if (!has_source) return std::nullopt;
+  // Machines without any copy come first, because even a partial one helps there.
+  if (std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes); keeping.size() < wanted) {
+    if (const auto target = ChooseTarget(extent, nodes, std::move(keeping))) return target;
+  }
   return ChooseTarget(extent, nodes, std::move(counting));
+}
+
+bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {
+  const std::vector<FoundDisk> keeping = KeepingDisks(extent, nodes);
+  return keeping.size() < WantedCopies(nodes) && !HasNode(keeping, FindDisk(nodes, disk).node);
 }
 
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {

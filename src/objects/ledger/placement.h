@@ -46,6 +46,8 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
                                           const NodeRecords& nodes);
 // The disk that should pull a copy of a sealed extent now, if any.
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+// Whether that disk should keep the rest, if some blocks are in no copy.
+bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
 // Whether its writer should seal an open extent, because a new one would have more good copies.
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 

@@ -71,9 +71,9 @@ class FakeNodes final : public NodeClient {
     });
   }
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
-            Confirm done) override {
+            bool partial, Confirm done) override {
     pulled.push_back(extent);
-    Order(to, std::move(done), [this, extent, to, from, live](FakeDisk& disk) {
+    Order(to, std::move(done), [this, extent, to, from, live, partial](FakeDisk& disk) {
       Blocks blocks;
       for (const BlockRange range : live) {
         for (uint32_t block = range.begin; block < range.end; ++block) {
@@ -81,8 +81,9 @@ class FakeNodes final : public NodeClient {
             return disks[place.disk.value].up &&
                    Has(place.disk.value, {extent, place.generation}, block);
           };
-          if (std::none_of(from.begin(), from.end(), has)) return Status(StatusCode::kDataLoss, "");
-          blocks.insert(block);
+          const bool found = std::any_of(from.begin(), from.end(), has);
+          if (!found && !partial) return Status(StatusCode::kDataLoss, "");
+          if (found) blocks.insert(block);
         }
       }
       disk.files.try_emplace({extent, to.generation}, blocks);
@@ -363,6 +364,31 @@ TEST_F(ManagerTest, ABlockThatIsLostEverywhereCostsNoOther) {
   EXPECT_EQ(Files(extent), "1.1:1 2.1:1 3.1:1");
   EXPECT_EQ(figures().extents_without_good_copy, 1u);
   EXPECT_LT(nodes_.pulled.size(), 15u);
+}
+
+TEST_F(ManagerTest, TheRestOfAnExtentWithALostBlockGetsItsCopies) {
+  const Made extent = Write(3);
+  const pb::SliceList lost = *Name(session_, {extent.Blocks(0, 1)});
+  EXPECT_TRUE(Name(session_, {extent.Blocks(1, 3)}).ok());
+  Release(extent.handle);
+  Run(2);
+  nodes_.disks[1].files[{extent.id, 1}].erase(0);
+  for (const uint64_t node : {2, 3}) {
+    nodes_.disks.erase(node);
+    AddDisk(node, node + 3);
+  }
+  Run(100);
+  ASSERT_EQ(ReadableCopies(Extent(extent.id)).size(), 3u);
+  for (const uint64_t disk : {1, 5, 6}) {
+    ASSERT_EQ(nodes_.disks[disk].files.size(), 1u);
+    EXPECT_EQ(nodes_.disks[disk].files.begin()->second, (Blocks{1, 2}));
+  }
+  EXPECT_EQ(figures().missing_copies, 2u);
+  Drop(lost);
+  Run(40);
+  EXPECT_EQ(figures().missing_copies, 0u);
+  EXPECT_EQ(Extent(extent.id).copies_size(), 3);
+  ExpectIdle();
 }
 
 TEST_F(ManagerTest, AHeldExtentIsCopiedWhole) {

@@ -1,5 +1,7 @@
 #include "src/objects/manager/repairer.h"
 
+#include <absl/algorithm/container.h>
+
 #include <optional>
 #include <string>
 #include <utility>
@@ -109,14 +111,22 @@ void Repairer::Pull(uint64_t number, const pb::Copy& copy, std::vector<BlockRang
   command.mutable_end_copy()->set_extent(number);
   command.mutable_end_copy()->set_disk(copy.disk());
   command.mutable_end_copy()->set_generation(copy.generation());
-  auto pulled = lifetime_.Guard([this, number, command](const Status& status) {
-    if (!status.ok()) return End(number, status);
+  // The record says so before the pull begins. So a copy with holes never counts as good.
+  const bool partial = absl::c_any_of(extent->copies(), [&](const pb::Copy& recorded) {
+    return recorded.disk() == copy.disk() && recorded.generation() == copy.generation() &&
+           recorded.partial();
+  });
+  const bool wants_rest = !partial && WantsPartialCopy(*extent, desk_.nodes(), copy.disk());
+  auto pulled = lifetime_.Guard([this, number, command, wants_rest](const Status& status) mutable {
+    const bool lacks_blocks = wants_rest && status.code() == StatusCode::kDataLoss;
+    if (!status.ok() && !lacks_blocks) return End(number, status);
+    command.mutable_end_copy()->set_lacks_blocks(lacks_blocks);
     desk_.Propose(command, lifetime_.Guard([this, number](const Result<pb::LedgerReply>& reply) {
       End(number, reply.status());
     }));
   });
   desk_.parts.nodes.Pull({number, extent->random()}, PlaceOf(copy, desk_.nodes()),
-                         std::move(sources), std::move(live), std::move(pulled));
+                         std::move(sources), std::move(live), partial, std::move(pulled));
 }
 
 void Repairer::End(uint64_t number, const Status& status) {
