@@ -129,7 +129,7 @@ class Call final : public http::AnswerMaker {
   template <class Then>
   auto IfOk(Then then) {
     return [this, then = std::move(then)](auto& reply) mutable {
-      if (reply.outcome() != catalogpb::OK) return Fail(reply.outcome());
+      if (reply.outcome() != catalogpb::OK) return this->Fail(reply.outcome());
       then(reply);
     };
   }
