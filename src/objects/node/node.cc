@@ -181,6 +181,9 @@ void HostedNode::StartLedger() {
   command.mutable_start()->set_store_id(env_.executor.random().Next() | 1);
   command.mutable_start()->set_secret(std::move(secret));
   command.mutable_start()->set_cluster(cluster_.value);
+  member::GroupMember* first = host_.Find(kFirstGroup);
+  const bool alone = first != nullptr && first->cluster().Members().size() == 1;
+  command.mutable_start()->set_awaits_machines(!alone);
   Submit(command, [] {});
 }
 
