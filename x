@@ -35,8 +35,8 @@ help() {
   cat <<'END'
 usage: ./x COMMAND
 
-  run [options]      start three members here, show their state once a second; Ctrl-C stops them
-  run --zookeeper    the same, and the members also speak ZooKeeper's protocol
+  run [options]      start three members here, with all services, and show their state; Ctrl-C stops them
+  run --zookeeper    the same, but fail if ZooKeeper's ports are in use
   run --restart m1   start a killed member again, from another terminal
   build [PRESET]     build everything: release (default), debug, asan, tsan, clang or mutations
   package            make Debian packages, the portable binary and a container recipe, in build/packages

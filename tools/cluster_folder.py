@@ -9,7 +9,7 @@ import shlex
 import typing
 
 
-OURS = re.compile(r"m\d(\.log|\.restart)?|run\.lock")
+OURS = re.compile(r"m\d(\.log|\.restart|\.objects)?|run\.lock|s3\.env")
 
 
 class CannotRun(Exception):

@@ -9,6 +9,7 @@ import dataclasses
 import http.client
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import signal
@@ -26,6 +27,7 @@ from listener import Listener, find_listener
 CLIENT_PORTS = [2379, 22379, 32379]
 PEER_PORTS = [2380, 22380, 32380]
 ZOOKEEPER_PORTS = [2181, 22181, 32181]
+S3_PORTS = [9000, 9001, 9002]
 NAMES = ["m1", "m2", "m3"]
 DEFAULT_DATA = pathlib.Path("data")
 HTTP_TIMEOUT_S = 1.0
@@ -58,6 +60,7 @@ class State:
 
 class Member:
     def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path, zookeeper: bool = False) -> None:
+        self.index = index
         self.name = NAMES[index]
         self.client = f"127.0.0.1:{CLIENT_PORTS[index]}"
         self.peer = f"127.0.0.1:{PEER_PORTS[index]}"
@@ -72,13 +75,23 @@ class Member:
             f"--listen-peer-urls=http://{self.peer}", f"--initial-advertise-peer-urls=http://{self.peer}",
             f"--initial-cluster={cluster}",
         ]
-        self.zookeeper = f"127.0.0.1:{ZOOKEEPER_PORTS[index]}" if zookeeper else ""
+        self.disk = data / f"{self.name}.objects"
+        self.zookeeper = self.s3 = ""
         if zookeeper:
-            self.ports.append(ZOOKEEPER_PORTS[index])
-            self.command += [f"--listen-zookeeper-urls={self.zookeeper}", "--zookeeper-words=*"]
+            self.open_zookeeper()
         self.process: subprocess.Popen[bytes] | None = None
         self.was_up = False
         self.log_start = 0  # where the log of this run starts
+
+    def open_zookeeper(self) -> None:
+        self.zookeeper = f"127.0.0.1:{ZOOKEEPER_PORTS[self.index]}"
+        self.ports.append(ZOOKEEPER_PORTS[self.index])
+        self.command += [f"--listen-zookeeper-urls={self.zookeeper}", "--zookeeper-words=*"]
+
+    def open_s3(self) -> None:
+        self.s3 = f"http://127.0.0.1:{S3_PORTS[self.index]}"
+        self.ports.append(S3_PORTS[self.index])
+        self.command.append(f"--listen-s3-urls={self.s3}")
 
     def start(self) -> None:
         try:
@@ -405,6 +418,56 @@ def etcdctl_agrees(endpoints: str, screen: Screen) -> None:
         screen.say("etcdctl does not agree that all members are healthy:\n" + result.stdout)
 
 
+def cairn(member: Member, *arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([member.command[0], *arguments], env={"LANG": "C"}, stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, check=False, start_new_session=True)
+
+
+def open_services(members: list[Member], screen: Screen) -> None:
+    """Opens those that the program has, if their ports are free."""
+    flags = cairn(members[0], "help", "server").stdout
+
+    def can_open(service: str, ports: list[int]) -> bool:
+        if f"listen-{service.lower()}-urls" not in flags:
+            return False
+        busy = [port for port in ports if not can_bind(port)]
+        if busy:
+            screen.say(f"{service} stays off, because its port {busy[0]} is in use.")
+        return not busy
+    zookeeper = not members[0].zookeeper and can_open("ZooKeeper", ZOOKEEPER_PORTS)
+    s3 = can_open("S3", S3_PORTS)
+    for member in members:
+        if zookeeper:
+            member.open_zookeeper()
+        if s3:
+            member.open_s3()
+        # Without the disks of an earlier run, the cluster would miss their copies.
+        if s3 or member.disk.exists():
+            member.command.append(f"--disk={member.disk.resolve()}")
+
+
+def s3_commands(member: Member, data: pathlib.Path) -> str:
+    """Keeps an access key in a file, and says how to use it."""
+    if not member.s3:
+        return ""
+    file, where = data / "s3.env", f"--endpoints={member.client}"
+    known = re.search(r"AWS_ACCESS_KEY_ID=(\w+)", file.read_text(encoding="ascii")) if file.exists() else None
+    listed = cairn(member, "key", "ls", where, "--command-timeout=30s")
+    if known is None or (listed.returncode == 0 and known[1] not in listed.stdout):
+        cairn(member, "key", "rm", "x-run", where)
+        added = cairn(member, "key", "add", "x-run", where)
+        if added.returncode != 0:
+            return f"S3 is at {member.s3}, but no access key could be made: {added.stderr}"
+        file.touch(mode=0o600)
+        file.write_text(added.stdout + "export AWS_DEFAULT_REGION=us-east-1\n", encoding="ascii")
+    aws = f"aws --endpoint-url {member.s3} s3"
+    return f"""S3: . {shlex.quote(str(file))}     # an access key
+    {aws} mb s3://photos
+    {aws} cp README.md s3://photos
+    {aws} cp s3://photos/README.md -
+"""
+
+
 def welcome(members: list[Member], endpoints: str, data: pathlib.Path) -> str:
     """Fits on a terminal of 80x24 together with the status line. The next command for the user comes last."""
     client = "" if shutil.which("etcdctl") else "etcdctl is not installed. As root: apt-get install etcd-client\n"
@@ -415,7 +478,7 @@ def welcome(members: list[Member], endpoints: str, data: pathlib.Path) -> str:
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
 Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metrics
-{zookeeper if victim.zookeeper else ""}
+{zookeeper if victim.zookeeper else ""}{s3_commands(members[1], data)}
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}
   {restart_command(victim.name, data)}
@@ -440,6 +503,7 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
         raise CannotRun(f"{binary} does not exist. ./x build makes it.")
     refuse_if_busy(members, folder)
     folder.take()
+    open_services(members, screen)
 
     stopping = threading.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -493,7 +557,8 @@ def parse(arguments: collections.abc.Sequence[str] | None = None) -> argparse.Na
                         help="start a killed member (m1, m2 or m3) again while ./x run goes on in another terminal; "
                              "a member that runs is stopped first")
     parser.add_argument("--zookeeper", action="store_true",
-                        help="also speak ZooKeeper's protocol, on the ports " + ", ".join(map(str, ZOOKEEPER_PORTS)))
+                        help="do not start without ZooKeeper's protocol; otherwise it is off if one of its ports is in "
+                             "use: " + ", ".join(map(str, ZOOKEEPER_PORTS)))
     # For ./x run, which only compiles if the members can then start.
     parser.add_argument("--check", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_args(arguments)

@@ -18,6 +18,7 @@ import unittest
 import urllib.request
 
 from cluster import BINARY, ROOT, WITH_ZOOKEEPER, require_binaries, wait_for
+from s3_client import Client, Key
 
 SCRIPT = ROOT / "tools/run_cluster.py"
 WELCOME = "Talk to the cluster"
@@ -27,7 +28,7 @@ STATUS = r"m1 \w+  m2 \w+  m3 \w+  [\d,]+ writes/s  term [1-9]\d*  commit \d+  l
 class Run(unittest.TestCase):
     def setUp(self):
         require_binaries()
-        for port in (2379, 2380, 22379, 22380, 32379, 32380, 2181, 22181, 32181):
+        for port in (2379, 2380, 22379, 22380, 32379, 32380, 2181, 22181, 32181, 9000, 9001, 9002):
             with socket.socket() as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 try:
@@ -86,6 +87,12 @@ class Run(unittest.TestCase):
                               env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}, capture_output=True, text=True,
                               timeout=30, check=True).stdout
 
+    def s3(self):
+        key = re.findall(r"KEY\w*=(\w+)", (self.folder / "data/s3.env").read_text())
+        client = Client("127.0.0.1:9001", Key(*key))
+        self.addCleanup(client.close)
+        return client
+
     def test_start_status_death_restart_stop_and_data_at_the_next_start(self):
         self.start()
         self.wait_for_text(STATUS)
@@ -94,6 +101,10 @@ class Run(unittest.TestCase):
         self.assertLessEqual(max(map(len, first_screen)), 80, self.text())
         self.assertIn("etcdctl put greeting hello", "\n".join(first_screen[-5:]))
         self.etcdctl("put", "greeting", "hello")
+        self.assertEqual("zkCli.sh -server " in self.text(), WITH_ZOOKEEPER)
+        self.assertIn("S3: . data/s3.env ", self.text())
+        self.s3().put("photos").ok()
+        self.s3().put("photos/a", b"x" * 5000).ok()
 
         self.kill("m1")
         self.assertNotIn('{"level"', self.text())
@@ -126,6 +137,7 @@ class Run(unittest.TestCase):
                 zookeeper.sendall(b"ruok")
                 self.assertEqual(zookeeper.recv(4), b"imok")
         self.assertEqual(self.etcdctl("get", "--print-value-only", "greeting").strip(), "hello")
+        self.assertEqual(self.s3().read("photos/a"), b"x" * 5000)
         self.stop()
         self.assertIn("stopped", self.text())
 
@@ -147,8 +159,10 @@ class Run(unittest.TestCase):
         finally:
             again.terminate()
             again.wait(60)
-        self.start()
-        self.wait_for_text(WELCOME)
+        with socket.create_server(("127.0.0.1", 9002)):
+            self.start()
+            self.wait_for_text(WELCOME)
+        self.assertIn("S3 stays off, because its port 9002 is in use.", self.text())
         self.stop()
 
     def test_a_narrow_terminal_shows_the_health_of_all_members(self):
