@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "src/objects/catalog/slices.h"
+#include "src/objects/ledger/slices.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/node_harness.h"
 
@@ -25,7 +25,9 @@ class NodeTest : public testing::Test, public NodesBase {
 
   void Do(catalogpb::Write write) {
     write.set_bucket("bucket");
-    const auto reply = Write(0, std::move(write));
+    write.mutable_caller()->set_access_key("id");
+    const auto reply = Await<catalogpb::WriteReply>(
+        0, [&](const Writer& writer, auto done) { writer.client.Write(write, std::move(done)); });
     ASSERT_TRUE(reply.ok()) << reply.status();
     ASSERT_EQ(reply->outcome(), catalogpb::OK);
   }
@@ -52,6 +54,12 @@ class NodeTest : public testing::Test, public NodesBase {
   void StartWithBucket() {
     ASSERT_TRUE(StartNodes());
     catalogpb::Write write;
+    catalogpb::AccessKey& key = *write.mutable_add_access_key();
+    key.set_id("id");
+    key.set_secret("secret");
+    key.set_name("name");
+    key.set_account("account");
+    ASSERT_EQ(Write(0, write)->outcome(), catalogpb::OK);
     write.set_create_bucket(true);
     Do(write);
   }
