@@ -1,0 +1,79 @@
+// Client: a program that uses a few keys through any gateway: it puts, gets, copies, appends,
+// uploads in parts, deletes and lists. It notes all outcomes. Destroy it only with its process.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "sim/counts.h"
+#include "sim/options.h"
+#include "sim/s3/caller.h"
+#include "sim/s3/history.h"
+
+namespace cairn::sim::bucket {
+
+class Client {
+ public:
+  struct Setting {
+    const RunOptions& options;
+    KeyHistory& history;
+    Violations& violations;
+    Counts& counts;
+  };
+
+  Client(env::sim::Process& process, const Setting& setting);
+
+  // Makes random requests until Stop.
+  void Work();
+  void Stop() { working_ = false; }
+  // Reads every key through every member, and then writes through each. It repeats what fails.
+  void Survey();
+  bool idle() const { return idle_; }
+  // The last answer that was no success.
+  const std::string& trouble() const { return trouble_; }
+
+ private:
+  struct Seen {
+    Value value = 0;
+    std::string etag;
+    std::string content;
+  };
+  using Then = std::function<void(bool ok)>;
+
+  void Next();
+  void Put(const std::string& key, const Then& then);
+  void BreakOffPut(const std::string& key);
+  void Get(const std::string& key, const Then& then);
+  void Delete(const std::string& key);
+  void Copy(const std::string& from, const std::string& to);
+  void Append(const std::string& key);
+  void BeginUpload(const std::string& key);
+  void PutParts(const std::string& key, const std::string& upload, int left);
+  void EndUpload(const std::string& key, const std::string& upload, int part, const Seen& last);
+  void ListAll();
+  void ListFolders(const std::string& token, const std::string& last);
+  void SurveyFrom(size_t step);
+
+  // Sends a request that does `op` to `key`. `count` rises if it succeeds.
+  void Change(const std::string& key, RegisterOp op, s3::ClientRequest request,
+              std::string_view body, std::string_view count, const Then& then);
+  // Reports answers that no fault explains.
+  void Ask(s3::ClientRequest request, std::string_view body, const Caller::Answered& answered);
+  Then Continue();
+  std::string NewContent(size_t least_bytes = 16);
+  const std::string& AnyKey() { return keys_[random().Below(keys_.size())]; }
+  Random& random() { return process_.random(); }
+
+  env::sim::Process& process_;
+  const Setting setting_;
+  std::vector<std::string> keys_;
+  std::map<std::string, Seen> seen_;  // by the last get that found the key
+  Caller caller_;
+  Caller::Manner manner_;  // of the next request
+  bool working_ = false;
+  bool idle_ = true;
+  std::string trouble_;
+};
+
+}  // namespace cairn::sim::bucket
