@@ -51,7 +51,9 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
+  endurance --s3     the same for S3: many large uploads at once, and ten times the objects
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
+  engines [options]  pyarrow, Polars, Dask, Delta Lake and Iceberg on S3; needs micromamba (./x engines --help)
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
   ci [--all]         lint and all tests; those of changed folders with sanitizers (--all: of all folders)
@@ -254,7 +256,7 @@ node_client() {
     if (cd build/node && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error >&2); then
       cp "$lock" build/node/installed.json
     else
-      say "npm could not install what $lock names: the test of Node's client will fail"
+      say "npm could not install what $lock names: the tests of Node's clients will fail"
     fi
   fi
 }
@@ -339,7 +341,7 @@ cmd_test() {
   if [ -n "$scripts" ]; then
     # shellcheck disable=SC2046,SC2086
     packages $CLIENT_PACKAGES $(test_packages $scripts)
-    case "$scripts" in *node_etcd3_test.py* | *zookeeper_clients_test.py*) node_client ;; esac
+    case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
     build release cairn $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
@@ -356,7 +358,7 @@ cmd_races() {
   [ -n "$scripts" ] || die "no integration test matches"
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)
-  case "$scripts" in *node_etcd3_test.py* | *zookeeper_clients_test.py*) node_client ;; esac
+  case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
   build tsan cairn
   reports=$PWD/build/tsan/races
   rm -rf "$reports"
@@ -395,6 +397,12 @@ cmd_witness() {
   exec python3 -B tests/integration/witness_faults.py "$@"
 }
 
+cmd_engines() {
+  packages etcd-client openssl
+  build release cairn
+  exec python3 -B tests/integration/s3_engines.py "$@"
+}
+
 cmd_soak() {
   build release files-soak
   exec build/release/tests/soak/files-soak "$@"
@@ -426,6 +434,11 @@ cmd_bench() {
 cmd_endurance() {
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES
+  if [ "${1:-}" = --s3 ]; then
+    shift
+    build release cairn
+    exec python3 -B tests/integration/s3_endurance.py "$@"
+  fi
   build release cairn cairn-load
   exec python3 -B bench/endurance.py "$@"
 }
@@ -495,7 +508,7 @@ cmd_ci() {
 command=${1:-help}
 [ $# -eq 0 ] || shift
 case "$command" in
-  run | races | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | fmt | ci) "cmd_$command" "$@" ;;
+  run | races | package | sim | model | soak | witness | mutations | fuzz | bench | endurance | engines | fmt | ci) "cmd_$command" "$@" ;;
   test | lint) "cmd_$command" "${1:-}" ;;
   build)
     preset=${1:-release}
