@@ -28,7 +28,12 @@ class Operator(unittest.TestCase):
         with S3Cluster(size=1) as self.cluster:
             s3, member = self.cluster.client(), self.cluster.members[0]
             s3.put("bucket").ok()
-            s3.put("bucket/in/a", BODY).ok()
+            # Its bytes count once, although its part names them too until the trash is emptied.
+            upload = s3.request("POST", "bucket/in/a", query={"uploads": ""}).ok().one("UploadId")
+            etag = s3.put("bucket/in/a", BODY, query={"uploadId": upload, "partNumber": 1}).ok().headers["etag"]
+            part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+            s3.request("POST", "bucket/in/a", f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode(),
+                       {"uploadId": upload}).ok()
             key = self.cluster.add_key("reader", "--read-only", "--buckets", "bucket", "--prefixes=in/")
             listed = self.cairn("key", "ls")
             self.assertRegex(listed, rf"reader +{key.id} +default +\S+ +read +bucket/in/\*\n")
@@ -45,9 +50,10 @@ class Operator(unittest.TestCase):
             self.assertRegex(self.cairn("bucket", "ls"), r"bucket +default +\S+ +1 +10(\.0)? KiB +15(\.0)? KiB\n")
             self.assertGreaterEqual(s3.put("bucket/b", BODY).status, 400)
             self.assertRegex(self.cairn("disk", "ls"), rf"m1 +{member.disk} +ok ")
+            self.cluster.wait_objects(lambda objects: objects["bytes"] == len(BODY), "the bytes are counted")
             self.assertRegex(self.cairn("status"), r"(?s)HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
-            wait_for(lambda: 'cairn_s3_requests_total{operation="PutObject",code="200"} 1' in member.get("/metrics")[1],
-                     "the put is counted", explain=lambda: member.get("/metrics")[1])
+            counted = 'cairn_s3_requests_total{operation="UploadPart",code="200"} 1'
+            wait_for(lambda: counted in member.get("/metrics")[1], counted, explain=lambda: member.get("/metrics")[1])
 
             for command in ("user add root:secret", "role add root", "user grant-role root root", "user add app:word",
                             "auth enable"):

@@ -198,15 +198,29 @@ class LedgerHarness {
     return records;
   }
 
+  std::set<uint64_t> CopiedLists() {
+    std::set<uint64_t> ids;
+    pb::SliceList list;
+    for (const auto& [key, value] : Table('t')) {
+      if (list.ParseFromString(value) && list.copied()) ids.insert(list.id());
+    }
+    pb::PinRecord pin;
+    for (const auto& [key, value] : Table('n')) {
+      if (pin.ParseFromString(value) && pin.dropped().copied()) ids.insert(pin.dropped().id());
+    }
+    return ids;
+  }
+
   // Compares all indexes and counters with the records that they stand for.
   void CheckBooks() {
     std::map<uint64_t, uint64_t> references, copies;
+    const std::set<uint64_t> copied = CopiedLists();
     uint64_t named = 0;
     for (const auto& [key, value] : Table('r')) {
       pb::Reference reference;
       ASSERT_TRUE(reference.ParseFromString(value));
       ++references[LedgerKey::FirstNumber(key)];
-      named += reference.length();
+      if (!copied.contains(LedgerKey::LastNumber(key.substr(0, 18)))) named += reference.length();
     }
     std::map<char, std::map<std::string, std::string>> indexes;
     const auto index = [&](const LedgerKey& key) {

@@ -168,6 +168,7 @@ void ListTable::Drop(const pb::SliceList& list, bool copied) {
     txn_.ChangeState().set_dropped_bytes(txn_.state().dropped_bytes() + list.bytes());
     return Enqueue(list);
   }
+  txn_.ChangeState().set_named_bytes(txn_.state().named_bytes() - list.bytes());
   pb::SliceList marked = list;
   marked.set_copied(true);
   Enqueue(marked);
@@ -256,7 +257,7 @@ uint32_t ListTable::PurgePage(const pb::SliceList& list) {
   for (const pb::Slice& slice : IsPaged(list) ? page.slices() : list.slices()) {
     txn_.Delete(LedgerKey::Reference(slice.extent(), list.id(), index++));
     extents_.RemoveReference(slice.extent());
-    state.set_named_bytes(state.named_bytes() - slice.length());
+    if (!list.copied()) state.set_named_bytes(state.named_bytes() - slice.length());
   }
   return index - state.purged_slices();
 }

@@ -1,5 +1,6 @@
 #include "src/services/s3/wiring/report.h"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <string>
@@ -48,7 +49,8 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
       to.set_copies(disk.copies());
     }
   }
-  report.set_bytes(figures.named_bytes - figures.trash_bytes);
+  // A long list leaves the first page by page, and the second at its end.
+  report.set_bytes(figures.named_bytes - std::min(figures.named_bytes, figures.trash_bytes));
   report.set_extents(figures.extents);
   report.set_wanted_copies(figures.wanted_copies);
   report.set_missing_copies(figures.missing_copies);
