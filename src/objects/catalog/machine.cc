@@ -19,6 +19,14 @@ namespace {
 // Far from the limits of int64_t, so that times can be added and subtracted.
 bool IsTime(int64_t millis) { return millis >= 0 && millis < int64_t{1} << 60; }
 
+// A backup and a recovery need these commands, and both are likely under the alarm CORRUPT.
+bool OnlyKeepsBytes(command::Kind kind, std::string_view body) {
+  pb::LedgerCommand command;
+  if (kind != kLedgerCommand || !ParseRecord(body, &command)) return false;
+  return command.hold().until_ms() != 0 ||
+         (command.has_resume() && command.resume().cluster() == 0);
+}
+
 class FilesMachine final : public apply::KindApplier {
  public:
   FilesMachine(mvcc::Store& store, lease::Lessor& lessor, alarm::Alarms& alarms,
@@ -29,7 +37,9 @@ class FilesMachine final : public apply::KindApplier {
                             std::string_view body) override {
     const bool own = kind == kCatalogBatch || kind == kCatalogSweep;
     if (!own && !Ledger::Takes(kind)) return common_.Apply(context, kind, body);
-    if (alarms_.IsRaised(alarm::Type::kCorrupt)) return apply::CorruptCluster();
+    if (alarms_.IsRaised(alarm::Type::kCorrupt) && !OnlyKeepsBytes(kind, body)) {
+      return apply::CorruptCluster();
+    }
     if (!own) return ledger_->Apply(context, kind, body);
     return kind == kCatalogBatch ? ApplyBatch(context, body) : ApplySweep(context, body);
   }

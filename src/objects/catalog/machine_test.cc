@@ -411,6 +411,23 @@ TEST_F(Catalog, WithoutSpaceOnlyAddingIsRefused) {
   EXPECT_FALSE(Apply(EncodeBatch({})).ok());
 }
 
+TEST_F(Catalog, UnderTheAlarmCorruptABackupAndARecoveryStillKeepBytes) {
+  ASSERT_TRUE(Apply(alarm::RaiseCommand({alarm::Type::kCorrupt, NodeId(1)})).ok());
+  pb::LedgerCommand hold, resume;
+  hold.mutable_hold()->set_id(1);
+  hold.mutable_hold()->set_until_ms(now);
+  resume.mutable_resume();
+  EXPECT_TRUE(Apply(EncodeCommand(hold)).ok());
+  EXPECT_TRUE(Apply(EncodeCommand(resume)).ok());
+
+  hold.mutable_hold()->set_until_ms(0);
+  resume.mutable_resume()->set_cluster(kCluster.value);
+  EXPECT_FALSE(Apply(EncodeCommand(hold)).ok());
+  EXPECT_FALSE(Apply(EncodeCommand(resume)).ok());
+  EXPECT_EQ(state().holds_size(), 1);
+  EXPECT_TRUE(IsFrozen(state(), kCluster));
+}
+
 TEST_F(Catalog, MalformedCommandsChangeNothing) {
   Do(PutBody("k", Slices(1, 5)));
   const uint64_t upload = Do(CreateUpload("u")).upload();
