@@ -72,7 +72,7 @@ def read_flags(blocks: list[Item | Paragraph], with_defaults: bool) -> list[Flag
             continue
         for name, value in re.findall(r"--([a-z0-9-]+)(?:[= ]([^-\s]\S*))?", block.term):
             takes_value = value not in ("true", "false") if with_defaults else bool(value)
-            takes_path = value.rstrip(",") in ("DIR", "FILE") or name.endswith(("-dir", "-file"))
+            takes_path = value.rstrip(",") in ("DIR", "FILE") or name.endswith(("-dir", "-file", "disk"))
             listed = re.fullmatch(r"([\w.]+, )*[\w.]+ or [\w.]+", first_clause(block.text))
             choices = re.split(", | or ", listed[0]) if listed else []
             flags.append(Flag(name, first_clause(block.text), takes_value, takes_path, choices))
@@ -82,7 +82,7 @@ def read_flags(blocks: list[Item | Paragraph], with_defaults: bool) -> list[Flag
 def read_command(binary: pathlib.Path, name: str, summary: str) -> Command:
     head, _, body = subprocess.check_output([binary, "help", name], text=True).partition("\n\n")
     usage = re.split(r" (?=cairn )", " ".join(head.removeprefix("usage:").split()))
-    if not usage[0].startswith(f"cairn {name}"):
+    if not any(line.startswith(f"cairn {name}") for line in usage):  # several commands may share a help
         return Command(name, summary, [], [], [])  # it has no help of its own
     blocks = read_blocks(body)
     return Command(name, summary, usage, blocks, read_flags(blocks, with_defaults=name == "server"))
