@@ -138,6 +138,32 @@ groups:
           summary: "The copy of the store {{ $labels.store }} on {{ $labels.instance }} still does not serve."
           description: Run cairn store status; see docs/operating/stores.md.
 
+      - alert: CairnObjectsUnreadable
+        expr: max by (job) (cairn_objects_extents_without_good_copy{job=~".*cairn.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some objects of {{ $labels.job }} have no good copy."
+          description: Bring back the disks that are away; see docs/operating/objects.md.
+
+      - alert: CairnObjectsLackCopies
+        expr: max by (job) (cairn_objects_missing_copies{job=~".*cairn.*"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The objects of {{ $labels.job }} still lack copies."
+          description: Run cairn disk ls, and bring back or replace a disk; see docs/operating/objects.md.
+
+      - alert: CairnObjectsDiskLow
+        expr: |
+          min by (job, member, path) (cairn_objects_disk_free_bytes{job=~".*cairn.*"}
+          / (cairn_objects_disk_total_bytes{job=~".*cairn.*"} > 0)) < 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk {{ $labels.path }} of {{ $labels.member }} has little room for objects."
+          description: Delete objects, or add a disk; see docs/operating/objects.md.
+
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*cairn.*"}[5m])) > 0.25
         for: 10m

@@ -122,8 +122,10 @@ class Metrics(unittest.TestCase):
         authority = Authority(cluster.folder / "tls")
         authority.sign("member")
         member.extra += authority.server_flags("member")[:2]
+        member.extra.append(f"--disk={cluster.folder}/disk")
         with cluster:
             cluster.create_store("shop")
+            wait_for(lambda: "cairn_objects_disk_up" in member.get("/metrics")[1], "the disk", explain=cluster.logs)
             wait_for(lambda: "cairn_copy_keys" in member.get("/metrics")[1], "the store is open", explain=cluster.logs)
 
             def raised(alarm):
