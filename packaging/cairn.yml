@@ -20,6 +20,12 @@ log-format: text
 # Without this, old versions of keys stay until a client compacts them.
 #auto-compaction-retention: 1h
 
+# S3, with the bytes of objects in these folders. The user cairn must own them, and can open no port below 1024.
+# Without the last line, the other members reach the folders through a port that changes with each start.
+#listen-s3-urls: http://10.0.0.1:9000
+#disk: [/var/lib/cairn/m1.objects]
+#listen-data-urls: http://10.0.0.1:2382
+
 # Without TLS, everybody who can connect may read and change everything. To switch it on, write https in the URLs of
 # peers and clients. /usr/share/doc/cairn/docs/operating/operations.md says how to make the certificates.
 #client-transport-security:
