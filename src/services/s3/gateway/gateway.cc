@@ -1,5 +1,6 @@
 #include "src/services/s3/gateway/gateway.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/net/http/exchange.h"
@@ -14,6 +15,9 @@ http::Options ServerOptionsOf(const GatewayOptions& options) {
   http::Options server;
   server.max_header_bytes = kMaxHeadBytes;
   server.max_connections = options.max_connections;
+  // For the first read of each body that waits, and for unsent answers. Extents no longer counts the
+  // last pieces of a download.
+  server.server_budget_bytes = std::max<size_t>(2 * options.memory_bytes, 1 << 20);
   return server;
 }
 

@@ -119,6 +119,17 @@ TEST_F(Streams, LargeUploadsWaitForMemoryAndSmallOnesDoNot) {
   EXPECT_EQ(AnswerOn(second).status, 200);
 }
 
+TEST_F(Streams, TheUnsentEndsOfDownloadsHaveALimit) {
+  options_.memory_bytes = 128 << 10;
+  Begin();
+  Expect({{{"PUT /box/k", {}, std::string(500'000, 'a')}}});
+  for (int i = 0; i < 12; ++i) {
+    Open(Message({"GET /box/k"})).SetReading(false);
+    world_.RunFor(milliseconds(100));
+  }
+  Expect({{{"GET /box"}, 503, {"SlowDown"}}});
+}
+
 TEST_F(Streams, ASlowDownloadKeepsItsBytesAlive) {
   EXPECT_EQ(DownloadWhileDeleted(), 200);
   EXPECT_TRUE(Until([&] { return ExtentFiles().empty(); }));
