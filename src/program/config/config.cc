@@ -166,7 +166,6 @@ void ReadTimes(Reader* reader, Config* config) {
     config->grpc_keepalive_interval = keepalive_interval;
     config->grpc_keepalive_timeout = keepalive_timeout;
   }
-  config->connection_loops.reset();
   if (reader->Word("connection-loops") != "auto") {
     config->connection_loops = reader->Integer("connection-loops", 0, 16);
   }

@@ -38,7 +38,7 @@ struct Config : Common {
   bool witness = false;       // the command is `cairn witness`
 
   std::vector<membership::Url> listen_metrics_urls;  // may be empty
-  std::optional<size_t> connection_loops = 0;        // not set: by the cores
+  std::optional<size_t> connection_loops;            // not set: by the cores
   uint64_t busy_store_rate = 0;
 
   // The first members with their ids, in order of id. The one named `name` has the id `self` and

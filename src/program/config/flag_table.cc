@@ -37,7 +37,7 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
      "revoked certificates of clients, in PEM or DER format"},
     {"config-file", kPath, "", kMember,
      "YAML file with these flags as keys; every other flag and variable is then ignored"},
-    {"connection-loops", kText, "0", kClients,
+    {"connection-loops", kText, "auto", kClients,
      "threads for the sockets, TLS and HTTP of clients; auto: one for every four cores, up to 8"},
     {"corrupt-check-time", kDuration, "0s", kData,
      "how often the members compare their states; 0: every hour"},
