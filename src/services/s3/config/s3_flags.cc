@@ -38,6 +38,10 @@ static_assert(std::ranges::is_sorted(kS3Flags, {}, &FlagSpec::name));
 
 bool IsWildcard(const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; }
 
+bool IsLoopback(const Url& url) {
+  return url.host == "localhost" || url.host == "::1" || url.host.starts_with("127.");
+}
+
 std::vector<env::Address> ToAddresses(const Urls& urls) {
   std::vector<env::Address> addresses;
   addresses.reserve(urls.size());
@@ -115,8 +119,8 @@ Url DefaultDataUrl(const Common& member) {
   Url url = *std::ranges::max_element(member.listen_peer_urls, {}, [&](const Url& peer) {
     const bool advertised =
         std::ranges::count(member.advertise_peer_urls, peer.host, &Url::host) > 0;
-    const bool loopback = peer.host == "localhost" || peer.host.starts_with("127.");
-    return std::tuple(peer.tls(), !peer.port.empty(), IsWildcard(peer), advertised, !loopback);
+    return std::tuple(peer.tls(), !peer.port.empty(), IsWildcard(peer), advertised,
+                      !IsLoopback(peer));
   });
   if (url.port.empty()) {
     url.host += ".data";
@@ -152,6 +156,8 @@ void ReadDataPort(const FlagValues& values, Common* member, Reader* reader, S3Co
     reader->Refuse("advertise-data-url", " needs --listen-data-urls, so that the port is known");
   if (s3->disks.empty()) return;
   if (urls.empty()) urls = {DefaultDataUrl(*member)};
+  // The first is the one that other machines are told.
+  std::ranges::stable_partition(urls, [](const Url& url) { return !IsLoopback(url); });
   s3->listen_data = ToAddresses(urls);
   if (advertised.empty() && !IsWildcard(urls.front()) && urls.front().port != "0")
     advertised = urls;

@@ -52,7 +52,8 @@ TEST(S3Flags, TheDataPortFollowsThePeerAddress) {
             "10.0.0.1:0 peer");
   EXPECT_EQ(DataPort(WithPeerTls("--name=a")), "tls:10.0.0.1:0 peer");
   EXPECT_EQ(DataPort({"--listen-data-urls=http://0.0.0.0:7"}), "0.0.0.0:7 peer");
-  EXPECT_EQ(DataPort({"--listen-data-urls=http://10.1.0.1:7"}), "10.1.0.1:7 10.1.0.1:7");
+  EXPECT_EQ(DataPort({"--listen-data-urls=http://127.0.0.1:7,http://192.168.0.1:7"}),
+            "192.168.0.1:7 192.168.0.1:7");
   EXPECT_EQ(DataPort({"--listen-data-urls=http://10.1.0.1:7", "--advertise-data-url=http://a:8"}),
             "10.1.0.1:7 a:8");
 }
