@@ -98,6 +98,23 @@ TEST_F(NodeTest, AMemberWithoutDisksAndClientsEmptiesTheTrashWhenItLeads) {
   EXPECT_TRUE(Until([&] { return FiguresAt(2).named_bytes == kObjectBytes; }));
 }
 
+TEST_F(NodeTest, ANewClusterWaitsForASecondMachineWithDisks) {
+  adjust_node_ = [](size_t i, NodeOptions& options) {
+    if (i != 0) options.disks.clear();
+  };
+  ASSERT_TRUE(StartNodes());
+  const auto state = [&] { return ReadLedgerState(StoreOf(0)->store()); };
+  ASSERT_TRUE(Until([&] { return state().store_id() != 0; }));
+  EXPECT_TRUE(state().awaits_machines());
+  const auto slices = Await<std::vector<Slice>>(0, [](const Writer& writer, auto done) {
+    std::shared_ptr<Upload> upload = writer.extents.BeginUpload(1);
+    upload->Write("x", nullptr);
+    upload->Finish([upload, done = std::move(done)](auto given) mutable { done(given); });
+  });
+  EXPECT_TRUE(slices.ok()) << slices.status();
+  EXPECT_FALSE(state().awaits_machines());
+}
+
 TEST_F(NodeTest, NothingIsFreedBetweenARecoveryAndResume) {
   adjust_node_ = [](size_t, NodeOptions& options) { options.manager.trash_time = env::seconds(1); };
   StartWithBucket();
