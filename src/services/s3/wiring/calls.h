@@ -11,5 +11,7 @@ inline constexpr char kWrite[] = "/cairnpb.Objects/Write";
 inline constexpr char kFigures[] = "/cairnpb.Objects/Figures";
 inline constexpr char kResume[] = "/cairnpb.Objects/Resume";
 inline constexpr char kRemoveDisk[] = "/cairnpb.Objects/RemoveDisk";
+// Ends the alarms of the store `files`. It may be repeated. The answer is empty.
+inline constexpr char kDisarm[] = "/cairnpb.Objects/Disarm";
 
 }  // namespace cairn::s3::calls

@@ -215,6 +215,11 @@ Printed ResumeFreeing(RootClient& cluster, const Arguments&) {
                                       : "the bytes of deleted objects were being freed already\n");
 }
 
+Printed DisarmFiles(RootClient& cluster, const Arguments&) {
+  if (const auto done = cluster.Ask(calls::kDisarm, ""); !done.ok()) return done.status();
+  return std::string("the store `files` has no alarm now\n");
+}
+
 struct Verb {
   std::string_view command, name;
   Printed (*run)(RootClient&, const Arguments&);
@@ -231,6 +236,7 @@ constexpr Verb kVerbs[] = {
     {"disk", "ls", ListDisks},
     {"disk", "rm", RemoveDisk, "MEMBER PATH"},
     {"objects", "resume", ResumeFreeing},
+    {"objects", "disarm", DisarmFiles},
 };
 
 Result<Arguments> ReadArguments(const Verb& verb, std::span<const std::string> words) {
@@ -296,11 +302,13 @@ std::string ObjectsUsage() {
          "       cairn disk ls [flags]\n"
          "       cairn disk rm MEMBER PATH [flags]\n"
          "       cairn objects resume [flags]\n"
+         "       cairn objects disarm [flags]\n"
          "\n"
          "These manage the S3 store. `key add` prints the two lines that AWS's clients need.\n"
          "A SIZE is like 500MB or 8GiB, or none. `disk rm` forgets a disk that is lost.\n"
-         "`objects resume` lets bytes be freed again after a restore or a recovery. With users\n"
-         "on, all need the role root of the default store. See docs/operating/objects.md.\n"
+         "`objects resume` lets bytes be freed again after a restore or a recovery.\n"
+         "`objects disarm` ends the alarms of the store `files`. With users on, all need the\n"
+         "role root of the default store. See docs/operating/objects.md.\n"
          "\n"
          "  --account NAME     key add: who owns its buckets; default: default\n"
          "  --read-only        key add: it may not write\n"
@@ -316,15 +324,15 @@ std::string ObjectsUsage() {
 
 std::vector<frontend::Command> ObjectsCommands() {
   using Call = const frontend::Invocation&;
-  return {
-      {"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
-       [](Call call) { return RunCommand("key", call); }},
-      {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
-       [](Call call) { return RunCommand("bucket", call); }},
-      {"disk", "  disk VERB        list the disks for S3's objects, and forget lost ones\n",
-       ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
-      {"objects", "  objects resume   free deleted objects again, after a restore or a recovery\n",
-       ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
+  return {{"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
+           [](Call call) { return RunCommand("key", call); }},
+          {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
+           [](Call call) { return RunCommand("bucket", call); }},
+          {"disk", "  disk VERB        list the disks for S3's objects, and forget lost ones\n",
+           ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
+          {"objects",
+           "  objects VERB     let S3's store go on after a restore, a recovery or an alarm\n",
+           ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
 }
 
 }  // namespace cairn::s3

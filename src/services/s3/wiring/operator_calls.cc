@@ -36,10 +36,19 @@ std::vector<frontend::RootCall> OperatorCalls::All() {
                                 Begin(handler, {std::string(request), deadline, std::move(answer)});
                               }};
   };
-  return {call(calls::kRead, &OperatorCalls::Read), call(calls::kWrite, &OperatorCalls::Write),
+  return {call(calls::kRead, &OperatorCalls::Read),
+          call(calls::kWrite, &OperatorCalls::Write),
           call(calls::kFigures, &OperatorCalls::Figures),
           call(calls::kResume, &OperatorCalls::Resume),
-          call(calls::kRemoveDisk, &OperatorCalls::RemoveDisk)};
+          call(calls::kRemoveDisk, &OperatorCalls::RemoveDisk),
+          call(calls::kDisarm, &OperatorCalls::Disarm)};
+}
+
+// A node that starts under an alarm cannot record its disks, so it does not get ready.
+member::GroupMember* OperatorCalls::FilesFor(Handler handler) {
+  if (handler != &OperatorCalls::Disarm) return node_.store();
+  const placement::StoreRecord* record = host_.stores().Find(objects::kStoreName);
+  return record != nullptr ? host_.Find(record->group) : nullptr;
 }
 
 void OperatorCalls::Begin(Handler handler, const Call& call) {
@@ -51,12 +60,12 @@ void OperatorCalls::Begin(Handler handler, const Call& call) {
                      "one with --listen-s3-urls"
                    : "its copy of the store `files` does not serve; see `cairn status`"));
   };
-  if (node_.store() == nullptr) return refuse(call);
+  if (FilesFor(handler) == nullptr) return refuse(call);
   const auto on_fresh = [this, handler, call, refuse](const Status& fresh) {
-    if (!fresh.ok() || node_.store() == nullptr) return refuse(call);
-    (this->*handler)(*node_.store(), call);
+    if (!fresh.ok() || FilesFor(handler) == nullptr) return refuse(call);
+    (this->*handler)(*FilesFor(handler), call);
   };
-  node_.store()->replica().ReadIndex(call.deadline, lifetime_.Guard(on_fresh));
+  FilesFor(handler)->replica().ReadIndex(call.deadline, lifetime_.Guard(on_fresh));
 }
 
 void OperatorCalls::Read(member::GroupMember& files, const Call& call) {
@@ -118,6 +127,16 @@ void OperatorCalls::RemoveDisk(member::GroupMember& files, const Call& call) {
                               "it may have the last copy of some bytes; see `cairn status`"));
   }
   ProposeToLedger(files, objects::EncodeCommand(command), call);
+}
+
+void OperatorCalls::Disarm(member::GroupMember& files, const Call& call) {
+  const std::vector<alarm::Alarm> alarms = files.alarms().Get(alarm::Type::kNone);
+  if (alarms.empty()) return call.answer(std::string());
+  files.replica().Propose(alarm::DisarmCommand(alarms.front()), call.deadline,
+                          lifetime_.Guard([this, call](const Result<std::string>& applied) {
+                            if (!applied.ok()) return call.answer(applied);
+                            Begin(&OperatorCalls::Disarm, call);
+                          }));
 }
 
 void OperatorCalls::ProposeToLedger(member::GroupMember& files, const std::string& command,

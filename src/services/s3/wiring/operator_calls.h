@@ -27,6 +27,7 @@ class OperatorCalls {
   };
   using Handler = void (OperatorCalls::*)(member::GroupMember& files, const Call& call);
 
+  member::GroupMember* FilesFor(Handler handler);
   // Runs the handler once this member's copy is recent.
   void Begin(Handler handler, const Call& call);
   void Read(member::GroupMember& files, const Call& call);
@@ -34,6 +35,7 @@ class OperatorCalls {
   void Figures(member::GroupMember& files, const Call& call);
   void Resume(member::GroupMember& files, const Call& call);
   void RemoveDisk(member::GroupMember& files, const Call& call);
+  void Disarm(member::GroupMember& files, const Call& call);
   void ProposeToLedger(member::GroupMember& files, const std::string& command, const Call& call);
 
   env::Executor& executor_;
