@@ -382,7 +382,7 @@ class Differential(unittest.TestCase):
                     try:
                         contexts[key.data].wrap_socket(plain, server_side=True).close()
                         seen[key.data] = True
-                    except (ssl.SSLEOFError, ConnectionError):
+                    except (ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError):
                         continue  # it has lost patience, and dials again
                     except ssl.SSLError:
                         seen[key.data] = False
