@@ -49,7 +49,8 @@ bool IsBody(const catalogpb::Body& body, size_t max_data) {
 }
 
 bool IsStage(const catalogpb::Body& body) {
-  const size_t items = static_cast<size_t>(body.slices_size() + body.shared_size());
+  const size_t items =
+      static_cast<size_t>(body.slices_size()) + static_cast<size_t>(body.shared_size());
   return body.has_draft() && body.data().empty() && items > 0 && items <= kSlicesAtOnce &&
          AreRanges(body);
 }

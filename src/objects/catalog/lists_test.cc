@@ -84,6 +84,7 @@ class Lists : public ::testing::Test, public CatalogHarness {
   template <class Make>
   void ForMany(const std::string& prefix, int count, Make make) {
     std::vector<Write> writes;
+    writes.reserve(static_cast<size_t>(count));
     for (int i = 0; i < count; ++i) writes.push_back(make(prefix + std::to_string(i)));
     DoAll(writes);
   }

@@ -445,7 +445,7 @@ TEST_F(Catalog, MalformedCommandsChangeNothing) {
   writes.back().mutable_put()->mutable_body()->mutable_shared(0)->set_offset(UINT64_MAX);
   writes.emplace_back(Complete("u", upload)).mutable_complete()->add_sizes(1);
   const int64_t revision = store().revision();
-  for (const Write& write : writes) EXPECT_EQ(Try(write), MALFORMED) << &write - writes.data();
+  for (size_t i = 0; i < writes.size(); ++i) EXPECT_EQ(Try(writes[i]), MALFORMED) << i;
 
   catalogpb::Batch heavy;
   for (size_t i = 0; i <= kMaxBatchWeight; ++i) *heavy.add_writes() = Put("k");

@@ -356,6 +356,7 @@ TEST_F(ChainTest, SmallUploadsOfATurnShareOneAppend) {
   Begin(3);
   const std::string bytes = Bytes(5000);
   std::vector<Put*> puts;
+  puts.reserve(40);
   for (size_t i = 0; i < 40; ++i) puts.push_back(&BeginPut(0, std::string_view(bytes).substr(i)));
   for (size_t i = 0; i < 40; ++i) EXPECT_TRUE(Reads(2, *End(*puts[i]), bytes.substr(i)));
   EXPECT_EQ(Counters(0).appends, 1u);
@@ -557,11 +558,13 @@ TEST_F(ChainTest, CrossingChainsGoOnInLittleMemory) {
   constexpr size_t kEach = 8;
   const std::string bytes = Bytes(700 * kKiB);
   std::vector<Put*> puts;
+  puts.reserve(4 * kEach);
   for (size_t i = 0; i < 4 * kEach; ++i) puts.push_back(&BeginPut(i % 4, bytes));
   uint64_t peak = 0;
   world_->SetObserver(
       [&](env::sim::Host& host) { peak = std::max(peak, Counters(host.index()).buffered_bytes); });
   std::vector<Get*> gets;
+  gets.reserve(puts.size());
   for (size_t i = 0; i < puts.size(); ++i) gets.push_back(&BeginGet((i + 1) % 4, *End(*puts[i])));
   for (Get* get : gets) EXPECT_TRUE(End(*get).ok() && get->bytes == bytes);
   world_->SetObserver(nullptr);
@@ -645,6 +648,7 @@ TEST_F(ChainTest, WorkThatNobodyWaitsForDoesNotPileUpAtADisk) {
   world_->RunFor(milliseconds(10));
   const env::Time began = world_->now();
   std::vector<Get*> gets;
+  gets.reserve(200);
   for (size_t i = 0; i < 200; ++i) gets.push_back(&BeginGet(0, {{slices[0].extent, 0, 30'000}}));
   for (Get* get : gets) EXPECT_EQ(End(*get), OkStatus());
   EXPECT_LT(world_->now() - began, milliseconds(100));

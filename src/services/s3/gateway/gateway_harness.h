@@ -46,7 +46,7 @@ class Wire final : public env::StreamHandler {
     });
   }
 
-  void Send(std::string bytes) {
+  void Send(std::string_view bytes) {
     unsent_ += bytes;
     process_.Post([this] { OnWritable(); });
   }
@@ -139,10 +139,10 @@ class GatewaysBase : public objects::NodesBase, public testing::Test {
         .Message(std::move(request), ask.body, Seconds(), {ask.form, ask.chunk_bytes});
   }
 
-  Wire& Open(std::string bytes, size_t member = 0) {
+  Wire& Open(std::string_view bytes, size_t member = 0) {
     Wire& wire = wires_.emplace_back(*client_, member);
     wire.reader = AnswerReader(bytes.starts_with("HEAD"));
-    wire.Send(std::move(bytes));
+    wire.Send(bytes);
     return wire;
   }
   // The status is 0 if the answer is incomplete.

@@ -175,6 +175,7 @@ TEST_F(ThreeGateways, OneOfTheRacingWritersWins) {
   for (const NamedValues& condition :
        {NamedValues{{"if-none-match", "*"}}, NamedValues{{"x-amz-write-offset-bytes", "5000"}}}) {
     std::vector<Wire*> wires;
+    wires.reserve(6);
     for (size_t i = 0; i < 6; ++i) {
       wires.push_back(&Open(Message({"PUT /box/k", condition, RandomBytes(5000)}), i % 3));
     }
