@@ -382,7 +382,8 @@ bool Cluster::OthersWhole(size_t i) const {
         if (half->size() < 3 && std::ranges::count(*half, id) > 0) return true;
       }
     }
-    return node->id != id && node->hurt && !removed_.contains(node->id);
+    const bool hurt = node->hurt || (extension_.whole && !extension_.whole(node->host->index()));
+    return node->id != id && hurt && !removed_.contains(node->id);
   });
 }
 

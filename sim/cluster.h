@@ -29,11 +29,13 @@ class Cluster {
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster();
 
-  // What a kind of run adds to each member. Both may be empty. Set it before the first start.
+  // What a kind of run adds to each member. Each may be empty. Set it before the first start.
   struct Extension {
     std::function<void(size_t i, member::MemberOptions&)> adjust = {};
     // The result is destroyed right before the Host.
     std::function<std::shared_ptr<void>(size_t i, env::sim::Process&, member::Host&)> attach = {};
+    // Whether the member's copy of the run's store is intact. Until then no other is damaged.
+    std::function<bool(size_t i)> whole = {};
   };
   void SetExtension(Extension extension) { extension_ = std::move(extension); }
 

@@ -51,7 +51,11 @@ class S3Run {
       member.name = "m" + std::to_string(i);
       objects::AddStoreKind(member);
     };
-    cluster_.SetExtension({.adjust = adjust, .attach = std::bind_front(&S3Run::Serve, this)});
+    const auto whole = [this](size_t i) {
+      member::GroupMember* copy = cluster_.member(i, group_);
+      return copy != nullptr && copy->whole();
+    };
+    cluster_.SetExtension({adjust, std::bind_front(&S3Run::Serve, this), whole});
   }
   ~S3Run() {
     for (size_t i = cluster_.size(); i < world_.hosts().size(); ++i) {
