@@ -109,7 +109,8 @@ TEST_F(NodeTest, ANewClusterWaitsForASecondMachineWithDisks) {
   const auto slices = Await<std::vector<Slice>>(0, [](const Writer& writer, auto done) {
     std::shared_ptr<Upload> upload = writer.extents.BeginUpload(1);
     upload->Write("x", nullptr);
-    upload->Finish([upload, done = std::move(done)](auto given) mutable { done(given); });
+    upload->Finish(
+        [upload, done = std::move(done)](auto given) mutable { done(std::move(given)); });
   });
   EXPECT_TRUE(slices.ok()) << slices.status();
   EXPECT_FALSE(state().awaits_machines());
