@@ -157,7 +157,7 @@ def seconds(options: argparse.Namespace, wanted: Sequence[str]) -> float:
 
 GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True)]
 
-TABLE = Table("s3", peer="MinIO", rows=[
+TABLE = Table("s3", peer="MinIO", headline="PUTs of 4 KiB a second", rows=[
     Row("**PUTs of 4 KiB a second**", "put-4k", "rate"),
     Row("CPU for each, us", "put-4k", "cpu_us_per_op"),
     Row("median of one client alone, ms", "put-4k-lone", "p50_us", MS),
