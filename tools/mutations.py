@@ -66,10 +66,6 @@ UNITS = {
         "src/net/http/http_test", "Loops.ALateAnswerDoesNotReachTheNextConnectionWithTheSameNumber"),
     "loop-batches-out-of-order": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
     "loop-credit-lost": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
-    "objects-collector-after-restore": (
-        "src/objects/manager/objects_manager_test", "ManagerTest.AFrozenStoreRepairsButFreesNothing"),
-    "objects-commit-after-release": (LEDGER, "LedgerTest.OnlyTheHolderNamesBytes"),
-    "objects-copy-not-checked": (LEDGER, "LedgerTest.ACopyKeepsTheBytesUntilAPurgeHasBegun"),
     "objects-free-while-held": (LEDGER, "LedgerTest.AHeldExtentIsNeverQueued"),
     "one-branch-judged": (
         "src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),

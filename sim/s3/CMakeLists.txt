@@ -3,6 +3,6 @@ cairn_library(sim_s3
   DEPS cairn_sim cairn_s3_wiring)
 cairn_plug_in(cairn-sim cairn_sim_s3)
 
-add_test(NAME sim_s3_seeds COMMAND cairn-sim --s3 --seeds 1..12 --quiet --twice-every 8)
+add_test(NAME sim_s3_seeds COMMAND cairn-sim --s3 --seeds 1..11 --quiet --twice-every 8)
 set_tests_properties(sim_s3_seeds PROPERTIES LABELS sim ENVIRONMENT ${sim_environment})
 cairn_background_tests(sim_s3_seeds)

@@ -65,6 +65,8 @@ void Client::Next() {
   manner_ = {random().Chance(0.5) ? manner_.member : random().Below(options.members),
              options.request_timeout};
   const std::string& key = AnyKey();
+  const std::string& other = AnyKey();
+  if (setting_.renames && other != key && random().Chance(0.3)) return PutAndRename(key, other);
   const uint64_t kind = random().Below(100);
   if (kind < 28) return Put(key, Continue());
   if (kind < 31) return BreakOffPut(key);
@@ -72,8 +74,11 @@ void Client::Next() {
   if (kind < 43) return BeginUpload(key);
   if (kind < 46) return ListAll();
   if (kind < 49) return ListFolders("", "");
-  if (const std::string& to = AnyKey(); kind < 61 && seen_.contains(key) && to != key) {
-    return Copy(key, to);
+  if (kind < 61 && seen_.contains(key) && other != key) {
+    return Copy(key, other, /*new_checksum=*/random().Chance(0.3), [this, key](bool ok) {
+      if (!ok) return Get(key, Continue());
+      Continue()(true);
+    });
   }
   if (kind < 70 && seen_.contains(key)) return Append(key);
   if (random().Chance(0.04)) manner_.deaf_for = env::sim::Upto(random(), env::seconds(2));
@@ -111,17 +116,21 @@ void Client::Ask(s3::ClientRequest request, std::string_view body,
 }
 
 void Client::Change(const std::string& key, RegisterOp op, s3::ClientRequest request,
-                    std::string_view body, std::string_view count, const Then& then) {
+                    std::string_view body, std::string_view kind, const Then& then) {
   op.invoked = setting_.history.Now();
   request.path = PathOf(key);
-  Ask(std::move(request), body, [this, key, op, count, then](const ClientAnswer& answer) mutable {
-    op.known = op.succeeded = Succeeded(answer);
-    // S3 does not say whether a deleted key existed.
-    if (op.known && op.kind == Kind::kDelete) op.kind = Kind::kWrite;
-    if (!Refused(answer)) setting_.history.Add(key, op);
-    setting_.counts[count] += op.known ? 1 : 0;
-    then(op.known);
-  });
+  if (working_ && took_.contains(kind)) setting_.on_change(manner_.member, kind, took_[kind]);
+  const env::Time began = process_.Now();
+  Ask(std::move(request), body,
+      [this, key, op, kind, began, then](const ClientAnswer& answer) mutable {
+        op.known = op.succeeded = Succeeded(answer);
+        // S3 does not say whether a deleted key existed.
+        if (op.known && op.kind == Kind::kDelete) op.kind = Kind::kWrite;
+        if (!Refused(answer)) setting_.history.Add(key, op);
+        setting_.counts[kind] += op.known ? 1 : 0;
+        if (op.known) took_[kind] = process_.Now() - began;
+        then(op.known);
+      });
 }
 
 void Client::Put(const std::string& key, const Then& then) {
@@ -170,18 +179,36 @@ void Client::Delete(const std::string& key) {
 }
 
 // The condition tells which content is copied, also if no answer comes.
-void Client::Copy(const std::string& from, const std::string& to) {
+void Client::Copy(const std::string& from, const std::string& to, bool new_checksum,
+                  const Then& then) {
   const Value value = seen_[from].value;
   const uint64_t invoked = setting_.history.Now();
   s3::ClientRequest request{.method = "PUT"};
   request.headers.emplace_back("x-amz-copy-source", PathOf(from));
   request.headers.emplace_back("x-amz-copy-source-if-match", seen_[from].etag);
+  if (new_checksum) request.headers.emplace_back("x-amz-checksum-algorithm", "SHA1");
   Change(to, {.kind = Kind::kWrite, .argument = value}, request, "", "copies",
-         [this, from, value, invoked](bool ok) {
-           if (!ok) return Get(from, Continue());
-           setting_.history.AddRead(from, invoked, value);
-           Continue()(true);
+         [this, from, value, invoked, then](bool ok) {
+           if (ok) setting_.history.AddRead(from, invoked, value);
+           then(ok);
          });
+}
+
+// It removes its temporary object even if the copy gets no answer, and so may still be under way.
+void Client::PutAndRename(const std::string& from, const std::string& to) {
+  const Then remove = [this, from](bool) {
+    manner_ = {(manner_.member + 1) % setting_.options.members, setting_.options.request_timeout};
+    Delete(from);
+  };
+  const Then copy = [this, from, to, remove](bool read) {
+    if (!read || !seen_.contains(from)) return Continue()(false);
+    manner_.timeout = env::milliseconds(300);
+    Copy(from, to, /*new_checksum=*/false, remove);
+  };
+  Put(from, [this, from, copy](bool ok) {
+    if (!ok) return Continue()(false);
+    Get(from, copy);
+  });
 }
 
 void Client::Append(const std::string& key) {

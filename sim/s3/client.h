@@ -2,6 +2,7 @@
 // uploads in parts, deletes and lists. It notes all outcomes. Destroy it only with its process.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -20,6 +21,9 @@ class Client {
     KeyHistory& history;
     Violations& violations;
     Counts& counts;
+    bool renames;  // by a copy and a delete
+    // A change is being sent to `member`. The last one of its kind took `usual`.
+    std::function<void(size_t member, std::string_view kind, env::Duration usual)> on_change;
   };
 
   Client(env::sim::Process& process, const Setting& setting);
@@ -46,7 +50,8 @@ class Client {
   void BreakOffPut(const std::string& key);
   void Get(const std::string& key, const Then& then);
   void Delete(const std::string& key);
-  void Copy(const std::string& from, const std::string& to);
+  void Copy(const std::string& from, const std::string& to, bool new_checksum, const Then& then);
+  void PutAndRename(const std::string& from, const std::string& to);
   void Append(const std::string& key);
   void BeginUpload(const std::string& key);
   void PutParts(const std::string& key, const std::string& upload, int left);
@@ -55,9 +60,9 @@ class Client {
   void ListFolders(const std::string& token, const std::string& last);
   void SurveyFrom(size_t step);
 
-  // Sends a request that does `op` to `key`. `count` rises if it succeeds.
+  // Sends a request that does `op` to `key`. The count of its `kind` rises if it succeeds.
   void Change(const std::string& key, RegisterOp op, s3::ClientRequest request,
-              std::string_view body, std::string_view count, const Then& then);
+              std::string_view body, std::string_view kind, const Then& then);
   // Reports answers that no fault explains.
   void Ask(s3::ClientRequest request, std::string_view body, const Caller::Answered& answered);
   Then Continue();
@@ -68,7 +73,8 @@ class Client {
   env::sim::Process& process_;
   const Setting setting_;
   std::vector<std::string> keys_;
-  std::map<std::string, Seen> seen_;  // by the last get that found the key
+  std::map<std::string, Seen> seen_;                // by the last get that found the key
+  std::map<std::string_view, env::Duration> took_;  // by kind: the last change that succeeded
   Caller caller_;
   Caller::Manner manner_;  // of the next request
   bool working_ = false;

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
 #include <deque>
+#include <functional>
 
 #include "sim/cluster.h"
 #include "sim/nemesis.h"
@@ -20,6 +22,7 @@ using env::milliseconds;
 using env::seconds;
 
 constexpr env::Duration kLookInterval = milliseconds(150);
+constexpr std::chrono::seconds kSessionTtl{2};
 
 std::string SetUpCommand() {
   catalogpb::Batch batch;
@@ -93,7 +96,7 @@ class S3Run {
     o.port.memory_bytes = settings_.memory_bytes;
     o.port.seal_after = settings_.seal_after;
     o.port.stall = std::max<env::Duration>(milliseconds(300), options_.election);
-    o.session.ttl = seconds(2);
+    o.session.ttl = kSessionTtl;
     o.session.keep_alive = milliseconds(400);
     o.manager = {.trash_time = settings_.trash_time,
                  .repair_after = settings_.repair_after,
@@ -184,7 +187,13 @@ class S3Run {
       std::optional<Client>& client = clients_.emplace_back();
       world_.AddHost("c" + std::to_string(n)).Start([this, &client](env::sim::Process& process) {
         process.OnDeath([&client] { client.reset(); });
-        client.emplace(process, Client::Setting{options_, history_, violations_, counts_}).Work();
+        const Client::Setting setting{options_,
+                                      history_,
+                                      violations_,
+                                      counts_,
+                                      settings_.hang_in == "copies",
+                                      std::bind_front(&S3Run::MaybeHang, this)};
+        client.emplace(process, setting).Work();
       });
     }
     nemesis_.Start();
@@ -208,6 +217,26 @@ class S3Run {
     if (!settings_.emptied_disk || !random_.Chance(0.05)) return;
     const std::optional<size_t> member = inspector_.EmptyDisk(records, random_);
     if (member && random_.Chance(0.5)) cluster_.host(*member).Kill(env::sim::CrashKind::kProcess);
+  }
+
+  // A fault at a random moment hardly ever falls between two steps of a change. This one does, and
+  // often lasts until the trash is purged or the session has ended.
+  void MaybeHang(size_t member, std::string_view kind, env::Duration usual) {
+    if (!options_.AnyFault() || kind != settings_.hang_in || world_.now() < next_hang_) return;
+    const env::Duration delay = env::sim::Upto(random_, usual);
+    const env::Duration outlasted = kind == "copies" ? settings_.trash_time : kSessionTtl;
+    const env::Duration length = outlasted + milliseconds(random_.Between(700, 1500));
+    next_hang_ = world_.now() + length + env::sim::Upto(random_, milliseconds(500));
+    world_.After(delay, [this, member, length] {
+      const env::sim::Process* process = cluster_.host(member).process();
+      if (process == nullptr) return;
+      // The gateway's loop is the last.
+      env::sim::Process& loop =
+          *(random_.Chance(0.8) ? process->loops().back() : process->loops().front());
+      if (loop.stopped()) return;
+      loop.StallFor(length);
+      ++counts_["hangs"];
+    });
   }
 
   void EndBackup(const Records& records) {
@@ -242,7 +271,7 @@ class S3Run {
   Counts counts_{{"appends", 0}, {"backups", 0},        {"completed uploads", 0},
                  {"copies", 0},  {"damaged copies", 0}, {"emptied disks", 0},
                  {"gets", 0},    {"further pages", 0},  {"conditional puts", 0},
-                 {"holes", 0},   {"repairs", 0}};
+                 {"holes", 0},   {"repairs", 0},        {"hangs", 0}};
   Violations violations_;
   KeyHistory history_;
   std::deque<std::optional<Client>> clients_;
@@ -254,6 +283,7 @@ class S3Run {
   GroupId group_ = kFirstGroup;  // that of the store, once it is made
   ClusterId cluster_id_;
   size_t current_ = 0;  // the member whose records were read last
+  env::Time next_hang_{};
 };
 
 }  // namespace

@@ -1,6 +1,8 @@
 // One simulated run with S3's clients (docs/internals/testing.md).
 #pragma once
 
+#include <string_view>
+
 #include "sim/run.h"
 
 namespace cairn::sim::bucket {
@@ -14,6 +16,8 @@ struct Settings {
   bool damage;          // to single copies
   bool emptied_disk;
   bool backup;  // for a while, a backup or a freeze keeps the trash
+  // A loop of the gateway's member hangs amid changes of this kind. Empty: of none.
+  std::string_view hang_in;
 };
 
 // Like Run.

@@ -33,7 +33,8 @@ Settings SettingsOf(const RunOptions& options) {
           .memory_bytes = OneOf<size_t>(random, {1 << 20, 16 << 20}),
           .damage = random.Chance(0.6),
           .emptied_disk = random.Chance(0.5),
-          .backup = random.Chance(0.5)};
+          .backup = random.Chance(0.5),
+          .hang_in = OneOf<std::string_view>(random, {"", "", "puts", "copies"})};
 }
 
 void Adapt(RunOptions* o) {
@@ -51,6 +52,8 @@ void Adapt(RunOptions* o) {
   // Some faults must outlast a session, and the wait for a repair.
   o->fault_length_max = env::milliseconds(OneOf(random, {1000, 5000}));
   o->fault_gap_max = std::max(o->fault_gap_max, o->fault_length_max / 2);
+  // A hang does harm only while the other members work.
+  if (!SettingsOf(*o).hang_in.empty()) o->fault_gap_max = env::seconds(8);
   o->rolling_upgrade = false;
   o->fault_on[static_cast<int>(Fault::kMembers)] = false;
   for (bool& on : o->fault_on) on = on && random.Chance(0.5);
@@ -61,10 +64,11 @@ void Adapt(RunOptions* o) {
 std::string Describe(const RunOptions& options) {
   const Settings s = SettingsOf(options);
   const env::Duration ms = env::milliseconds(1);
-  return fmt::format("trash {} ms, repair after {} ms, seal after {} ms, {} MiB{}{}{}",
+  return fmt::format("trash {} ms, repair after {} ms, seal after {} ms, {} MiB{}{}{}{}{}",
                      s.trash_time / ms, s.repair_after / ms, s.seal_after / ms,
                      s.memory_bytes >> 20, s.damage ? ", damaged copies" : "",
-                     s.emptied_disk ? ", an emptied disk" : "", s.backup ? ", a backup" : "");
+                     s.emptied_disk ? ", an emptied disk" : "", s.backup ? ", a backup" : "",
+                     s.hang_in.empty() ? "" : ", hangs in ", s.hang_in);
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {
