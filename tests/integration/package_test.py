@@ -85,7 +85,8 @@ class Contents(unittest.TestCase):
     def test_the_example_settings_are_accepted(self):
         example = pathlib.Path(SCRATCH.name) / "example.yml"
         example.write_text((SHARE / "cairn/cairn.yml").read_text().replace("/var/lib/cairn", SCRATCH.name))
-        self.assertNotIn("#", output(OUT / "cairn", "config", f"--config-file={example}"), "warnings are comments")
+        self.assertNotIn("#", output(OUT / "cairn", "config", f"--config-file={example}", env={}),
+                         "warnings are comments")
 
     def test_linked_libraries_have_their_notices(self):
         for file in (OUT / "copyright", SHARE / "doc/cairn/copyright"):
