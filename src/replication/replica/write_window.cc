@@ -11,8 +11,6 @@ namespace {
 // The window for commits that take up to kQuickCommit. Smaller ones cost rate and gain little.
 constexpr WriteWindow::Size kLeastWindow{.entries = 96, .bytes = 192 << 10};
 constexpr env::Duration kQuickCommit = env::milliseconds(1);
-// Bytes make commits slower by themselves, through the disk and the merges. So they grow later.
-constexpr env::Duration kQuickLargeCommit = env::milliseconds(4);
 // A large window makes commits slower itself. So they are timed anew this often, beginning with some
 // in the least window.
 constexpr env::Duration kQuickestRemembered = env::seconds(10);
@@ -26,11 +24,11 @@ constexpr env::Duration kLongestGap = env::milliseconds(200);
 WriteWindow::Size WriteWindow::size() const {
   if (MUTATION("window-limits-rate")) return kLeastWindow;
   const env::Duration quickest = commits_ < kFirstCommits ? kQuickCommit : quickest_;
-  const env::Duration commit = std::max(quickest, latest_ / kPartOfLatest);
-  const auto grown = [commit](uint64_t least, env::Duration quick) {
-    return static_cast<uint64_t>(static_cast<int64_t>(least) * std::max(commit, quick) / quick);
+  const env::Duration commit = std::max({kQuickCommit, quickest, latest_ / kPartOfLatest});
+  const auto grown = [commit](uint64_t least) {
+    return static_cast<uint64_t>(static_cast<int64_t>(least) * commit / kQuickCommit);
   };
-  return {grown(kLeastWindow.entries, kQuickCommit), grown(kLeastWindow.bytes, kQuickLargeCommit)};
+  return {grown(kLeastWindow.entries), grown(kLeastWindow.bytes)};
 }
 
 void WriteWindow::Watch(raft::EntryId last, LogIndex committed, env::Time now) {
