@@ -29,7 +29,7 @@ class Cluster {
   Cluster& operator=(const Cluster&) = delete;
   ~Cluster();
 
-  // What a kind of run adds to each member. Each may be empty. Set it before the first start.
+  // A workload's hooks for each member. Each may be empty. Set it before the first start.
   struct Extension {
     std::function<void(size_t i, member::MemberOptions&)> adjust = {};
     // The result is destroyed right before the Host.

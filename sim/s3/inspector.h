@@ -20,7 +20,7 @@ class Inspector {
   Inspector(env::sim::World& world, Violations& violations, Counts& counts)
       : world_(world), violations_(violations), counts_(counts) {}
 
-  // What holds at every moment.
+  // These checks hold at every moment.
   void Check(const Records& records);
   // Why garbage collection and repair are not finished. Empty if they are.
   std::string Unfinished(const Records& records);

@@ -204,7 +204,7 @@ class S3Run {
     return violations_.empty();
   }
 
-  // What the nemesis does not know of.
+  // Faults beyond those of the nemesis.
   void Disturb(const Records& records) {
     if (settings_.backup && counts_["backups"] == 0 && random_.Chance(0.05)) {
       Propose(random_.Chance(0.5) ? HoldCommand(INT64_MAX) : objects::ResumeCommand({}));

@@ -1,4 +1,4 @@
-// What is wrong with the disks and the copies of objects.
+// Finds problems with the disks and the copies of objects.
 #pragma once
 
 #include "proto/cairn/monitor.pb.h"

@@ -90,7 +90,7 @@ class Disk {
   std::vector<std::string> Paths() const;
   // 0 if the file does not exist.
   uint64_t FileBytes(const std::string& path) const;
-  // What a reader would see, until the next change. Empty if the file does not exist.
+  // The file's bytes, valid until the next change. Empty if the file does not exist.
   std::string_view Peek(const std::string& path) const;
   // The contents of all files, for tests that compare them.
   std::map<std::string, std::string> Contents() const;

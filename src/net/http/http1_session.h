@@ -59,7 +59,7 @@ class Http1Session : public Session {
   // The limit for pipelined bytes that wait while a request is served. Above it, the session stops
   // reading.
   static constexpr size_t kPipelineBytes = 64 << 10;
-  // How long a refused client has to read the reason. What it still sends is dropped.
+  // How long a refused client has to read the reason. Its further bytes are dropped.
   static constexpr env::Duration kLinger = env::seconds(2);
   static constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 

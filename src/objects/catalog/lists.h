@@ -1,4 +1,4 @@
-// What each kind of list takes from its records. The arguments outlive the listing.
+// Each kind of list picks fields from its records. The arguments outlive the listing.
 #pragma once
 
 #include <cstdint>
