@@ -48,6 +48,14 @@ function(cairn_library name)
   target_compile_features(cairn_${name} PUBLIC cxx_std_20)
 endfunction()
 
+# For libraries whose objects also go into a shared library, so that nothing is compiled twice.
+function(cairn_position_independent)
+  foreach(target ${ARGN})
+    set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+    target_compile_options(${target} PRIVATE -fno-semantic-interposition)
+  endforeach()
+endfunction()
+
 # Adds each folder below this one. So a service that comes or goes changes no list.
 function(cairn_add_subfolders)
   file(GLOB lists CONFIGURE_DEPENDS */CMakeLists.txt)

@@ -9,6 +9,7 @@ cairn_library(base SOURCES ${sources} checksum.cc log.cc
 # These need Boost, so they are no part of the installed library.
 if(CAIRN_SERVER)
   cairn_library(base_text SOURCES file_kind.cc quoted.cc text.cc)
+  cairn_position_independent(cairn_base_text)
   target_link_libraries(cairn_base PUBLIC cairn_base_text)
 endif()
 cairn_library(allocations SOURCES allocations.cc)

@@ -11,7 +11,7 @@
 // destroy the client.
 #pragma once
 
-#include <absl/container/flat_hash_map.h>
+#include <absl/container/btree_map.h>
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
@@ -181,7 +181,8 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
 
   std::vector<Call> calls_;
   std::vector<uint32_t> free_calls_;
-  absl::flat_hash_map<uint32_t, uint32_t> by_stream_;
+  // Not a hash map: Debian's archive of that code does not link into a shared library.
+  absl::btree_map<uint32_t, uint32_t> by_stream_;
   uint32_t last_stream_ = 0;  // the last stream that was looked up, and its call
   uint32_t last_call_ = kNoCall;
   std::deque<ClientCallId> waiting_;  // calls beyond the peer's limit of concurrent streams

@@ -1,6 +1,9 @@
 find_package(yaml-cpp REQUIRED)
 
+cairn_library(values SOURCES plain_text.cc values.cc DEPS cairn_base absl::strings)
+cairn_position_independent(cairn_values)
+
 # Reads flags and files of settings, for the process and for each service.
 cairn_library(settings
-  SOURCES common.cc config_file.cc flags.cc plain_text.cc settings_kind.cc values.cc
-  DEPS cairn_base cairn_env cairn_membership cairn_tls absl::strings yaml-cpp)
+  SOURCES common.cc config_file.cc flags.cc settings_kind.cc
+  DEPS cairn_values cairn_base cairn_env cairn_membership cairn_tls absl::strings yaml-cpp)
