@@ -1,0 +1,56 @@
+// A link: the short text file that a program opens in place of its database. It says which volume
+// that is, and how to reach it.
+//
+//     cairn-volume shop
+//     endpoints: http://10.0.0.1:2379,http://10.0.0.2:2379
+//     user: shop
+//     password-file: shop.password
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/cluster/membership/url.h"
+#include "src/env/time.h"
+
+namespace cairn::volumes {
+
+inline constexpr size_t kMaxLinkBytes = 64 << 10;
+
+// The keys of the file are the fields' names, with hyphens.
+struct Link {
+  std::string volume;
+  std::vector<membership::Url> endpoints;
+  // Relative paths begin at the link's folder.
+  std::string cacert;
+  std::string cert;
+  std::string key;
+  bool insecure_skip_tls_verify = false;
+  std::string user;
+  std::string password_file;  // its first line is the password
+  std::optional<int64_t> at;  // nanoseconds since 1970: the volume as it was then, read-only
+  env::Duration max_stale{0};
+  env::Duration timeout = env::seconds(30);
+  int64_t cache = 32 << 20;  // bytes
+
+  friend bool operator==(const Link&, const Link&) = default;
+};
+
+// Whether a file with these first bytes is meant as a link, even a wrong one.
+bool IsLink(std::string_view text);
+// Takes the file as editors save it. InvalidArgument: the message says what to change.
+Result<Link> ParseLink(std::string_view text);
+// Leaves out what has its default. InvalidArgument: a value would not be read back as it is.
+Result<std::string> FormatLink(const Link& link);
+
+// "2027-01-05T09:00Z", also with seconds, their fractions, a blank for the T, or an offset such as
+// +01:00. Gives nanoseconds since 1970. A time without a zone is refused, with advice.
+Result<int64_t> ParseMoment(std::string_view text);
+std::string FormatMoment(int64_t unix_nanos);
+
+}  // namespace cairn::volumes

@@ -1,0 +1,31 @@
+// What a session needs to know. The simulator makes the sizes and times small.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/env/network.h"
+#include "src/env/time.h"
+
+namespace cairn::volumes {
+
+struct SessionOptions {
+  std::string volume;  // the store's name; empty: the store that the port leads to
+  // Tried in this order. For TLS they have tls::kPrefix, and the network comes from tls::Wrap.
+  std::vector<env::Address> endpoints;
+  std::string user;  // empty: no login
+  std::string password;
+  std::optional<int64_t> at;  // nanoseconds since 1970: only read, and the volume as it was then
+  env::Duration max_stale{0};
+  env::Duration timeout = env::seconds(30);         // of a request, with all its repetitions
+  env::Duration silence = env::milliseconds(1500);  // after this, a member is left for the next
+  env::Duration sign_of_life = env::seconds(1);     // of the lock's holder
+  size_t cache_blocks = 8192;
+  size_t read_ahead_blocks = 256;
+  size_t part_bytes = 512 << 10;
+};
+
+}  // namespace cairn::volumes
