@@ -1,0 +1,80 @@
+// Worker: runs the tasks of jobs, without the process around it. It takes attempts from the planner
+// under its writer's session, and serves its map files to other workers. Use it on the writer's
+// loop. Each slot has a thread of its own, and one more thread writes and reads the files.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/network.h"
+#include "src/env/time.h"
+#include "src/objects/chain/data_node.h"
+#include "src/objects/chain/port.h"
+#include "src/objects/client/writer.h"
+#include "src/services/jobs/core/task.h"
+#include "src/services/jobs/spec/spec.h"
+#include "src/services/jobs/spec/variables.h"
+
+namespace cairn::jobs {
+
+// What the programs of an attempt are made from. It outlives them.
+struct AttemptSetup {
+  const Spec& spec;
+  TaskIdentity task;
+  // Empty, and theirs alone. The task's own files are elsewhere. The worker removes it afterwards.
+  std::string folder;
+  // Spec::shipped, with the paths of local copies. Other attempts share these, so never change them.
+  std::vector<Shipped> shipped;
+  const Progress& progress;
+};
+
+class AttemptPrograms : public Programs {
+ public:
+  // The end of what the attempt's programs have written to stderr. Asked after the task has ended.
+  virtual std::string Stderr() const = 0;
+  // The last `reporter:status:`. The loop asks for it while the task runs on its thread.
+  virtual std::string ReportedStatus() const = 0;
+};
+
+// Runs on the slot's thread, and may block. The result is destroyed there too. An error fails the
+// attempt. It is not called if the task has no Step::Kind::kProgram.
+using MakePrograms = std::function<Result<std::unique_ptr<AttemptPrograms>>(const AttemptSetup&)>;
+
+struct WorkerOptions {
+  std::string name{};    // for the status page
+  std::string folder{};  // its own: it is locked, and emptied at the start
+  uint32_t slots = 1;
+  // For all that it keeps in `folder`, but for the programs' own files. 0: no limit but the disk.
+  uint64_t disk_bytes = 0;
+  MakePrograms make_programs{};
+  // Removes a folder in which programs have worked. It must not follow symbolic links, and must cope
+  // with any permissions. Any thread calls it. Null: env::RemoveTree, which is for the simulator.
+  std::function<Status(const std::string& path)> remove_tree{};
+
+  Buffers buffers{};  // all workers of a cluster must have the same
+  // A reducer reports a map file as lost when it could not fetch it for so long.
+  env::Duration fetch_patience = env::seconds(10);
+  env::Duration heartbeat = env::milliseconds(500);  // while attempts run
+  env::Duration retry = env::milliseconds(100);
+};
+
+class Worker {
+ public:
+  // `server` is on `port`, has no disks, and listens. All three outlive the worker. Unavailable:
+  // another process has the folder.
+  static Result<std::unique_ptr<Worker>> Make(const objects::Writer& writer, objects::Port& port,
+                                              objects::DataNode& server, WorkerOptions options);
+  // Cancels the attempts, waits for their threads, and empties the folder. The planner notices it
+  // when the session ends.
+  virtual ~Worker() = default;
+
+  // It takes no task before the first call. `address`: how other workers reach `server`. `near`:
+  // objects::Contact::near.
+  virtual void SetPlace(env::Address address, std::string near) = 0;
+};
+
+}  // namespace cairn::jobs
