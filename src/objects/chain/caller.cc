@@ -21,7 +21,7 @@ class Caller::Line final : private Channel::Handler {
     if (calls_.empty()) silent_ticks_ = 0;
     if (++last_call_ == kPingCall) ++last_call_;
     const uint64_t deadline = type == FrameType::kPull ? UINT64_MAX : ticks_ + kHungTicks;
-    calls_.emplace(last_call_, Waiting{std::move(done), deadline});
+    calls_.emplace(last_call_, Waiting{std::move(done), deadline, type == FrameType::kPropose});
     channel_.Send(type, last_call_, fields);
     ticker_.Start();
   }
@@ -33,7 +33,15 @@ class Caller::Line final : private Channel::Handler {
   struct Waiting {
     OnReply done;
     uint64_t deadline;  // in ticks_
+    bool proposes;
   };
+
+  // No call leaves before the handshake.
+  void Fail(Waiting& call, const Status& why) {
+    const bool unknown = call.proposes && channel_.trusted();
+    caller_.Finish(std::move(call.done),
+                   unknown ? Status::OutcomeUnknown(StatusCode::kUnavailable, why.message()) : why);
+  }
 
   bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes blocks) override {
     WireReader in(fields);
@@ -52,7 +60,7 @@ class Caller::Line final : private Channel::Handler {
   }
 
   void OnEnd(const Status& why) override {
-    for (auto& [number, call] : calls_) caller_.Finish(std::move(call.done), why);
+    for (auto& [number, call] : calls_) Fail(call, why);
     calls_.clear();
     caller_.a_line_ended_ = true;
     caller_.deliver_.Request();
@@ -79,8 +87,7 @@ class Caller::Line final : private Channel::Handler {
         ++call;
         continue;
       }
-      caller_.Finish(std::move(call->second.done),
-                     Status(StatusCode::kUnavailable, "a disk of " + channel_.peer() + " hangs"));
+      Fail(call->second, {StatusCode::kUnavailable, "a disk of " + channel_.peer() + " hangs"});
       call = calls_.erase(call);
     }
   }

@@ -39,6 +39,7 @@ class Caller {
   Caller& operator=(const Caller&) = delete;
   ~Caller();
 
+  // A Propose that may have arrived fails with outcome_unknown().
   void Call(const env::Address& address, Lane lane, FrameType type, std::string_view fields,
             OnReply done);
 

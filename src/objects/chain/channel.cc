@@ -196,7 +196,7 @@ void Channel::Dispatch() {
     status = Shake(fields);
   } else if (proved_.cluster != port_.key.cluster || proved_.store != port_.key.store) {
     status = OtherKey(peer_);
-  } else if (!handler_.OnFrame(head_, fields, std::move(blocks_.bytes))) {
+  } else if (!Deliver(fields)) {
     status = BadFrame(peer_);
   }
   const bool was_large = frame_.size() > kBlockBytes;
@@ -207,11 +207,24 @@ void Channel::Dispatch() {
   if (!status.ok() && !closed()) End(status);
 }
 
+bool Channel::Deliver(std::string_view fields) {
+  if (head_.type == FrameType::kMore) {
+    joined_.append(fields);
+    return head_.blocks == 0 && joined_.size() <= kMaxMessageBytes;
+  }
+  if (joined_.empty()) return handler_.OnFrame(head_, fields, std::move(blocks_.bytes));
+  std::string whole;
+  whole.swap(joined_);
+  return handler_.OnFrame(head_, whole.append(fields), std::move(blocks_.bytes));
+}
+
 // ---- Output ----
 
 void Channel::Send(FrameType type, uint32_t call, std::string_view fields, SharedBytes blocks,
                    Budget::Loan loan) {
   if (closed()) return;
+  for (; fields.size() > kMaxFieldBytes; fields.remove_prefix(kMaxFieldBytes))
+    Send(FrameType::kMore, call, fields.substr(0, kMaxFieldBytes));
   if (output_.empty() || !output_.back().blocks.empty() ||
       output_.back().text.size() > kJoinedTextBytes) {
     output_.emplace_back();

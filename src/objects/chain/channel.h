@@ -88,6 +88,7 @@ class Channel final : private env::StreamHandler {
   bool ReadFields(std::string_view& bytes);
   bool ReadBlocks(std::string_view& bytes);
   void Dispatch();
+  bool Deliver(std::string_view fields);
   Status Shake(std::string_view fields);
   std::string NewNonce();
   void Greet(FrameType type, std::string_view fields);
@@ -105,7 +106,8 @@ class Channel final : private env::StreamHandler {
   std::string server_nonce_;
   PortKey proved_;  // without the secret
 
-  std::string frame_;  // the head and the fields, as far as they have come
+  std::string frame_;   // the head and the fields, as far as they have come
+  std::string joined_;  // the fields of the More frames before it
   FrameHead head_;
   bool has_fields_ = false;
   BlockBuffer blocks_;

@@ -31,6 +31,7 @@ class DataNode::Server {
         reap_(port.executor, [this] { Reap(); }) {}
 
   ServedDisks& disks() { return disks_; }
+  CallHandlers& handlers() { return handlers_; }
   Result<env::Address> Listen(const env::Address& address);
   void AddDisk(Disk& disk);
   void RemoveDisk(Disk& disk);
@@ -46,6 +47,7 @@ class DataNode::Server {
   ServedDisks disks_;
   Fetcher fetcher_;
   Pullers pullers_;
+  CallHandlers handlers_;
   std::map<uint64_t, std::unique_ptr<Visitor>> visitors_;
   std::set<uint64_t> strangers_;
   std::vector<uint64_t> gone_;
@@ -107,7 +109,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     }
     if (!blocks.empty()) return false;
     if (!calls_ && head.type == FrameType::kOpen) return OnOpen(fields);
-    if (!calls_) calls_.emplace(server_.disks_, server_.pullers_, channel_);
+    if (!calls_) calls_.emplace(server_.disks_, server_.pullers_, server_.handlers_, channel_);
     ticker_.Start();
     return calls_->OnCall(head, fields);
   }
@@ -140,7 +142,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
       Dismiss();
       return false;
     }
-    const bool has_work = chain_ ? chain_->Tick(starved_ticks_) : calls_ && calls_->is_reading();
+    const bool has_work = chain_ ? chain_->Tick(starved_ticks_) : calls_ && calls_->has_work();
     return has_work || channel_.mid_frame() || channel_.has_unsent();
   }
 
@@ -206,6 +208,11 @@ DataNode::~DataNode() = default;
 
 Result<env::Address> DataNode::Listen(const env::Address& address) {
   return server_->Listen(address);
+}
+
+void DataNode::Serve(FrameType type, CallHandler handler) {
+  CHECK(type >= FrameType::kVisit, "the lower types are the port's own");
+  server_->handlers()[type] = std::move(handler);
 }
 
 void DataNode::AddDisk(Disk& disk) { server_->AddDisk(disk); }

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "src/base/status.h"
+#include "src/objects/chain/call_handler.h"
 #include "src/objects/chain/port.h"
 #include "src/objects/extent.h"
 
@@ -26,6 +27,9 @@ class DataNode {
   // destroy this node, before it is destroyed.
   void AddDisk(Disk& disk);
   void RemoveDisk(Disk& disk);
+  // Passes the calls of this type, which is 32 or more, to `handler`. Null removes it. Without one
+  // they are Unimplemented. A connection has at most 4,096 open calls; more are Unavailable.
+  void Serve(FrameType type, CallHandler handler);
 
   // How this loop's Extents reaches the disks without a socket.
   ServedDisks& disks();

@@ -18,6 +18,8 @@ namespace cairn::objects {
 inline constexpr uint32_t kPortVersion = 1;
 inline constexpr size_t kFrameHeadBytes = 16;
 inline constexpr size_t kMaxFieldBytes = size_t{1} << 20;
+// Longer fields take several frames. They may have this much, and a status in front.
+inline constexpr size_t kMaxMessageBytes = size_t{8} << 20;
 inline constexpr size_t kMaxHandshakeBytes = 128;
 inline constexpr size_t kNonceBytes = 32;
 inline constexpr uint32_t kMaxFrameBlocks = 128;
@@ -40,6 +42,14 @@ enum class FrameType : uint16_t {
   kPunch = 14,
   kDelete = 15,
   kPull = 16,
+  kMore = 17,
+  // From here on, calls are for DataNode::Serve. These are the store's (src/objects/remote).
+  kVisit = 32,
+  kCatalogRead = 33,
+  kPropose = 34,
+  kAskLeader = 35,
+  kInspect = 36,
+  // Services take numbers from 48 on.
 };
 
 struct FrameHead {

@@ -13,6 +13,8 @@
 
 namespace cairn::objects {
 
+inline constexpr size_t kPortSecretBytes = 32;
+
 // Both ends of a connection must have the same.
 struct PortKey {
   ClusterId cluster;

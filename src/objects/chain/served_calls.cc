@@ -11,6 +11,7 @@ namespace {
 // For each connection.
 constexpr size_t kMaxWaitingReads = 65536;
 constexpr size_t kMaxOrders = 4096;
+constexpr size_t kMaxHandedOn = 4096;
 constexpr size_t kMaxSources = 64;
 
 Status TooManyCalls() { return {StatusCode::kUnavailable, "the data node has too many calls"}; }
@@ -44,8 +45,25 @@ bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
     case FrameType::kPull:
       return OnPull(head.call, fields);
     default:
-      return false;
+      if (head.type < FrameType::kVisit) return false;
+      HandOn(head, fields);
+      return true;
   }
+}
+
+void ServedCalls::HandOn(const FrameHead& head, std::string_view fields) {
+  const auto handler = handlers_.find(head.type);
+  if (handler == handlers_.end() || handler->second == nullptr)
+    return Answer(head.call, {StatusCode::kUnimplemented, "this port does not serve such calls"});
+  if (handed_on_ >= kMaxHandedOn) return Answer(head.call, TooManyCalls());
+  ++handed_on_;
+  const auto respond = [this, call = head.call](CallAnswer answer) {
+    --handed_on_;
+    if (!answer.status.ok()) return Answer(call, answer.status);
+    channel_.Send(FrameType::kAnswer, call, EncodeFields(OkStatus()).append(answer.fields),
+                  std::move(answer.blocks), std::move(answer.loan));
+  };
+  handler->second(channel_.peer(), fields, lifetime_.Guard(respond));
 }
 
 void ServedCalls::Answer(uint32_t call, const Status& status, std::string_view result) {

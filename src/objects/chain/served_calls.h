@@ -10,6 +10,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/objects/chain/budget.h"
+#include "src/objects/chain/call_handler.h"
 #include "src/objects/chain/channel.h"
 #include "src/objects/chain/puller.h"
 #include "src/objects/chain/served_disk.h"
@@ -21,14 +22,14 @@ using Pullers = std::map<const Disk*, std::unique_ptr<Puller>>;
 
 class ServedCalls {
  public:
-  ServedCalls(ServedDisks& disks, Pullers& pullers, Channel& channel)
-      : disks_(disks), pullers_(pullers), channel_(channel) {}
+  ServedCalls(ServedDisks& disks, Pullers& pullers, CallHandlers& handlers, Channel& channel)
+      : disks_(disks), pullers_(pullers), handlers_(handlers), channel_(channel) {}
 
   // Returns false if the frame breaks the protocol.
   bool OnCall(const FrameHead& head, std::string_view fields);
   // Begins the waiting reads for which there is memory.
   void BeginReads();
-  bool is_reading() const { return !reads_.empty() || !busy_.empty(); }
+  bool has_work() const { return !reads_.empty() || !busy_.empty() || handed_on_ > 0; }
 
  private:
   struct ReadCall {
@@ -46,6 +47,7 @@ class ServedCalls {
   bool OnPunch(uint32_t call, std::string_view fields);
   bool OnDelete(uint32_t call, std::string_view fields);
   bool OnPull(uint32_t call, std::string_view fields);
+  void HandOn(const FrameHead& head, std::string_view fields);
   void BeginFirstRead(ServedDisk& disk, Budget::Loan loan);
   // If the result is null, the call has been answered. Otherwise Settle must answer it.
   ServedDisk* Admit(uint32_t call, DiskId disk);
@@ -55,12 +57,14 @@ class ServedCalls {
 
   ServedDisks& disks_;
   Pullers& pullers_;
+  CallHandlers& handlers_;
   Channel& channel_;
   std::deque<ReadCall> reads_;             // that wait for memory
   std::map<uint64_t, Budget::Loan> busy_;  // the reads that a disk has, by a number of ours
   uint64_t last_read_ = 0;
   size_t busy_bytes_ = 0;
   size_t orders_ = 0;
+  size_t handed_on_ = 0;  // calls that a CallHandler has
   Budget::Ticket ticket_;
   Lifetime lifetime_;
 };

@@ -87,6 +87,8 @@ class Client {
   // uses. Either loop may destroy it.
   using Looker = absl::AnyInvocable<Result<std::string>(mvcc::Store&)>;
   virtual void Look(Looker look, Done<std::string> done) = 0;
+  // A Look that also works outside the members: see inspections.h.
+  virtual void Inspect(std::string question, Done<std::string> done);
 };
 
 }  // namespace cairn::objects

@@ -62,6 +62,7 @@ class FixedSession final : public Session {
     return std::make_unique<Draft>(catalog_, catalog_.NewHandle(id()));
   }
   void SetExtents(Extents*) override {}
+  void SetPlacement(std::string, bool) override {}
   void Pin(const pb::SliceList&, Done<std::unique_ptr<Held>>) override {}
   void Create(std::vector<DiskId>, Done<Chain>) override {}
   void Seal(ExtentId, uint32_t) override {}

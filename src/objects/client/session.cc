@@ -8,8 +8,7 @@
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/objects/client/client.h"
-#include "src/objects/ledger/placement.h"
-#include "src/objects/ledger/records.h"
+#include "src/objects/client/inspections.h"
 #include "src/store/lease/query.h"
 
 namespace cairn::objects {
@@ -29,31 +28,6 @@ Chain ChainOfReply(ExtentId extent, const pb::LedgerReply& reply) {
   return chain;
 }
 
-Result<std::string> LookUpExtent(mvcc::Store& store, ExtentId extent) {
-  pb::ExtentRecord record;
-  const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
-  if (!found.ok()) return found.status();
-  if (!*found || record.random() != extent.random || IsDead(record)) {
-    return Status(StatusCode::kNotFound, "the extent was freed");
-  }
-  pb::LedgerReply reply;
-  DescribeChain(record, ReadNodes(store), &reply);
-  return reply.SerializeAsString();
-}
-
-// One byte for each extent, which is 1 if it should be sealed.
-Result<std::string> ReviewExtents(mvcc::Store& store, const std::vector<ExtentId>& extents) {
-  const NodeRecords nodes = ReadNodes(store);
-  std::string verdicts;
-  pb::ExtentRecord record;
-  for (const ExtentId extent : extents) {
-    const Result<bool> found = ReadRecord(store, LedgerKey::Extent(extent.number), &record);
-    if (!found.ok()) return found.status();
-    verdicts.push_back(*found && ShouldRetire(record, nodes) ? 1 : 0);
-  }
-  return verdicts;
-}
-
 class StoreSession final : public Session {
  public:
   StoreSession(env::Executor& executor, Client& client, SessionOptions options)
@@ -65,6 +39,10 @@ class StoreSession final : public Session {
   ~StoreSession() override { client_.SetSession(nullptr); }
 
   void SetExtents(Extents* extents) override { extents_ = extents; }
+  void SetPlacement(std::string node, bool never_alone) override {
+    options_.node = std::move(node);
+    options_.never_alone = never_alone;
+  }
   SessionId id() const override { return id_; }
 
   std::unique_ptr<Held> Hold() override {
@@ -125,8 +103,8 @@ class StoreSession final : public Session {
   }
 
   void Locate(ExtentId extent, Done<Chain> done) override {
-    client_.Look(
-        [extent](mvcc::Store& store) { return LookUpExtent(store, extent); },
+    client_.Inspect(
+        EncodeInspection(Inspection::kLocate, {&extent, 1}),
         lifetime_.Guard([extent, done = std::move(done)](const Result<std::string>& bytes) mutable {
           const Result<pb::LedgerReply> reply = DecodeLedgerReply(bytes);
           if (!reply.ok()) return done(reply.status());
@@ -257,18 +235,19 @@ class StoreSession final : public Session {
   void Review() {
     if (open_.empty() || std::exchange(reviewing_, true)) return;
     const std::vector<ExtentId> open(open_.begin(), open_.end());
-    client_.Look([open](mvcc::Store& store) { return ReviewExtents(store, open); },
-                 lifetime_.Guard([this, open](const Result<std::string>& verdicts) {
-                   reviewing_ = false;
-                   for (size_t i = 0; verdicts.ok() && i < open.size(); ++i) {
-                     if ((*verdicts)[i] == 1 && extents_ != nullptr) extents_->Retire(open[i]);
-                   }
-                 }));
+    client_.Inspect(EncodeInspection(Inspection::kReview, open),
+                    lifetime_.Guard([this, open](const Result<std::string>& verdicts) {
+                      reviewing_ = false;
+                      if (!verdicts.ok() || verdicts->size() != open.size()) return;
+                      for (size_t i = 0; i < open.size(); ++i) {
+                        if ((*verdicts)[i] == 1 && extents_ != nullptr) extents_->Retire(open[i]);
+                      }
+                    }));
   }
 
   env::Executor& executor_;
   Client& client_;
-  const SessionOptions options_;
+  SessionOptions options_;
   Extents* extents_ = nullptr;
   SessionId id_;  // 0 while Open is tried
   uint64_t last_handle_ = 0;

@@ -40,6 +40,8 @@ class Session : public LedgerClient {
                                        SessionOptions options);
   // `extents` hears when the session ends. Null removes it.
   virtual void SetExtents(Extents* extents) = 0;
+  // Changes these two of its options.
+  virtual void SetPlacement(std::string node, bool never_alone) = 0;
 
   // 0: there is none at the moment.
   virtual SessionId id() const = 0;

@@ -4,7 +4,9 @@
 #include <vector>
 
 #include "src/base/log.h"
+#include "src/base/text.h"
 #include "src/objects/chain/new_extents.h"
+#include "src/objects/remote/store_calls.h"
 
 namespace cairn::objects {
 
@@ -28,8 +30,9 @@ Status DataLoop::Build() {
   }
   port_.emplace(Port{env.executor, network_ ? *network_ : env.network, options_.port});
   if (Status s = options_.disks.empty() ? OkStatus() : ServeDisks(); !s.ok()) return s;
-  if (!options_.writes) return OkStatus();
   client_ = Client::Create(env.executor, main_, options_.client);
+  if (data_node_) ServeStore(*data_node_, *client_, options_.session.never_alone);
+  if (!options_.writes) return OkStatus();
   SessionOptions session = options_.session;
   session.node = options_.name;
   session_ = Session::Make(env.executor, *client_, std::move(session));
@@ -42,7 +45,8 @@ Status DataLoop::ServeDisks() {
   CHECK(!options_.listen.empty(), "disks need a data port");
   data_node_.emplace(*port_);
   for (const env::Address& address : options_.listen) {
-    const Result<env::Address> bound = data_node_->Listen(address);
+    const Result<env::Address> bound =
+        bound_.text.empty() ? ListenAsBefore(address) : data_node_->Listen(address);
     if (!bound.ok()) return bound.status();
     log::Info("serving the data port", {{"address", bound->text}});
     if (bound_.text.empty()) bound_ = *bound;
@@ -59,6 +63,25 @@ Status DataLoop::ServeDisks() {
     main_.Post(lifetime_.Guard([this, list = std::move(changed)] { hooks_.disks_changed(list); }));
   });
   return OkStatus();
+}
+
+Result<env::Address> DataLoop::ListenAsBefore(const env::Address& address) {
+  if (!address.text.ends_with(":0") || options_.mounts_folder.empty())
+    return data_node_->Listen(address);
+  env::FileSystem& files = loop_->env().files;
+  const std::string note = options_.mounts_folder + "/port";
+  if (const Result<std::string> before = env::ReadWholeFile(files, note); before.ok()) {
+    const std::string host = address.text.substr(0, address.text.size() - 1);
+    Result<env::Address> again = data_node_->Listen({host + std::string(Trim(*before))});
+    if (again.ok()) return again;
+  }
+  Result<env::Address> bound = data_node_->Listen(address);
+  if (!bound.ok()) return bound;
+  Status noted = files.CreateDirectories(options_.mounts_folder);
+  if (noted.ok())
+    noted = env::ReplaceFile(files, note, bound->text.substr(bound->text.rfind(':') + 1) + "\n");
+  if (!noted.ok()) log::Warn("the next start will have another data port", {{"error", noted}});
+  return bound;
 }
 
 void DataLoop::Start() {

@@ -29,7 +29,7 @@ class DataLoop {
   Status Build();
   // The first address of the data port.
   const env::Address& bound() const { return bound_; }
-  Client* client() { return client_.get(); }  // null unless the node writes
+  Client* client() { return client_.get(); }
   Writer writer() { return {loop_->env(), *client_, *session_, *extents_}; }
 
   void Start();
@@ -39,6 +39,7 @@ class DataLoop {
 
  private:
   Status ServeDisks();
+  Result<env::Address> ListenAsBefore(const env::Address& address);
   void Tick();
 
   env::Executor& main_;

@@ -20,7 +20,6 @@ namespace {
 constexpr env::Duration kProposalPatience = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
 constexpr env::Duration kBetweenLooks = env::seconds(1);
-constexpr size_t kPortSecretBytes = 32;
 
 class HostedNode final : public Node {
  public:

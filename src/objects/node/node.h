@@ -20,8 +20,7 @@
 #include "src/base/status.h"
 #include "src/env/side_loop.h"
 #include "src/objects/chain/port.h"
-#include "src/objects/client/client.h"
-#include "src/objects/client/session.h"
+#include "src/objects/client/writer.h"
 #include "src/objects/manager/manager.h"
 
 namespace cairn::member {
@@ -42,7 +41,9 @@ struct NodeOptions {
   std::string log_path{};
   size_t open_files = 64;
 
-  std::vector<env::Address> listen{};  // the data port; not empty if there are disks
+  // The data port; not empty if there are disks. For the port 0 it takes that of its last start, if
+  // that is free and noted in `mounts_folder`. So tokens outlast a restart of all members.
+  std::vector<env::Address> listen{};
   // Not set: the host of the member's peer URL, with the port of the first of `listen`.
   std::optional<env::Address> advertise{};
   // Puts the data port's TLS around the network of a loop. Null: no TLS.
@@ -54,14 +55,6 @@ struct NodeOptions {
   ManagerOptions manager{};
 };
 
-// What a gateway needs. It all belongs to the data loop, and stays while the store is away.
-struct Writer {
-  env::Env env;  // without TLS
-  Client& client;
-  Session& session;
-  Extents& extents;
-};
-
 class Node {
  public:
   // Opens the data port. `loops` is used only during the call. `host` must outlive the node, but no
@@ -70,7 +63,8 @@ class Node {
                                             NodeOptions options);
   virtual ~Node() = default;
 
-  // Only with NodeOptions::writes. Between Start and Stop, reach it by Post alone.
+  // Only with NodeOptions::writes. It is the data loop's: between Start and Stop, reach it by Post
+  // alone.
   virtual Writer writer() = 0;
   virtual void Start() = 0;
   // Waits for the data loop's current turn, which is its last.

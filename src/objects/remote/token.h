@@ -1,0 +1,28 @@
+// Token: all that a process outside the members needs to reach the store `files`. It has the data
+// port's secret, so it opens that whole store, and every extent. `cairn node add` writes one.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/objects/chain/port.h"
+
+namespace cairn::objects {
+
+struct Token {
+  std::string name;  // of its holder; it proves nothing
+  PortKey key;
+  std::vector<env::Address> members;  // their data ports, when the token was made
+};
+
+// 1 to 63 letters, digits, dots, dashes and underscores.
+Status CheckNodeName(std::string_view name);
+
+// The text of a token file (docs/reference/formats/data-port.md#tokens).
+std::string FormatToken(const Token& token);
+// InvalidArgument says what is wrong, and never shows a part of the text.
+Result<Token> ParseToken(std::string_view text);
+
+}  // namespace cairn::objects
