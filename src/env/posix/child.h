@@ -1,6 +1,7 @@
 // Child: a program that this process has started. Any thread may start one. Needs Linux 5.3.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -10,28 +11,9 @@
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/env/posix/descriptor.h"
 
 namespace cairn::env::posix {
-
-// Owns a file descriptor.
-class Descriptor {
- public:
-  Descriptor() = default;
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Descriptor() { Close(); }
-
-  int get() const { return fd_; }  // -1: none
-  bool is_open() const { return fd_ >= 0; }
-  void Close();
-
- private:
-  int fd_ = -1;
-};
 
 // Both ends block, and are closed by exec.
 struct PipeEnds {
@@ -132,8 +114,7 @@ class Child {
   int pid_ = -1;
   bool own_group_ = false;
   Descriptor pidfd_;
-  Guardian::Groups* groups_ = nullptr;
-  size_t slot_ = 0;
+  std::atomic<int>* guarded_ = nullptr;  // its place in the guardian's table
 };
 
 // The first executable file of this name in the folders of `search_path`, which is like $PATH. A

@@ -19,6 +19,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/env/posix/descriptor.h"
 #include "src/env/posix/error.h"
 
 namespace cairn::env::posix {
@@ -38,20 +39,6 @@ auto Retry(Call call) {
   } while (result == -1 && errno == EINTR);
   return result;
 }
-
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& o) noexcept : fd_(std::exchange(o.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&&) = delete;
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 int OpenRetry(const std::string& path, int flags) {
   return Retry([&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); });
