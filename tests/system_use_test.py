@@ -13,7 +13,8 @@ from sources import check_all, includes_of, is_test
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
-                        "src/services/etcd/migration/")
+                        "src/services/etcd/migration/", "src/services/jobs/local/",
+                        "src/services/jobs/programs/")
 
 PURE = "src/raft/"
 # Standard headers that the core must not include, because it could then not be replayed.

@@ -1,0 +1,29 @@
+// Confinement: puts a sandbox and limits around the processes of one attempt.
+#pragma once
+
+#include <string>
+
+#include "src/base/status.h"
+#include "src/env/posix/child.h"
+
+namespace cairn::jobs {
+
+// Absolute paths, which must be the same inside the sandbox. They all exist.
+struct ProgramFolders {
+  std::string writable;   // has the working directory and TMPDIR
+  std::string read_only;  // the shipped files; may be empty
+};
+
+// Called on the task's thread. Two processes may run at once: a mapper and a combiner.
+class Confinement {
+ public:
+  virtual ~Confinement() = default;
+  // Changes how a process is started, just before it is. `child.program` is an absolute path, and
+  // `child.folder` the working directory. Descriptors 0, 1 and 2 are set.
+  virtual Status Wrap(const ProgramFolders& folders, env::posix::ChildOptions& child) = 0;
+  // Called about once a second while a process runs, and after each has ended. An error ends the
+  // process, and is given as the cause. It continues "the mapper ...": "used over 1 GiB of memory".
+  virtual Status Check() = 0;
+};
+
+}  // namespace cairn::jobs
