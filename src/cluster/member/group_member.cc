@@ -172,6 +172,11 @@ void GroupMember::AnswerQuestions() {
         if (comparison_ && leader::IsComparisonQuestion(query)) {
           return comparison_->Answer(term, query, std::move(answer));
         }
+        const auto own = query.empty() ? query_handlers_.end()
+                                       : query_handlers_.find(command::QueryKind(query.front()));
+        if (own != query_handlers_.end() && own->second) {
+          return own->second(term, query, std::move(answer));
+        }
         leases_->keeper().Handle(term, query, std::move(answer));
       });
   replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,6 +25,7 @@
 #include "src/env/env.h"
 #include "src/net/transport/transport.h"
 #include "src/replication/replica/replica.h"
+#include "src/store/command/query_kind.h"
 #include "src/store/mvcc/observer_list.h"
 
 namespace cairn::member {
@@ -74,6 +76,11 @@ class GroupMember final {
 
   // Called when the leader changes or the replica stops.
   mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
+  // Lets a service answer the queries to the leader (Replica::AskLeader) that begin with the byte
+  // `kind`. It takes one of the numbers of its commands. A null handler ends that.
+  void SetQueryHandler(command::QueryKind kind, replica::Replica::QueryHandler handler) {
+    query_handlers_[kind] = std::move(handler);
+  }
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
@@ -124,6 +131,7 @@ class GroupMember final {
   std::optional<Plea> plea_;             // from Start on
   bool serves_ = false;
   mvcc::ObserverList<> replica_observers_;
+  std::map<command::QueryKind, replica::Replica::QueryHandler> query_handlers_;
   // Declared in order of creation; each uses only those above it.
   GroupScope scope_;
   const env::Env env_;

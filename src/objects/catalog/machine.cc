@@ -59,6 +59,8 @@ class FilesMachine final : public apply::KindApplier {
     }
   }
 
+  Ledger& ledger() { return *ledger_; }
+
  private:
   Result<std::string> ApplyBatch(apply::Context& context, std::string_view body) {
     if (!ParseRecord(body, &batch_) || !IsTime(batch_.time())) return command::Malformed();
@@ -114,6 +116,10 @@ Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease
   store.ExpectReadsBeforeWrites();
   return std::unique_ptr<apply::KindApplier>(
       std::make_unique<FilesMachine>(store, lessor, alarms, *std::move(ledger)));
+}
+
+Ledger& LedgerOf(apply::KindApplier& machine) {
+  return static_cast<FilesMachine&>(machine).ledger();
 }
 
 }  // namespace cairn::objects

@@ -12,8 +12,14 @@
 
 namespace cairn::objects {
 
+class Ledger;
+
 // For member::StoreKind::make. The arguments outlive the machine.
 Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease::Lessor& lessor,
                                                        alarm::Alarms& alarms);
+
+// For a service that puts its own machine in front of one from NewMachine, and keeps records in the
+// same store. Its keys must begin with a letter of their own.
+Ledger& LedgerOf(apply::KindApplier& machine);
 
 }  // namespace cairn::objects

@@ -37,7 +37,7 @@ Call::~Call() {
 
 void Call::Start(const http::RawRequest& raw) {
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
-  if (request_.bucket == "_cairn") return AnswerOwnPath();
+  if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerHealth();
   if (auto error = ReadCredentials(request_, &credentials_)) return Fail(*error);
   const auto known = context_.secrets.find(
       absl::string_view(credentials_.access_key.data(), credentials_.access_key.size()));
@@ -46,9 +46,17 @@ void Call::Start(const http::RawRequest& raw) {
   Run();
 }
 
-void Call::AnswerOwnPath() {
+const OwnPath* Call::FindOwnPath() const {
+  const std::string_view name = std::string_view(request_.key).substr(0, request_.key.find('/'));
+  for (const OwnPath& path : context_.options.own_paths) {
+    if (path.name == name) return &path;
+  }
+  return nullptr;
+}
+
+void Call::AnswerHealth() {
   if (request_.key != "health") {
-    return Fail(ErrorCode::kNoSuchKey, "the only path below /_cairn/ is /_cairn/health");
+    return Fail(ErrorCode::kNoSuchKey, "there is no such path below /_cairn/; try /_cairn/health");
   }
   if (request_.raw.method != "GET" && request_.raw.method != "HEAD") {
     return Fail(ErrorCode::kMethodNotAllowed, "/_cairn/health takes GET and HEAD");
@@ -85,6 +93,7 @@ MaybeError Call::Verify(const KnownSecret& known) {
 }
 
 void Call::Run() {
+  if (request_.bucket == "_cairn") return FindOwnPath()->serve(*this);
   Operation chosen{};
   if (auto error = Dispatch(request_, &chosen)) return Fail(*error);
   operation_ = static_cast<size_t>(chosen);

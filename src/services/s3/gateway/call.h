@@ -134,7 +134,8 @@ class Call final : public http::AnswerMaker {
     };
   }
 
-  void AnswerOwnPath();
+  const OwnPath* FindOwnPath() const;
+  void AnswerHealth();
   void FetchSecret();
   MaybeError Verify(const KnownSecret& known);
   void Run();

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -22,6 +23,15 @@ class Session;
 
 namespace cairn::s3 {
 
+class Call;
+
+// Another service's part of the gateway: /_cairn/NAME, and all below it.
+struct OwnPath {
+  std::string name;
+  // Gets each request whose signature is right. It answers as an operation does (call.h).
+  std::function<void(Call&)> serve;
+};
+
 struct GatewayOptions {
   std::string region;  // empty: every region is accepted, and answers name us-east-1
   std::string domain;  // not empty: the host BUCKET.DOMAIN names a bucket
@@ -34,6 +44,7 @@ struct GatewayOptions {
   // A download that lasts longer gives its slices to the session. Keep it at half of the trash's
   // time at most.
   env::Duration pin_after = env::seconds(60);
+  std::vector<OwnPath> own_paths;
 };
 
 // A plain value, so it may be posted to another loop.

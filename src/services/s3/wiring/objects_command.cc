@@ -111,6 +111,7 @@ Printed AddKey(RootClient& cluster, const Arguments& given) {
   key.set_name(given.names[0]);
   key.set_account(given.flags.contains("account") ? given.Flag("account") : "default");
   key.set_read_only(given.flags.contains("read-only"));
+  key.set_jobs(given.flags.contains("jobs"));
   for (const Status& s : {CheckOwnName("the name", key.name()),
                           CheckOwnName("--account", key.account()), ReadGrants(given, &key)}) {
     if (!s.ok()) return s;
@@ -146,7 +147,8 @@ Printed ListKeys(RootClient& cluster, const Arguments&) {
     for (const catalogpb::Grant& grant : key.grants())
       places.push_back(grant.bucket() + "/" + grant.prefix() + "*");
     rows.push_back({key.name(), key.id(), key.account(), DayOf(key.created()),
-                    key.read_only() ? "read" : "write", places.empty() ? "*" : Join(places, ",")});
+                    std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : ""),
+                    places.empty() ? "*" : Join(places, ",")});
   }
   std::sort(rows.begin() + 1, rows.end());
   return monitor::Table(rows);
@@ -228,7 +230,7 @@ struct Verb {
 };
 
 constexpr Verb kVerbs[] = {
-    {"key", "add", AddKey, "NAME", "account= read-only buckets= prefixes="},
+    {"key", "add", AddKey, "NAME", "account= read-only jobs buckets= prefixes="},
     {"key", "ls", ListKeys},
     {"key", "rm", RemoveKey, "NAME"},
     {"bucket", "ls", ListBuckets},
@@ -312,6 +314,7 @@ std::string ObjectsUsage() {
          "\n"
          "  --account NAME     key add: who owns its buckets; default: default\n"
          "  --read-only        key add: it may not write\n"
+         "  --jobs             key add: it may run jobs, and so programs on the workers\n"
          "  --buckets NAMES    key add: only these buckets, with commas\n"
          "  --prefixes LIST    key add: only objects that begin so, in each of those buckets\n"
          "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +

@@ -1,0 +1,56 @@
+// The keys of the records of jobs, and how to read them. docs/reference/formats/jobs.md lists them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proto/cairn/jobs.pb.h"
+#include "src/base/status.h"
+
+namespace cairn::mvcc {
+class Store;
+}
+
+namespace cairn::jobs {
+
+namespace keys {
+
+inline constexpr std::string_view kState = "Js";
+
+std::string Job(uint64_t job);
+std::string Token(std::string_view account, std::string_view token);
+std::string Description(uint64_t job);
+std::string File(uint64_t job, uint32_t file);
+std::string Task(uint64_t job, bool reduce, uint32_t index);
+
+}  // namespace keys
+
+// Such as "job_1798292168_0003". The time tells apart the jobs before and after a restore.
+std::string JobIdText(uint64_t job, int64_t submitted);
+// Takes that text, or only its last number.
+std::optional<uint64_t> JobOfText(std::string_view text);
+
+inline bool HasEnded(const jobspb::Job& job) { return job.state() > jobspb::Job::RUNNING; }
+inline const jobspb::Stage& StageOf(const jobspb::Job& job, bool reduce) {
+  return reduce ? job.reduces() : job.maps();
+}
+// These two know that a new round opens all reduces.
+jobspb::Task::State StateOf(const jobspb::Job& job, bool reduce, const jobspb::Task& task);
+uint32_t RoundOf(const jobspb::Job& job, bool reduce, const jobspb::Task& task);
+// Whether all tasks have the results that the output needs.
+bool IsComplete(const jobspb::Job& job);
+// Whether an ended job has no bytes but its logs.
+bool IsClean(const jobspb::Job& job);
+
+// ---- On the store's loop. Errors come from its files.
+
+// Up to `limit` jobs in the order of their ids, from `first` on.
+Result<std::vector<jobspb::Job>> ReadJobs(mvcc::Store& store, uint64_t first = 0,
+                                          size_t limit = SIZE_MAX);
+// A reduce that nothing has happened to has the empty record.
+Result<jobspb::Task> ReadTask(mvcc::Store& store, uint64_t job, bool reduce, uint32_t index);
+
+}  // namespace cairn::jobs

@@ -1,0 +1,44 @@
+// HostedPlanner: puts the planner on a member. Use it on the main loop. A member takes part in jobs
+// with these three, also in the simulator:
+//
+//     jobs::AddToStoreKind(host_options);               // after objects::AddStoreKind
+//     gateway_options.own_paths = {jobs::ApiPath({})};  // api/api.h
+//     jobs::HostedPlanner planner(executor, host, self, {});
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "src/base/types.h"
+#include "src/cluster/member/service_store.h"
+#include "src/services/jobs/planner/options.h"
+
+namespace cairn::member {
+struct HostOptions;
+}
+
+namespace cairn::jobs {
+
+class Planner;
+
+// Lets the store `files` apply the commands of jobs. Every member needs this.
+void AddToStoreKind(member::HostOptions& options);
+
+class HostedPlanner {
+ public:
+  // `host` must outlive this object, but no further turn.
+  HostedPlanner(env::Executor& executor, member::Host& host, NodeId self,
+                const PlannerOptions& options);
+  ~HostedPlanner();
+
+  // Null unless this member leads the store `files`. Valid in this turn.
+  const Planner* planner() const;
+
+ private:
+  class Copy;
+
+  std::unique_ptr<Copy> copy_;  // while this member's copy is open
+  std::optional<member::ServiceStore> store_;
+};
+
+}  // namespace cairn::jobs
