@@ -30,6 +30,8 @@ struct AttemptSetup {
   // Spec::shipped, with the paths of local copies. Other attempts share these, so never change them.
   std::vector<Shipped> shipped;
   const Progress& progress;
+  // It exists, and all attempts of the job on this worker share it. It is removed after the last.
+  std::string job_folder;
 };
 
 class AttemptPrograms : public Programs {
@@ -46,19 +48,20 @@ using MakePrograms = std::function<Result<std::unique_ptr<AttemptPrograms>>(cons
 
 struct WorkerOptions {
   std::string name{};    // for the status page
-  std::string folder{};  // its own: it is locked, and emptied at the start
+  std::string folder{};  // it is locked; what an earlier worker has left there is removed
   uint32_t slots = 1;
   // For all that it keeps in `folder`, but for the programs' own files. 0: no limit but the disk.
   uint64_t disk_bytes = 0;
+  // An attempt fails before it leaves less free space. At most a twentieth of the disk is kept free.
+  uint64_t free_bytes = uint64_t{1} << 30;
   MakePrograms make_programs{};
   // Removes a folder in which programs have worked. It must not follow symbolic links, and must cope
   // with any permissions. Any thread calls it. Null: env::RemoveTree, which is for the simulator.
   std::function<Status(const std::string& path)> remove_tree{};
 
   Buffers buffers{};  // all workers of a cluster must have the same
-  // A reducer reports a map file as lost when it could not fetch it for so long.
-  env::Duration fetch_patience = env::seconds(10);
-  env::Duration heartbeat = env::milliseconds(500);  // while attempts run
+  // How long a transfer is tried again. Then the attempt fails, or the map file counts as lost.
+  env::Duration patience = env::seconds(10);
   env::Duration retry = env::milliseconds(100);
 };
 
@@ -68,13 +71,15 @@ class Worker {
   // another process has the folder.
   static Result<std::unique_ptr<Worker>> Make(const objects::Writer& writer, objects::Port& port,
                                               objects::DataNode& server, WorkerOptions options);
-  // Cancels the attempts, waits for their threads, and empties the folder. The planner notices it
-  // when the session ends.
+  // Cancels the attempts, waits for their threads, and empties the folder.
   virtual ~Worker() = default;
 
   // It takes no task before the first call. `address`: how other workers reach `server`. `near`:
   // objects::Contact::near.
   virtual void SetPlace(env::Address address, std::string near) = 0;
+  // Cancels the attempts and tells the planner, so that others take over at once. `done` runs when
+  // the planner has answered, or has failed to. It may destroy the worker.
+  virtual void Leave(env::Task done) = 0;
 };
 
 }  // namespace cairn::jobs
