@@ -1,0 +1,2 @@
+# What members and programs share. It goes into libcairn-sqlite.so, so it must not use protobuf.
+cairn_library(volumes_format SOURCES block.cc messages.cc DEPS cairn_base)
