@@ -22,6 +22,11 @@ namespace cairn::placement {
 // The store of the first group. It is not in the map.
 inline constexpr std::string_view kDefaultStore = "default";
 inline constexpr std::string_view kEtcdKind = "etcd";
+inline constexpr std::string_view kVolumeKind = "volume";
+// Whether stores of this kind are served on etcd's port, and have its users.
+constexpr bool HasEtcdApi(std::string_view kind) {
+  return kind == kEtcdKind || kind == kVolumeKind;
+}
 inline constexpr uint32_t kDefaultCopies = 3;
 // As a number of copies: one on each member that votes and holds data.
 inline constexpr uint32_t kEverywhere = 0;

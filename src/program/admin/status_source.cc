@@ -86,7 +86,7 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     copy->set_failure(monitor::Printable(failure.message()));
     copy->set_quota_bytes(std::max<int64_t>(source.carrier.front_end().QuotaOf(id), 0));
     if (group != nullptr) DescribeCopy(source, *group, copy);
-    if (record.kind != placement::kEtcdKind) continue;
+    if (!placement::HasEtcdApi(record.kind)) continue;
     if (group != nullptr) copy->set_users(group->directory().enabled());
     for (const std::string& url : source.carrier.ClientUrlsOf(record.name))
       copy->add_client_urls(monitor::Printable(url));

@@ -232,6 +232,7 @@ Status ServerImpl::StartServices() {
     if (!running.ok()) return running.status();
     if (*running != nullptr) services_.push_back(*std::move(running));
   }
+  for (const auto& service : services_) service->OnCarrierStarted(carrier());
   return OkStatus();
 }
 

@@ -93,6 +93,8 @@ class Running {
   // Adds to /metrics.
   virtual void AddMetrics(MetricsText* page) const = 0;
   virtual std::vector<RootCall> RootCalls() { return {}; }
+  // For a service on etcd's port: `carrier` has started (etcd::Carrier), and may outlive this object.
+  virtual void OnCarrierStarted(Running& /*carrier*/) {}
 };
 
 // A service with checked settings. Every member has one of each service, also if it opens no port

@@ -36,7 +36,7 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
       return Invalid("there is no kind of store called " + Quoted(store.kind));
     }
     const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;
-    if (reserved && store.name != store.kind) {
+    if (reserved && store.name != store.kind && !placement::HasEtcdApi(store.name)) {
       return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
     }
     if (map_.map().all().size() >= kMaxStores && map_.map().Find(store.name) == nullptr) {
@@ -44,6 +44,9 @@ void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
                     "a cluster can have at most " + std::to_string(kMaxStores) + " named stores");
     }
     GroupMember& group = *map_.first();
+    if (store.kind == placement::kVolumeKind) {
+      if (Status s = group.versions().Check(version::kObjects); !s.ok()) return s;
+    }
     for (const NodeId id : store.where.members) {
       // Its copy would plead, and a new group may have no majority without it.
       if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&

@@ -22,6 +22,7 @@ struct Options {
   std::string password;
   env::Duration dial_timeout = env::seconds(2);
   env::Duration command_timeout = env::seconds(5);
+  std::string store = {};  // the named store that gRPC calls are for; no flag sets it
 };
 
 // The lines of a command's help for all flags but --endpoints.

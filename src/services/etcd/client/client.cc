@@ -46,7 +46,8 @@ class Client::Channel final : private http::UnaryReceiver {
       : executor_(dialer.env().executor),
         options_(dialer.options()),
         token_(token),
-        grpc_(dialer.env(), dialer.DialGrpc(endpoint), GrpcOptions(endpoint, token), nullptr) {}
+        grpc_(dialer.env(), dialer.DialGrpc(endpoint), GrpcOptions(endpoint, token, options_.store),
+              nullptr) {}
   ~Channel() override { executor_.Cancel(look_); }
 
   bool Takes(const std::string& token) const { return grpc_.open() && !silent_ && token == token_; }
@@ -121,11 +122,12 @@ class Client::Channel final : private http::UnaryReceiver {
     }
   }
 
-  static http::ClientOptions GrpcOptions(const membership::Url& endpoint,
-                                         const std::string& token) {
+  static http::ClientOptions GrpcOptions(const membership::Url& endpoint, const std::string& token,
+                                         const std::string& store) {
     http::ClientOptions options;
     options.authority = HostOf(endpoint);
     if (!token.empty()) options.metadata = {{"token", token}};
+    if (!store.empty()) options.metadata.emplace_back("cairn-store", store);
     return options;
   }
 

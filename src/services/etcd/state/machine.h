@@ -20,7 +20,8 @@ namespace cairn::etcd {
 class GuardApplier;
 struct LateTxn;
 
-class Machine final : public apply::KindApplier {
+// A kind of store that builds on this one derives from it, and takes its own commands first.
+class Machine : public apply::KindApplier {
  public:
   // Everything passed here must outlive the machine. Load `lessor` before the first entry.
   // Only the first group has commands for members, versions and the map.

@@ -68,6 +68,11 @@ void EtcdFrontEnd::ExtendFirst(std::function<void(StoreApi&)> extend) {
   extensions_.emplace_back(std::move(extend))(*first());
 }
 
+void EtcdFrontEnd::ExtendAll(std::function<void(StoreApi&)> extend) {
+  for (auto& [id, api] : apis_) extend(api);
+  extensions_of_all_.push_back(std::move(extend));
+}
+
 int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
   const placement::StoreRecord* const store = host_.stores().Find(group);
   return store != nullptr && store->quota_bytes != 0 ? store->quota_bytes
@@ -119,12 +124,13 @@ std::vector<membership::Member> EtcdFrontEnd::CopiesOf(member::GroupMember& grou
 }
 
 void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
-  if (group.kind() != placement::kEtcdKind) return;
+  if (!placement::HasEtcdApi(group.kind())) return;
   StoreApi& api =
       apis_
           .try_emplace(group.id(), group, logins_->For(group.directory(), RealmOf(group)),
                        SurroundingsOf(group))
           .first->second;
+  for (const auto& extend : extensions_of_all_) extend(api);
   if (group.id() != kFirstGroup) return;
   for (const auto& extend : extensions_) extend(api);
 }

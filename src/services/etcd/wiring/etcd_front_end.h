@@ -54,6 +54,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
   StoreApi* first();
   // Runs `extend` for that API now, and whenever it is made anew.
   void ExtendFirst(std::function<void(StoreApi&)> extend);
+  // The same for the API of every store.
+  void ExtendAll(std::function<void(StoreApi&)> extend);
   // Like GroupMember::replica_observers, for the default store. They stay when it opens anew.
   mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
   const DurationHistogram& syncs() const { return syncs_; }
@@ -86,7 +88,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   std::unique_ptr<auth::Logins> logins_;
   const std::shared_ptr<Budgets> budgets_;
   DurationHistogram syncs_{ApiStats::kDiskBounds};
-  std::vector<std::function<void(StoreApi&)>> extensions_;
+  std::vector<std::function<void(StoreApi&)>> extensions_, extensions_of_all_;
   mvcc::ObserverList<> replica_observers_;
   StoreApis apis_;
   StoreRouter router_;

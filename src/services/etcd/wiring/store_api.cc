@@ -29,6 +29,13 @@ backup::Source BackupSourceOf(const member::Host& host, member::GroupMember& gro
                         .sent = std::move(sent),
                         .left_out = [&host, &group] { return OtherStores(host, group.id()); }};
   if (group.damage().ok()) source.open = group.files_kind().open_to_read;
+  // etcd's file has no place for the kind, so nothing could make such a store of it again.
+  if (group.kind() != placement::kEtcdKind) {
+    source.open = [](env::FileSystem&, const std::string&) {
+      return Status(StatusCode::kFailedPrecondition,
+                    "cairn: only `cairn backup` can save this kind of store");
+    };
+  }
   return source;
 }
 

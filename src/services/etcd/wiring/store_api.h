@@ -45,6 +45,8 @@ class StoreApi {
   EtcdApi& services() { return api_; }
   auth::Login& login() { return *login_; }
   http::Site& site() { return site_; }
+  // Keeps a further service on site(). It ends after its calls, and before etcd's services.
+  void Keep(std::shared_ptr<void> service) { kept_.push_back(std::move(service)); }
   bool caught_up() const { return api_.catch_up().done(); }
 
   // Whether new calls should come to this copy. The default store has one on each member, so it
@@ -73,6 +75,7 @@ class StoreApi {
   const env::Duration election_timeout_;
   http::Site site_;
   EtcdApi api_;
+  std::vector<std::shared_ptr<void>> kept_;
   bool serves_ = false, retired_ = false, had_leader_ = false;
   // Clients should notice neither the first election nor a handover, as in a move. So a leader
   // counts as missing only from this time on.

@@ -27,7 +27,7 @@ void AddStoreKind(member::HostOptions& options) {
 }
 
 Machine& MachineOf(member::GroupMember& group) {
-  CHECK(group.kind() == placement::kEtcdKind);
+  CHECK(placement::HasEtcdApi(group.kind()));
   return static_cast<Machine&>(group.kind_applier());
 }
 

@@ -8,7 +8,7 @@
 namespace cairn::etcd {
 
 void AddStoreKind(member::HostOptions& options);
-// `group` must be of etcd's kind.
+// `group` must be of etcd's kind, or of one that builds on it.
 Machine& MachineOf(member::GroupMember& group);
 
 }  // namespace cairn::etcd

@@ -94,7 +94,7 @@ StoreRouter::Started StoreRouter::Lead(const http::CallInfo& info, relay::Search
   const placement::StoreRecord* const store =
       search.group ? map.Find(*search.group) : map.Find(info.site);
   if (store == nullptr) return search.group ? NoSuchStore(info.site) : Inquire(info.site, search);
-  if (store->kind != placement::kEtcdKind) {
+  if (!placement::HasEtcdApi(store->kind)) {
     return Status(StatusCode::kFailedPrecondition,
                   "cairn: the store " + Quoted(info.site) + " is for clients of " + store->kind);
   }
