@@ -14,7 +14,7 @@ from sources import check_all, includes_of, is_test
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
                         "src/services/etcd/migration/", "src/services/jobs/local/",
-                        "src/services/jobs/programs/")
+                        "src/services/jobs/programs/", "src/services/volumes/sqlite/")
 
 PURE = "src/raft/"
 # Standard headers that the core must not include, because it could then not be replayed.

@@ -273,9 +273,15 @@ void GrpcClient::SendBlocked() {
   }
 }
 
+void GrpcClient::OnWritable() {
+  ++signs_of_life_;
+  writer_.WriteTo(stream_.get());
+}
+
 // ---- Input ----
 
 void GrpcClient::OnData(std::string_view bytes) {
+  ++signs_of_life_;
   if (closed() || reader_.Read(bytes)) return;
   Fail(Status(StatusCode::kInternal, "the server's HTTP/2 is malformed"));
 }

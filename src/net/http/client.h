@@ -96,6 +96,8 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   // False once the connection is lost or the server accepts no more calls.
   bool open() const { return !closed() && !goaway_; }
   size_t in_flight() const { return calls_.size() - free_calls_.size(); }
+  // Rises whenever bytes arrive, or the peer makes room for ours. A slow peer is not a silent one.
+  uint64_t signs_of_life() const { return signs_of_life_; }
 
  private:
   static constexpr uint32_t kNoCall = UINT32_MAX;
@@ -129,7 +131,7 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   bool closed() const { return stream_ == nullptr; }
   void OnConnected() override { writer_.WriteTo(stream_.get()); }
   void OnData(std::string_view bytes) override;
-  void OnWritable() override { writer_.WriteTo(stream_.get()); }
+  void OnWritable() override;
   void OnClosed(const Status& why) override;
 
   uint32_t NewCall(ClientMethod method, env::Duration timeout);
@@ -173,6 +175,7 @@ class GrpcClient final : private env::StreamHandler, private ClientFrameReader::
   ClosedHandler on_closed_;
   std::unique_ptr<env::Stream> stream_;  // null once the connection is lost
   bool goaway_ = false;
+  uint64_t signs_of_life_ = 0;
 
   RequestHeaderEncoder encoder_;
   ResponseHeaderDecoder decoder_;
