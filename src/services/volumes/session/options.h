@@ -1,4 +1,4 @@
-// What a session needs to know. The simulator makes the sizes and times small.
+// What a session needs to know, and what it counts. The simulator makes the sizes and times small.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,16 @@ struct SessionOptions {
   env::Duration sign_of_life = env::seconds(1);     // of the lock's holder
   size_t cache_blocks = 8192;
   size_t read_ahead_blocks = 256;
-  size_t part_bytes = 512 << 10;
+  size_t part_bytes = 500 << 10;  // a part has at least one block
+};
+
+struct SessionStats {
+  uint64_t requests = 0;
+  uint64_t commits = 0;
+  uint64_t blocks_sent = 0;
+  uint64_t bytes_sent = 0;  // of messages, with repetitions
+  uint64_t bytes_received = 0;
+  uint64_t wrong_patches = 0;  // their checksums have failed, and their blocks were dropped
 };
 
 }  // namespace cairn::volumes

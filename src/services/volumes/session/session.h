@@ -13,9 +13,13 @@
 #include <cstdint>
 #include <optional>
 
+#include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
+#include "src/services/volumes/session/block_cache.h"
+#include "src/services/volumes/session/channel.h"
 #include "src/services/volumes/session/options.h"
+#include "src/services/volumes/session/read_ahead.h"
 
 namespace cairn::volumes {
 
@@ -31,13 +35,12 @@ class DirtyBlocks {
   ~DirtyBlocks() = default;
 };
 
-class Session {
+class Session final : private Channel::Owner {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;
 
   // Connects at the first request.
   Session(const env::Env& env, SessionOptions options);
-  ~Session();
 
   // Moves to a snapshot with every acknowledged commit, or one within `max_stale`. Never goes back.
   // FailedPrecondition: the old snapshot is not in the volume's past. Only Forget helps then.
@@ -70,16 +73,79 @@ class Session {
 
   // Drops the snapshot and the cache.
   void Forget();
+  // For the child after fork: the lock and the connection are the parent's.
+  void BecomeAnother() { channel_.ChangeIdentity(); }
 
   // The snapshot. The revision is 0 before the first Begin.
-  int64_t revision() const;
-  uint64_t commit_id() const;
-  uint64_t size() const;
+  int64_t revision() const { return snapshot_.commit.revision; }
+  uint64_t commit_id() const { return snapshot_.commit.id; }
+  uint64_t size() const { return snapshot_.size; }
   // Whether Begin would keep the snapshot without asking anybody.
   bool fresh() const;
-  bool locked() const;
+  bool locked() const { return channel_.holds_lock(); }
+  // Whether the next Begin must first settle a commit of unknown outcome.
+  bool unsettled() const { return abort_.has_value(); }
   // The id of the last Commit, from when that call returns.
-  uint64_t attempt_id() const;
+  uint64_t attempt_id() const { return write_.id; }
+  const SessionStats& stats() const { return stats_; }
+
+ private:
+  using LockWish = volumes::Begin::Lock;
+  enum class Doing : uint8_t { kNothing, kBegin, kRead, kCommit };
+
+  void Start(Doing doing, Done done);
+  void Finish(const Status& status);
+  void FinishLater(Status status);
+  void OnReply(const Channel::Question& question, const Reply& reply) override;
+  void OnQueued() override;
+  void OnFailure(const Status& why) override;
+
+  void StartBegin(LockWish wish, Done done);
+  void AskForSnapshot();
+  void OnSettled(const Reply& reply);
+  void OnSnapshot(const Reply& reply);
+  void MoveTo(const Snapshot& snapshot, env::Duration age);
+
+  bool IsAskedFor(uint64_t block) const;
+  void AskFor(BlockRange range);
+  void OnBlocks(const volumes::Read& read, const Reply& reply);
+
+  Status SendParts();
+  Result<std::string> NextPart();
+  void OnWritten(const Channel::Question& question, const Reply& reply);
+  void OnAborted(const Reply& reply);
+  uint32_t SendsOfLastPart() const;
+  void Succeed(const Snapshot& snapshot);
+  Status Refused(const Status& why);
+  Status Unknown(const Status& why);
+
+  env::Executor& executor_;
+  const SessionOptions options_;
+  SessionStats stats_;
+  Channel channel_;
+  BlockCache cache_;
+  ReadAhead read_ahead_;
+
+  Snapshot snapshot_;
+  env::Time fresh_until_;       // on the clock BootTime
+  bool needs_newest_ = false;   // the snapshot is known to be old, whatever `max_stale` allows
+  std::optional<Abort> abort_;  // for a commit that may still be applied
+
+  Doing doing_ = Doing::kNothing;
+  Done done_;
+  env::Time began_;  // on the clock BootTime
+  LockWish wish_ = LockWish::kNo;
+  env::Task queued_;
+  uint64_t missing_ = 0;  // the block that Read waits for
+
+  DirtyBlocks* dirty_ = nullptr;
+  std::optional<uint64_t> next_dirty_;
+  Write write_;  // the newest part, without its blocks
+  size_t parts_under_way_ = 0;
+  Status refusal_;  // of a repeated part, while its Abort is under way
+  std::string patch_;
+
+  Lifetime lifetime_;
 };
 
 }  // namespace cairn::volumes

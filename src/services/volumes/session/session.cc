@@ -1,0 +1,378 @@
+#include "src/services/volumes/session/session.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::volumes {
+namespace {
+
+constexpr size_t kPartsAtOnce = 4;
+constexpr BlockCache::Bytes kZeroBlock{};
+
+Status StatusOfReply(const Reply& reply) {
+  const auto error = [&](StatusCode code) { return Status(code, std::string(reply.text)); };
+  switch (reply.outcome) {
+    case Outcome::kOk:
+      return OkStatus();
+    case Outcome::kConflict:
+      return error(StatusCode::kAborted);
+    case Outcome::kGone:
+      return error(StatusCode::kOutOfRange);
+    case Outcome::kForeign:
+      return error(StatusCode::kFailedPrecondition);
+    case Outcome::kDenied:
+      return error(StatusCode::kPermissionDenied);
+    case Outcome::kNoSpace:
+      return error(StatusCode::kResourceExhausted);
+    default:
+      return error(StatusCode::kInternal);
+  }
+}
+
+bool RefusesForGood(Outcome outcome) {
+  return outcome == Outcome::kConflict || outcome == Outcome::kForeign;
+}
+
+uint64_t Millis(env::Duration duration) {
+  return static_cast<uint64_t>(duration / env::milliseconds(1));
+}
+
+Status OnlyReads() {
+  return {StatusCode::kPermissionDenied, "the past of a volume can only be read"};
+}
+
+}  // namespace
+
+Session::Session(const env::Env& env, SessionOptions options)
+    : executor_(env.executor),
+      options_(std::move(options)),
+      channel_(env, options_, stats_, *this),
+      cache_(options_.cache_blocks),
+      // What is under way must not push the block that is waited for out of the cache.
+      read_ahead_(std::min<uint64_t>(
+          {options_.read_ahead_blocks, options_.cache_blocks / 8, kMaxReadBlocks})) {}
+
+void Session::Start(Doing doing, Done done) {
+  CHECK(done_ == nullptr, "a session does one thing at a time");
+  doing_ = doing;
+  done_ = std::move(done);
+}
+
+void Session::Finish(const Status& status) {
+  doing_ = Doing::kNothing;
+  queued_ = nullptr;
+  std::exchange(done_, nullptr)(status);
+}
+
+void Session::FinishLater(Status status) {
+  doing_ = Doing::kNothing;
+  executor_.Post(lifetime_.Guard([this, status = std::move(status)] { Finish(status); }));
+}
+
+void Session::OnReply(const Channel::Question& question, const Reply& reply) {
+  if (const auto* read = std::get_if<volumes::Read>(&question.what)) return OnBlocks(*read, reply);
+  if (std::holds_alternative<volumes::Begin>(question.what)) return OnSnapshot(reply);
+  if (std::holds_alternative<Write>(question.what)) return OnWritten(question, reply);
+  doing_ == Doing::kCommit ? OnAborted(reply) : OnSettled(reply);
+}
+
+void Session::OnFailure(const Status& why) {
+  if (doing_ == Doing::kCommit) {
+    return Finish(abort_ || SendsOfLastPart() > 0 ? Unknown(why) : Refused(why));
+  }
+  channel_.AbandonAll();
+  if (doing_ != Doing::kNothing) Finish(why);
+}
+
+void Session::Forget() {
+  channel_.AbandonAll();
+  cache_.DropFrom(0);
+  snapshot_ = {};
+  fresh_until_ = {};
+}
+
+// ---- Snapshots and the lock ----
+
+bool Session::fresh() const {
+  if (revision() == 0 || needs_newest_) return false;
+  return options_.at ||
+         (options_.max_stale > env::Duration(0) && executor_.BootTime() < fresh_until_);
+}
+
+void Session::Begin(Done done) { StartBegin(LockWish::kNo, std::move(done)); }
+
+void Session::BeginWriting(env::Task queued, Done done) {
+  queued_ = std::move(queued);
+  StartBegin(LockWish::kYes, std::move(done));
+}
+
+void Session::Lock(Done done) { StartBegin(LockWish::kIfUnchanged, std::move(done)); }
+
+void Session::StartBegin(LockWish wish, Done done) {
+  if (wish == LockWish::kNo) End();
+  Start(Doing::kBegin, std::move(done));
+  wish_ = wish;
+  if (wish == LockWish::kNo && fresh()) return FinishLater(OkStatus());
+  if (wish != LockWish::kNo && options_.at) return FinishLater(OnlyReads());
+  if (abort_ && !MUTATION("volumes-no-abort")) return channel_.Ask(*abort_);
+  abort_.reset();
+  AskForSnapshot();
+}
+
+void Session::OnSettled(const Reply& reply) {
+  const Outcome outcome = reply.outcome;
+  if (outcome != Outcome::kOk && outcome != Outcome::kGone && !RefusesForGood(outcome)) {
+    return Finish(StatusOfReply(reply));
+  }
+  abort_.reset();
+  AskForSnapshot();
+}
+
+void Session::AskForSnapshot() {
+  if (options_.max_stale > env::Duration(0)) began_ = executor_.BootTime();
+  channel_.Ask(volumes::Begin{
+      .have = snapshot_.commit,
+      .lock = wish_,
+      .max_stale_ms = needs_newest_ ? 0 : Millis(options_.max_stale),
+      .at_ms = options_.at ? std::max<uint64_t>(Millis(env::Duration(*options_.at)), 1) : 0});
+}
+
+void Session::OnQueued() {
+  if (doing_ != Doing::kBegin || wish_ == LockWish::kNo) return;
+  if (wish_ == LockWish::kYes) {
+    if (queued_ != nullptr) std::exchange(queued_, nullptr)();
+    return;
+  }
+  channel_.AbandonAll();
+  channel_.SendEnd();
+  Finish({StatusCode::kAlreadyExists, "another writer has the lock"});
+}
+
+void Session::OnSnapshot(const Reply& reply) {
+  channel_.set_holds_lock(reply.outcome == Outcome::kOk && wish_ != LockWish::kNo);
+  if (reply.outcome != Outcome::kOk) {
+    needs_newest_ = true;
+    return Finish(StatusOfReply(reply));
+  }
+  const volumes::Commit& commit = reply.snapshot.commit;
+  const bool moves = commit != snapshot_.commit;
+  if (commit.revision == 0 || (moves && wish_ == LockWish::kIfUnchanged) ||
+      (commit.revision < revision() && !options_.at)) {
+    channel_.SendEnd();
+    return Finish({StatusCode::kInternal, "the member has sent a wrong snapshot"});
+  }
+  if (moves) channel_.AbandonAll();  // what is read ahead
+  if (reply.drop_all) cache_.DropFrom(0);
+  for (const Block& change : reply.blocks) {
+    BlockCache::Bytes* const bytes = change.form == Block::Form::kWhole
+                                         ? &cache_.FindOrAdd(change.index)
+                                         : cache_.Find(change.index);
+    if (bytes == nullptr) continue;
+    if (change.form != Block::Form::kDrop) {
+      if (ApplyChange(change, *bytes)) continue;
+      ++stats_.wrong_patches;
+    }
+    cache_.Drop(change.index);
+  }
+  const uint64_t age_ms = std::min(reply.age_ms, Millis(options_.max_stale) + 1);
+  MoveTo(reply.snapshot, env::milliseconds(age_ms));
+  Finish(OkStatus());
+}
+
+void Session::MoveTo(const Snapshot& snapshot, env::Duration age) {
+  if (snapshot.size < snapshot_.size && !MUTATION("volumes-cut-stays-cached")) {
+    cache_.DropFrom(BlocksIn(snapshot.size));
+  }
+  snapshot_ = snapshot;
+  fresh_until_ = began_ - age + options_.max_stale;
+  needs_newest_ = false;
+}
+
+void Session::End() {
+  const bool queues = doing_ == Doing::kBegin && wish_ == LockWish::kYes;
+  if (queues) {
+    channel_.AbandonAll();
+    doing_ = Doing::kNothing;
+    done_ = nullptr;
+    queued_ = nullptr;
+  }
+  if (queues || locked()) channel_.SendEnd();
+}
+
+void Session::ShowLife() { channel_.ShowLife(); }
+
+// ---- Reading ----
+
+const char* Session::Cached(uint64_t block) {
+  if (block >= BlocksIn(size())) return kZeroBlock.data();
+  const BlockCache::Bytes* const bytes = cache_.Find(block);
+  return bytes != nullptr ? bytes->data() : nullptr;
+}
+
+void Session::Read(uint64_t block, Done done) {
+  Start(Doing::kRead, std::move(done));
+  if (Cached(block) != nullptr) return FinishLater(OkStatus());
+  missing_ = block;
+  if (!IsAskedFor(block)) AskFor(read_ahead_.ForMiss(block));
+  for (BlockRange next; (next = read_ahead_.Beyond(block)).count > 0;) AskFor(next);
+}
+
+bool Session::IsAskedFor(uint64_t block) const {
+  return std::ranges::any_of(channel_.unanswered(), [&](const Channel::Question& question) {
+    const auto* read = std::get_if<volumes::Read>(&question.what);
+    return question.wanted && read != nullptr && BlockRange{read->first, read->count}.Has(block);
+  });
+}
+
+void Session::AskFor(BlockRange range) {
+  if (range.first >= BlocksIn(size())) return;
+  const uint64_t count = std::min(range.count, BlocksIn(size()) - range.first);
+  channel_.Ask(volumes::Read{snapshot_.commit, static_cast<uint32_t>(range.first),
+                             static_cast<uint32_t>(count)});
+}
+
+void Session::OnBlocks(const volumes::Read& read, const Reply& reply) {
+  const BlockRange range{read.first, read.count};
+  Status status = StatusOfReply(reply);
+  if (reply.outcome == Outcome::kGone || reply.outcome == Outcome::kForeign) needs_newest_ = true;
+  for (const Block& block : reply.blocks) {
+    if (!status.ok() || block.form != Block::Form::kWhole || !range.Has(block.index)) break;
+    if (!ApplyChange(block, cache_.FindOrAdd(block.index))) cache_.Drop(block.index);
+  }
+  if (doing_ != Doing::kRead || !range.Has(missing_)) return;
+  if (status.ok() && Cached(missing_) == nullptr) {
+    status = {StatusCode::kDataLoss, "block " + std::to_string(missing_) + " has arrived damaged"};
+  }
+  Finish(status);
+}
+
+// ---- Commits ----
+
+void Session::Commit(DirtyBlocks& blocks, uint64_t size, Done done) {
+  Start(Doing::kCommit, std::move(done));
+  write_ = {.id = NewRandomId(executor_),
+            .base = snapshot_.commit,
+            .part = 0,
+            .last = false,
+            .size = size};
+  if (options_.at) return FinishLater(OnlyReads());
+  if (abort_ || revision() == 0) {
+    return FinishLater({StatusCode::kAborted, "the transaction has no snapshot to build on"});
+  }
+  if (size > kMaxVolumeBytes) {
+    return FinishLater(Refused({StatusCode::kResourceExhausted, "a volume has at most 16 TiB"}));
+  }
+  channel_.AbandonAll();  // old blocks must not arrive in the cache, which takes the new ones
+  if (options_.max_stale > env::Duration(0)) began_ = executor_.BootTime();
+  dirty_ = &blocks;
+  next_dirty_ = blocks.Next(0);
+  parts_under_way_ = 0;
+  if (Status s = SendParts(); !s.ok()) return FinishLater(Refused(s));
+  if (parts_under_way_ > 0) return;
+  End();
+  FinishLater(OkStatus());
+}
+
+Status Session::SendParts() {
+  while (!write_.last && parts_under_way_ < kPartsAtOnce) {
+    Result<std::string> part = NextPart();
+    if (!part.ok()) return part.status();
+    write_.last = !next_dirty_ || *next_dirty_ >= BlocksIn(write_.size);
+    if (++write_.part == 1 && write_.last && part->empty() && write_.size == size()) break;
+    ++parts_under_way_;
+    channel_.Ask(write_, *std::move(part));
+  }
+  return OkStatus();
+}
+
+// The cache takes the new bytes at once, so each block is read only once. A failure empties it.
+Result<std::string> Session::NextPart() {
+  const size_t most_bytes = std::min(options_.part_bytes, kMaxPartBytes);
+  std::string part;
+  if (write_.part > 0) part.reserve(most_bytes + most_bytes / 64);
+  size_t count = 0, bytes = 0;
+  while (next_dirty_ && *next_dirty_ < BlocksIn(write_.size) && count < kMaxPartBlocks) {
+    const auto block = static_cast<uint32_t>(*next_dirty_);
+    const Result<const char*> after = dirty_->Bytes(block);
+    if (!after.ok()) return after.status();
+    const char* const before = Cached(block);
+    const Block change =
+        ChangeOf(block, before != nullptr ? std::string_view(before, kBlockBytes) : "",
+                 {*after, kBlockBytes}, &patch_);
+    if (count > 0 && bytes + change.bytes.size() > most_bytes) break;
+    if (!change.bytes.empty()) {
+      AppendBlock(change, &part);
+      std::memcpy(cache_.FindOrAdd(block).data(), *after, kBlockBytes);
+      ++count;
+      bytes += change.bytes.size();
+    }
+    next_dirty_ = dirty_->Next(uint64_t{block} + 1);
+  }
+  stats_.blocks_sent += count;
+  return part;
+}
+
+void Session::OnWritten(const Channel::Question& question, const Reply& reply) {
+  const bool is_last = std::get<Write>(question.what).last;
+  if (reply.outcome == Outcome::kOk && reply.snapshot.commit.id == write_.id && write_.last) {
+    return Succeed(reply.snapshot);
+  }
+  if (reply.outcome == Outcome::kOk && !is_last) {
+    --parts_under_way_;
+    if (Status s = SendParts(); !s.ok()) Finish(Refused(s));
+    return;
+  }
+  refusal_ = reply.outcome != Outcome::kOk
+                 ? StatusOfReply(reply)
+                 : Status(StatusCode::kInternal, "the member has confirmed another commit");
+  // An earlier copy of this part may still be applied, and so may then the last part.
+  const uint32_t last_sends = is_last ? question.sends : SendsOfLastPart();
+  const bool certain = last_sends == 0 || (last_sends == 1 && question.sends == 1);
+  if (RefusesForGood(reply.outcome) || (certain && reply.outcome != Outcome::kOk)) {
+    return Finish(Refused(refusal_));
+  }
+  channel_.AbandonAll();
+  abort_ = Abort{write_.id, write_.base};
+  channel_.Ask(*abort_);
+}
+
+void Session::OnAborted(const Reply& reply) {
+  if (reply.outcome == Outcome::kOk && reply.snapshot.commit.id == write_.id) {
+    return Succeed(reply.snapshot);
+  }
+  Finish(RefusesForGood(reply.outcome) ? Refused(refusal_) : Unknown(refusal_));
+}
+
+uint32_t Session::SendsOfLastPart() const {
+  // The last part stays the newest question until it ends the commit.
+  return write_.last ? channel_.unanswered().back().sends : 0;
+}
+
+void Session::Succeed(const Snapshot& snapshot) {
+  channel_.AbandonAll();
+  channel_.set_holds_lock(false);
+  abort_.reset();
+  ++stats_.commits;
+  MoveTo(snapshot, env::Duration(0));
+  Finish(OkStatus());
+}
+
+Status Session::Refused(const Status& why) {
+  channel_.AbandonAll();
+  channel_.SendEnd();
+  abort_.reset();
+  cache_.DropFrom(0);
+  needs_newest_ = true;
+  return why;
+}
+
+Status Session::Unknown(const Status& why) {
+  Status unknown = Status::OutcomeUnknown(Refused(why));
+  abort_ = Abort{write_.id, write_.base};
+  return unknown;
+}
+
+}  // namespace cairn::volumes

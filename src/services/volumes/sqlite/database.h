@@ -1,0 +1,98 @@
+// Database: a volume as the main file of one SQLite connection.
+//
+//   SQLite           here
+//   SHARED           a new snapshot; with the writer's lock if the statement will write
+//   RESERVED         the lock, if it is missing; an old snapshot is SQLITE_BUSY_SNAPSHOT, as in WAL
+//   EXCLUSIVE, sync  nothing, so readers and the writer never block each other
+//   writes           go to private blocks
+//   FCNTL_SYNC       the commit, if the change counter is new; a rollback also ends with this call
+//   FCNTL_PHASETWO   commits what is left, because the counter stands still with exclusive locking
+//   unlock           drops what was not committed
+//
+// The change counter is stored as 0, so most commits leave block 0 alone. Each connection sees a
+// counter of its own, which rises when SQLite must drop its cache.
+#pragma once
+
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "src/services/volumes/sqlite/open_file.h"
+#include "src/services/volumes/sqlite/scratch.h"
+#include "src/services/volumes/sqlite/waiting_session.h"
+
+namespace cairn::volumes {
+
+inline constexpr std::string_view kDatabaseMark = "SQLite format 3";  // the first bytes of one
+
+class Database final : public OpenFile {
+ public:
+  Database(const Host& host, std::string path)
+      : host_(host), path_(std::move(path)), dirty_(host.system) {}
+
+  // Takes the contents of the link. After an error, only destroy the object.
+  int Open(std::string_view link);
+  bool read_only() const { return waiting_->link().at.has_value(); }
+
+  int Read(char* to, size_t count, uint64_t at) override;
+  int Write(const char* from, size_t count, uint64_t at) override;
+  int Truncate(uint64_t size) override;
+  uint64_t size() const override { return size_; }
+  int Lock(int level) override;
+  int Unlock(int level) override;
+  int Control(int what, void* argument) override;
+  void Close() override;
+
+  // For the busy handler's sleep. If this thread waits for a volume's lock, sleeps at most until it
+  // is granted, and returns true.
+  static bool SleepInQueue(env::Duration longest);
+
+ private:
+  Session& session() { return waiting_->session(); }
+  Status Begin();
+  Status BeginWriting();
+  int Share();
+  int Reserve();
+  bool WillWrite() const;
+  void ShowLife();
+
+  Result<const char*> Stored(uint64_t block);
+  Result<const char*> Current(uint64_t block);
+  Status WritePiece(const BlockPiece& piece, const char* from);
+  bool HasNewCounter();
+  int Commit(bool may_be_busy);
+  Status PrepareHeader();
+  void Discard();
+  void DropInherited();
+  int Pragma(char** words);
+  // Logs the error, and returns SQLite's code for it. That is `otherwise` if none is more exact.
+  int Fail(const Status& error, int otherwise) const;
+
+  const Host& host_;
+  const std::string path_;
+  std::unique_ptr<WaitingSession> waiting_;
+  bool worth_parking_ = true;
+  sqlite3** connection_ = nullptr;
+  struct BusyHandler {
+    int (*call)(void*) = nullptr;
+    void* argument = nullptr;
+  } busy_;
+  std::optional<Status> granted_;  // the end of a wait for the lock
+
+  int level_ = SQLITE_LOCK_NONE;
+  Scratch dirty_;
+  bool written_ = false;
+  uint64_t size_ = 0;  // with the writes
+
+  uint32_t counter_ = 0;
+  // The revision whose pages SQLite's cache has under `counter_`. Negative: it must drop them.
+  int64_t seen_ = -1;
+  bool used_ = false;                      // SQLite has had a lock
+  std::array<char, kBlockBytes> first_{};  // block 0 with `counter_`
+
+  Status doomed_;  // why the transaction cannot commit; its writes are ignored until it ends
+  Status broken_;  // why everything fails until the file is opened again
+};
+
+}  // namespace cairn::volumes

@@ -1,0 +1,126 @@
+#include "src/services/volumes/sqlite/waiting_session.h"
+
+#include <openssl/ssl.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/net/tls/network.h"
+#include "src/services/common/config/plain_text.h"
+#include "src/services/volumes/format/block.h"
+
+namespace cairn::volumes {
+namespace {
+
+constexpr size_t kMostParked = 8;
+
+// The newest is last. Guarded by ProcessLock, and never destroyed.
+std::vector<std::unique_ptr<WaitingSession>>& ParkedSessions() {
+  static auto* const parked = new std::vector<std::unique_ptr<WaitingSession>>;
+  return *parked;
+}
+
+std::string InFolder(const std::string& folder, const std::string& path) {
+  return path.empty() || path.starts_with('/') ? path : folder + "/" + path;
+}
+
+Result<std::string> ReadPasswordFile(const std::string& path) {
+  if (path.empty()) return std::string();
+  env::posix::PosixFileSystem files;
+  auto file = files.Open(path, env::OpenMode::kRead);
+  std::string text(4096, '\0');
+  const Result<size_t> length = file.ok() ? (*file)->ReadAt(0, text) : file.status();
+  if (!length.ok()) return Invalid("password-file: " + length.status().message());
+  text = config::PlainText(std::string_view(text).substr(0, *length));
+  text.resize(std::min(text.size(), text.find('\n')));
+  if (text.empty()) return Invalid("password-file: the first line of " + path + " is empty");
+  return text;
+}
+
+Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const Link& link,
+                                                const std::string& folder) {
+#ifdef CAIRN_OWN_OPENSSL
+  // The program may still commit while it exits. And the system's settings may load other libraries.
+  OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT | OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
+#endif
+  tls::Settings settings;
+  settings.ca_file = InFolder(folder, link.cacert);
+  settings.client_cert_file = InFolder(folder, link.cert);
+  settings.client_key_file = InFolder(folder, link.key);
+  settings.self_signed = link.insecure_skip_tls_verify;
+  settings.protocols = {"h2"};
+  return tls::Wrap(env, settings);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<WaitingSession>> WaitingSession::Take(const std::string& path,
+                                                             std::string_view text) {
+  Result<Link> link = ParseLink(text);
+  if (!link.ok()) return link.status();
+  const std::string folder = env::ParentOf(path);
+  Result<std::string> password = ReadPasswordFile(InFolder(folder, link->password_file));
+  if (!password.ok()) return password.status();
+  std::string key = folder + '\0' + *password + '\0' + std::string(text);
+  {
+    const auto lock = env::posix::ProcessLock();
+    auto& parked = ParkedSessions();
+    for (auto it = parked.end(); it != parked.begin();) {
+      if ((*--it)->key_ != key) continue;
+      std::unique_ptr<WaitingSession> found = std::move(*it);
+      parked.erase(it);
+      return found;
+    }
+  }
+  std::unique_ptr<WaitingSession> made(new WaitingSession);
+  made->key_ = std::move(key);
+  made->link_ = *std::move(link);
+  if (Status s = made->Start(folder, *std::move(password)); !s.ok()) return s;
+  return made;
+}
+
+void WaitingSession::Park(std::unique_ptr<WaitingSession> session) {
+  std::unique_ptr<WaitingSession> oldest;  // closes its socket after the lock is free
+  const auto lock = env::posix::ProcessLock();
+  auto& parked = ParkedSessions();
+  parked.reserve(kMostParked + 1);
+  parked.push_back(std::move(session));
+  if (parked.size() <= kMostParked) return;
+  oldest = std::move(parked.front());
+  parked.erase(parked.begin());
+}
+
+bool WaitingSession::NoticeFork() {
+  const uint32_t forks = env::posix::ForkCount();
+  if (std::exchange(forks_, forks) == forks) return false;
+  session_->BecomeAnother();
+  return true;
+}
+
+Status WaitingSession::Start(const std::string& folder, std::string password) {
+  const env::Env plain = loop_.env();
+  if (std::ranges::any_of(link_.endpoints, &membership::Url::tls)) {
+    auto tls = TlsOfLink(plain, link_, folder);
+    if (!tls.ok()) return tls.status();
+    tls_ = *std::move(tls);
+  }
+  SessionOptions options;
+  options.volume = link_.volume;
+  for (membership::Url url : link_.endpoints) {
+    if (url.port.empty()) url.host = InFolder(folder, url.host);
+    options.endpoints.push_back(url.ToAddress());
+  }
+  options.user = link_.user;
+  options.password = std::move(password);
+  options.at = link_.at;
+  options.max_stale = link_.max_stale;
+  options.timeout = link_.timeout;
+  options.cache_blocks = static_cast<size_t>(link_.cache) / kBlockBytes;
+  session_.emplace(env::Env{plain.executor, plain.files, tls_ != nullptr ? *tls_ : plain.network},
+                   std::move(options));
+  return OkStatus();
+}
+
+}  // namespace cairn::volumes

@@ -1,0 +1,51 @@
+// WaitingSession: a session with all that it needs, run on the thread that waits for it.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "src/env/posix/guest_env.h"
+#include "src/services/volumes/session/link.h"
+#include "src/services/volumes/session/session.h"
+
+namespace cairn::volumes {
+
+class WaitingSession {
+ public:
+  // A parked session of an equal link, or a new one. `path` is the link's, and `text` its contents.
+  static Result<std::unique_ptr<WaitingSession>> Take(const std::string& path,
+                                                      std::string_view text);
+  // Keeps its connection and its cache for the next Take. Django opens a database for each request.
+  static void Park(std::unique_ptr<WaitingSession> session);
+
+  Session& session() { return *session_; }
+  env::posix::GuestEnv& loop() { return loop_; }
+  const Link& link() const { return link_; }
+
+  // Call it before each use. True once in a child, where the session then is a new one.
+  bool NoticeFork();
+
+  // Gives `start` a Session::Done, and returns what that gets.
+  template <class Start>
+  Status Wait(Start start) {
+    std::optional<Status> outcome;
+    start([&outcome](const Status& status) { outcome = status; });
+    while (!outcome) loop_.RunTurn(env::Time::Never());
+    return *std::move(outcome);
+  }
+
+ private:
+  WaitingSession() = default;
+  Status Start(const std::string& folder, std::string password);
+
+  std::string key_;  // all that it was made of
+  Link link_;
+  uint32_t forks_ = env::posix::ForkCount();
+  env::posix::GuestEnv loop_;
+  std::unique_ptr<env::Network> tls_;
+  std::optional<Session> session_;
+};
+
+}  // namespace cairn::volumes
