@@ -1,0 +1,77 @@
+"""Volumes for the tests in this folder. `./x test` builds their library, cairn-sqlite, beside the binary."""
+
+import os
+import pathlib
+import sqlite3
+import subprocess
+import sys
+
+from cluster import BINARY, PATIENCE_S, ROOT, Lines, wait_for
+
+# A build with sanitizers has none, because ordinary programs could not load it.
+LIBRARY = next((path for path in (BINARY.resolve().parent / "libcairn-sqlite.so",) if path.exists()),
+               ROOT / "build/release/libcairn-sqlite.so")
+
+
+def require_library():
+    if not LIBRARY.exists():
+        raise AssertionError(f"{LIBRARY} is missing: build it with ./x build")
+
+
+def environment(**more):
+    """For a program that knows nothing of volumes. The library tells its errors on the standard error."""
+    require_library()
+    return {"PATH": os.environ["PATH"], "LD_PRELOAD": str(LIBRARY), "CAIRN_SQLITE_LOG": "1", **more}
+
+
+def create(cluster, name, *flags):
+    """Makes a volume, and returns the path of a link to it. Tries again, because the cluster may still be young."""
+    def exists():
+        result = cluster.cairn("volume", "create", name, *flags)
+        return result.returncode == 0 or "exists" in result.stderr
+    wait_for(exists, f"the volume {name} is created", explain=cluster.logs)
+    return write_link(cluster.folder / f"{name}.db", name, cluster.members)
+
+
+def write_link(path, name, members, **settings):
+    """A link that tries these members in this order. In `settings`, max_stale stands for max-stale."""
+    settings = {"endpoints": ",".join(m.client_url() for m in members), "timeout": f"{PATIENCE_S}s", **settings}
+    lines = [f"cairn-volume {name}", *(f"{key.replace('_', '-')}: {value}" for key, value in settings.items())]
+    pathlib.Path(path).write_text("\n".join(lines) + "\n", encoding="utf-8")
+    return pathlib.Path(path)
+
+
+def connect(link, timeout=PATIENCE_S, **options):
+    """A connection of this process, which commits each statement outside BEGIN and COMMIT."""
+    require_library()
+    loader = sqlite3.connect(":memory:")
+    loader.enable_load_extension(True)
+    loader.load_extension(str(LIBRARY))
+    loader.close()
+    return sqlite3.connect(link, timeout=timeout, isolation_level=None, **options)
+
+
+def one(database, sql, *values):
+    """The first value of the answer. None if there is no row."""
+    rows = database.execute(sql, values).fetchall()
+    return rows[0][0] if rows else None
+
+
+def stats(database):
+    """What the connection's session has sent and received so far."""
+    return {key: int(value) for key, value in (word.split("=") for word in one(database, "pragma cairn_stats").split())}
+
+
+def shell(link, *commands, check=True, **variables):
+    """Runs Debian's sqlite3. Returns its output, or without `check` the finished process."""
+    done = subprocess.run(["sqlite3", "-bail", "-cmd", f".timeout {PATIENCE_S * 1000:.0f}", str(link), *commands],
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environment(**variables),
+                          timeout=2 * PATIENCE_S, check=False)
+    if check and done.returncode != 0:
+        raise AssertionError(f"sqlite3 {link} {commands} failed: {done.stdout}{done.stderr}")
+    return done.stdout.removesuffix("\n") if check else done
+
+
+def start_python(code, *arguments):
+    """A Python program with the library, as a context. Its output is not buffered."""
+    return Lines([sys.executable, "-uB", "-c", code, *map(str, arguments)], environment())
