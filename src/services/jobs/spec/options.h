@@ -12,7 +12,7 @@
 namespace cairn::jobs {
 
 struct RunOptions {
-  Properties properties;  // for MakeSpec
+  Properties properties = {};  // for MakeSpec
   bool background = false;
   bool verbose = false;
   bool help = false;  // nothing else is set then
@@ -20,10 +20,12 @@ struct RunOptions {
 
 // Reads a file of -conf.
 using ReadConfFile = std::function<Result<std::string>(const std::string& path)>;
+// Whether a local path exists. Such a name is then no pattern and no list, whatever it contains.
+using PathExists = std::function<bool(const std::string& path)>;
 
 // Options win over -D, and -D wins over -conf, in whatever order they come.
-Result<RunOptions> ParseRunOptions(std::span<const std::string> arguments,
-                                   const ReadConfFile& read);
+Result<RunOptions> ParseRunOptions(std::span<const std::string> arguments, const ReadConfFile& read,
+                                   const PathExists& exists = {});
 
 // The exit statuses of `cairn job run`.
 enum ExitStatus : int {

@@ -47,6 +47,7 @@ struct Phase {
   uint32_t max_failed_percent = 0;  // of the tasks, which may fail for good
   bool speculative = true;
   uint64_t memory_bytes = uint64_t{1024} << 20;  // the limit of a task's programs
+  uint32_t local_tasks = 0;  // that the local runner runs at once; 0: one for each core
 };
 
 // One -k option: a range of the key. Fields and bytes count from 1.
@@ -73,7 +74,8 @@ struct Spec {
   enum class Partitioner { kHash, kKeyFields };
   enum class Compression { kNone, kDeflate, kGzip, kBzip2, kZstd };
 
-  Properties properties;  // what it was made from
+  Properties properties;              // what it was made from
+  std::vector<std::string> warnings;  // about properties that have no effect
 
   std::string name;
   // Patterns (glob.h), at least one. "s3a://" has become "s3://", and "file:" is removed.

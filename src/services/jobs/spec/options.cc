@@ -1,0 +1,243 @@
+#include "src/services/jobs/spec/options.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/base/text.h"
+#include "src/services/jobs/spec/glob.h"
+#include "src/services/jobs/spec/spec.h"
+#include "src/services/jobs/spec/words.h"
+#include "src/services/s3/protocol/xml.h"
+
+namespace cairn::jobs {
+namespace {
+
+struct RunOption {
+  enum Kind { kValue, kPaths, kIo, kVariable, kDefine, kConf, kSwitch, kRefused };
+
+  std::string_view name;
+  Kind kind;
+  std::string_view text = {};  // the property that it sets, or what to do instead
+};
+
+constexpr auto kRunOptions = std::to_array<RunOption>({
+    {"input", RunOption::kPaths, property::kInput},
+    {"output", RunOption::kValue, property::kOutput},
+    {"mapper", RunOption::kValue, property::kMapper},
+    {"combiner", RunOption::kValue, property::kCombiner},
+    {"reducer", RunOption::kValue, property::kReducer},
+    {"numReduceTasks", RunOption::kValue, property::kReduces},
+    {"partitioner", RunOption::kValue, property::kPartitioner},
+    {"files", RunOption::kPaths, property::kFiles},
+    {"file", RunOption::kPaths, property::kFiles},
+    {"cacheFile", RunOption::kPaths, property::kFiles},
+    {"archives", RunOption::kPaths, property::kArchives},
+    {"cacheArchive", RunOption::kPaths, property::kArchives},
+    {"cmdenv", RunOption::kVariable},
+    {"D", RunOption::kDefine},
+    {"jobconf", RunOption::kDefine},
+    {"conf", RunOption::kConf},
+    {"inputformat", RunOption::kValue, property::kInputFormat},
+    {"outputformat", RunOption::kValue, property::kOutputFormat},
+    {"io", RunOption::kIo, "stream.map.input"},
+    {"lazyOutput", RunOption::kSwitch},
+    {"background", RunOption::kSwitch},
+    {"verbose", RunOption::kSwitch},
+    {"debug", RunOption::kSwitch},
+    {"help", RunOption::kSwitch},
+    {"info", RunOption::kSwitch},
+    {"libjars", RunOption::kRefused, "Cairn runs no Java classes; ship programs with -files"},
+    {"inputreader", RunOption::kRefused, "end records with -D textinputformat.record.delimiter"},
+    {"mapdebug", RunOption::kRefused, "a failed job shows the end of the program's stderr"},
+    {"reducedebug", RunOption::kRefused, "a failed job shows the end of the program's stderr"},
+    {"fs", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
+    {"dfs", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
+    {"jt", RunOption::kRefused, "the paths say where a job runs: they are local or s3://"},
+});
+
+Status BadOption(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
+
+Status UnknownOption(const std::string& argument) {
+  if (!argument.starts_with('-')) {
+    return BadOption("no option comes before " + Quoted(argument) +
+                     "; put a command with blanks in quotes, as in -mapper 'cut -f 1'");
+  }
+  std::vector<std::string> names;
+  for (const RunOption& option : kRunOptions) {
+    if (option.kind != RunOption::kRefused) names.push_back("-" + std::string(option.name));
+  }
+  return BadOption("there is no option " + Quoted(argument) + "; these are: " + Join(names, " "));
+}
+
+Status ReadHadoopConf(const std::string& text, Properties& properties) {
+  s3::XmlElement root;
+  if (const s3::MaybeError error = s3::ParseXml(text, "configuration", &root)) {
+    return BadOption((text.empty() ? "it is empty" : error->message) +
+                     "; it must be Hadoop's <configuration>");
+  }
+  for (const s3::XmlElement& element : root.children) {
+    const std::string_view name = Trim(element.TextOf("name").value_or(""));
+    if (element.name != "property" || name.empty())
+      return BadOption("<" + element.name + "> is not a <property> with <name> and <value>");
+    if (const auto value = element.TextOf("value")) SetProperty(properties, name, *value);
+  }
+  return OkStatus();
+}
+
+// A shipped file may be named by its path on the caller's machine. Programs find it under its name.
+std::string WithShippedNames(const std::string& command, const std::vector<Shipped>& shipped) {
+  std::string result = command;
+  const std::vector<CommandWord> words = SplitCommand(command).words;
+  for (size_t i = words.size(); i-- > 0;) {
+    const CommandWord& word = words[i];
+    const auto item = std::ranges::find(shipped, word.text, &Shipped::path);
+    if (item == shipped.end() || item->path == item->name) continue;
+    if (i > 0 && word.text.find('/') == std::string::npos) continue;  // it may be any other word
+    const std::string quote = item->name.find('\'') == std::string::npos ? "'" : "\"";
+    const bool plain = item->name.find_first_of(" \t'\"") == std::string::npos;
+    result.replace(word.begin, word.end - word.begin,
+                   plain ? "./" + item->name : quote + "./" + item->name + quote);
+  }
+  return result;
+}
+
+class RunOptionsParser {
+ public:
+  RunOptionsParser(const ReadConfFile& read, const PathExists& exists)
+      : read_(read), exists_(exists) {}
+
+  // Takes one option and its values.
+  Status Take(std::span<const std::string>& arguments) {
+    const std::string& argument = arguments.front();
+    arguments = arguments.subspan(1);
+    if (!argument.starts_with('-')) return UnknownOption(argument);
+    std::string name = argument.substr(argument.starts_with("--") ? 2 : 1);
+    std::optional<std::string> value;
+    if (name.size() > 1 && name[0] == 'D') {
+      value = name.substr(1);
+      name = "D";
+    } else if (const size_t equals = name.find('='); equals != std::string::npos) {
+      value = name.substr(equals + 1);
+      name.resize(equals);
+    }
+    const auto option = std::ranges::find(kRunOptions, std::string_view(name), &RunOption::name);
+    if (option == kRunOptions.end()) return UnknownOption(argument);
+    if (option->kind == RunOption::kRefused)
+      return BadOption("-" + name + " is not supported: " + std::string(option->text));
+    if (option->kind == RunOption::kSwitch) {
+      if (value) return BadOption("-" + name + " takes no value");
+      Switch(name);
+      return OkStatus();
+    }
+    if (!value) {
+      if (arguments.empty()) return BadOption("-" + name + " needs a value");
+      value = arguments.front();
+      arguments = arguments.subspan(1);
+    }
+    Status status = Set(*option, *value);
+    // The shell may have expanded a pattern.
+    while (option->kind == RunOption::kPaths && !arguments.empty() &&
+           !arguments.front().starts_with('-')) {
+      AddPaths(option->text, arguments.front());
+      arguments = arguments.subspan(1);
+    }
+    return status;
+  }
+
+  Result<RunOptions> Finish() {
+    if (result_.help) return RunOptions{.help = true};
+    Properties& all = result_.properties;
+    all = given_;
+    all.merge(defined_);
+    all.merge(configured_);
+    for (const std::string_view needed : {property::kInput, property::kOutput}) {
+      if (!all.contains(needed))
+        return BadOption(OptionOf(needed) + " is missing; see `cairn help job`");
+      given_.insert(*all.find(needed));
+    }
+    // What the options alone get wrong is reported under their names.
+    const Result<Spec> spec = MakeSpec(given_);
+    if (!spec.ok()) {
+      const std::string message = spec.status().message();
+      const size_t end = message.find_first_of("=:");
+      return BadOption(OptionOf(message.substr(0, end)) + (message[end] == '=' ? " " : ":") +
+                       message.substr(end + 1));
+    }
+    for (const std::string_view step :
+         {property::kMapper, property::kCombiner, property::kReducer}) {
+      if (const auto command = all.find(step); command != all.end())
+        command->second = WithShippedNames(command->second, spec->shipped);
+    }
+    return std::move(result_);
+  }
+
+ private:
+  static std::string OptionOf(std::string_view name) {
+    const auto option = std::ranges::find(kRunOptions, name, &RunOption::text);
+    return option == kRunOptions.end() ? std::string(name) : "-" + std::string(option->name);
+  }
+
+  void Switch(std::string_view name) {
+    if (name == "lazyOutput") SetProperty(given_, property::kLazyOutput, "true");
+    if (name == "background") result_.background = true;
+    if (name == "verbose" || name == "debug") result_.verbose = true;
+    if (name == "help" || name == "info") result_.help = true;
+  }
+
+  void AddPaths(std::string_view name, const std::string& paths) {
+    std::string& list = given_[std::string(name)];
+    if (!list.empty()) list += ',';
+    list += exists_ && exists_(paths) ? EscapeGlob(paths) : paths;
+  }
+
+  Status Set(const RunOption& option, const std::string& value) {
+    const std::string shown = "-" + std::string(option.name);
+    if (option.kind == RunOption::kPaths) {
+      AddPaths(option.text, value);
+    } else if (option.kind == RunOption::kValue) {
+      const auto [earlier, is_new] = given_.emplace(option.text, value);
+      if (!is_new && earlier->second != value) return BadOption(shown + " is given twice");
+    } else if (option.kind == RunOption::kIo) {
+      for (const char* pipe : {"map.input", "map.output", "reduce.input", "reduce.output"})
+        given_[std::string("stream.") + pipe] = value;
+    } else if (option.kind == RunOption::kConf) {
+      const Result<std::string> text = read_(value);
+      const Status status = text.ok() ? ReadHadoopConf(*text, configured_) : text.status();
+      if (!status.ok()) return BadOption(shown + " " + Quoted(value) + ": " + status.message());
+    } else {
+      const size_t equals = value.find('=');
+      const std::string name(Trim(std::string_view(value).substr(0, equals)));
+      if (equals == std::string::npos || name.empty())
+        return BadOption(shown + " " + Quoted(value) + ": write NAME=VALUE, without blanks");
+      if (option.kind == RunOption::kDefine) {
+        SetProperty(defined_, name, value.substr(equals + 1));
+      } else {
+        given_[std::string(property::kVariablePrefix) + name] = value.substr(equals + 1);
+      }
+    }
+    return OkStatus();
+  }
+
+  const ReadConfFile& read_;
+  const PathExists& exists_;
+  Properties given_;       // by options
+  Properties defined_;     // by -D
+  Properties configured_;  // by -conf
+  RunOptions result_;
+};
+
+}  // namespace
+
+Result<RunOptions> ParseRunOptions(std::span<const std::string> arguments, const ReadConfFile& read,
+                                   const PathExists& exists) {
+  RunOptionsParser parser(read, exists);
+  while (!arguments.empty()) {
+    if (Status s = parser.Take(arguments); !s.ok()) return s;
+  }
+  return parser.Finish();
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,395 @@
+#include "src/services/jobs/spec/spec.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <initializer_list>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "src/base/text.h"
+#include "src/services/jobs/spec/glob.h"
+#include "src/services/jobs/spec/key_ranges.h"
+#include "src/services/jobs/spec/words.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr size_t kMaxPathBytes = 4096;
+constexpr size_t kMaxSeparatorBytes = 1024;
+constexpr size_t kMaxShipped = 1000;
+constexpr uint64_t kMaxMebibytes = 1 << 30;
+
+// "Text" for "org.apache.hadoop.io.Text".
+std::string_view WithoutPackage(std::string_view name) { return name.substr(name.rfind('.') + 1); }
+
+// Reads typed values, and keeps the first error. An absent property leaves its field as it is.
+class PropertyReader {
+ public:
+  explicit PropertyReader(const Properties& properties) : properties_(properties) {}
+
+  const Status& status() const { return status_; }
+  bool WasRead(std::string_view name) const { return read_.contains(name); }
+
+  const std::string* Find(std::string_view name) {
+    const auto found = properties_.find(name);
+    if (found == properties_.end()) return nullptr;
+    read_.insert(found->first);
+    return &found->second;
+  }
+
+  void Fail(std::string_view name, const std::string& why) {
+    if (!status_.ok()) return;
+    const std::string* value = Find(name);
+    const std::string shown = value == nullptr ? "" : "=" + Quoted(value->substr(0, 200));
+    status_ = {StatusCode::kInvalidArgument, std::string(name) + shown + ": " + why};
+  }
+
+  void Text(std::string_view name, std::string& field) {
+    if (const std::string* value = Find(name)) field = *value;
+  }
+
+  // A tab is hard to type, so a value of nothing but \t, \n and \r means those characters.
+  void Separator(std::string_view name, std::string& field, bool may_be_empty = false) {
+    const std::string* value = Find(name);
+    if (value == nullptr) return;
+    if (value->empty() && !may_be_empty) return Fail(name, "a separator cannot be empty");
+    if (value->size() > kMaxSeparatorBytes) return Fail(name, "it is longer than 1,024 bytes");
+    field.clear();
+    for (size_t i = 0; i < value->size(); i += 2) {
+      const size_t letter = std::string_view("tnr").find((*value)[i + 1]);
+      if ((*value)[i] != '\\' || letter == std::string_view::npos) {
+        field = *value;
+        return;
+      }
+      field += "\t\n\r"[letter];
+    }
+  }
+
+  void Flag(std::string_view name, bool& field) {
+    const std::string* value = Find(name);
+    if (value == nullptr) return;
+    const std::string word = absl::AsciiStrToLower(std::string(Trim(*value)));
+    if (word != "true" && word != "false") return Fail(name, "it must be true or false");
+    field = word == "true";
+  }
+
+  template <class T>
+  void Number(std::string_view name, T& field, uint64_t least, uint64_t most = INT64_MAX) {
+    const std::string* value = Find(name);
+    if (value == nullptr) return;
+    const std::string_view text = Trim(*value);
+    uint64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (error != std::errc() || end != text.data() + text.size() || number < least ||
+        number > most) {
+      return Fail(name, "it must be a whole number " + (most == INT64_MAX
+                                                            ? "of at least " + std::to_string(least)
+                                                            : "from " + std::to_string(least) +
+                                                                  " to " + std::to_string(most)));
+    }
+    field = static_cast<T>(number);
+  }
+
+  // Hadoop's own files say -1 for some defaults.
+  bool IsSet(std::string_view name) {
+    const std::string* value = Find(name);
+    return value != nullptr && Trim(*value) != "-1";
+  }
+
+  void Mebibytes(std::string_view name, uint64_t& bytes) {
+    uint64_t mebibytes = bytes >> 20;
+    if (IsSet(name)) Number(name, mebibytes, 1, kMaxMebibytes);
+    bytes = mebibytes << 20;
+  }
+
+  // A word, or a class with or without its package.
+  template <class T>
+  void Choice(std::string_view name, T& field,
+              std::initializer_list<std::pair<std::string_view, T>> choices) {
+    const std::string* value = Find(name);
+    if (value == nullptr) return;
+    std::vector<std::string> known;
+    for (const auto& [word, meaning] : choices) {
+      if (absl::AsciiStrToLower(std::string(WithoutPackage(Trim(*value)))) ==
+          absl::AsciiStrToLower(std::string(word))) {
+        field = meaning;
+        return;
+      }
+      known.emplace_back(word);
+    }
+    Fail(name, "Cairn has only " + Join(known, ", "));
+  }
+
+  void Ranges(std::string_view name, std::vector<KeyRange>& field) {
+    const std::string* value = Find(name);
+    if (value == nullptr) return;
+    auto ranges = ParseKeyRanges(*value);
+    if (!ranges.ok()) return Fail(name, ranges.status().message());
+    field = *std::move(ranges);
+  }
+
+ private:
+  const Properties& properties_;
+  std::set<std::string_view> read_;
+  Status status_;
+};
+
+// Brings the scheme into its one form.
+std::string CheckedPath(PropertyReader& reader, std::string_view name, std::string path) {
+  const size_t colon = path.find("://");
+  const std::string scheme =
+      colon < path.find('/') ? absl::AsciiStrToLower(path.substr(0, colon)) : "";
+  if (scheme == "s3" || scheme == "s3a" || scheme == "s3n") {
+    path.replace(0, colon, "s3");
+    if (path.size() == 5 || path[5] == '/') reader.Fail(name, "a bucket must follow s3://");
+  } else if (path.starts_with("file:/")) {
+    path.erase(0, path.starts_with("file:///") ? 7 : 5);
+  } else if (!scheme.empty()) {
+    reader.Fail(name, "Cairn reads only local paths and s3://");
+  }
+  if (path.empty() || path.size() > kMaxPathBytes || path.find('\0') != std::string::npos)
+    reader.Fail(name, "a path has 1 to 4,096 bytes, none of them 0");
+  while (path.size() > (IsRemote(path) ? 6 : 1) && path.ends_with('/')) path.pop_back();
+  return path;
+}
+
+void ReadPaths(PropertyReader& reader, Spec& spec) {
+  std::string inputs;
+  reader.Text(property::kInput, inputs);
+  reader.Text(property::kOutput, spec.output);
+  for (std::string& input : SplitPaths(inputs))
+    spec.inputs.push_back(CheckedPath(reader, property::kInput, std::move(input)));
+  if (spec.inputs.empty()) reader.Fail(property::kInput, "the job needs an input");
+  if (spec.output.empty()) reader.Fail(property::kOutput, "the job needs an output");
+  spec.output = CheckedPath(reader, property::kOutput, spec.output);
+  for (const std::string& input : spec.inputs) {
+    if (IsRemote(input) == IsRemote(spec.output)) continue;
+    reader.Fail(property::kOutput,
+                "inputs and output must be all local or all s3://; copy the files first");
+  }
+}
+
+void ReadShipped(PropertyReader& reader, std::string_view name, Spec& spec) {
+  std::string list;
+  reader.Text(name, list);
+  for (const std::string& pattern : SplitPaths(list)) {
+    const std::string item = UnescapeGlob(pattern);
+    size_t mark = item.rfind('#');
+    if (item.find('/', mark) != std::string::npos) mark = std::string::npos;
+    Shipped shipped{CheckedPath(reader, name, item.substr(0, mark)), "",
+                    name == property::kArchives};
+    shipped.name = mark != std::string::npos ? item.substr(mark + 1)
+                                             : shipped.path.substr(shipped.path.rfind('/') + 1);
+    if (shipped.name.empty() || shipped.name == "." || shipped.name == ".." ||
+        shipped.name.size() > 255 || shipped.name.find('\0') != std::string::npos)
+      return reader.Fail(name, Quoted(item) + " needs a name; write PATH#NAME");
+    if (IsRemote(shipped.path) && !IsRemote(spec.output))
+      return reader.Fail(name, "a job on local files can ship only local files");
+    if (spec.shipped.size() == kMaxShipped)
+      return reader.Fail(name, "over 1,000 files are shipped; ship a folder or an archive");
+    const auto same = std::ranges::find(spec.shipped, shipped.name, &Shipped::name);
+    if (same == spec.shipped.end()) {
+      spec.shipped.push_back(std::move(shipped));
+    } else if (same->path != shipped.path || same->archive != shipped.archive) {
+      reader.Fail(name, "two files are named " + Quoted(same->name) + "; write PATH#OTHER_NAME");
+    }
+  }
+}
+
+bool IsJavaClass(std::string_view word) {
+  constexpr auto kDomains =
+      std::to_array<std::string_view>({"org.", "com.", "net.", "edu.", "io."});
+  const std::string_view name = WithoutPackage(word);
+  return word.find_first_of(" /") == std::string_view::npos && name.size() > 1 &&
+         absl::ascii_isupper(static_cast<unsigned char>(name[0])) &&
+         std::ranges::any_of(kDomains, [&](auto domain) { return word.starts_with(domain); });
+}
+
+void ReadStep(PropertyReader& reader, std::string_view name, Step& step) {
+  const std::string* command = reader.Find(name);
+  if (command == nullptr) return;
+  step = {Step::Kind::kProgram, *command, {}};
+  const std::string_view word = Trim(*command);
+  const std::string_view known = IsJavaClass(word) ? WithoutPackage(word) : word;
+  const CommandWords split = SplitCommand(*command);
+  if (known == "IdentityMapper" || known == "IdentityReducer") {
+    step.kind = Step::Kind::kIdentity;
+  } else if (name != property::kMapper && known == "NONE") {
+    step.kind = Step::Kind::kNone;
+  } else if (name != property::kMapper &&
+             (known == "aggregate" || known == "ValueAggregatorReducer" ||
+              known == "ValueAggregatorCombiner")) {
+    step.kind = Step::Kind::kAggregate;
+  } else if (known == "FieldSelectionMapReduce") {
+    reader.Fail(name, "Cairn runs no Java classes; `cut -f` selects fields");
+  } else if (IsJavaClass(word)) {
+    reader.Fail(name,
+                "Cairn runs no Java classes; give a command, IdentityMapper or IdentityReducer");
+  } else if (split.words.empty() || split.words[0].text.empty() ||
+             command->find('\0') != std::string::npos) {
+    reader.Fail(name, "it must be a command");
+  } else if (split.NeedsShell()) {
+    step.words = {"/bin/sh", "-c", *command};
+  } else if (split.unclosed_quote) {
+    reader.Fail(name, "a quote is not closed");
+  } else {
+    for (const CommandWord& each : split.words) step.words.push_back(each.text);
+  }
+}
+
+void ReadSteps(PropertyReader& reader, Spec& spec) {
+  ReadStep(reader, property::kMapper, spec.mapper);
+  ReadStep(reader, property::kCombiner, spec.combiner);
+  ReadStep(reader, property::kReducer, spec.reducer);
+  reader.Number(property::kReduces, spec.reducers, 0, kMaxReducers);
+  if (spec.reducer.kind == Step::Kind::kNone) spec.reducers = 0;
+  if (spec.reducers == 0) spec.reducer = {};
+  const bool aggregates = spec.reducer.kind == Step::Kind::kAggregate;
+  if (spec.combiner.kind == Step::Kind::kAggregate && !aggregates && spec.reducers > 0)
+    reader.Fail(property::kCombiner,
+                "`aggregate` works only as the reducer, and combines by itself");
+  if (spec.combiner.kind != Step::Kind::kProgram || spec.reducers == 0 || aggregates)
+    spec.combiner = {};
+}
+
+// `side` is "map" or "reduce".
+void ReadPhase(PropertyReader& reader, const std::string& side, Phase& phase) {
+  const std::string stream = "stream." + side;
+  PipeFormat& pipe = phase.pipe;
+  reader.Separator(stream + ".input.field.separator", pipe.input_separator, /*may_be_empty=*/true);
+  reader.Separator(stream + ".output.field.separator", pipe.output_separator);
+  reader.Number("stream.num." + side + ".output.key.fields", pipe.output_key_fields, 1, INT32_MAX);
+  reader.Choice(stream + ".input", pipe.input_key_only, {{"text", false}, {"keyonlytext", true}});
+  reader.Choice(stream + ".output", pipe.output_key_only, {{"text", false}, {"keyonlytext", true}});
+  const std::string task = "mapreduce." + side;
+  reader.Number(task + ".maxattempts", phase.max_attempts, 1, 100);
+  reader.Number(task + ".failures.maxpercent", phase.max_failed_percent, 0, 100);
+  reader.Flag(task + ".speculative", phase.speculative);
+  reader.Mebibytes(task + ".memory.mb", phase.memory_bytes);
+  reader.Number("mapreduce.local." + side + ".tasks.maximum", phase.local_tasks, 1, 1024);
+}
+
+void ReadInput(PropertyReader& reader, Spec& spec) {
+  using enum Spec::InputFormat;
+  reader.Choice(property::kInputFormat, spec.input_format,
+                {{"TextInputFormat", kText},
+                 {"KeyValueTextInputFormat", kKeyValue},
+                 {"NLineInputFormat", kNLine}});
+  spec.ignore_input_key = spec.input_format == kText;
+  reader.Flag("stream.map.input.ignoreKey", spec.ignore_input_key);
+  reader.Separator("textinputformat.record.delimiter", spec.record_delimiter,
+                   /*may_be_empty=*/true);
+  const std::string input = "mapreduce.input.";
+  reader.Flag(input + "fileinputformat.input.dir.recursive", spec.recursive);
+  reader.Separator(input + "keyvaluelinerecordreader.key.value.separator",
+                   spec.key_value_separator);
+  reader.Number(input + "lineinputformat.linespermap", spec.lines_per_map, 1);
+  reader.Number(input + "linerecordreader.line.maxlength", spec.max_line_bytes, 1);
+  reader.Number(input + "fileinputformat.split.minsize", spec.min_split_bytes, 0);
+  reader.Number(input + "fileinputformat.split.maxsize", spec.max_split_bytes, 1);
+  spec.min_split_bytes = std::clamp<uint64_t>(spec.min_split_bytes, 1, kMaxSplitBytes);
+  spec.max_split_bytes = std::min(spec.max_split_bytes, kMaxSplitBytes);
+  reader.Number("mapreduce.job.maps", spec.maps_hint, 0, INT32_MAX);
+}
+
+void ReadOrder(PropertyReader& reader, Spec& spec) {
+  constexpr std::string_view kPartitions = "mapreduce.partition.keypartitioner.options";
+  constexpr std::string_view kOrder = "mapreduce.partition.keycomparator.options";
+  constexpr std::string_view kComparator = "mapreduce.job.output.key.comparator.class";
+  reader.Separator("mapreduce.map.output.key.field.separator", spec.key_field_separator);
+  reader.Choice(property::kPartitioner, spec.partitioner,
+                {{"HashPartitioner", Spec::Partitioner::kHash},
+                 {"KeyFieldBasedPartitioner", Spec::Partitioner::kKeyFields}});
+  reader.Ranges(kPartitions, spec.partition_ranges);
+  uint32_t fields = 0;
+  reader.Number("num.key.fields.for.partition", fields, 0, INT32_MAX);
+  if (fields > 0) spec.partition_ranges = {KeyRange{.last_field = fields}};
+  if (spec.partitioner == Spec::Partitioner::kHash && !spec.partition_ranges.empty()) {
+    spec.partition_ranges.clear();
+    spec.warnings.push_back(std::string(kPartitions) +
+                            " has no effect without -partitioner KeyFieldBasedPartitioner");
+  }
+  bool by_fields = false;
+  reader.Choice(kComparator, by_fields, {{"KeyFieldBasedComparator", true}});
+  reader.Ranges(kOrder, spec.order);
+  if (!by_fields && !spec.order.empty()) {
+    spec.order.clear();
+    spec.warnings.push_back(std::string(kOrder) + " has no effect without -D " +
+                            std::string(kComparator) + "=KeyFieldBasedComparator");
+  }
+  reader.Mebibytes("mapreduce.task.io.sort.mb", spec.sort_bytes);
+}
+
+void ReadOutput(PropertyReader& reader, Spec& spec) {
+  using enum Spec::Compression;
+  reader.Choice(property::kOutputFormat, spec.null_output,
+                {{"TextOutputFormat", false}, {"NullOutputFormat", true}});
+  reader.Flag(property::kLazyOutput, spec.lazy_output);
+  reader.Separator("mapreduce.output.textoutputformat.separator", spec.output_separator,
+                   /*may_be_empty=*/true);
+  bool compress = false;
+  reader.Flag("mapreduce.output.fileoutputformat.compress", compress);
+  if (!compress) return;
+  spec.compression = kDeflate;
+  reader.Choice("mapreduce.output.fileoutputformat.compress.codec", spec.compression,
+                {{"DefaultCodec", kDeflate},
+                 {"DeflateCodec", kDeflate},
+                 {"GzipCodec", kGzip},
+                 {"BZip2Codec", kBzip2},
+                 {"ZStandardCodec", kZstd}});
+}
+
+void ReadProgramSettings(PropertyReader& reader, Spec& spec) {
+  ReadShipped(reader, property::kFiles, spec);
+  ReadShipped(reader, property::kArchives, spec);
+  reader.Flag("stream.non.zero.exit.is.failure", spec.nonzero_exit_fails);
+  reader.Separator("stream.stderr.reporter.prefix", spec.reporter_prefix, /*may_be_empty=*/true);
+  if (reader.IsSet("stream.jobconf.truncate.limit"))
+    reader.Number("stream.jobconf.truncate.limit", spec.max_variable_bytes, 0);
+  auto timeout_ms = std::chrono::duration_cast<env::milliseconds>(spec.timeout).count();
+  reader.Number("mapreduce.task.timeout", timeout_ms, 0);
+  // A longer time would not fit into a Duration.
+  spec.timeout = env::milliseconds(std::min<int64_t>(timeout_ms, int64_t{1} << 40));
+  reader.Number("mapreduce.map.skip.maxrecords", spec.max_skipped_records, 0);
+}
+
+// The properties that only become variables.
+void CheckOthers(PropertyReader& reader, const Properties& properties) {
+  for (const auto& [name, value] : properties) {
+    if (name.empty() || name.find_first_of(std::string_view("=\0", 2)) != std::string::npos ||
+        name == property::kVariablePrefix) {
+      reader.Fail(name, "this cannot be the name of a variable");
+    }
+    // Ignoring a class would change the result. All keys and values are of the class Text anyway.
+    if (name.starts_with("mapred") && name.ends_with(".class") && !reader.WasRead(name) &&
+        WithoutPackage(Trim(value)) != "Text") {
+      reader.Fail(name, "Cairn runs no Java classes; remove this property");
+    }
+  }
+}
+
+}  // namespace
+
+Result<Spec> MakeSpec(Properties properties) {
+  Spec spec;
+  PropertyReader reader(properties);
+  reader.Text("mapreduce.job.name", spec.name);
+  ReadPaths(reader, spec);
+  ReadSteps(reader, spec);
+  ReadPhase(reader, "map", spec.map);
+  ReadPhase(reader, "reduce", spec.reduce);
+  ReadInput(reader, spec);
+  ReadOrder(reader, spec);
+  ReadOutput(reader, spec);
+  ReadProgramSettings(reader, spec);
+  CheckOthers(reader, properties);
+  if (!reader.status().ok()) return reader.status();
+  spec.properties = std::move(properties);
+  return spec;
+}
+
+}  // namespace cairn::jobs

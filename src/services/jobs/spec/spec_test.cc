@@ -1,0 +1,182 @@
+#include "src/services/jobs/spec/spec.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+#include "src/base/text.h"
+#include "src/services/jobs/spec/key_ranges.h"
+#include "src/services/jobs/spec/options.h"
+#include "src/services/jobs/spec/variables.h"
+
+namespace cairn::jobs::spec_test {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsSupersetOf;
+using Arguments = std::vector<std::string>;
+
+// A file of -conf contains its own name.
+Result<RunOptions> Parse(Arguments arguments) {
+  arguments.insert(arguments.begin(), {"-input", "in", "-output", "out/"});
+  return ParseRunOptions(
+      arguments, [](const std::string& path) { return path; },
+      [](const std::string& path) { return path == "a,b[1]"; });
+}
+
+Spec SpecOf(const Arguments& arguments) { return *MakeSpec(Parse(arguments)->properties); }
+
+TEST(SpecTest, Defaults) {
+  const Spec spec = SpecOf({});
+  EXPECT_EQ(spec.output, "out");
+  EXPECT_EQ(spec.mapper.kind, Step::Kind::kIdentity);
+  EXPECT_EQ(spec.reducer.kind, Step::Kind::kIdentity);
+  EXPECT_EQ(spec.reducers, 1U);
+  EXPECT_EQ(spec.timeout, env::seconds(600));
+  EXPECT_TRUE(spec.ignore_input_key);
+}
+
+TEST(SpecTest, TakesTheSecondarySortOfHadoopsManual) {
+  const Spec spec = SpecOf(
+      {"-D",
+       "mapred.output.key.comparator.class=org.apache.hadoop.mapred.lib.KeyFieldBasedComparator",
+       "-Dstream.map.output.field.separator=.", "-D", "stream.num.map.output.key.fields=4",
+       "-jobconf", "map.output.key.field.separator=.", "-D",
+       "mapred.text.key.partitioner.options=-k1,2", "-D",
+       "mapreduce.partition.keycomparator.options=-k2,2nr", "-D", "mapreduce.job.reduces=12",
+       "-mapper", "org.apache.hadoop.mapred.lib.IdentityMapper", "--reducer=/bin/cat",
+       "-partitioner", "org.apache.hadoop.mapred.lib.KeyFieldBasedPartitioner"});
+  EXPECT_EQ(spec.map.pipe.output_separator, ".");
+  EXPECT_EQ(spec.map.pipe.output_key_fields, 4U);
+  EXPECT_EQ(spec.key_field_separator, ".");
+  EXPECT_THAT(spec.partition_ranges, ElementsAre(KeyRange{1, 1, 2, 0, false, false}));
+  EXPECT_THAT(spec.order, ElementsAre(KeyRange{2, 1, 2, 0, true, true}));
+  EXPECT_EQ(spec.reducers, 12U);
+  EXPECT_EQ(spec.mapper.kind, Step::Kind::kIdentity);
+  EXPECT_THAT(spec.reducer.words, ElementsAre("/bin/cat"));
+  EXPECT_TRUE(spec.warnings.empty());
+}
+
+TEST(SpecTest, KnowsEveryOlderNameOfHadoop) {
+  std::ifstream vectors("src/services/jobs/core/testdata/vectors.tsv");
+  int rows = 0;
+  for (std::string line; std::getline(vectors, line);) {
+    const std::vector<std::string_view> row = Split(line, '\t');
+    if (row[0] != "older name") continue;
+    ++rows;
+    EXPECT_EQ(CurrentName(row[3]), row[2]);
+    EXPECT_EQ(OlderName(row[2]), row[3]);
+  }
+  EXPECT_EQ(rows, 37);
+}
+
+TEST(SpecTest, KeyRanges) {
+  EXPECT_THAT(*ParseKeyRanges("-nr -k1,1 -k 2.3,4.5r"),
+              ElementsAre(KeyRange{1, 1, 1, 0, true, true}, KeyRange{2, 3, 4, 5, false, true}));
+  EXPECT_THAT(*ParseKeyRanges("'-n -r'"), ElementsAre(KeyRange{1, 1, 0, 0, true, true}));
+  for (const char* bad :
+       {"-k0", "-k", "-k1,", "-k2,1", "-k1.0", "-k1g", "-f", "k1", "-", "-k9999999999"})
+    EXPECT_FALSE(ParseKeyRanges(bad).ok()) << bad;
+  const Spec spec = SpecOf({"-D", "mapreduce.partition.keycomparator.options=-n"});
+  EXPECT_TRUE(spec.order.empty());
+  EXPECT_THAT(spec.warnings, ElementsAre(HasSubstr("KeyFieldBasedComparator")));
+}
+
+TEST(SpecTest, WordsOfACommand) {
+  const auto words = [](const std::string& command) {
+    return SpecOf({"-mapper", command}).mapper.words;
+  };
+  EXPECT_THAT(words(R"( tr -s ' ' '\n' )"), ElementsAre("tr", "-s", " ", "\\n"));
+  EXPECT_THAT(words(R"(cut -d"'" $x '' '|' a|b)"), ElementsAre("cut", "-d'", "$x", "", "|", "a|b"));
+  EXPECT_THAT(words("grep a | cut -f1"), ElementsAre("/bin/sh", "-c", "grep a | cut -f1"));
+}
+
+TEST(SpecTest, StepsThatCannotRunAreDropped) {
+  EXPECT_EQ(SpecOf({"-reducer", "NONE", "-numReduceTasks", "3"}).reducers, 0U);
+  const Spec map_only = SpecOf({"-reducer", "cat", "-combiner", "cat", "-numReduceTasks", "0"});
+  EXPECT_EQ(map_only.reducer.kind, Step::Kind::kNone);
+  EXPECT_EQ(map_only.combiner.kind, Step::Kind::kNone);
+  EXPECT_EQ(SpecOf({"-reducer", "aggregate", "-combiner", "cat"}).combiner.kind, Step::Kind::kNone);
+}
+
+TEST(SpecTest, PathsAndShippedFiles) {
+  const Spec spec = SpecOf({"-input", "x,file:///y/", "a,b[1]", "-files", "bin/m.py,t/#my table",
+                            "-file", "bin/m.py", "-archives", "/e.tgz", "-mapper", "bin/m.py t",
+                            "-reducer", "python3 bin/m.py"});
+  EXPECT_THAT(spec.inputs, ElementsAre("in", "x", "/y", "a\\,b\\[1\\]"));
+  ASSERT_EQ(spec.shipped.size(), 3U);
+  EXPECT_EQ(spec.shipped[1].name, "my table");
+  EXPECT_TRUE(spec.shipped[2].archive);
+  EXPECT_THAT(spec.mapper.words, ElementsAre("./m.py", "t"));
+  EXPECT_THAT(spec.reducer.words, ElementsAre("python3", "./m.py"));
+  const Spec remote = *MakeSpec({{std::string(property::kInput), "s3a://b/in/"},
+                                 {std::string(property::kOutput), "s3://b/out/"}});
+  EXPECT_THAT(remote.inputs, ElementsAre("s3://b/in"));
+  EXPECT_EQ(remote.output, "s3://b/out");
+}
+
+TEST(SpecTest, OptionsWinOverDefinitionsAndTheseOverFiles) {
+  const std::string conf =
+      "\xef\xbb\xbf<?xml version='1.0'?><?xml-stylesheet href='x'?>\r\n<configuration><!-- c -->"
+      "<property><name> mapred.reduce.tasks </name><value> 5 </value><final>true</final></property>"
+      "<property><name>mapred.job.name</name><value>a &amp; b</value></property></configuration>";
+  EXPECT_EQ(SpecOf({"-conf", conf}).name, "a & b");
+  EXPECT_EQ(SpecOf({"-conf", conf}).reducers, 5U);
+  EXPECT_EQ(SpecOf({"-D", "mapreduce.job.reduces=6", "-conf", conf}).reducers, 6U);
+  EXPECT_EQ(SpecOf({"-numReduceTasks", "7", "-D", "mapred.reduce.tasks=6"}).reducers, 7U);
+}
+
+TEST(SpecTest, SeparatorsMayBeSpelledOut) {
+  EXPECT_EQ(SpecOf({"-D", R"(textinputformat.record.delimiter=\r\n)"}).record_delimiter, "\r\n");
+  EXPECT_EQ(SpecOf({"-D", R"(textinputformat.record.delimiter=\n\)"}).record_delimiter, "\\n\\");
+}
+
+TEST(SpecTest, WrongOptionsSayWhatToDo) {
+  for (const auto& [arguments, text] : std::vector<std::pair<Arguments, std::string>>{
+           {{"-reduce", "cat"}, "-reducer -numReduceTasks"},
+           {{"-mapper", "cut", "1"}, "in quotes"},
+           {{"-mapper"}, "needs a value"},
+           {{"-mapper", "a", "-mapper", "b"}, "twice"},
+           {{"-mapper", "a 'b"}, "not closed"},
+           {{"-mapper", "com.acme.Mapper"}, "-mapper \"com.acme.Mapper\": Cairn runs no Java"},
+           {{"-reducer", "FieldSelectionMapReduce"}, "cut"},
+           {{"-libjars", "a.jar"}, "not supported"},
+           {{"-io", "typedbytes"}, "-io \"typedbytes\": Cairn has only text, keyonlytext"},
+           {{"-inputformat", "SequenceFileInputFormat"}, "NLineInputFormat"},
+           {{"-numReduceTasks", "-1"}, "from 0 to 10000"},
+           {{"-input", "s3://b/k"}, "all local or all s3://"},
+           {{"-input", "hdfs://host/k"}, "only local paths and s3://"},
+           {{"-files", "a/x,b/x"}, "two files"},
+           {{"-files", "a#.."}, "needs a name"},
+           {{"-D", "name"}, "NAME=VALUE"},
+           {{"-conf", "a=b"}, "<configuration>"}})
+    EXPECT_THAT(Parse(arguments).status().message(), HasSubstr(text));
+}
+
+TEST(SpecTest, InvalidPropertiesAreNamed) {
+  for (const std::string definition :
+       {"mapreduce.task.timeout=soon", "stream.non.zero.exit.is.failure=no",
+        "stream.map.output.field.separator=", "mapreduce.map.maxattempts=0",
+        "mapreduce.job.output.group.comparator.class=com.acme.Groups",
+        "mapreduce.partition.keycomparator.options=-g"}) {
+    EXPECT_THAT(MakeSpec(Parse({"-D", definition})->properties).status().message(),
+                testing::StartsWith(definition.substr(0, definition.find('='))));
+  }
+}
+
+TEST(SpecTest, VariablesOfATask) {
+  const Spec spec = SpecOf({"-D", "my-own.name=1", "-cmdenv", "A=b c=d", "-D", "io.sort.mb=7", "-D",
+                            "long=" + std::string(200'000, 'x')});
+  const TaskIdentity task{"job_17_0003", true, 5, 1, 12, "file:/a", 0, 4096};
+  const std::vector<std::string> variables = TaskVariables(spec, task);
+  EXPECT_THAT(
+      variables,
+      IsSupersetOf({"my_own_name=1", "A=b c=d", "io_sort_mb=7", "mapreduce_task_io_sort_mb=7",
+                    "mapreduce_task_id=task_17_0003_m_000005", "map_input_file=file:/a",
+                    "mapred_task_id=attempt_17_0003_m_000005_1", "mapreduce_job_maps=12"}));
+  EXPECT_THAT(variables, Contains("long=" + std::string(65'536, 'x')));
+}
+
+}  // namespace cairn::jobs::spec_test
