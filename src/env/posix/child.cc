@@ -127,7 +127,8 @@ bool LowerLimit(const ChildOptions::Limit& wanted) {
 // Returns only if a step fails.
 ChildStep BecomeProgram(ChildPlan& plan) {
   const ChildOptions& options = plan.options;
-  if (options.own_group && ::setpgid(0, 0) != 0) return ChildStep::kGroup;
+  if (options.own_group && (options.own_session ? ::setsid() : ::setpgid(0, 0)) < 0)
+    return ChildStep::kGroup;
   if (plan.guarded != nullptr) plan.guarded->store(::getpid());
   if (options.parent_death_signal != 0) {
     if (::prctl(PR_SET_PDEATHSIG, static_cast<unsigned long>(options.parent_death_signal)) != 0)
@@ -246,7 +247,7 @@ std::string ChildExit::ToString() const {
 }
 
 Result<std::unique_ptr<Child>> Child::Start(const ChildOptions& options, int* exec_error) {
-  CHECK(options.guardian == nullptr || options.own_group);
+  CHECK(options.own_group || (options.guardian == nullptr && !options.own_session));
   KeepExitStatuses();
   auto report = MakePipe();
   if (!report.ok()) return report.status();

@@ -64,6 +64,7 @@ struct ChildOptions {
   std::vector<Passed> descriptors;
   // Then signals reach its descendants too, and the terminal's Ctrl-C reaches none of them.
   bool own_group = true;
+  bool own_session = false;  // it then has no terminal; needs `own_group`
   // The child gets it when the THREAD that started it ends. 0: none. 9 is SIGKILL.
   int parent_death_signal = 9;
   Guardian* guardian = nullptr;  // needs `own_group`

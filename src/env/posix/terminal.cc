@@ -17,4 +17,10 @@ std::optional<size_t> TerminalRows() {
   return size.ws_row;
 }
 
+std::optional<size_t> TerminalColumns() {
+  winsize size{};
+  if (::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) != 0) return std::nullopt;
+  return size.ws_col;
+}
+
 }  // namespace cairn::env::posix

@@ -11,5 +11,7 @@ std::optional<std::string> AskForSecret(const std::string& prompt);
 
 // The height of the terminal on the standard output; 0 if unknown. Nothing if there is no terminal.
 std::optional<size_t> TerminalRows();
+// Likewise the width of the terminal on the standard error.
+std::optional<size_t> TerminalColumns();
 
 }  // namespace cairn::env::posix
