@@ -12,7 +12,7 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
-  libexpat1-dev libsnappy-dev zlib1g-dev protobuf-compiler"
+  libbz2-dev libexpat1-dev libsnappy-dev libzstd-dev zlib1g-dev protobuf-compiler"
 # What a user talks to a running cluster with, and the integration tests too.
 CLIENT_PACKAGES="etcd-client"
 # The linker of test programs.

@@ -46,7 +46,7 @@ class LineSplitter {
 
   // False: the file is compressed or empty. It is then one split, and needs no Feed.
   bool Begin(const InputFile& file);
-  // An error is final: there are too many splits, or a line is too long.
+  // An error is final: there are too many splits.
   Status Feed(std::string_view bytes);
   Result<std::vector<Split>> Finish();
 
@@ -78,6 +78,9 @@ class EdgeFinder {
   std::optional<uint64_t> found() const { return found_; }
 
  private:
+  std::optional<uint64_t> FindLineStart() const;
+  std::optional<uint64_t> FindRecordStart(uint64_t from) const;
+
   std::string delimiter_;
   uint64_t edge_;
   uint64_t file_bytes_;
@@ -111,5 +114,12 @@ class SplitDownload {
   uint64_t first_;
   uint64_t next_;
 };
+
+// The bytes of `file` that hold the split's records. `from` has the file from `from_offset` on.
+Result<ByteRange> FindRecords(const Spec& spec, const InputFile& file, const Split& split,
+                              env::File& from, uint64_t from_offset);
+
+// Fills `into`. FailedPrecondition: the file has become shorter.
+Status ReadInputFile(env::File& from, const InputFile& file, uint64_t offset, std::span<char> into);
 
 }  // namespace cairn::jobs

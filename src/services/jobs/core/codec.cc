@@ -1,0 +1,234 @@
+#include "src/services/jobs/core/codec.h"
+
+#define ZLIB_CONST
+#include <absl/strings/match.h>
+#include <bzlib.h>
+#include <zlib.h>
+#include <zstd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/quoted.h"
+
+namespace cairn::jobs {
+
+class Coder {
+ public:
+  Coder() = default;
+  Coder(const Coder&) = delete;
+  Coder& operator=(const Coder&) = delete;
+  virtual ~Coder() = default;
+  // Takes from the front of `in`, and fills the front of `out`. Both then become what is left.
+  // `last` tells a packer that no more input follows. Returns whether the member has ended.
+  virtual Result<bool> Step(std::string_view& in, std::span<char>& out, bool last) = 0;
+};
+
+namespace {
+
+using Compression = Spec::Compression;
+enum class Direction { kPack, kUnpack };
+
+constexpr size_t kPackBytes = 128 << 10;
+
+class ZlibCoder final : public Coder {
+ public:
+  ZlibCoder(Direction direction, bool gzip) : packs_(direction == Direction::kPack) {
+    // 16 asks for gzip's header, and 32 accepts both headers.
+    const int code = packs_ ? deflateInit2(&stream_, Z_DEFAULT_COMPRESSION, Z_DEFLATED,
+                                           MAX_WBITS + (gzip ? 16 : 0), 8, Z_DEFAULT_STRATEGY)
+                            : inflateInit2(&stream_, MAX_WBITS + 32);
+    CHECK_EQ(code, Z_OK);
+  }
+  ~ZlibCoder() override { packs_ ? deflateEnd(&stream_) : inflateEnd(&stream_); }
+
+  Result<bool> Step(std::string_view& in, std::span<char>& out, bool last) override {
+    stream_.next_in = reinterpret_cast<const Bytef*>(in.data());
+    stream_.avail_in = static_cast<uInt>(in.size());
+    stream_.next_out = reinterpret_cast<Bytef*>(out.data());
+    stream_.avail_out = static_cast<uInt>(out.size());
+    const int code =
+        packs_ ? deflate(&stream_, last ? Z_FINISH : Z_NO_FLUSH) : inflate(&stream_, Z_NO_FLUSH);
+    in.remove_prefix(in.size() - stream_.avail_in);
+    out = out.last(stream_.avail_out);
+    if (code == Z_OK || code == Z_BUF_ERROR || code == Z_STREAM_END) return code == Z_STREAM_END;
+    return Status(StatusCode::kInvalidArgument,
+                  stream_.msg != nullptr ? stream_.msg : zError(code));
+  }
+
+ private:
+  bool packs_;
+  z_stream stream_ = {};
+};
+
+class Bzip2Coder final : public Coder {
+ public:
+  explicit Bzip2Coder(Direction direction) : packs_(direction == Direction::kPack) {
+    const int code =
+        packs_ ? BZ2_bzCompressInit(&stream_, 9, 0, 0) : BZ2_bzDecompressInit(&stream_, 0, 0);
+    CHECK_EQ(code, BZ_OK);
+  }
+  ~Bzip2Coder() override { packs_ ? BZ2_bzCompressEnd(&stream_) : BZ2_bzDecompressEnd(&stream_); }
+
+  Result<bool> Step(std::string_view& in, std::span<char>& out, bool last) override {
+    stream_.next_in = const_cast<char*>(in.data());
+    stream_.avail_in = static_cast<unsigned>(in.size());
+    stream_.next_out = out.data();
+    stream_.avail_out = static_cast<unsigned>(out.size());
+    const int code =
+        packs_ ? BZ2_bzCompress(&stream_, last ? BZ_FINISH : BZ_RUN) : BZ2_bzDecompress(&stream_);
+    in.remove_prefix(in.size() - stream_.avail_in);
+    out = out.last(stream_.avail_out);
+    if (code >= 0) return code == BZ_STREAM_END;
+    return Status(StatusCode::kInvalidArgument, code == BZ_DATA_ERROR_MAGIC ? "no header of bzip2"
+                                                : code == BZ_MEM_ERROR      ? "out of memory"
+                                                                            : "damaged data");
+  }
+
+ private:
+  bool packs_;
+  bz_stream stream_ = {};
+};
+
+class ZstdCoder final : public Coder {
+ public:
+  explicit ZstdCoder(Direction direction) {
+    if (direction == Direction::kPack) {
+      packer_ = ZSTD_createCCtx();
+      CHECK(packer_ != nullptr);
+      ZSTD_CCtx_setParameter(packer_, ZSTD_c_checksumFlag, 1);
+    } else {
+      unpacker_ = ZSTD_createDCtx();
+      CHECK(unpacker_ != nullptr);
+    }
+  }
+  ~ZstdCoder() override {
+    ZSTD_freeCCtx(packer_);
+    ZSTD_freeDCtx(unpacker_);
+  }
+
+  Result<bool> Step(std::string_view& in, std::span<char>& out, bool last) override {
+    ZSTD_inBuffer from = {in.data(), in.size(), 0};
+    ZSTD_outBuffer to = {out.data(), out.size(), 0};
+    const bool packs = packer_ != nullptr;
+    const size_t left =
+        packs ? ZSTD_compressStream2(packer_, &to, &from, last ? ZSTD_e_end : ZSTD_e_continue)
+              : ZSTD_decompressStream(unpacker_, &to, &from);
+    if (ZSTD_isError(left) != 0) {
+      return Status(StatusCode::kInvalidArgument, ZSTD_getErrorName(left));
+    }
+    in.remove_prefix(from.pos);
+    out = out.subspan(to.pos);
+    return left == 0 && (last || !packs);
+  }
+
+ private:
+  ZSTD_CCtx* packer_ = nullptr;
+  ZSTD_DCtx* unpacker_ = nullptr;
+};
+
+std::unique_ptr<Coder> MakeCoder(Compression compression, Direction direction) {
+  CHECK(compression != Compression::kNone);
+  if (compression == Compression::kBzip2) return std::make_unique<Bzip2Coder>(direction);
+  if (compression == Compression::kZstd) return std::make_unique<ZstdCoder>(direction);
+  return std::make_unique<ZlibCoder>(direction, compression == Compression::kGzip);
+}
+
+Status CannotUnpack(std::string_view name, const std::string& why) {
+  return {StatusCode::kInvalidArgument,
+          "cannot unpack " + Quoted(name) + ": " + why +
+              ". Replace the file, or rename it if its suffix is wrong"};
+}
+
+}  // namespace
+
+std::string_view SuffixOf(Compression compression) {
+  switch (compression) {
+    case Compression::kDeflate:
+      return ".deflate";
+    case Compression::kGzip:
+      return ".gz";
+    case Compression::kBzip2:
+      return ".bz2";
+    case Compression::kZstd:
+      return ".zst";
+    case Compression::kNone:
+      break;
+  }
+  return "";
+}
+
+Compression CompressionOf(std::string_view name) {
+  for (const Compression compression :
+       {Compression::kDeflate, Compression::kGzip, Compression::kBzip2, Compression::kZstd}) {
+    const std::string_view suffix = SuffixOf(compression);
+    if (absl::EndsWithIgnoreCase({name.data(), name.size()}, {suffix.data(), suffix.size()})) {
+      return compression;
+    }
+  }
+  return Compression::kNone;
+}
+
+Unpacker::Unpacker(std::string name, Source source)
+    : name_(std::move(name)), source_(std::move(source)) {}
+
+Unpacker::~Unpacker() = default;
+
+Result<size_t> Unpacker::Read(std::span<char> into) {
+  std::span<char> out = into;
+  while (!out.empty()) {
+    if (packed_.empty() && !source_ended_) {
+      const Result<std::string_view> next = source_();
+      if (!next.ok()) return next.status();
+      packed_ = *next;
+      source_ended_ = packed_.empty();
+    }
+    if (coder_ == nullptr) {
+      if (source_ended_) break;
+      while (has_member_ && packed_.starts_with('\0')) packed_.remove_prefix(1);
+      if (packed_.empty()) continue;
+      coder_ = MakeCoder(CompressionOf(name_), Direction::kUnpack);
+      has_member_ = true;
+    }
+    const size_t before = packed_.size() + out.size();
+    const Result<bool> ended = coder_->Step(packed_, out, false);
+    if (!ended.ok()) return CannotUnpack(name_, ended.status().message());
+    if (*ended) {
+      coder_.reset();
+    } else if (packed_.size() + out.size() == before) {
+      return CannotUnpack(name_, "it is cut short");
+    }
+  }
+  return into.size() - out.size();
+}
+
+Packer::Packer(Compression compression)
+    : coder_(MakeCoder(compression, Direction::kPack)), packed_(kPackBytes, '\0') {}
+
+Packer::~Packer() = default;
+
+Status Packer::Write(std::string_view bytes, Sink sink) {
+  while (!bytes.empty()) {
+    const std::string_view piece = bytes.substr(0, kPackBytes - plain_.size());
+    plain_.append(piece);
+    bytes.remove_prefix(piece.size());
+    if (plain_.size() < kPackBytes) break;
+    if (Status status = Pack(false, sink); !status.ok()) return status;
+  }
+  return OkStatus();
+}
+
+Status Packer::Pack(bool last, Sink sink) {
+  std::string_view in = plain_;
+  for (bool done = false; !done;) {
+    std::span<char> out = packed_;
+    const Result<bool> ended = coder_->Step(in, out, last);
+    if (!ended.ok()) return {StatusCode::kInternal, "cannot compress: " + ended.status().message()};
+    sink({packed_.data(), packed_.size() - out.size()});
+    done = last ? *ended : in.empty();
+  }
+  plain_.clear();
+  return OkStatus();
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,66 @@
+// From a mapper's lines to its map file: sort, combine, spill and merge.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/services/jobs/core/context.h"
+#include "src/services/jobs/core/map_file.h"
+#include "src/services/jobs/core/sorter.h"
+
+namespace cairn::jobs {
+
+// Puts a program's lines into a Sorter.
+class Collector final : public LineSink {
+ public:
+  // `full` must drain the sorter.
+  Collector(TaskContext& context, const PipeFormat& format, size_t memory_bytes,
+            uint32_t partitions, std::function<void()> full);
+
+  void Write(std::string_view lines) override;
+
+  Sorter& sorter() { return sorter_; }
+  uint64_t records() const { return records_; }
+
+ private:
+  void Add(std::string_view key, std::string_view sort_key, std::string_view sort_value);
+  void AddEncoded(std::string_view key, std::string_view value);
+
+  TaskContext& context_;
+  const PipeFormat& format_;
+  uint32_t partitions_;
+  std::function<void()> full_;
+  Sorter sorter_;
+  Buffer sort_key_;
+  Buffer sort_value_;
+  uint64_t records_ = 0;
+};
+
+// A combiner has a sorter before it and one behind it. So it runs once for all partitions, and may
+// write its keys in any order.
+class MapOutput final : public LineSink {
+ public:
+  MapOutput(TaskContext& context, std::string path);
+
+  void Write(std::string_view lines) override;
+  // Writes the map file, and notes it in the task's result.
+  void Finish();
+
+ private:
+  void Combine();
+  // `produce` gives sorted records to a sink.
+  SortedRun WriteRun(std::string path, const std::function<void(RecordSink&)>& produce);
+  void Spill();
+
+  TaskContext& context_;
+  std::string path_;
+  std::optional<Collector> uncombined_;  // only with a combiner
+  std::optional<Collector> sorted_;      // none at the end, when the merge needs no sort buffer
+  std::vector<SortedRun> spills_;
+};
+
+}  // namespace cairn::jobs
