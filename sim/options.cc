@@ -136,6 +136,19 @@ void DrawUsers(uint64_t seed, RunOptions* o) {
 
 }  // namespace
 
+void AdaptToSessions(RunOptions* options, Random& random) {
+  if (random.Chance(0.6)) options->members = 3;
+  options->link.lose = std::min(options->link.lose, 0.02);
+  options->link.delay = std::min(options->link.delay, 0.1);
+  options->max_append_bytes = std::max<size_t>(options->max_append_bytes, 1024);
+  options->rolling_upgrade = false;
+  options->fault_on[static_cast<int>(Fault::kMembers)] = false;
+}
+
+void HalveFaults(RunOptions* options, Random& random) {
+  for (bool& on : options->fault_on) on = on && random.Chance(0.5);
+}
+
 RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   Random random(seed ^ 0x5eed);
   RunOptions o;

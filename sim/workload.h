@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "src/base/mutation_list.h"
+#include "src/base/random.h"
 
 namespace cairn::sim {
 
@@ -28,6 +29,12 @@ struct Workload {
   // The service's planted bugs. Each of them selects this workload.
   std::span<const base::MutationInfo> mutations;
 };
+
+// For Workload::adapt, if clients have sessions. The members then stay the same, and links are good
+// enough for a session to begin and to last.
+void AdaptToSessions(RunOptions* options, Random& random);
+// Switches each fault off with a chance of one half.
+void HalveFaults(RunOptions* options, Random& random);
 
 // By name.
 inline std::map<std::string_view, const Workload*>& Workloads() {

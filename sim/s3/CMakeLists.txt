@@ -1,6 +1,6 @@
 cairn_library(sim_s3
-  SOURCES caller.cc client.cc inspector.cc records.cc run.cc workload.cc
-  DEPS cairn_sim cairn_s3_wiring)
+  SOURCES client.cc run.cc workload.cc
+  DEPS cairn_sim_objects)
 cairn_plug_in(cairn-sim cairn_sim_s3)
 
 add_test(NAME sim_s3_seeds COMMAND cairn-sim --s3 --seeds 1..11 --quiet --twice-every 8)

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "sim/counts.h"
+#include "sim/objects/caller.h"
 #include "sim/options.h"
-#include "sim/s3/caller.h"
 #include "sim/s3/history.h"
 
 namespace cairn::sim::bucket {

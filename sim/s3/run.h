@@ -3,17 +3,14 @@
 
 #include <string_view>
 
-#include "sim/run.h"
+#include "sim/objects/store_run.h"
 
 namespace cairn::sim::bucket {
 
 // The choices of the seed besides the RunOptions.
 struct Settings {
-  env::Duration trash_time;
-  env::Duration repair_after;
-  env::Duration seal_after;
-  size_t memory_bytes;  // of each data port
-  bool damage;          // to single copies
+  StoreSettings store;
+  bool damage;  // to single copies
   bool emptied_disk;
   bool backup;  // for a while, a backup or a freeze keeps the trash
   // A loop of the gateway's member hangs amid changes of this kind. Empty: of none.

@@ -37,18 +37,12 @@ void Adapt(RunOptions* o) {
   Random random = RandomOf(*o);
   const Settings settings = DrawSettings(random);
   o->clients = random.Between(2, 3);
-  if (random.Chance(0.6)) o->members = 3;
-  // On worse links hardly any session would begin within its timeout.
-  o->link.lose = std::min(o->link.lose, 0.02);
-  o->link.delay = std::min(o->link.delay, 0.1);
-  o->max_append_bytes = std::max<size_t>(o->max_append_bytes, 1024);
+  AdaptToSessions(o, random);
   o->think_time_max = env::milliseconds(OneOf(random, {100, 400}));
   o->fault_length_max = settings.session_timeout * OneOf(random, {1, 3});
   o->fault_gap_max = std::max(o->fault_gap_max, o->fault_length_max);
-  o->rolling_upgrade = false;
-  o->fault_on[static_cast<int>(Fault::kMembers)] = false;
   o->fault_on[static_cast<int>(Fault::kClockDrift)] = false;
-  for (bool& on : o->fault_on) on = on && random.Chance(0.5);
+  HalveFaults(o, random);
   o->fault_on[static_cast<int>(Fault::kIsolate)] = true;
 }
 

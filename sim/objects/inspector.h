@@ -9,7 +9,7 @@
 
 #include "sim/checkers/violations.h"
 #include "sim/counts.h"
-#include "sim/s3/records.h"
+#include "sim/objects/records.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::sim::bucket {

@@ -1,4 +1,4 @@
-#include "sim/s3/caller.h"
+#include "sim/objects/caller.h"
 
 #include <utility>
 

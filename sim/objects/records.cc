@@ -1,4 +1,4 @@
-#include "sim/s3/records.h"
+#include "sim/objects/records.h"
 
 #include <fmt/format.h>
 

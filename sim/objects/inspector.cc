@@ -1,4 +1,4 @@
-#include "sim/s3/inspector.h"
+#include "sim/objects/inspector.h"
 
 #include <fmt/format.h>
 

@@ -1,0 +1,189 @@
+#include "sim/objects/store_run.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/objects/caller.h"
+#include "sim/workload.h"
+#include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/reads.h"
+#include "src/objects/node/store_kind.h"
+
+namespace cairn::sim::bucket {
+namespace {
+
+using env::milliseconds;
+using env::seconds;
+
+constexpr env::Duration kLookInterval = milliseconds(150);
+
+std::string SetUpCommand(catalogpb::AccessKey key) {
+  catalogpb::Batch batch;
+  catalogpb::Write& add = *batch.add_writes();
+  add.mutable_caller()->set_is_operator(true);
+  key.set_id(std::string(kAccessKey));
+  key.set_secret(std::string(kSecret));
+  key.set_name("sim");
+  key.set_account("sim");
+  *add.mutable_add_access_key() = std::move(key);
+  catalogpb::Write& create = *batch.add_writes();
+  create.mutable_caller()->set_access_key(std::string(kAccessKey));
+  create.set_bucket(std::string(kBucket));
+  create.set_create_bucket(true);
+  return objects::EncodeBatch(batch);
+}
+
+}  // namespace
+
+StoreSettings StoreSettings::Draw(Random& random) {
+  return {.trash_time = milliseconds(OneOf(random, {100, 400, 2000})),
+          .repair_after = milliseconds(OneOf(random, {1000, 3000})),
+          .seal_after = milliseconds(OneOf(random, {700, 3000})),
+          .memory_bytes = OneOf<size_t>(random, {1 << 20, 16 << 20})};
+}
+
+void AdaptToStore(RunOptions* o, Random& random) {
+  AdaptToSessions(o, random);
+  o->think_time_max = milliseconds(OneOf(random, {20, 100}));
+  o->max_uncommitted_bytes = 1 << 20;
+  o->world.network.buffer_bytes = std::max<size_t>(o->world.network.buffer_bytes, 64 << 10);
+  // Some faults must outlast a session, and the wait for a repair.
+  o->fault_length_max = milliseconds(OneOf(random, {1000, 5000}));
+  o->fault_gap_max = std::max(o->fault_gap_max, o->fault_length_max / 2);
+  HalveFaults(o, random);
+  o->fault_on[static_cast<int>(OneOf(random, {Fault::kIsolate, Fault::kPause}))] = true;
+  o->fault_on[static_cast<int>(Fault::kPowerLoss)] = true;
+}
+
+StoreRun::StoreRun(const RunOptions& options, const StoreSettings& settings,
+                   std::initializer_list<std::string_view> counted)
+    : options_(options), store_settings_(settings), world_(options.seed, options.world) {
+  for (const std::string_view name : counted) counts_[name] = 0;
+}
+
+void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
+                      decltype(Cluster::Extension::attach) attach) {
+  const auto with_store = [more = std::move(adjust)](size_t i, member::MemberOptions& member) {
+    member.name = "m" + std::to_string(i);
+    objects::AddStoreKind(member);
+    if (more) more(i, member);
+  };
+  const auto whole = [this](size_t i) {
+    member::GroupMember* copy = cluster_.member(i, group_);
+    return copy != nullptr && copy->whole();
+  };
+  cluster_.SetExtension({with_store, std::move(attach), whole});
+}
+
+objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
+  const std::string name = "m" + std::to_string(i);
+  objects::NodeOptions o{.self = cluster_.id(i),
+                         .name = name,
+                         .disks = {"/disk"},
+                         .mounts_folder = "/data/mounts",
+                         .open_files = 4,
+                         .listen = {env::Address{name + ":2390"}}};
+  if (i == 0) o.disks.emplace_back("/second-disk");
+  o.port.memory_bytes = store_settings_.memory_bytes;
+  o.port.seal_after = store_settings_.seal_after;
+  o.port.stall = std::max<env::Duration>(milliseconds(300), options_.election);
+  o.session.ttl = kSessionTtl;
+  o.session.keep_alive = milliseconds(400);
+  o.manager = {.trash_time = store_settings_.trash_time,
+               .repair_after = store_settings_.repair_after,
+               .away_after = milliseconds(800),
+               .tick = milliseconds(150)};
+  return o;
+}
+
+bool StoreRun::Until(env::Duration bound, absl::FunctionRef<bool(const Records&)> done) {
+  for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
+    world_.RunUntil(world_.now() + kLookInterval, [this] { return !violations_.empty(); });
+    std::optional<size_t> member;
+    world_.RunUntil(world_.now() + kLookInterval,
+                    [&] { return (member = CaughtUp()).has_value(); });
+    if (!member || !violations_.empty()) continue;
+    current_ = *member;
+    env::sim::Process& process = *cluster_.host(current_).process();
+    process.SetInspecting(true);
+    const std::optional<Records> records = ReadRecords(store().store(), cluster_id_);
+    process.SetInspecting(false);
+    if (!records || records->state.store_id() == 0) continue;
+    inspector_.Check(*records);
+    if (violations_.empty() && done(*records)) return true;
+  }
+  return false;
+}
+
+bool StoreRun::Stalls(std::string_view checker, const std::string& what) {
+  if (violations_.empty()) violations_.Report(checker, what);
+  return false;
+}
+
+std::optional<size_t> StoreRun::CaughtUp() {
+  if (group_ == kFirstGroup && cluster_.member(0) != nullptr) {
+    group_ = cluster_.process(0)->OpenGroups().back()->id();
+  }
+  for (size_t i = 0; group_ != kFirstGroup && i < options_.members; ++i) {
+    member::GroupMember* copy = cluster_.member(i, group_);
+    if (copy == nullptr || cluster_.host(i).process() == nullptr || !copy->serves()) continue;
+    if (copy->store().applied().index.value == cluster_.checks(group_).committed().entries().size())
+      return i;
+  }
+  return std::nullopt;
+}
+
+void StoreRun::Propose(std::string command) {
+  env::sim::Process& process = *cluster_.host(current_).process();
+  process.Post([this, &process, i = current_, bytes = std::move(command)] {
+    member::GroupMember* copy = cluster_.member(i, group_);
+    if (copy == nullptr) return;
+    copy->replica().Propose(bytes, process.Now() + seconds(2), [](const Result<std::string>&) {});
+  });
+}
+
+bool StoreRun::Start(const catalogpb::AccessKey& key) {
+  for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+  const auto ready = [&](const Records& records) {
+    cluster_id_ = ClusterId(records.state.cluster());
+    catalogpb::Read read;
+    read.mutable_caller()->set_access_key(std::string(kAccessKey));
+    read.set_bucket(std::string(kBucket));
+    read.set_get_bucket(true);
+    if (objects::ReadAtOnce(store().store(), read)->outcome() == catalogpb::OK) {
+      return records.disks.size() == options_.members + 1;
+    }
+    Propose(SetUpCommand(key));
+    return false;
+  };
+  return Until(Patience(), ready) || Stalls("liveness", "the store or a disk does not come up");
+}
+
+bool StoreRun::AwaitRest(absl::FunctionRef<void(const Records&)> look) {
+  std::string unfinished = "no member has all records";
+  const auto finished = [&](const Records& records) {
+    look(records);
+    unfinished = inspector_.Unfinished(records);
+    return unfinished.empty();
+  };
+  return Until(Patience(), finished) || Stalls("rest", unfinished);
+}
+
+void StoreRun::EndGuests() {
+  for (size_t i = cluster_.size(); i < world_.hosts().size(); ++i) {
+    world_.hosts()[i]->Kill(env::sim::CrashKind::kProcess);
+  }
+}
+
+RunResult StoreRun::Report() {
+  RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
+  result.counts = counts_;
+  result.summary = fmt::format("{} s, {} events", result.virtual_time / seconds(1), result.events);
+  for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
+  result.summary += "; " + nemesis_.Summary();
+  return result;
+}
+
+}  // namespace cairn::sim::bucket
