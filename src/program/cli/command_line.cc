@@ -274,6 +274,7 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   const bool begins = is_new.ok() && *is_new;
   if (begins) config = config::MakeConfig(*values, look_up);
   for (const frontend::Service& service : AllServices()) {
+    if (service.configure == nullptr) continue;
     auto setup = service.configure(*values, read, &*config);
     if (!setup.ok()) return setup.status();
     config->services.push_back(*std::move(setup));
@@ -430,7 +431,10 @@ Result<Request> ReadCommandLine(std::span<const std::string> arguments,
     return request;
   }
   if (const frontend::Command* own = FindCommand(command)) {
-    if (std::ranges::any_of(rest.subspan(1), AsksForHelp)) return PrintHelp(command);
+    // The words after "--" belong to another program.
+    if (std::any_of(rest.begin(), std::ranges::find(rest, "--"), AsksForHelp)) {
+      return PrintHelp(command);
+    }
     Request request;
     request.action = Action::kOfService;
     request.command = own;

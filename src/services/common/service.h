@@ -138,7 +138,7 @@ struct Service {
   // before any flag is checked. May be null.
   Status (*add_files)(config::TextOfFile read, config::FlagValues* values) = nullptr;
   // Checks its flags, and adds to the warnings of `member`. InvalidArgument has one line that says
-  // what to do.
+  // what to do. Null for a service that has only commands.
   Result<std::unique_ptr<Setup>> (*configure)(const config::FlagValues& values,
                                               config::TextOfFile read, config::Common* member);
 };
