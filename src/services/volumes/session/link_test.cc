@@ -1,0 +1,93 @@
+#include "src/services/volumes/session/link.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace cairn::volumes::link_test {
+namespace {
+
+using ::testing::HasSubstr;
+
+const std::string kPlain = "cairn-volume shop\nendpoints: http://a:1,http://b:2\n";
+
+TEST(Link, IsReadAsPeopleSaveIt) {
+  const Link plain = *ParseLink(kPlain);
+  EXPECT_EQ(plain.volume, "shop");
+  ASSERT_EQ(plain.endpoints.size(), 2u);
+  EXPECT_EQ(plain.endpoints[1].ToAddress().text, "b:2");
+  std::string wide = "\xff\xfe";
+  for (const char c : kPlain) wide += {c, '\0'};
+  for (const std::string& text : std::vector<std::string>{
+           "\xef\xbb\xbf"
+           "cairn-volume shop\r\nendpoints: http://a:1,http://b:2\r\n",
+           "# ours\n\n  cairn-volume: 'shop'\n\tEndpoints = a:1 , b:2, # two\nuser:\n",
+           "cairn-volume shop\rendpoints:\"http://a:1/,http://b:2\"  # two", wide}) {
+    EXPECT_TRUE(IsLink(text)) << text;
+    const Result<Link> link = ParseLink(text);
+    ASSERT_TRUE(link.ok()) << link.status();
+    EXPECT_EQ(*link, plain) << text;
+  }
+  EXPECT_FALSE(IsLink(""));
+  EXPECT_FALSE(IsLink("a text about\ncairn-volume shop"));
+}
+
+TEST(Link, AnEndpointWithoutSchemeFollowsTheCertificates) {
+  EXPECT_TRUE(ParseLink("cairn-volume a\nendpoints: a:1\ncacert: ca.pem")->endpoints[0].tls());
+}
+
+TEST(Link, ErrorsSayWhatToChange) {
+  for (const auto& [text, advice] : std::vector<std::pair<std::string, std::string>>{
+           {"cairn-volume\n", "cairn-volume shop"},
+           {"cairn-volume Shop\n", "not a volume's name"},
+           {"cairn-volume shop\n", "endpoints: http"},
+           {"cairn-volume shop\nendpoints: a", "host:port"},
+           {kPlain + "endpoints: c:3", "twice"},
+           {kPlain + "max-stale 5s", "KEY: VALUE"},
+           {kPlain + "max-stale: 5", "such as 5s"},
+           {kPlain + "timeout: 0s", "such as 5s"},
+           {kPlain + "cache: 5", "at least 1MB"},
+           {kPlain + "colour: red", "is not a setting"},
+           {kPlain + "password: secret", "password-file"},
+           {kPlain + "user: ann", "password-file"},
+           {kPlain + "cert: a", "both cert and key"},
+           {kPlain + "at: 2027-01-05 09:00", "with a zone"},
+           {kPlain + std::string(1, '\0'), "damaged"},
+           {kPlain + std::string(kMaxLinkBytes, '\n'), "64 KiB"}}) {
+    EXPECT_THAT(ParseLink(text).status().message(), HasSubstr(advice));
+  }
+}
+
+TEST(Link, IsReadAsItWasWritten) {
+  Link link = *ParseLink(kPlain);
+  EXPECT_EQ(*FormatLink(link), kPlain);
+  link.cacert = " odd # name";
+  link.cert = "\"quoted\"";
+  link.key = "c:/it's";
+  link.user = "ann";
+  link.password_file = "#1";
+  link.insecure_skip_tls_verify = true;
+  link.at = 1'799'139'600'120'000'000;
+  link.max_stale = env::milliseconds(250);
+  link.timeout = env::seconds(5);
+  link.cache = 1 << 20;
+  EXPECT_EQ(*ParseLink(*FormatLink(link)), link);
+  link.user = "ann\nat: 2020-01-01T00:00Z";
+  EXPECT_FALSE(FormatLink(link).ok());
+}
+
+TEST(Link, Moments) {
+  constexpr int64_t kNine = 1'799'139'600'000'000'000;
+  for (const char* text : {"2027-01-05T09:00Z", "2027-01-05 09:00:00 UTC", "2027-01-05t10:30+01:30",
+                           "2027-01-05 04:00:00.000 -0500", "2027-01-05T11:00:00,0+02"}) {
+    EXPECT_EQ(*ParseMoment(text), kNine) << text;
+  }
+  EXPECT_EQ(FormatMoment(kNine), "2027-01-05T09:00:00Z");
+  EXPECT_EQ(*ParseMoment(FormatMoment(kNine + 1'250'000'001)), kNine + 1'250'000'001);
+  for (const char* text : {"", "2027-01-05", "2027-02-30T09:00Z", "2027-01-05T24:00Z",
+                           "9999-01-05T09:00Z", "2027-01-05T09:00Zx"}) {
+    EXPECT_FALSE(ParseMoment(text).ok()) << text;
+  }
+}
+
+}  // namespace
+}  // namespace cairn::volumes::link_test
