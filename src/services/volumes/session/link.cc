@@ -223,7 +223,7 @@ Result<std::string> FormatLink(const Link& link) {
 Result<int64_t> ParseMoment(std::string_view text) {
   using std::chrono::hours, std::chrono::minutes;
   MomentReader reader{Trim(text)};
-  const int year = reader.Number(4, 2261);  // later ones do not fit into 64 bits
+  const int year = reader.Number(4, 9999);
   const int month = reader.NumberAfter("-", 12);
   const int day = reader.NumberAfter("-", 31);
   env::Duration time = hours(reader.NumberAfter("Tt ", 23));
@@ -245,7 +245,11 @@ Result<int64_t> ParseMoment(std::string_view text) {
     reader.ok = false;
   }
   const auto date = std::chrono::year(year) / month / day;
-  if (!reader.ok || !reader.rest.empty() || !date.ok() || year < 1971) {
+  // The limits are in UTC, so that FormatMoment stays within them. Later years do not fit 64 bits.
+  const auto second = std::chrono::sys_days(date) + std::chrono::floor<env::seconds>(time);
+  const bool fits = second.time_since_epoch() > env::seconds(0) &&
+                    second.time_since_epoch() < std::chrono::years(280);
+  if (!reader.ok || !reader.rest.empty() || !date.ok() || !fits) {
     return Invalid(Quoted(text) +
                    " is not a time with a zone, such as 2027-01-05T09:00Z or "
                    "2027-01-05T10:00:30+01:00");
