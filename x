@@ -12,7 +12,7 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
-  libbz2-dev libexpat1-dev libsnappy-dev libzstd-dev zlib1g-dev protobuf-compiler"
+  libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler"
 # What a user talks to a running cluster with, and the integration tests too.
 CLIENT_PACKAGES="etcd-client"
 # The linker of test programs.
@@ -52,6 +52,7 @@ usage: ./x COMMAND
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
+  endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   engines [options]  pyarrow, Polars, Dask, Delta Lake and Iceberg on S3; needs micromamba (./x engines --help)
   fmt                format all sources
@@ -209,7 +210,7 @@ build() {
   fi
   # Ninja would say that it has nothing to do. By its full name it does not take build.ninja for a file to be made anew.
   ! ninja -C "build/$preset" -f "$PWD/build/$preset/build.ninja" -n "$@" | grep -q 'no work to do' || return 0
-  if [ "$*" = cairn ] && [ ! -e "build/$preset/cairn" ]; then
+  if [ "$1" = cairn ] && [ $# -le 2 ] && [ ! -e "build/$preset/cairn" ]; then
     say "compiling; the first time this takes 6 to 12 minutes on two idle cores"
   fi
   NINJA_STATUS="[%f/%t $preset] " cmake --build "build/$preset" -j "$(jobs)" --target "$@" >&2
@@ -236,7 +237,7 @@ cmd_run() {
         # shellcheck disable=SC2086
         packages $BUILD_PACKAGES $CLIENT_PACKAGES
       fi
-      build release cairn
+      build release cairn cairn-sqlite
       ;;
   esac
   exec python3 -B tools/run_cluster.py --binary build/release/cairn "$@"
@@ -248,6 +249,8 @@ node_client() {
   if ! command -v node >/dev/null 2>&1 || ! command -v npm >/dev/null 2>&1; then
     packages nodejs npm
   fi
+  # For better-sqlite3. Debian's Node comes without its headers.
+  [ -e "$(dirname "$(readlink -f "$(command -v node)")")/../include/node/node.h" ] || packages libnode-dev
   lock=tests/integration/node/package-lock.json
   if ! cmp -s "$lock" build/node/installed.json; then
     say "installing npm's clients into build/node"
@@ -293,7 +296,7 @@ test_all() {
   # shellcheck disable=SC2046,SC2086
   packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
   node_client
-  build release cairn cairn-next cairn-portable cairn_libraries
+  build release cairn cairn-next cairn-portable cairn-sqlite cairn_libraries
   # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
   meanwhile=build/release/background.log
   rm -f "$meanwhile"
@@ -343,7 +346,7 @@ cmd_test() {
     packages $CLIENT_PACKAGES $(test_packages $scripts)
     case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
-    build release cairn $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
+    build release cairn cairn-sqlite $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build release $programs
@@ -359,6 +362,7 @@ cmd_races() {
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)
   case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
+  case "$scripts" in *volumes_*) build release cairn-sqlite ;; esac
   build tsan cairn
   reports=$PWD/build/tsan/races
   rm -rf "$reports"
@@ -376,7 +380,7 @@ cmd_races() {
 
 cmd_package() {
   [ $# -eq 0 ] || die "package takes no options; docs/operating/install.md says what it makes"
-  build release cairn-portable cairn_libraries
+  build release cairn-portable cairn-sqlite cairn_libraries
   rm -rf build/packages
   exec python3 -B packaging/package.py build/release build/packages
 }
@@ -427,7 +431,8 @@ cmd_bench() {
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
   case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac
-  build release cairn cairn-load cairn-http-echo
+  case " $* " in *" --sqlite "* | *" --page"*) packages sqlite3 postgresql go-dqlite ;; esac
+  build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
   exec python3 -B bench/compare.py "$@"
 }
@@ -435,6 +440,12 @@ cmd_bench() {
 cmd_endurance() {
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES
+  if [ "${1:-}" = --sqlite ]; then
+    shift
+    packages sqlite3
+    build release cairn cairn-sqlite
+    exec /usr/bin/python3 -B tests/integration/volumes_faults.py "$@"
+  fi
   if [ "${1:-}" = --s3 ]; then
     shift
     build release cairn

@@ -70,6 +70,12 @@ def add_program(deb: Deb, binary: pathlib.Path) -> None:
     deb.add("usr/share/fish/vendor_completions.d/cairn.fish", completion.fish(commands))
 
 
+def add_sqlite_library(deb: Deb, library: pathlib.Path) -> None:
+    # The loader searches this folder, so LD_PRELOAD needs no path.
+    deb.add(f"usr/lib/{library.name}", library)
+    deb.add("usr/share/cairn/cairn-sqlite.cjs", ROOT / "src/services/volumes/sqlite/cairn-sqlite.cjs")
+
+
 def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
     output("cmake", "--install", build, "--component", "library", "--strip", "--prefix", deb.root / "usr")
     output("strip", "--strip-debug", "--enable-deterministic-archives", *deb.root.rglob("*.a"))
@@ -82,11 +88,14 @@ def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path) -> pathlib.Pa
 
 
 def make(build: pathlib.Path, out: pathlib.Path, scratch: pathlib.Path) -> list[pathlib.Path]:
-    binary = out / "cairn"
-    output("strip", "--remove-section=.comment", "-o", binary, build / "cairn-portable")
-    check_portable(binary)
+    binary, library = out / "cairn", out / "libcairn-sqlite.so"
+    for file, built in (binary, "cairn-portable"), (library, library.name):
+        output("strip", "--remove-section=.comment", "-o", file, build / built)
+        check_portable(file)
     release = find_release(binary)
-    sources = licences.sources_of(licences.linked_archives(build / "cairn-portable.map") + licences.HEADERS_OF_PROGRAM)
+    linked = [*licences.linked_archives(build / "cairn-portable.map"),
+              *licences.linked_archives(build / "cairn-sqlite.map")]
+    sources = licences.sources_of(linked + licences.HEADERS_OF_PROGRAM)
     notices = "\n".join((DEBIAN / name).read_text() for name in ("copyright", "copyright-linked"))
     notices += licences.notices(sources)
     (out / "copyright").write_text(notices + licences.full_texts(), encoding="utf-8")
@@ -94,10 +103,12 @@ def make(build: pathlib.Path, out: pathlib.Path, scratch: pathlib.Path) -> list[
 
     program = Deb("cairn", release, scratch / "program")
     add_program(program, binary)
+    add_sqlite_library(program, library)
     program.add("usr/share/doc/cairn/copyright", notices)
-    return [program.pack(out, glibc=f"2.{needed_glibc(binary)}", built_using=", ".join(sources)),
+    glibc = max(needed_glibc(binary), needed_glibc(library))
+    return [program.pack(out, glibc=f"2.{glibc}", built_using=", ".join(sources)),
             pack_library(Deb("libcairn-dev", release, scratch / "library"), build, out),
-            binary, out / "copyright", out / "Dockerfile"]
+            binary, library, out / "copyright", out / "Dockerfile"]
 
 
 def main() -> None:

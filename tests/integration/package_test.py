@@ -82,6 +82,11 @@ class Contents(unittest.TestCase):
             output("cc", SHARE / "doc/libcairn-dev/examples/c/three_cores.c", *flags, "-o", UNPACKED / "program")
             output(UNPACKED / "program", env={"LD_LIBRARY_PATH": UNPACKED / "usr/lib"})
 
+    def test_sqlite_finds_its_library_by_name(self):
+        code = "import sqlite3; sqlite3.connect('file::memory:?vfs=cairn', uri=True)"
+        output(sys.executable, "-c", code,
+               env={"LD_LIBRARY_PATH": UNPACKED / "usr/lib", "LD_PRELOAD": "libcairn-sqlite.so"})
+
     def test_the_example_settings_are_accepted(self):
         example = pathlib.Path(SCRATCH.name) / "example.yml"
         example.write_text((SHARE / "cairn/cairn.yml").read_text().replace("/var/lib/cairn", SCRATCH.name))

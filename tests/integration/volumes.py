@@ -9,8 +9,8 @@ import sys
 from cluster import BINARY, PATIENCE_S, ROOT, Lines, wait_for
 
 # A build with sanitizers has none, because ordinary programs could not load it.
-LIBRARY = next((path for path in (BINARY.resolve().parent / "libcairn-sqlite.so",) if path.exists()),
-               ROOT / "build/release/libcairn-sqlite.so")
+BESIDE = BINARY.resolve().parent / "libcairn-sqlite.so"
+LIBRARY = BESIDE if BESIDE.exists() else ROOT / "build/release" / BESIDE.name
 
 
 def require_library():
@@ -62,11 +62,11 @@ def stats(database):
     return {key: int(value) for key, value in (word.split("=") for word in one(database, "pragma cairn_stats").split())}
 
 
-def shell(link, *commands, check=True, **variables):
+def shell(link, *commands, check=True, timeout_s=2 * PATIENCE_S, **variables):
     """Runs Debian's sqlite3. Returns its output, or without `check` the finished process."""
     done = subprocess.run(["sqlite3", "-bail", "-cmd", f".timeout {PATIENCE_S * 1000:.0f}", str(link), *commands],
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environment(**variables),
-                          timeout=2 * PATIENCE_S, check=False)
+                          timeout=timeout_s, check=False)
     if check and done.returncode != 0:
         raise AssertionError(f"sqlite3 {link} {commands} failed: {done.stdout}{done.stderr}")
     return done.stdout.removesuffix("\n") if check else done

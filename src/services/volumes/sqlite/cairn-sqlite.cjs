@@ -1,10 +1,15 @@
-// For `node -r`: loads libcairn-sqlite.so, which is beside this file, into the program's better-sqlite3.
-const program = require('path').resolve(process.argv[1] || '.');
-let module_path;
-try {
-  const real = require('fs').existsSync(program) ? require('fs').realpathSync(program) : program;
-  module_path = require.resolve('better-sqlite3', { paths: [real, process.cwd()] });
-} catch {
-  // NODE_OPTIONS also reaches npm and other programs that have no database.
+// For `node -r`: loads libcairn-sqlite.so into the program's better-sqlite3, which LD_PRELOAD does not reach.
+const fs = require('fs');
+
+// NODE_OPTIONS also reaches npm and other programs that have no database.
+function find(from) {
+  try {
+    return require.resolve('better-sqlite3', { paths: [fs.realpathSync(from)] });
+  } catch {
+    return undefined;
+  }
 }
-if (module_path) new (require(module_path))(':memory:').loadExtension(`${__dirname}/libcairn-sqlite.so`).close();
+
+const found = find(process.argv[1]) ?? find('.');
+const beside = `${__dirname}/libcairn-sqlite.so`;
+if (found) new (require(found))(':memory:').loadExtension(fs.existsSync(beside) ? beside : 'libcairn-sqlite.so').close();
