@@ -115,6 +115,7 @@ Status Database::BeginWriting() {
     Database* const outer = std::exchange(queueing, this);
     const bool again = busy_.call != nullptr && busy_.call(busy_.argument) != 0;
     queueing = outer;
+    if (thrown_) std::rethrow_exception(thrown_);
     if (!granted_) waiting_->loop().RunTurn(env::Time{});
     if (granted_ || again) continue;
     session().End();
@@ -132,7 +133,13 @@ bool Database::SleepInQueue(env::Duration longest) {
   env::posix::GuestEnv& loop = queueing->waiting_->loop();
   const env::Executor& clock = loop.env().executor;
   const env::Time until = clock.NowExact() + longest;
-  while (!queueing->granted_ && clock.NowExact() < until) loop.RunTurn(until);
+  try {
+    while (!queueing->thrown_ && !queueing->granted_ && clock.NowExact() < until) {
+      loop.RunTurn(until);
+    }
+  } catch (const std::exception&) {
+    queueing->thrown_ = std::current_exception();
+  }
   return true;
 }
 

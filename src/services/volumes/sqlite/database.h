@@ -14,6 +14,7 @@
 #pragma once
 
 #include <array>
+#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
@@ -79,6 +80,7 @@ class Database final : public OpenFile {
     void* argument = nullptr;
   } busy_;
   std::optional<Status> granted_;  // the end of a wait for the lock
+  std::exception_ptr thrown_;      // in that wait; it must not pass through SQLite's busy handler
 
   int level_ = SQLITE_LOCK_NONE;
   Scratch dirty_;
