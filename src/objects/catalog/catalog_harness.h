@@ -20,8 +20,9 @@ namespace cairn::objects {
 
 class CatalogHarness : public LedgerHarness {
  public:
-  explicit CatalogHarness(mvcc::StoreOptions options = {}, mvcc::StoreHarness::WrapFiles wrap = {})
-      : LedgerHarness(1, NewMachine, options, std::move(wrap)) {
+  explicit CatalogHarness(mvcc::StoreOptions options = {}, mvcc::StoreHarness::WrapFiles wrap = {},
+                          MakeMachine make = NewMachine)
+      : LedgerHarness(1, std::move(make), options, std::move(wrap)) {
     EXPECT_EQ(Try(AddKey("alice", "a")), catalogpb::OK);
     EXPECT_EQ(Try(CreateBucket("b")), catalogpb::OK);
   }

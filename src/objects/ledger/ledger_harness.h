@@ -61,6 +61,7 @@ class LedgerHarness {
 
   mvcc::StoreHarness& stores() { return files_; }
   mvcc::Store& store() { return files_.store(); }
+  apply::KindApplier& machine() { return *machine_; }
   lease::Lessor& lessor() { return *lessor_; }
   env::sim::World& world() { return files_.world(); }
   env::Executor& executor() { return *files_.host().process(); }
@@ -79,8 +80,16 @@ class LedgerHarness {
     if (machine_) machine_->Expect(kind, command);
     Result<std::string> reply =
         machine_ ? machine_->Apply(context, kind, command) : ledger_->Apply(context, kind, command);
+    while (context.rest != nullptr) {
+      if (between_slices) between_slices();
+      if (auto last = context.rest->Go(context)) {
+        reply = *std::move(last);
+        context.rest.reset();
+      }
+    }
     EXPECT_EQ(context.store_failure, OkStatus());
     context.txn().Commit();
+    if (machine_) machine_->Committed();
     return reply;
   }
   Status Try(const pb::LedgerCommand& command) { return Apply(EncodeCommand(command)).status(); }
@@ -251,6 +260,8 @@ class LedgerHarness {
     EXPECT_TRUE(std::equal(extents.begin(), extents.end(), now.extents().begin()));
     EXPECT_EQ(now.trash_end() - now.trash_begin(), Table('t').size());
   }
+
+  std::function<void()> between_slices;  // of a long entry
 
  private:
   void Open() {

@@ -14,11 +14,18 @@ inline constexpr uint32_t kMaxJobMaps = 100'000;
 inline constexpr uint32_t kMaxJobReduces = 10'000;
 inline constexpr int kMaxShippedFiles = 4096;
 inline constexpr size_t kMaxDescriptionBytes = 512 << 10;  // properties, and names of shipped files
-inline constexpr size_t kMaxLabelBytes = 256;  // tokens, and names of jobs, workers and parts
-inline constexpr int kMaxJobWarnings = 10;     // further ones are dropped
+inline constexpr size_t kMaxLabelBytes = 256;  // tokens, addresses, and names of jobs and workers
+inline constexpr size_t kMaxPartNameBytes = 64;
+inline constexpr int kMaxJobWarnings = 10;  // further ones are dropped
 // Of the jobs that have not ended.
 inline constexpr uint32_t kMaxLiveJobs = 256;
 inline constexpr uint32_t kMaxLiveTasks = 250'000;
+
+// ---- Other commands
+
+inline constexpr int kMaxStepSources = 256;
+inline constexpr int kMaxStepSplits = 1024;
+inline constexpr int kMaxLostAtOnce = 256;
 
 // ---- A report. EncodeReport cuts its texts to fit.
 

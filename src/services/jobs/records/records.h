@@ -42,8 +42,21 @@ jobspb::Task::State StateOf(const jobspb::Job& job, bool reduce, const jobspb::T
 uint32_t RoundOf(const jobspb::Job& job, bool reduce, const jobspb::Task& task);
 // Whether all tasks have the results that the output needs.
 bool IsComplete(const jobspb::Job& job);
-// Whether an ended job has no bytes but its logs.
-bool IsClean(const jobspb::Job& job);
+// Once Job.swept has reached this, an ended job has no bytes but its logs.
+uint32_t StepsToClean(const jobspb::Job& job);
+
+jobspb::Trouble TroubleOf(jobspb::Trouble::Kind kind, std::string message);
+inline bool IsTrouble(const jobspb::Trouble& trouble) {
+  return trouble.kind() != jobspb::Trouble::NONE;
+}
+// A range of the bytes that are `data`, and then those of `list`. It is cut at their end.
+jobspb::Content ContentOf(const std::string& data, const objects::pb::SliceList& list,
+                          uint64_t offset = 0, uint64_t length = UINT64_MAX);
+// Adds to counters that are sorted, and keeps them so. Sums wrap around.
+using CounterList = google::protobuf::RepeatedPtrField<jobspb::Counter>;
+void AddCounters(const CounterList& from, CounterList* to);
+// Those that become 0 go.
+void SubtractCounters(const CounterList& from, CounterList* to);
 
 // ---- On the store's loop. Errors come from its files.
 

@@ -1,0 +1,108 @@
+#include "src/services/jobs/records/rights.h"
+
+#include <string>
+
+#include "src/base/quoted.h"
+#include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/listing.h"
+#include "src/services/jobs/records/records.h"
+
+namespace cairn::jobs {
+namespace {
+
+jobspb::Trouble KeyIsGone() {
+  return TroubleOf(jobspb::Trouble::DENIED, "the access key has been removed; see `cairn key ls`");
+}
+
+bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
+                    const std::string& prefix) {
+  bool found = false;
+  const auto take = [&found](const mvcc::KeyValue&, std::string*) {
+    found = true;
+    return objects::Listing::Verdict::kEnough;
+  };
+  const auto listing = objects::Listing::Begin(store, {prefix, prefix, 1}, take);
+  records.Fail(listing.status());
+  for (bool more = listing.ok(); more;) {
+    const Result<bool> stepped = (*listing)->Step();
+    records.Fail(stepped.status());
+    more = stepped.ok() && *stepped;
+  }
+  return found;
+}
+
+}  // namespace
+
+jobspb::Trouble AdmitToJobs(objects::Judge& judge) {
+  if (judge.Identify() != catalogpb::OK) return KeyIsGone();
+  if (judge.access_key.jobs()) return {};
+  return TroubleOf(jobspb::Trouble::DENIED,
+                   "the access key " + Quoted(judge.access_key.name()) +
+                       " may not use jobs; make one with `cairn key add NAME --jobs`");
+}
+
+bool MaySee(const objects::Judge& judge, const jobspb::Job& job) {
+  return job.account() == judge.access_key.account() && job.state() != jobspb::Job::PREPARING &&
+         job.state() != jobspb::Job::ABANDONED;
+}
+
+jobspb::Trouble NoSuchJob() {
+  return TroubleOf(jobspb::Trouble::NO_SUCH_JOB,
+                   "this key's account has no such job; see `cairn job ls`");
+}
+
+jobspb::Trouble TroubleOfReading(catalogpb::Outcome outcome, std::string_view path) {
+  if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) return KeyIsGone();
+  if (outcome == catalogpb::ACCESS_DENIED) {
+    return TroubleOf(jobspb::Trouble::DENIED,
+                     "the access key may not read " + Quoted(path) + "; see `cairn key ls`");
+  }
+  return TroubleOf(jobspb::Trouble::CHANGED, Quoted(path) + " has changed meanwhile");
+}
+
+jobspb::Trouble CheckOutput(objects::Judge& judge, objects::CatalogRecords& records,
+                            mvcc::Store& store, const jobspb::Job& job) {
+  using jobspb::Trouble;
+  const std::string_view prefix = job.prefix();
+  const catalogpb::Outcome outcome = judge.Enter(job.bucket(), prefix, objects::Judge::Use::kWrite);
+  if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) return KeyIsGone();
+  if (outcome == catalogpb::NO_SUCH_BUCKET) {
+    return TroubleOf(Trouble::DENIED, "there is no bucket " + Quoted(job.bucket()) +
+                                          " for the output; make it first");
+  }
+  if (outcome != catalogpb::OK) {
+    return TroubleOf(Trouble::DENIED, "the access key may not write to " + Quoted(OutputOf(job)) +
+                                          "; see `cairn key ls`");
+  }
+  const bool is_object = !prefix.empty() && judge.FindObject(prefix.substr(0, prefix.size() - 1));
+  if (is_object ||
+      HasRecordBelow(records, store, objects::catalog_keys::Object(judge.bucket.id(), prefix))) {
+    return TroubleOf(Trouble::OUTPUT_EXISTS, "the output " + Quoted(OutputOf(job)) +
+                                                 " exists; remove it, or choose another");
+  }
+  return CheckQuota(judge.bucket, job);
+}
+
+jobspb::Trouble CheckQuota(const catalogpb::Bucket& bucket, const jobspb::Job& job) {
+  const uint64_t bytes = job.maps().output_bytes() + job.reduces().output_bytes();
+  if (bucket.quota() == 0 || bytes == 0 ||
+      bucket.bytes() + bucket.upload_bytes() + bytes <= bucket.quota()) {
+    return {};
+  }
+  return TroubleOf(jobspb::Trouble::FAILED,
+                   "the output has at least " + std::to_string(bytes) +
+                       " bytes, which would exceed the quota of the bucket " +
+                       Quoted(bucket.name()) + "; see `cairn bucket ls`");
+}
+
+std::string PathOf(std::string_view bucket, std::string_view key) {
+  return std::string("s3://").append(bucket).append("/").append(key);
+}
+
+std::string OutputOf(const jobspb::Job& job) {
+  std::string path = PathOf(job.bucket(), job.prefix());
+  path.pop_back();
+  return path;
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,28 @@
+// What a key may do with jobs. Commands and inquiries are judged by the same code.
+#pragma once
+
+#include <string_view>
+
+#include "proto/cairn/jobs.pb.h"
+#include "src/objects/catalog/judge.h"
+
+namespace cairn::jobs {
+
+// Identifies the caller, whose key must have `jobs`.
+jobspb::Trouble AdmitToJobs(objects::Judge& judge);
+// After that. Another account's job looks like none.
+bool MaySee(const objects::Judge& judge, const jobspb::Job& job);
+jobspb::Trouble NoSuchJob();
+
+// For an outcome other than OK, when `path` is read.
+jobspb::Trouble TroubleOfReading(catalogpb::Outcome outcome, std::string_view path);
+// Whether the job may write its output now, and nothing is there. It sets the judge's bucket.
+jobspb::Trouble CheckOutput(objects::Judge& judge, objects::CatalogRecords& records,
+                            mvcc::Store& store, const jobspb::Job& job);
+// Whether the parts that the job has so far fit.
+jobspb::Trouble CheckQuota(const catalogpb::Bucket& bucket, const jobspb::Job& job);
+
+std::string PathOf(std::string_view bucket, std::string_view key);  // "s3://BUCKET/KEY"
+std::string OutputOf(const jobspb::Job& job);                       // without a slash at its end
+
+}  // namespace cairn::jobs
