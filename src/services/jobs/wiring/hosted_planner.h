@@ -33,6 +33,7 @@ class HostedPlanner {
 
   // Null unless this member leads the store `files`. Valid in this turn.
   const Planner* planner() const;
+  Term term() const;  // in which that planner leads
 
  private:
   class Copy;

@@ -1,0 +1,23 @@
+// Dispatch: decides which tasks the free slots get. docs/internals/jobs.md has the rules in words.
+#pragma once
+
+#include <cstdint>
+
+#include "src/services/jobs/planner/board.h"
+#include "src/services/jobs/planner/crew.h"
+
+namespace cairn::jobs {
+
+// Since this member leads.
+struct PlannerCounts {
+  uint64_t attempts = 0;
+  uint64_t near_maps = 0;  // attempts on a machine with their input
+  uint64_t second_attempts = 0;
+  uint64_t lost_maps = 0;
+};
+
+// Only workers whose beats are held get attempts.
+void Dispatch(env::Time now, const PlannerOptions& options, Board& board, Crew& crew,
+              PlannerCounts* counts);
+
+}  // namespace cairn::jobs

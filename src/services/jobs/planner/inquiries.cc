@@ -1,0 +1,196 @@
+#include "src/services/jobs/planner/inquiries.h"
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/services/jobs/records/records.h"
+#include "src/services/jobs/records/rights.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr size_t kListedAtOnce = 1000;
+
+jobspb::JobInfo::Progress ProgressOf(const jobspb::Job& record, bool reduce, const Board& board,
+                                     const Crew& crew) {
+  const jobspb::Stage& stage = StageOf(record, reduce);
+  jobspb::JobInfo::Progress progress;
+  progress.set_tasks(stage.tasks());
+  progress.set_done(stage.done());
+  progress.set_given_up(stage.given_up());
+  const auto live = board.live().find(record.id());
+  float begun = 0;
+  if (live != board.live().end() && live->second.loaded) {
+    const PlannedStage& planned = live->second.stage(reduce);
+    progress.set_done(stage.tasks() - planned.open);
+    for (const auto& [session, worker] : crew.workers()) {
+      for (const auto& [id, attempt] : worker.attempts) {
+        const jobspb::TaskId& task = attempt.task();
+        if (!attempt.wanted() || task.job() != record.id() || task.reduce() != reduce) continue;
+        progress.set_running(progress.running() + 1);
+        begun += attempt.told.progress() / static_cast<float>(planned.tasks[task.index()].running);
+      }
+    }
+  }
+  const float done = static_cast<float>(progress.done()) + begun;
+  progress.set_fraction(stage.tasks() == 0 ? 1 : done / static_cast<float>(stage.tasks()));
+  return progress;
+}
+
+class Inquirer {
+ public:
+  Inquirer(const jobspb::Inquiry& inquiry, const Board& board, const Crew& crew, mvcc::Store& store)
+      : inquiry_(inquiry),
+        board_(board),
+        crew_(crew),
+        records_(store, /*waits=*/true),
+        judge_(records_, inquiry.caller()) {}
+
+  Result<jobspb::Answer> Answer() {
+    jobspb::Trouble trouble = AdmitToJobs(judge_);
+    if (!IsTrouble(trouble) && !Fill()) trouble = NoSuchJob();
+    if (!records_.failure().ok()) return records_.failure();
+    if (IsTrouble(trouble)) {
+      *answer_.mutable_trouble() = std::move(trouble);
+    } else if (!crew_.counting()) {
+      answer_.set_slots(crew_.Slots());
+    }
+    return std::move(answer_);
+  }
+
+ private:
+  bool Find(uint64_t id) { return records_.Find(keys::Job(id), &job_) && MaySee(judge_, job_); }
+
+  // False: there is no such job.
+  bool Fill() {
+    if (inquiry_.has_list()) {
+      List();
+      return true;
+    }
+    if (inquiry_.has_token()) {
+      jobspb::Job token;
+      const std::string key = keys::Token(judge_.access_key.account(), inquiry_.token());
+      if (records_.Find(key, &token) && Find(token.id())) AddJob();
+      return true;
+    }
+    const std::optional<uint64_t> id = JobOfText(inquiry_.job());
+    if (!id || !Find(*id)) return false;
+    const bool whole_id = inquiry_.job().starts_with("job_");
+    if (whole_id && inquiry_.job() != JobIdText(*id, job_.submitted())) return false;
+    AddJob();
+    if (inquiry_.has_tasks()) AddTasks(inquiry_.tasks());
+    if (inquiry_.has_log()) AddLog(inquiry_.log());
+    return true;
+  }
+
+  void List() {
+    const std::string& account = judge_.access_key.account();
+    std::vector<uint64_t> ids;
+    for (const auto& [id, job] : board_.ended()) {
+      if (job.account == account) ids.push_back(id);
+    }
+    ids.erase(ids.begin(), ids.end() - static_cast<ptrdiff_t>(std::min(ids.size(), kListedAtOnce)));
+    for (const auto& [id, job] : board_.live()) {
+      if (job.record.account() == account) ids.push_back(id);
+    }
+    std::ranges::sort(ids, std::greater());
+    for (const uint64_t id : ids) {
+      if (Find(id)) *answer_.add_jobs() = InfoOf(job_, board_, crew_);
+    }
+  }
+
+  void AddJob() {
+    jobspb::JobInfo& info = *answer_.add_jobs() = InfoOf(job_, board_, crew_);
+    if (job_.has_trouble()) *info.mutable_trouble() = job_.trouble();
+    *info.mutable_warnings() = job_.warnings();
+    *info.mutable_counters() = job_.maps().counters();
+    AddCounters(job_.reduces().counters(), info.mutable_counters());
+  }
+
+  jobspb::Task NthTask(uint32_t n) {
+    const bool reduce = n >= job_.splits();
+    jobspb::Task task;
+    records_.Find(keys::Task(job_.id(), reduce, reduce ? n - job_.splits() : n), &task);
+    return task;
+  }
+
+  void AddTasks(const jobspb::Inquiry::Tasks& wanted) {
+    using Try = jobspb::TaskInfo::Try;
+    const uint32_t maps = job_.splits();
+    const uint32_t first = std::min(wanted.first(), maps + job_.reduces().tasks());
+    const uint32_t end = std::min(first + std::min<uint32_t>(wanted.limit(), kListedAtOnce),
+                                  maps + job_.reduces().tasks());
+    for (uint32_t n = first; n < end; ++n) {
+      const jobspb::Task task = NthTask(n);
+      jobspb::TaskInfo& info = *answer_.add_tasks();
+      info.set_reduce(n >= maps);
+      info.set_index(n >= maps ? n - maps : n);
+      info.set_state(StateOf(job_, n >= maps, task));
+      for (const jobspb::Task::Ended& ended : task.history()) {
+        Try& attempt = *info.add_attempts();
+        attempt.set_id(ended.id());
+        attempt.set_number(ended.number());
+        attempt.set_state(ended.how() == jobspb::Task::Ended::SUCCEEDED ? Try::SUCCEEDED
+                          : ended.how() == jobspb::Task::Ended::FAILED  ? Try::FAILED
+                                                                        : Try::SET_BACK);
+        attempt.set_worker(ended.worker());
+        attempt.set_millis(ended.millis());
+        attempt.set_log_bytes(ended.log_data().size() + ended.log_list().bytes());
+      }
+    }
+    for (const auto& [session, worker] : crew_.workers()) {
+      for (const auto& [id, live] : worker.attempts) {
+        const uint32_t n = live.task().index() + (live.task().reduce() ? maps : 0);
+        if (!live.wanted() || live.task().job() != job_.id() || n < first || n >= end) continue;
+        Try& attempt = *answer_.mutable_tasks(static_cast<int>(n - first))->add_attempts();
+        attempt.set_id(id);
+        attempt.set_number(live.told.attempt().number());
+        attempt.set_worker(worker.beat.name());
+        attempt.set_millis(live.told.millis());
+        attempt.set_progress(live.told.progress());
+        attempt.set_status(live.told.status());
+      }
+    }
+  }
+
+  void AddLog(const jobspb::Inquiry::Log& wanted) {
+    const jobspb::Task task = NthTask(wanted.task());
+    for (const jobspb::Task::Ended& ended : task.history()) {
+      if (ended.id() != wanted.attempt()) continue;
+      *answer_.mutable_log() = ContentOf(ended.log_data(), ended.log_list());
+    }
+  }
+
+  const jobspb::Inquiry& inquiry_;
+  const Board& board_;
+  const Crew& crew_;
+  objects::CatalogRecords records_;
+  objects::Judge judge_;
+  jobspb::Job job_;
+  jobspb::Answer answer_;
+};
+
+}  // namespace
+
+jobspb::JobInfo InfoOf(const jobspb::Job& record, const Board& board, const Crew& crew) {
+  jobspb::JobInfo info;
+  info.set_id(JobIdText(record.id(), record.submitted()));
+  info.set_name(record.name());
+  info.set_state(record.state());
+  info.set_output(OutputOf(record));
+  info.set_submitted(record.submitted());
+  info.set_ended(record.ended());
+  *info.mutable_maps() = ProgressOf(record, false, board, crew);
+  *info.mutable_reduces() = ProgressOf(record, true, board, crew);
+  return info;
+}
+
+Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const Board& board,
+                                     const Crew& crew, mvcc::Store& store) {
+  return Inquirer(inquiry, board, crew, store).Answer();
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,212 @@
+#include "src/services/jobs/planner/planner.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/services/jobs/planner/inquiries.h"
+#include "src/services/jobs/planner/orders.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/jobs/records/limits.h"
+#include "src/services/jobs/records/records.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr size_t kMaxHeldInquiries = 4096;
+// Large jobs are loaded and cleaned with pauses, in which the loop does other work.
+constexpr env::Duration kPauseInLongWork = env::milliseconds(1);
+
+int64_t MillisOf(env::Duration duration) {
+  return std::chrono::duration_cast<env::milliseconds>(duration).count();
+}
+
+}  // namespace
+
+Planner::Planner(Parts parts, const PlannerOptions& options)
+    : parts_(std::move(parts)),
+      options_(options),
+      board_(parts_.executor, parts_.store),
+      crew_(parts_.executor, board_, options),
+      plan_(parts_.executor, [this] { Plan(); }) {
+  plan_.Request();
+}
+
+Planner::~Planner() { parts_.executor.Cancel(timer_); }
+
+void Planner::OnChange(const RecordChange& change) {
+  board_.Note(change);
+  plan_.Request();
+}
+
+void Planner::OnQuery(std::string_view query, QueryAnswer answer) {
+  plan_.Request();
+  if (command::QueryKind(query.front()) == kBeatQuery) {
+    jobspb::Beat beat;
+    if (!objects::ParseRecord(query.substr(1), &beat)) return answer(command::Malformed());
+    return crew_.OnBeat(std::move(beat), std::move(answer));
+  }
+  jobspb::Inquiry inquiry;
+  if (!objects::ParseRecord(query.substr(1), &inquiry)) return answer(command::Malformed());
+  if (asked_.size() >= kMaxHeldInquiries) {
+    return answer(Status(StatusCode::kResourceExhausted, "too many requests wait for jobs"));
+  }
+  const env::Duration hold = inquiry.wait() ? options_.inquiry_hold : env::Duration(0);
+  asked_.push_back({std::move(inquiry), parts_.executor.Now() + hold, std::move(answer)});
+}
+
+void Planner::Plan() {
+  const env::Time now = parts_.executor.Now();
+  const Result<bool> loads = board_.Follow();
+  if (!loads.ok()) {
+    if (errors_.Allow(now)) log::Error("jobs cannot be planned", {{"error", loads.status()}});
+    return WakeAt(now + options_.hold);
+  }
+  if (*loads) WakeAt(now + kPauseInLongWork);
+  if (!board_.ready()) return;
+  crew_.Review();
+  std::erase_if(barred_, [now](const auto& bar) { return bar.second <= now; });
+  for (auto& [id, job] : board_.live()) {
+    if (!barred_.contains(id)) MoveOn(job);
+  }
+  if (!barred_.contains(0)) Sweep();
+  Dispatch(now, options_, board_, crew_, &counts_);
+  AnswerBeats();
+  AnswerInquiries();
+  if (!board_.live().empty() || !board_.ended().empty() || !crew_.workers().empty()) {
+    WakeAt(now + options_.hold);
+  }
+}
+
+void Planner::WakeAt(env::Time time) {
+  if (time >= wake_) return;
+  wake_ = time;
+  parts_.executor.Cancel(timer_);
+  timer_ = parts_.executor.Schedule(time, [this] {
+    wake_ = env::Time::Never();
+    plan_.Request();
+  });
+}
+
+// ---- Commands
+
+void Planner::MoveOn(PlannedJob& job) {
+  const uint64_t id = job.record.id();
+  jobspb::Command command;
+  if (job.record.state() == jobspb::Job::PREPARING) {
+    if (parts_.executor.Now() - job.changed < options_.abandon_after) return;
+    command.set_abandon(id);
+  } else if (IsComplete(job.record)) {
+    command.set_publish(id);
+  } else {
+    if (!job.loaded || job.files_of.empty()) return;
+    *command.mutable_lose() = FindLostMaps(job);
+    if (command.lose().maps().empty()) return;
+    counts_.lost_maps += command.lose().maps().size();
+  }
+  Propose(id, std::move(command));
+}
+
+jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
+  const std::vector<PlannedTask>& maps = job.stage(false).tasks;
+  jobspb::Command::Lose lose;
+  lose.set_job(job.record.id());
+  const auto add = [&](uint32_t index, const std::string& complaint) {
+    if (lose.maps_size() == kMaxLostAtOnce) return;
+    jobspb::Command::Lose::Map& map = *lose.add_maps();
+    map.set_index(index);
+    map.set_attempt(maps[index].attempt);
+    if (!crew_.IsGone(maps[index].session))
+      map.set_complaint(complaint.substr(0, kMaxMessageBytes));
+  };
+  std::set<uint32_t> supplied;  // reduces that have fetched all
+  for (const auto& [session, worker] : crew_.workers()) {
+    for (const auto& [id, attempt] : worker.attempts) {
+      if (!attempt.wanted() || attempt.task().job() != lose.job() || !attempt.task().reduce())
+        continue;
+      if (attempt.told.phase() != jobspb::Beat::Running::FETCHING) {
+        supplied.insert(attempt.task().index());
+      }
+      for (const jobspb::Beat::Running::Complaint& complaint : attempt.told.complaints()) {
+        const uint32_t index = complaint.map();
+        if (index >= maps.size() || maps[index].state != jobspb::Task::DONE ||
+            maps[index].attempt != complaint.attempt()) {
+          continue;
+        }
+        add(index, worker.beat.name() + " cannot fetch the output of map " + std::to_string(index) +
+                       " from " + *maps[index].address + ": " + complaint.message());
+      }
+    }
+  }
+  // A file that nobody needs is not made again, because a random mapper would undo all reduces.
+  if (supplied.size() == job.stage(true).open) return lose;
+  for (const auto& [session, indexes] : job.files_of) {
+    if (!crew_.IsGone(session)) continue;
+    for (const uint32_t index : indexes) add(index, "");
+  }
+  return lose;
+}
+
+void Planner::Sweep() {
+  jobspb::Command command;
+  if (!board_.unclean().empty()) {
+    command.set_clean(*board_.unclean().begin());
+  } else if (!board_.by_age().empty()) {
+    const auto [ended, id] = *board_.by_age().begin();
+    const bool crowded = board_.by_age().size() > options_.max_kept;
+    const int64_t age = parts_.executor.UnixNanos() / 1'000'000 - ended;
+    if (age < MillisOf(crowded ? options_.keep_at_least : options_.keep)) return;
+    command.set_forget(id);
+  } else {
+    return;
+  }
+  Propose(0, std::move(command));
+}
+
+void Planner::Propose(uint64_t subject, jobspb::Command command) {
+  barred_[subject] = env::Time::Never();
+  parts_.propose(EncodeJobsCommand(std::move(command), parts_.executor.UnixNanos() / 1'000'000),
+                 lifetime_.Guard([this, subject](const Result<std::string>& reply) {
+                   const env::Duration pause = reply.ok() ? kPauseInLongWork : options_.hold;
+                   WakeAt(barred_[subject] = parts_.executor.Now() + pause);
+                 }));
+}
+
+// ---- Queries
+
+void Planner::AnswerBeats() {
+  for (auto& [session, worker] : crew_.workers()) {
+    if (!worker.answer) continue;
+    const Result<jobspb::Orders> orders = OrdersFor(worker, board_, parts_.store);
+    std::string bytes = orders.ok() ? orders->SerializeAsString() : "";
+    const env::Time until = worker.heard + options_.hold;
+    if (bytes.empty() && until > parts_.executor.Now()) {
+      WakeAt(until);
+    } else if (orders.ok()) {
+      std::exchange(worker.answer, nullptr)(std::move(bytes));
+    } else {
+      std::exchange(worker.answer, nullptr)(orders.status());
+    }
+  }
+}
+
+void Planner::AnswerInquiries() {
+  for (Asked& asked : std::exchange(asked_, {})) {
+    const bool runs = board_.live().contains(JobOfText(asked.inquiry.job()).value_or(0));
+    if (runs && asked.until > parts_.executor.Now()) {
+      WakeAt(asked.until);
+      asked_.push_back(std::move(asked));
+      continue;
+    }
+    const Result<jobspb::Answer> answer = AnswerInquiry(asked.inquiry, board_, crew_, parts_.store);
+    if (answer.ok()) {
+      asked.answer(answer->SerializeAsString());
+    } else {
+      asked.answer(answer.status());
+    }
+  }
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,80 @@
+// Planner: gives tasks to workers, and moves jobs on. It exists on the main loop while its member leads
+// the store `files`. It keeps nothing that the next leader would miss, and each of its commands is
+// safe whenever it arrives. Without jobs and workers it does nothing at all.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/env/log_limit.h"
+#include "src/services/jobs/planner/board.h"
+#include "src/services/jobs/planner/crew.h"
+#include "src/services/jobs/planner/dispatch.h"
+#include "src/services/jobs/planner/options.h"
+
+namespace cairn::jobs {
+
+class Planner {
+ public:
+  // The references outlive the planner.
+  struct Parts {
+    env::Executor& executor;
+    mvcc::Store& store;
+    // As Replica::Propose, with a deadline of some seconds. `done` runs once, in a later turn.
+    std::function<void(std::string command, QueryAnswer done)> propose;
+  };
+
+  Planner(Parts parts, const PlannerOptions& options);
+  Planner(const Planner&) = delete;
+  Planner& operator=(const Planner&) = delete;
+  // Queries that it holds get no answer, so they are asked of the next leader.
+  ~Planner();
+
+  // From the Machine's observer.
+  void OnChange(const RecordChange& change);
+  // A beat or an inquiry, with its first byte.
+  void OnQuery(std::string_view query, QueryAnswer answer);
+
+  mvcc::Store& store() const { return parts_.store; }
+  const Board& board() const { return board_; }
+  const Crew& crew() const { return crew_; }
+  const PlannerCounts& counts() const { return counts_; }
+
+ private:
+  struct Asked {
+    jobspb::Inquiry inquiry;
+    env::Time until;
+    QueryAnswer answer;
+  };
+
+  void Plan();
+  void MoveOn(PlannedJob& job);
+  jobspb::Command::Lose FindLostMaps(const PlannedJob& job) const;
+  void Sweep();
+  void Propose(uint64_t subject, jobspb::Command command);
+  void AnswerBeats();
+  void AnswerInquiries();
+  void WakeAt(env::Time time);
+
+  const Parts parts_;
+  const PlannerOptions options_;
+  Board board_;
+  Crew crew_;
+  PlannerCounts counts_;
+  std::vector<Asked> asked_;
+  // When the next command for a job may be proposed; Never while one is on its way. The job 0 stands
+  // for all that have ended.
+  std::map<uint64_t, env::Time> barred_;
+  env::TimerId timer_;
+  env::Time wake_ = env::Time::Never();
+  env::LogLimit errors_;
+  env::TurnTask plan_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::jobs

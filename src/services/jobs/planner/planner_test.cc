@@ -1,0 +1,313 @@
+#include "src/services/jobs/planner/planner.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/services/jobs/records/jobs_harness.h"
+
+namespace cairn::jobs {
+namespace planner_test {
+
+using Running = jobspb::Beat::Running;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::SizeIs;
+
+// It follows the rules of calls.h. Its attempts run until the test ends them.
+struct FakeWorker {
+  jobspb::Beat beat;
+  bool alive = true;
+  int beats = 0;
+  std::map<std::string, Running> running;  // by task, such as "m0"
+  std::map<uint64_t, jobspb::Beat::Known> jobs;
+  std::map<uint32_t, jobspb::Places::Place> places;
+
+  std::vector<std::string> Tasks() const {
+    std::vector<std::string> names;
+    for (const auto& [name, told] : running) names.push_back(name);
+    return names;
+  }
+};
+
+class Planning : public ::testing::Test, public JobsHarness {
+ protected:
+  Planning() {
+    static_cast<Machine&>(machine()).SetObserver(
+        [this](const RecordChange& change) { planner_->OnChange(change); });
+    NewLeader();
+  }
+
+  using JobsHarness::Run;
+
+  void NewLeader() {
+    const auto propose = [this](std::string command, QueryAnswer done) {
+      executor().Post([this, command = std::move(command), done = std::move(done)]() mutable {
+        done(Apply(command));
+      });
+    };
+    planner_.emplace(Planner::Parts{executor(), store(), propose}, options_);
+    for (FakeWorker& worker : workers_) Beat(worker);
+  }
+  void Pass(env::Duration time = env::milliseconds(20)) {
+    world().RunFor(time);
+    now = executor().UnixNanos() / 1'000'000;
+  }
+
+  FakeWorker& AddWorker(uint32_t slots, const std::string& node = "") {
+    FakeWorker& worker = workers_.emplace_back();
+    worker.beat.set_session(OpenSession().value);
+    worker.beat.set_name("w" + std::to_string(workers_.size()));
+    worker.beat.set_address(worker.beat.name() + ":1");
+    worker.beat.set_node(node);
+    worker.beat.set_slots(slots);
+    Beat(worker);
+    Pass();
+    return worker;
+  }
+  void Beat(FakeWorker& worker) {
+    if (!worker.alive) return;
+    ++worker.beats;
+    worker.beat.set_sequence(worker.beat.sequence() + 1);
+    jobspb::Beat beat = worker.beat;
+    for (const auto& [name, told] : worker.running) *beat.add_running() = told;
+    for (const auto& [id, known] : worker.jobs) *beat.add_jobs() = known;
+    planner_->OnQuery(EncodeBeat(beat), [this, &worker, sequence = beat.sequence()](auto bytes) {
+      executor().Schedule(executor().Now() + env::milliseconds(1),
+                          [this, &worker, sequence, bytes] {
+                            if (!worker.alive || sequence != worker.beat.sequence()) return;
+                            if (lost_orders_ > 0 && !bytes->empty()) {
+                              --lost_orders_;
+                            } else {
+                              Obey(worker, *DecodeOrders(bytes));
+                            }
+                            Beat(worker);
+                          });
+    });
+  }
+  static void Obey(FakeWorker& worker, const jobspb::Orders& orders) {
+    for (const uint64_t job : orders.ended_jobs()) worker.jobs.erase(job);
+    for (const uint64_t id : orders.cancel()) {
+      std::erase_if(worker.running, [id](auto& item) { return item.second.attempt().id() == id; });
+    }
+    for (const jobspb::Briefing& briefing : orders.briefings()) {
+      worker.jobs[briefing.job()].set_job(briefing.job());
+    }
+    for (const jobspb::Places& news : orders.places()) {
+      jobspb::Beat::Known& known = worker.jobs.at(news.job());
+      if (known.epoch() != news.epoch()) worker.places.clear();
+      known.set_epoch(news.epoch());
+      known.set_next(news.next());
+      for (const auto& place : news.places()) worker.places[place.map()] = place;
+    }
+    for (const jobspb::Assignment& assignment : orders.start()) {
+      const jobspb::TaskId& task = assignment.attempt().task();
+      EXPECT_TRUE(worker.jobs.contains(task.job()));
+      EXPECT_EQ(assignment.offset(), task.reduce() ? 0 : task.index());
+      Running told;
+      *told.mutable_attempt() = assignment.attempt();
+      if (task.reduce()) told.set_phase(Running::FETCHING);
+      const std::string name = std::string(task.job() - 1, '+') + (task.reduce() ? "r" : "m");
+      EXPECT_TRUE(worker.running.emplace(name + std::to_string(task.index()), told).second);
+    }
+    EXPECT_LE(worker.running.size(), worker.beat.slots());
+  }
+  // With the checksum 0 it fails.
+  void End(FakeWorker& worker, const std::string& task, uint64_t checksum = 7) {
+    ASSERT_TRUE(worker.running.contains(task)) << task;
+    const jobspb::Attempt attempt = worker.running.extract(task).mapped().attempt();
+    jobspb::Report report = checksum == 0 ? Failure(attempt) : Success(attempt, checksum);
+    report.set_session(worker.beat.session());
+    report.set_worker(worker.beat.name());
+    report.set_millis(100);
+    if (checksum != 0) report.mutable_success()->set_address(worker.beat.address());
+    EXPECT_EQ(Send(report), jobspb::Reply::ACCEPTED);
+    Pass();
+  }
+  void Ask(const std::string& key, jobspb::Inquiry inquiry, std::optional<jobspb::Answer>* answer) {
+    inquiry.mutable_caller()->set_access_key(key);
+    planner_->OnQuery(EncodeInquiry(inquiry),
+                      [answer](auto bytes) { *answer = *DecodeAnswer(bytes); });
+    Pass();
+  }
+
+  PlannerOptions options_;
+  int lost_orders_ = 0;
+  std::deque<FakeWorker> workers_;
+  std::optional<Planner> planner_;
+};
+
+TEST_F(Planning, AJobRunsWithoutWaitingForATimer) {
+  FakeWorker& worker = AddWorker(1);
+  lost_orders_ = 1;
+  const uint64_t job = Submit(1, 1);
+  Pass();
+  End(worker, "m0");
+  EXPECT_EQ(worker.places.at(0).address(), "w1:1");
+  std::optional<jobspb::Answer> answer;
+  jobspb::Inquiry inquiry;
+  inquiry.set_job("1");
+  inquiry.set_wait(true);
+  Ask("joe", inquiry, &answer);
+  EXPECT_FALSE(answer.has_value());
+  End(worker, "r0");
+  ASSERT_TRUE(answer.has_value());
+  EXPECT_EQ(answer->jobs(0).state(), jobspb::Job::SUCCEEDED);
+  EXPECT_EQ(answer->jobs(0).counters(0).value(), 2);
+  EXPECT_EQ(Job(job).swept(), StepsToClean(Job(job)));
+  EXPECT_THAT(worker.jobs, IsEmpty());
+
+  worker.beats = 0;
+  Pass(env::seconds(5));
+  EXPECT_LE(worker.beats, 10);
+}
+
+TEST_F(Planning, MapsGoNearTheirInputAndJobsShareTheSlots) {
+  FakeWorker& far = AddWorker(2);
+  FakeWorker& near = AddWorker(1, "n1");
+  Submit(1, 0);
+  Pass();
+  EXPECT_THAT(near.Tasks(), ElementsAre("m0"));
+  Submit(9, 0, "second");
+  Pass();
+  EXPECT_THAT(far.Tasks(), ElementsAre("+m0", "+m1"));
+  Submit(9, 0, "third");
+  End(far, "+m0");
+  EXPECT_THAT(far.Tasks(), ElementsAre("++m0", "+m1"));
+}
+
+TEST_F(Planning, ANewLeaderLearnsOfTheAttempts) {
+  FakeWorker& first = AddWorker(2);
+  Submit(3, 1);
+  Pass();
+  End(first, "m0");
+  NewLeader();
+  FakeWorker& second = AddWorker(2);
+  Pass(env::seconds(2));
+  EXPECT_THAT(first.Tasks(), ElementsAre("m1", "m2"));
+  EXPECT_THAT(second.Tasks(), ElementsAre("r0"));
+  EXPECT_THAT(second.places, SizeIs(1));
+}
+
+TEST_F(Planning, ASlowTaskGetsOneSecondAttemptAndTheLoserIsCancelled) {
+  FakeWorker& slow = AddWorker(3);
+  Submit(2, 0);
+  Pass();
+  End(slow, "m0");
+  Pass(options_.slow_after + options_.hold);
+  EXPECT_THAT(slow.Tasks(), ElementsAre("m1"));
+  FakeWorker& other = AddWorker(1);
+  FakeWorker& third = AddWorker(1);
+  EXPECT_THAT(third.Tasks(), IsEmpty());
+  End(other, "m1");
+  EXPECT_THAT(slow.Tasks(), IsEmpty());
+}
+
+TEST_F(Planning, AFailedTaskWaitsForAnotherWorker) {
+  FakeWorker& broken = AddWorker(1);
+  FakeWorker& busy = AddWorker(1);
+  Submit(2, 0);
+  Pass();
+  End(broken, "m0", 0);
+  EXPECT_THAT(broken.Tasks(), IsEmpty());
+  busy.alive = false;
+  Pass(options_.silent_after + options_.hold);
+  EXPECT_EQ(broken.running.at("m0").attempt().number(), 1u);
+}
+
+TEST_F(Planning, LostMapsRunAgainAndAWaitingReduceGivesWay) {
+  FakeWorker& dies = AddWorker(1);
+  const uint64_t job = Submit(1, 1);
+  Pass();
+  FakeWorker& lives = AddWorker(1);
+  dies.alive = false;  // after its report
+  End(dies, "m0");
+  Pass(options_.silent_after + options_.hold);
+  End(lives, "m0");
+  EXPECT_EQ(lives.places.at(0).address(), "w2:1");
+
+  // Its only slot goes back to the map, which now differs.
+  Running::Complaint& complaint = *lives.running.at("r0").add_complaints();
+  complaint.set_attempt(lives.places.at(0).attempt());
+  Beat(lives);
+  Pass();
+  End(lives, "m0", 8);
+  EXPECT_EQ(lives.running.at("r0").attempt().round(), 1u);
+  EXPECT_EQ(lives.places.at(0).checksum(), 8u);
+  EXPECT_EQ(ReadTask(store(), job, true, 0)->failures(), 0u);
+}
+
+TEST_F(Planning, AFileThatEveryReduceHasIsNotMadeAgain) {
+  FakeWorker& mapper = AddWorker(1);
+  const uint64_t job = Submit(2, 1);
+  Pass();
+  End(mapper, "m0");
+  FakeWorker& reducer = AddWorker(1);
+  End(mapper, "m1");
+  reducer.running.at("r0").set_phase(Running::WORKING);
+  mapper.alive = false;
+  Pass(2 * options_.silent_after);
+  EXPECT_EQ(ReadTask(store(), job, false, 0)->state(), jobspb::Task::DONE);
+  reducer.running.at("r0").set_phase(Running::FETCHING);
+  Pass(2 * options_.hold);
+  EXPECT_THAT(reducer.Tasks(), ElementsAre("m0"));
+}
+
+TEST_F(Planning, TheShuffleBeginsEarlyButLeavesMostSlotsToMaps) {
+  FakeWorker& worker = AddWorker(4);
+  Submit(8, 4);
+  Pass();
+  End(worker, "m0");
+  End(worker, "m1");
+  EXPECT_THAT(worker.Tasks(), ElementsAre("m2", "m3", "m4", "r0"));
+  EXPECT_THAT(worker.places, SizeIs(2));
+}
+
+TEST_F(Planning, OnlyTheAccountSeesItsJobs) {
+  AddJobsKey("eve", "e");
+  Submit(1, 0);
+  Pass(options_.grace);
+  std::optional<jobspb::Answer> answer;
+  jobspb::Inquiry inquiry;
+  inquiry.set_list(true);
+  Ask("eve", inquiry, &answer);
+  EXPECT_THAT(answer->jobs(), IsEmpty());
+  Ask("joe", inquiry, &answer);
+  ASSERT_THAT(answer->jobs(), SizeIs(1));
+  EXPECT_TRUE(answer->has_slots() && answer->slots() == 0);
+  inquiry.set_job(answer->jobs(0).id());
+  inquiry.mutable_log();
+  Ask("eve", inquiry, &answer);
+  EXPECT_EQ(answer->trouble().kind(), jobspb::Trouble::NO_SUCH_JOB);
+  inquiry.set_job("job_5_0001");  // of the time before a restore
+  Ask("joe", inquiry, &answer);
+  EXPECT_EQ(answer->trouble().kind(), jobspb::Trouble::NO_SUCH_JOB);
+}
+
+TEST_F(Planning, NothingStaysForEver) {
+  options_.abandon_after = options_.keep_at_least = env::seconds(2);
+  options_.keep = env::seconds(10);
+  options_.max_kept = 1;
+  NewLeader();
+  Pass();
+  jobspb::Command half = Submission(1, 0, "half");
+  half.mutable_prepare()->clear_description();
+  const uint64_t abandoned = Run(half).job();
+  const uint64_t older = Submit(0, 0, "older"), newer = Submit(0, 0, "newer");
+  Pass(env::seconds(1));
+  EXPECT_EQ(Job(older).state(), jobspb::Job::SUCCEEDED);
+  Pass(env::seconds(3));
+  EXPECT_EQ(Job(abandoned).id() + Job(older).id(), 0u);
+  EXPECT_EQ(Job(newer).id(), newer);
+  Pass(env::seconds(7));
+  EXPECT_EQ(JobsRecords(), 1u);
+  EXPECT_EQ(Purge(), 1000u);
+}
+
+}  // namespace planner_test
+}  // namespace cairn::jobs

@@ -1,0 +1,104 @@
+#include "src/services/jobs/wiring/hosted_planner.h"
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "src/cluster/member/host.h"
+#include "src/objects/node/store_kind.h"
+#include "src/services/jobs/planner/planner.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/jobs/records/machine.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr env::Duration kPlannerPatience = env::seconds(5);  // for a command
+
+}  // namespace
+
+void AddToStoreKind(member::HostOptions& options) {
+  member::StoreKind& kind = options.kinds.at(std::string(objects::kStoreName));
+  kind.make =
+      [make_files = std::move(kind.make)](
+          const member::MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
+    Result<std::unique_ptr<apply::KindApplier>> files = make_files(parts);
+    if (!files.ok()) return files;
+    return std::unique_ptr<apply::KindApplier>(
+        Machine::Make(*std::move(files), parts.lessor, parts.alarms));
+  };
+}
+
+// It has a planner for each term in which this member leads.
+class HostedPlanner::Copy {
+ public:
+  Copy(member::GroupMember& group, NodeId self, const PlannerOptions& options)
+      : group_(group), self_(self), options_(options) {
+    machine().SetObserver([this](const RecordChange& change) {
+      if (planner_) planner_->OnChange(change);
+    });
+    for (const command::QueryKind kind : {kBeatQuery, kInquiryQuery}) {
+      group_.SetQueryHandler(kind, [this](Term, std::string_view query, QueryAnswer answer) {
+        Follow();
+        if (planner_) planner_->OnQuery(query, std::move(answer));
+      });
+    }
+    group_.replica_observers().Add(this, [this] { Follow(); });
+    Follow();
+  }
+  Copy(const Copy&) = delete;
+  Copy& operator=(const Copy&) = delete;
+  ~Copy() {
+    group_.replica_observers().Remove(this);
+    for (const command::QueryKind kind : {kBeatQuery, kInquiryQuery}) {
+      group_.SetQueryHandler(kind, nullptr);
+    }
+    machine().SetObserver(nullptr);
+  }
+
+  const Planner* planner() const { return planner_ ? &*planner_ : nullptr; }
+  Term term() const { return term_; }
+
+ private:
+  Machine& machine() { return static_cast<Machine&>(group_.kind_applier()); }
+
+  void Follow() {
+    replica::Replica& replica = group_.replica();
+    const bool leads = replica.leader() == self_ && replica.stopped().ok();
+    if (!leads || replica.term() != term_) planner_.reset();
+    if (!leads || planner_) return;
+    term_ = replica.term();
+    env::Executor& executor = group_.env().executor;
+    const auto propose = [&replica, &executor](const std::string& command, QueryAnswer done) {
+      replica.Propose(command, executor.Now() + kPlannerPatience, std::move(done));
+    };
+    planner_.emplace(Planner::Parts{executor, group_.store(), propose}, options_);
+  }
+
+  member::GroupMember& group_;
+  const NodeId self_;
+  const PlannerOptions options_;
+  Term term_;
+  std::optional<Planner> planner_;
+};
+
+HostedPlanner::HostedPlanner(env::Executor& executor, member::Host& host, NodeId self,
+                             const PlannerOptions& options) {
+  member::ServiceStore::Options store;
+  store.name = objects::kStoreName;
+  store.opened = [this, self, options](member::GroupMember& group) {
+    copy_ = std::make_unique<Copy>(group, self, options);
+  };
+  store.closing = [this] { copy_.reset(); };
+  store.attach = [](member::GroupMember&) {};
+  store.detach = [] {};
+  store_.emplace(executor, host, std::move(store));
+}
+
+HostedPlanner::~HostedPlanner() = default;
+
+const Planner* HostedPlanner::planner() const { return copy_ ? copy_->planner() : nullptr; }
+
+Term HostedPlanner::term() const { return copy_ ? copy_->term() : Term(); }
+
+}  // namespace cairn::jobs
