@@ -1,0 +1,83 @@
+#include "src/services/jobs/api/answers.h"
+
+#include <utility>
+
+#include "src/services/jobs/api/api.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/jobs/records/records.h"
+
+namespace cairn::jobs {
+namespace {
+
+int HttpStatusOfTrouble(jobspb::Trouble::Kind kind) {
+  using jobspb::Trouble;
+  switch (kind) {
+    case Trouble::NONE:
+      return 200;
+    case Trouble::DENIED:
+      return 403;
+    case Trouble::INPUT_MISSING:
+    case Trouble::NO_SUCH_JOB:
+      return 404;
+    case Trouble::OUTPUT_EXISTS:
+    case Trouble::CHANGED:
+      return 409;
+    case Trouble::BUSY:
+      return 429;
+    case Trouble::UNAVAILABLE:
+      return 503;
+    default:
+      return 400;
+  }
+}
+
+}  // namespace
+
+void ReplyWith(s3::Call& call, const jobspb::Answer& answer) {
+  call.Reply(HttpStatusOfTrouble(answer.trouble().kind()),
+             call.Fields().Add("Content-Type", kApiContentType), answer.SerializeAsString());
+}
+
+void ReplyWith(s3::Call& call, jobspb::Trouble trouble) {
+  jobspb::Answer answer;
+  *answer.mutable_trouble() = std::move(trouble);
+  ReplyWith(call, answer);
+}
+
+jobspb::Trouble TroubleOfStore(const Status& error) {
+  return TroubleOf(jobspb::Trouble::UNAVAILABLE, error.message());
+}
+
+void AskPlanner(s3::Call& call, jobspb::Inquiry inquiry,
+                absl::AnyInvocable<void(jobspb::Answer&)> then) {
+  *inquiry.mutable_caller() = call.NewRead().caller();
+  auto on_answer = [&call, then = std::move(then)](const Result<std::string>& bytes) mutable {
+    Result<jobspb::Answer> answer = DecodeAnswer(bytes);
+    if (!answer.ok()) return ReplyWith(call, TroubleOfStore(answer.status()));
+    if (IsTrouble(answer->trouble())) return ReplyWith(call, *answer);
+    then(*answer);
+  };
+  call.context().client.AskLeader(EncodeInquiry(inquiry), call.Guard(std::move(on_answer)));
+}
+
+void ReplyWithJob(s3::Call& call, std::string id, bool wait) {
+  jobspb::Inquiry inquiry;
+  inquiry.set_job(std::move(id));
+  inquiry.set_wait(wait);
+  AskPlanner(call, std::move(inquiry),
+             [&call](jobspb::Answer& answer) { ReplyWith(call, answer); });
+}
+
+void ProposeForCall(s3::Call& call, jobspb::Command command,
+                    absl::AnyInvocable<void(jobspb::Reply&)> then) {
+  auto on_reply = [&call, then = std::move(then)](const Result<std::string>& bytes) mutable {
+    Result<jobspb::Reply> reply = DecodeJobsReply(bytes);
+    if (!reply.ok()) return ReplyWith(call, TroubleOfStore(reply.status()));
+    then(*reply);
+  };
+  const int64_t now = call.context().executor.UnixNanos() / 1'000'000;
+  call.context().client.Propose(EncodeJobsCommand(std::move(command), now),
+                                call.Guard(std::move(on_reply)));
+}
+
+}  // namespace cairn::jobs
