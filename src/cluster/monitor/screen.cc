@@ -199,6 +199,17 @@ std::string ObjectsLine(const cairnpb::Objects& objects) {
                            " in use, with " + Size(free) + " free of " + Size(total));
 }
 
+std::string JobsLine(const cairnpb::Jobs& jobs) {
+  uint64_t slots = 0, busy = 0;
+  for (const cairnpb::Jobs::Worker& worker : jobs.workers()) {
+    slots += worker.slots();
+    busy += worker.busy_slots();
+  }
+  return Paragraph("Jobs", Grouped(jobs.running_jobs()) + " running; " + Grouped(busy) + " of " +
+                               Counted(slots, "slot", "slots") + " busy, on " +
+                               Counted(jobs.workers_size(), "worker", "workers"));
+}
+
 std::string Backup(const Report& report) {
   const auto ago = [&report](int64_t time_ms) { return Ago(time_ms, report.time_ms()); };
   std::vector<std::string> parts;
@@ -253,6 +264,7 @@ std::string Facts(const Report& report) {
               : "") +
          (report.has_load() ? Paragraph("Load", Load(report.load())) : "") + Services(report) +
          (report.has_objects() ? ObjectsLine(report.objects()) : "") +
+         (report.has_jobs() ? JobsLine(report.jobs()) : "") +
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
          // An older member tells nothing of these. In an outage, the problems need the room.
          (std::ranges::any_of(report.members(), &Member::has_machine)

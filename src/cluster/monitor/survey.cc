@@ -229,6 +229,7 @@ cairnpb::Report Survey::Facts() const {
     if (vitals->has_data_copies() && fewer) report.set_data_copies(vitals->data_copies());
     if (vitals->objects().applied_index() > report.objects().applied_index())
       *report.mutable_objects() = vitals->objects();
+    if (vitals->jobs().term() > report.jobs().term()) *report.mutable_jobs() = vitals->jobs();
   }
   report.set_format_version(seen_.format_version);
   report.set_revision(seen_.revision);

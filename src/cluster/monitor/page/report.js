@@ -5,9 +5,9 @@ import { clock, counted, millis, number, size, span, word } from "./format.js";
 
 // For healths, severities, states and kinds of events.
 const TONES = {
-  good: ["healthy", "ok", "member_up", "alarm_ended"],
-  bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm"],
-  plain: ["note", "started", "leader", "membership", "moving"],
+  good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded"],
+  bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm", "failed"],
+  plain: ["note", "started", "leader", "membership", "moving", "running"],
 };
 export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
 
@@ -131,6 +131,41 @@ function showObjects(objects) {
   ]);
 }
 
+const bar = (value) => html("progress", { value, "aria-label": `${Math.floor(100 * value)}%` });
+
+const jobColumns = (now) => ({
+  Job: (j) => [html("strong", {}, j.name || "Unnamed"), small(html("code", {}, j.id))],
+  State: (j) => badge(j.state),
+  Maps: (j) => `${number(j.maps_done)} of ${number(j.maps)}`,
+  Reduces: (j) => `${number(j.reduces_done)} of ${number(j.reduces)}`,
+  Time: (j) => [span(((j.ended_ms ?? now) - j.submitted_ms) / 1000), small(`from ${clock(j.submitted_ms)}`)],
+  Progress: (j) => bar(j.progress),
+});
+
+function task({ name, state, workers, attempts, progress }) {
+  return html("li", { class: state === "waiting" ? "" : tone(state) },
+    html("strong", {}, name), html("span", {}, word(state)), bar(progress),
+    small([workers.join(" and "), attempts > 0 && counted(attempts, "attempt")].filter(Boolean).join(", ") || "–"));
+}
+
+function tasksOf({ id, name, maps, reduces, tasks }) {
+  const more = maps + reduces - tasks.length;
+  return tasks.length > 0 && html("section", {},
+    html("h3", {}, "Tasks of ", name || html("code", {}, id)),
+    html("ul", { class: "card" }, tasks.map(task)),
+    more > 0 && html("p", { class: "quiet" }, html("code", {}, `cairn job ls ${id}`), ` shows ${number(more)} more.`));
+}
+
+function showJobs(report, now) {
+  const { jobs = [], workers = [] } = report ?? {};
+  byId("computing").hidden = !report;
+  byId("jobs").parentNode.hidden = jobs.length === 0;
+  show(byId("jobs"), jobs.length > 0 && table(jobColumns(now), jobs));
+  const slots = workers.map((w) => `${w.name} (${w.busy_slots} of ${counted(w.slots, "slot")} busy)`);
+  show(byId("workers"), report && `Workers: ${slots.join(", ") || "none"}.`);
+  show(byId("tasks"), jobs.map(tasksOf));
+}
+
 function table(cells, items) {
   const columns = Object.entries(cells);
   const row = (item, i) =>
@@ -163,6 +198,7 @@ export function showReport(report) {
   show(byId("backups"), `Last backup of the whole cluster: ${backup(report.cluster_backup_ms, report.time_ms)}. `,
     `Of the default store: ${backup(report.default_backup_ms, report.time_ms)}.`);
   showObjects(report.objects);
+  showJobs(report.jobs, report.time_ms);
   byId("named").hidden = report.store_count === 0;
   show(byId("stores"), report.store_count > 0 && table(storeColumns(report.time_ms), report.stores));
   const more = report.store_count - report.stores.length;
