@@ -114,7 +114,8 @@ class RunningS3 final : public frontend::Running {
 
 class S3Setup final : public frontend::Setup {
  public:
-  explicit S3Setup(S3Config settings) : config_(std::move(settings)) {}
+  S3Setup(S3Config settings, std::vector<OwnPath> own_paths)
+      : config_(std::move(settings)), own_paths_(std::move(own_paths)) {}
 
   size_t weight() const override { return config_.disks.empty() ? 0 : 1; }
   bool needs_buffers() const override { return !config_.disks.empty(); }
@@ -134,7 +135,9 @@ class S3Setup final : public frontend::Setup {
           config::CheckDiskPlace(real_path(process.config.data_dir), real_path(disk));
       if (!place.ok()) return place;
     }
-    auto hosted = HostedGateway::Make(process.loops, process.host, OptionsOf(config_, process));
+    HostedGatewayOptions options = OptionsOf(config_, process);
+    options.gateway.own_paths = own_paths_;
+    auto hosted = HostedGateway::Make(process.loops, process.host, std::move(options));
     if (!hosted.ok()) return hosted.status();
     return std::unique_ptr<frontend::Running>(
         std::make_unique<RunningS3>(process, *std::move(hosted), !config_.disks.empty()));
@@ -142,16 +145,19 @@ class S3Setup final : public frontend::Setup {
 
  private:
   const S3Config config_;
+  const std::vector<OwnPath> own_paths_;
 };
 
+}  // namespace
+
 Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues& values,
-                                                   config::TextOfFile, config::Common* member) {
+                                                   config::Common* member,
+                                                   std::vector<OwnPath> own_paths) {
   auto settings = config::ReadS3(values, member);
   if (!settings.ok()) return settings.status();
-  return std::unique_ptr<frontend::Setup>(std::make_unique<S3Setup>(*std::move(settings)));
+  return std::unique_ptr<frontend::Setup>(
+      std::make_unique<S3Setup>(*std::move(settings), std::move(own_paths)));
 }
-
-}  // namespace
 
 frontend::Service AsService() {
   static_assert(objects::kBackupHoldTime == std::chrono::hours(48), "the text below names it");
@@ -168,7 +174,8 @@ frontend::Service AsService() {
   return {.flags = config::S3Flags(),
           .commands = ObjectsCommands(),
           .outside_data = {bytes},
-          .configure = Configure};
+          .configure = [](const config::FlagValues& values, config::TextOfFile,
+                          config::Common* member) { return Configure(values, member, {}); }};
 }
 
 }  // namespace cairn::s3
