@@ -103,7 +103,7 @@ inline Head HeadOf(std::string_view padded) {
 }
 
 // Both are padded.
-inline bool SameBytes(std::string_view a, std::string_view b) {
+[[gnu::always_inline]] inline bool SameBytes(std::string_view a, std::string_view b) {
   return a.size() == b.size() && HeadOf(a) == HeadOf(b) && (a.size() <= sizeof(Head) || a == b);
 }
 

@@ -21,6 +21,11 @@ class LineSink {
   virtual void Write(std::string_view lines) = 0;
 };
 
+struct KeyValue {
+  std::string_view key;
+  std::string_view value;
+};
+
 // The sort and the merge know only this form, and order it by the bytes of `key`. Other orders are
 // encoded into that key (keys.h, aggregate.h). The views are padded, and valid during one call.
 struct SortRecord {

@@ -12,11 +12,6 @@ namespace cairn::jobs {
 
 uint32_t PartitionOf(const Spec& spec, std::string_view key);
 
-struct KeyValue {
-  std::string_view key;
-  std::string_view value;
-};
-
 // For a Spec with an `order`: makes the two parts of a SortRecord. The bytes of `sort_key` compare as
 // the key's ranges do. So fields and numbers are parsed once, and not in each comparison.
 void EncodeOrdered(const Spec& spec, KeyValue pair, Buffer& sort_key, Buffer& sort_value);

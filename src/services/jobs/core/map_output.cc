@@ -1,5 +1,6 @@
 #include "src/services/jobs/core/map_output.h"
 
+#include <array>
 #include <utility>
 
 #include "src/base/checksum.h"
@@ -30,40 +31,55 @@ Collector::Collector(TaskContext& context, const PipeFormat& format, size_t memo
       full_(std::move(full)),
       sorter_(memory_bytes, partitions) {}
 
-[[gnu::always_inline]] inline void Collector::Add(std::string_view key, std::string_view sort_key,
-                                                  std::string_view sort_value) {
-  ++records_;
-  const auto partition = [&] { return partitions_ > 1 ? PartitionOf(context_.spec(), key) : 0; };
-  while (!sorter_.Add(sort_key, sort_value, partition)) full_();
+bool Collector::Encode(std::span<const KeyValue> pairs) {
+  const Spec& spec = context_.spec();
+  sort_keys_.Clear();
+  sort_values_.Clear();
+  // The buffers may still move, so the views come afterwards.
+  std::array<size_t, Sorter::kBatch + 1> key_ends = {}, value_ends = {};
+  for (size_t i = 0; i < pairs.size(); ++i) {
+    if (spec.reducer.kind != Step::Kind::kAggregate) {
+      EncodeOrdered(spec, pairs[i], sort_keys_, sort_values_);
+    } else if (Status status = EncodeAggregate(pairs[i], sort_keys_, sort_values_); !status.ok()) {
+      return context_.Check(std::move(status));
+    }
+    if (sort_keys_.size() > 8 * kMaxRecordBytes) {  // takes many -k options and a huge key
+      return context_.Check({StatusCode::kInvalidArgument, "the -k ranges of a key exceed 2 GiB"});
+    }
+    key_ends[i + 1] = sort_keys_.size();
+    value_ends[i + 1] = sort_values_.size();
+  }
+  for (size_t i = 0; i < pairs.size(); ++i) {
+    encoded_[i] = {{sort_keys_.data() + key_ends[i], key_ends[i + 1] - key_ends[i]},
+                   {sort_values_.data() + value_ends[i], value_ends[i + 1] - value_ends[i]}};
+  }
+  return true;
 }
 
-void Collector::AddEncoded(std::string_view key, std::string_view value) {
-  if (!context_.ok()) return;
-  sort_key_.Clear();
-  sort_value_.Clear();
-  if (context_.spec().reducer.kind != Step::Kind::kAggregate) {
-    EncodeOrdered(context_.spec(), {key, value}, sort_key_, sort_value_);
-  } else if (Status status = EncodeAggregate({key, value}, sort_key_, sort_value_); !status.ok()) {
-    context_.Check(std::move(status));
-    return;
+void Collector::AddBatch(std::span<const KeyValue> pairs) {
+  const Spec& spec = context_.spec();
+  records_ += pairs.size();
+  std::span<const KeyValue> records = pairs;
+  if (!spec.order.empty() || spec.reducer.kind == Step::Kind::kAggregate) {
+    if (!Encode(pairs)) return;
+    records = std::span(encoded_).first(pairs.size());
   }
-  // Only many -k options on a huge key can come this far.
-  if (sort_key_.size() > 8 * kMaxRecordBytes) {
-    context_.Check({StatusCode::kInvalidArgument, "the -k ranges of one key have more than 2 GiB"});
-    return;
+  for (size_t done = 0; done < records.size() && context_.ok();) {
+    done += sorter_.Add(records.subspan(done), [&](size_t i) {
+      return partitions_ > 1 ? PartitionOf(spec, pairs[done + i].key) : 0;
+    });
+    if (done < records.size()) full_();
   }
-  Add(key, sort_key_.view(), sort_value_.view());
 }
 
 void Collector::Write(std::string_view lines) {
-  const Spec& spec = context_.spec();
-  if (spec.order.empty() && spec.reducer.kind != Step::Kind::kAggregate) {
-    ForEachPair(lines, format_,
-                [this](std::string_view key, std::string_view value) { Add(key, key, value); });
-  } else {
-    ForEachPair(lines, format_,
-                [this](std::string_view key, std::string_view value) { AddEncoded(key, value); });
-  }
+  std::array<KeyValue, Sorter::kBatch> batch;
+  size_t size = 0;
+  ForEachPair(lines, format_, [&](std::string_view key, std::string_view value) {
+    batch[size++] = {key, value};
+    if (size == batch.size()) AddBatch(std::span(batch).first(std::exchange(size, 0)));
+  });
+  AddBatch(std::span(batch).first(size));
 }
 
 MapOutput::MapOutput(TaskContext& context, std::string path)

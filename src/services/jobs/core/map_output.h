@@ -1,9 +1,11 @@
 // From a mapper's lines to its map file: sort, combine, spill and merge.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,16 +29,18 @@ class Collector final : public LineSink {
   uint64_t records() const { return records_; }
 
  private:
-  void Add(std::string_view key, std::string_view sort_key, std::string_view sort_value);
-  void AddEncoded(std::string_view key, std::string_view value);
+  void AddBatch(std::span<const KeyValue> pairs);
+  // Fills encoded_ with the keys and values that the sort gets. False after an error.
+  bool Encode(std::span<const KeyValue> pairs);
 
   TaskContext& context_;
   const PipeFormat& format_;
   uint32_t partitions_;
   std::function<void()> full_;
   Sorter sorter_;
-  Buffer sort_key_;
-  Buffer sort_value_;
+  Buffer sort_keys_;
+  Buffer sort_values_;
+  std::array<KeyValue, Sorter::kBatch> encoded_;
   uint64_t records_ = 0;
 };
 

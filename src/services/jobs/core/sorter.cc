@@ -7,6 +7,7 @@
 #include <span>
 #include <utility>
 
+#include "src/base/checksum.h"
 #include "src/base/prefetch.h"
 
 namespace cairn::jobs {
@@ -35,26 +36,69 @@ Sorter::Sorter(size_t memory_bytes, uint32_t partitions)
       memory_(capacity_),
       partition_sizes_(partitions) {}
 
-bool Sorter::Store(std::string_view key, std::string_view value, uint32_t partition,
-                   uint32_t* last) {
-  const size_t bytes = sizeof(Header) + key.size() + value.size();
+inline SortRecord Sorter::RecordAt(uint32_t offset) {
+  const auto header = LoadAs<Header>(memory_.data() + offset);
+  const char* key = memory_.data() + offset + sizeof header;
+  return {{key, header.key_bytes}, {key + header.key_bytes, header.value_bytes}, header.count};
+}
+
+inline uint32_t* Sorter::SlotOf(std::string_view key) {
+  if (key.size() > sizeof(Head)) return &last_[Checksum(key) >> slot_shift_];
+  const Head head = HeadOf(key);
+  const uint64_t hash = head.first * 0x9e3779b97f4a7c15u + head.second * 0xbf58476d1ce4e5b9u;
+  return &last_[hash >> slot_shift_];
+}
+
+inline bool Sorter::MaybeFold(uint32_t offset, const KeyValue& record) {
+  if (offset == kNone) return false;
+  const SortRecord last = RecordAt(offset);
+  if (!SameBytes(last.key, record.key) || !SameBytes(last.value, record.value) ||
+      last.count == UINT32_MAX) {
+    return false;
+  }
+  StoreAs(memory_.data() + offset + offsetof(Header, count), static_cast<uint32_t>(last.count + 1));
+  ++folded_;
+  return true;
+}
+
+bool Sorter::MaybeStore(const KeyValue& record, uint32_t partition) {
+  const size_t bytes = sizeof(Header) + record.key.size() + record.value.size();
   const size_t needed = bytes + 2 * sizeof(Entry) * (size_t{records_} + 1);
   if (memory_.size() + needed > capacity_ && records_ > 0) return false;
-  if (last != nullptr) *last = static_cast<uint32_t>(memory_.size());
-  StoreAs(memory_.Room(needed), Header{static_cast<uint32_t>(key.size()),
-                                       static_cast<uint32_t>(value.size()), 1, partition});
+  StoreAs(memory_.Room(needed), Header{static_cast<uint32_t>(record.key.size()),
+                                       static_cast<uint32_t>(record.value.size()), 1, partition});
   memory_.Commit(sizeof(Header));
-  memory_.Append(key);
-  memory_.Append(value);
+  memory_.Append(record.key);
+  memory_.Append(record.value);
   ++partition_sizes_[partition];
   if (++records_ % kFoldTrialRecords == 0 && folded_ < records_ / 16) folding_ = false;
   return true;
 }
 
-inline SortRecord Sorter::RecordAt(uint32_t offset) {
-  const auto header = LoadAs<Header>(memory_.data() + offset);
-  const char* key = memory_.data() + offset + sizeof header;
-  return {{key, header.key_bytes}, {key + header.key_bytes, header.value_bytes}, header.count};
+size_t Sorter::Add(std::span<const KeyValue> batch, absl::FunctionRef<uint32_t(size_t)> partition) {
+  CHECK_LE(batch.size(), kBatch);
+  size_t taken = 0;
+  if (!folding_) {
+    while (taken < batch.size() && MaybeStore(batch[taken], partition(taken))) ++taken;
+    return taken;
+  }
+  std::array<uint32_t*, kBatch> slots;
+  for (size_t i = 0; i < batch.size(); ++i) {
+    slots[i] = SlotOf(batch[i].key);
+    PrefetchLine(slots[i]);
+  }
+  for (size_t i = 0; i < batch.size(); ++i) {
+    PrefetchLine(memory_.data() + std::min<size_t>(*slots[i], memory_.size()) + sizeof(Header));
+  }
+  // Keys that share a slot only displace each other. So a record is never folded into any but the
+  // last one with its key, which keeps the sort stable.
+  for (; taken < batch.size(); ++taken) {
+    if (MaybeFold(*slots[taken], batch[taken])) continue;
+    const auto offset = static_cast<uint32_t>(memory_.size());
+    if (!MaybeStore(batch[taken], partition(taken))) break;
+    *slots[taken] = offset;
+  }
+  return taken;
 }
 
 // By partition, and within each in the order of arrival.

@@ -4,12 +4,14 @@
 // each word about once. The rest is a radix sort of an index that holds 7 bytes of each key.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 #include <vector>
 
-#include "src/base/checksum.h"
 #include "src/services/jobs/core/buffer.h"
 #include "src/services/jobs/core/context.h"
 
@@ -19,17 +21,12 @@ class Sorter {
  public:
   Sorter(size_t memory_bytes, uint32_t partitions);
 
-  // The views are padded. `partition` is called only if the record is stored. Returns false if there
-  // is no room. An empty Sorter takes a record of any size below 4 GiB.
-  template <class Partition>
-  bool Add(std::string_view key, std::string_view value, Partition partition) {
-    uint32_t* last = nullptr;
-    if (folding_) {
-      last = &last_[SlotOf(key)];
-      if (*last != kNone && MaybeFold(memory_.data() + *last, key, value)) return true;
-    }
-    return Store(key, value, partition(), last);
-  }
+  // Records come in batches, so that the cache misses of their lookups overlap.
+  static constexpr size_t kBatch = 32;
+  // Takes records from the front of `batch` while there is room, and returns their number. An empty
+  // Sorter takes one of any size below 4 GiB. The views are padded. `partition` gets the place in
+  // the batch, and is called only for records that are stored.
+  size_t Add(std::span<const KeyValue> batch, absl::FunctionRef<uint32_t(size_t)> partition);
 
   bool empty() const { return records_ == 0; }
   // Gives all records to `out` in order, and is then empty. It stops early if the task fails.
@@ -55,24 +52,9 @@ class Sorter {
   };
   static constexpr uint32_t kNone = UINT32_MAX;
 
-  size_t SlotOf(std::string_view key) const {
-    if (key.size() > sizeof(Head)) return Checksum(key) >> slot_shift_;
-    const Head head = HeadOf(key);
-    return (head.first * 0x9e3779b97f4a7c15u + head.second * 0xbf58476d1ce4e5b9u) >> slot_shift_;
-  }
-  bool MaybeFold(char* record, std::string_view key, std::string_view value) {
-    auto header = LoadAs<Header>(record);
-    const char* text = record + sizeof header;
-    if (!SameBytes({text, header.key_bytes}, key) ||
-        !SameBytes({text + header.key_bytes, header.value_bytes}, value) ||
-        header.count == UINT32_MAX) {
-      return false;
-    }
-    StoreAs(record + offsetof(Header, count), header.count + 1);
-    ++folded_;
-    return true;
-  }
-  bool Store(std::string_view key, std::string_view value, uint32_t partition, uint32_t* last);
+  uint32_t* SlotOf(std::string_view key);
+  bool MaybeFold(uint32_t offset, const KeyValue& record);
+  bool MaybeStore(const KeyValue& record, uint32_t partition);
   SortRecord RecordAt(uint32_t offset);
   Entry* BuildIndex();
   void Sort(Group all, Entry* spare);
