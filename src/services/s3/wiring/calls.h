@@ -13,5 +13,9 @@ inline constexpr char kResume[] = "/cairnpb.Objects/Resume";
 inline constexpr char kRemoveDisk[] = "/cairnpb.Objects/RemoveDisk";
 // Ends the alarms of the store `files`. It may be repeated. The answer is empty.
 inline constexpr char kDisarm[] = "/cairnpb.Objects/Disarm";
+// The request is a node's name, and the answer the text of its token.
+inline constexpr char kToken[] = "/cairnpb.Objects/Token";
+// The answer is that of objects::Inspection::kPorts.
+inline constexpr char kPorts[] = "/cairnpb.Objects/Ports";
 
 }  // namespace cairn::s3::calls

@@ -11,10 +11,12 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/base/wire.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/remote/token.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/s3/wiring/calls.h"
@@ -222,6 +224,38 @@ Printed DisarmFiles(RootClient& cluster, const Arguments&) {
   return std::string("the store `files` has no alarm now\n");
 }
 
+Printed AddNode(RootClient& cluster, const Arguments& given) {
+  const std::string& name = given.names[0];
+  if (Status s = objects::CheckNodeName(name); !s.ok()) return s;
+  const std::string path = given.flags.contains("token") ? given.Flag("token") : name + ".token";
+  if (path.empty()) return Invalid("--token needs the name of a file");
+  const Result<std::string> token = cluster.Ask(calls::kToken, name);
+  if (!token.ok()) return token;
+  env::posix::PosixFileSystem files;
+  const auto file = files.Open(path, env::OpenMode::kCreateNew);
+  if (!file.ok()) {
+    return Status(StatusCode::kFailedPrecondition,
+                  file.status().message() + "; name a new file with --token");
+  }
+  Status written = (*file)->WriteAt(0, *token);
+  if (written.ok()) written = (*file)->Sync();
+  if (!written.ok()) {
+    (void)files.Remove(path);
+    return written;
+  }
+  return "wrote " + path + " for `cairn worker --token`\n" +
+         "Keep it secret. It opens all objects and access keys, and cannot be revoked.\n";
+}
+
+Printed ListNodes(RootClient& cluster, const Arguments&) {
+  const Result<std::string> ports = cluster.Ask(calls::kPorts, "");
+  if (!ports.ok()) return ports;
+  Rows rows = {{"MEMBER", "DATA PORT"}};
+  for (WireReader in(*ports); !in.rest().empty();)
+    rows.push_back({monitor::Printable(in.String()), monitor::Printable(in.String())});
+  return monitor::Table(rows);
+}
+
 struct Verb {
   std::string_view command, name;
   Printed (*run)(RootClient&, const Arguments&);
@@ -237,6 +271,8 @@ constexpr Verb kVerbs[] = {
     {"bucket", "quota", SetBucketQuota, "NAME SIZE"},
     {"disk", "ls", ListDisks},
     {"disk", "rm", RemoveDisk, "MEMBER PATH"},
+    {"node", "add", AddNode, "NAME", "token="},
+    {"node", "ls", ListNodes},
     {"objects", "resume", ResumeFreeing},
     {"objects", "disarm", DisarmFiles},
 };
@@ -323,6 +359,24 @@ std::string ObjectsUsage() {
          "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
 }
 
+std::string NodeUsage() {
+  return "usage: cairn node add NAME [flags]\n"
+         "       cairn node ls [flags]\n"
+         "\n"
+         "`node add` writes a token, with which `cairn worker` joins the cluster. `node ls` lists\n"
+         "the data ports, which a worker must reach. With users on, both need the role root of\n"
+         "the default store. See docs/operating/workers.md.\n"
+         "\n"
+         "All tokens of a cluster have the same secret. It opens all objects and access keys.\n"
+         "The cluster keeps no list of tokens, and cannot revoke one.\n"
+         "\n"
+         "  --token FILE       node add: a new file for the token; default: NAME.token\n"
+         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
+         std::string(client::kOptionsHelp) +
+         "\n"
+         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
+}
+
 }  // namespace
 
 std::vector<frontend::Command> ObjectsCommands() {
@@ -333,6 +387,8 @@ std::vector<frontend::Command> ObjectsCommands() {
            [](Call call) { return RunCommand("bucket", call); }},
           {"disk", "  disk VERB        list the disks for S3's objects, and forget lost ones\n",
            ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
+          {"node", "  node VERB        make tokens for workers, and list the data ports\n",
+           NodeUsage, [](Call call) { return RunCommand("node", call); }},
           {"objects",
            "  objects VERB     let S3's store go on after a restore, a recovery or an alarm\n",
            ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};

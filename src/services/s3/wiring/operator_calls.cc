@@ -7,8 +7,10 @@
 #include "src/cluster/member/host.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
+#include "src/objects/client/inspections.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/store_kind.h"
+#include "src/objects/remote/token.h"
 #include "src/services/s3/wiring/calls.h"
 #include "src/services/s3/wiring/report.h"
 
@@ -41,7 +43,9 @@ std::vector<frontend::RootCall> OperatorCalls::All() {
           call(calls::kFigures, &OperatorCalls::Figures),
           call(calls::kResume, &OperatorCalls::Resume),
           call(calls::kRemoveDisk, &OperatorCalls::RemoveDisk),
-          call(calls::kDisarm, &OperatorCalls::Disarm)};
+          call(calls::kDisarm, &OperatorCalls::Disarm),
+          call(calls::kToken, &OperatorCalls::MakeToken),
+          call(calls::kPorts, &OperatorCalls::Ports)};
 }
 
 // A node that starts under an alarm cannot record its disks, so it does not get ready.
@@ -137,6 +141,24 @@ void OperatorCalls::Disarm(member::GroupMember& files, const Call& call) {
                             if (!applied.ok()) return call.answer(applied);
                             Begin(&OperatorCalls::Disarm, call);
                           }));
+}
+
+void OperatorCalls::MakeToken(member::GroupMember& files, const Call& call) {
+  if (Status s = objects::CheckNodeName(call.request); !s.ok()) return call.answer(s);
+  const objects::pb::LedgerState state = objects::ReadLedgerState(files.store());
+  objects::Token token{call.request, {cluster_, state.store_id(), state.secret()}, {}};
+  for (const objects::pb::NodeRecord& node : objects::ReadNodes(files.store()))
+    token.members.push_back({node.address()});
+  if (token.members.empty()) {
+    return call.answer(
+        Status(StatusCode::kUnavailable, "no member has a disk for objects; see `cairn disk ls`"));
+  }
+  call.answer(objects::FormatToken(token));
+}
+
+void OperatorCalls::Ports(member::GroupMember& files, const Call& call) {
+  call.answer(objects::AnswerInspection(files.store(),
+                                        objects::EncodeInspection(objects::Inspection::kPorts)));
 }
 
 void OperatorCalls::ProposeToLedger(member::GroupMember& files, const std::string& command,

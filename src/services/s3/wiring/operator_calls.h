@@ -36,6 +36,8 @@ class OperatorCalls {
   void Resume(member::GroupMember& files, const Call& call);
   void RemoveDisk(member::GroupMember& files, const Call& call);
   void Disarm(member::GroupMember& files, const Call& call);
+  void MakeToken(member::GroupMember& files, const Call& call);
+  void Ports(member::GroupMember& files, const Call& call);
   void ProposeToLedger(member::GroupMember& files, const std::string& command, const Call& call);
 
   env::Executor& executor_;
