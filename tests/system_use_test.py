@@ -14,7 +14,8 @@ from sources import check_all, includes_of, is_test
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
                         "src/services/etcd/migration/", "src/services/jobs/local/",
-                        "src/services/jobs/programs/", "src/services/volumes/sqlite/")
+                        "src/services/jobs/programs/", "src/services/jobs/sandbox/",
+                        "src/services/volumes/sqlite/")
 
 PURE = "src/raft/"
 # Standard headers that the core must not include, because it could then not be replayed.
@@ -60,6 +61,10 @@ SYSTEM_ALLOWED = {
     "src/services/common/process_stats.cc":
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),
+    "src/services/jobs/sandbox/bubblewrap.cc":
+        ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
+    "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
+    "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
     "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),

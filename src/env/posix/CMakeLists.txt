@@ -6,3 +6,8 @@ cairn_position_independent(cairn_env_guest)
 cairn_test(env_posix_test
   SOURCES addresses_test.cc child_test.cc file_test.cc limits_test.cc loop_test.cc network_test.cc
   DEPS cairn_env_posix)
+
+if(CAIRN_SERVER)
+  cairn_library(env_usage SOURCES control_group.cc usage.cc DEPS cairn_env_posix)
+  cairn_test(env_usage_test SOURCES control_group_test.cc DEPS cairn_env_usage)
+endif()

@@ -1,2 +1,7 @@
 # Puts the planner on a member. The simulator runs this too.
 cairn_library(jobs_hosted SOURCES hosted_planner.cc DEPS cairn_jobs_planner cairn_service_store)
+
+# The process of `cairn worker`.
+cairn_library(jobs_worker_command
+  SOURCES sandboxed_programs.cc worker_command.cc worker_flags.cc
+  DEPS cairn_jobs_sandbox cairn_jobs_worker cairn_objects_remote cairn_service)

@@ -1,0 +1,10 @@
+// `cairn worker`: the process that runs the tasks of jobs.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::jobs {
+
+frontend::Command WorkerCommand();
+
+}  // namespace cairn::jobs

@@ -1,0 +1,35 @@
+// The flags of `cairn worker`.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "src/base/status.h"
+#include "src/cluster/membership/url.h"
+#include "src/env/time.h"
+#include "src/net/tls/settings.h"
+#include "src/services/jobs/sandbox/sandbox.h"
+
+namespace cairn::jobs {
+
+// A number that is 0, or a text that is empty, was not given.
+struct WorkerFlags {
+  bool check = false;
+  std::string token;  // its file; given unless `check` is set
+  std::string scratch;
+  uint32_t slots = 0;
+  uint64_t max_disk = 0;
+  env::seconds lost_after{0};
+  std::optional<membership::Url> listen;
+  std::optional<membership::Url> advertise;
+  tls::Settings tls;  // if it is self-signed, its files have no names yet
+  SandboxOptions sandbox;
+};
+
+std::string WorkerUsage();
+// InvalidArgument has one line that says what to do.
+Result<WorkerFlags> ReadWorkerFlags(std::span<const std::string> arguments);
+
+}  // namespace cairn::jobs
