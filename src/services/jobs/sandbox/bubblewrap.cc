@@ -119,7 +119,8 @@ Result<env::posix::Descriptor> Bubblewrap::Wrap(const ProgramFolders& folders,
   options.insert(options.end(), view_.begin(), view_.end());
   if (!folders.read_only.empty()) add({"--ro-bind", folders.read_only, folders.read_only});
   if (!folders.writable.empty()) add({"--bind", folders.writable, folders.writable});
-  add({"--remount-ro", "/dev", "--remount-ro", "/"});
+  // Root may write the kernel's settings in /proc/sys even without capabilities.
+  add({"--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"});
   add({"--chdir", child.folder.empty() ? "/" : child.folder});
   // bwrap itself starts outside, so it must not get a variable such as LD_PRELOAD.
   for (const std::string& variable : std::exchange(child.environment, {})) {
