@@ -37,6 +37,7 @@ class Service final : public StoresService {
       Handle(api, "List", &Service::List, /*reads=*/true);
       Handle(api, "Create", &Service::Create);
       Handle(api, "CreateClosed", &Service::CreateClosed);
+      Handle(api, "CreateVolume", &Service::CreateVolume);
       Handle(api, "Remove", &Service::Remove);
       Handle(api, "Move", &Service::Move);
       Handle(api, "SetQuota", &Service::SetQuota);
@@ -87,9 +88,19 @@ class Service final : public StoresService {
   }
 
   void Create(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    CreateOfKind(placement::kEtcdKind, request, deadline, call);
+  }
+
+  void CreateVolume(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    CreateOfKind(placement::kVolumeKind, request, deadline, call);
+  }
+
+  void CreateOfKind(std::string_view kind, const StoreRequest& request, env::Time deadline,
+                    UnaryCall call) {
+    const bool volume = kind == placement::kVolumeKind;
     // The members of a new cluster need a moment to agree on their version.
-    if (!host_.group().versions().Check(version::kManyGroups).ok() &&
-        Postpone(deadline, call, [=, this] { Create(request, deadline, call); })) {
+    if (!host_.group().versions().Allows(volume ? version::kObjects : version::kManyGroups) &&
+        Postpone(deadline, call, [=, this] { CreateOfKind(kind, request, deadline, call); })) {
       return;
     }
     const Result<member::Where> where = WhereOf(request);
@@ -97,24 +108,27 @@ class Service final : public StoresService {
       seeder_.Drop(request.upload());
       return call.Fail(where.status());
     }
-    const member::NewStore store{
-        .name = request.name(), .where = *where, .quota_bytes = request.quota_bytes()};
+    const member::NewStore store{.name = request.name(),
+                                 .kind = std::string(kind),
+                                 .where = *where,
+                                 .quota_bytes = request.quota_bytes()};
     const uint64_t upload = request.upload();
-    const Seeder::Options options{!request.skip_hash_check(), request.bump_revision()};
+    const Seeder::Options options{
+        !request.skip_hash_check(), volume ? 0 : request.bump_revision(), {}, store.kind};
     if (request.root_password().empty()) {
       if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
       return host_.admin().Create(store, deadline, AnswerToCreate(call, /*users=*/false));
     }
     // Root is part of the store's first state, so no crash and no race leaves the store open.
-    etcd_.first()->login().HashPassword(request.root_password(), [=,
-                                                                  this](const Result<std::string>&
-                                                                            hash) mutable {
-      if (!hash.ok()) {
-        seeder_.Drop(upload);
-        return call.Fail(hash.status());
-      }
-      BuildSeed(store, upload, {options.check_hash, options.bump_revision, *hash}, deadline, call);
-    });
+    etcd_.first()->login().HashPassword(
+        request.root_password(), [=, this](const Result<std::string>& hash) mutable {
+          if (!hash.ok()) {
+            seeder_.Drop(upload);
+            return call.Fail(hash.status());
+          }
+          BuildSeed(store, upload, {options.check_hash, options.bump_revision, *hash, options.kind},
+                    deadline, call);
+        });
   }
 
   void CreateClosed(const StoreRequest& request, env::Time deadline, UnaryCall call) {

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <vector>
 
+#include "src/program/cli/volume_command.h"
 #include "src/program/config/config.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
+#include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
 namespace cairn::cli {
@@ -15,6 +17,7 @@ std::span<const frontend::Service> AllServices() {
       etcd::AsService(),
       zookeeper::AsService(),
       s3::AsService(),
+      volumes::AsService(VolumeCommand()),
   };
   return kServices;
 }

@@ -38,7 +38,7 @@ Status SendCurrentStore(archive::Reader& reader, const cairnpb::BackupStore& sto
 }
 
 Status SendFromArchive(const std::string& path, env::File& file, const std::string& name,
-                       cairnpb::StoreRequest* request, SendBytes send) {
+                       bool volume, cairnpb::StoreRequest* request, SendBytes send) {
   auto reader = archive::Reader::Open(path, archive::InputOf(file));
   if (!reader.ok()) return reader.status();
   while (true) {
@@ -47,9 +47,14 @@ Status SendFromArchive(const std::string& path, env::File& file, const std::stri
     if (!*next) return archive::NoSuchStore(path, name, {});
     const cairnpb::BackupStore& store = **next;
     if (store.name() != name) continue;
-    if (store.kind() != placement::kEtcdKind) {
+    if (!placement::HasEtcdApi(store.kind())) {
       return Invalid("the store " + Quoted(name) + " is for clients of " + store.kind() +
                      "; `cairn restore --store=" + name + "` makes a new cluster with it");
+    }
+    if (volume != (store.kind() == placement::kVolumeKind)) {
+      return Invalid(Quoted(name) +
+                     (volume ? " is no volume in this backup; use `cairn store create`"
+                             : " is a volume in this backup; use `cairn volume create`"));
     }
     if (request->quota_bytes() == 0) request->set_quota_bytes(store.quota_bytes());
     if (!request->has_copies() && request->members().empty() && name != placement::kDefaultStore)
@@ -61,8 +66,8 @@ Status SendFromArchive(const std::string& path, env::File& file, const std::stri
 }  // namespace
 
 Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& path,
-                                    const std::string& store, cairnpb::StoreRequest* request,
-                                    SendBytes send) {
+                                    const std::string& store, bool volume,
+                                    cairnpb::StoreRequest* request, SendBytes send) {
   // The whole file is checked before a part of it is sent, and a pipe can be read only once.
   if (env::posix::Pipe::IsNamedBy(path))
     return Invalid("--from cannot read a pipe; write the backup to a file first");
@@ -70,6 +75,11 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& p
   if (!whole) {
     // The member checks the hash.
     const auto backup = etcd::restore::BackupFile::Open(files, path, /*check_hash=*/false);
+    if (volume && backup.status().code() != StatusCode::kNotFound) {
+      return Invalid(
+          "--from takes a file of `cairn backup`. To import an SQLite database, see `cairn help "
+          "volume`");
+    }
     if (!backup.ok()) return backup.status();
     if (!store.empty())
       return Invalid(Quoted(path) + " is a backup of a single store; leave out --from-store");
@@ -85,7 +95,7 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& p
   if (others.status().code() == StatusCode::kNotFound)
     return Status(StatusCode::kNotFound, others.status().message() + "; give one as --from-store");
   if (!others.ok()) return others.status();
-  if (Status s = SendFromArchive(path, **file, name, request, send); !s.ok()) return s;
+  if (Status s = SendFromArchive(path, **file, name, volume, request, send); !s.ok()) return s;
   std::erase(*others, name);
   if (others->empty()) return std::string();
   return "These stores of the backup are left out: " + monitor::Listed(*others) + ".\n";

@@ -18,7 +18,7 @@ using SendBytes = absl::FunctionRef<Status(std::string_view bytes)>;
 // `store` is the name in the file; empty: that in `request`. The request gets the store's quota and
 // copies, unless it has its own. Returns a line for the user, which says what is left out.
 Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& path,
-                                    const std::string& store, cairnpb::StoreRequest* request,
-                                    SendBytes send);
+                                    const std::string& store, bool volume,
+                                    cairnpb::StoreRequest* request, SendBytes send);
 
 }  // namespace cairn::cli

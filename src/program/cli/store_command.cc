@@ -14,6 +14,7 @@
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/cluster/monitor/words.h"
+#include "src/cluster/placement/store_map.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
 #include "src/program/cli/store_backup.h"
@@ -74,26 +75,25 @@ std::string Place(const StoreChanged& changed) {
   return monitor::Printable(monitor::Listed(members)) + "\n";
 }
 
-// The beginning of a file. It may be a pipe, so that a secret need not be on a disk.
-Result<std::string> ReadSecret(const std::string& path) {
-  constexpr size_t kMostBytes = 4096;
-  const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
-  if (!pipe.ok()) return pipe.status();
-  std::string text(kMostBytes, '\0');
-  const Result<size_t> size = (*pipe)->Read(text);
-  if (!size.ok()) return size.status();
-  return text.substr(0, *size);
-}
-
 class StoreCommand {
  public:
-  StoreCommand(env::posix::RealEnv& real, client::Dialer& dialer, const StoreFlags& flags)
-      : loop_(real.loop()), files_(real.env().files), dialer_(dialer), flags_(flags) {}
+  StoreCommand(env::posix::RealEnv& real, client::Dialer& dialer, const StoreFlags& flags,
+               OnCreated created)
+      : loop_(real.loop()),
+        files_(real.env().files),
+        dialer_(dialer),
+        flags_(flags),
+        created_(std::move(created)) {}
 
   // Returns the exit status.
   Result<int> Run() {
-    const Result<StoreList> list = List("");
+    Result<StoreList> list = List("");
     if (!list.ok()) return list.status();
+    if (flags_.volume && flags_.verb != "create") {
+      auto& stores = *list->mutable_stores();
+      const auto is_other = [](const Store& s) { return s.kind() != placement::kVolumeKind; };
+      stores.erase(std::remove_if(stores.begin(), stores.end(), is_other), stores.end());
+    }
     if (flags_.verb == "ls")
       Show(flags_.json ? monitor::ToJson(*list) + "\n" : monitor::StoresScreen(list->stores()));
     // A mistake in one name changes nothing.
@@ -102,10 +102,13 @@ class StoreCommand {
       const auto store = std::ranges::find(list->stores(), name, &Store::name);
       const bool exists = store != list->stores().end();
       if (exists && flags_.verb == "create")
-        return Status(StatusCode::kAlreadyExists, "the store " + Quoted(name) + " exists already");
+        return Status(
+            StatusCode::kAlreadyExists,
+            "the " + std::string(store->kind() == placement::kVolumeKind ? "volume " : "store ") +
+                Quoted(name) + " exists already");
       if (!exists && flags_.verb != "create")
-        return Status(StatusCode::kNotFound,
-                      "there is no store " + Quoted(name) + "; see `cairn store ls`");
+        return Status(StatusCode::kNotFound, "there is no " + flags_.noun() + " " + Quoted(name) +
+                                                 "; see `cairn " + flags_.noun() + " ls`");
       if (exists) *named.add_stores() = *store;
     }
     if (flags_.verb == "status") return ShowStatus(named);
@@ -165,11 +168,15 @@ class StoreCommand {
     }
     // Such a store begins on one member, and then moves to its place.
     const bool seeded = flags_.closed || !flags_.backup.empty();
-    const auto made =
-        Call<StoreChanged>(flags_.closed ? "CreateClosed" : "Create", request, seeded);
-    if (made.status().code() == StatusCode::kUnimplemented)
-      return {StatusCode::kUnimplemented,
-              "this member is too old for --closed; ask an upgraded one"};
+    const char* const method = flags_.volume   ? "CreateVolume"
+                               : flags_.closed ? "CreateClosed"
+                                               : "Create";
+    const auto made = Call<StoreChanged>(method, request, seeded);
+    if (made.status().code() == StatusCode::kUnimplemented) {
+      return {StatusCode::kUnimplemented, std::string("this member is too old for ") +
+                                              (flags_.volume ? "volumes" : "--closed") +
+                                              "; ask an upgraded one"};
+    }
     if (flags_.closed && flags_.password_file.empty() && MayBeDone(made.status()))
       Show("the password of root in " + name + ": " + request.root_password() + "\n");
     if (made.status().code() == StatusCode::kDeadlineExceeded) {
@@ -186,7 +193,7 @@ class StoreCommand {
     }
     if (Status s = flags_.wait && seeded ? AwaitMove(name) : OkStatus(); !s.ok()) return s;
     Show("created " + name + " on " + Place(*made));
-    return OkStatus();
+    return created_ ? created_(request) : OkStatus();
   }
 
   Result<std::string> RootPassword() {
@@ -195,13 +202,9 @@ class StoreCommand {
       loop_.FillSecret(secret);
       return absl::BytesToHexString(secret);
     }
-    const Result<std::string> text = ReadSecret(flags_.password_file);
+    Result<std::string> password = ReadPassword(flags_.password_file);
     loop_.RunTurn(env::Duration(0));  // its clock stood still while a pipe was silent
-    if (!text.ok()) return text.status();
-    std::string password = text->substr(0, text->find_first_of("\r\n"));
-    if (!password.empty()) return password;
-    return Invalid("the first line of " + Quoted(flags_.password_file) +
-                   " is empty; write the password there");
+    return password;
   }
 
   Status Upload(cairnpb::StoreRequest* request) {
@@ -216,7 +219,8 @@ class StoreCommand {
       }
       return OkStatus();
     };
-    const auto note = SendStoreBackup(files_, flags_.backup, flags_.backup_store, request, send);
+    const auto note =
+        SendStoreBackup(files_, flags_.backup, flags_.backup_store, flags_.volume, request, send);
     if (note.ok()) Show(*note);
     return note.status();
   }
@@ -335,11 +339,32 @@ class StoreCommand {
   env::FileSystem& files_;
   client::Dialer& dialer_;
   const StoreFlags& flags_;
+  const OnCreated created_;
   std::optional<etcd::Client> client_;
   size_t next_endpoint_ = 0;
 };
 
 }  // namespace
+
+Result<std::string> ReadPassword(const std::string& path) {
+  constexpr size_t kMostBytes = 4096;
+  const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
+  if (!pipe.ok()) return pipe.status();
+  std::string text(kMostBytes, '\0');
+  const Result<size_t> size = (*pipe)->Read(text);
+  if (!size.ok()) return size.status();
+  text.resize(std::min(*size, text.find_first_of("\r\n")));
+  if (!text.empty()) return text;
+  return Invalid("the first line of " + Quoted(path) + " is empty; write the password there");
+}
+
+int RunStoreVerb(env::posix::RealEnv& real, client::Dialer& dialer, const StoreFlags& flags,
+                 OnCreated created) {
+  const Result<int> status = StoreCommand(real, dialer, flags, std::move(created)).Run();
+  if (status.ok()) return *status;
+  std::fprintf(stderr, "cairn: %s\n", monitor::Printable(status.status().message()).c_str());
+  return 1;
+}
 
 std::string StoreUsage() {
   return "usage: cairn store create NAME... [flags]\n"
@@ -388,10 +413,7 @@ Result<int> RunStore(std::span<const std::string> arguments,
   env::posix::RealEnv real;
   const auto dialer = client::Dialer::Create(real.env(), *std::move(options));
   if (!dialer.ok()) return dialer.status();
-  const Result<int> status = StoreCommand(real, **dialer, *flags).Run();
-  if (status.ok()) return status;
-  std::fprintf(stderr, "cairn: %s\n", monitor::Printable(status.status().message()).c_str());
-  return 1;
+  return RunStoreVerb(real, **dialer, *flags, nullptr);
 }
 
 }  // namespace cairn::cli

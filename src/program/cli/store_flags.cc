@@ -39,7 +39,9 @@ bool IsAmong(std::string_view word, std::string_view words) {
   return std::ranges::count(Split(words, ' '), word) > 0;
 }
 
-Status SeeHelp(const std::string& what) { return Invalid(what + "; see `cairn help store`"); }
+Status SeeHelp(const StoreFlags& flags, const std::string& what) {
+  return Invalid(what + "; see `cairn help " + flags.noun() + "`");
+}
 
 Status ReadQuota(const std::string& given, cairnpb::StoreRequest* to) {
   const std::string text = absl::AsciiStrToLower(given);
@@ -90,19 +92,22 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
 
 Status CheckTogether(StoreFlags* flags) {
   const cairnpb::StoreRequest& request = flags->request;
-  const std::string command = "`cairn store " + flags->verb + "`";
+  const std::string command = "`cairn " + flags->noun() + " " + flags->verb + "`";
   if (flags->verb == "quota") {
-    if (flags->names.size() != 2) return SeeHelp(command + " needs a name and a size");
+    if (flags->names.size() != 2) return SeeHelp(*flags, command + " needs a name and a size");
     if (Status s = ReadQuota(flags->names.back(), &flags->request); !s.ok()) return s;
     flags->names.pop_back();
   }
   if (flags->verb == "ls")
-    return flags->names.empty() ? OkStatus() : SeeHelp(command + " takes no name");
-  if (flags->names.empty()) return SeeHelp(command + " needs the name of a store");
+    return flags->names.empty() ? OkStatus() : SeeHelp(*flags, command + " takes no name");
+  if (flags->names.empty())
+    return SeeHelp(*flags, command + " needs the name of a " + flags->noun());
   if (request.has_copies() && !request.members().empty())
     return Invalid("give --members or --copies, not both");
   if (flags->verb == "move" && !request.has_copies() && request.members().empty())
-    return SeeHelp(command + " needs --members or --copies");
+    return SeeHelp(*flags, command + " needs --members or --copies");
+  if (flags->volume && (request.skip_hash_check() || request.bump_revision() > 0))
+    return Invalid("a volume needs neither --skip-hash-check nor --bump-revision");
   if (flags->backup.empty() && (request.skip_hash_check() || request.bump_revision() > 0))
     return Invalid("--skip-hash-check and --bump-revision need --from");
   if (!flags->password_file.empty()) flags->closed = true;
@@ -118,13 +123,16 @@ Status CheckTogether(StoreFlags* flags) {
 
 }  // namespace
 
-Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments) {
+Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments, bool volume) {
   StoreFlags flags;
+  flags.volume = volume;
   flags.verb = arguments.empty() ? "" : arguments.front();
   if (flags.verb == "list") flags.verb = "ls";
   if (flags.verb == "remove" || flags.verb == "delete") flags.verb = "rm";
   if (!IsAmong(flags.verb, "create ls status move quota rm"))
-    return SeeHelp("`cairn store` needs create, ls, status, move, quota or rm first");
+    return SeeHelp(flags, "`cairn " + flags.noun() + "` needs create, " +
+                              (volume ? "link, keep, " : "") +
+                              "ls, status, move, quota or rm first");
   for (size_t i = 1; i < arguments.size(); ++i) {
     if (!arguments[i].starts_with('-')) {
       flags.names.push_back(arguments[i]);
@@ -133,7 +141,8 @@ Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments) {
     auto [name, value] = frontend::SplitFlag(arguments[i]);
     const StoreFlag* const flag = std::ranges::find(kStoreFlags, name, &StoreFlag::name);
     if (flag == std::end(kStoreFlags) || !IsAmong(flags.verb, flag->verbs))
-      return SeeHelp("`cairn store " + flags.verb + "` has no flag " + Quoted(arguments[i]));
+      return SeeHelp(flags, "`cairn " + flags.noun() + " " + flags.verb + "` has no flag " +
+                                Quoted(arguments[i]));
     if (!value && !flag->takes_value) value = "true";
     if (!value && ++i < arguments.size()) value = arguments[i];
     if (!value || value->empty()) return Invalid("--" + name + " needs a value");

@@ -1,4 +1,4 @@
-// The command line of `cairn store`, without the flags for the connection.
+// The command line of `cairn store`, which `cairn volume` shares, without the flags for the connection.
 #pragma once
 
 #include <span>
@@ -11,7 +11,8 @@
 namespace cairn::cli {
 
 struct StoreFlags {
-  std::string verb;  // as the help spells it
+  bool volume = false;  // the command is `cairn volume`
+  std::string verb;     // as the help spells it
   std::vector<std::string> names;
   cairnpb::StoreRequest request;  // without a name
   std::string backup;             // a path, or empty
@@ -21,9 +22,11 @@ struct StoreFlags {
   bool json = false;
   bool yes = false;
   bool wait = true;
+
+  std::string noun() const { return volume ? "volume" : "store"; }
 };
 
 // InvalidArgument: one line that says what to do.
-Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments);
+Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments, bool volume = false);
 
 }  // namespace cairn::cli

@@ -96,6 +96,9 @@ std::string Describe(const StoresPlan& plan, const Inspection& found) {
       continue;
     }
     kept += "  " + store.name + ": after entry " + std::to_string(log->second.keep.value);
+    const raft::EntryId last = log->second.log_anew ? copy->second.point->applied
+                                                    : EntryAt(copy->second.shape, log->second.keep);
+    kept += " (term " + std::to_string(last.term.value) + ")";
     if (!copy->second.log_readable || log->second.keep < copy->second.shape.last)
       kept += "; later entries in this member's log are LOST";
     const placement::StoreRecord* const before = found.catalog.map.Find(group);

@@ -126,7 +126,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     }
     if (!place.Has(options_.identity.self)) return OkStatus();
     const auto state = first ? archive::LoadState(*reader_, member_.files(), options_.bump_revision)
-                             : WriteCopy(GroupId(store.group()));
+                             : WriteCopy(store);
     if (state.ok()) result.state = *state;
     return state.status();
   }
@@ -152,13 +152,17 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     return std::ranges::find(options_.identity.first_members, id, &membership::Member::id)->name;
   }
 
-  Result<archive::LoadedState> WriteCopy(GroupId group) {
+  Result<archive::LoadedState> WriteCopy(const cairnpb::BackupStore& store) {
+    const GroupId group(store.group());
+    // A bump compacts, but a volume needs its past to undo an open upload. Its programs notice a
+    // restore by the ids of commits.
+    const uint64_t bump = store.kind() == placement::kVolumeKind ? 0 : options_.bump_revision;
     const std::string folder = StoreFolder(options_.folder, group);
     const auto home = mvcc::FilesHome::Open(env_.files, folder);
     if (!home.ok()) return home.status();
     auto files = options_.folder.files.open(env_.files, home->current());
     if (!files.ok()) return files.status();
-    auto state = archive::LoadState(*reader_, **files, options_.bump_revision);
+    auto state = archive::LoadState(*reader_, **files, bump);
     if (!state.ok()) return state;
     files->reset();
     for (const std::string& path : {home->current(), folder}) {

@@ -10,7 +10,6 @@
 #include "src/base/quoted.h"
 #include "src/cluster/archive/state.h"
 #include "src/cluster/member/groups/group_folders.h"
-#include "src/cluster/placement/store_map.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/backup_history.h"
 #include "src/services/etcd/restore/freezer.h"
@@ -37,7 +36,7 @@ void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
 }
 
 Status NotOneStore() {
-  return Invalid("the file must hold one store of etcd's kind; use a newer `cairn store create`");
+  return Invalid("the file must hold one store of the new store's kind; use a newer `cairn`");
 }
 
 }  // namespace
@@ -73,7 +72,7 @@ struct Seeder::Job {
     if (!reader.ok()) return reader.status();
     const auto first = reader->NextStore();
     if (!first.ok()) return first.status();
-    if (!*first || (*first)->kind() != placement::kEtcdKind) return NotOneStore();
+    if (!*first || (*first)->kind() != options.kind) return NotOneStore();
     if (Status s = OpenFiles(system, kind); !s.ok()) return s;
     const auto state = archive::LoadState(*reader, *files, options.bump_revision);
     if (!state.ok()) return state.status();
@@ -90,6 +89,7 @@ struct Seeder::Job {
   Status WriteKeys(env::FileSystem& system, const member::FilesKind& kind, const Options& options) {
     if (upload == 0) return OpenFiles(system, kind);
     if (archive::IsArchive(system, BackupPath())) return WriteArchived(system, kind, options);
+    if (options.kind != placement::kEtcdKind) return NotOneStore();
     const auto backup = BackupFile::Open(system, BackupPath(), options.check_hash);
     if (!backup.ok()) return backup.status();
     if (Status s = system.Remove(BackupPath()); !s.ok()) return s;

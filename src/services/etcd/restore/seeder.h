@@ -12,6 +12,7 @@
 #include <string>
 
 #include "src/cluster/member/snapshots/file_sets.h"
+#include "src/cluster/placement/store_map.h"
 #include "src/env/env.h"
 
 namespace cairn::etcd::restore {
@@ -24,6 +25,7 @@ class Seeder {
     uint64_t bump_revision = 0;
     // Not empty: users are switched on, and root has the password with this hash.
     std::string root_hash = {};
+    std::string kind = std::string(placement::kEtcdKind);  // that the backup must have
   };
   struct Seed {
     uint64_t number;

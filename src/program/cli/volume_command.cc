@@ -1,0 +1,408 @@
+#include "src/program/cli/volume_command.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/proto.h"
+#include "src/base/text.h"
+#include "src/base/wire.h"
+#include "src/cluster/monitor/words.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/env/posix/file.h"
+#include "src/env/posix/pipe.h"
+#include "src/env/posix/real_env.h"
+#include "src/program/cli/store_command.h"
+#include "src/program/cli/store_flags.h"
+#include "src/services/common/config/values.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/client/client.h"
+#include "src/services/volumes/api/keep.h"
+#include "src/services/volumes/format/messages.h"
+#include "src/services/volumes/session/link.h"
+
+namespace cairn::cli {
+namespace {
+
+constexpr int64_t kNanosInMs = 1'000'000;
+
+std::string VolumeUsage() {
+  return "usage: cairn volume create NAME [flags]\n"
+         "       cairn volume link NAME FILE [flags]\n"
+         "       cairn volume keep NAME [TIME] [flags]\n"
+         "       cairn volume ls [flags]\n"
+         "       cairn volume status NAME... [flags]\n"
+         "       cairn volume move NAME... [flags]\n"
+         "       cairn volume quota NAME SIZE [flags]\n"
+         "       cairn volume rm NAME... --yes [flags]\n"
+         "\n"
+         "A volume holds one SQLite database. Programs open a link, a short text file, in place\n"
+         "of the database, and need libcairn-sqlite.so for that. To import one, run\n"
+         "sqlite3 OLD '.backup LINK'. See docs/operating/volumes.md.\n"
+         "\n"
+         "`link` writes such a file, and `keep` shows or sets the length of the history. These\n"
+         "two log in to the volume itself. The others work as in `cairn store`, and need the role\n"
+         "root of the default store.\n"
+         "\n"
+         "  --link FILE        create: also write a link\n"
+         "  --keep TIME        create: how far back --at can go, such as 12h or 7d; default: 1h\n"
+         "  --members NAMES    create, move: the members that keep a copy, with commas\n"
+         "  --copies N         create, move: let the cluster choose N members, or all;\n"
+         "                     default for create: 3\n"
+         "  --no-wait          create, move: do not wait until all copies work\n"
+         "  --quota SIZE       create: room for the database and its history; default: none\n"
+         "  --closed           create: begin with users on, and print a password for root\n"
+         "  --root-password-file FILE\n"
+         "                     create: the same, with the password in this file\n"
+         "  --from FILE        create: begin with a volume in a file of `cairn backup`\n"
+         "  --from-store NAME  create: that volume's name; default: the new one's\n"
+         "  --at TIME          link: only read, and the database as it was then, such as\n"
+         "                     2027-01-05T09:00Z\n"
+         "  --max-stale TIME   link: reads may lack the commits of this last time\n"
+         "  --password-file FILE\n"
+         "                     link, keep: the password of --user; without it, a link's\n"
+         "                     password is written to a file beside it\n"
+         "  --json             ls, status: print JSON\n"
+         "  --yes              rm: do it; the data is gone for good\n"
+         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
+         std::string(client::kOptionsHelp) +
+         "\n"
+         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag or a\n"
+         "name is wrong. 3 if `status` finds that a volume needs attention.\n";
+}
+
+// The flags that `cairn store` lacks.
+struct VolumeFlags {
+  std::string link;
+  std::string password_file;
+  env::Duration keep{0};  // 0: unchanged
+  env::Duration max_stale{0};
+  std::optional<int64_t> at;
+};
+
+Result<env::Duration> ReadLength(const std::string& text) {
+  constexpr env::Duration kLongest = std::chrono::hours(24 * 365 * 10);
+  const bool days = text.ends_with('d');
+  const auto length = config::ParseDuration(days ? text.substr(0, text.size() - 1) + "h" : text);
+  if (!length || *length < env::Duration(0) || *length > kLongest / (days ? 24 : 1))
+    return Invalid(Quoted(text) + " is not a length of time, such as 500ms, 12h or 7d");
+  return *length * (days ? 24 : 1);
+}
+
+Status ReadKeep(const std::string& text, VolumeFlags* to) {
+  const Result<env::Duration> keep = ReadLength(text);
+  if (!keep.ok()) return keep.status();
+  if (*keep < volumes::kLeastKeep) return Invalid("the history must be at least 5m long");
+  to->keep = *keep;
+  return OkStatus();
+}
+
+Status TakeVolumeFlag(const std::string& name, const std::string& value, VolumeFlags* to) {
+  if (name == "keep") return ReadKeep(value, to);
+  if (name == "max-stale") {
+    const Result<env::Duration> length = ReadLength(value);
+    if (length.ok()) to->max_stale = *length;
+    return length.status();
+  }
+  if (name == "at") {
+    const Result<int64_t> at = volumes::ParseMoment(value);
+    if (at.ok()) to->at = *at;
+    return at.status();
+  }
+  (name == "link" ? to->link : to->password_file) = value;
+  return OkStatus();
+}
+
+// Appends all other arguments to `rest`.
+Result<VolumeFlags> ReadVolumeFlags(std::span<const std::string> arguments,
+                                    std::vector<std::string>* rest) {
+  const std::multimap<std::string_view, std::string_view> verbs = {
+      {"link", "create"},    {"keep", "create"},        {"at", "link"},
+      {"max-stale", "link"}, {"password-file", "link"}, {"password-file", "keep"}};
+  VolumeFlags flags;
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    auto [name, value] = frontend::SplitFlag(arguments[i]);
+    const auto [first, end] = verbs.equal_range(name);
+    const auto is_meant = [&](const auto& each) { return each.second == arguments.front(); };
+    if (!arguments[i].starts_with('-') || std::none_of(first, end, is_meant)) {
+      rest->push_back(arguments[i]);
+      continue;
+    }
+    if (!value && ++i < arguments.size()) value = arguments[i];
+    if (!value || value->empty()) return Invalid("--" + name + " needs a value");
+    if (Status s = TakeVolumeFlag(name, *value, &flags); !s.ok()) return s;
+  }
+  return flags;
+}
+
+// A link must never replace somebody's database.
+Status CheckPlaceOfLink(env::FileSystem& files, const std::string& path) {
+  if (!files.Exists(env::ParentOf(path)))
+    return Invalid("there is no folder " + Quoted(env::ParentOf(path)));
+  if (!files.Exists(path)) return OkStatus();
+  const auto file = files.Open(path, env::OpenMode::kRead);
+  if (!file.ok()) return file.status();
+  std::string text(volumes::kMaxLinkBytes, '\0');
+  const Result<size_t> size = (*file)->ReadAt(0, text);
+  if (!size.ok()) return size.status();
+  if (*size == 0 || volumes::IsLink(text.substr(0, *size))) return OkStatus();
+  return Invalid(Quoted(path) + " exists and is not a link; move it away first");
+}
+
+std::string LengthInWords(uint64_t ms) {
+  const std::pair<uint64_t, const char*> units[] = {
+      {86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1000, "s"}};
+  for (const auto& [unit, suffix] : units) {
+    if (ms % unit == 0) return std::to_string(ms / unit) + suffix;
+  }
+  return std::to_string(ms) + "ms";
+}
+
+bool IsOnThisMachine(const membership::Url& url) {
+  return url.port.empty() || url.host == "localhost" || url.host.starts_with("127.") ||
+         url.host.find("::1") <= 1;
+}
+
+// Calls one volume, as one of its users.
+class VolumeClient {
+ public:
+  VolumeClient(env::posix::RealEnv& real, client::Options options, const std::string& volume)
+      : real_(real), options_(std::move(options)) {
+    options_.store = volume;
+  }
+
+  // Returns a line for people.
+  Result<std::string> Keep(env::Duration keep) {
+    std::string request;
+    WireWriter(&request).Varint(static_cast<uint64_t>(keep / env::milliseconds(1)));
+    const Result<std::string> answer = Ask(options_, volumes::kKeepPath, request);
+    if (!answer.ok()) return answer;
+    WireReader r(*answer);
+    const std::string line = options_.store + " keeps its history for " + LengthInWords(r.Varint());
+    const auto oldest = static_cast<int64_t>(r.Varint() % (INT64_MAX / kNanosInMs));
+    if (oldest == 0) return line + "; it still has all commits";
+    return line + "; its oldest commit is of " + volumes::FormatMoment(oldest * kNanosInMs);
+  }
+
+  // Whether a program with this link could read.
+  Status Check(std::optional<int64_t> at) {
+    if (at > real_.loop().UnixNanos()) return Invalid("--at is in the future; check its time zone");
+    const auto at_ms = static_cast<uint64_t>(at ? std::max<int64_t>(*at / kNanosInMs, 1) : 0);
+    std::string request;
+    Encode(volumes::Request{real_.loop().random().Next() | 1, 1, volumes::Begin{.at_ms = at_ms}},
+           &request);
+    return Ask(options_, volumes::kSessionPath, request).status();
+  }
+
+  Status WriteLink(const std::string& path, const VolumeFlags& flags,
+                   const client::Options& of_cluster) {
+    const auto absolute = [](const std::string& file) {
+      return file.empty() ? file : env::posix::RealPath(file);
+    };
+    volumes::Link link;
+    link.volume = options_.store;
+    link.endpoints = Endpoints(of_cluster);
+    link.cacert = absolute(options_.ca_file);
+    link.cert = absolute(options_.cert_file);
+    link.key = absolute(options_.key_file);
+    link.insecure_skip_tls_verify = !options_.verify_server;
+    link.user = options_.user;
+    link.at = flags.at;
+    link.max_stale = flags.max_stale;
+    const bool own_file = !link.user.empty() && (flags.password_file.empty() ||
+                                                 env::posix::Pipe::IsNamedBy(flags.password_file));
+    link.password_file =
+        own_file ? path.substr(path.rfind('/') + 1) + ".password" : absolute(flags.password_file);
+    const Result<std::string> text = volumes::FormatLink(link);
+    if (!text.ok()) return text.status();
+    env::FileSystem& files = real_.env().files;
+    if (own_file) {
+      if (Status s = env::ReplaceFile(files, path + ".password", options_.password + "\n"); !s.ok())
+        return s;
+    }
+    if (Status s = env::ReplaceFile(files, path, *text); !s.ok()) return s;
+    frontend::Say("wrote the link " + path + (own_file ? ", and its password beside it" : ""));
+    return OkStatus();
+  }
+
+ private:
+  // A link to one member would fail with it. So the others are added, as far as they can be listed.
+  std::vector<membership::Url> Endpoints(const client::Options& of_cluster) {
+    constexpr uint32_t kMembersField = 2, kClientUrlsField = 4;
+    std::vector<membership::Url> all = options_.endpoints;
+    if (all.size() > 1) return all;
+    const membership::Url given = all.front();
+    const Result<std::string> list = Ask(of_cluster, "/etcdserverpb.Cluster/MemberList", "");
+    if (!list.ok()) return all;
+    for (ProtoReader members(*list); members.Next();) {
+      if (members.key() != ProtoKey(kMembersField, ProtoType::kBytes)) continue;
+      for (ProtoReader member(members.bytes()); member.Next();) {
+        if (member.key() != ProtoKey(kClientUrlsField, ProtoType::kBytes)) continue;
+        const auto url = membership::ParseUrl(member.bytes());
+        if (!url.ok() || url->tls() != given.tls() || url->text == given.text) continue;
+        if (IsOnThisMachine(given) || !IsOnThisMachine(*url)) all.push_back(*url);
+      }
+    }
+    return all;
+  }
+
+  // Tries each endpoint until one gives an answer, or an error that all would give.
+  Result<std::string> Ask(const client::Options& options, std::string_view path,
+                          const std::string& request) {
+    const auto dialer = client::Dialer::Create(real_.env(), options);
+    if (!dialer.ok()) return dialer.status();
+    std::vector<std::string> errors;
+    for (const membership::Url& endpoint : options.endpoints) {
+      Result<std::string> answer = AskAt(**dialer, endpoint, path, request);
+      const Status why = answer.status();
+      if (why.code() == StatusCode::kPermissionDenied || etcd::IsEtcdError(why, Reason::kUserEmpty))
+        return Status(why.code(), "this needs the volume's role root; log in with --user");
+      const bool too_old = why.code() == StatusCode::kUnimplemented;
+      const bool elsewhere = too_old || why.code() == StatusCode::kUnavailable ||
+                             why.code() == StatusCode::kDeadlineExceeded;
+      if (!elsewhere) return answer;
+      errors.push_back(endpoint.text + (too_old ? " has no volumes" : ": " + why.message()));
+    }
+    return Status(StatusCode::kUnavailable, Join(errors, "; "));
+  }
+
+  Result<std::string> AskAt(client::Dialer& dialer, const membership::Url& endpoint,
+                            std::string_view path, const std::string& request) {
+    etcd::Client client(dialer, endpoint);
+    std::optional<Result<std::string>> answer;
+    const auto on_reply = [&answer](std::string_view message) {
+      using volumes::Outcome;
+      volumes::Reply reply;
+      if (!Decode(message, &reply)) reply = {.outcome = Outcome::kInvalid, .text = "a bad answer"};
+      if (reply.outcome == Outcome::kOk) answer = std::string();
+      if (reply.outcome <= Outcome::kQueued) return;
+      const bool elsewhere = reply.outcome == Outcome::kUnavailable;
+      answer = Status(elsewhere ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition,
+                      reply.outcome == Outcome::kLogIn ? "the volume has users; log in with --user"
+                                                       : std::string(reply.text));
+    };
+    const auto on_end = [&answer](const Status& why) {
+      if (!answer) answer = why.ok() ? Status(StatusCode::kUnavailable, "no answer") : why;
+    };
+    real_.loop().RunTurn(env::Duration(0));  // its clock may have stood still
+    if (path == volumes::kSessionPath) {
+      client.Stream(std::string(path), request, etcd::Client::Requests::kOpen, on_reply, on_end);
+    } else {
+      client.Call(std::string(path), request,
+                  [&answer](Result<std::string> message) { answer = std::move(message); });
+    }
+    while (!answer) real_.loop().RunTurn(env::seconds(1));
+    return *std::move(answer);
+  }
+
+  env::posix::RealEnv& real_;
+  client::Options options_;
+};
+
+int VolumeFailure(const Status& why, int exit_status) {
+  std::string_view text = why.message();
+  if (constexpr std::string_view kOwn = "cairn: "; text.starts_with(kOwn))
+    text.remove_prefix(kOwn.size());
+  return frontend::Complain(monitor::Printable(std::string(text)), exit_status);
+}
+
+// `words` are the verb and what follows it.
+Result<int> LinkOrKeep(const std::vector<std::string>& words, VolumeFlags flags,
+                       const client::Options& options) {
+  const bool links = words.front() == "link";
+  const std::string command = "`cairn volume " + words.front() + "`";
+  const auto flag = std::ranges::find_if(words, [](const auto& w) { return w.starts_with('-'); });
+  if (flag != words.end())
+    return Invalid(command + " has no flag " + Quoted(*flag) + "; see `cairn help volume`");
+  if (words.size() != 3 && (links || words.size() != 2)) {
+    return Invalid(command + " needs the name of a volume" +
+                   (links ? " and a file" : ", and takes a time") + "; see `cairn help volume`");
+  }
+  if (Status s = placement::CheckName(words[1]); !s.ok()) return s;
+  if (!flags.password_file.empty() && options.user.empty())
+    return Invalid("--password-file needs --user");
+  env::posix::RealEnv real;
+  VolumeClient volume(real, options, words[1]);
+  if (!links) {
+    if (Status s = words.size() == 3 ? ReadKeep(words[2], &flags) : OkStatus(); !s.ok()) return s;
+    const Result<std::string> line = volume.Keep(flags.keep);
+    if (!line.ok()) return VolumeFailure(line.status(), frontend::kFailed);
+    frontend::Say(*line);
+    return 0;
+  }
+  if (Status s = CheckPlaceOfLink(real.env().files, words[2]); !s.ok()) return s;
+  // A user of the volume must not be tried on the default store.
+  client::Options of_cluster = options;
+  of_cluster.user.clear();
+  Status status = volume.Check(flags.at);
+  if (status.ok()) status = volume.WriteLink(words[2], flags, of_cluster);
+  return status.ok() ? 0 : VolumeFailure(status, frontend::kFailed);
+}
+
+Result<int> AsStore(const std::vector<std::string>& words, const VolumeFlags& flags,
+                    const client::Options& options) {
+  Result<StoreFlags> store = ReadStoreFlags(words, /*volume=*/true);
+  if (!store.ok()) return store.status();
+  const auto is_quota = [](const std::string& word) {
+    return word.starts_with('-') && frontend::SplitFlag(word).name == "quota";
+  };
+  if (store->verb == "create" && store->backup.empty() && std::ranges::none_of(words, is_quota))
+    store->request.set_quota_bytes(-1);
+  env::posix::RealEnv real;
+  if (!flags.link.empty()) {
+    if (store->names.size() > 1) return Invalid("--link is for one volume");
+    if (Status s = CheckPlaceOfLink(real.env().files, flags.link); !s.ok()) return s;
+  }
+  const auto dialer = client::Dialer::Create(real.env(), options);
+  if (!dialer.ok()) return dialer.status();
+  return RunStoreVerb(real, **dialer, *store, [&](const cairnpb::StoreRequest& made) {
+    client::Options of_volume = options;
+    of_volume.password = made.root_password();
+    of_volume.user = of_volume.password.empty() ? "" : "root";
+    VolumeClient volume(real, of_volume, made.name());
+    const auto unfinished = [](const std::string& verb, const Status& why) {
+      if (why.ok()) return why;
+      return Status(why.code(), "the volume is made, but you must still run `cairn volume " + verb +
+                                    "`: " + why.message());
+    };
+    const Status kept = flags.keep.count() == 0 ? OkStatus() : volume.Keep(flags.keep).status();
+    const Status linked =
+        flags.link.empty() ? OkStatus() : volume.WriteLink(flags.link, flags, options);
+    return kept.ok() ? unfinished("link", linked) : unfinished("keep", kept);
+  });
+}
+
+Result<int> TryVolume(const frontend::Invocation& invocation) {
+  std::vector<std::string> arguments, words;
+  const Result<VolumeFlags> flags = ReadVolumeFlags(invocation.arguments, &arguments);
+  if (!flags.ok()) return flags.status();
+  if (!flags->password_file.empty()) {
+    const Result<std::string> password = ReadPassword(flags->password_file);
+    if (!password.ok()) return password.status();
+    arguments.insert(arguments.begin(), "--password=" + *password);
+  }
+  const auto options = client::ReadOptions(arguments, invocation.environment, &words);
+  if (!options.ok()) return options.status();
+  const bool own = !words.empty() && (words.front() == "link" || words.front() == "keep");
+  return own ? LinkOrKeep(words, *flags, *options) : AsStore(words, *flags, *options);
+}
+
+int RunVolume(const frontend::Invocation& invocation) {
+  const Result<int> status = TryVolume(invocation);
+  return status.ok() ? *status : VolumeFailure(status.status(), frontend::kBadCommandLine);
+}
+
+}  // namespace
+
+frontend::Command VolumeCommand() {
+  return {
+      "volume",
+      "  volume VERB      create, link, list and remove volumes: SQLite databases in a cluster\n",
+      VolumeUsage, RunVolume};
+}
+
+}  // namespace cairn::cli

@@ -1,0 +1,64 @@
+// Duties: what a member does for a volume beside its sessions. While it leads, it keeps the writers'
+// queue, undoes abandoned uploads, and compacts the history. Any member writes pins.
+//
+// All of it follows from the state, so a new leader simply goes on.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "src/base/lifetime.h"
+#include "src/services/volumes/api/parts.h"
+#include "src/services/volumes/api/writer_queue.h"
+#include "src/store/command/query_kind.h"
+
+namespace cairn::volumes {
+
+inline constexpr command::QueryKind kLockQuery{120};
+
+enum class LockAsk : uint8_t { kAcquire = 0, kAwait = 1, kAlive = 2, kRelease = 3, kClosed = 4 };
+
+std::string EncodeLockQuery(LockAsk ask, Ticket ticket);
+// With the lock: the entry that the asker must have applied before it chooses a snapshot.
+std::optional<LogIndex> GrantOf(std::string_view answer);
+
+class Duties {
+ public:
+  // `parts` must outlive this object.
+  explicit Duties(const VolumeParts& parts);
+  Duties(const Duties&) = delete;
+  Duties& operator=(const Duties&) = delete;
+  ~Duties();
+
+  void OnQuery(Term term, std::string_view query, replica::Replica::QueryDone answer);
+  void OnApplied(const std::optional<Machine::Progress>& progress);
+  void OnReplicaChanged();
+  // A session reads this snapshot.
+  void Protect(const Snapshot& snapshot);
+
+ private:
+  bool leads() const { return parts_.replica.leader() == parts_.self; }
+  void EnterTerm(Term term);
+  void Abandon(std::string_view why);
+  // Does what is due, and keeps the timer running while something waits.
+  void Review();
+  void Tick();
+  void Undo();
+  void TrimLater();
+  void Trim();
+
+  const VolumeParts& parts_;
+  WriterQueue queue_;
+  Term term_;                  // of the queue
+  env::Time upload_heard_;     // from its writer
+  uint64_t abandoned_ = 0;     // the id of an upload
+  uint32_t undo_entries_ = 0;  // on their way
+  bool pinning_ = false, trimming_ = false;
+  env::Time next_trim_;
+  env::TimerId tick_timer_, trim_timer_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::volumes

@@ -1,0 +1,64 @@
+// What the API of one volume works with.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "src/env/executor.h"
+#include "src/replication/replica/replica.h"
+#include "src/services/common/catch_up.h"
+#include "src/services/common/quota.h"
+#include "src/services/volumes/api/keep.h"
+#include "src/services/volumes/state/machine.h"
+
+namespace cairn::volumes {
+
+// The simulator makes these short.
+struct VolumeTimes {
+  env::Duration tick = kWorkingEvery / 2;
+  env::Duration lock_silence = kLockSilence;
+  env::Duration request_timeout = env::seconds(7);
+  env::Duration least_keep = kLeastKeep;
+  env::Duration trim_every = std::chrono::minutes(1);
+  env::Duration pin_after = std::chrono::minutes(1);  // the age of the snapshot's commit
+  env::Duration pin_lease = std::chrono::minutes(10);
+};
+
+// Of all volumes of a process, since its start.
+struct VolumeStats {
+  uint64_t sessions = 0;  // open now
+  size_t held_bytes = 0;  // of requests that wait now
+  uint64_t requests = 0;  // that were answered
+  env::Duration time{0};  // that they took
+  uint64_t commits = 0, conflicts = 0, lock_waits = 0;
+  uint64_t blocks_read = 0, bytes_written = 0;
+  uint64_t uploads_abandoned = 0;
+};
+
+// The references outlive the API.
+struct VolumeParts {
+  env::Executor& executor;
+  replica::Replica& replica;
+  mvcc::Store& store;
+  Machine& machine;
+  const auth::Directory& directory;
+  const frontend::CatchUp& catch_up;
+  frontend::Quota& quota;
+  NodeId self;
+  // Gets all errors of the volume's reads, and looks for damage.
+  std::function<void(const Status&)> read_failed;
+  VolumeTimes times;
+  std::shared_ptr<VolumeStats> stats;
+
+  env::Time Deadline() const { return executor.Now() + times.request_timeout; }
+  uint64_t UnixMs() const { return static_cast<uint64_t>(executor.UnixNanos() / 1'000'000); }
+};
+
+constexpr uint64_t InMs(env::Duration duration) {
+  return static_cast<uint64_t>(duration / env::milliseconds(1));
+}
+
+}  // namespace cairn::volumes

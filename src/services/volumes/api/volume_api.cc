@@ -1,0 +1,116 @@
+#include "src/services/volumes/api/volume_api.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/wire.h"
+#include "src/services/volumes/api/session_stream.h"
+#include "src/services/volumes/state/history.h"
+
+namespace cairn::volumes {
+
+template <class Visit>
+void VolumeApi::ForEachStream(Visit visit) {
+  for (auto at = streams_.begin(); at != streams_.end();) {
+    const uint64_t number = at->first;
+    visit(*at->second);
+    at = streams_.upper_bound(number);
+  }
+}
+
+VolumeApi::VolumeApi(VolumeParts parts) : parts_(std::move(parts)), duties_(parts_) {
+  parts_.machine.SetObserver(
+      [this](const std::optional<Machine::Progress>& progress) { OnApplied(progress); });
+  RefreshNowAndThen();
+}
+
+VolumeApi::~VolumeApi() {
+  ForEachStream([](SessionStream& stream) { stream.Leave(); });
+  parts_.machine.SetObserver(nullptr);
+  parts_.executor.Cancel(tick_timer_);
+  parts_.executor.Cancel(refresh_timer_);
+}
+
+std::unique_ptr<http::StreamHandler> VolumeApi::Open(const etcd::Callers& callers,
+                                                     const http::CallInfo& info,
+                                                     http::StreamCall call) {
+  auto stream = std::make_unique<SessionStream>(*this, ++last_stream_, callers, info, call);
+  streams_.emplace(last_stream_, stream.get());
+  ++parts_.stats->sessions;
+  return stream;
+}
+
+void VolumeApi::Forget(uint64_t stream) {
+  streams_.erase(stream);
+  --parts_.stats->sessions;
+}
+
+void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCall call) {
+  WireReader r(request);
+  const uint64_t keep_ms = r.Varint();
+  if (!r.done()) return call.Fail(command::Malformed());
+  auto answer = lifetime_.Guard([this, call](const Result<std::string>& set) mutable {
+    const Result<Snapshot> oldest = set.ok() ? OldestCommit(parts_.store) : set.status();
+    if (!oldest.ok()) return call.Fail(oldest.status());
+    std::string bytes;
+    WireWriter w(&bytes);
+    w.Varint(parts_.machine.keep_ms());
+    w.Varint(oldest->time_ms);
+    call.ReplyToWrite(std::move(bytes));
+  });
+  if (keep_ms == 0) return answer(std::string());
+  if (keep_ms < InMs(parts_.times.least_keep))
+    return call.Fail(Invalid("the history must be at least 5 minutes long"));
+  parts_.replica.Propose(CommandOf(kKeepCommand, {keep_ms}), deadline, std::move(answer));
+}
+
+void VolumeApi::OnReplicaChanged() {
+  duties_.OnReplicaChanged();
+  if (parts_.replica.leader() == kNobody) return;
+  ForEachStream([](SessionStream& stream) { stream.OnNewLeader(); });
+}
+
+void VolumeApi::OnApplied(const std::optional<Machine::Progress>& progress) {
+  duties_.OnApplied(progress);
+  for (const uint64_t number : std::exchange(awaiting_, {})) {
+    if (const auto found = streams_.find(number); found != streams_.end())
+      found->second->OnApplied();
+  }
+}
+
+void VolumeApi::Refresh(replica::Replica::ReadDone done) {
+  parts_.replica.ReadIndex(parts_.Deadline(),
+                           lifetime_.Guard([this, asked = parts_.executor.BootTime(),
+                                            done = std::move(done)](const Status& status) mutable {
+                             if (status.ok())
+                               fresh_at_ = std::max(fresh_at_.value_or(asked), asked);
+                             done(status);
+                           }));
+}
+
+uint64_t VolumeApi::AgeMs(uint64_t wanted_ms) {
+  const uint64_t age =
+      fresh_at_ ? InMs(parts_.executor.BootTime() - *fresh_at_) + 1 : Begin::kAnyAge;
+  if (age > wanted_ms / 2 && !std::exchange(refreshing_, true))
+    Refresh([this](const Status&) { refreshing_ = false; });
+  return age;
+}
+
+// So a copy that loses its leader still knows its age, also if nobody has read from it.
+void VolumeApi::RefreshNowAndThen() {
+  Refresh([](const Status&) {});
+  refresh_timer_ = parts_.executor.Schedule(parts_.executor.Now() + std::chrono::minutes(1),
+                                            [this] { RefreshNowAndThen(); });
+}
+
+void VolumeApi::KeepTicking() {
+  if (tick_timer_ != env::TimerId()) return;
+  tick_timer_ = parts_.executor.Schedule(parts_.executor.Now() + parts_.times.tick, [this] {
+    tick_timer_ = {};
+    ForEachStream([](SessionStream& stream) { stream.Tick(); });
+  });
+}
+
+}  // namespace cairn::volumes

@@ -1,0 +1,61 @@
+// WriterQueue: the writer's lock of a volume, in its leader's memory. It only saves writers from
+// conflicts. No commit depends on it, so it may be forgotten at any time.
+//
+// Messages about one session may come late, twice, and through different members. The tags of their
+// tickets put them in order.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "src/env/time.h"
+#include "src/services/volumes/state/records.h"
+
+namespace cairn::volumes {
+
+class WriterQueue {
+ public:
+  enum class Place : uint8_t { kHolds, kWaits, kOutdated };
+  // May run within any call here, and must not make one.
+  using Answer = absl::AnyInvocable<void(Place)>;
+
+  // `silence`: after this, a holder loses the lock to a writer that waits.
+  explicit WriterQueue(env::Duration silence) : silence_(silence) {}
+
+  // If the session must wait and is `patient`, the answer waits for the lock, but only until the next
+  // Tick. A session that does not ask again soon loses its place.
+  void Acquire(Ticket ticket, bool patient, env::Time now, Answer answer);
+  // The session believes that it holds the lock, and does so from now on if nobody else does.
+  void Hear(Ticket ticket, env::Time now);
+  void Release(Ticket ticket, env::Time now);
+  // While it is blocked, nobody is granted the lock.
+  void SetBlocked(bool blocked, env::Time now);
+  // Call this regularly while somebody waits.
+  void Tick(env::Time now);
+  // Drops the holder, the waiting writers and their answers.
+  void Clear();
+
+  bool waiting() const { return !waiters_.empty(); }
+
+ private:
+  struct Writer {
+    Ticket ticket;
+    env::Time heard;
+    Answer answer = nullptr;
+  };
+
+  bool IsOutdated(Ticket ticket) const;
+  bool Holds(Ticket ticket) const { return holder_ && holder_->ticket.session == ticket.session; }
+  void PassOn(env::Time now);
+
+  const env::Duration silence_;
+  std::optional<Writer> holder_;
+  std::deque<Writer> waiters_;
+  std::deque<Ticket> released_;  // the last few
+  bool blocked_ = false;
+};
+
+}  // namespace cairn::volumes

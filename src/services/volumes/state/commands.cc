@@ -1,0 +1,46 @@
+#include "src/services/volumes/state/commands.h"
+
+#include "src/base/invalid.h"
+#include "src/base/wire.h"
+
+namespace cairn::volumes {
+
+std::string CommandOf(command::Kind kind, std::initializer_list<uint64_t> numbers) {
+  std::string bytes(1, static_cast<char>(kind));
+  for (const uint64_t number : numbers) WireWriter(&bytes).Varint(number);
+  return bytes;
+}
+
+void EncodeRequestCommand(uint64_t time_ms, const auth::Caller* caller, std::string_view message,
+                          std::string* to) {
+  to->assign(1, static_cast<char>(kRequestCommand));
+  WireWriter w(to);
+  w.Varint(time_ms);
+  w.String(caller != nullptr ? std::string_view(caller->name) : "");
+  w.Varint(caller != nullptr ? caller->since : 0);
+  w.Bytes(message);
+}
+
+bool DecodeRequestCommand(std::string_view body, RequestCommand* to) {
+  WireReader r(body);
+  to->time_ms = r.Varint();
+  to->caller.name = r.String();
+  to->caller.since = r.Varint();
+  return r.ok() && Decode(r.rest(), &to->request);
+}
+
+Status CheckWrite(const Write& write) {
+  if (write.id == 0 || write.id == write.base.id) return Invalid("a commit needs a new id");
+  if (write.part == 0 || write.part == UINT32_MAX) return Invalid("parts count from 1");
+  size_t bytes = 0;
+  for (const Block& block : write.blocks) {
+    if (block.form == Block::Form::kDrop) return Invalid("a commit has only blocks and patches");
+    if (block.index >= BlocksIn(write.size)) return Invalid("a block lies beyond the file's end");
+    bytes += block.bytes.size();
+  }
+  if (write.blocks.size() > kMaxPartBlocks || bytes > kMaxPartBytes)
+    return Invalid("a part of a commit is too large");
+  return OkStatus();
+}
+
+}  // namespace cairn::volumes

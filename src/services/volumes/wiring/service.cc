@@ -1,0 +1,107 @@
+#include "src/services/volumes/wiring/service.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "src/cluster/monitor/service_rows.h"
+#include "src/services/common/metrics_text.h"
+#include "src/services/etcd/wiring/carrier.h"
+#include "src/services/volumes/wiring/store_kind.h"
+
+namespace cairn::volumes {
+namespace {
+
+class RunningVolumes final : public frontend::Running {
+ public:
+  explicit RunningVolumes(const frontend::Process& process)
+      : executor_(process.env.executor), host_(process.host), self_(process.self) {}
+
+  void OnCarrierStarted(Running& running) override {
+    etcd::Carrier& carrier = etcd::Carrier::Of(running);
+    ServeVolumes(carrier.front_end(), self_, {.request_timeout = carrier.limits().request_timeout},
+                 stats_);
+  }
+  // The carrier gives up the sessions.
+  void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
+
+  void Describe(cairnpb::Vitals* vitals) const override {
+    if (count() == 0) return;
+    monitor::AddRow({.service = "SQLite",
+                     .requests = stats_->requests,
+                     .time = stats_->time,
+                     .own = {{"sessions", stats_->sessions}},
+                     .shared = {{"volumes", count()}}},
+                    vitals);
+  }
+
+  void AddMetrics(frontend::MetricsText* page) const override {
+    if (count() == 0) return;
+    const auto counter = [page](const char* name, const char* help, uint64_t value) {
+      page->Counter(name, help, static_cast<double>(value));
+    };
+    const VolumeStats& stats = *stats_;
+    page->Gauge("cairn_volume_sessions", "Sessions that this member's copies serve",
+                static_cast<double>(stats.sessions));
+    counter("cairn_volume_requests_total", "Requests that were answered", stats.requests);
+    counter("cairn_volume_commits_total", "Commits that this member took", stats.commits);
+    counter("cairn_volume_conflicts_total", "Requests that another commit overtook",
+            stats.conflicts);
+    counter("cairn_volume_lock_waits_total", "Writers that had to queue", stats.lock_waits);
+    counter("cairn_volume_read_blocks_total", "Blocks that sessions read", stats.blocks_read);
+    counter("cairn_volume_written_bytes_total", "Bytes of commits that sessions sent",
+            stats.bytes_written);
+    counter("cairn_volume_abandoned_uploads_total", "Large commits that this leader began to undo",
+            stats.uploads_abandoned);
+    const auto gauge = [&](const char* name, const char* help, auto value) {
+      for (member::GroupMember* group : host_.OpenGroups()) {
+        if (group->kind() != placement::kVolumeKind) continue;
+        page->Gauge(name, help, static_cast<double>(value(MachineOf(*group))),
+                    {{"store", group->name()}});
+      }
+    };
+    gauge("cairn_volume_size_bytes", "Size of the database",
+          [](const Machine& volume) { return volume.head().size; });
+    gauge("cairn_volume_uploading", "1: a large commit is unfinished",
+          [](const Machine& volume) { return volume.upload().has_value(); });
+  }
+
+ private:
+  uint64_t count() const {
+    const auto is_volume = [](const auto& each) {
+      return each.second.kind == placement::kVolumeKind;
+    };
+    return static_cast<uint64_t>(std::ranges::count_if(host_.stores().all(), is_volume));
+  }
+
+  env::Executor& executor_;
+  member::Host& host_;
+  const NodeId self_;
+  const std::shared_ptr<VolumeStats> stats_ = std::make_shared<VolumeStats>();
+};
+
+class VolumesSetup final : public frontend::Setup {
+ public:
+  size_t weight() const override { return 0; }  // its clients count as etcd's
+  size_t largest_request() const override { return kMaxPartBytes; }
+  void AddStoreKinds(member::HostOptions& options) const override { AddStoreKind(options); }
+  void AddRisks(const cairnpb::Report&, std::vector<monitor::Risk>*) const override {}
+  Result<std::unique_ptr<frontend::Running>> Start(
+      const frontend::Process& process) const override {
+    return std::unique_ptr<frontend::Running>(std::make_unique<RunningVolumes>(process));
+  }
+};
+
+Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues&, config::TextOfFile,
+                                                   config::Common*) {
+  return std::unique_ptr<frontend::Setup>(std::make_unique<VolumesSetup>());
+}
+
+}  // namespace
+
+frontend::Service AsService(const frontend::Command& command) {
+  return {.flags = {}, .commands = {command}, .configure = Configure};
+}
+
+}  // namespace cairn::volumes
