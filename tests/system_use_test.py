@@ -65,6 +65,19 @@ SYSTEM_ALLOWED = {
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
+    "src/services/jobs/local/run_job.cc":
+        ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),
+    "src/services/jobs/local/local_files.cc":
+        ({"fcntl.h", "filesystem", "sys/file.h", "sys/stat.h", "unistd.h"}, "the user's own files and their modes"),
+    "src/services/jobs/local/resources.cc": ({"unistd.h"}, "how much memory the machine has"),
+    "src/services/jobs/local/tasks.h": ({"mutex"}, "a command with a thread for each core"),
+    "src/services/jobs/programs/child_programs.cc": ({"filesystem"}, "the simulator has functions for programs"),
+    "src/services/jobs/programs/diagnosis.cc": ({"filesystem", "unistd.h"}, "see child_programs.cc"),
+    "src/services/jobs/programs/piped_child.cc":
+        ({"fcntl.h", "poll.h", "signal.h", "unistd.h"}, "see child_programs.cc"),
+    "src/services/jobs/programs/shipping.cc":
+        ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
+    "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
     "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
     "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
