@@ -1,0 +1,235 @@
+#include "src/services/jobs/local/tasks.h"
+
+#include <utility>
+
+#include "src/base/quoted.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/file.h"
+#include "src/env/posix/thread.h"
+#include "src/services/jobs/programs/shipping.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr size_t kMaxWarnings = 20;
+
+bool ProgramFailed(const Status& status) {
+  return status.code() == StatusCode::kAborted || status.code() == StatusCode::kDeadlineExceeded;
+}
+
+std::string FirstLine(const Status& status) {
+  return status.message().substr(0, status.message().find('\n'));
+}
+
+}  // namespace
+
+LocalTasks::LocalTasks(const Spec& spec, LocalPlan plan, const OutputFolder& output)
+    : spec_(spec),
+      plan_(std::move(plan)),
+      output_(output),
+      ranges_(plan_.splits.size()),
+      maps_{spec.map, true, static_cast<uint32_t>(plan_.splits.size())},
+      reduces_{spec.reduce, false, spec.reducers} {}
+
+Result<Counters> LocalTasks::Run() {
+  if (!spec_.shipped.empty()) {
+    Status status = env::posix::PosixFileSystem().CreateDirectories(plan_.setting.shipped);
+    for (const Shipped& item : spec_.shipped) {
+      if (status.ok()) status = StageShipped(item, item.path, plan_.setting, staging_);
+    }
+    if (!status.ok()) return status;
+  }
+  RunPhase(maps_);
+  RunPhase(reduces_);
+  const std::lock_guard lock(mutex_);
+  if (!failure_.ok()) return failure_;
+  if (const uint32_t lost = maps_.given_up + reduces_.given_up; lost > 0) {
+    notes_.push_back("warning: the output lacks the records of " +
+                     monitor::Counted(lost, "task", "tasks") + " that failed");
+  }
+  if (const int64_t skipped = counters_.Get(counter::kGroup, counter::kMapSkipped); skipped > 0) {
+    notes_.push_back("warning: skipped " + monitor::Counted(skipped, "record", "records") +
+                     " on which the mapper fails; see " + spec_.output + "/_skipped");
+  }
+  return counters_;
+}
+
+void LocalTasks::RunPhase(PhaseState& phase) {
+  const Slots slots = SlotsFor(spec_, phase.settings, phase.tasks, machine_);
+  std::vector<std::thread> threads;
+  for (uint32_t i = 1; i < slots.count; ++i)
+    threads.push_back(env::posix::StartThread("task", [&] { RunSlot(phase, slots.buffers); }));
+  RunSlot(phase, slots.buffers);
+  for (std::thread& thread : threads) thread.join();
+}
+
+void LocalTasks::RunSlot(PhaseState& phase, const Buffers& buffers) {
+  std::unique_lock lock(mutex_);
+  while (failure_.ok() && phase.next < phase.tasks) {
+    const uint32_t index = phase.next++;
+    const auto entry = running_.emplace(running_.end());
+    lock.unlock();
+    RunTask(phase, index, buffers, *entry);
+    lock.lock();
+    running_.erase(entry);
+    if (failure_.ok()) ++phase.done;
+  }
+}
+
+void LocalTasks::RunTask(PhaseState& phase, uint32_t index, const Buffers& buffers,
+                         Progress& progress) {
+  for (TaskIdentity task = IdentityOf(phase.maps, index);; ++task.attempt) {
+    progress.set_fraction(0);
+    TaskResult result = RunAttempt(task, buffers, progress);
+    for (std::string& warning : result.warnings) Warn("warning: " + std::move(warning));
+    if (progress.cancelled()) return;
+    if (result.status.ok()) return Accept(task, std::move(result));
+    if (!ProgramFailed(result.status) || task.attempt + 1 == phase.settings.max_attempts)
+      return GiveUp(phase, task, result.status);
+    Warn(FirstLine(result.status) + "; trying again");
+  }
+}
+
+TaskResult LocalTasks::RunAttempt(const TaskIdentity& task, const Buffers& buffers,
+                                  Progress& progress) {
+  env::posix::PosixFileSystem disk;
+  const auto programs =
+      ChildPrograms::Make(spec_, task, plan_.scratch + "/" + AttemptName(task), plan_.setting);
+  const TaskTools tools{spec_, disk, *programs, progress, buffers};
+  TaskResult result = task.is_map ? AttemptMap(task, tools) : AttemptReduce(task, tools);
+  if (plan_.verbose && !progress.cancelled()) {
+    std::string text = Describe(task) + ", attempt " + std::to_string(task.attempt + 1) + ": " +
+                       (result.status.ok() ? "done" : FirstLine(result.status));
+    if (const std::string status = programs->ReportedStatus(); !status.empty())
+      text += "; its status: " + status;
+    text += "\n" + programs->StderrTail();
+    text.pop_back();
+    Note(std::move(text));
+  }
+  return result;
+}
+
+TaskResult LocalTasks::AttemptMap(const TaskIdentity& task, const TaskTools& tools) {
+  const Split& split = plan_.splits[task.index];
+  const InputFile& file = plan_.files[split.file];
+  const std::string own = MapFile(task.index);
+  return RunMap(tools,
+                {.file = file,
+                 .split = split,
+                 .path = file.name,
+                 .output = spec_.reducers > 0 ? own : output_.PathOf(PartName(spec_, task.index)),
+                 .scratch = own + "-scratch",
+                 .skipped = MaySkip(spec_, task.attempt) ? own + "-skipped" : ""});
+}
+
+TaskResult LocalTasks::AttemptReduce(const TaskIdentity& task, const TaskTools& tools) {
+  ReduceTask reduce{
+      .inputs = {},
+      .output = output_.PathOf(PartName(spec_, task.index)),
+      .scratch = plan_.scratch + "/reduce-" + std::to_string(task.index) + "-scratch"};
+  for (uint32_t map = 0; map < ranges_.size(); ++map) {
+    if (!ranges_[map].empty() && ranges_[map][task.index].bytes > 0)
+      reduce.inputs.push_back({MapFile(map), ranges_[map][task.index]});
+  }
+  return RunReduce(tools, reduce);
+}
+
+void LocalTasks::Accept(const TaskIdentity& task, TaskResult result) {
+  Status status;
+  if (task.is_map && spec_.reducers > 0) {
+    ranges_[task.index] = std::move(result.ranges);
+  } else if (result.has_output) {
+    status = output_.Seal(PartName(spec_, task.index));
+  }
+  if (status.ok() && result.skipped_bytes > 0)
+    status = output_.Adopt(MapFile(task.index) + "-skipped", SkippedName(task.index));
+  if (status.ok()) {
+    const std::lock_guard lock(mutex_);
+    status = counters_.Add(result.counters);
+  }
+  if (!status.ok()) Fail(std::move(status));
+}
+
+void LocalTasks::GiveUp(PhaseState& phase, const TaskIdentity& task, const Status& why) {
+  std::string text = Describe(task) + " failed" +
+                     (task.attempt > 0 ? " " + std::to_string(task.attempt + 1) + " times" : "") +
+                     ": " + why.message();
+  // A full disk or a missing interpreter is not the fault of this task's records.
+  bool tolerated = ProgramFailed(why) || why.code() == StatusCode::kInvalidArgument;
+  if (tolerated) {
+    const std::lock_guard lock(mutex_);
+    tolerated = uint64_t{++phase.given_up} * 100 <=
+                uint64_t{phase.settings.max_failed_percent} * phase.tasks;
+  }
+  if (tolerated) return Warn("warning: " + text);
+  if (why.code() == StatusCode::kResourceExhausted && text.find(plan_.scratch) != std::string::npos)
+    text += "\nTemporary files are in $TMPDIR. Set it to a folder with more room.";
+  Fail({why.code(), std::move(text)});
+}
+
+JobProgress LocalTasks::progress() const {
+  const std::lock_guard lock(mutex_);
+  double running = 0;
+  for (const Progress& task : running_) running += task.fraction();
+  const auto of = [&](const PhaseState& phase) {
+    const double work = phase.done + (phase.maps == (maps_.done < maps_.tasks) ? running : 0);
+    return PhaseProgress{phase.tasks, phase.done, phase.tasks == 0 ? 1 : work / phase.tasks};
+  };
+  return {of(maps_), of(reduces_)};
+}
+
+std::vector<std::string> LocalTasks::TakeNotes() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(notes_, {});
+}
+
+TaskIdentity LocalTasks::IdentityOf(bool is_map, uint32_t index) const {
+  TaskIdentity task;
+  task.job = plan_.id;
+  task.is_map = is_map;
+  task.index = index;
+  task.maps = maps_.tasks;
+  if (!is_map) return task;
+  const Split& split = plan_.splits[index];
+  task.input_file = "file:" + AbsolutePath(plan_.files[split.file].name);
+  task.input_start = split.start;
+  task.input_length = split.length;
+  return task;
+}
+
+std::string LocalTasks::Describe(const TaskIdentity& task) const {
+  if (!task.is_map) return "reduce " + std::to_string(task.index);
+  const Split& split = plan_.splits[task.index];
+  const InputFile& file = plan_.files[split.file];
+  std::string text = "map " + std::to_string(task.index) + " (" + Quoted(file.name);
+  if (split.length < file.bytes) {
+    text += ", bytes " + std::to_string(split.start) + " to " +
+            std::to_string(split.start + split.length);
+  }
+  return text + ")";
+}
+
+std::string LocalTasks::MapFile(uint32_t index) const {
+  return plan_.scratch + "/map-" + std::to_string(index);
+}
+
+void LocalTasks::Note(std::string text) {
+  const std::lock_guard lock(mutex_);
+  notes_.push_back(std::move(text));
+}
+
+void LocalTasks::Warn(std::string text) {
+  const std::lock_guard lock(mutex_);
+  if (warned_.size() > kMaxWarnings || !warned_.insert(text).second) return;
+  notes_.push_back(warned_.size() > kMaxWarnings ? "further warnings are left out"
+                                                 : std::move(text));
+}
+
+void LocalTasks::Fail(Status why) {
+  const std::lock_guard lock(mutex_);
+  if (failure_.ok()) failure_ = std::move(why);
+  staging_.Cancel();
+  for (Progress& task : running_) task.Cancel();
+}
+
+}  // namespace cairn::jobs
