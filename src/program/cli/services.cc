@@ -6,6 +6,7 @@
 #include "src/program/cli/volume_command.h"
 #include "src/program/config/config.h"
 #include "src/services/etcd/wiring/service.h"
+#include "src/services/jobs/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
@@ -14,10 +15,9 @@ namespace cairn::cli {
 
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
-      etcd::AsService(),
-      zookeeper::AsService(),
-      s3::AsService(),
-      volumes::AsService(VolumeCommand()),
+      etcd::AsService(), zookeeper::AsService(),
+      s3::AsService(),   volumes::AsService(VolumeCommand()),
+      jobs::AsService(),
   };
   return kServices;
 }

@@ -17,6 +17,8 @@ namespace {
 constexpr auto kBetweenBars = std::chrono::milliseconds(200);
 constexpr auto kBetweenLines = std::chrono::seconds(5);
 constexpr size_t kBarCells = 24;
+// A program may work for any time after it has read its input.
+constexpr double kNearlyDone = 0.995;
 
 void WriteToStderr(const std::string& text) { std::fwrite(text.data(), 1, text.size(), stderr); }
 
@@ -30,7 +32,7 @@ double FractionOf(const JobProgress& progress) {
   const double maps = progress.maps.tasks == 0 ? 1 : progress.maps.fraction;
   const double all =
       progress.reduces.tasks == 0 ? maps : (2 * maps + progress.reduces.fraction) / 3;
-  return std::clamp(all, 0.0, 1.0);
+  return std::clamp(all, 0.0, kNearlyDone);
 }
 
 std::string TasksText(std::string_view name, const PhaseProgress& phase) {
@@ -61,7 +63,7 @@ void Display::Update(const JobProgress& progress) {
   shown_ = now;
   const double seconds = std::chrono::duration<double>(now - mark_->time).count();
   const double gained = fraction - mark_->fraction;
-  if (seconds >= 1 && gained > 1e-6) {
+  if (seconds >= 1 && gained > 1e-6 && fraction < kNearlyDone) {
     const double left = std::ceil(seconds * (1 - fraction) / gained);
     line += "  " + monitor::Span(static_cast<uint64_t>(left)) + " left";
   }

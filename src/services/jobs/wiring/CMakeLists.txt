@@ -5,3 +5,8 @@ cairn_library(jobs_hosted SOURCES hosted_planner.cc DEPS cairn_jobs_planner cair
 cairn_library(jobs_worker_command
   SOURCES sandboxed_programs.cc worker_command.cc worker_flags.cc
   DEPS cairn_jobs_sandbox cairn_jobs_worker cairn_objects_remote cairn_service)
+
+# The service, as the process sees it.
+cairn_library(jobs_service
+  SOURCES job_command.cc no_cluster_command.cc service.cc
+  DEPS cairn_jobs_local cairn_service)

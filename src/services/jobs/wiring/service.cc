@@ -1,0 +1,11 @@
+#include "src/services/jobs/wiring/service.h"
+
+#include "src/services/jobs/wiring/job_command.h"
+
+namespace cairn::jobs {
+
+frontend::Service AsService() {
+  return {.flags = {}, .commands = {JobCommand()}, .configure = nullptr};
+}
+
+}  // namespace cairn::jobs

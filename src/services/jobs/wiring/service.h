@@ -1,0 +1,10 @@
+// The service of jobs, as the process sees it.
+#pragma once
+
+#include "src/services/common/service.h"
+
+namespace cairn::jobs {
+
+frontend::Service AsService();
+
+}  // namespace cairn::jobs
