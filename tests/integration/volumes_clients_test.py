@@ -1,0 +1,449 @@
+#!/usr/bin/env python3
+"""Unchanged programs on a volume, and what SQLite asks of one."""
+
+import concurrent.futures
+import contextlib
+import datetime
+import itertools
+import os
+import pathlib
+import random
+import re
+import socket
+import sqlite3
+import subprocess
+import sys
+import unittest
+
+import better_sqlite3
+import needs
+import volumes
+from cluster import PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+from secure import SecureCluster
+from volumes import LIBRARY, one, shell, stats
+
+needs.modules("python3-django", "django")
+needs.program("sqlite3", "sqlite3")
+
+ROWS = "with n(i) as (values(1) union all select i + 1 from n where i < {}) insert into t select randomblob({}) from n"
+NUMBERS = itertools.count()
+
+
+def sockets():
+    """The descriptors of this process, by the names of their sockets."""
+    found = {}
+    for entry in pathlib.Path("/proc/self/fd").iterdir():
+        with contextlib.suppress(OSError):
+            found[os.readlink(entry)] = int(entry.name)
+    return {name: fd for name, fd in found.items() if name.startswith("socket:")}
+
+
+def outcome(database, sql):
+    """The first value of the answer, or the name of the error."""
+    try:
+        return one(database, sql)
+    except sqlite3.Error as error:
+        return error.sqlite_errorname
+
+
+def run(*command, environment=None, folder=None):
+    done = subprocess.run(command, cwd=folder, env=environment or volumes.environment(), stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False)
+    if done.returncode != 0:
+        raise AssertionError(f"{command} has ended with {done.returncode}: {done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def python(code, *arguments):
+    return run(sys.executable, "-Bc", "import os, sqlite3, sys\n" + code, *arguments)
+
+
+def setUpModule():
+    global CLUSTER
+    CLUSTER = unittest.enterModuleContext(Cluster())
+    volumes.create(CLUSTER, "shop")
+
+
+class OnVolume(unittest.TestCase):
+    """Each test finds the volume empty, and has a folder and a link of its own."""
+
+    def setUp(self):
+        self.folder = CLUSTER.folder / f"test {next(NUMBERS)}"
+        self.folder.mkdir()
+        self.link = self.new_link()
+        self.empty()
+
+    def new_link(self, name="shop", **settings):
+        """No parked session serves it, because its text is new."""
+        number = next(NUMBERS)
+        settings = {"cache": (32 << 20) + number, **settings}
+        return volumes.write_link(self.folder / f"{number}.db", name, CLUSTER.members, **settings)
+
+    def connect(self, link=None, **options):
+        database = volumes.connect(link or self.link, **options)
+        self.addCleanup(database.close)
+        return database
+
+    def empty(self):
+        with contextlib.closing(sqlite3.connect(":memory:")) as nothing:
+            nothing.execute("vacuum")
+            nothing.backup(self.connect())
+
+    def error_of(self, link, sql="select * from sqlite_schema", **variables):
+        done = shell(link, sql, check=False, **variables)
+        self.assertGreater(done.returncode, 0, done.stdout + done.stderr)
+        return done.stderr
+
+
+class Programs(OnVolume):
+    def test_the_shell(self):
+        shell(self.link, "create table t(x)", "insert into t values('hello')")
+        plain = {"PATH": os.environ["PATH"]}
+        self.assertEqual(run("sqlite3", ":memory:", f".load {LIBRARY}", f".open '{self.link}'", "select * from t",
+                             environment=plain), "hello")
+        self.assertIn("file is not a database", self.error_of(self.link, LD_PRELOAD=""))
+        self.assertEqual(list(self.folder.iterdir()), [self.link])
+
+    def test_other_databases_stay_as_they_are(self):
+        local = self.folder / "local.db"
+        self.assertEqual(shell(local, "pragma journal_mode=wal", "create table t(x)", "insert into t values(1)"), "wal")
+        shell(local, f"attach '{self.link}' as v", "begin", "create table v.t as select * from t",
+              "insert into main.t values(2)", "commit")
+        self.assertEqual(shell(local, "select sum(x) from t", LD_PRELOAD=""), "3")
+        self.assertEqual(shell(self.link, "select sum(x) from t"), "1")
+
+    def test_python_gets_no_thread_and_no_library(self):
+        told = python("def libraries():\n"
+                      "    return {line.split()[-1] for line in open('/proc/self/maps') if '.so' in line}\n"
+                      "before = libraries()\n"
+                      "with sqlite3.connect(sys.argv[1]) as db:\n"
+                      "    db.execute('create table t(x)').executemany('insert into t values(?)', [(1,), (2,)])\n"
+                      "print(len(os.listdir('/proc/self/task')), libraries() - before)", self.link)
+        self.assertEqual(told, "1 set()")
+        self.assertEqual(shell(self.link, "select sum(x) from t"), "3")
+        needed = set(re.findall(r"NEEDED\s+(\w+)", run("objdump", "--private-headers", LIBRARY)))
+        self.assertLessEqual(needed, {"libc", "libm", "ld"})
+        self.assertEqual(run("nm", "--dynamic", "--defined-only", "--just-symbols", LIBRARY).split(),
+                         ["sqlite3_extension_init", "sqlite3_open", "sqlite3_open16", "sqlite3_open_v2"])
+
+    def test_django(self):
+        def manage(*arguments):
+            return run(sys.executable, "-B", "manage.py", *arguments, folder=self.folder)
+        run(sys.executable, "-Bm", "django", "startproject", "site_of_shop", self.folder)
+        (self.folder / "db.sqlite3").symlink_to(self.link)
+        self.assertIn("Applying sessions.0001_initial... OK", manage("migrate"))
+        self.assertEqual(manage("shell", "-c", "from django.contrib.auth.models import User\n"
+                                "from django.test import Client\n"
+                                "client = Client(HTTP_HOST='localhost')\n"
+                                "client.force_login(User.objects.create_superuser('ann'))\n"
+                                "print(client.post('/admin/auth/group/add/', {'name': 'cooks'}).status_code)"), "302")
+        self.assertEqual(shell(self.link, "select name from auth_group", "pragma integrity_check"), "cooks\nok")
+
+    def test_better_sqlite3(self):
+        better_sqlite3.build()
+        told = run("node", "-r", LIBRARY.with_name("cairn-sqlite.cjs"),
+                   pathlib.Path(__file__).parent / "node/sqlite_test.js", self.link,
+                   environment={"PATH": os.environ["PATH"], "NODE_PATH": str(better_sqlite3.MODULES)})
+        self.assertEqual(told, "1000 40")
+        self.assertEqual(shell(self.link, "select count(*) from cats"), "1000")
+
+    def test_threads(self):
+        shell(self.link, "create table t(x)", "insert into t values(0)")
+
+        def work(_):
+            with contextlib.closing(volumes.connect(self.link)) as database:
+                database.execute("update t set x = x + 1")
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            list(pool.map(work, range(120)))
+        self.assertEqual(shell(self.link, "select x from t"), "120")
+
+    def test_fork(self):
+        told = python("""
+def in_child(work):
+    if os.fork() == 0:
+        try:
+            work()
+        except sqlite3.Error as error:
+            print(error.sqlite_errorname, flush=True)
+        db.close()
+        os._exit(0)
+    assert os.wait()[1] == 0
+db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=100)
+db.execute("create table t(x)")
+sqlite3.connect(sys.argv[1]).close()  # parks a session
+in_child(lambda: db.execute("insert into t values(1)"))
+in_child(lambda: sqlite3.connect(sys.argv[1], isolation_level=None).execute("insert into t values(2)"))
+db.execute("begin").execute("insert into t values(4)")
+in_child(lambda: db.execute("insert into t values(100)").execute("commit"))
+in_child(lambda: sqlite3.connect(sys.argv[1], timeout=0).execute("insert into t values(200)"))
+print(db.execute("commit").execute("select sum(x) from t").fetchone()[0])""", self.link)
+        self.assertEqual(told.split(), ["SQLITE_IOERR_WRITE", "SQLITE_BUSY", "7"])
+
+
+class Transactions(OnVolume):
+    def test_readers_and_the_writer_do_not_block_each_other(self):
+        writer, reader = self.connect(), self.connect(timeout=0)
+        writer.executescript("create table t(x); insert into t values(1); begin exclusive; update t set x = 2")
+        self.assertEqual(outcome(reader, "select x from t"), 1)
+        self.assertEqual(outcome(reader, "update t set x = 3"), "SQLITE_BUSY")
+        self.assertEqual(outcome(reader, "create temp table copy as select x from t"), None)
+        reader.execute("begin").execute("select x from t").fetchall()
+        writer.execute("commit")
+        self.assertEqual(outcome(reader, "select x from t"), 1)
+        self.assertEqual(outcome(reader, "update t set x = 3"), "SQLITE_BUSY_SNAPSHOT")
+        self.assertEqual(outcome(reader.execute("rollback"), "select x from t"), 2)
+
+    def test_a_writer_that_has_lost_the_lock_is_refused(self):
+        other = self.connect()
+        other.executescript("create table t(x); insert into t values(0); create table u(x);"
+                            "insert into u values(1), (2), (3)")
+        for setting in ("", "cursor", "journal_mode=memory", "journal_mode=off", "synchronous=off",
+                        "locking_mode=exclusive"):
+            with self.subTest(setting):
+                before = sockets()
+                late = self.connect(self.new_link())
+                (its_socket,) = (fd for name, fd in sockets().items() if name not in before)
+                cursor = late.execute("select * from u" if setting == "cursor" else f"pragma {setting or 'encoding'}")
+                if setting != "cursor":
+                    cursor.fetchall()
+                late.execute("begin immediate").execute("update t set x = 'late'")
+                with socket.socket(fileno=os.dup(its_socket)) as line:
+                    line.shutdown(socket.SHUT_RDWR)
+                other.execute("update t set x = ?", (setting,))
+                self.assertEqual(outcome(late, "commit"), "SQLITE_BUSY_SNAPSHOT")
+                self.assertFalse(late.in_transaction)
+                self.assertNotEqual(outcome(late, "select x from t"), "late")
+                cursor.close()
+                self.assertEqual(outcome(late, "select x from t"), setting)
+                self.assertEqual(outcome(late, "insert into u values(4)"), None)
+
+    def test_an_attached_volume_with_exclusive_locking(self):
+        shell(self.link, "create table t(x)")
+        local = self.connect(":memory:")
+        local.executescript(f"attach '{self.link}' as v; pragma locking_mode=exclusive; insert into t values(1);"
+                            "begin; insert into t values(100); rollback; insert into t values(1);"
+                            "insert into t values(1)")
+        self.assertEqual(shell(self.link, "select sum(x) from t", "insert into t values(4)"), "3")
+        self.assertEqual(outcome(local, "insert into t values(200)"), "SQLITE_IOERR_WRITE")
+        self.assertRegex(outcome(local, "select sum(x) from t"), "^SQLITE_IOERR")
+        self.assertEqual(shell(self.link, "select sum(x) from t"), "7")
+
+    def test_a_rollback_sends_nothing_in_any_mode(self):
+        for mode, synchronous in zip(("delete", "truncate", "persist", "memory", "off", "wal"),
+                                     itertools.cycle(("full", "off"))):
+            with self.subTest(mode):
+                self.empty()
+                database = self.connect()
+                self.assertEqual(one(database, f"pragma journal_mode={mode}"), mode.replace("wal", "delete"))
+                database.executescript(f"pragma synchronous={synchronous}; pragma cache_size=10; create table t(x);"
+                                       f"{ROWS.format(200, 1000)}; delete from t where rowid > 100")
+                before = stats(database)["commits"]
+                database.executescript("begin; update t set x = randomblob(3000); rollback")
+                self.assertEqual(stats(database)["commits"], before)
+                self.assertEqual(one(database, "select sum(length(x)) from t"), 100 * 1000)
+                database.executescript("begin; savepoint s; update t set x = randomblob(2000); release s; commit;"
+                                       "vacuum")
+                self.assertEqual(stats(database)["commits"], before + 2)
+                self.assertEqual(shell(self.link, "pragma integrity_check", "select sum(length(x)) from t"),
+                                 "ok\n200000")
+
+    def test_a_transaction_that_is_larger_than_the_memory(self):
+        database = self.connect(self.new_link(cache="1MB"))
+        database.executescript(f"create table t(x); {ROWS.format(100, 100_000)}")
+        before = shell(self.link, ".sha3sum")
+        database.executescript("begin; update t set x = randomblob(length(x)); rollback")
+        self.assertEqual(one(database, "pragma integrity_check"), "ok")
+        database.execute("vacuum into ?", (str(self.folder / "copy.db"),))
+        self.assertEqual(shell(self.folder / "copy.db", ".sha3sum"), before)
+
+    def test_a_commit_sends_the_changed_bytes_in_two_requests(self):
+        database = self.connect()
+        database.execute("create table log(id integer primary key, body)")
+        before = stats(database)
+        for _ in range(200):
+            database.execute("insert into log(body) values(?)", (random.randbytes(100),))
+        after = stats(database)
+        self.assertLess((after["bytes_sent"] - before["bytes_sent"]) / 200, 4096 / 10)
+        self.assertLess((after["requests"] - before["requests"]) / 200, 2.2)
+
+    def test_a_closed_connection_leaves_its_cache_to_the_next(self):
+        link = self.new_link()
+        shell(link, "create table t(x)", ROWS.format(100, 1000))
+        received = []
+        for _ in range(2):
+            with contextlib.closing(volumes.connect(link)) as database:
+                self.assertEqual(one(database, "select sum(length(x)) from t"), 100_000)
+                received.append(stats(database)["bytes_received"])
+        self.assertTrue(0 < received[1] - received[0] < 1000, received)
+
+    def test_max_stale(self):
+        shell(self.link, "create table t(x)", "insert into t values(1)")
+        patient, hasty = (self.connect(self.new_link(max_stale=age)) for age in ("1h", "50ms"))
+        wait_for(lambda: outcome(hasty, "select x from t") == 1, "the row is seen")
+        patient.execute("update t set x = 2")
+        asked = stats(patient)["requests"]
+        shell(self.link, "update t set x = x + 1")
+        self.assertEqual((one(patient, "select x from t"), stats(patient)["requests"]), (2, asked))
+        wait_for(lambda: one(hasty, "select x from t") == 3, "the change is seen")
+        self.assertEqual(one(patient.execute("update t set x = x + 1"), "select x from t"), 4)
+
+    def test_an_unknown_outcome_is_told_and_then_settled(self):
+        link = self.new_link(timeout="1s")
+        shell(self.link, "create table t(x)")
+        with volumes.start_python("import sqlite3, sys\n"
+                                  "db = sqlite3.connect(sys.argv[1], isolation_level=None)\n"
+                                  "for line in sys.stdin:\n"
+                                  "    try: print('=', *db.execute(line).fetchall())\n"
+                                  "    except sqlite3.Error as error: print('=', error.sqlite_errorname)",
+                                  link) as program:
+            def ask(sql):
+                count = len(program.lines)
+                program.say(sql)
+                return program.wait_for(lambda lines: [line for line in lines[count:] if line[0] == "="], sql)[0]
+            wait_for(lambda: ask("begin immediate") == "=", "the lock is taken")
+            ask("insert into t values(1)")
+            with contextlib.ExitStack() as paused:
+                for member in CLUSTER.members:
+                    member.pause()
+                    paused.callback(member.resume)
+                self.assertEqual(ask("commit"), "= SQLITE_IOERR")
+            program.wait_for_line("outcome unknown")
+            seen = wait_for(lambda: re.search(r"\((\d),\)", ask("select count(*) from t")), "an answer")[1]
+        self.assertEqual(shell(self.link, "create table u(x)", "select count(*) from t"), seen)
+
+
+class Copies(OnVolume):
+    def test_import_restore_and_export(self):
+        for size in 512, 4096, 65536:
+            with self.subTest(page_size=size):
+                self.empty()
+                plain, copy = self.folder / f"plain{size}.db", self.folder / f"copy{size}.db"
+                shell(plain, f"pragma page_size={size}", "pragma journal_mode=wal", "create table t(x)",
+                      ROWS.format(9000, 100), f".backup '{self.link}'")
+                database, reader = self.connect(), self.connect(self.new_link())
+                self.assertEqual((one(reader, "pragma page_size"), one(reader, "select count(*) from t")), (size, 9000))
+                database.executescript("delete from t where rowid = 7; alter table t add y")
+                self.assertEqual(outcome(reader, "select y from t"), None)
+                before = stats(database)["blocks_sent"]
+                self.connect(plain).backup(database)
+                self.assertLess(stats(database)["blocks_sent"] - before, 10)
+                self.assertEqual(outcome(reader, "select y from t"), "SQLITE_ERROR")
+                database.executescript("pragma page_size=8192; vacuum")
+                self.assertEqual((one(reader, "pragma integrity_check"), one(reader, "pragma page_size")), ("ok", 8192))
+                shell(self.link, f".backup '{copy}'")
+                self.assertEqual(shell(copy, ".sha3sum", LD_PRELOAD=""), shell(plain, ".sha3sum"))
+
+    def test_reading_the_past_and_going_back(self):
+        def now():
+            return datetime.datetime.now(datetime.UTC)
+        shell(self.link, "create table t(x)", "insert into t values('then')")
+        moment = now() + datetime.timedelta(milliseconds=2)
+        wait_for(lambda: now() > moment + datetime.timedelta(milliseconds=2), "the moment is over")
+        shell(self.link, "drop table t")
+        then = self.folder / "then.db"
+        made = CLUSTER.cairn("volume", "link", "shop", "--at", moment.isoformat(), str(then))
+        self.assertEqual(made.returncode, 0, made.stderr)
+        self.assertEqual(shell(then, "select x from t"), "then")
+        self.assertIn("readonly", self.error_of(then, "delete from t"))
+        shell(self.link, f".restore '{then}'")
+        self.assertEqual(shell(self.link, "select x from t"), "then")
+        self.assertIn("history", self.error_of(self.new_link(at="2001-01-01T00:00Z")))
+
+    def test_a_replaced_volume_is_not_mixed_up_with_the_old_one(self):
+        link = volumes.create(CLUSTER, "twice")
+        old = self.connect(link)
+        old.execute("create table old(x)")
+        volumes.connect(link).execute("select * from old").connection.close()  # parks a session
+        self.assertEqual(CLUSTER.cairn("volume", "rm", "twice", "--yes").returncode, 0)
+        shell(volumes.create(CLUSTER, "twice"), "create table new(x)", "insert into new values(1)")
+        for _ in range(2):
+            self.assertRegex(outcome(old, "select * from old"), "^SQLITE_IOERR")
+        self.assertEqual(one(self.connect(link), "select x from new"), 1)
+
+
+class Links(OnVolume):
+    def test_as_people_save_them(self):
+        shell(self.link, "create table t(x)", "insert into t values(1)")
+        text = self.link.read_text(encoding="utf-8")
+        for encoding in "utf-8-sig", "utf-16":
+            self.link.write_text("# the shop\n\n" + text.replace("\n", "  \n"), encoding=encoding, newline="\r\n")
+            self.assertEqual(run("sqlite3", self.link.name, "select x from t", folder=self.folder), "1")
+
+    def test_journals_of_the_former_database_are_left_alone(self):
+        former = self.folder / "former.db"
+        shell(self.link, "create table t(x)")
+        python("db = sqlite3.connect(sys.argv[1], isolation_level=None)\n"
+               f"db.executescript('create table t(x); pragma cache_size=2; {ROWS.format(50, 1000)};'\n"
+               "                 'begin; update t set x = zeroblob(1000)')\n"
+               "os._exit(0)", former)
+        self.link.rename(former)
+        self.assertEqual(shell(former, "insert into t values(1)", "select count(*) from t"), "1")
+        self.assertTrue((self.folder / "former.db-journal").exists())
+
+    def test_errors_say_what_is_wrong(self):
+        CLUSTER.create_store("keys")
+        for link, text in ((self.new_link("absent"), "absent"), (self.new_link("keys"), "not a volume"),
+                           (self.new_link(endpoints=f"127.0.0.1:{free_ports(1)[0]}"), "Connection refused"),
+                           (self.new_link(max_stale="soon"), "such as 5s"),
+                           (self.new_link(user="ann", password_file="lost"), "password-file"),
+                           (self.new_link(endpoints=CLUSTER.members[0].client, cacert="lost"), "cacert")):
+            with self.subTest(text):
+                self.assertRegex(self.error_of(link), f"cairn: .*{text}.*{link.name}")
+        quiet = {"CAIRN_SQLITE_LOG": ""}
+        self.assertNotIn("cairn: ", self.error_of(link, **quiet))
+        self.assertIn("cairn: ", shell(":memory:", ".log stderr", f"attach '{link}' as v", check=False, **quiet).stderr)
+
+    def test_running_out_of_descriptors_is_an_error(self):
+        shell(self.link, "create table t(x)")
+        told = python("import resource\n"
+                      "resource.setrlimit(resource.RLIMIT_NOFILE, (12, 12))\n"
+                      "kept = []\n"
+                      "try:\n"
+                      "    while True: kept.append(sqlite3.connect(sys.argv[1], isolation_level=None))\n"
+                      "except sqlite3.Error as error: print(error.sqlite_errorname)\n"
+                      "kept[0].execute('insert into t values(1)')", self.link)
+        self.assertEqual((told, shell(self.link, "select x from t")), ("SQLITE_CANTOPEN", "1"))
+
+
+class Secure(unittest.TestCase):
+    def test_tls_and_users(self):
+        with SecureCluster(size=1) as cluster:
+            member, login, folder = cluster.members[0], cluster.login, cluster.folder
+            for user in "root", "ann":
+                (folder / user).write_text(f"{user}\r\n", encoding="utf-8")
+            made = run_cairn("volume", "create", "shop", "--closed", f"--root-password-file={folder / 'root'}",
+                             f"--endpoints={member.client_url()}", "--command-timeout=60s", *cluster.etcdctl_flags)
+            self.assertEqual(made.returncode, 0, made.stderr)
+            headers = {"cairn-store": "shop"}
+            headers["Authorization"] = member.post("/v3/auth/authenticate", {"name": "root", "password": "root"},
+                                                   headers)["token"]
+            everything = {"permType": "READ", "key": "AA==", "range_end": "AA=="}
+            for path, request in (("user/add", {"name": "ann", "password": "ann"}), ("role/add", {"name": "reader"}),
+                                  ("role/grant", {"name": "reader", "perm": everything}),
+                                  ("user/grant", {"user": "ann", "role": "reader"})):
+                member.post(f"/v3/auth/{path}", request, headers)
+            login.authority.sign("named", subject="/CN=root@shop")
+
+            def link(certificate="client", **settings):
+                """Through a symbolic link in another folder, with relative paths."""
+                number = next(NUMBERS)
+                real = volumes.write_link(folder / f"{number}.db", "shop", [member], cacert="certificates/ca.pem",
+                                          cert=f"certificates/{certificate}.pem",
+                                          key=f"certificates/{certificate}.key", **settings)
+                (folder / f"certificates/{number}.db").symlink_to(real)
+                return folder / f"certificates/{number}.db"
+            shell(link(user="root", password_file="root"), "create table t(x)", ROWS.format(20, 100_000))
+            shell(link("named"), "insert into t values(1)")
+            reader = link(user="ann", password_file="ann")
+            self.assertEqual(shell(reader, "select count(*) from t"), "21")
+            for wrong, text in ((reader, "readonly database"), (link(), "give a user"),
+                                (link(user="ann", password_file="root"), "cannot log in as ann")):
+                self.assertIn(text, shell(wrong, "delete from t", check=False).stderr)
+            with contextlib.closing(volumes.connect(reader)) as database:
+                member.kill()
+                member.start()  # which forgets its tokens
+                self.assertEqual(one(database, "select count(*) from t"), 21)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
