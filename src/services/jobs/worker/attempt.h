@@ -1,0 +1,118 @@
+// WorkerAttempt: one attempt, from its assignment to the answer for its report. It goes through these
+// steps, of which the slot's thread does all that blocks:
+//
+//     shipped files -> split or shuffle -> task -> parts and log -> report, and cleaning
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "proto/cairn/jobs.pb.h"
+#include "src/base/lifetime.h"
+#include "src/services/jobs/worker/job.h"
+#include "src/services/jobs/worker/shuffle.h"
+#include "src/services/jobs/worker/transfers.h"
+
+namespace cairn::jobs {
+
+class WorkerAttempt {
+ public:
+  // It has ended, or has news that the planner must hear at once (`urgent`). It must not destroy it.
+  using OnChange = std::function<void(bool urgent)>;
+
+  // It begins at once. Destroy it when it has ended, or after `thread`.
+  WorkerAttempt(WorkerContext& context, env::Worker& thread, std::shared_ptr<WorkerJob> job,
+                jobspb::Assignment assignment, uint64_t session, OnChange on_change);
+
+  // Ends it without a report. It does nothing once the report is on its way.
+  void Cancel();
+  // Like Cancel, but it also gives up its report. For the end of the job or the session.
+  void Abandon();
+  void OnPlaces();
+
+  const env::Worker& thread() const { return tools_.thread; }
+  uint64_t job() const { return assignment_.attempt().task().job(); }
+  bool takes_slot() const { return step_ != Stage::kReporting && !ended(); }
+  bool ended() const { return cleaned_ && (step_ == Stage::kCancelled || answered_); }
+  void Describe(jobspb::Beat::Running* to) const;
+
+ private:
+  enum class Stage { kInput, kTask, kUploading, kReporting, kCancelled };
+  using Blame = jobspb::Report::Failure::Blame;
+  struct Output {
+    std::string name;  // empty: the log
+    std::string path;
+    uint64_t bytes = 0;
+  };
+  struct Outcome {
+    TaskResult result;
+    bool machine_failed = false;
+    uint64_t log_bytes = 0;
+  };
+
+  bool is_map() const { return !assignment_.attempt().task().reduce(); }
+  const Spec& spec() const { return *job_->spec(); }
+  bool HasPrograms() const;
+  bool MakesMapFile() const { return is_map() && job_->spec().ok() && spec().reducers > 0; }
+  double Fraction() const;
+  uint64_t Millis() const;
+  // Runs `then` on the loop, unless the attempt has stopped by then.
+  template <class Work, class Then>
+  void Run(Work work, Then then) {
+    RunOnThread(tools_.thread, std::move(work), working_->Guard(std::move(then)));
+  }
+
+  void Ship();
+  void ShipFile(int index);
+  void EndShipping();
+  void GetInput();
+  void MakeItsPrograms();
+  void RunTask();
+  Outcome RunTaskOnThread(std::vector<ReduceInput> inputs);
+  KeptMapFile MapFileOf(const TaskResult& result) const;
+  void OnOutcome(const Outcome& outcome);
+  void Succeed(const TaskResult& result);
+  void Blamed(Blame blame, const std::string& cause);
+  void Fail(Blame blame, const std::string& cause);
+  void UploadNext();
+  void Stop(Stage stage);
+  void Clean();
+  void SendReport();
+
+  const std::shared_ptr<WorkerJob> job_;
+  const jobspb::Assignment assignment_;
+  const OnChange on_change_;
+  const env::Time began_;
+  const std::string folder_;           // of the task
+  const std::string programs_folder_;  // no file of ours is where programs can write
+  const std::string output_;           // the task's: a map file, or a part
+  TaskIdentity identity_;
+  MapTask map_;
+
+  // The thread's.
+  ScratchFiles files_;
+  Progress progress_;
+  std::optional<AttemptSetup> setup_;
+  std::unique_ptr<AttemptPrograms> programs_;  // the loop may look at it in Stage::kTask
+
+  const AttemptTools tools_;
+  Stage step_ = Stage::kInput;
+  std::optional<Lifetime> working_{std::in_place};
+  std::string shipping_to_;  // a folder, while this attempt downloads the job's shipped files
+  std::unique_ptr<ContentDownload> download_;
+  std::unique_ptr<Shuffle> shuffle_;
+  std::deque<Output> outputs_;  // that are still to be uploaded
+  std::deque<FileUpload> uploads_;
+  std::optional<KeptMapFile> map_file_;
+  jobspb::Report report_;
+  node::Timer retry_;
+  bool cleaned_ = false;
+  bool answered_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::jobs

@@ -1,0 +1,62 @@
+#include "src/services/jobs/worker/job.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/services/jobs/records/calls.h"
+
+namespace cairn::jobs {
+
+void MapPlaces::Update(const jobspb::Places& news, uint32_t maps) {
+  if (news.epoch() != epoch) *this = {};
+  epoch = news.epoch();
+  round = news.round();
+  next = news.next();
+  for (const Place& place : news.places()) {
+    if (place.map() >= maps) continue;
+    of_map[place.map()] = place;
+    changes.push_back(place.map());
+  }
+}
+
+WorkerJob::WorkerJob(WorkerContext& context, jobspb::Briefing briefing)
+    : context_(context),
+      briefing_(std::move(briefing)),
+      spec_(MakeSpec(PropertiesOf(briefing_.description().properties()))),
+      folder_(context.NewFolder("job")) {}
+
+WorkerJob::~WorkerJob() { Remove(folder_, held_bytes_); }
+
+void WorkerJob::AddMapFile(uint64_t attempt, KeptMapFile file) {
+  map_files_[attempt] = std::move(file);
+}
+
+const KeptMapFile* WorkerJob::FindMapFile(uint64_t attempt) const {
+  const auto found = map_files_.find(attempt);
+  return found == map_files_.end() ? nullptr : &found->second;
+}
+
+void WorkerJob::RemoveMapFile(uint64_t attempt) {
+  const auto gone = map_files_.extract(attempt);
+  if (!gone) return;
+  held_bytes_ -= gone.mapped().bytes();
+  Remove(gone.mapped().path, gone.mapped().bytes());
+}
+
+// A worker that ends has no keeper, and removes everything itself.
+void WorkerJob::Remove(std::string path, uint64_t bytes) {
+  if (context_.keeper == nullptr) return;
+  context_.keeper->Run(
+      [&context = context_, path = std::move(path), bytes] {
+        RemoveWorkerFolder(context, path);
+        context.disk.Return(bytes);
+      },
+      [] {});
+}
+
+void RemoveWorkerFolder(const WorkerContext& context, const std::string& path) {
+  const Status removed = context.options.remove_tree(path);
+  if (!removed.ok()) log::Warn("cannot remove files of a job", {{"error", removed}});
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,89 @@
+// The worker's files: the budget for them all, and the share of one attempt.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "src/base/bytes.h"
+#include "src/env/file.h"
+
+namespace cairn::jobs {
+
+// Any thread may use it.
+class DiskBudget {
+ public:
+  // The last two are WorkerOptions::disk_bytes and free_bytes.
+  DiskBudget(env::FileSystem& files, std::string folder, uint64_t limit, uint64_t keep_free);
+
+  // ResourceExhausted: nothing was taken.
+  Status Take(uint64_t bytes);
+  void Return(uint64_t bytes) { used_ -= bytes; }
+
+ private:
+  Status CheckFreeSpace(uint64_t bytes);
+
+  env::FileSystem& files_;
+  const std::string folder_;
+  const uint64_t limit_;
+  const uint64_t keep_free_;
+  std::atomic<uint64_t> used_ = 0;
+  std::atomic<uint64_t> unchecked_;  // taken since the disk last had room
+};
+
+// Charges the files that are written through it, until they are removed through it. One thread uses
+// it at a time, and it outlives its files.
+class ScratchFiles final : public env::FileSystem {
+ public:
+  ScratchFiles(env::FileSystem& files, DiskBudget& budget) : files_(files), budget_(budget) {}
+
+  // What its files still take of the budget. Whoever removes them later must return it.
+  uint64_t held() const;
+  // An operation has failed, so a task's error is this machine's fault.
+  bool troubled() const { return troubled_; }
+  void ForgetTrouble() { troubled_ = false; }
+
+  Result<std::unique_ptr<env::File>> Open(const std::string& path, env::OpenMode mode) override;
+  Status CreateDirectories(const std::string& path) override {
+    return Note(files_.CreateDirectories(path));
+  }
+  Result<std::vector<std::string>> List(const std::string& path) override {
+    return files_.List(path);
+  }
+  bool Exists(const std::string& path) override { return files_.Exists(path); }
+  Status Rename(const std::string& from, const std::string& to) override;
+  Status Remove(const std::string& path) override;
+  Status SyncDirectory(const std::string& path) override { return files_.SyncDirectory(path); }
+  Result<std::unique_ptr<env::FileLock>> Lock(const std::string& path) override {
+    return files_.Lock(path);
+  }
+  Result<env::DiskSpace> Space(const std::string& path) override { return files_.Space(path); }
+
+ private:
+  class ChargedFile;
+  // Shared with the open files, since one may be removed while it is open.
+  struct Charge {
+    uint64_t bytes = 0;
+    bool removed = false;
+  };
+
+  Status Note(Status status);
+  void Discharge(const std::string& path);
+
+  env::FileSystem& files_;
+  DiskBudget& budget_;
+  std::map<std::string, std::shared_ptr<Charge>> charges_;
+  bool troubled_ = false;
+};
+
+// Creates the file if it is missing.
+Status WritePieces(env::FileSystem& files, const std::string& path, uint64_t offset,
+                   std::span<const SharedBytes> pieces);
+// DataLoss: the file ends too early.
+Status ReadPiece(env::File& file, uint64_t offset, std::span<char> into);
+
+}  // namespace cairn::jobs
