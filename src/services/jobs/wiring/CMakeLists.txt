@@ -9,4 +9,4 @@ cairn_library(jobs_worker_command
 # The service, as the process sees it.
 cairn_library(jobs_service
   SOURCES job_command.cc no_cluster_command.cc service.cc
-  DEPS cairn_jobs_local cairn_service)
+  DEPS cairn_jobs_local cairn_jobs_worker_command cairn_service)

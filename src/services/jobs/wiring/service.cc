@@ -1,11 +1,12 @@
 #include "src/services/jobs/wiring/service.h"
 
 #include "src/services/jobs/wiring/job_command.h"
+#include "src/services/jobs/wiring/worker_command.h"
 
 namespace cairn::jobs {
 
 frontend::Service AsService() {
-  return {.flags = {}, .commands = {JobCommand()}, .configure = nullptr};
+  return {.flags = {}, .commands = {JobCommand(), WorkerCommand()}, .configure = nullptr};
 }
 
 }  // namespace cairn::jobs
