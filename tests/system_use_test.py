@@ -78,6 +78,7 @@ SYSTEM_ALLOWED = {
     "src/services/jobs/programs/shipping.cc":
         ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
+    "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
     "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),

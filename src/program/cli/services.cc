@@ -6,17 +6,29 @@
 #include "src/program/cli/volume_command.h"
 #include "src/program/config/config.h"
 #include "src/services/etcd/wiring/service.h"
+#include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
 namespace cairn::cli {
+namespace {
+
+frontend::Service S3WithJobs() {
+  frontend::Service service = s3::AsService();
+  service.configure = [](const config::FlagValues& values, config::TextOfFile,
+                         config::Common* member) {
+    return s3::Configure(values, member, {jobs::ApiPath({})});
+  };
+  return service;
+}
+
+}  // namespace
 
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
-      etcd::AsService(), zookeeper::AsService(),
-      s3::AsService(),   volumes::AsService(VolumeCommand()),
+      etcd::AsService(), zookeeper::AsService(), S3WithJobs(), volumes::AsService(VolumeCommand()),
       jobs::AsService(),
   };
   return kServices;

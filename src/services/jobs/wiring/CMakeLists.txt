@@ -6,7 +6,13 @@ cairn_library(jobs_worker_command
   SOURCES sandboxed_programs.cc worker_command.cc worker_flags.cc
   DEPS cairn_jobs_sandbox cairn_jobs_worker cairn_objects_remote cairn_service)
 
+# The half of `cairn job` that talks to a cluster, and what a member tells of jobs.
+cairn_library(jobs_cluster
+  SOURCES bundle.cc cluster_command.cc gateway_link.cc job_verbs.cc member_setup.cc
+  DEPS cairn_jobs_api cairn_jobs_hosted cairn_jobs_local cairn_client cairn_frontend cairn_monitor cairn_service
+    absl::time)
+
 # The service, as the process sees it.
 cairn_library(jobs_service
-  SOURCES job_command.cc no_cluster_command.cc service.cc
-  DEPS cairn_jobs_local cairn_jobs_worker_command cairn_service)
+  SOURCES job_command.cc service.cc
+  DEPS cairn_jobs_cluster cairn_jobs_local cairn_jobs_worker_command cairn_service)

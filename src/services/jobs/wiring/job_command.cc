@@ -23,6 +23,11 @@ With s3:// paths, it runs on the workers of a cluster. See docs/using/jobs.md. T
 
   cairn job run -input books -output counts -mapper "tr -s ' ' '\n'" -reducer 'uniq -c'
 
+For a cluster, set AWS_ENDPOINT_URL to its S3 gateway, and the variables that
+`cairn key add NAME --jobs` prints. `ls` lists its jobs, or the tasks of one. `log` prints the
+stderr of attempts that have ended. A JOB is an id, or the number at its end. A TASK is like
+m_000005 or r_000000.
+
 Options of run:
   -input PATH      a file, folder or pattern; may repeat, or be a list with commas
   -output PATH     the folder for the result, which must not exist

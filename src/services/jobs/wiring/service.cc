@@ -1,12 +1,13 @@
 #include "src/services/jobs/wiring/service.h"
 
 #include "src/services/jobs/wiring/job_command.h"
+#include "src/services/jobs/wiring/member_setup.h"
 #include "src/services/jobs/wiring/worker_command.h"
 
 namespace cairn::jobs {
 
 frontend::Service AsService() {
-  return {.flags = {}, .commands = {JobCommand(), WorkerCommand()}, .configure = nullptr};
+  return {.flags = {}, .commands = {JobCommand(), WorkerCommand()}, .configure = ConfigureMember};
 }
 
 }  // namespace cairn::jobs

@@ -1,0 +1,180 @@
+#include "src/services/jobs/wiring/cluster_command.h"
+
+#include <csignal>
+#include <cstdio>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/real_env.h"
+#include "src/env/posix/signals.h"
+#include "src/services/jobs/local/display.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/jobs/records/records.h"
+#include "src/services/jobs/wiring/bundle.h"
+#include "src/services/jobs/wiring/gateway_link.h"
+#include "src/services/jobs/wiring/job_verbs.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr size_t kSubmitTokenBytes = 16;
+
+int ExitStatusOf(jobspb::Trouble::Kind kind, int otherwise) {
+  if (kind == jobspb::Trouble::INPUT_MISSING) return kInputMissing;
+  if (kind == jobspb::Trouble::INVALID) return kPropertyInvalid;
+  return kind == jobspb::Trouble::OUTPUT_EXISTS ? kOutputExists : otherwise;
+}
+
+PhaseProgress PhaseOf(const jobspb::JobInfo::Progress& progress) {
+  return {progress.tasks(), progress.done(), progress.fraction()};
+}
+
+// The first signal kills the job. The second leaves at once.
+class ClusterRun {
+ public:
+  ClusterRun(const RunOptions& options, const Spec& spec) : options_(options), spec_(spec) {}
+
+  int Run(std::span<const std::string> environment) {
+    auto gateway =
+        GatewayLink::Make(real_.env(), environment,
+                          {.run_turn = [this](env::Duration wait) { real_.loop().RunTurn(wait); },
+                           .gives_up = [this] { return signals_ > endured_; },
+                           .note = [this](const std::string& text) { display_.Note(text); }});
+    if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
+    gateway_ = *std::move(gateway);
+    Bundle bundle(real_.env().files, *gateway_);
+    if (const Status s = bundle.Collect(spec_); !s.ok()) {
+      return Stop(s.message(), s.code() == StatusCode::kNotFound ? kInputMissing : kNotSubmitted);
+    }
+    // Once it has answered, the link has patience with it.
+    Status uploaded = gateway_->Call({.path = "/_cairn/health"}).status();
+    if (uploaded.ok()) uploaded = bundle.Upload(spec_.output);
+    // A job that is being made cannot be killed yet, so the first signal waits for it.
+    endured_ = 1;
+    Result<jobspb::Answer> answer = uploaded.ok() ? Submit(bundle.message()) : uploaded;
+    const bool in_doubt = uploaded.ok() && gateway_->in_doubt();
+    if (answer.status().code() != StatusCode::kUnavailable) bundle.Discard();
+    if (!answer.ok() && in_doubt) {
+      return Stop(answer.status().message() + "\nThe job may run all the same; see `cairn job ls`.",
+                  kTrackLost);
+    }
+    if (!answer.ok()) return Stop(answer.status().message(), kNotSubmitted);
+    if (answer->jobs().empty()) {
+      return Stop(answer->trouble().message(),
+                  ExitStatusOf(answer->trouble().kind(), kNotSubmitted));
+    }
+    id_ = monitor::Printable(answer->jobs(0).id());
+    if (!options_.background || signals_ > 0) return Follow(*std::move(answer));
+    NoteWorkers(*answer);
+    frontend::Say(id_);
+    return kJobSucceeded;
+  }
+
+ private:
+  int Stop(std::string_view why, int status) {
+    display_.Note(why);
+    return signals_ > 0 && status != kTrackLost ? 128 + signal_ : status;
+  }
+
+  Result<jobspb::Answer> Submit(const jobspb::Submission::Bundle& bundle) {
+    jobspb::Submission submission;
+    submission.mutable_token()->resize(kSubmitTokenBytes);
+    real_.loop().FillSecret(*submission.mutable_token());
+    *submission.mutable_properties() = ListOfProperties(spec_.properties);
+    *submission.mutable_bundle() = bundle;
+    return gateway_->CallApi("POST", "", {}, submission.SerializeAsString());
+  }
+
+  void NoteWorkers(const jobspb::Answer& answer) {
+    if (!answer.has_slots()) return;
+    const bool none = answer.slots() == 0 && answer.jobs(0).state() == jobspb::Job::RUNNING;
+    if (!std::exchange(lacks_workers_, none) && none) {
+      display_.Note("the cluster has no worker, so the job waits; see `cairn help worker`");
+    }
+  }
+
+  int Follow(jobspb::Answer first) {
+    display_.Note("the job " + id_ + " has " +
+                  monitor::Counted(first.jobs(0).maps().tasks(), "map", "maps") + " and " +
+                  monitor::Counted(first.jobs(0).reduces().tasks(), "reduce", "reduces"));
+    std::set<std::string> warned;
+    for (Result<jobspb::Answer> answer = std::move(first);;) {
+      if (!answer.ok() || answer->jobs().empty()) {
+        return Stop((answer.ok() ? answer->trouble().message() : answer.status().message()) +
+                        "\nThe job may go on; see `cairn job ls " + id_ + "`.",
+                    kTrackLost);
+      }
+      const jobspb::JobInfo& job = answer->jobs(0);
+      for (const std::string& warning : job.warnings()) {
+        if (warned.insert(warning).second) display_.Note("warning: " + warning);
+      }
+      if (job.state() != jobspb::Job::RUNNING) return Conclude(job);
+      NoteWorkers(*answer);
+      display_.Update({PhaseOf(job.maps()), PhaseOf(job.reduces())});
+      answer = signals_ > 0 ? gateway_->CallApi("DELETE", "/" + id_)
+                            : gateway_->CallApi("GET", "/" + id_, {{"wait", ""}});
+    }
+  }
+
+  int Conclude(const jobspb::JobInfo& job) {
+    if (job.state() == jobspb::Job::SUCCEEDED) {
+      display_.Succeeded(CountersOf(job), spec_.output);
+      return kJobSucceeded;
+    }
+    std::string message = job.trouble().message();
+    if (job.trouble().kind() == jobspb::Trouble::FAILED) {
+      if (!message.ends_with('\n')) message += '\n';
+      message +=
+          "The job has failed. `cairn job log " + id_ + "` shows the stderr of its attempts.";
+    }
+    return Stop(message, ExitStatusOf(job.trouble().kind(), kJobFailed));
+  }
+
+  const RunOptions& options_;
+  const Spec& spec_;
+  env::posix::RealEnv real_;
+  int signals_ = 0, endured_ = 0, signal_ = 0;
+  env::posix::SignalWatcher watcher_{real_.loop(), {SIGINT, SIGTERM}, [this](int signal) {
+                                       ++signals_;
+                                       signal_ = signal;
+                                     }};
+  Display display_;
+  std::unique_ptr<GatewayLink> gateway_;
+  std::string id_;
+  bool lacks_workers_ = false;
+};
+
+}  // namespace
+
+int RunOnCluster(const frontend::Invocation& invocation, const RunOptions& options,
+                 const Spec& spec) {
+  return ClusterRun(options, spec).Run(invocation.environment);
+}
+
+int ManageJobs(const frontend::Invocation& invocation) {
+  const auto complain = [](const std::string& text, int status) {
+    return frontend::Complain(monitor::Printable(text), status);
+  };
+  if (const Status s = CheckJobVerb(invocation.arguments); !s.ok()) {
+    return complain(s.message() + "; see `cairn help job`", frontend::kBadCommandLine);
+  }
+  env::posix::RealEnv real;
+  const auto gateway =
+      GatewayLink::Make(real.env(), invocation.environment,
+                        {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
+                         .gives_up = [] { return false; },
+                         .note = [&](const std::string& text) { complain(text, 0); }});
+  if (!gateway.ok()) return complain(gateway.status().message(), frontend::kFailed);
+  const auto print = [](std::string_view text) {
+    std::fwrite(text.data(), 1, text.size(), stdout);
+  };
+  const Status done = DoJobVerb(**gateway, invocation.arguments, print);
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
+    return complain("the output cannot be written", frontend::kFailed);
+  }
+  return done.ok() ? 0 : complain(done.message(), frontend::kFailed);
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,232 @@
+#include "src/services/jobs/wiring/gateway_link.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/services/jobs/api/api.h"
+#include "src/services/jobs/records/calls.h"
+#include "src/services/s3/protocol/xml.h"
+
+namespace cairn::jobs {
+namespace {
+
+constexpr env::Duration kOutagePatience = env::seconds(60);
+// A gateway that has never taken a connection is more likely a wrong address.
+constexpr env::Duration kFirstPatience = env::seconds(2);
+constexpr env::Duration kConnectTimeout = env::seconds(5);
+constexpr env::Duration kAnswerTimeout = env::seconds(20);
+constexpr env::Duration kPostTimeout = env::seconds(300);  // it may read all of the input
+constexpr env::Duration kRetryPause = env::milliseconds(250);
+constexpr uint64_t kMaxAnswerBytes = 64 << 20;
+
+// The first of them that is set and not empty.
+std::string AwsVariable(std::span<const std::string> environment,
+                        std::initializer_list<std::string> names) {
+  for (const std::string& name : names) {
+    for (const std::string& entry : environment) {
+      if (!entry.starts_with(name + "=")) continue;
+      const std::string_view value = Trim(std::string_view(entry).substr(name.size() + 1));
+      if (!value.empty()) return std::string(value);
+    }
+  }
+  return "";
+}
+
+// `host` gets what the header Host should say.
+Result<membership::Url> ParseEndpoint(std::string text, std::string* host) {
+  while (text.ends_with('/')) text.pop_back();
+  const size_t slashes = text.find("://");
+  if (slashes == std::string::npos) {
+    return Invalid("AWS_ENDPOINT_URL must begin with http:// or https://");
+  }
+  *host = text.substr(slashes + 3);
+  if (host->find(':') == std::string::npos || host->ends_with(']')) {
+    text += slashes == std::string_view("https").size() ? ":443" : ":80";
+  }
+  Result<membership::Url> url = membership::ParseUrl(text);
+  if (!url.ok()) return Invalid("AWS_ENDPOINT_URL is wrong: " + url.status().message());
+  return url;
+}
+
+bool IsOfApi(const s3::ClientAnswer& answer) {
+  return answer.Header("content-type") == kApiContentType;
+}
+
+// Unavailable if the request should be repeated.
+Status ErrorOfAnswer(const s3::ClientAnswer& answer) {
+  const StatusCode code =
+      answer.status >= 500 ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
+  if (IsOfApi(answer)) {
+    if (answer.status < 500) return OkStatus();
+    const Result<jobspb::Answer> decoded = DecodeAnswer(answer.body);
+    return decoded.ok() ? Status(code, decoded->trouble().message()) : decoded.status();
+  }
+  if (answer.status / 100 == 2) return OkStatus();
+  s3::XmlElement error;
+  if (s3::ParseXml(answer.body, "Error", &error)) {
+    return {code, "it answers with status " + std::to_string(answer.status) +
+                      "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
+  }
+  return {code, std::string(error.TextOf("Message").value_or("")) + " (" +
+                    std::string(error.TextOf("Code").value_or("")) + ")"};
+}
+
+}  // namespace
+
+RequestBody RequestBody::Of(std::string bytes) {
+  RequestBody body{bytes.size(), s3::Hash(s3::Algorithm::kSha256, bytes)};
+  body.read = [all = std::move(bytes)](uint64_t offset) -> Result<std::string> {
+    return all.substr(offset);
+  };
+  return body;
+}
+
+Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
+                                                       std::span<const std::string> environment,
+                                                       Hooks hooks) {
+  const std::string endpoint =
+      AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
+  if (endpoint.empty()) {
+    return Invalid("set AWS_ENDPOINT_URL to one of the cluster's --listen-s3-urls");
+  }
+  s3::Signer::Options key{.access_key = AwsVariable(environment, {"AWS_ACCESS_KEY_ID"}),
+                          .secret = AwsVariable(environment, {"AWS_SECRET_ACCESS_KEY"})};
+  if (key.access_key.empty() || key.secret.empty()) {
+    return Invalid(
+        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; `cairn key add NAME --jobs` prints them");
+  }
+  const std::string region = AwsVariable(environment, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+  if (!region.empty()) key.region = region;
+  if (std::ranges::any_of(key.access_key + region, [](char c) { return c <= ' ' || c > '~'; })) {
+    return Invalid("AWS_ACCESS_KEY_ID and AWS_REGION must be one word each");
+  }
+  Result<membership::Url> url = ParseEndpoint(endpoint, &key.host);
+  if (!url.ok()) return url.status();
+  client::Options options;
+  if (url->tls()) options.ca_file = AwsVariable(environment, {"AWS_CA_BUNDLE"});
+  options.endpoints = {*std::move(url)};
+  Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(options));
+  if (!dialer.ok()) return Invalid("AWS_CA_BUNDLE is wrong: " + dialer.status().message());
+  return std::make_unique<GatewayLink>(*std::move(dialer), s3::Signer(std::move(key)),
+                                       std::move(hooks));
+}
+
+GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, s3::Signer signer, Hooks hooks)
+    : dialer_(std::move(dialer)), signer_(std::move(signer)), hooks_(std::move(hooks)) {}
+
+Result<jobspb::Answer> GatewayLink::CallApi(std::string method, const std::string& path,
+                                            s3::NamedValues query, std::string body) {
+  Result<s3::ClientAnswer> answer =
+      Call({std::move(method), std::string(kApiPath) + path, std::move(query)},
+           RequestBody::Of(std::move(body)));
+  if (!answer.ok()) return answer.status();
+  if (IsOfApi(*answer)) return DecodeAnswer(std::move(answer->body));
+  return Status(StatusCode::kFailedPrecondition, "AWS_ENDPOINT_URL is not a gateway of Cairn");
+}
+
+Result<s3::ClientAnswer> GatewayLink::Call(const s3::ClientRequest& request,
+                                           const RequestBody& body) {
+  const std::string gateway = "the gateway " + dialer_->options().endpoints.front().text;
+  in_doubt_ = false;
+  std::optional<env::Time> since;  // the first failure
+  for (bool told = false;;) {
+    Result<s3::ClientAnswer> answer = Exchange(request, body);
+    const Status error = answer.ok() ? ErrorOfAnswer(*answer) : answer.status();
+    if (error.code() == StatusCode::kFailedPrecondition) {
+      in_doubt_ &= since.has_value();
+      return Status(error.code(), gateway + " refuses: " + error.message());
+    }
+    if (error.ok()) return answer;
+    if (error.code() != StatusCode::kUnavailable) return error;
+    if (!since) since = Now();
+    const std::string outage = gateway + " does not serve: " + error.message();
+    if (Now() - *since >= (answered_ ? kOutagePatience : kFirstPatience)) {
+      return Status(error.code(), outage);
+    }
+    if (Now() - *since >= kFirstPatience && !std::exchange(told, true)) {
+      hooks_.note(outage + "; trying for a minute");
+    }
+    for (const env::Time until = Now() + kRetryPause; Now() < until;)
+      hooks_.run_turn(until - Now());
+  }
+}
+
+Result<s3::ClientAnswer> GatewayLink::Exchange(const s3::ClientRequest& request,
+                                               const RequestBody& body) {
+  const Status interrupted(StatusCode::kCancelled, "interrupted");
+  if (hooks_.gives_up()) return interrupted;
+  unsent_ = signer_.Head(request, body.size, body.sha256,
+                         dialer_->env().executor.UnixNanos() / 1'000'000'000);
+  body_ = &body;
+  read_ = 0;
+  reader_ = s3::AnswerReader();
+  failure_ = OkStatus();
+  moved_ = Now();
+  if (stream_ == nullptr) {
+    connected_ = false;
+    stream_ = dialer_->DialHttp(dialer_->options().endpoints.front());
+    stream_->Start(this);
+  } else {
+    OnWritable();
+  }
+  const env::Duration timeout = request.method == "POST" ? kPostTimeout : kAnswerTimeout;
+  while (failure_.ok() && !reader_.done()) {
+    const env::Time until = moved_ + (connected_ ? timeout : kConnectTimeout);
+    if (hooks_.gives_up()) {
+      failure_ = interrupted;
+    } else if (Now() >= until) {
+      failure_ = {StatusCode::kUnavailable, "it does not answer"};
+    } else {
+      hooks_.run_turn(until - Now());
+    }
+  }
+  in_doubt_ |= connected_;
+  body_ = nullptr;
+  if (!reader_.done() || !unsent_.empty() || read_ < body.size) stream_.reset();
+  if (!reader_.done()) return failure_;
+  answered_ = true;
+  return std::move(reader_.answer());
+}
+
+void GatewayLink::OnConnected() {
+  connected_ = true;
+  OnWritable();
+}
+
+void GatewayLink::OnWritable() {
+  while (body_ != nullptr && failure_.ok() && !reader_.done()) {
+    if (read_ < body_->size && (unsent_.empty() || read_ == 0)) {
+      const Result<std::string> piece = body_->read(read_);
+      failure_ = piece.status();
+      if (!piece.ok()) return;
+      unsent_ += *piece;
+      read_ += piece->size();
+    }
+    if (unsent_.empty()) return;
+    const std::string_view bytes = unsent_;
+    unsent_.erase(0, stream_->Write({&bytes, 1}));
+    moved_ = Now();
+    if (!unsent_.empty()) return;
+  }
+}
+
+void GatewayLink::OnData(std::string_view bytes) {
+  moved_ = Now();
+  if (reader_.done()) return;
+  reader_.Feed(bytes);
+  if (reader_.failed() || reader_.body_bytes() > kMaxAnswerBytes) {
+    failure_ = {StatusCode::kFailedPrecondition,
+                "it does not speak S3; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
+  }
+}
+
+void GatewayLink::OnClosed(const Status& why) {
+  stream_.reset();
+  if (!failure_.ok()) return;
+  failure_ = {StatusCode::kUnavailable, why.ok() ? "it has closed the connection" : why.message()};
+}
+
+}  // namespace cairn::jobs

@@ -1,0 +1,200 @@
+#include "src/services/jobs/wiring/job_verbs.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/time/time.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/screen.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/jobs/local/display.h"
+#include "src/services/jobs/records/records.h"
+#include "src/services/jobs/spec/variables.h"
+
+namespace cairn::jobs {
+namespace {
+
+using TableRows = std::vector<std::vector<std::string>>;
+
+// Trouble becomes an error. The answer has the job, unless the path is that of the list.
+Result<jobspb::Answer> AskGateway(GatewayLink& gateway, std::string method, const std::string& path,
+                                  s3::NamedValues query = {}) {
+  Result<jobspb::Answer> answer = gateway.CallApi(std::move(method), path, std::move(query));
+  if (!answer.ok() ||
+      (!IsTrouble(answer->trouble()) && (path.empty() || !answer->jobs().empty()))) {
+    return answer;
+  }
+  return Status(StatusCode::kFailedPrecondition, answer->trouble().message());
+}
+
+std::string StateWord(const std::string& name) {
+  std::string word = absl::AsciiStrToLower(name);
+  std::ranges::replace(word, '_', '-');
+  return word;
+}
+
+std::string SecondsText(uint64_t millis) {
+  return monitor::Rounded(static_cast<double>(millis) / 1000) + "s";
+}
+
+std::string JobsTable(const google::protobuf::RepeatedPtrField<jobspb::JobInfo>& jobs) {
+  const auto done = [](const jobspb::JobInfo::Progress& progress) {
+    return std::to_string(progress.done()) + "/" + std::to_string(progress.tasks());
+  };
+  TableRows rows = {{"JOB", "STATE", "MAPS", "REDUCES", "SUBMITTED", "TOOK", "OUTPUT", "NAME"}};
+  for (const jobspb::JobInfo& job : jobs) {
+    rows.push_back(
+        {job.id(), StateWord(jobspb::Job::State_Name(job.state())), done(job.maps()),
+         done(job.reduces()),
+         absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(job.submitted()),
+                          absl::UTCTimeZone()),
+         job.ended() == 0 ? "-" : SecondsText(std::max<int64_t>(job.ended() - job.submitted(), 0)),
+         job.output(), job.name().empty() ? "-" : job.name()});
+  }
+  return monitor::Table(rows);
+}
+
+// The job, with all its tasks.
+Result<jobspb::Answer> FetchTasks(GatewayLink& gateway, const std::string& id) {
+  const auto page = [&](int first) {
+    return AskGateway(gateway, "GET", "/" + id + "/tasks", {{"first", std::to_string(first)}});
+  };
+  Result<jobspb::Answer> all = page(0);
+  while (all.ok() && static_cast<uint32_t>(all->tasks_size()) <
+                         all->jobs(0).maps().tasks() + all->jobs(0).reduces().tasks()) {
+    const Result<jobspb::Answer> next = page(all->tasks_size());
+    if (!next.ok()) return next;
+    if (next->tasks().empty()) break;
+    all->mutable_tasks()->MergeFrom(next->tasks());
+  }
+  return all;
+}
+
+TaskIdentity IdentityOf(const jobspb::JobInfo& job, const jobspb::TaskInfo& task,
+                        uint32_t attempt) {
+  TaskIdentity identity;
+  identity.job = job.id();
+  identity.is_map = !task.reduce();
+  identity.index = task.index();
+  identity.attempt = attempt;
+  return identity;
+}
+
+Status ShowJob(GatewayLink& gateway, const std::string& id, const PrintText& print) {
+  using Try = jobspb::TaskInfo::Try;
+  const Result<jobspb::Answer> answer = FetchTasks(gateway, id);
+  if (!answer.ok()) return answer.status();
+  const jobspb::JobInfo& job = answer->jobs(0);
+  TableRows rows = {{"TASK", "ATTEMPT", "STATE", "WORKER", "TOOK", "PROGRESS", "STATUS"}};
+  for (const jobspb::TaskInfo& task : answer->tasks()) {
+    const std::string name = TaskName(IdentityOf(job, task, 0));
+    for (const Try& attempt : task.attempts()) {
+      const int percent = static_cast<int>(100 * attempt.progress());
+      rows.push_back({name, std::to_string(attempt.number()),
+                      StateWord(Try::State_Name(attempt.state())), attempt.worker(),
+                      SecondsText(attempt.millis()),
+                      attempt.state() == Try::RUNNING ? std::to_string(percent) + "%" : "-",
+                      attempt.status().empty() ? "-" : attempt.status()});
+    }
+    if (task.attempts().empty() && job.state() == jobspb::Job::RUNNING) {
+      rows.push_back({name, "-", "waiting", "-", "-", "-", "-"});
+    }
+  }
+  std::string notes;
+  for (const std::string& warning : job.warnings()) notes += "warning: " + warning + "\n";
+  notes += job.trouble().message();
+  print(JobsTable(answer->jobs()) + "\n" + monitor::Table(rows));
+  if (!job.counters().empty()) print("\n" + CountersText(CountersOf(job)));
+  if (!notes.empty()) print("\n");
+  for (const std::string_view line : cairn::Split(notes, '\n')) {
+    if (!line.empty()) print(monitor::Printable(line) + "\n");
+  }
+  return OkStatus();
+}
+
+// `wanted` is empty, or the name of a task or an attempt, or its end from "m_" or "r_" on.
+Status ShowLogs(GatewayLink& gateway, const std::string& id, const std::string& wanted,
+                const PrintText& print) {
+  using Try = jobspb::TaskInfo::Try;
+  const Result<jobspb::Answer> answer = FetchTasks(gateway, id);
+  if (!answer.ok()) return answer.status();
+  const auto names = [&](const std::string& name) {
+    return wanted.empty() || name == wanted ||
+           (name.ends_with("_" + wanted) && (wanted.starts_with("m_") || wanted.starts_with("r_")));
+  };
+  bool known = wanted.empty();
+  for (int n = 0; n < answer->tasks_size(); ++n) {
+    const jobspb::TaskInfo& task = answer->tasks(n);
+    const bool whole_task = names(TaskName(IdentityOf(answer->jobs(0), task, 0)));
+    known |= whole_task;
+    for (const Try& attempt : task.attempts()) {
+      const std::string name = AttemptName(IdentityOf(answer->jobs(0), task, attempt.number()));
+      if (!whole_task && !names(name)) continue;
+      known = true;
+      if (attempt.log_bytes() == 0) continue;
+      const Result<jobspb::Answer> log =
+          AskGateway(gateway, "GET", "/" + id + "/log",
+                     {{"task", std::to_string(n)}, {"attempt", std::to_string(attempt.id())}});
+      if (!log.ok()) return log.status();
+      print("==> " + monitor::Printable(name + " on " + attempt.worker()) + ": " +
+            StateWord(Try::State_Name(attempt.state())) + "\n");
+      print(log->log().data());
+      if (!log->log().data().ends_with('\n')) print("\n");
+    }
+  }
+  if (known) return OkStatus();
+  return {StatusCode::kNotFound,
+          "the job has no task " + Quoted(wanted) + "; see `cairn job ls " + id + "`"};
+}
+
+}  // namespace
+
+Status CheckJobVerb(std::span<const std::string> words) {
+  const std::string& verb = words.front();
+  const std::string command = "`cairn job " + verb + "`";
+  for (const std::string& word : words) {
+    if (word.starts_with('-')) return Invalid(command + " has no flag " + Quoted(word));
+  }
+  if (verb != "ls" && words.size() < 2) return Invalid(command + " needs a job");
+  if (words.size() > (verb == "log" ? 3U : 2U)) return Invalid(command + " has too many words");
+  if (words.size() < 2 || (JobOfText(words[1]) && words[1].find('/') == std::string::npos)) {
+    return OkStatus();
+  }
+  return Invalid(Quoted(words[1]) + " is neither a job's id nor the number at its end");
+}
+
+Status DoJobVerb(GatewayLink& gateway, std::span<const std::string> words, const PrintText& print) {
+  if (words[0] == "log")
+    return ShowLogs(gateway, words[1], words.size() > 2 ? words[2] : "", print);
+  if (words[0] == "ls" && words.size() > 1) return ShowJob(gateway, words[1], print);
+  const bool kills = words[0] == "kill";
+  const Result<jobspb::Answer> answer =
+      kills ? AskGateway(gateway, "DELETE", "/" + words[1]) : AskGateway(gateway, "GET", "");
+  if (!answer.ok()) return answer.status();
+  if (!kills) {
+    print(JobsTable(answer->jobs()));
+    return OkStatus();
+  }
+  const jobspb::JobInfo& job = answer->jobs(0);
+  if (job.state() != jobspb::Job::KILLED) {
+    return {StatusCode::kFailedPrecondition,
+            "the job has " + StateWord(jobspb::Job::State_Name(job.state())) + " already"};
+  }
+  print("killed " + monitor::Printable(job.id()) + "\n");
+  return OkStatus();
+}
+
+Counters CountersOf(const jobspb::JobInfo& job) {
+  Counters counters;
+  for (const jobspb::Counter& named : job.counters()) {
+    // Only a job that has failed for that has too many.
+    (void)counters.Add(named.group(), named.name(), named.value());
+  }
+  return counters;
+}
+
+}  // namespace cairn::jobs

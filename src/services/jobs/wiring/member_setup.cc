@@ -1,0 +1,193 @@
+#include "src/services/jobs/wiring/member_setup.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "proto/cairn/monitor.pb.h"
+#include "src/cluster/monitor/risks.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/common/metrics_text.h"
+#include "src/services/jobs/planner/inquiries.h"
+#include "src/services/jobs/planner/planner.h"
+#include "src/services/jobs/records/records.h"
+#include "src/services/jobs/wiring/hosted_planner.h"
+
+namespace cairn::jobs {
+namespace {
+
+using Shown = cairnpb::Jobs;
+
+// All members get the report each second.
+constexpr int kShownJobs = 12;
+constexpr size_t kShownTasks = 240;  // of all jobs together
+
+Shown::State ShownStateOf(const jobspb::JobInfo& job) {
+  if (job.state() == jobspb::Job::SUCCEEDED) return Shown::SUCCEEDED;
+  if (job.state() == jobspb::Job::FAILED) return Shown::FAILED;
+  if (job.state() == jobspb::Job::KILLED) return Shown::KILLED;
+  return job.maps().running() + job.reduces().running() > 0 ? Shown::RUNNING : Shown::WAITING;
+}
+
+Shown::Job& ShowRecord(const jobspb::Job& record, const Planner& planner, Shown* to) {
+  const jobspb::JobInfo info = InfoOf(record, planner.board(), planner.crew());
+  Shown::Job& job = *to->add_jobs();
+  job.set_id(info.id());
+  job.set_name(monitor::Printable(info.name()));
+  job.set_state(ShownStateOf(info));
+  job.set_submitted_ms(info.submitted());
+  if (HasEnded(record)) job.set_ended_ms(info.ended());
+  job.set_maps(info.maps().tasks());
+  job.set_maps_done(info.maps().done());
+  job.set_reduces(info.reduces().tasks());
+  job.set_reduces_done(info.reduces().done());
+  job.set_progress(job.reduces() == 0 ? info.maps().fraction()
+                                      : (info.maps().fraction() + info.reduces().fraction()) / 2);
+  return job;
+}
+
+// Those that run get room first, and then the others in their order.
+void ShowTasks(const PlannedJob& job, const Crew& crew, size_t room, Shown::Job* to) {
+  std::map<std::pair<bool, uint32_t>, Shown::Task> tasks;
+  for (const auto& [session, worker] : crew.workers()) {
+    for (const auto& [id, attempt] : worker.attempts) {
+      if (!attempt.wanted() || attempt.task().job() != job.record.id() || tasks.size() == room)
+        continue;
+      Shown::Task& task = tasks[{attempt.task().reduce(), attempt.task().index()}];
+      task.add_workers(monitor::Printable(worker.beat.name()));
+      task.set_progress(std::max(task.progress(), attempt.told.progress()));
+    }
+  }
+  for (const bool reduce : {false, true}) {
+    const size_t count = job.stage(reduce).tasks.size();
+    for (uint32_t i = 0; i < count && tasks.size() < room; ++i) tasks.try_emplace({reduce, i});
+  }
+  for (auto& [place, task] : tasks) {
+    const PlannedTask& planned = job.stage(place.first).tasks[place.second];
+    task.set_name((place.first ? "reduce " : "map ") + std::to_string(place.second));
+    task.set_attempts(planned.attempts);
+    if (planned.open()) {
+      task.set_state(planned.running > 0 ? Shown::RUNNING : Shown::WAITING);
+    } else {
+      task.set_state(planned.state == jobspb::Task::DONE ? Shown::SUCCEEDED : Shown::FAILED);
+      task.set_progress(planned.state == jobspb::Task::DONE ? 1 : 0);
+    }
+    if (task.workers().empty() && planned.worker != nullptr) {
+      task.add_workers(monitor::Printable(*planned.worker));
+    }
+    *to->add_tasks() = std::move(task);
+  }
+}
+
+void ShowJobs(const Planner& planner, Shown* to) {
+  const Board& board = planner.board();
+  const size_t room = kShownTasks / std::clamp<size_t>(board.live().size(), 1, kShownJobs);
+  for (const auto& [id, job] : board.live()) {
+    if (job.record.state() != jobspb::Job::RUNNING) continue;
+    to->set_running_jobs(to->running_jobs() + 1);
+    if (to->jobs_size() == kShownJobs) continue;
+    Shown::Job& shown = ShowRecord(job.record, planner, to);
+    if (job.loaded) ShowTasks(job, planner.crew(), room, &shown);
+  }
+  objects::CatalogRecords records(planner.store(), /*waits=*/true);
+  for (auto job = board.by_age().rbegin(); job != board.by_age().rend(); ++job) {
+    jobspb::Job record;
+    if (to->jobs_size() == kShownJobs || !records.Find(keys::Job(job->second), &record)) break;
+    if (record.state() != jobspb::Job::ABANDONED) ShowRecord(record, planner, to);
+  }
+}
+
+void ShowWorkers(const Crew& crew, Shown* to) {
+  for (const auto& [session, live] : crew.workers()) {
+    if (live.beat.slots() == 0) continue;
+    Shown::Worker& worker = *to->add_workers();
+    worker.set_name(monitor::Printable(live.beat.name()));
+    worker.set_slots(live.beat.slots());
+    worker.set_busy_slots(live.BusySlots());
+  }
+  std::sort(to->mutable_workers()->pointer_begin(), to->mutable_workers()->pointer_end(),
+            [](const auto* a, const auto* b) { return a->name() < b->name(); });
+  to->set_counting(crew.counting());
+}
+
+class RunningJobs final : public frontend::Running {
+ public:
+  explicit RunningJobs(const frontend::Process& process)
+      : executor_(process.env.executor), hosted_(executor_, process.host, process.self, {}) {}
+
+  void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
+
+  void Describe(cairnpb::Vitals* vitals) const override {
+    if (hosted_.planner() == nullptr) return;
+    Shown shown;
+    ShowJobs(*hosted_.planner(), &shown);
+    ShowWorkers(hosted_.planner()->crew(), &shown);
+    shown.set_term(hosted_.term().value);
+    if (!shown.jobs().empty() || !shown.workers().empty())
+      *vitals->mutable_jobs() = std::move(shown);
+  }
+
+  void AddMetrics(frontend::MetricsText* page) const override {
+    const Planner* planner = hosted_.planner();
+    if (planner == nullptr) return;
+    uint64_t busy = 0, waiting = 0;
+    for (const auto& [session, worker] : planner->crew().workers()) busy += worker.BusySlots();
+    for (const auto& [id, job] : planner->board().live()) {
+      for (const PlannedStage& stage : job.stages)
+        waiting += stage.fresh.size() + stage.again.size();
+    }
+    const auto gauge = [page](const std::string& name, const char* help, uint64_t value) {
+      page->Gauge("cairn_jobs_" + name, help, static_cast<double>(value));
+    };
+    gauge("running", "Jobs that have not ended", planner->board().live().size());
+    gauge("waiting_tasks", "Tasks that wait for a slot or for maps", waiting);
+    gauge("workers", "Workers that beat", planner->crew().workers().size());
+    gauge("slots", "Slots of all workers", planner->crew().Slots());
+    gauge("busy_slots", "Slots with an attempt", busy);
+    const auto count = [page](const std::string& name, const char* help, uint64_t value) {
+      page->Counter("cairn_jobs_" + name + "_total", help, static_cast<double>(value));
+    };
+    const PlannerCounts& counts = planner->counts();
+    count("attempts", "Attempts that this leader has begun", counts.attempts);
+    count("near_maps", "Attempts of maps on a machine with their input", counts.near_maps);
+    count("second_attempts", "Attempts beside a slow one", counts.second_attempts);
+    count("lost_maps", "Maps that must run again because their files are gone", counts.lost_maps);
+  }
+
+ private:
+  env::Executor& executor_;
+  HostedPlanner hosted_;
+};
+
+class JobsSetup final : public frontend::Setup {
+ public:
+  size_t weight() const override { return 0; }
+  size_t largest_request() const override { return 0; }  // S3's is larger
+  void AddStoreKinds(member::HostOptions& options) const override { AddToStoreKind(options); }
+  void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
+    const Shown& jobs = report.jobs();
+    if (jobs.running_jobs() == 0 || !jobs.workers().empty() || jobs.counting()) return;
+    risks->push_back({"jobs wait, because there is no worker",
+                      "jobs",
+                      {cairnpb::Problem::NOTE, "jobs_no_worker",
+                       monitor::Counted(jobs.running_jobs(), "job waits", "jobs wait") +
+                           ", because there is no worker.",
+                       "Start one with `cairn worker`.", "docs/using/jobs.md#on-a-cluster"}});
+  }
+  Result<std::unique_ptr<frontend::Running>> Start(
+      const frontend::Process& process) const override {
+    return std::unique_ptr<frontend::Running>(std::make_unique<RunningJobs>(process));
+  }
+};
+
+}  // namespace
+
+Result<std::unique_ptr<frontend::Setup>> ConfigureMember(const config::FlagValues&,
+                                                         config::TextOfFile, config::Common*) {
+  return std::unique_ptr<frontend::Setup>(std::make_unique<JobsSetup>());
+}
+
+}  // namespace cairn::jobs
