@@ -59,7 +59,7 @@ struct Commit {
 struct Snapshot {
   Commit commit = {};
   uint64_t size = 0;     // of the file, in bytes
-  uint64_t time_ms = 0;  // of the commit, since 1970; never falls
+  uint64_t time_ms = 0;  // of the commit, since 1970
 
   friend bool operator==(const Snapshot&, const Snapshot&) = default;
 };

@@ -9,6 +9,7 @@
 #include "src/base/wire.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/guard.h"
+#include "src/services/volumes/state/history.h"
 
 namespace cairn::volumes {
 namespace {
@@ -16,6 +17,7 @@ namespace {
 constexpr std::string_view kKeepRecord = "volume/keep";
 constexpr std::string_view kPinsRecord = "volume/pins";
 constexpr size_t kMostPins = 256;
+constexpr uint64_t kMostClockLeadMs = 3'600'000;
 // A block takes about as long as this many small keys.
 constexpr size_t kKeysForABlock = 4;
 
@@ -271,6 +273,12 @@ void Machine::SavePins(apply::Context& context, uint64_t time_ms) {
 
 Status Machine::SetHead(apply::Context& context, uint64_t id, uint64_t size, uint64_t time_ms) {
   Snapshot head{{0, id}, size, std::max(time_ms, head_.time_ms)};
+  // One clock that was far ahead must not stop the history for ever.
+  if (head.time_ms - time_ms > kMostClockLeadMs) {
+    const Result<Snapshot> oldest = OldestCommit(store_);
+    if (!oldest.ok()) return oldest.status();
+    if (oldest->time_ms <= time_ms) head.time_ms = time_ms;
+  }
   if (Status s = upload_ ? DeleteKey(context, kUploadKey) : OkStatus(); !s.ok()) return s;
   if (Status s = PutKey(context, kHeadKey, EncodeHead(head)); !s.ok()) return s;
   head.commit.revision = context.revision();

@@ -1,0 +1,77 @@
+#include "src/services/volumes/api/writer_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+
+namespace cairn::volumes::writer_queue_test {
+namespace {
+
+class WriterQueueTest : public testing::Test {
+ protected:
+  // Sessions are letters.
+  void Acquire(char session, uint64_t tag, bool patient = true) {
+    queue_.Acquire({static_cast<uint64_t>(session), tag}, patient, now_,
+                   [this, session](WriterQueue::Place place) {
+                     told_ += {session, "+?-"[static_cast<size_t>(place)]};
+                   });
+  }
+  void TickAfter(int seconds) { queue_.Tick(now_ = now_ + env::seconds(seconds)); }
+  // "a+" holds, "a?" waits, "a-" is outdated.
+  std::string Told() { return std::exchange(told_, {}); }
+
+  WriterQueue queue_{env::seconds(10)};
+  env::Time now_;
+  std::string told_;
+};
+
+TEST_F(WriterQueueTest, GrantsInOrderAndKeepsPlaces) {
+  Acquire('a', 1);
+  Acquire('b', 1, /*patient=*/false);
+  Acquire('c', 1);
+  Acquire('b', 2);
+  Acquire('a', 2);
+  EXPECT_EQ(Told(), "a+b?a+");
+  queue_.Release({'a', 3}, now_);
+  Acquire('a', 4);
+  queue_.Release({'b', 3}, now_);
+  EXPECT_EQ(Told(), "b+c+");
+}
+
+TEST_F(WriterQueueTest, IgnoresLateMessages) {
+  queue_.Release({'a', 2}, now_);
+  Acquire('a', 1);
+  queue_.Hear({'a', 1}, now_);
+  Acquire('b', 5);
+  queue_.Release({'b', 4}, now_);
+  Acquire('b', 3);
+  Acquire('c', 1);
+  EXPECT_EQ(Told(), "a-b+b-");
+}
+
+TEST_F(WriterQueueTest, DropsSilentWriters) {
+  Acquire('a', 1);
+  Acquire('b', 1, /*patient=*/false);
+  TickAfter(9);
+  queue_.Hear({'a', 1}, now_);
+  Acquire('c', 1);
+  TickAfter(9);
+  Acquire('c', 1);
+  EXPECT_EQ(Told(), "a+b?c?");
+  TickAfter(1);
+  EXPECT_EQ(Told(), "c+");
+}
+
+TEST_F(WriterQueueTest, TakesAHolderBackAndWaitsForAnUpload) {
+  queue_.Hear({'a', 1}, now_);
+  Acquire('b', 1);
+  queue_.SetBlocked(true, now_);
+  queue_.Release({'a', 2}, now_);
+  EXPECT_EQ(Told(), "");
+  queue_.SetBlocked(false, now_);
+  EXPECT_EQ(Told(), "b+");
+}
+
+}  // namespace
+}  // namespace cairn::volumes::writer_queue_test
