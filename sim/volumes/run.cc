@@ -1,0 +1,464 @@
+#include "sim/volumes/run.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+
+#include "sim/cluster.h"
+#include "sim/connection.h"
+#include "sim/nemesis.h"
+#include "sim/volumes/program.h"
+#include "src/services/volumes/wiring/store_kind.h"
+
+namespace cairn::sim::volume {
+namespace {
+
+using env::milliseconds;
+using env::seconds;
+using env::sim::CrashKind;
+using env::sim::Process;
+
+constexpr std::string_view kVolumeName = "shop";
+constexpr GroupId kVolumeGroup{2};
+constexpr env::Duration kLookEvery = milliseconds(100);
+
+// A member's port for clients. It also reports each change of the member's copy.
+class Port final : private member::GroupObserver {
+ public:
+  using Changed = std::function<void(member::GroupMember&)>;
+
+  Port(Process& process, member::Host& host, const etcd::EtcdFrontEndOptions& options,
+       Changed changed)
+      : process_(process), host_(host), changed_(std::move(changed)) {
+    http_ = http::Server::Create(process.env(), HttpOptions());
+    front_end_ = *etcd::EtcdFrontEnd::Make(process.env(), host, *http_, options);
+    CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
+    host.AddObserver(this);
+  }
+  Port(const Port&) = delete;
+  Port& operator=(const Port&) = delete;
+  ~Port() { host_.RemoveObserver(this); }
+
+  etcd::EtcdFrontEnd& front_end() { return *front_end_; }
+
+ private:
+  static http::Options HttpOptions() {
+    http::Options options;
+    options.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
+    options.site_field = etcd::kStoreField;
+    return options;
+  }
+
+  void OnOpened(member::GroupMember& group) override {
+    if (group.id() != kVolumeGroup) return;
+    group.store().observers().commit.Add(this, [this, &group] {
+      if (process_.alive()) changed_(group);
+    });
+  }
+  void OnClosing(member::GroupMember&) override {}
+
+  Process& process_;
+  member::Host& host_;
+  const Changed changed_;
+  std::unique_ptr<http::Server> http_;
+  std::unique_ptr<etcd::EtcdFrontEnd> front_end_;
+};
+
+class VolumesRun {
+ public:
+  VolumesRun(const RunOptions& options, const Settings& settings)
+      : options_(options), settings_(settings), world_(options.seed, options.world) {
+    for (const std::string_view name :
+         {"abandoned uploads", "commits", "compactions", "cuts", "dead programs", "empty commits",
+          "lagging members", "late writes", "moves", "paused programs", "pinned readers", "reads",
+          "refused commits", "unknown outcomes", "waits for the lock"}) {
+      counts_[name] = 0;
+    }
+    const auto adjust = [this](size_t, member::MemberOptions& member) {
+      volumes::AddStoreKind(member, settings_.patch_bytes);
+    };
+    cluster_.SetExtension({adjust, std::bind_front(&VolumesRun::Serve, this),
+                           std::bind_front(&VolumesRun::IsWhole, this)});
+  }
+  VolumesRun(const VolumesRun&) = delete;
+  VolumesRun& operator=(const VolumesRun&) = delete;
+  ~VolumesRun() {
+    for (Guest& guest : guests_) guest.host->Kill(CrashKind::kProcess);
+  }
+
+  const env::sim::World& world() const { return world_; }
+
+  RunResult Go() {
+    if (SetUp() && FaultsPhase() && Heal() && AllWrite() && LockTrial() && LagTrial() &&
+        LateWriteTrial())
+      PinTrial();
+    counts_["abandoned uploads"] = stats_->uploads_abandoned;
+    counts_["empty commits"] = ledger_.empty_commits();
+    RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
+    result.counts = counts_;
+    result.summary =
+        fmt::format("{} s, {} events", result.virtual_time / seconds(1), result.events);
+    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
+    result.summary += "; " + nemesis_.Summary();
+    return result;
+  }
+
+ private:
+  struct Guest {
+    env::sim::Host* host = nullptr;
+    std::optional<Program> program;
+  };
+
+  std::shared_ptr<void> Serve(size_t i, Process& process, member::Host& host) {
+    if (!process.alive()) return nullptr;
+    etcd::EtcdFrontEndOptions options{
+        .self = cluster_.id(i), .speaks = {}, .login = {}, .api = {}, .json_gateway = false};
+    etcd::Limits& limits = options.api.limits;
+    limits.election_timeout = options_.election;
+    limits.request_timeout = etcd::Limits::RequestTimeout(options_.election);
+    auto port = std::make_shared<Port>(process, host, options,
+                                       std::bind_front(&VolumesRun::OnChanged, this));
+    volumes::ServeVolumes(port->front_end(), options.self,
+                          {.tick = milliseconds(100),
+                           .lock_silence = settings_.lock_silence,
+                           .request_timeout = limits.request_timeout,
+                           .trim_every = settings_.keep / 4,
+                           .pin_after = settings_.keep / 5,
+                           .pin_lease = 2 * settings_.keep},
+                          stats_);
+    return port;
+  }
+
+  void OnChanged(member::GroupMember& copy) {
+    const volumes::Machine& machine = volumes::MachineOf(copy);
+    ledger_.OnHead(machine.head());
+    if (!disturbs_ || !machine.upload() || !random_.Chance(0.01)) return;
+    // A deposed leader may have taken the writer for dead, while its parts are on their way.
+    copy.replica().Propose(
+        volumes::CommandOf(volumes::kUndoCommand, {machine.upload()->id, machine.head().time_ms}),
+        copy.env().executor.Now() + seconds(1), [](const auto&) {});
+  }
+
+  bool IsWhole(size_t i) {
+    member::GroupMember* copy = cluster_.member(i, kVolumeGroup);
+    if (copy != nullptr) return copy->whole();
+    const member::Host* host = cluster_.process(i);
+    const placement::StoreRecord* store = host ? host->stores().Find(kVolumeGroup) : nullptr;
+    return store != nullptr && !store->HasCopyOn(cluster_.id(i));
+  }
+
+  // Runs `task` on any member that is up.
+  void OnSomeMember(std::function<void(member::Host&, env::Time deadline)> task) {
+    const size_t i = random_.Below(options_.members);
+    Process* const process = cluster_.host(i).process();
+    if (process == nullptr) return;
+    process->Post([this, i, process, task = std::move(task)] {
+      if (cluster_.member(i) != nullptr) task(*cluster_.process(i), process->Now() + seconds(5));
+    });
+  }
+
+  bool AnyCopy(absl::FunctionRef<bool(member::GroupMember&)> is) {
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = cluster_.member(i, kVolumeGroup);
+      if (copy != nullptr && is(*copy)) return true;
+    }
+    return false;
+  }
+
+  env::Duration Patience() const { return 40 * options_.election + seconds(40); }
+
+  // Calls `done` only now and then. `what` is the violation if the time runs out.
+  bool Until(env::Duration bound, const std::string& what, absl::FunctionRef<bool()> done) {
+    for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
+      world_.RunUntil(world_.now() + kLookEvery, [this] { return !violations_.empty(); });
+      if (violations_.empty() && done()) return true;
+    }
+    if (violations_.empty()) violations_.Report("progress", what);
+    return false;
+  }
+
+  bool SetUp() {
+    for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+    const uint64_t keep_ms = volumes::InMs(settings_.keep);
+    const auto make = [keep_ms](member::Host& host, env::Time deadline) {
+      const auto ignore = [](const auto&) {};
+      if (member::GroupMember* copy = host.Find(kVolumeGroup))
+        return copy->replica().Propose(volumes::CommandOf(volumes::kKeepCommand, {keep_ms}),
+                                       deadline, ignore);
+      host.admin().Create({.name = std::string(kVolumeName),
+                           .kind = std::string(placement::kVolumeKind),
+                           .quota_bytes = -1},
+                          deadline, ignore);
+    };
+    return Until(Patience(), "the volume does not come up", [&] {
+      OnSomeMember(make);
+      return AnyCopy([&](auto& copy) { return volumes::MachineOf(copy).keep_ms() == keep_ms; });
+    });
+  }
+
+  volumes::SessionOptions CalmSession() {
+    volumes::SessionOptions session;
+    session.volume = kVolumeName;
+    for (size_t i = 0, first = random_.Below(options_.members); i < options_.members; ++i)
+      session.endpoints.push_back({Connection::ClientAddress((first + i) % options_.members)});
+    session.sign_of_life = settings_.lock_silence / 5;
+    session.cache_blocks = 2;
+    return session;
+  }
+
+  volumes::SessionOptions AnySession() {
+    volumes::SessionOptions session = CalmSession();
+    session.timeout = milliseconds(OneOf(random_, {200, 600, 5000}));
+    session.silence = milliseconds(OneOf(random_, {300, 1500}));
+    session.max_stale = milliseconds(OneOf(random_, {0, 0, 0, 200}));
+    session.cache_blocks = OneOf<size_t>(random_, {4, 64});
+    session.part_bytes = OneOf<size_t>(random_, {1, 100, 9000});
+    return session;
+  }
+
+  void Launch(Guest& guest, const volumes::SessionOptions& session, void (Program::*first)()) {
+    guest.host->Start([this, &guest, session, first](Process& process) {
+      process.OnDeath([&guest] { guest.program.reset(); });
+      const Program::Setting setting{
+          options_, ledger_, violations_, counts_,
+          std::bind_front(&VolumesRun::OnCommitting, this, std::ref(*guest.host))};
+      guest.program.emplace(process, setting, session);
+      if (first != nullptr) (*guest.program.*first)();
+    });
+  }
+
+  Guest& AddGuest(const volumes::SessionOptions& session, void (Program::*first)()) {
+    Guest& guest = guests_.emplace_back();
+    guest.host = &world_.AddHost("c" + std::to_string(guests_.size()));
+    Launch(guest, session, first);
+    return guest;
+  }
+
+  static bool IsIdle(const Guest& guest) { return !guest.program || guest.program->idle(); }
+
+  // Gives an idle program a transaction.
+  static void Order(Guest& guest, std::function<void(Program&)> order) {
+    guest.host->process()->Post([&guest, order = std::move(order)] { order(*guest.program); });
+  }
+
+  bool FaultsPhase() {
+    for (size_t n = 0; n < options_.clients; ++n) AddGuest(AnySession(), &Program::Work);
+    nemesis_.Start();
+    disturbs_ = options_.AnyFault();
+    const env::Time end = world_.now() + options_.safety_phase;
+    return Until(options_.safety_phase + seconds(1), "", [&] {
+      Guest& guest = guests_[random_.Below(guests_.size())];
+      if (guest.host->observed() == nullptr) Launch(guest, AnySession(), &Program::Work);
+      if (disturbs_ && random_.Chance(0.05)) Disturb(*guest.host);
+      if (settings_.moves && random_.Chance(0.03)) Move();
+      return world_.now() >= end;
+    });
+  }
+
+  // A fault at a random moment hardly ever hits a commit.
+  void OnCommitting(env::sim::Host& host, size_t blocks) {
+    if (std::exchange(hold_next_commit_, false)) {
+      for (size_t i = 0; i < options_.members; ++i) world_.network().Block(host, cluster_.host(i));
+    }
+    if (!disturbs_ || !random_.Chance(blocks > 4 ? 0.3 : 0.08)) return;
+    const env::Duration delay = env::sim::Upto(random_, 2 * options_.world.network.latency_max);
+    world_.After(random_.Chance(0.5) ? env::Duration(0) : delay, [this, &host] { Disturb(host); });
+  }
+
+  void Disturb(env::sim::Host& host) {
+    Process* const process = host.process();
+    if (process == nullptr || process->paused()) return;
+    const env::Duration length = env::sim::Upto(random_, milliseconds(1500));
+    switch (random_.Below(5)) {
+      case 0:
+        ++counts_["dead programs"];
+        return host.Kill(OneOf(random_, {CrashKind::kProcess, CrashKind::kPower}));
+      case 1:
+        ++counts_["paused programs"];
+        process->Pause();
+        return world_.After(length, [&host] {
+          if (host.process() != nullptr) host.process()->Resume();
+        });
+      case 2:
+        for (size_t i = 0; i < options_.members; ++i)
+          world_.network().ResetBetween(host, cluster_.host(i));
+        return;
+      default:
+        return HoldBack(host, /*answers=*/random_.Chance(0.5), length);
+    }
+  }
+
+  // What is held back still arrives afterwards, perhaps long after its sender has given up.
+  void HoldBack(env::sim::Host& program, bool answers, env::Duration length) {
+    for (size_t i = 0; i < options_.members; ++i) {
+      env::sim::Host* from = answers ? &cluster_.host(i) : &program;
+      env::sim::Host* to = answers ? &program : &cluster_.host(i);
+      world_.network().Block(*from, *to);
+      world_.After(env::sim::Upto(random_, length),
+                   [this, from, to] { world_.network().Unblock(*from, *to); });
+    }
+  }
+
+  void Move() {
+    member::Where where;
+    for (size_t i = 0, first = random_.Below(options_.members), n = random_.Between(2, 3); i < n;
+         ++i)
+      where.members.push_back(cluster_.id((first + i) % options_.members));
+    OnSomeMember([this, where](member::Host& host, env::Time deadline) {
+      host.admin().Move(std::string(kVolumeName), where, deadline,
+                        [this](const auto& moved) { counts_["moves"] += moved.ok() ? 1 : 0; });
+    });
+  }
+
+  bool Heal() {
+    nemesis_.Heal();
+    disturbs_ = false;
+    for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset({});
+    const auto rests = [](member::GroupMember& copy) {
+      return copy.serves() && !copy.record().moving() && !volumes::MachineOf(copy).upload();
+    };
+    return Until(Patience(), "a program, a move or an upload does not come to an end", [&] {
+      for (Guest& guest : guests_) {
+        if (guest.program) guest.program->Stop();
+      }
+      return std::ranges::all_of(guests_, IsIdle) && cluster_.CaughtUp() &&
+             !AnyCopy([&](auto& copy) { return !rests(copy); });
+    });
+  }
+
+  // Each program must get a commit through while the others try too. Then each reads all blocks.
+  bool AllWrite() {
+    std::vector<Guest*> left = {&AddGuest(CalmSession(), &Program::Write)};
+    for (size_t n = 1; n < options_.clients; ++n)
+      left.push_back(&AddGuest(CalmSession(), &Program::Write));
+    const bool wrote = Until(Patience(), "without faults, a writer gets no commit through", [&] {
+      std::erase_if(left, [](Guest* g) { return IsIdle(*g) && g->program->last().ok(); });
+      for (Guest* guest : left) {
+        if (IsIdle(*guest)) Order(*guest, &Program::Write);
+      }
+      return left.empty();
+    });
+    if (!wrote) return false;
+    for (Guest& guest : guests_) {
+      if (guest.program) Order(guest, &Program::ReadAll);
+    }
+    return Until(Patience(), "a reader does not come to an end",
+                 [this] { return std::ranges::all_of(guests_, IsIdle); });
+  }
+
+  // The lock of a program that has died must be free long before its silence is noticed.
+  bool LockTrial() {
+    if (settings_.lock_silence < seconds(4)) return true;
+    Guest& holder = AddGuest(CalmSession(), &Program::HoldLock);
+    if (!Until(Patience(), "nobody gets the lock", [&] { return holder.program->locked(); }))
+      return false;
+    holder.host->Kill(CrashKind::kProcess);
+    const Guest& next = AddGuest(CalmSession(), &Program::Write);
+    return Until(settings_.lock_silence * 3 / 4, "the lock outlives the stream of its holder",
+                 [&] { return IsIdle(next); });
+  }
+
+  bool AwaitIdle(const Guest& guest) {
+    return Until(Patience(), "a program does not come to an end", [&] { return IsIdle(guest); });
+  }
+
+  // The members with a copy, the leader first.
+  std::vector<size_t> Copies() {
+    std::vector<size_t> copies;
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = cluster_.member(i, kVolumeGroup);
+      if (copy == nullptr) continue;
+      copies.insert(copy->replica().leader() == cluster_.id(i) ? copies.begin() : copies.end(), i);
+    }
+    return copies;
+  }
+
+  volumes::SessionOptions HastySession(size_t first, size_t second) {
+    volumes::SessionOptions session = CalmSession();
+    session.endpoints = {{Connection::ClientAddress(first)}, {Connection::ClientAddress(second)}};
+    session.silence = milliseconds(300);
+    return session;
+  }
+
+  // A reader loses its member, and goes on at one that lacks its snapshot.
+  bool LagTrial() {
+    const std::vector<size_t> copies = Copies();
+    if (copies.size() < 3 || random_.Chance(0.5)) return true;
+    const size_t ahead = copies.front(), behind = copies.back();
+    for (const size_t i : copies) {
+      if (i != behind) world_.network().Block(cluster_.host(i), cluster_.host(behind));
+    }
+    if (!AwaitIdle(AddGuest(HastySession(ahead, ahead), &Program::Write))) return false;
+    Guest& reader = AddGuest(HastySession(ahead, behind), nullptr);
+    Order(reader,
+          [](Program& program) { program.ReadSlowly(milliseconds(400), milliseconds(10)); });
+    world_.RunFor(kLookEvery);
+    world_.network().Block(cluster_.host(ahead), *reader.host);
+    world_.After(seconds(1), [this] { world_.network().HealAll(); });
+    ++counts_["lagging members"];
+    world_.RunFor(seconds(1));
+    return AwaitIdle(reader);
+  }
+
+  // A Write is held back until its program has given up, and has looked through another member.
+  bool LateWriteTrial() {
+    const std::vector<size_t> copies = Copies();
+    if (random_.Chance(0.5)) return true;
+    volumes::SessionOptions session = HastySession(copies.front(), copies.back());
+    session.timeout = seconds(1);
+    hold_next_commit_ = true;
+    Guest& writer = AddGuest(session, &Program::Write);
+    if (!AwaitIdle(writer)) return false;
+    hold_next_commit_ = false;
+    counts_["late writes"] += writer.program->last().outcome_unknown() ? 1 : 0;
+    world_.network().Unblock(*writer.host, cluster_.host(copies.back()));
+    Order(writer, &Program::ReadAll);
+    if (!AwaitIdle(writer)) return false;
+    world_.network().HealAll();
+    world_.RunFor(milliseconds(500));
+    return violations_.empty();
+  }
+
+  // A reader keeps its snapshot for longer than the history, while a writer goes on.
+  void PinTrial() {
+    const env::Duration keep = settings_.keep;
+    const auto is_compacted = [](auto& copy) { return copy.store().compacted_revision() > 0; };
+    counts_["compactions"] += AnyCopy(is_compacted) ? 1 : 0;
+    if (keep < seconds(2)) return;
+    Guest& writer = AddGuest(CalmSession(), nullptr);
+    Guest& reader = AddGuest(CalmSession(), nullptr);
+    Order(reader, [keep](Program& program) { program.ReadSlowly(3 * keep, keep / 10); });
+    const bool ended = Until(Patience(), "a slow reader does not come to an end", [&] {
+      if (IsIdle(writer) && random_.Chance(0.3)) Order(writer, &Program::Write);
+      return IsIdle(reader);
+    });
+    if (!ended) return;
+    if (const Status& status = reader.program->last(); !status.ok())
+      violations_.Report("pins", "without faults, a slow reader gets " + status.ToString());
+    const auto is_pinned = [](auto& copy) { return !volumes::MachineOf(copy).pins().empty(); };
+    counts_["pinned readers"] += AnyCopy(is_pinned) ? 1 : 0;
+  }
+
+  const RunOptions& options_;
+  const Settings settings_;
+  Counts counts_;
+  Violations violations_;
+  Ledger ledger_{violations_};
+  const std::shared_ptr<volumes::VolumeStats> stats_ = std::make_shared<volumes::VolumeStats>();
+  env::sim::World world_;
+  Random random_ = world_.random().Fork();
+  Cluster cluster_{world_, options_, violations_};
+  Nemesis nemesis_{world_, cluster_, options_};
+  std::deque<Guest> guests_;
+  bool disturbs_ = false, hold_next_commit_ = false;
+};
+
+}  // namespace
+
+RunResult RunVolumes(const RunOptions& options, const Settings& settings, bool log) {
+  return RunWithLog<VolumesRun>(options, log, settings);
+}
+
+}  // namespace cairn::sim::volume
