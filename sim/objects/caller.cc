@@ -1,10 +1,22 @@
 #include "sim/objects/caller.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "sim/options.h"
 
 namespace cairn::sim::bucket {
+
+std::vector<std::string> Elements(std::string_view xml, std::string_view name) {
+  const std::string open = fmt::format("<{}>", name);
+  std::vector<std::string> texts;
+  for (size_t at = xml.find(open); at != std::string_view::npos; at = xml.find(open, at)) {
+    at += open.size();
+    texts.emplace_back(xml.substr(at, xml.find('<', at) - at));
+  }
+  return texts;
+}
 
 Caller::Caller(env::sim::Process& process)
     : process_(process),

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "src/env/sim/process.h"
 #include "src/services/s3/protocol/client.h"
@@ -16,6 +17,9 @@ inline constexpr std::string_view kSecret = "simulated-secret-simulated-secret-0
 inline constexpr std::string_view kBucket = "bucket";
 
 inline env::Address GatewayOf(size_t member) { return {"m" + std::to_string(member) + ":9000"}; }
+
+// The texts of all elements of this name.
+std::vector<std::string> Elements(std::string_view xml, std::string_view name);
 
 class Caller final : private env::StreamHandler {
  public:

@@ -14,17 +14,6 @@ using s3::ClientAnswer;
 
 std::string PathOf(const std::string& key) { return fmt::format("/{}/{}", kBucket, key); }
 
-// The texts of all elements of this name.
-std::vector<std::string> Elements(std::string_view xml, std::string_view name) {
-  const std::string open = fmt::format("<{}>", name);
-  std::vector<std::string> texts;
-  for (size_t at = xml.find(open); at != std::string_view::npos; at = xml.find(open, at)) {
-    at += open.size();
-    texts.emplace_back(xml.substr(at, xml.find('<', at) - at));
-  }
-  return texts;
-}
-
 std::string Element(std::string_view xml, std::string_view name) {
   const std::vector<std::string> texts = Elements(xml, name);
   return texts.empty() ? "" : texts[0];

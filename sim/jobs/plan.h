@@ -1,0 +1,51 @@
+// Plan: one job of a run, with all that goes wrong in it on purpose, and the check of its outcome.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <string>
+
+#include "proto/cairn/jobs.pb.h"
+#include "sim/checkers/violations.h"
+#include "src/services/jobs/core/testing/random_job.h"
+
+namespace cairn::sim::batch {
+
+using Files = std::map<std::string, std::string>;  // by name
+
+// What a doomed job's mapper says.
+inline constexpr std::string_view kDoom = "broken on purpose";
+
+struct Plan {
+  enum class Kind {
+    kPlain,
+    kCompressed,
+    kPoisoned,      // some records kill the mapper, and are skipped
+    kLarge,         // its transfers take several steps
+    kRandomMapper,  // each run of a map has another output
+    kDoomed,
+  };
+
+  // `buffers` are those of the workers.
+  static Plan Draw(size_t number, const jobs::Buffers& buffers, Random& random);
+
+  // Keys in the bucket.
+  std::string Folder() const { return "j" + std::to_string(number) + "/"; }
+  std::string OutputPrefix() const { return Folder() + "out/"; }
+  jobs::Properties AllProperties() const;
+
+  // `output` has the names below OutputPrefix.
+  void Check(const jobspb::JobInfo& info, Files output, Violations& violations) const;
+
+  size_t number = 0;
+  Kind kind = Kind::kPlain;
+  jobs::RandomJob job;
+  std::string shipped;  // the contents of a shipped file; empty: there is none
+  bool flaky = false;   // some attempts fail
+  bool slow = false;    // programs take time, and some of them very much
+  bool changes_input = false;
+  bool killed = false;
+  std::map<std::string, int> failures;  // that flaky programs have had, by task
+};
+
+}  // namespace cairn::sim::batch

@@ -1,0 +1,199 @@
+// The simulator's runs with jobs: `./x sim --jobs` (docs/internals/testing.md).
+#include "sim/workload.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+#include "sim/jobs/crew.h"
+#include "sim/objects/store_run.h"
+#include "src/env/sim/loops.h"
+#include "src/services/jobs/api/api.h"
+#include "src/services/jobs/records/records.h"
+#include "src/services/jobs/wiring/hosted_planner.h"
+#include "src/services/s3/wiring/hosted_gateway.h"
+
+namespace cairn::sim::batch {
+namespace {
+
+constexpr base::MutationInfo kMutations[] = {
+    {"jobs-line-lost-at-edge", "a line at the edge of a split belongs to neither side"},
+    {"jobs-loser-counts", "the counters of a refused attempt are added"},
+    {"jobs-mixed-map-runs", "reducers go on although a map's second run has another output"},
+    {"jobs-output-before-end", "the output is published before all reduces are done"},
+    {"jobs-two-attempts-accepted", "a second result of a task is accepted"},
+};
+
+struct Settings {
+  bucket::StoreSettings store;
+  CrewSettings crew;
+  jobs::Buffers buffers;
+  env::Duration silent_after;
+};
+
+Settings SettingsOf(const RunOptions& options) {
+  Random random(options.seed ^ 0x6a6f62);
+  Settings settings{.store = bucket::StoreSettings::Draw(random),
+                    .crew = {.workers = random.Between(2, 4),
+                             .slots = OneOf<uint32_t>(random, {1, 3, 6}),
+                             .fault_gap_max = env::milliseconds(OneOf(random, {1000, 3000})),
+                             .step_chance = OneOf(random, {0.002, 0.01})},
+                    .buffers = jobs::MakeRandomJob(random).buffers,
+                    // Either this or the end of its session tells first that a worker is gone.
+                    .silent_after = 2 * options.election + env::seconds(OneOf(random, {0, 3}))};
+  settings.buffers.buffer_bytes = std::max<size_t>(settings.buffers.buffer_bytes, 50);
+  if (random.Chance(0.4)) settings.buffers = {.sort_bytes = 1 << 20, .buffer_bytes = 32 << 10};
+  return settings;
+}
+
+class JobsRun : public bucket::StoreRun {
+ public:
+  JobsRun(const RunOptions& options, const Settings& settings)
+      : StoreRun(
+            options, settings.store,
+            {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
+             "faults of workers", "jobs", "jobs that skipped", "killed jobs", "refused reports",
+             "repeated maps", "repeated reduces", "setbacks", "shipped files"}),
+        settings_(settings),
+        shared_{options, violations_, counts_, settings.buffers},
+        crew_(world_, shared_, settings.crew, std::bind_front(&JobsRun::Leader, this)) {
+    Extend([](size_t, member::MemberOptions& member) { jobs::AddToStoreKind(member); },
+           std::bind_front(&JobsRun::Serve, this));
+  }
+  ~JobsRun() { EndGuests(); }
+
+  RunResult Go() {
+    catalogpb::AccessKey key;
+    key.set_jobs(true);
+    if (Start(key) && StartWorkers() && FaultsPhase() && ProgressPhase()) RestPhase();
+    return Report();
+  }
+
+ private:
+  struct Served {
+    std::optional<jobs::HostedPlanner> planner;
+    std::unique_ptr<s3::HostedGateway> gateway;
+  };
+
+  std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
+    if (!process.alive()) return nullptr;
+    env::sim::SimLoops loops(process);
+    s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}};
+    options.gateway.pin_after = settings_.store.trash_time / 2;
+    // However many faults there are, a job must succeed once they have ended.
+    options.gateway.own_paths = {jobs::ApiPath({.max_setbacks = 100'000})};
+    auto served = std::make_shared<Served>();
+    served->gateway = *s3::HostedGateway::Make(loops, host, std::move(options));
+    served->planner.emplace(process, host, cluster_.id(i),
+                            jobs::PlannerOptions{.hold = options_.election * 3 / 4,
+                                                 .grace = options_.election,
+                                                 .silent_after = settings_.silent_after,
+                                                 .slow_after = env::milliseconds(300)});
+    return served;
+  }
+
+  env::sim::Host* Leader() {
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = cluster_.member(i, group_);
+      if (copy != nullptr && copy->replica().leader() == cluster_.id(i)) return &cluster_.host(i);
+    }
+    return nullptr;
+  }
+
+  bool StartWorkers() {
+    const objects::NodeOptions member = NodeOptionsOf(0);
+    objects::RemoteOptions remote{.port = member.port, .session = member.session};
+    for (size_t i = 0; i < options_.members; ++i) {
+      remote.token.members.push_back(NodeOptionsOf(i).listen.front());
+    }
+    const auto start = [&](const bucket::Records& records) {
+      remote.token.key = {cluster_id_, records.state.store_id(), records.state.secret()};
+      crew_.Start(remote);
+      return true;
+    };
+    return Until(Patience(), start) || Stalls("liveness", "no member has all records");
+  }
+
+  bool FaultsPhase() {
+    for (size_t n = 0; n < options_.clients; ++n) {
+      std::optional<Submitter>& user = submitters_.emplace_back();
+      world_.AddHost("c" + std::to_string(n)).Start([this, &user](env::sim::Process& process) {
+        process.OnDeath([&user] { user.reset(); });
+        user.emplace(process, shared_).Next();
+      });
+    }
+    nemesis_.Start();
+    Until(options_.safety_phase, [](const bucket::Records&) { return false; });
+    return violations_.empty();
+  }
+
+  bool ProgressPhase() {
+    nemesis_.Heal();
+    crew_.Heal();
+    for (std::optional<Submitter>& user : submitters_) user->Stop();
+    const auto busy = [this] {
+      return std::ranges::find_if(submitters_, [](const auto& user) { return !user->idle(); });
+    };
+    if (Until(Patience(), [&](const bucket::Records&) { return busy() == submitters_.end(); })) {
+      return true;
+    }
+    return Stalls("liveness", busy() == submitters_.end()
+                                  ? "no member has all records"
+                                  : "without faults, " + (*busy())->Describe());
+  }
+
+  // Ended jobs keep their logs for a day. After that, only objects may own bytes.
+  void RestPhase() {
+    std::string left;
+    const auto no_files = [&](const bucket::Records&) { return (left = crew_.Leftover()).empty(); };
+    if (!Until(Patience(), no_files)) return void(Stalls("rest", "a worker keeps " + left));
+    std::chrono::hours skipped{0};
+    const auto no_jobs = [&](const bucket::Records&) {
+      // A job whose submission was given up ends only now, and is then kept too.
+      skipped += std::chrono::hours(25);
+      for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset(skipped);
+      const Result<std::vector<jobspb::Job>> kept = jobs::ReadJobs(store().store());
+      left = kept.ok() && !kept->empty() ? kept->front().ShortDebugString() : "";
+      return kept.ok() && kept->empty();
+    };
+    if (!Until(Patience(), no_jobs)) return void(Stalls("rest", "the store keeps " + left));
+    AwaitRest([](const bucket::Records&) {});
+  }
+
+  const Settings settings_;
+  Shared shared_;
+  Crew crew_;
+  std::deque<std::optional<Submitter>> submitters_;
+};
+
+void Adapt(RunOptions* o) {
+  Random random(o->seed ^ 0x6a6f6273);
+  o->clients = random.Between(5, 10);
+  bucket::AdaptToStore(o, random);
+  // A job takes many round trips, and workers have faults of their own.
+  o->fault_gap_max *= 2;
+}
+
+std::string Describe(const RunOptions& options) {
+  const Settings s = SettingsOf(options);
+  const env::Duration ms = env::milliseconds(1);
+  return fmt::format("{} workers with {} slots, silent after {} ms, buffers of {} bytes",
+                     s.crew.workers, s.crew.slots, s.silent_after / ms, s.buffers.buffer_bytes);
+}
+
+RunResult RunSeed(const RunOptions& options, bool log) {
+  return RunWithLog<JobsRun>(options, log, SettingsOf(options));
+}
+
+constexpr Workload kWorkload{.name = "jobs",
+                             .help = "random jobs, with gateways, the planner and workers",
+                             .adapt = Adapt,
+                             .describe = Describe,
+                             .run = RunSeed,
+                             .runs_for_coverage = 10,
+                             .mutations = kMutations};
+const bool kAdded = AddWorkload(kWorkload);
+
+}  // namespace
+}  // namespace cairn::sim::batch
