@@ -46,10 +46,10 @@ def bash(commands: list[Command]) -> str:
 
     cases = [case("'help help'", [command.name for command in commands], files=False)]
     for command in commands:
-        flags = [f"--{flag.name}" for flag in command.flags]
+        flags = [flag.written() for flag in command.flags]
         if command.verbs():
             cases.append(case(f"'{command.name} {command.name}'", command.verbs() + flags, files=False))
-        cases += [case(f"'{command.name} --{flag.name}'", flag.choices, flag.takes_path)
+        cases += [case(f"'{command.name} {flag.written()}'", flag.choices, flag.takes_path)
                   for flag in command.flags if flag.takes_value]
         cases.append(case(f"'{command.name} '*", flags, command.takes_file()))
     return BASH % "\n".join(cases)
@@ -58,9 +58,9 @@ def bash(commands: list[Command]) -> str:
 def zsh_argument(flag: Flag) -> str:
     text = re.sub(r"([\[\]\\:])", r"\\\1", flag.text)
     if not flag.takes_value:
-        return f"--{flag.name}[{text}]"
+        return f"{flag.written()}[{text}]"
     action = "_files" if flag.takes_path else f"({' '.join(flag.choices)})" if flag.choices else " "
-    return f"--{flag.name}=[{text}]:value:{action}"
+    return f"{flag.written()}{'=' if flag.dashes == '--' else ''}[{text}]:value:{action}"
 
 
 def zsh(commands: list[Command]) -> str:
@@ -86,5 +86,5 @@ def fish(commands: list[Command]) -> str:
             rules.append(["-n", f"{within[1]}; and not __fish_seen_subcommand_from {verbs}", "-a", verbs])
         for flag in command.flags:
             value = ["-rF"] if flag.takes_path else ["-xa", " ".join(flag.choices)] if flag.takes_value else []
-            rules.append([*within, "-l", flag.name, *value, "-d", flag.text])
+            rules.append([*within, "-l" if flag.dashes == "--" else "-o", flag.name, *value, "-d", flag.text])
     return "".join(f"complete -c cairn {shlex.join(rule)}\n" for rule in rules)

@@ -25,6 +25,10 @@ class Flag:
     takes_value: bool
     takes_path: bool
     choices: list[str]
+    dashes: str  # Hadoop's options have one
+
+    def written(self) -> str:
+        return self.dashes + self.name
 
 
 @dataclasses.dataclass
@@ -70,12 +74,13 @@ def read_flags(blocks: list[Item | Paragraph], with_defaults: bool) -> list[Flag
             break
         if not isinstance(block, Item) or not block.term.startswith("-"):
             continue
-        for name, value in re.findall(r"--([a-z0-9-]+)(?:[= ]([^-\s]\S*))?", block.term):
+        pattern = r"(--)([a-z0-9-]+)" if "--" in block.term else r"^(-)([A-Za-z]+)"
+        for dashes, name, value in re.findall(pattern + r"(?:[= ]([^-\s]\S*))?", block.term):
             takes_value = value not in ("true", "false") if with_defaults else bool(value)
-            takes_path = value.rstrip(",") in ("DIR", "FILE") or name.endswith(("-dir", "-file", "disk"))
+            takes_path = value.rstrip(",") in ("DIR", "FILE", "PATH") or name.endswith(("-dir", "-file", "disk"))
             listed = re.fullmatch(r"([\w.]+, )*[\w.]+ or [\w.]+", first_clause(block.text))
             choices = re.split(", | or ", listed[0]) if listed else []
-            flags.append(Flag(name, first_clause(block.text), takes_value, takes_path, choices))
+            flags.append(Flag(name, first_clause(block.text), takes_value, takes_path, choices, dashes))
     return flags
 
 

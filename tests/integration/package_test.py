@@ -110,6 +110,7 @@ class Contents(unittest.TestCase):
         for name, flags in flags_by_command().items():
             self.assertLessEqual(flags, complete(name, "--"), name)
         self.assertEqual(complete("verify", "--"), {"--data-dir", "--wal-dir"})
+        self.assertLessEqual({"-input", "-mapper"}, complete("job", "run", "-"))
 
     def test_bash_completes(self):
         script = """. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
