@@ -51,6 +51,7 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
+  endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
   endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
@@ -445,6 +446,11 @@ cmd_endurance() {
     packages sqlite3
     build release cairn cairn-sqlite
     exec /usr/bin/python3 -B tests/integration/volumes_faults.py "$@"
+  fi
+  if [ "${1:-}" = --jobs ]; then
+    shift
+    build release cairn
+    exec python3 -B tests/integration/jobs_endurance.py "$@"
   fi
   if [ "${1:-}" = --s3 ]; then
     shift

@@ -50,7 +50,9 @@ def hash_of(data, start):
 
 def number_of(field):
     sign, whole, fraction = re.match(rb"(-?)(\d*)(?:\.(\d*))?", field).groups(b"")
-    return fractions.Fraction(f"{sign.decode()}0{whole.decode()}.{fraction.decode()}0")
+    number = fractions.Fraction(f"{sign.decode()}0{whole.decode()}.{fraction.decode()}0")
+    # In Hadoop, other text counts as zero, and is ordered by its first byte.
+    return number, b"" if number else field[:1] or b"0"
 
 
 class RandomJob:
