@@ -4,6 +4,7 @@
 import itertools
 import json
 import re
+import shutil
 import signal
 import unittest
 
@@ -109,6 +110,7 @@ class Jobs(unittest.TestCase):
         log = self.expect(0, "_m_000000_1 on w1: failed", "log", job).stdout
         self.assertEqual(log.count("secret 1\n"), 2)
         self.assertEqual(self.expect(0, "", "log", job.split("_")[-1], "m_000000_0").stdout.count("secret 1\n"), 1)
+        self.assertRegex(self.expect(0, "status 7", "ls", job).stdout, r"failed +0/1 +0/1")
         self.expect(1, "failed already", "kill", job)
         self.assertNotIn("secret", self.member.get("/status/report")[1])
 
@@ -176,6 +178,33 @@ class Jobs(unittest.TestCase):
                                              ".every((e) => e.scrollWidth <= e.clientWidth)"), f"it fits into {width}")
             self.assertEqual(browser.errors(), [])
         self.assertEqual(json.loads(self.member.get("/status/report")[1])["jobs"]["jobs"][0]["id"], job)
+
+
+class Restores(unittest.TestCase):
+    def test_a_job_of_a_backup_goes_on(self):
+        with JobsCluster(1, workers=1) as cluster:
+            [member], [worker], s3 = cluster.members, cluster.workers, cluster.client()
+            file, lines = cluster.folder / "backup.cairn", b"key\tvalue\n" * 1000
+            worker.terminate()
+            s3.put("bucket").ok()
+            s3.put("bucket/in", lines).ok()
+            job = cluster.job("run", "-input", "s3://bucket/in", "-output", "s3://bucket/out", "-background").stdout
+            s3.delete("bucket/in").ok()
+            self.assertEqual(cluster.cairn("backup", file).returncode, 0)
+            self.assertEqual(cluster.job("kill", job.strip()).returncode, 0)
+
+            member.kill()
+            shutil.rmtree(member.data_dir)
+            own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+            self.assertEqual(run_cairn("restore", file, *own).returncode, 0)
+            member.start()
+            cluster.wait_whole()
+            worker.token.unlink()
+            cluster.add_token(worker)
+            worker.start()
+            wait_for(lambda: "succeeded" in cluster.job("ls").stdout, "the job succeeds", explain=cluster.logs)
+            self.assertEqual(s3.read("bucket/out/part-00000"), lines)
+            self.assertTrue(cluster.objects()["frozen"])
 
 
 if __name__ == "__main__":

@@ -1,5 +1,7 @@
 #include "src/services/jobs/api/api.h"
 
+#include <algorithm>
+#include <charconv>
 #include <memory>
 #include <string>
 #include <utility>
@@ -9,13 +11,16 @@
 #include "src/services/jobs/api/submitter.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/s3/gateway/document.h"
-#include "src/services/s3/protocol/encoding.h"
 
 namespace cairn::jobs {
 namespace {
 
+// 0 if it is not a number. The ids of attempts use all 64 bits.
 uint64_t NumberOf(const s3::Call& call, std::string_view parameter) {
-  return s3::ParseNumber(call.request().Query(parameter).value_or("")).value_or(0);
+  const std::string_view text = call.request().Query(parameter).value_or("");
+  uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
 }
 
 uint32_t TaskNumberOf(const s3::Call& call, std::string_view parameter) {

@@ -120,7 +120,7 @@ void Crew::Release(LiveAttempt& attempt, Standing standing) {
 
 void Crew::Assign(LiveWorker& worker, PlannedJob& job, bool reduce, uint32_t index) {
   PlannedTask& task = job.stage(reduce).tasks[index];
-  const uint64_t id = executor_.random().Next() | 1;
+  const uint64_t id = executor_.random().Next() | uint64_t{1} << 63;
   LiveAttempt& attempt = worker.attempts[id];
   attempt.standing = Standing::kWanted;
   attempt.began = executor_.Now();

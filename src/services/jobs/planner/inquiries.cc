@@ -19,7 +19,8 @@ jobspb::JobInfo::Progress ProgressOf(const jobspb::Job& record, bool reduce, con
   const jobspb::Stage& stage = StageOf(record, reduce);
   jobspb::JobInfo::Progress progress;
   progress.set_tasks(stage.tasks());
-  progress.set_done(stage.done());
+  // A task that has made the job fail is not done.
+  progress.set_done(stage.done() - (record.state() == jobspb::Job::FAILED ? stage.given_up() : 0));
   progress.set_given_up(stage.given_up());
   const auto live = board.live().find(record.id());
   float begun = 0;

@@ -23,6 +23,7 @@ using Shown = cairnpb::Jobs;
 
 // All members get the report each second.
 constexpr int kShownJobs = 12;
+constexpr int kShownWithEnded = 5;
 constexpr size_t kShownTasks = 240;  // of all jobs together
 
 Shown::State ShownStateOf(const jobspb::JobInfo& job) {
@@ -95,7 +96,7 @@ void ShowJobs(const Planner& planner, Shown* to) {
   objects::CatalogRecords records(planner.store(), /*waits=*/true);
   for (auto job = board.by_age().rbegin(); job != board.by_age().rend(); ++job) {
     jobspb::Job record;
-    if (to->jobs_size() == kShownJobs || !records.Find(keys::Job(job->second), &record)) break;
+    if (to->jobs_size() >= kShownWithEnded || !records.Find(keys::Job(job->second), &record)) break;
     if (record.state() != jobspb::Job::ABANDONED) ShowRecord(record, planner, to);
   }
 }
