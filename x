@@ -433,6 +433,7 @@ cmd_bench() {
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
   case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac
   case " $* " in *" --sqlite "* | *" --page"*) packages sqlite3 postgresql go-dqlite ;; esac
+  case " $* " in *" --jobs "* | *" --page"*) packages bubblewrap curl python3-dask ;; esac
   build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
   exec python3 -B bench/compare.py "$@"

@@ -31,7 +31,7 @@ from bench.suite.mode import Mode, Prepared, all_modes, beside
 from bench.suite.processes import System
 
 QUICK = {"rounds": 1, "seconds": 2.0, "warmup": 0.5, "keys": 50_000, "idle_watches": 10_000, "restart_mb": 100.0,
-         "large_mb": 1024.0, "limit_mb": 256.0, "failovers": 2, "restart_stores": 100}
+         "large_mb": 1024.0, "limit_mb": 256.0, "failovers": 2, "restart_stores": 100, "text_mb": 20.0}
 
 
 def prepare(options: argparse.Namespace) -> Prepared:
@@ -68,9 +68,11 @@ def parser() -> argparse.ArgumentParser:
     result.add_argument("--restart-mb", type=float, default=1000,
                         help="data of the restart, join, backup and migration shapes (default 1,000)")
     result.add_argument("--large-mb", type=float, default=4096,
-                        help="data of the limited shape (default 4,096 MiB), or of the large objects of --s3")
+                        help="data of the limited shape (default 4,096 MiB), of the large objects of --s3, "
+                        "or of the large sort of --jobs")
     result.add_argument("--limit-mb", type=float, default=1024,
-                        help="memory of each of its members (default 1,024 MiB)")
+                        help="memory of each of its members (default 1,024 MiB), or of the sorts of --jobs")
+    result.add_argument("--text-mb", type=float, default=204, help="input of the other shapes of --jobs (default 204)")
     result.add_argument("--failovers", type=int, default=5, help="leaders killed, or asked to end (default 5)")
     result.add_argument("--preload-timeout", type=float, default=600, help="seconds that filling may take")
     result.add_argument("--disk", type=pathlib.Path, default=ROOT / "build", help="folder on the disk to measure on")
