@@ -54,7 +54,8 @@ def check_portable(binary: pathlib.Path) -> None:
 
 def add_program(deb: Deb, binary: pathlib.Path) -> None:
     deb.add("usr/bin/cairn", binary, 0o755)
-    deb.add("usr/lib/systemd/system/cairn.service", HERE / "cairn.service")
+    for unit in ("cairn.service", "cairn-worker.service"):
+        deb.add(f"usr/lib/systemd/system/{unit}", HERE / unit)
     deb.add("usr/libexec/cairn/check-mounts", HERE / "check-mounts", 0o755)
     for file in (HERE / "cairn.yml", HERE / "monitoring/alerts.yml", HERE / "monitoring/grafana.json"):
         deb.add(f"usr/share/cairn/{file.name}", file)

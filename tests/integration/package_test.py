@@ -42,9 +42,9 @@ def setUpModule():
     output("dpkg-deb", "--extract", package(), UNPACKED)
 
 
-def of_unit(key, config=""):
+def of_unit(key, config="", name="cairn"):
     """The words of a line of the service, for a member with this configuration file."""
-    unit = (UNPACKED / "usr/lib/systemd/system/cairn.service").read_text()
+    unit = (UNPACKED / f"usr/lib/systemd/system/{name}.service").read_text()
     return re.search(f"^{key}=(.*)", unit, re.MULTILINE)[1].replace("/etc/cairn.yml", config).split()
 
 
@@ -92,6 +92,12 @@ class Contents(unittest.TestCase):
         example.write_text((SHARE / "cairn/cairn.yml").read_text().replace("/var/lib/cairn", SCRATCH.name))
         self.assertNotIn("#", output(OUT / "cairn", "config", f"--config-file={example}", env={}),
                          "warnings are comments")
+
+    def test_the_worker_accepts_the_command_of_its_service(self):
+        self.assertIn("bubblewrap", output("dpkg-deb", "--field", package(), "Recommends"))
+        program, *arguments = [word for word in of_unit("ExecStart", name="cairn-worker") if word != "$FLAGS"]
+        self.assertEqual(output(f"{UNPACKED}{program}", *arguments, "--check", "--isolation=none"),
+                         "the flags are valid\n")
 
     def test_linked_libraries_have_their_notices(self):
         for file in (OUT / "copyright", SHARE / "doc/cairn/copyright"):
@@ -185,6 +191,12 @@ class Installed(unittest.TestCase):
                 member.start()
             cluster.wait_healthy()
             self.assertEqual([read(cluster, "greeting"), read(cluster, "after")], ["hello", "the upgrade"])
+
+    def test_the_worker_has_a_user_of_its_own_and_is_not_enabled(self):
+        worker = of_unit("User", name="cairn-worker")[0]
+        self.assertEqual(self.inside("id", "--groups", "--name", worker), f"{worker}\n")
+        self.assertEqual(clean_root.run(self.root, "test", "-x", "/var/lib/cairn", user=worker).returncode, 1)
+        self.assertEqual(list(self.root.glob("etc/systemd/**/cairn*")), [])
 
     def test_the_service_does_not_start_without_its_disk(self):
         (self.root / "etc/fstab").write_text("/dev/sdz /srv/my\\040disk ext4 nofail 0 0\n")
