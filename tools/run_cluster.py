@@ -6,6 +6,7 @@ import collections.abc
 import concurrent.futures
 import ctypes
 import dataclasses
+import functools
 import http.client
 import os
 import pathlib
@@ -23,6 +24,7 @@ import urllib.request
 
 from cluster_folder import CannotRun, ClusterFolder
 from listener import Listener, find_listener
+from run_workers import Workers
 
 CLIENT_PORTS = [2379, 22379, 32379]
 PEER_PORTS = [2380, 22380, 32380]
@@ -216,6 +218,7 @@ class Cluster:
         self.folder = folder
         self.screen = screen
         self.stopping = stopping
+        self.workers = Workers(members[0].command[0], folder.path)
         self.pool = concurrent.futures.ThreadPoolExecutor(len(members))
 
     def ask_all(self) -> dict[Member, State | None]:
@@ -251,6 +254,8 @@ class Cluster:
             states = self.ask_all()
             now = time.monotonic()
             self.report_changes(states)
+            for line in self.workers.newly_ended():
+                self.screen.say(line)
             up = {m: s for m, s in states.items() if s is not None}
             committed = max((s.committed for s in up.values()), default=None)
             rate = None
@@ -347,6 +352,7 @@ class Cluster:
         that. But after an election timeout, which is 1 s, it notices that it has no followers and steps down. Then it
         stops immediately.
         """
+        self.workers.stop()
         leaders = [m for m in self.members if m.running() and leads(m.metrics())]
         clean = self.end([m for m in self.members if m not in leaders])
         elsewhere = [m for m in self.members if m.process is None and m.was_up]
@@ -451,34 +457,47 @@ def s3_commands(member: Member, data: pathlib.Path) -> str:
     if not member.s3:
         return ""
     file, where = data / "s3.env", f"--endpoints={member.client}"
-    known = re.search(r"AWS_ACCESS_KEY_ID=(\w+)", file.read_text(encoding="ascii")) if file.exists() else None
+    known = re.search(r"AWS_ACCESS_KEY_ID=(\w+)", file.read_text(encoding="utf-8")) if file.exists() else None
     listed = cairn(member, "key", "ls", where, "--command-timeout=30s")
-    if known is None or (listed.returncode == 0 and known[1] not in listed.stdout):
+    if known is None or (listed.returncode == 0 and not re.search(f"{known[1]} .*jobs", listed.stdout)):
         cairn(member, "key", "rm", "x-run", where)
-        added = cairn(member, "key", "add", "x-run", where)
+        added = cairn(member, "key", "add", "x-run", "--jobs", where)
         if added.returncode != 0:
             return f"S3 is at {member.s3}, but no access key could be made: {added.stderr}"
         file.touch(mode=0o600)
-        file.write_text(added.stdout + "export AWS_DEFAULT_REGION=us-east-1\n", encoding="ascii")
+        file.write_text(f"{added.stdout}export AWS_DEFAULT_REGION=us-east-1\nexport AWS_ENDPOINT_URL={member.s3}\n"
+                        f'export PATH="$PATH":{shlex.quote(os.path.dirname(member.command[0]))}\n', encoding="utf-8")
     aws = f"aws --endpoint-url {member.s3} s3"
-    return f"""S3: . {shlex.quote(str(file))}     # an access key
+    return f"""S3: . {shlex.quote(str(file))}     # an access key, and cairn in PATH
     {aws} mb s3://photos
     {aws} cp README.md s3://photos
     {aws} cp s3://photos/README.md -
 """
 
 
-def welcome(members: list[Member], endpoints: str, data: pathlib.Path) -> str:
+def start_workers(members: list[Member], workers: Workers) -> str:
+    """Returns a first job to type, or why there are no workers."""
+    if not members[0].s3:
+        return ""
+    why_not = workers.start(NAMES, functools.partial(cairn, members[0]), members[0].client, end_with_parent)
+    if why_not:
+        return f"No workers: {why_not}.\n"
+    return """    cairn job run -input s3://photos/README.md -output s3://photos/words \\
+      -mapper "tr -s ' ' '\\n'" -reducer 'uniq -c'     # on three workers
+"""
+
+
+def welcome(members: list[Member], endpoints: str, data: pathlib.Path, workers: Workers) -> str:
     """Fits on a terminal of 80x24 together with the status line. The next command for the user comes last."""
     client = "" if shutil.which("etcdctl") else "etcdctl is not installed. As root: apt-get install etcd-client\n"
     zookeeper = f"ZooKeeper: zkCli.sh -server {','.join(m.zookeeper for m in members)}\n"
     victim = members[0]
     assert victim.process is not None
-    return f"""
+    return f"""\
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
 Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metrics
-{zookeeper if victim.zookeeper else ""}{s3_commands(members[1], data)}
+{zookeeper if victim.zookeeper else ""}{s3_commands(members[1], data)}{start_workers(members, workers)}
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}
   {restart_command(victim.name, data)}
@@ -516,7 +535,7 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
         if up:
             endpoints = ",".join(m.client for m in members)
             etcdctl_agrees(endpoints, screen)
-            screen.say(welcome(members, endpoints, folder.path))
+            screen.say(welcome(members, endpoints, folder.path, cluster.workers))
             cluster.watch()
     finally:
         screen.say("stopping")

@@ -18,6 +18,7 @@ import unittest
 import urllib.request
 
 from cluster import BINARY, ROOT, WITH_ZOOKEEPER, require_binaries, wait_for
+from jobs_workers import why_no_sandbox
 from s3_client import Client, Key
 
 SCRIPT = ROOT / "tools/run_cluster.py"
@@ -93,6 +94,18 @@ class Run(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    def check_first_job(self):
+        """Follows the instructions for the user."""
+        if why_no_sandbox():
+            self.assertIn("No workers: no sandbox can be made here.", self.text())
+            return
+        self.s3().put("photos/README.md", b"b a b\n").ok()
+        job = re.search(r"cairn job run .*\n.*", self.text())[0]
+        told = subprocess.run(["/bin/sh", "-c", f". data/s3.env; {job}"], cwd=self.folder, env={"PATH": "/nowhere"},
+                              timeout=120, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        self.assertEqual(told.returncode, 0, told.stderr)
+        self.assertEqual(self.s3().read("photos/words/part-00000").split(), [b"1", b"a", b"2", b"b"])
+
     def test_start_status_death_restart_stop_and_data_at_the_next_start(self):
         self.start()
         self.wait_for_text(STATUS)
@@ -105,6 +118,7 @@ class Run(unittest.TestCase):
         self.assertIn("S3: . data/s3.env ", self.text())
         self.s3().put("photos").ok()
         self.s3().put("photos/a", b"x" * 5000).ok()
+        self.check_first_job()
 
         self.kill("m1")
         self.assertNotIn('{"level"', self.text())
