@@ -39,6 +39,18 @@ def call(member, volume, path, token=None, **request):
     return member.post(f"/v3/{path}", request, {"cairn-store": volume, **({"Authorization": token} if token else {})})
 
 
+def log_in(member, volume, user, password):
+    return call(member, volume, "auth/authenticate", name=user, password=password)["token"]
+
+
+def add_user(member, volume, token, user, right):
+    """Its password and its role have its name."""
+    call(member, volume, "auth/user/add", token, name=user, password=user)
+    call(member, volume, "auth/role/add", token, name=user)
+    call(member, volume, "auth/role/grant", token, name=user, perm={"permType": right, **EVERYTHING})
+    call(member, volume, "auth/user/grant", token, user=user, role=user)
+
+
 def varint(number):
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
@@ -47,13 +59,13 @@ class RawSession:
     """Speaks the protocol of docs/reference/formats/volumes.md, to stop where the library never would."""
     BEGIN, READ, WRITE, END = 0, 1, 2, 4
 
-    def __init__(self, test, member, volume, first_tag=1):
+    def __init__(self, test, member, volume, first_tag=1, token=""):
         channel = grpc.insecure_channel(member.client, [("grpc.enable_http_proxy", 0)])
         self.requests, self.tag = queue.Queue(), first_tag - 1
         test.addCleanup(channel.close)
         test.addCleanup(self.requests.put, None)
         self.replies = channel.stream_stream("/cairnpb.Volume/Session")(
-            iter(self.requests.get, None), metadata=[("cairn-store", volume)])
+            iter(self.requests.get, None), metadata=[("cairn-store", volume), ("token", token)])
         test.addCleanup(self.replies.cancel)
 
     def send(self, kind, fields):
@@ -149,6 +161,20 @@ class OnOneCluster(unittest.TestCase):
             database.execute("commit")
         self.assertEqual(volumes.shell(self.cluster.folder / "moving.db", ROWS), "m1,m3")
 
+    def test_a_reader_cannot_end_an_upload(self):
+        member = self.cluster.members[0]
+        create(self.cluster, "closed", "--closed", "--members=m1")
+        root = log_in(member, "closed", "root", (self.cluster.folder / "closed.db.password").read_text().strip())
+        add_user(member, "closed", root, "ann", "READ")
+        writer, commit = RawSession(self, member, "closed", token=root), {3: 1, 5: 4096, 12: 5}
+        self.assertEqual(writer.ask(writer.WRITE, {**commit, 13: 1}), {1: 1})
+        # It has the number of the writer's session.
+        reader = RawSession(self, member, "closed", first_tag=100, token=log_in(member, "closed", "ann", "ann"))
+        reader.ask(reader.BEGIN, {})
+        reader.send(reader.END, {})
+        reader.ask(reader.BEGIN, {})
+        self.assertEqual(writer.ask(writer.WRITE, {**commit, 13: 2, 14: 1}).get(4), 5)
+
     def test_a_commit_beyond_the_quota_is_undone(self):
         database = self.connect(create(self.cluster, "small", "--quota=2MiB"))
         database.executescript("create table t(x); insert into t values ('kept')")
@@ -176,13 +202,9 @@ class OnTheirOwn(unittest.TestCase):
             volumes.shell(link, "create table t(x); insert into t values (1)")
             password = (cluster.folder / "shop.db.password").read_text().strip()
             self.assertNotIn(password, link.read_text())
-            token = call(member, "shop", "auth/authenticate", name="root", password=password)["token"]
-            for user, right in ("ann", "READ"), ("bob", "READWRITE"):
-                call(member, "shop", "auth/user/add", token, name=user, password=user)
-                call(member, "shop", "auth/role/add", token, name=user)
-                call(member, "shop", "auth/role/grant", token, name=user,
-                     perm={"permType": right, **EVERYTHING})
-                call(member, "shop", "auth/user/grant", token, user=user, role=user)
+            token = log_in(member, "shop", "root", password)
+            add_user(member, "shop", token, "ann", "READ")
+            add_user(member, "shop", token, "bob", "READWRITE")
 
             def link_with(name, flags, status=0):
                 return cairn(cluster, "volume", "link", "shop", cluster.folder / name, flags=flags, status=status)

@@ -200,7 +200,9 @@ bool SessionStream::AwaitTime(env::Duration pause) {
 
 void SessionStream::TakeBegin(const Job& job, const Begin& begin, bool refreshed) {
   const bool locks = begin.lock != Begin::Lock::kNo;
-  if (!locks && (lock_ || (is_new_ && job.ticket.tag > 1))) Release(job.ticket);
+  // A mere reader must not end the upload of a session whose number it has read.
+  const bool may_hold = is_new_ && job.ticket.tag > 1 && CheckRights(false, true).ok();
+  if (!locks && (lock_ || may_hold)) Release(job.ticket);
   is_new_ = false;
   beginning_ = Beginning{job, begin};
   if (locks) {
