@@ -1,7 +1,5 @@
 #include "src/net/tls/host_names.h"
 
-#include <absl/strings/ascii.h>
-
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -40,8 +38,6 @@ std::vector<AltName> AltNamesOf(const X509* certificate) {
   return known;
 }
 
-std::string LowerCase(std::string_view text) { return absl::AsciiStrToLower(std::string(text)); }
-
 // ::ffff:10.0.0.1 is 10.0.0.1.
 std::string_view Unmapped(std::string_view address) {
   constexpr std::string_view kMapped("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
@@ -51,7 +47,8 @@ std::string_view Unmapped(std::string_view address) {
 bool IsHostName(std::string_view name) {
   return std::ranges::all_of(Split(name, '.'), [](std::string_view label) {
     return !label.empty() && label[0] != '-' && std::ranges::all_of(label, [](char c) {
-      return absl::ascii_isalnum(c) || c == '-' || c == '_';
+      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+             c == '-' || c == '_';
     });
   });
 }
@@ -149,6 +146,12 @@ NameConstraints ConstraintsOf(const X509* authority) {
 
 }  // namespace
 
+std::string LowerCase(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return lower;
+}
+
 bool IsFor(const X509* certificate, std::string_view host) {
   const bool brackets = host.starts_with('[') && host.ends_with(']');
   const std::string address =
@@ -190,7 +193,7 @@ std::string WhomItIsFor(const X509* certificate) {
 bool HasMalformedName(const X509* certificate) {
   return std::ranges::any_of(AltNamesOf(certificate), [](const AltName& name) {
     if (name.type == GEN_IPADD) return name.value.size() != 4 && name.value.size() != 16;
-    return !std::ranges::all_of(name.value, absl::ascii_isascii);
+    return !std::ranges::all_of(name.value, [](unsigned char c) { return c < 0x80; });
   });
 }
 

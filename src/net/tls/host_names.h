@@ -10,6 +10,9 @@
 
 namespace cairn::tls {
 
+// Only the letters of ASCII change.
+std::string LowerCase(std::string_view text);
+
 // Whether the certificate is for this name or IP address.
 bool IsFor(const X509* certificate, std::string_view host);
 

@@ -1,8 +1,9 @@
 #include "src/net/tls/pem.h"
 
-#include <absl/strings/escaping.h>
+#include <openssl/evp.h>
 #include <openssl/pkcs12.h>
 
+#include <algorithm>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -142,6 +143,21 @@ Status DamagedBlock(const NamedFile& file, const FileRole& role) {
                  " that is damaged or cut short; copy the file again");
 }
 
+// Blanks and missing padding do no harm. Empty: it is not base64.
+std::string FromBase64(std::string text) {
+  std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '\r'; });
+  text.erase(text.find_last_not_of('=') + 1);
+  if (text.size() % 4 == 1 || std::ranges::count(text, '=') > 0) return {};
+  const size_t size = text.size() * 3 / 4;
+  text.resize((text.size() + 3) / 4 * 4, '=');
+  std::string bytes(text.size(), '\0');
+  const int decoded = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(bytes.data()),
+                                      reinterpret_cast<const unsigned char*>(text.data()),
+                                      static_cast<int>(text.size()));
+  bytes.resize(decoded < 0 ? 0 : size);
+  return bytes;
+}
+
 }  // namespace
 
 // Not OpenSSL's reader: it refuses blank lines in a block, which etcd accepts, and it cannot tell
@@ -160,7 +176,7 @@ std::vector<PemBlock> PemBlocksIn(std::string_view text) {
     } else if (!base64) {
       continue;
     } else if (line == "-----END " + blocks.back().label + "-----") {
-      if (!absl::Base64Unescape(*base64, &blocks.back().der)) blocks.back().der.clear();
+      blocks.back().der = FromBase64(*base64);
       base64.reset();
     } else if (line.find(':') != std::string_view::npos) {  // a header
       if (line.ends_with("ENCRYPTED")) blocks.back().encrypted = true;

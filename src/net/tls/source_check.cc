@@ -1,7 +1,5 @@
 #include "src/net/tls/source_check.h"
 
-#include <absl/strings/match.h>
-
 #include <algorithm>
 
 #include "src/net/tls/host_names.h"
@@ -19,10 +17,10 @@ bool SomeHostHas(const Resolver& resolver, const std::vector<std::string>& hosts
     return !host.starts_with("*.") && std::ranges::count(resolver.addresses_of(host), address) > 0;
   };
   if (std::ranges::any_of(hosts, has_address)) return true;
-  const std::string name = resolver.name_of(address);
+  const std::string name = LowerCase(resolver.name_of(address));
   return !name.empty() && std::ranges::any_of(hosts, [&](const std::string& host) {
-    return host.starts_with("*.") ? absl::EndsWithIgnoreCase(name, host.substr(1))
-                                  : absl::EqualsIgnoreCase(name, host);
+    const std::string own = LowerCase(host);
+    return own.starts_with("*.") ? name.ends_with(own.substr(1)) : name == own;
   });
 }
 

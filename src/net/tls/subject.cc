@@ -1,7 +1,5 @@
 #include "src/net/tls/subject.h"
 
-#include <absl/strings/escaping.h>
-
 #include <optional>
 #include <utility>
 #include <vector>
@@ -77,7 +75,10 @@ std::string JavaAttribute(const X509_NAME_ENTRY* entry) {
   const int length = i2d_ASN1_PRINTABLE(value, &der);
   const std::string bytes(reinterpret_cast<char*>(der), length > 0 ? length : 0);
   OPENSSL_free(der);
-  return key + "=#" + absl::BytesToHexString(bytes);
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  key += "=#";
+  for (const unsigned char byte : bytes) key += {kDigits[byte >> 4], kDigits[byte & 15]};
+  return key;
 }
 
 // Takes an attribute's value from `text`, up to the separator, and undoes JavaEscaped.
