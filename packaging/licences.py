@@ -7,7 +7,7 @@ import subprocess
 
 # Libraries that are used as headers, so that the linker does not see them.
 HEADERS_OF_PROGRAM = ["/usr/include/boost/version.hpp", "/usr/include/xxhash.h"]
-HEADERS_OF_LIBRARY = ["/usr/include/absl/base/config.h", "/usr/include/xxhash.h"]
+HEADERS_OF_LIBRARY = ["/usr/include/absl/base/config.h", *HEADERS_OF_PROGRAM]
 # Notices only point to these texts, but the binary also goes to systems that lack them.
 FULL_TEXTS = ["Apache-2.0", "LGPL-2.1"]
 

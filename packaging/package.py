@@ -84,8 +84,8 @@ def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path) -> pathlib.Pa
         deb.add(f"usr/share/doc/{deb.name}/{file.relative_to(ROOT)}", file)
     sources = licences.sources_of(licences.HEADERS_OF_LIBRARY)
     deb.add(f"usr/share/doc/{deb.name}/copyright", (DEBIAN / "copyright").read_text() + licences.notices(sources))
-    return deb.pack(out, glibc=f"2.{needed_glibc(next(deb.root.rglob('*.so')))}", gcc=output("g++", "-dumpversion"),
-                    built_using=", ".join(sources))
+    return deb.pack(out, glibc=f"2.{max(map(needed_glibc, deb.root.rglob('*.so')))}",
+                    gcc=output("g++", "-dumpversion"), built_using=", ".join(sources))
 
 
 def make(build: pathlib.Path, out: pathlib.Path, scratch: pathlib.Path) -> list[pathlib.Path]:

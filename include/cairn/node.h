@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <map>
 #include <memory>
 #include <string>
@@ -24,6 +25,9 @@
 #include <vector>
 
 namespace cairn {
+
+class StreamingStateMachine;
+class Tls;
 
 // The state that is replicated. It must be empty when a Node starts with it. The node rebuilds it
 // from the newest snapshot and the log. An exception from one of these functions stops the node.
@@ -38,6 +42,30 @@ class StateMachine {
   virtual std::string Snapshot() = 0;
   // Replaces the whole state by one that Snapshot has returned, here or on another node.
   virtual void Restore(std::string_view snapshot) = 0;
+
+  // For the node, which must work without RTTI.
+  virtual StreamingStateMachine* AsStreamingStateMachine() { return nullptr; }
+};
+
+// For a state that is too large to be copied. Its snapshots are streams, and are saved while
+// commands go on. Nodes with either kind of state machine can read each other's snapshots.
+class StreamingStateMachine : public StateMachine {
+ public:
+  // Writes a state. It runs at most once, on another thread, and must not call the node. The stream
+  // throws if the disk fails or the node stops; let that pass.
+  using Saver = std::function<void(std::ostream& to)>;
+
+  // Returns a saver of the present state, which later commands must not change. It should be quick:
+  // share the parts of the state, and copy a part before Apply changes it. The saver is destroyed on
+  // the node's thread, before the next Freeze or Load.
+  virtual Saver Freeze() = 0;
+  // Replaces the whole state by one that a saver has written. The bytes are verified already.
+  virtual void Load(std::istream& from) = 0;
+
+  // The same with strings. The node does not call these two.
+  std::string Snapshot() final;
+  void Restore(std::string_view snapshot) final;
+  StreamingStateMachine* AsStreamingStateMachine() final { return this; }
 };
 
 // How a call has ended. After every failure but kUnknown, it has had no effect and never will.
@@ -67,6 +95,15 @@ struct MemberInfo {
   bool voter = false;  // otherwise a learner
 };
 
+// A voter or learner, as its leader sees it.
+struct FollowerInfo {
+  uint64_t id = 0;
+  uint64_t match_index = 0;  // it is known to have the log up to here on its disk
+  uint64_t lag = 0;          // the entries of the leader's log beyond that
+  bool connected = false;
+  bool needs_snapshot = false;  // the leader's log is cut beyond what it has
+};
+
 // What one node knows. The group may be further.
 struct NodeInfo {
   uint64_t leader = 0;  // 0: none is known
@@ -77,7 +114,8 @@ struct NodeInfo {
   uint64_t first_index = 0;     // the log is cut below it
   bool voting = false;  // false for a learner, and while a node that began without data catches up
   std::vector<MemberInfo> members;
-  Reply health;  // why the node has stopped; ok() while it runs
+  Reply health;                              // why the node has stopped; ok() while it runs
+  std::vector<FollowerInfo> followers = {};  // only at the leader
 };
 
 struct NodeOptions {
@@ -107,6 +145,18 @@ struct NodeOptions {
   // Runs when the leader, the role or the members have changed, and when the node has stopped. It
   // must not throw.
   std::function<void(const NodeInfo&)> on_change = {};
+
+  // From MakeTls in cairn/tls.h. Null: plain TCP.
+  std::shared_ptr<const Tls> tls = {};
+};
+
+struct CallOptions {
+  // In place of request_timeout, unless it is 0. The node looks at the time with each heartbeat.
+  std::chrono::milliseconds timeout{0};
+  // For Propose: an id from NewClient, and a number that rises with each of its commands, from 1.
+  // A command that is repeated with the same two is applied once, and gets its first answer again.
+  uint64_t client = 0;
+  uint64_t number = 0;
 };
 
 class Node {
@@ -144,6 +194,14 @@ class Node {
   Reply Propose(std::string_view command, Done done);
   Reply Read(Reader reader, Done done);
 
+  // The same four with options.
+  Reply Propose(const CallOptions& options, std::string_view command);
+  Reply Read(const CallOptions& options, Reader reader);
+  Reply Propose(const CallOptions& options, std::string_view command, Done done);
+  Reply Read(const CallOptions& options, Reader reader, Done done);
+  // Makes an id for CallOptions::client, which is valid at all nodes.
+  Reply NewClient(uint64_t* client);
+
   // Changes of the members, from any node. A learner gets all commands, but does not vote. Promote
   // waits for it to catch up, and makes it a voter. A removed node stops.
   Reply AddLearner(uint64_t id, std::string_view address);
@@ -155,6 +213,9 @@ class Node {
 
   // At the leader: hands leadership to the voter `id`, or with 0 to any other.
   Reply TransferLeadership(uint64_t id);
+
+  // Waits until a durable snapshot has all that this node has applied, however long that takes.
+  Reply TakeSnapshot();
 
   NodeInfo Info();
 

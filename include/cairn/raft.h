@@ -62,12 +62,22 @@ size_t cairn_buffer_size(const cairn_buffer* buffer) CAIRN_NOEXCEPT;
 // not block. There, calls that would wait return CAIRN_INVALID.
 
 typedef struct cairn_node cairn_node;
+typedef struct cairn_tls cairn_tls;  // see cairn/raft_tls.h
 
 typedef struct cairn_member {
   uint64_t id;
   const char* address;  // "host:port"
   int32_t voter;        // only in cairn_node_info
 } cairn_member;
+
+// A voter or learner, as its leader sees it.
+typedef struct cairn_follower {
+  uint64_t id;
+  uint64_t match_index;  // it is known to have the log up to here on its disk
+  uint64_t lag;          // the entries of the leader's log beyond that
+  int32_t connected;
+  int32_t needs_snapshot;  // the leader's log is cut beyond what it has
+} cairn_follower;
 
 // What one node knows. The group may be further.
 typedef struct cairn_node_info {
@@ -82,6 +92,9 @@ typedef struct cairn_node_info {
   int32_t voting;        // 0 for a learner, and while a node that began without data catches up
   cairn_outcome health;  // CAIRN_OK while the node runs
   const char* error;     // why it has stopped
+  // Since version 1.1; only at the leader.
+  const cairn_follower* followers;
+  size_t follower_count;
 } cairn_node_info;
 
 // Looks at the state, and appends its answer. Anything but 0 fails this read.
@@ -89,6 +102,13 @@ typedef int (*cairn_reader)(void* context, cairn_buffer* answer);
 // Gets the end of a call that does not wait: the answer, or the message of the failure.
 typedef void (*cairn_done)(void* context, cairn_outcome outcome, const cairn_buffer* out);
 typedef void (*cairn_observer)(void* context, const cairn_node_info* info);
+
+// Since version 1.1: a snapshot that is being saved or loaded.
+typedef struct cairn_stream cairn_stream;
+// Anything but 0: the disk has failed or the node stops, so end the saving.
+int cairn_stream_write(cairn_stream* to, const void* data, size_t size) CAIRN_NOEXCEPT;
+// Returns less than `size` only at the end.
+size_t cairn_stream_read(cairn_stream* from, void* data, size_t size) CAIRN_NOEXCEPT;
 
 // cairn::NodeOptions in cairn/node.h describes the fields.
 typedef struct cairn_node_options {
@@ -113,7 +133,24 @@ typedef struct cairn_node_options {
   uint32_t election_timeout_ms;   // 1000
   uint32_t request_timeout_ms;    // 5000
   uint64_t snapshot_after_bytes;  // 64 MiB
+
+  // Since version 1.1. These four replace `snapshot` and `restore`, as cairn::StreamingStateMachine
+  // describes. `freeze` sets *frozen to a view of the present state. `save` gets it at most once, on
+  // another thread. `release` always follows, on the node's thread.
+  int (*freeze)(void* context, void** frozen);
+  int (*save)(void* context, void* frozen, cairn_stream* to);
+  void (*release)(void* context, void* frozen);
+  int (*load)(void* context, cairn_stream* from);
+  const cairn_tls* tls;
 } cairn_node_options;
+
+// Since version 1.1. cairn::CallOptions in cairn/node.h describes the fields.
+typedef struct cairn_call_options {
+  size_t struct_size;
+  uint64_t client;
+  uint64_t number;
+  uint64_t timeout_ms;
+} cairn_call_options;
 
 // Starts a node without waiting for the others. After a failure *node is NULL.
 cairn_outcome cairn_node_start(const cairn_node_options* options, cairn_node** node,
@@ -138,6 +175,18 @@ cairn_outcome cairn_node_propose_async(cairn_node* node, const void* command, si
                                        cairn_buffer* out) CAIRN_NOEXCEPT;
 cairn_outcome cairn_node_read_async(cairn_node* node, cairn_reader reader, cairn_done done,
                                     void* context, cairn_buffer* out) CAIRN_NOEXCEPT;
+// Since version 1.1: the same with options. They wait if `done` is NULL.
+cairn_outcome cairn_node_propose_with(cairn_node* node, const cairn_call_options* options,
+                                      const void* command, size_t size, cairn_done done,
+                                      void* context, cairn_buffer* out) CAIRN_NOEXCEPT;
+cairn_outcome cairn_node_read_with(cairn_node* node, const cairn_call_options* options,
+                                   cairn_reader reader, cairn_done done, void* context,
+                                   cairn_buffer* out) CAIRN_NOEXCEPT;
+// Since version 1.1: makes an id for cairn_call_options, which is valid at all nodes.
+cairn_outcome cairn_node_new_client(cairn_node* node, uint64_t* client,
+                                    cairn_buffer* out) CAIRN_NOEXCEPT;
+// Since version 1.1: waits until a durable snapshot has all that this node has applied.
+cairn_outcome cairn_node_take_snapshot(cairn_node* node, cairn_buffer* out) CAIRN_NOEXCEPT;
 
 // Changes of the members, from any node. A promotion waits for the learner to catch up.
 cairn_outcome cairn_node_add_learner(cairn_node* node, uint64_t id, const char* address,

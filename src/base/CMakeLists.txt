@@ -6,8 +6,8 @@ if(CAIRN_RAFT_ONLY)
 endif()
 cairn_library(base SOURCES ${sources} checksum.cc log.cc
   DEPS absl::flat_hash_map absl::any_invocable absl::function_ref)
-# These need Boost, so they are no part of the installed library.
-if(CAIRN_SERVER)
+# These need Boost, so of the installed libraries only those with TLS have them.
+if(CAIRN_SERVER OR CAIRN_TLS)
   cairn_library(base_text SOURCES file_kind.cc quoted.cc text.cc)
   cairn_position_independent(cairn_base_text)
   target_link_libraries(cairn_base PUBLIC cairn_base_text)

@@ -3,6 +3,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "src/base/running_checksum.h"
+
 namespace cairn {
 
 uint64_t Checksum(std::string_view bytes, uint64_t seed) {
@@ -25,5 +27,21 @@ uint64_t Checksum(std::string_view first, std::span<const SharedBytes> rest, uin
   for (const SharedBytes& piece : rest) XXH3_64bits_update(&state, piece.data(), piece.size());
   return XXH3_64bits_digest(&state);
 }
+
+struct RunningChecksum::State {
+  XXH3_state_t hash;
+};
+
+RunningChecksum::RunningChecksum() : state_(std::make_unique<State>()) {
+  XXH3_64bits_reset(&state_->hash);
+}
+
+RunningChecksum::~RunningChecksum() = default;
+
+void RunningChecksum::Add(std::string_view bytes) {
+  XXH3_64bits_update(&state_->hash, bytes.data(), bytes.size());
+}
+
+uint64_t RunningChecksum::value() const { return XXH3_64bits_digest(&state_->hash); }
 
 }  // namespace cairn

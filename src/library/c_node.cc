@@ -1,9 +1,17 @@
 // The C interface to the ready node.
+#include <algorithm>
+#include <cstring>
+#include <istream>
+#include <ostream>
 #include <stdexcept>
 #include <utility>
 
 #include "cairn/node.h"
 #include "src/library/c_common.h"
+
+struct cairn_stream {
+  std::streambuf* buffer;
+};
 
 namespace cairn::library {
 namespace {
@@ -15,8 +23,6 @@ static_assert(Outcome{CAIRN_OK} == Outcome::kOk && Outcome{CAIRN_UNKNOWN} == Out
 void ThrowUnlessZero(int code) {
   if (code != 0) throw std::runtime_error("it returned " + std::to_string(code));
 }
-
-std::string TextOf(const char* text) { return text == nullptr ? "" : text; }
 
 cairn_outcome Deliver(Reply reply, cairn_buffer* out) {
   const auto outcome = static_cast<cairn_outcome>(reply.outcome);
@@ -44,6 +50,11 @@ void Show(const NodeInfo& info, cairn_observer observer, void* context) {
   std::vector<cairn_member> members;
   members.reserve(info.members.size());
   for (const MemberInfo& m : info.members) members.push_back({m.id, m.address.c_str(), m.voter});
+  std::vector<cairn_follower> followers;
+  followers.reserve(info.followers.size());
+  for (const FollowerInfo& f : info.followers) {
+    followers.push_back({f.id, f.match_index, f.lag, f.connected, f.needs_snapshot});
+  }
   const cairn_node_info shown{.leader = info.leader,
                               .term = info.term,
                               .commit_index = info.commit_index,
@@ -54,7 +65,9 @@ void Show(const NodeInfo& info, cairn_observer observer, void* context) {
                               .member_count = members.size(),
                               .voting = info.voting,
                               .health = static_cast<cairn_outcome>(info.health.outcome),
-                              .error = info.health.error.c_str()};
+                              .error = info.health.error.c_str(),
+                              .followers = followers.data(),
+                              .follower_count = followers.size()};
   observer(context, &shown);
 }
 
@@ -75,57 +88,112 @@ NodeOptions OptionsOf(const cairn_node_options& from) {
       Show(info, observer, context);
     };
   }
+  if (from.tls != nullptr) to.tls = from.tls->tls;
   return to;
 }
 
-}  // namespace
+CallOptions OptionsOf(const cairn_call_options& from) {
+  const auto timeout = static_cast<int64_t>(std::min<uint64_t>(from.timeout_ms, INT64_MAX));
+  return {std::chrono::milliseconds(timeout), from.client, from.number};
+}
 
-class CallbackMachine final : public StateMachine {
+// Only the functions of the options and their context stay valid.
+template <class Base>
+class CallbackMachine : public Base {
  public:
   explicit CallbackMachine(const cairn_node_options& options) : options_(options) {}
 
-  std::string Apply(uint64_t index, std::string_view command) override {
+  std::string Apply(uint64_t index, std::string_view command) final {
     cairn_buffer answer;
     ThrowUnlessZero(
         options_.apply(options_.context, index, command.data(), command.size(), &answer));
     return std::move(answer.bytes);
   }
+
+ protected:
+  const cairn_node_options options_;
+};
+
+struct WithBuffers final : CallbackMachine<StateMachine> {
+  using CallbackMachine::CallbackMachine;
+
   std::string Snapshot() override { return ReaderOf(options_.snapshot, options_.context)(); }
   void Restore(std::string_view snapshot) override {
     ThrowUnlessZero(options_.restore(options_.context, snapshot.data(), snapshot.size()));
   }
-
- private:
-  const cairn_node_options options_;  // only its functions and their context stay valid
 };
 
+struct WithStreams final : CallbackMachine<StreamingStateMachine> {
+  using CallbackMachine::CallbackMachine;
+
+  Saver Freeze() override {
+    void* view = nullptr;
+    ThrowUnlessZero(options_.freeze(options_.context, &view));
+    const auto release = [this](void* it) { options_.release(options_.context, it); };
+    return [this, frozen = std::shared_ptr<void>(view, release)](std::ostream& to) {
+      cairn_stream stream{to.rdbuf()};
+      ThrowUnlessZero(options_.save(options_.context, frozen.get(), &stream));
+    };
+  }
+  void Load(std::istream& from) override {
+    cairn_stream stream{from.rdbuf()};
+    ThrowUnlessZero(options_.load(options_.context, &stream));
+  }
+};
+
+// Null: the options have neither set of functions whole, or parts of both.
+std::unique_ptr<StateMachine> MachineOf(const cairn_node_options& o) {
+  const int for_buffers = (o.snapshot != nullptr) + (o.restore != nullptr);
+  const int for_streams =
+      (o.freeze != nullptr) + (o.save != nullptr) + (o.release != nullptr) + (o.load != nullptr);
+  if (o.apply == nullptr) return nullptr;
+  if (for_buffers == 2 && for_streams == 0) return std::make_unique<WithBuffers>(o);
+  if (for_buffers == 0 && for_streams == 4) return std::make_unique<WithStreams>(o);
+  return nullptr;
+}
+
+}  // namespace
 }  // namespace cairn::library
 
 namespace library = cairn::library;
 
 struct cairn_node {
-  explicit cairn_node(const cairn_node_options& options) : machine(options) {}
-
-  library::CallbackMachine machine;
+  std::unique_ptr<cairn::StateMachine> machine;
   cairn::Node node;
 };
+
+int cairn_stream_write(cairn_stream* to, const void* data, size_t size) noexcept {
+  const auto count = static_cast<std::streamsize>(size);
+  return to->buffer->sputn(static_cast<const char*>(data), count) == count ? 0 : 1;
+}
+
+size_t cairn_stream_read(cairn_stream* from, void* data, size_t size) noexcept {
+  return from->buffer->sgetn(static_cast<char*>(data), static_cast<std::streamsize>(size));
+}
 
 cairn_outcome cairn_node_start(const cairn_node_options* options, cairn_node** node,
                                cairn_buffer* out) noexcept {
   *node = nullptr;
-  if (library::CheckStruct(options, options->struct_size, sizeof *options, out) != CAIRN_OK) {
-    return CAIRN_INVALID;
+  // A program of version 1.0 has only the first fields.
+  const size_t size = options->struct_size;
+  const size_t known = std::clamp(size, offsetof(cairn_node_options, freeze), sizeof *options);
+  if (library::CheckStruct(options, size, known, out) != CAIRN_OK) return CAIRN_INVALID;
+  cairn_node_options whole{};
+  std::memcpy(&whole, options, known);
+  std::unique_ptr<cairn::StateMachine> machine = library::MachineOf(whole);
+  if (machine == nullptr) {
+    return library::Report(
+        CAIRN_INVALID,
+        "set apply, and either snapshot and restore, or freeze, save, release and load", out);
   }
-  if (options->apply == nullptr || options->snapshot == nullptr || options->restore == nullptr) {
-    return library::Report(CAIRN_INVALID, "apply, snapshot and restore must all be set", out);
-  }
-  const cairn::NodeOptions converted = library::OptionsOf(*options);
-  if (converted.members.size() != options->member_count) {
+  const cairn::NodeOptions converted = library::OptionsOf(whole);
+  if (converted.members.size() != whole.member_count) {
     return library::Report(CAIRN_INVALID, "two members have the same id", out);
   }
   // Callbacks may run before Start returns, and may want the handle.
-  *node = std::make_unique<cairn_node>(*options).release();
-  cairn::Reply reply = (*node)->node.Start(converted, (*node)->machine);
+  *node = std::make_unique<cairn_node>().release();
+  (*node)->machine = std::move(machine);
+  cairn::Reply reply = (*node)->node.Start(converted, *(*node)->machine);
   if (!reply.ok()) cairn_node_free(std::exchange(*node, nullptr));
   return library::Deliver(std::move(reply), out);
 }
@@ -159,6 +227,39 @@ cairn_outcome cairn_node_read_async(cairn_node* node, cairn_reader reader, cairn
                                     void* context, cairn_buffer* out) noexcept {
   return library::Deliver(
       node->node.Read(library::ReaderOf(reader, context), library::DoneOf(done, context)), out);
+}
+
+cairn_outcome cairn_node_propose_with(cairn_node* node, const cairn_call_options* options,
+                                      const void* command, size_t size, cairn_done done,
+                                      void* context, cairn_buffer* out) noexcept {
+  if (library::CheckStruct(options, options->struct_size, sizeof *options, out) != CAIRN_OK) {
+    return CAIRN_INVALID;
+  }
+  const cairn::CallOptions call = library::OptionsOf(*options);
+  const std::string_view bytes = library::ViewOf(command, size);
+  if (done == nullptr) return library::Deliver(node->node.Propose(call, bytes), out);
+  return library::Deliver(node->node.Propose(call, bytes, library::DoneOf(done, context)), out);
+}
+
+cairn_outcome cairn_node_read_with(cairn_node* node, const cairn_call_options* options,
+                                   cairn_reader reader, cairn_done done, void* context,
+                                   cairn_buffer* out) noexcept {
+  if (library::CheckStruct(options, options->struct_size, sizeof *options, out) != CAIRN_OK) {
+    return CAIRN_INVALID;
+  }
+  const cairn::CallOptions call = library::OptionsOf(*options);
+  const cairn::Node::Reader read = library::ReaderOf(reader, context);
+  if (done == nullptr) return library::Deliver(node->node.Read(call, read), out);
+  return library::Deliver(node->node.Read(call, read, library::DoneOf(done, context)), out);
+}
+
+cairn_outcome cairn_node_new_client(cairn_node* node, uint64_t* client,
+                                    cairn_buffer* out) noexcept {
+  return library::Deliver(node->node.NewClient(client), out);
+}
+
+cairn_outcome cairn_node_take_snapshot(cairn_node* node, cairn_buffer* out) noexcept {
+  return library::Deliver(node->node.TakeSnapshot(), out);
 }
 
 cairn_outcome cairn_node_add_learner(cairn_node* node, uint64_t id, const char* address,

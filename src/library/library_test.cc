@@ -6,11 +6,13 @@
 #include <cstdlib>
 #include <filesystem>
 #include <future>
+#include <ostream>
 #include <thread>
 
 #include "cairn/core.h"
 #include "cairn/node.h"
 #include "cairn/raft.h"
+#include "cairn/tls.h"
 
 namespace cairn::library_test {
 namespace {
@@ -135,6 +137,53 @@ TEST_F(Library, AnExceptionFailsAReadButStopsApply) {
   EXPECT_EQ(node_.Info().health.outcome, Outcome::kFailed);
 }
 
+TEST_F(Library, WrongCallsAndCertificatesAreNamed) {
+  ExpectFailure(node_.Propose({.client = 1}, "x"), Outcome::kInvalid, "count from 1");
+  ExpectFailure(node_.Propose({.timeout = std::chrono::seconds(-1)}, "x"), Outcome::kInvalid,
+                "timeout");
+  options_.tls = MakeTls({.cert_file = "a", .key_file = "b"});
+  ExpectFailure(Node().Start(options_, tally_), Outcome::kInvalid, "needs all of");
+  options_.tls = MakeTls({folder_ + "/absent", "b", "c"});
+  ExpectFailure(node_.Start(options_, tally_), Outcome::kInvalid, "cert_file");
+  ExpectFailure(node_.Propose("x"), Outcome::kStopped, "/absent");
+}
+
+// Its saver writes without an end, or throws.
+struct Endless final : StreamingStateMachine {
+  std::string Apply(uint64_t, std::string_view) override { return {}; }
+  Saver Freeze() override {
+    return [this](std::ostream& to) {
+      if (throws) throw std::runtime_error("as asked");
+      began.set_value();
+      while (true) {
+        to << std::string(4096, 'x');
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));  // spares the disk
+      }
+    };
+  }
+  void Load(std::istream&) override { ADD_FAILURE() << "no snapshot was finished"; }
+  bool throws = false;
+  std::promise<void> began;
+};
+
+TEST_F(Library, CommandsGoOnBesideASaverAndTheStopEndsIt) {
+  Endless endless;
+  Node first;
+  ASSERT_TRUE(first.Start(options_, endless).ok());
+  ASSERT_TRUE(first.Propose("x").ok());
+  auto taken = std::async([&] { return first.TakeSnapshot(); });
+  endless.began.get_future().wait();
+  EXPECT_TRUE(first.Propose("y").ok());
+  first.Stop();
+  EXPECT_EQ(taken.get().outcome, Outcome::kStopped);
+
+  endless.throws = true;
+  Node second;
+  ASSERT_TRUE(second.Start(options_, endless).ok());
+  ASSERT_TRUE(second.Propose("z").ok());
+  ExpectFailure(second.TakeSnapshot(), Outcome::kStopped, "saver of Freeze has failed: as asked");
+}
+
 TEST_F(Library, NodeInC) {
   const cairn_member self{1, options_.members[1].c_str(), 0};
   struct {
@@ -160,6 +209,10 @@ TEST_F(Library, NodeInC) {
   EXPECT_EQ(cairn_node_start(&options, &node, out_), CAIRN_INVALID);
   EXPECT_PRED_FORMAT2(IsSubstring, "later version", Out());
   later.later_field = 0;
+  options.release = [](void*, void*) {};
+  EXPECT_EQ(cairn_node_start(&options, &node, out_), CAIRN_INVALID);
+  EXPECT_PRED_FORMAT2(IsSubstring, "either snapshot and restore", Out());
+  options.struct_size = 112;  // as in version 1.0, which ends before that field
   ASSERT_EQ(cairn_node_start(&options, &node, out_), CAIRN_OK) << Out();
 
   EXPECT_EQ(cairn_node_propose(node, "a\0b", 3, out_), CAIRN_OK);
@@ -174,6 +227,13 @@ TEST_F(Library, NodeInC) {
   ASSERT_EQ(cairn_node_read_async(node, failing, done, &read, nullptr), CAIRN_OK);
   EXPECT_EQ(proposed.get_future().get(), "0 c");
   EXPECT_EQ(read.get_future().get(), "8 the reader has failed: it returned 7");
+
+  cairn_call_options call{.struct_size = sizeof call, .client = 0, .number = 1, .timeout_ms = 0};
+  ASSERT_EQ(cairn_node_new_client(node, &call.client, out_), CAIRN_OK) << Out();
+  EXPECT_EQ(cairn_node_propose_with(node, &call, "d", 1, nullptr, nullptr, out_), CAIRN_OK);
+  std::promise<std::string> repeated;
+  ASSERT_EQ(cairn_node_propose_with(node, &call, "e", 1, done, &repeated, out_), CAIRN_OK);
+  EXPECT_EQ(repeated.get_future().get(), "0 d");
 
   const std::string absent = "unix:" + folder_ + "/absent";
   EXPECT_EQ(cairn_node_add_learner(node, 2, absent.c_str(), out_), CAIRN_OK) << Out();

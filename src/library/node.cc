@@ -14,6 +14,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/library/mailbox.h"
 #include "src/library/node/driver.h"
+#include "src/library/tls.h"
 #include "src/raft/conf_change/conf_change.h"
 
 namespace cairn {
@@ -22,6 +23,7 @@ namespace {
 // The limit for unanswered calls. Each counts its command and this overhead.
 constexpr size_t kMaxUnansweredBytes = 64 << 20;
 constexpr size_t kCallOverhead = 512;
+constexpr std::chrono::hours kLongest(24);
 
 size_t CostOf(const node::Request& request) {
   const auto* command = std::get_if<node::Command>(&request);
@@ -39,7 +41,6 @@ Reply CheckMember(uint64_t id, const std::string& address) {
 }
 
 Reply CheckOptions(const NodeOptions& options) {
-  constexpr std::chrono::hours kLongest(24);
   if (options.directory.empty()) return Invalid("directory is empty: name one for the node's data");
   if (!options.members.contains(options.id)) {
     return Invalid("members must list this node's own id, " + std::to_string(options.id));
@@ -59,6 +60,23 @@ Reply CheckOptions(const NodeOptions& options) {
     return Invalid("request_timeout must be between 1 ms and a day");
   }
   return {};
+}
+
+Reply CheckCall(const CallOptions& options, std::string_view command = {}) {
+  if (command.size() > Node::kMaxCommandBytes) {
+    return Invalid("a command has at most " + std::to_string(Node::kMaxCommandBytes) + " bytes");
+  }
+  if (options.timeout.count() < 0 || options.timeout > kLongest) {
+    return Invalid("timeout must be between 0 and a day");
+  }
+  if ((options.client == 0) != (options.number == 0)) {
+    return Invalid("client and number go together: call NewClient, and count from 1");
+  }
+  return {};
+}
+
+node::Command CommandOf(const CallOptions& options, std::string_view command) {
+  return {node::Envelope{options.client, options.number, command}.Encode()};
 }
 
 }  // namespace
@@ -92,7 +110,7 @@ class Node::Impl {
   }
 
   // Calls from the node's own thread take this way too. So no callback enters the replica again.
-  Reply Begin(node::Request request, Done done) {
+  Reply Begin(node::Request request, Done done, env::Duration timeout) {
     if (!done) return Invalid("the callback is missing");
     const size_t cost = CostOf(request);
     if (Reply admitted = Admit(cost); !admitted.ok()) return admitted;
@@ -100,20 +118,20 @@ class Node::Impl {
       unanswered_bytes_ -= cost;
       then(std::move(reply));
     };
-    auto submit = [this, what = std::move(request), then = std::move(finish)]() mutable {
-      driver_->Submit(std::move(what), std::move(then));
+    auto submit = [this, timeout, what = std::move(request), then = std::move(finish)]() mutable {
+      driver_->Submit(std::move(what), std::move(then), timeout);
     };
     if (mailbox_->Send(std::move(submit))) return {};
     unanswered_bytes_ -= cost;
     return Stopped();
   }
 
-  Reply Await(node::Request request) {
+  Reply Await(node::Request request, env::Duration timeout = {}) {
     if (OnOwnThread()) return Invalid("the node's thread cannot wait for itself: pass a callback");
     const size_t cost = CostOf(request);
     if (Reply admitted = Admit(cost); !admitted.ok()) return admitted;
     std::optional<Reply> reply = mailbox_->Await<Reply>(
-        [&](auto answer) { driver_->Submit(std::move(request), std::move(answer)); });
+        [&](auto answer) { driver_->Submit(std::move(request), std::move(answer), timeout); });
     unanswered_bytes_ -= cost;
     return reply ? *std::move(reply) : Stopped();
   }
@@ -135,7 +153,19 @@ class Node::Impl {
  private:
   void Run(node::Settings settings, StateMachine& machine, std::promise<Reply> started) {
     own_thread_ = std::this_thread::get_id();
-    driver_.emplace(real_->env(), std::move(settings), machine);
+    const env::Env plain = real_->env();
+    std::unique_ptr<env::Network> secure;
+    if (settings.tls) {
+      auto wrapped = settings.tls->Wrap(plain);
+      if (!wrapped.ok()) {
+        own_thread_ = std::thread::id();
+        SetEnd(Invalid(wrapped.status().message()));
+        return started.set_value(end());
+      }
+      secure = *std::move(wrapped);
+    }
+    driver_.emplace(env::Env{plain.executor, plain.files, secure ? *secure : plain.network},
+                    std::move(settings), machine);
     const Reply reply = driver_->Start();
     SetEnd(reply.ok() ? Reply{Outcome::kStopped, {}, "the node is stopping"} : reply);
     if (reply.ok()) mailbox_.emplace(real_->loop());
@@ -149,9 +179,6 @@ class Node::Impl {
   // Ok: the cost is counted, and the caller takes it off again.
   Reply Admit(size_t cost) {
     if (!mailbox_) return Stopped();
-    if (cost > kMaxCommandBytes + kCallOverhead) {
-      return Invalid("a command has at most " + std::to_string(kMaxCommandBytes) + " bytes");
-    }
     if ((unanswered_bytes_ += cost) <= kMaxUnansweredBytes) return {};
     unanswered_bytes_ -= cost;
     return {Outcome::kBusy, {}, "too many calls are unanswered: wait for some of them"};
@@ -194,22 +221,46 @@ Reply Node::Start(const NodeOptions& options, StateMachine& machine) {
 
 void Node::Stop() { impl_->Stop(); }
 
-Reply Node::Propose(std::string_view command) {
-  return impl_->Await(node::Command{std::string(command)});
-}
+Reply Node::Propose(std::string_view command) { return Propose(CallOptions(), command); }
 
-Reply Node::Read(Reader reader) { return impl_->Await(node::Read{std::move(reader)}); }
+Reply Node::Read(Reader reader) { return Read(CallOptions(), std::move(reader)); }
 
 Reply Node::ReadStale(Reader reader) {
   return impl_->Await(node::Read{std::move(reader), /*stale=*/true});
 }
 
 Reply Node::Propose(std::string_view command, Done done) {
-  return impl_->Begin(node::Command{std::string(command)}, std::move(done));
+  return Propose(CallOptions(), command, std::move(done));
 }
 
 Reply Node::Read(Reader reader, Done done) {
-  return impl_->Begin(node::Read{std::move(reader)}, std::move(done));
+  return Read(CallOptions(), std::move(reader), std::move(done));
+}
+
+Reply Node::Propose(const CallOptions& options, std::string_view command) {
+  Reply checked = CheckCall(options, command);
+  return checked.ok() ? impl_->Await(CommandOf(options, command), options.timeout) : checked;
+}
+
+Reply Node::Read(const CallOptions& options, Reader reader) {
+  Reply checked = CheckCall(options);
+  return checked.ok() ? impl_->Await(node::Read{std::move(reader)}, options.timeout) : checked;
+}
+
+Reply Node::Propose(const CallOptions& options, std::string_view command, Done done) {
+  if (Reply checked = CheckCall(options, command); !checked.ok()) return checked;
+  return impl_->Begin(CommandOf(options, command), std::move(done), options.timeout);
+}
+
+Reply Node::Read(const CallOptions& options, Reader reader, Done done) {
+  if (Reply checked = CheckCall(options); !checked.ok()) return checked;
+  return impl_->Begin(node::Read{std::move(reader)}, std::move(done), options.timeout);
+}
+
+Reply Node::NewClient(uint64_t* client) {
+  Reply reply = impl_->Await(node::NewClient{});
+  *client = reply.ok() ? std::stoull(reply.value) : 0;
+  return reply;
 }
 
 Reply Node::AddLearner(uint64_t id, std::string_view address) {
@@ -233,6 +284,8 @@ Reply Node::ChangeAddress(uint64_t id, std::string_view address) {
 }
 
 Reply Node::TransferLeadership(uint64_t id) { return impl_->Await(node::Transfer{NodeId(id)}); }
+
+Reply Node::TakeSnapshot() { return impl_->Await(node::TakeSnapshot{}); }
 
 NodeInfo Node::Info() { return impl_->Info(); }
 

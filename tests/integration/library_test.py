@@ -7,6 +7,7 @@ import io
 import json
 import os
 import pathlib
+import pickle
 import re
 import shutil
 import subprocess
@@ -14,6 +15,7 @@ import sys
 import tempfile
 import unittest
 
+from certificates import Authority
 from cluster import BINARY, Lines, free_ports, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -94,7 +96,7 @@ class LibraryTest(unittest.TestCase):
         return self.folder / "program"
 
     def import_the_python_example(self):
-        ctypes.CDLL(str(self.lib / "libcairn-c.so.1"))  # from now on its name finds it
+        ctypes.CDLL(str(self.lib / "libcairn-c-tls.so.1"))  # from now on its name finds it
         sys.path.append(str(EXAMPLES / "python"))
 
     def check_counter(self, program):
@@ -156,9 +158,11 @@ class LibraryTest(unittest.TestCase):
             program = self.compile("cc", "c99", "c/three_cores.c", package)
             self.assertIn("node 3 reads 42", run(program, LD_LIBRARY_PATH=self.lib))
 
-    def test_python(self):
-        said = run(sys.executable, "-B", EXAMPLES / "python/three_nodes.py", *addresses(), LD_LIBRARY_PATH=self.lib)
-        self.assertEqual(said.splitlines()[1:], [f'node {i} reads {{"before": 1, "meanwhile": 2}}' for i in (1, 2, 3)])
+    def test_python_of_today_and_of_the_last_release(self):
+        for folder in (EXAMPLES / "python", ROOT / "tests/compatibility/c1a4816"):
+            said = run(sys.executable, "-B", folder / "three_nodes.py", *addresses(), LD_LIBRARY_PATH=self.lib)
+            self.assertEqual(said.splitlines()[1:],
+                             [f'node {i} reads {{"before": 1, "meanwhile": 2}}' for i in (1, 2, 3)])
 
     def test_python_restores_a_snapshot_and_stops_at_an_exception(self):
         self.import_the_python_example()
@@ -178,6 +182,80 @@ class LibraryTest(unittest.TestCase):
                 with self.assertRaises(Error) as raised:
                     node.propose(b"no JSON")
                 self.assertEqual(raised.exception.outcome, outcome)
+
+    def test_python_with_tls_streams_and_clients(self):
+        self.import_the_python_example()
+        from cairn_raft import Error, Node, Tls
+        from three_nodes import insist
+
+        class Lines:
+            def __init__(self):
+                self.lines = []
+
+            def apply(self, index, command):
+                self.lines.append(command)
+                return self.count()
+
+            def count(self):
+                return b"%d" % len(self.lines)
+
+            def freeze(self):
+                lines = list(self.lines)
+                return lambda file: pickle.dump(lines, file)
+
+            def load(self, file):
+                self.lines, self.loaded = pickle.load(file), True
+
+        members, nodes, states = dict(enumerate(addresses(), start=1)), {}, {}
+        ours, theirs = Authority(self.folder / "ours"), Authority(self.folder / "theirs")
+        for authority in (ours, theirs):
+            authority.sign("node")
+
+        def start(i, folder, signer=ours):
+            states[i] = Lines()
+            tls = signer and Tls(signer.path("node.pem"), signer.path("node.key"), ours.path("ca.pem"))
+            nodes[i] = self.enterContext(
+                Node(i, str(self.folder / folder), members, states[i], tls=tls, snapshot_after_bytes=100))
+
+        for i in members:
+            start(i, str(i))
+        client = int(insist(lambda: b"%d" % nodes[1].new_client()))
+        command = os.urandom(3 << 20)
+        for i in members:
+            self.assertEqual(insist(lambda: nodes[i].propose(command, client=client, number=1)), b"1")
+            nodes[i].take_snapshot()
+        wait_for(lambda: all(node.info().voting for node in nodes.values()), "three voters")
+        wait_for(lambda: [0, 0] in (list(node.info().lags.values()) for node in nodes.values()), "no lag")
+
+        def refusal():
+            with self.assertRaises(Error) as raised:
+                nodes[3].read(states[3].count, timeout_ms=200)
+            return str(raised.exception)
+
+        # With its directory, but with a foreign certificate or none, a node hears nothing.
+        nodes[3].stop()
+        insist(lambda: nodes[1].propose(b"secret", client=client, number=2))
+        for signer, reason in ((theirs, "TLS|certificate"), (None, "node 1 at")):
+            start(3, "3", signer)
+            wait_for(lambda: re.search(reason, refusal()), "the reason", explain=refusal)
+            self.assertEqual((nodes[3].read_stale(states[3].count), states[3].lines), (b"1", [command]))
+            nodes[3].stop()
+        start(3, "3")
+        self.assertEqual(insist(lambda: nodes[3].propose(b"secret", client=client, number=2)), b"2")
+        self.assertTrue(states[3].loaded)
+
+    def test_tls_links_in_every_way(self):
+        source = self.folder / "main.c"
+        source.write_text('#include <cairn/raft_tls.h>\nint main(void) { cairn_tls_free(cairn_tls_new("", "", "")); '
+                          "cairn_node_free(NULL); return 0; }")
+        for package in ("cairn-tls", "cairn-c-tls"):
+            run(self.compile("cc", "c99", source, package), LD_LIBRARY_PATH=self.lib)
+        (self.folder / "CMakeLists.txt").write_text(
+            "cmake_minimum_required(VERSION 3.25)\nproject(p C)\nfind_package(cairn REQUIRED)\n" +
+            "".join(f"add_executable({name} main.c)\ntarget_link_libraries({name} cairn::{name})\n"
+                    for name in ("raft_tls", "raft_c_tls")))
+        run(self.build(self.folder, f"-DCMAKE_PREFIX_PATH={self.prefix}") / "raft_tls")
+        self.assertNotIn("ssl", run("objdump", "-p", self.lib / "libcairn-c.so.1"))
 
     def test_two_groups_of_version_0_2_open_and_then_refuse_each_other(self):
         self.import_the_python_example()

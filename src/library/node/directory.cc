@@ -3,48 +3,21 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/base/checksum.h"
 #include "src/replication/wal/segment_files.h"
 
 namespace cairn::node {
 namespace {
 
-constexpr uint32_t kFileVersion = 1;
-constexpr std::string_view kIdentityMagic = "CAIRNNOD";
-constexpr std::string_view kProposedIdMagic = "CAIRNPID";
-constexpr std::string_view kSnapshotMagic = "CAIRNSNP";
+constexpr Seal kIdentitySeal{"CAIRNNOD"};
+constexpr Seal kProposedIdSeal{"CAIRNPID"};
+constexpr Seal kSnapshotSeal{"CAIRNSNP"};
+// Only a snapshot with clients has the later version, so that version 0.2 reads all others.
+constexpr Seal kClientsSeal{"CAIRNSNP", 2};
 constexpr std::string_view kTaken = ".taken";
 constexpr std::string_view kFetched = ".fetched";
 constexpr size_t kIndexDigits = 20;
 
-Status Damaged(const std::string& path) { return {StatusCode::kDataLoss, path + " is damaged"}; }
 Status Missing(const std::string& path) { return {StatusCode::kDataLoss, path + " is missing"}; }
-
-std::string Seal(std::string_view magic, std::string_view head, std::string_view rest = {}) {
-  std::string sealed(magic);
-  sealed.reserve(magic.size() + sizeof kFileVersion + head.size() + rest.size() + sizeof(uint64_t));
-  WireWriter to(&sealed);
-  to.U32(kFileVersion);
-  to.Bytes(head);
-  to.Bytes(rest);
-  to.U64(Checksum(sealed));
-  return sealed;
-}
-
-// Verifies a file, drops its checksum, and returns a reader of what was sealed.
-Result<WireReader> Unseal(const std::string& path, std::string_view magic, std::string& contents) {
-  if (contents.size() < sizeof(uint64_t)) return Damaged(path);
-  const size_t end = contents.size() - sizeof(uint64_t);
-  const uint64_t checksum = WireReader(std::string_view(contents).substr(end)).U64();
-  contents.resize(end);
-  WireReader from(contents);
-  if (checksum != Checksum(contents) || from.Bytes(magic.size()) != magic) return Damaged(path);
-  if (const uint32_t version = from.U32(); version != kFileVersion) {
-    return Status(StatusCode::kInvalidArgument, path + " has format " + std::to_string(version) +
-                                                    ": use the later library that wrote it");
-  }
-  return from;
-}
 
 }  // namespace
 
@@ -67,6 +40,12 @@ Result<Directory> Directory::Open(env::FileSystem& files, const std::string& pat
   return Directory(files, env::NormalPath(path), *std::move(lock));
 }
 
+Result<std::string> Directory::ReadSmall(const std::string& path, Seal seal) const {
+  const auto file = SealedReader::Open(*files_, path, seal);
+  if (!file.ok()) return file.status();
+  return (*file)->Peek((*file)->left());
+}
+
 Result<std::optional<Identity>> Directory::ReadIdentity() const {
   const std::string path = identity_path();
   if (!files_->Exists(path)) {
@@ -74,12 +53,11 @@ Result<std::optional<Identity>> Directory::ReadIdentity() const {
     if (files_->Exists(snapshots())) return Missing(path);
     return std::optional<Identity>();
   }
-  auto contents = env::ReadWholeFile(*files_, path);
-  if (!contents.ok()) return contents.status();
-  auto from = Unseal(path, kIdentityMagic, *contents);
-  if (!from.ok()) return from.status();
-  Identity identity{NodeId(from->U64()), from->U8() != 0, Charter::Read(*from)};
-  if (!from->done()) return Damaged(path);
+  const auto body = ReadSmall(path, kIdentitySeal);
+  if (!body.ok()) return body.status();
+  WireReader from(*body);
+  Identity identity{NodeId(from.U64()), from.U8() != 0, Charter::Read(from)};
+  if (!from.done()) return Damaged(path);
   // Otherwise a new log would be created, and the node would forget its promises.
   const std::string log_identity = log() + "/" + wal::kIdentityName;
   if (!files_->Exists(log_identity)) return Missing(log_identity);
@@ -92,25 +70,24 @@ Status Directory::WriteIdentity(const Identity& identity) const {
   to.U64(identity.self.value);
   to.U8(identity.pleading ? 1 : 0);
   identity.charter.Put(to);
-  return env::ReplaceFile(*files_, identity_path(), Seal(kIdentityMagic, body));
+  return WriteSealed(*files_, identity_path(), kIdentitySeal, body);
 }
 
 Result<ClusterId> Directory::ReadProposedId() const {
   const std::string path = proposed_id_path();
   if (!files_->Exists(path)) return ClusterId();
-  auto contents = env::ReadWholeFile(*files_, path);
-  if (!contents.ok()) return contents.status();
-  auto from = Unseal(path, kProposedIdMagic, *contents);
-  if (!from.ok()) return from.status();
-  const ClusterId id(from->U64());
-  if (!from->done()) return Damaged(path);
+  const auto body = ReadSmall(path, kProposedIdSeal);
+  if (!body.ok()) return body.status();
+  WireReader from(*body);
+  const ClusterId id(from.U64());
+  if (!from.done()) return Damaged(path);
   return id;
 }
 
 Status Directory::WriteProposedId(ClusterId id) const {
   std::string body;
   WireWriter(&body).U64(id.value);
-  return env::ReplaceFile(*files_, proposed_id_path(), Seal(kProposedIdMagic, body));
+  return WriteSealed(*files_, proposed_id_path(), kProposedIdSeal, body);
 }
 
 Result<LoadedSnapshot> Directory::Recover(const Charter& charter) const {
@@ -125,7 +102,7 @@ Result<LoadedSnapshot> Directory::Recover(const Charter& charter) const {
   for (const std::string& name : *names) {
     if (name.ends_with(kTaken) || name.ends_with(kFetched)) newest = name;
   }
-  if (newest.empty()) return LoadedSnapshot{{}, {{}, Roster::First(charter), {}}};
+  if (newest.empty()) return LoadedSnapshot{{}, Roster::First(charter)};
   auto loaded = Load(snapshots() + "/" + newest, newest.ends_with(kFetched));
   if (!loaded.ok()) return loaded;
   if (loaded->file.name() != newest) return Damaged(snapshots() + "/" + newest);
@@ -134,30 +111,47 @@ Result<LoadedSnapshot> Directory::Recover(const Charter& charter) const {
 }
 
 Result<LoadedSnapshot> Directory::Load(const std::string& path, bool fetched) const {
-  auto contents = env::ReadWholeFile(*files_, path);
-  if (!contents.ok()) return contents.status();
-  const uint64_t bytes = contents->size();
-  auto from = Unseal(path, kSnapshotMagic, *contents);
-  if (!from.ok()) return from.status();
-  const raft::EntryId last{Term(from->U64()), LogIndex(from->U64())};
-  auto roster = Roster::Read(*from);
-  if (!roster.ok() || !from->ok()) return Damaged(path);
-  contents->erase(0, contents->size() - from->rest().size());
-  return LoadedSnapshot{{last, bytes, fetched}, {last, *std::move(roster), *std::move(contents)}};
+  auto opened = SealedReader::Open(*files_, path, kClientsSeal);
+  if (!opened.ok()) return opened.status();
+  SealedReader& file = **opened;
+  // Only reading the head tells its size.
+  for (uint64_t guess = 4 << 10;; guess *= 2) {
+    const auto head = file.Peek(guess);
+    if (!head.ok()) return head.status();
+    WireReader from(*head);
+    const raft::EntryId last{Term(from.U64()), LogIndex(from.U64())};
+    auto roster = Roster::Read(from);
+    const uint64_t client_bytes = file.version() == kClientsSeal.version ? from.U64() : 0;
+    if (!from.ok() && guess < file.left()) continue;
+    file.Skip(head->size() - from.rest().size());
+    if (!roster.ok() || !from.ok() || client_bytes > file.left()) return Damaged(path);
+    auto clients = file.Peek(client_bytes);
+    if (!clients.ok()) return clients.status();
+    file.Skip(client_bytes);
+    return LoadedSnapshot{{last, file.file_bytes(), fetched},
+                          *std::move(roster),
+                          *std::move(clients),
+                          *std::move(opened)};
+  }
 }
 
-Result<SnapshotFile> Directory::Save(Image image) const {
+Result<SnapshotFile> Directory::Save(const Image& image, const std::atomic<bool>& cancelled) const {
   std::string head;
   WireWriter to(&head);
   to.U64(image.last.term.value);
   to.U64(image.last.index.value);
   image.roster.Put(to);
-  const std::string sealed = Seal(kSnapshotMagic, head, std::exchange(image.state, {}));
-  const SnapshotFile file{image.last, sealed.size(), /*fetched=*/false};
-  if (Status s = env::ReplaceFile(*files_, snapshots() + "/" + file.name(), sealed); !s.ok()) {
-    return s;
-  }
-  return file;
+  if (!image.clients.empty()) to.U64(image.clients.size());
+  const auto write = [&](std::streambuf& body) {
+    body.sputn(head.data(), std::ssize(head));
+    body.sputn(image.clients.data(), std::ssize(image.clients));
+    return image.write_state(body);
+  };
+  const Seal seal = image.clients.empty() ? kSnapshotSeal : kClientsSeal;
+  const std::string path = snapshots() + "/" + SnapshotFile{image.last}.name();
+  const Result<uint64_t> bytes = WriteSealed(*files_, path, seal, write, &cancelled);
+  if (!bytes.ok()) return bytes.status();
+  return SnapshotFile{image.last, *bytes, /*fetched=*/false};
 }
 
 Result<SnapshotFile> Directory::CheckIncoming(const std::string& name) const {

@@ -4,6 +4,8 @@
 // Errors: DataLoss for damage, InvalidArgument for a later format, otherwise those of the disk.
 #pragma once
 
+#include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +13,7 @@
 
 #include "src/env/file.h"
 #include "src/library/node/roster.h"
+#include "src/library/node/sealed_file.h"
 
 namespace cairn::node {
 
@@ -25,7 +28,8 @@ struct Identity {
 struct Image {
   raft::EntryId last;
   Roster roster;
-  std::string state;  // from the user's state machine
+  std::string clients = {};
+  std::function<Status(std::streambuf&)> write_state = {};  // may be called once
 };
 
 struct SnapshotFile {
@@ -38,7 +42,9 @@ struct SnapshotFile {
 
 struct LoadedSnapshot {
   SnapshotFile file;
-  Image image;
+  Roster roster;
+  std::string clients = {};
+  std::unique_ptr<SealedReader> state = {};  // null if there is no snapshot
 };
 
 class Directory {
@@ -59,7 +65,7 @@ class Directory {
 
   // The newest snapshot, or else the state before the first entry. Removes all other snapshots.
   Result<LoadedSnapshot> Recover(const Charter& charter) const;
-  Result<SnapshotFile> Save(Image image) const;
+  Result<SnapshotFile> Save(const Image& image, const std::atomic<bool>& cancelled) const;
   // Verifies the file `name` in incoming(), and then makes it the newest snapshot.
   Result<SnapshotFile> CheckIncoming(const std::string& name) const;
   Status Install(const std::string& name, const SnapshotFile& file) const;
@@ -71,6 +77,7 @@ class Directory {
 
   std::string identity_path() const { return path_ + "/node"; }
   std::string proposed_id_path() const { return path_ + "/proposed-id"; }
+  Result<std::string> ReadSmall(const std::string& path, Seal seal) const;
   Result<LoadedSnapshot> Load(const std::string& path, bool fetched) const;
 
   env::FileSystem* files_;

@@ -33,7 +33,7 @@ Result<std::string> ResultOfTransfer(const Status& status, NodeId to) {
 Driver::Driver(env::Env env, Settings settings, StateMachine& machine)
     : env_(env),
       settings_(std::move(settings)),
-      user_(machine),
+      user_(machine, settings_.client_limits),
       tick_(env.executor),
       change_(env.executor) {}
 
@@ -76,8 +76,8 @@ Status Driver::Open() {
 
 Status Driver::BeginSession(const Identity& identity, bool first) {
   const auto changed = [this] { change_.Soon([this] { OnSessionChanged(); }); };
-  auto session = std::make_unique<Session>(env_, settings_, *directory_, identity, changed);
-  if (Status s = session->Open(user_, first); !s.ok()) return s;
+  auto session = std::make_unique<Session>(env_, settings_, *directory_, user_, identity, changed);
+  if (Status s = session->Open(first); !s.ok()) return s;
   session_ = std::move(session);
   changed();
   return OkStatus();
@@ -151,8 +151,9 @@ NodeInfo Driver::Info() const {
 
 // ---- Calls ----
 
-void Driver::Submit(Request request, Done done) {
-  const env::Time deadline = env_.executor.Now() + settings_.request_timeout;
+void Driver::Submit(Request request, Done done, env::Duration timeout) {
+  if (timeout == env::Duration(0)) timeout = settings_.request_timeout;
+  const env::Time deadline = env_.executor.Now() + timeout;
   Attempt(std::make_unique<Call>(Call{std::move(request), deadline, std::move(done)}));
 }
 
@@ -170,6 +171,8 @@ void Driver::Attempt(CallPtr call) {
   if (read != nullptr && read->stale && (serving || founding_)) {
     Result<std::string> answer = CallUser("the reader", read->reader);
     Settle(std::move(call), std::move(answer));
+  } else if (serving && std::holds_alternative<TakeSnapshot>(call->request)) {
+    AwaitSnapshot(std::move(call));
   } else if (serving && !session_->misplaced()) {
     PassToReplica(std::move(call));
   } else {
@@ -186,6 +189,9 @@ void Driver::PassToReplica(CallPtr call) {
   };
   if (const auto* command = std::get_if<Command>(&request)) {
     replica.Propose(command->bytes, deadline, std::move(settle));
+  } else if (std::holds_alternative<NewClient>(request)) {
+    if (Status s = session_->AllowsClients(); !s.ok()) return settle(s);
+    replica.Propose(Envelope::NewClient().Encode(), deadline, std::move(settle));
   } else if (const auto* change = std::get_if<Change>(&request)) {
     replica.ProposeConfChange(change->Encode(), deadline, std::move(settle));
   } else if (const auto* read = std::get_if<Read>(&request)) {
@@ -198,6 +204,19 @@ void Driver::PassToReplica(CallPtr call) {
       then(ResultOfTransfer(status, to));
     });
   }
+}
+
+void Driver::AwaitSnapshot(CallPtr call) {
+  Machine& machine = session_->machine();
+  auto& wanted = std::get<TakeSnapshot>(call->request);
+  if (!wanted.through) wanted = {machine.applied().index, machine.unsaved()};
+  if (machine.durable().index >= *wanted.through) return call->done({});
+  if (machine.unsaved() > wanted.unsaved_before) {
+    return call->done(Failure(Outcome::kFailed, machine.why_unsaved().message()));
+  }
+  machine.Flush();
+  call->deadline = env::Time::Never();  // it needs no other node
+  waiting_.push_back(std::move(call));
 }
 
 void Driver::Settle(CallPtr call, Result<std::string> result) {

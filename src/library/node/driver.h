@@ -24,8 +24,9 @@ class Founding;
 class Session;
 
 struct Command {
-  std::string bytes;
+  std::string bytes;  // an encoded Envelope
 };
+struct NewClient {};
 struct Read {
   Node::Reader reader;
   bool stale = false;
@@ -33,7 +34,12 @@ struct Read {
 struct Transfer {
   NodeId to;
 };
-using Request = std::variant<Command, Read, Change, Transfer>;
+struct TakeSnapshot {
+  // The driver sets these.
+  std::optional<LogIndex> through = {};
+  uint64_t unsaved_before = 0;
+};
+using Request = std::variant<Command, NewClient, Read, Change, Transfer, TakeSnapshot>;
 
 class Driver {
  public:
@@ -48,7 +54,8 @@ class Driver {
   // Answers all calls by the end of the turn. Do not call it from a callback.
   void Stop();
   // `done` runs once, perhaps inside the call. The caller limits how many calls are unanswered.
-  void Submit(Request request, Done done);
+  // A `timeout` of 0 is that of the settings.
+  void Submit(Request request, Done done, env::Duration timeout = {});
   NodeInfo Info() const;
 
  private:
@@ -71,6 +78,7 @@ class Driver {
   void Attempt(CallPtr call);
   void AttemptWaiting();
   void PassToReplica(CallPtr call);
+  void AwaitSnapshot(CallPtr call);
   void Settle(CallPtr call, Result<std::string> result);
   Reply ReplyForTimeout(const Call& call) const;
 

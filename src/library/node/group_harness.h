@@ -4,7 +4,10 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <istream>
+#include <iterator>
 #include <map>
+#include <ostream>
 #include <set>
 
 #include "src/base/checksum.h"
@@ -61,8 +64,30 @@ struct Life final : StateMachine {
     ++restores;
   }
 
+  // The same state, with snapshots as streams.
+  struct Streams final : StreamingStateMachine {
+    explicit Streams(Life& its_life) : life(its_life) {}
+    std::string Apply(uint64_t index, std::string_view command) override {
+      return life.Apply(index, command);
+    }
+    Saver Freeze() override {
+      EXPECT_TRUE(frozen.expired());
+      auto size = std::make_shared<size_t>(life.state.size());
+      frozen = size;
+      return [this, size](std::ostream& to) { to << life.state.substr(0, *size); };
+    }
+    void Load(std::istream& from) override {
+      EXPECT_TRUE(frozen.expired());
+      life.Restore(std::string(std::istreambuf_iterator<char>(from), {}));
+    }
+
+    Life& life;
+    std::weak_ptr<size_t> frozen;
+  };
+
   Oracle& oracle;
   env::sim::Process& process;
+  Streams streams{*this};
   std::string state;
   int restores = 0;
   int unanswered = 0;
@@ -109,7 +134,8 @@ class Group {
     host(at).Start([this, at, own, &judge](env::sim::Process& process) {
       Life& life = lives.try_emplace(at, judge, process).first->second;
       process.OnDeath([this, at] { lives.erase(at); });
-      life.driver = std::make_unique<Driver>(process.env(), own, life);
+      StateMachine& machine = at % 2 == 0 ? static_cast<StateMachine&>(life.streams) : life;
+      life.driver = std::make_unique<Driver>(process.env(), own, machine);
       (void)life.driver->Start();  // Info tells
     });
     Await([&] { return Runs(at); });
@@ -129,20 +155,24 @@ class Group {
     }
   }
 
-  void Submit(uint64_t id, Request request, Node::Done done = {}) {
+  void Submit(uint64_t id, Request request, Node::Done done = {}, env::Duration timeout = {}) {
     if (!Runs(id)) return;
     Life& life = lives.at(id);
     ++life.unanswered;
-    life.process.Post([&life, what = std::move(request), then = std::move(done)] {
-      life.driver->Submit(what, [&life, then](const Reply& reply) {
-        --life.unanswered;
-        if (life.process.alive() && then) then(reply);
-      });
+    life.process.Post([&life, timeout, what = std::move(request), then = std::move(done)] {
+      life.driver->Submit(
+          what,
+          [&life, then](const Reply& reply) {
+            --life.unanswered;
+            if (life.process.alive() && then) then(reply);
+          },
+          timeout);
     });
   }
-  Reply Call(uint64_t id, Request request) {
+  Reply Call(uint64_t id, Request request, env::Duration timeout = {}) {
     auto answer = std::make_shared<std::optional<Reply>>();
-    Submit(id, std::move(request), [answer](const Reply& reply) { *answer = reply; });
+    Submit(
+        id, std::move(request), [answer](const Reply& reply) { *answer = reply; }, timeout);
     EXPECT_TRUE(Await([&] { return answer->has_value(); }));
     return answer->value_or(Reply{Outcome::kUnknown});
   }

@@ -21,6 +21,7 @@ struct Introduction {
   std::optional<ClusterId> proposed_id = ClusterId();
   // What the sender announces in its calls. Empty without a group, and in version 0.2.
   std::string address = {};
+  bool pleading = false;
 
   std::string Encode() const;
   // nullopt: these are the bytes of another program.

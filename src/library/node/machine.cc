@@ -19,8 +19,8 @@ Machine::Machine(env::Executor& executor, const Directory& directory, UserState&
       user_(user),
       snapshot_after_bytes_(snapshot_after_bytes),
       callbacks_(std::move(callbacks)),
-      applied_(from.image.last),
-      roster_(from.image.roster),
+      applied_(from.file.last),
+      roster_(from.roster),
       newest_(from.file),
       newest_conf_(roster_.conf),
       take_(executor, [this] { Take(); }),
@@ -28,7 +28,7 @@ Machine::Machine(env::Executor& executor, const Directory& directory, UserState&
 
 Machine::Reply Machine::Apply(raft::EntryId id, std::string_view command, bool /*reply_wanted*/) {
   Result<std::string> answer = user_.Apply(id.index, command);
-  if (answer.ok()) {
+  if (answer.ok() || answer.status().code() == StatusCode::kAborted) {
     Advance(id, command.size());
   } else {
     Fail(answer.status());
@@ -58,25 +58,24 @@ void Machine::Advance(raft::EntryId id, size_t bytes) {
 
 void Machine::Take() {
   if (saving_ || failed_ || applied_.index < user_.index()) return;
-  auto state = user_.Snapshot();
-  if (!state.ok()) return Fail(state.status());
-  saving_ = true;
+  Image image{applied_, roster_};
+  if (Status s = user_.Freeze(&image); !s.ok()) return Fail(s);
+  saving_ = std::move(image);
   bytes_since_snapshot_ = 0;
   auto saved = std::make_shared<Result<SnapshotFile>>(SnapshotFile());
-  worker_->Run(
-      [&directory = directory_, saved,
-       image = Image{applied_, roster_, *std::move(state)}]() mutable {
-        *saved = directory.Save(std::move(image));
-      },
-      [this, saved, conf = roster_.conf] { OnSaved(*saved, conf); });
+  worker_->Run([this, saved] { *saved = directory_.Save(*saving_, ending_); },
+               [this, saved] { OnSaved(*saved); });
 }
 
-void Machine::OnSaved(const Result<SnapshotFile>& saved, const raft::ConfState& conf) {
-  saving_ = false;
+void Machine::OnSaved(const Result<SnapshotFile>& saved) {
+  const raft::ConfState conf = saving_->roster.conf;
+  saving_.reset();
   if (saved.ok()) {
     newest_ = *saved;
     newest_conf_ = conf;
   } else if (saved.status().code() == StatusCode::kResourceExhausted) {
+    ++unsaved_;
+    why_unsaved_ = saved.status();
     log::Warn("a snapshot could not be saved, so the log grows until the next one",
               {{"error", saved.status()}});
   } else {

@@ -2,8 +2,10 @@
 // durable by snapshots, which a worker writes.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "src/env/executor.h"
@@ -23,6 +25,8 @@ class Machine final : public replica::StateMachine {
   // `user` holds at least `from`.
   Machine(env::Executor& executor, const Directory& directory, UserState& user,
           const LoadedSnapshot& from, uint64_t snapshot_after_bytes, Callbacks callbacks);
+  // Waits until the snapshot that is being saved has noticed the end.
+  ~Machine() override { ending_ = true; }
 
   Reply Apply(raft::EntryId id, std::string_view command, bool reply_wanted) override;
   Reply Continue() override;
@@ -39,13 +43,16 @@ class Machine final : public replica::StateMachine {
   const Roster& roster() const { return roster_; }
   const SnapshotFile& newest() const { return newest_; }
   const raft::ConfState& newest_conf() const { return newest_conf_; }
+  // Counts the snapshots that found the disk full, and has the last of those errors.
+  uint64_t unsaved() const { return unsaved_; }
+  const Status& why_unsaved() const { return why_unsaved_; }
   // Keeps this one file beside newer snapshots, because a node fetches it. Empty: none.
   void Keep(std::string name);
 
  private:
   void Advance(raft::EntryId id, size_t bytes);
   void Take();
-  void OnSaved(const Result<SnapshotFile>& saved, const raft::ConfState& conf);
+  void OnSaved(const Result<SnapshotFile>& saved);
   void RemoveOldSnapshots();
   void Fail(const Status& why);
 
@@ -62,7 +69,10 @@ class Machine final : public replica::StateMachine {
   raft::ConfState newest_conf_;
   std::string kept_;
   uint64_t bytes_since_snapshot_ = 0;
-  bool saving_ = false;
+  uint64_t unsaved_ = 0;
+  Status why_unsaved_;
+  std::optional<Image> saving_;  // the worker reads it, but the user's saver ends on this thread
+  std::atomic<bool> ending_ = false;
   env::TurnTask take_;
   std::unique_ptr<env::Worker> worker_;
 };

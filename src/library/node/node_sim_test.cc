@@ -223,6 +223,25 @@ TEST(NodeSim, FormatOneIsRead) {
   EXPECT_EQ(Move(2, "n:1").Encode(), "\3" + u64(2) + "\3n:1");
 }
 
+TEST(NodeSim, FormatTwoIsRead) {
+  const auto u64 = [](char low) { return low + std::string(7, '\0'); };
+  // Many removed members make the head longer than the first guess.
+  std::string removed = "\x80\x08";
+  for (uint64_t id = 2; id < 1026; ++id) WireWriter(&removed).U64(id);
+  const std::string roster = "\0\1"s + u64(1) + "\0\0\0\1"s + u64(1) + "\7n1:7000" + removed;
+  Group group(1, /*founders=*/1);
+  group.Start(1);
+  ASSERT_EQ(group.Settle(), 1u);
+  WriteSealed(group, 1, "/data/snapshots/00000000000000000009.fetched",
+              "CAIRNSNP\2\0\0\0"s + u64(5) + u64(9) + roster + u64(7) + "\4\6\x08\1\2ok<state>");
+  group.Kill(1);
+  group.Start(1);
+  EXPECT_EQ(group.lives.at(1).state, "<state>") << group.Info(1).health.error;
+  const std::string entry =
+      "\xc4\x1e\x9b\x72\xf0\x5d\x83\x36\xa9\xe7\x0b\x64\xd2\x8f\x47\xbc" + u64(4) + u64(6) + "<x>";
+  EXPECT_EQ(group.Call(1, Command{entry}).value, "ok");
+}
+
 TEST(NodeSim, AFailedSyncStopsTheNode) {
   Trio trio;
   trio.host(1).disk().faults().sync_error = 1;
@@ -300,9 +319,34 @@ void ChangeMembers(Group& group, uint64_t at) {
   group.Submit(at, members.back().voter ? Add(group.size()) : Promote(members.back().id));
 }
 
+// Repeats each command at any node until it has its answer. The oracle notices one that is applied
+// twice, and an answer that is not the first.
+struct Insister {
+  void Step(Group& group, uint64_t at) {
+    if (client == 0) {
+      return group.Submit(at, NewClient{}, [this](const Reply& reply) {
+        if (reply.ok() && client == 0) client = std::stoull(reply.value);
+      });
+    }
+    const std::string command = "<again " + std::to_string(number) + ">";
+    const auto done = [this, &group, command, sent = number](const Reply& reply) {
+      if (sent == number) {
+        EXPECT_NE(reply.outcome, Outcome::kRefused) << reply.error;
+      }
+      if (!reply.ok()) return;
+      group.oracle.OnReply(command, reply);
+      number = std::max(number, sent + 1);
+    };
+    group.Submit(at, Command{Envelope{client, number, command}.Encode()}, done);
+  }
+
+  uint64_t client = 0;
+  uint64_t number = 1;
+};
+
 enum class Round { kPlain, kLostDisk, kNewMember };
 
-void RunRound(Group& group, Round round) {
+void RunRound(Group& group, Round round, Insister& insister) {
   Random& random = group.world.random();
   const auto any = [&] { return random.Between(1, group.size()); };
   if (round == Round::kNewMember) group.Start(group.AddHost());
@@ -312,6 +356,8 @@ void RunRound(Group& group, Round round) {
     if (round == Round::kNewMember && random.Chance(0.05)) ChangeMembers(group, any());
     if (random.Chance(0.03)) Disturb(group);
     group.BeginWrite(any());
+    if (random.Chance(0.3)) insister.Step(group, any());
+    if (random.Chance(0.01)) group.Submit(any(), TakeSnapshot{});
     const uint64_t reader = any();
     group.Submit(reader, group.CheckedRead(reader));
     group.world.RunFor(env::microseconds(random.Below(20'000)));
@@ -332,14 +378,16 @@ TEST(NodeSim, RandomFaults) {
   };
   const uint64_t first = number("CAIRN_FIRST_SEED", 1);
   std::map<Outcome, int> outcomes;
+  uint64_t insisted = 0;
   for (uint64_t seed = first; seed < first + number("CAIRN_SEEDS", 20) && !HasFailure(); ++seed) {
     SCOPED_TRACE("CAIRN_FIRST_SEED=" + std::to_string(seed) + " CAIRN_SEEDS=1");
+    Insister insister;
     Group group(seed, seed % 4 == 0 ? 5 : 3);
     group.StartAll();
     if (seed % 3 == 0) ShareTheId(group);
     for (const Round round :
          {Round::kPlain, Round::kLostDisk, Round::kNewMember, Round::kLostDisk}) {
-      RunRound(group, round);
+      RunRound(group, round, insister);
       const uint64_t leader = group.Settle();
       for (const auto& [id, life] : group.lives) {
         const Reply health = group.Info(id).health;
@@ -353,7 +401,9 @@ TEST(NodeSim, RandomFaults) {
     const std::vector<MemberInfo> members = group.Info(group.Settle()).members;
     EXPECT_TRUE(group.Await([&] { return std::ranges::all_of(members, has_own_id); }));
     for (const auto& [outcome, count] : group.oracle.outcomes) outcomes[outcome] += count;
+    insisted += insister.number - 1;
   }
+  EXPECT_GT(insisted, 0u);
   EXPECT_GT(outcomes[Outcome::kOk], outcomes[Outcome::kUnknown]);
   std::cout << outcomes[Outcome::kOk] << " commands succeeded, " << outcomes[Outcome::kUnavailable]
             << " failed, " << outcomes[Outcome::kUnknown] << " had an unknown outcome\n";

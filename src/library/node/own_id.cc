@@ -1,39 +1,23 @@
 #include "src/library/node/own_id.h"
 
-#include <vector>
-
 #include "src/raft/conf_change/conf_change.h"
 
 namespace cairn::node {
 
-void OwnId::Ask(const raft::NodeStatus& status, const Addresses& peers) {
+Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers,
+                         const Addresses& callers) {
+  constexpr ClusterId kNone;
   Addresses wanted = peers;
   std::erase_if(wanted, [&](const auto& peer) {
     if (status.role == raft::Role::kLeader)
       return !raft::conf_change::Holds(status.conf, peer.first);
     return status.leader != kNobody && status.leader != peer.first;
   });
-  std::erase_if(others_, [&](const auto& other) { return !wanted.contains(other.first); });
-  for (const auto& [id, address] : wanted) {
-    Other& other = others_[id];
-    if (other.address == address) continue;
-    other.address = address;
-    other.answer.reset();
-    other.asking = std::make_unique<transport::IntroductionClient>(
-        env_, std::vector<env::Address>{{address}},
-        [&other](std::string_view bytes) { other.answer = Introduction::Decode(bytes); },
-        [&other](const Status&) { other.answer.reset(); });
-  }
-}
-
-Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers,
-                         const Addresses& callers) {
-  constexpr ClusterId kNone;
-  Ask(status, peers);
+  inquiry_.Ask(wanted);
   bool unanimous = status.role == raft::Role::kLeader && status.conf_committed;
   ClusterId lowest = proposed_;
-  for (const auto& [id, other] : others_) {
-    const std::optional<Introduction>& said = other.answer;
+  for (const auto& [id, address] : wanted) {
+    const Introduction* said = inquiry_.AnswerOf(id);
     if (said && proposed_ != kNone && said->charter.cluster == proposed_) return true;
     const bool takes_part = said && said->sender == id && said->has_group &&
                             said->charter.cluster == shared_ && said->proposed_id &&

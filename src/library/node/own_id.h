@@ -15,16 +15,9 @@
 // groups would share an id for good. So an answer counts only if that very node also calls.
 #pragma once
 
-#include <functional>
-#include <map>
-#include <memory>
-#include <optional>
-#include <string>
-
 #include "src/base/random.h"
 #include "src/library/node/directory.h"
-#include "src/library/node/introduction.h"
-#include "src/net/transport/introduction_client.h"
+#include "src/library/node/inquiry.h"
 #include "src/replication/replica/replica.h"
 
 namespace cairn::node {
@@ -36,7 +29,7 @@ class OwnId {
  public:
   // `proposed` is from Directory::ReadProposedId.
   OwnId(env::Env env, const Directory& directory, ClusterId shared, ClusterId proposed)
-      : env_(env), directory_(directory), shared_(shared), proposed_(proposed) {}
+      : env_(env), directory_(directory), shared_(shared), proposed_(proposed), inquiry_(env) {}
 
   // Once a heartbeat. True: the node must adopt proposed() now. Errors are those of the disk.
   Result<bool> Tick(const raft::NodeStatus& status, const Addresses& peers,
@@ -44,19 +37,11 @@ class OwnId {
   ClusterId proposed() const { return proposed_; }
 
  private:
-  struct Other {
-    std::string address;
-    std::optional<Introduction> answer;  // the last one
-    std::unique_ptr<transport::IntroductionClient> asking;
-  };
-
-  void Ask(const raft::NodeStatus& status, const Addresses& peers);
-
   const env::Env env_;
   const Directory& directory_;
   const ClusterId shared_;
   ClusterId proposed_;  // durable; 0: none
-  std::map<NodeId, Other> others_;
+  Inquiry inquiry_;
 };
 
 }  // namespace cairn::node

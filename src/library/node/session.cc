@@ -4,26 +4,28 @@
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/library/node/introduction.h"
+#include "src/raft/conf_change/conf_change.h"
 
 namespace cairn::node {
 
 Session::Session(env::Env env, const Settings& settings, const Directory& directory,
-                 Identity identity, std::function<void()> on_change)
+                 UserState& user, Identity identity, std::function<void()> on_change)
     : env_(env),
       settings_(settings),
       directory_(directory),
+      user_(user),
       identity_(std::move(identity)),
       on_change_(std::move(on_change)),
       other_groups_(env, settings, identity_.charter,
-                    [this](const Status& why) { replica_->Stop(why); }) {}
+                    [this](const Status& why) { replica_->Stop(why); }),
+      inquiry_(env) {}
 
-Status Session::Open(UserState& user, bool first) {
+Status Session::Open(bool first) {
   // The port comes first, so that a start which finds it taken leaves the user's state empty.
   if (Status s = Listen(); !s.ok()) return s;
   if (Status s = OpenLog(first); !s.ok()) return s;
   if (Status s = OpenOwnId(); !s.ok()) return s;
-  if (Status s = OpenMachine(user); !s.ok()) return s;
+  if (Status s = OpenMachine(); !s.ok()) return s;
   return OpenReplica();
 }
 
@@ -36,9 +38,11 @@ Status Session::Listen() {
                         .charter = identity_.charter,
                         .has_group = true,
                         .proposed_id = own_id_ ? own_id_->proposed() : ClusterId(),
-                        .address = settings_.members.at(settings_.id)}
+                        .address = settings_.members.at(settings_.id),
+                        .pleading = identity_.pleading}
         .Encode();
   };
+  options.agreed_format = [this] { return user_.has_clients() ? kFormatWithClients : 1; };
   auto transport = transport::Transport::Create(env_, std::move(options), this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
@@ -72,12 +76,12 @@ Status Session::OpenOwnId() {
   return OkStatus();
 }
 
-Status Session::OpenMachine(UserState& user) {
+Status Session::OpenMachine() {
   const auto loaded = directory_.Recover(identity_.charter);
   if (!loaded.ok()) return loaded.status();
-  if (Status s = user.Restore(loaded->image.last.index, loaded->image.state); !s.ok()) return s;
+  if (Status s = user_.Restore(*loaded); !s.ok()) return s;
   machine_.emplace(
-      env_.executor, directory_, user, *loaded, settings_.snapshot_after_bytes,
+      env_.executor, directory_, user_, *loaded, settings_.snapshot_after_bytes,
       Machine::Callbacks{.on_roster = on_change_, .on_failure = [this](const Status& why) {
                            sequel_.reset();
                            replica_->Stop(why);
@@ -130,6 +134,7 @@ void Session::Tick() {
   if (machine_->roster().removed.contains(identity_.self)) return EndAsRemoved();
   members_->Tick(misplaced());
   transfer_->Tick();
+  Inquire();
   if (Status s = MaybeAdoptOwnId(); !s.ok()) replica_->Stop(s);
 }
 
@@ -181,9 +186,71 @@ void Session::OnSought(ClusterId cluster, NodeId node, const std::vector<std::st
   other_groups_.OnCall(cluster, node, urls.front(), alone);
 }
 
+void Session::Inquire() {
+  constexpr int kPatience = 3;  // an election that takes longer may never end
+  ticks_without_leader_ =
+      replica_->leader() == kNobody ? std::min(ticks_without_leader_ + 1, kPatience) : 0;
+  const bool wanted = std::exchange(client_waits_, false) || ticks_without_leader_ == kPatience;
+  inquiry_.Ask(wanted ? members_->peers() : Addresses());
+}
+
+bool Session::IsConnected(NodeId peer) const {
+  return std::ranges::any_of(transport_->stats(), [&](const transport::PeerStats& link) {
+    return link.peer == peer && link.connected;
+  });
+}
+
+// A member that is away now is refused when it calls: see `agreed_format`.
+Status Session::AllowsClients() {
+  if (user_.has_clients()) return OkStatus();
+  client_waits_ = true;
+  const Status wait(StatusCode::kUnavailable, "not all members have told their version");
+  for (const auto& [id, address] : members_->peers()) {
+    const Introduction* said = inquiry_.AnswerOf(id);
+    if (said == nullptr && IsConnected(id)) return wait;
+    if (said != nullptr && !said->proposed_id) {
+      return {StatusCode::kFailedPrecondition,
+              NameOf(id) + " runs version 0.2, which knows no clients: upgrade it first"};
+    }
+  }
+  return replica_->leader() == kNobody ? wait : OkStatus();
+}
+
+// Which voters count for nothing, and what follows from that. Empty: none.
+std::string Session::Losses() const {
+  const raft::NodeStatus status = replica_->status();
+  const bool begun = identity_.pleading || status.term > Term(0);
+  std::string names;
+  size_t left = 0;
+  for (const NodeId id : status.conf.voters) {
+    const Introduction* said = inquiry_.AnswerOf(id);
+    const bool says_so =
+        said != nullptr && said->sender == id && (said->pleading || (begun && !said->has_group));
+    if (says_so || (id == identity_.self && identity_.pleading)) {
+      names += (names.empty() ? "" : ", ") + NameOf(id);
+    } else {
+      ++left;
+    }
+  }
+  if (names.empty()) return {};
+  if (left > status.conf.voters.size() / 2) {
+    return "a node that has lost data votes only once the others have a majority: " + names;
+  }
+  return "the group cannot go on, because too many of its voters have lost data: " + names +
+         ". Take the state from a survivor with ReadStale, and propose it to a new group";
+}
+
 std::string Session::Obstacles() const {
   if (misplaced()) return other_groups_.Misplaced();
+  const raft::NodeStatus status = replica_->status();
   std::string all = "no leader with a majority has answered in time";
+  if (status.leader == kNobody && !raft::conf_change::Holds(status.conf, identity_.self)) {
+    all = NameOf(identity_.self) + " is no member, as far as it knows: call AddLearner at a member";
+  } else if (std::string losses = Losses(); !losses.empty()) {
+    all = std::move(losses);
+  } else if (transfer_->fetching()) {
+    all = "this node is behind, and fetches a snapshot";
+  }
   for (const transport::PeerStats& link : transport_->stats()) {
     if (link.connected || link.last_error.empty()) continue;
     all += "; " + NameOf(link.peer) + " at " + link.last_error;
@@ -204,6 +271,14 @@ NodeInfo Session::Info() const {
   info.voting = !identity_.pleading && roster.IsVoter(identity_.self);
   for (const auto& [id, address] : roster.addresses) {
     info.members.push_back({id.value, members_->AddressOf(id), roster.IsVoter(id)});
+  }
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.id == identity_.self || peer.leaving) continue;
+    info.followers.push_back({.id = peer.id.value,
+                              .match_index = peer.match.value,
+                              .lag = status.last_index.value - peer.match.value,
+                              .connected = IsConnected(peer.id),
+                              .needs_snapshot = peer.needs_snapshot});
   }
   return info;
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "src/library/node/inquiry.h"
 #include "src/library/node/members.h"
 #include "src/library/node/other_groups.h"
 #include "src/library/node/own_id.h"
@@ -25,14 +26,15 @@ class Session final : private transport::Receiver {
 
   // `on_change` runs when leader, role or roster have changed, or the replica has ended. It must
   // not destroy the session.
-  Session(env::Env env, const Settings& settings, const Directory& directory, Identity identity,
-          std::function<void()> on_change);
+  Session(env::Env env, const Settings& settings, const Directory& directory, UserState& user,
+          Identity identity, std::function<void()> on_change);
   // `first`: the identity is not on the disk yet.
-  Status Open(UserState& user, bool first);
+  Status Open(bool first);
   // Once a heartbeat.
   void Tick();
 
   replica::Replica& replica() const { return *replica_; }
+  Machine& machine() { return *machine_; }
   const Identity& identity() const { return identity_; }
   // nullopt: the node stops.
   const std::optional<Sequel>& sequel() const { return sequel_; }
@@ -41,15 +43,20 @@ class Session final : private transport::Receiver {
   bool misplaced() const { return !other_groups_.Misplaced().empty(); }
   // Why calls find no majority, as far as this node knows.
   std::string Obstacles() const;
+  // Not Ok: a member might take a client's envelope for a command. Ask again after a tick.
+  Status AllowsClients();
 
  private:
   Status OpenLog(bool first);
-  Status OpenMachine(UserState& user);
+  Status OpenMachine();
   Status OpenOwnId();
   Status Listen();
   Status OpenReplica();
   replica::Options ReplicaOptions();
   Status MaybeAdoptOwnId();
+  void Inquire();
+  std::string Losses() const;
+  bool IsConnected(NodeId peer) const;
   void NotePleading(bool pleading);
   void EndFor(Sequel sequel);
   void EndAsRemoved();
@@ -78,12 +85,17 @@ class Session final : private transport::Receiver {
   const env::Env env_;
   const Settings& settings_;
   const Directory& directory_;
+  UserState& user_;
   Identity identity_;
   const std::function<void()> on_change_;
   bool lacked_entries_ = false;  // when the log was opened
   std::optional<Sequel> sequel_;
   std::optional<OwnId> own_id_;  // while the group has the shared id
   OtherGroups other_groups_;
+  // It runs while there is no leader, and while somebody waits for the group's first client.
+  Inquiry inquiry_;
+  int ticks_without_leader_ = 0;
+  bool client_waits_ = false;
 
   // Each uses those above it.
   std::unique_ptr<wal::Wal> wal_;

@@ -27,6 +27,7 @@ class SnapshotTransfer final : public replica::SnapshotHooks, private snapshot::
 
   // Ends an offer or a fetch that nobody needs any more.
   void Tick();
+  bool fetching() const { return fetch_ != nullptr; }
 
   void OnWanted(NodeId peer) override;
   void OnOffered(const raft::Snapshot& snapshot, NodeId from) override;

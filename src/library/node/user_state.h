@@ -1,4 +1,5 @@
-// UserState: the user's state machine, guarded against exceptions and against going back in time.
+// UserState: the user's state machine and its clients, guarded against exceptions and against going
+// back in time.
 //
 // A running node may open its files again, and then replays the log from its newest snapshot. The
 // user's state may be further than that, so this class skips what it holds already.
@@ -9,52 +10,48 @@
 #include <string_view>
 
 #include "cairn/node.h"
-#include "src/base/status.h"
-#include "src/base/types.h"
+#include "src/library/node/clients.h"
+#include "src/library/node/directory.h"
 
 namespace cairn::node {
 
 // Runs the user's code. Internal: it has thrown.
 template <class F>
-Result<std::string> CallUser(std::string_view name, const F& function) {
+Status RunUser(std::string_view name, const F& function) {
   try {
-    return function();
+    function();
+    return OkStatus();
   } catch (const std::exception& error) {
-    return Status(StatusCode::kInternal, std::string(name) + " has failed: " + error.what());
+    return {StatusCode::kInternal, std::string(name) + " has failed: " + error.what()};
   } catch (...) {
-    return Status(StatusCode::kInternal, std::string(name) + " has failed");
+    return {StatusCode::kInternal, std::string(name) + " has failed"};
   }
+}
+
+template <class F>
+Result<std::string> CallUser(std::string_view name, const F& function) {
+  std::string answer;
+  if (Status s = RunUser(name, [&] { answer = function(); }); !s.ok()) return s;
+  return answer;
 }
 
 class UserState {
  public:
-  explicit UserState(StateMachine& machine) : machine_(machine) {}
+  UserState(StateMachine& machine, ClientLimits limits) : machine_(machine), clients_(limits) {}
 
   // The state holds the commands up to here, and no later one.
   LogIndex index() const { return index_; }
+  bool has_clients() const { return !clients_.empty(); }
 
-  Result<std::string> Apply(LogIndex index, std::string_view command) {
-    if (index <= index_) return std::string();
-    index_ = index;
-    return CallUser("Apply", [&] { return machine_.Apply(index.value, command); });
-  }
-
-  Result<std::string> Snapshot() {
-    return CallUser("Snapshot", [&] { return machine_.Snapshot(); });
-  }
-
-  Status Restore(LogIndex index, std::string_view snapshot) {
-    if (index <= index_) return OkStatus();
-    index_ = index;
-    const auto restore = [&] {
-      machine_.Restore(snapshot);
-      return std::string();
-    };
-    return CallUser("Restore", restore).status();
-  }
+  // Aborted: the entry is refused, and has changed nothing. Any other error is the user's.
+  Result<std::string> Apply(LogIndex index, std::string_view entry);
+  // Fills the clients and the state of `image`.
+  Status Freeze(Image* image);
+  Status Restore(const LoadedSnapshot& snapshot);
 
  private:
   StateMachine& machine_;
+  Clients clients_;
   LogIndex index_;
 };
 
