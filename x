@@ -52,6 +52,7 @@ usage: ./x COMMAND
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
+  endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
   endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
@@ -440,6 +441,11 @@ cmd_bench() {
 }
 
 cmd_endurance() {
+  if [ "${1:-}" = --library ]; then
+    shift
+    build release cairn-large-state
+    exec build/release/bench/node/cairn-large-state "$@"
+  fi
   # shellcheck disable=SC2086
   packages $CLIENT_PACKAGES
   if [ "${1:-}" = --sqlite ]; then
@@ -491,7 +497,7 @@ cmd_lint() {
   shellcheck -s sh x .ci/run packaging/check-mounts packaging/debian/*.post* packaging/debian/*.pre*
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
-  mypy --no-error-summary bench packaging tools
+  mypy --no-error-summary bench packaging tools examples/python/cairn_raft.py
   say "lint: layers"
   python3 -B tests/layering_test.py
   python3 -B tests/system_use_test.py

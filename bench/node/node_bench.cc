@@ -2,38 +2,27 @@
 //
 // The clients are in the leader's process. Each proposes one command, waits for its answer, and
 // proposes the next. A client is a thread that blocks, or a chain of callbacks.
-#include <sys/prctl.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
-#include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 #include <future>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "cairn/node.h"
+#include "bench/node/group.h"
 
 namespace {
 
-using Clock = std::chrono::steady_clock;
+using cairn::node_bench::Clock;
+using cairn::node_bench::Die;
+using cairn::node_bench::Must;
+using cairn::node_bench::StartFollower;
 
 constexpr const char* kUsage =
     "usage: cairn-node-bench NEW_FOLDER FIRST_PORT threads|callbacks [CLIENTS [BYTES [SECONDS]]]\n"
     "The defaults are 128 clients, 256 bytes and 10 seconds. The folder is removed at the end.";
-
-[[noreturn]] void Die(const std::string& why) {
-  std::fprintf(stderr, "%s\n", why.c_str());
-  std::_Exit(1);
-}
-
-void Must(const cairn::Reply& reply) {
-  if (!reply.ok()) Die(reply.error);
-}
 
 struct Tally final : cairn::StateMachine {
   std::string Apply(uint64_t, std::string_view) override { return std::to_string(++count); }
@@ -106,29 +95,6 @@ void Measure(const Plan& plan, cairn::Node& node, Tally& tally) {
               static_cast<double>(all.size()) / took.count(), ms(50), ms(99));
 }
 
-void Start(const Plan& plan, uint64_t id, cairn::Node& node, Tally& tally) {
-  cairn::NodeOptions options{.id = id, .directory = plan.folder + "/" + std::to_string(id)};
-  for (int i = 0; i < 3; ++i) options.members[i + 1] = "127.0.0.1:" + std::to_string(plan.port + i);
-  options.request_timeout = std::chrono::seconds(30);
-  Must(node.Start(options, tally));
-  Must(node.Read([] { return std::string(); }));
-}
-
-// A process that runs a node until it is killed, and leaves leadership to node 1.
-pid_t StartFollower(const Plan& plan, uint64_t id) {
-  const pid_t child = fork();
-  if (child < 0) Die("cannot start a process");
-  if (child > 0) return child;
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  Tally tally;
-  cairn::Node node;
-  Start(plan, id, node, tally);
-  while (true) {
-    if (node.Info().leader == id) (void)node.TransferLeadership(1);
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
-  }
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -144,11 +110,11 @@ int main(int argc, char** argv) {
   if (std::filesystem::exists(plan.folder)) Die(plan.folder + " exists: name a new folder");
   cairn::SetLogger(cairn::LogLevel::kError, nullptr);
 
-  const std::vector<pid_t> followers = {StartFollower(plan, 2), StartFollower(plan, 3)};
+  const std::vector<pid_t> followers = {StartFollower<Tally>(plan.folder, plan.port, 2),
+                                        StartFollower<Tally>(plan.folder, plan.port, 3)};
   Tally tally;
   cairn::Node node;
-  Start(plan, 1, node, tally);
-  while (node.Info().leader != 1) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  cairn::node_bench::StartLeader(plan.folder, plan.port, node, tally);
   Measure(plan, node, tally);
   node.Stop();
   for (const pid_t follower : followers) {
