@@ -63,6 +63,7 @@ class State:
 class Member:
     def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path, zookeeper: bool = False) -> None:
         self.index = index
+        self.binary = binary
         self.name = NAMES[index]
         self.client = f"127.0.0.1:{CLIENT_PORTS[index]}"
         self.peer = f"127.0.0.1:{PEER_PORTS[index]}"
@@ -487,17 +488,30 @@ def start_workers(members: list[Member], workers: Workers) -> str:
 """
 
 
+def sqlite_commands(binary: pathlib.Path, data: pathlib.Path) -> str:
+    library = binary.with_name("libcairn-sqlite.so")
+    if not library.exists():
+        return ""
+    # Without a slash, the shell and the loader would search for these.
+    program, preload = (shlex.quote(os.path.join(path.parent, path.name)) for path in (binary, library))
+    link = shlex.quote(str(data / "shop.db"))
+    return f"""SQLite: {program} volume create shop --link {link}
+    LD_PRELOAD={preload} sqlite3 {link}
+"""
+
+
 def welcome(members: list[Member], endpoints: str, data: pathlib.Path, workers: Workers) -> str:
     """Fits on a terminal of 80x24 together with the status line. The next command for the user comes last."""
     client = "" if shutil.which("etcdctl") else "etcdctl is not installed. As root: apt-get install etcd-client\n"
     zookeeper = f"ZooKeeper: zkCli.sh -server {','.join(m.zookeeper for m in members)}\n"
     victim = members[0]
     assert victim.process is not None
+    services = s3_commands(members[1], data) + start_workers(members, workers) + sqlite_commands(victim.binary, data)
     return f"""\
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
 Status page: http://{members[1].client}/   Metrics: http://{victim.client}/metrics
-{zookeeper if victim.zookeeper else ""}{s3_commands(members[1], data)}{start_workers(members, workers)}
+{zookeeper if victim.zookeeper else ""}{services}
 In another terminal, kill {victim.name} and start it again. The cluster goes on meanwhile:
   kill -9 {victim.process.pid}
   {restart_command(victim.name, data)}
@@ -505,10 +519,8 @@ In another terminal, kill {victim.name} and start it again. The cluster goes on 
 {client}Talk to the cluster from another terminal with etcdctl:
   export ETCDCTL_API=3
   export ETCDCTL_ENDPOINTS={endpoints}
-  etcdctl put greeting hello
-  etcdctl get greeting
-  etcdctl endpoint status -w table
-"""
+  etcdctl put greeting hello; etcdctl get greeting
+  etcdctl endpoint status -w table"""
 
 
 def refuse_if_busy(members: list[Member], folder: ClusterFolder) -> None:

@@ -17,9 +17,12 @@ import termios
 import unittest
 import urllib.request
 
+import needs
 from cluster import BINARY, ROOT, WITH_ZOOKEEPER, require_binaries, wait_for
 from jobs_workers import why_no_sandbox
 from s3_client import Client, Key
+
+needs.program("sqlite3", "sqlite3")
 
 SCRIPT = ROOT / "tools/run_cluster.py"
 WELCOME = "Talk to the cluster"
@@ -39,6 +42,7 @@ class Run(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
+        (self.folder / "release").symlink_to(BINARY.resolve().parent)
         self.output = self.folder / "output"
         self.runner = None
         self.addCleanup(self.end)
@@ -51,8 +55,7 @@ class Run(unittest.TestCase):
 
     def command(self, *options):
         # Like `./x run`, with relative paths.
-        binary = os.path.relpath(BINARY, self.folder)
-        return [sys.executable, str(SCRIPT), f"--binary={binary}", "--data=data", *options]
+        return [sys.executable, str(SCRIPT), f"--binary=release/{BINARY.name}", "--data=data", *options]
 
     def start(self, *options):
         with open(self.output, "wb") as out:
@@ -106,6 +109,13 @@ class Run(unittest.TestCase):
         self.assertEqual(told.returncode, 0, told.stderr)
         self.assertEqual(self.s3().read("photos/words/part-00000").split(), [b"1", b"a", b"2", b"b"])
 
+    def check_first_volume(self):
+        if BINARY.with_name("libcairn-sqlite.so").exists():  # not in a build with sanitizers
+            typed = re.search(r"^SQLite: (.*\n.*)", self.text(), re.MULTILINE)[1]
+            told = subprocess.run(["sh", "-ec", typed], cwd=self.folder, input="create table t as select 42; "
+                                  "select * from t;", capture_output=True, text=True, timeout=120, check=False)
+            self.assertEqual(told.stdout.splitlines()[-1:], ["42"], told.stderr)
+
     def test_start_status_death_restart_stop_and_data_at_the_next_start(self):
         self.start()
         self.wait_for_text(STATUS)
@@ -119,6 +129,7 @@ class Run(unittest.TestCase):
         self.s3().put("photos").ok()
         self.s3().put("photos/a", b"x" * 5000).ok()
         self.check_first_job()
+        self.check_first_volume()
 
         self.kill("m1")
         self.assertNotIn('{"level"', self.text())
