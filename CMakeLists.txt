@@ -76,7 +76,7 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(OpenSSL REQUIRED)
 
 set(folders
-  base env env/posix env/sim raft
+  base env env/posix env/posix/guard env/posix/replay env/sim raft
   net/tls net/transport net/http net/relay
   replication/wal replication/snapshot replication/replica
   library/node library

@@ -1,0 +1,27 @@
+// Finds programs that the preloaded library cannot reach. Errors are FailedPrecondition, name the
+// file, and say what to do.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "src/base/status.h"
+
+namespace cairn::env::posix {
+
+// The name under which a process has the library among its mappings.
+inline constexpr char kPreloadName[] = "cairn-pair-preload";
+
+// Before the start. It follows the first lines of scripts, also through `env`.
+Status CheckReplayable(const std::string& path, std::string_view search_path);
+// While it runs, for what a script has started: this process and its descendants.
+Status CheckReplayable(int pid);
+
+// Both take any bytes, and return an empty text if they find nothing.
+//
+// Why this executable cannot be replayed, as a clause without its subject.
+std::string_view ObstacleIn(std::string_view executable);
+// The program that runs this script: a path, or a name for `env` to find.
+std::string_view InterpreterOf(std::string_view script);
+
+}  // namespace cairn::env::posix
