@@ -19,6 +19,7 @@ LAYERS = {
     "src/services": "common < etcd s3 zookeeper < jobs primary volumes",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
+    "src/services/primary": ". < pair < wiring",
     "src/services/s3": "protocol < gateway < config < wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",

@@ -8,6 +8,7 @@
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
+#include "src/services/primary/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
@@ -29,7 +30,7 @@ frontend::Service S3WithJobs() {
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
       etcd::AsService(), zookeeper::AsService(), S3WithJobs(), volumes::AsService(VolumeCommand()),
-      jobs::AsService(),
+      jobs::AsService(), primary::AsService(),
   };
   return kServices;
 }

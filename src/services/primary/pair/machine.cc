@@ -1,0 +1,86 @@
+#include "src/services/primary/pair/machine.h"
+
+#include <utility>
+
+namespace cairn::primary {
+namespace {
+
+constexpr int kTicksPerTimeout = 10;
+// Saving or loading a state, or being a backup, each allows this many times as long.
+constexpr int kMorePatience = 4;
+
+}  // namespace
+
+Machine::Machine(env::Executor& executor, const PairOptions& options, StartProgram start,
+                 std::function<void(const Status&)> fatal)
+    : executor_(executor), options_(options), start_(std::move(start)), fatal_(std::move(fatal)) {}
+
+void Machine::Restart(const Checkpoint& checkpoint, Done done) {
+  Stop();
+  auto started = start_(checkpoint.seed, memory_.time(),
+                        [this](Result<std::string> answer) { OnAnswer(std::move(answer)); });
+  if (!started.ok()) return Fatal(started.status());
+  program_ = *std::move(started);
+  checked_ = false;
+  if (options_.save_line.empty()) return done(std::string());
+  Send(checkpoint.state, kMaxAnswerBytes, kTicksPerTimeout * kMorePatience, std::move(done));
+}
+
+void Machine::Ask(std::string_view line, Done done) {
+  Send(line, kMaxAnswerBytes, kTicksPerTimeout, std::move(done));
+}
+
+void Machine::AskForState(Done done) {
+  Send(options_.save_line, kMaxStateBytes, kTicksPerTimeout * kMorePatience, std::move(done));
+}
+
+void Machine::Stop() {
+  executor_.Cancel(std::exchange(timer_, {}));
+  program_.reset();
+  done_ = nullptr;
+  busy_ = false;
+}
+
+void Machine::Send(std::string_view line, size_t max_answer_bytes, int ticks, Done done) {
+  CHECK(!busy_ && program_ != nullptr);
+  busy_ = true;
+  done_ = std::move(done);
+  ticks_ = -1;  // the next tick may come at once
+  most_ticks_ = patient_ ? ticks * kMorePatience : ticks;
+  if (timer_ == env::TimerId()) Tick();
+  program_->Send(line, memory_.time(), max_answer_bytes);
+}
+
+void Machine::Tick() {
+  timer_ = {};
+  if (!busy_) return;
+  if (ticks_++ < most_ticks_) {
+    timer_ = executor_.Schedule(executor_.Now() + options_.answer_timeout / kTicksPerTimeout,
+                                [this] { Tick(); });
+    return;
+  }
+  const env::Duration limit = options_.answer_timeout * (most_ticks_ / kTicksPerTimeout);
+  OnAnswer(Status(StatusCode::kDeadlineExceeded,
+                  "wrote no line within " + std::to_string(limit / env::milliseconds(1)) +
+                      " ms. It must answer every line, and flush its output. If it is just slow, "
+                      "raise --answer-timeout"));
+}
+
+void Machine::OnAnswer(Result<std::string> answer) {
+  if (!busy_) return Fatal({StatusCode::kAborted, "the program " + answer.status().message()});
+  if (!std::exchange(checked_, true)) {
+    if (Status s = program_->CheckReplayable(); !s.ok()) return Fatal(s);
+  }
+  Done done = std::exchange(done_, nullptr);
+  busy_ = false;
+  if (!answer.ok()) Stop();
+  done(std::move(answer));
+}
+
+void Machine::Fatal(const Status& why) {
+  Stop();
+  busy_ = true;
+  fatal_(why);
+}
+
+}  // namespace cairn::primary

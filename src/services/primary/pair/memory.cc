@@ -1,0 +1,101 @@
+#include "src/services/primary/pair/memory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/checksum.h"
+#include "src/base/mutation.h"
+#include "src/base/wire.h"
+
+namespace cairn::primary {
+namespace {
+
+constexpr size_t kRecordOverhead = 20;
+constexpr uint64_t kCheapCheckpointBytes = 1 << 20;
+
+size_t SizeOf(const Memory::Remembered& entry) {
+  return 128 + entry.key.size() + entry.text.size();
+}
+
+}  // namespace
+
+const Memory::Remembered* Memory::Find(std::string_view key) const {
+  const auto found = by_key_.find(key);
+  return found == by_key_.end() ? nullptr : found->second;
+}
+
+bool Memory::CheckpointIsDue(const PairOptions& options) const {
+  if (options.save_line.empty()) return false;
+  // Otherwise a large state would multiply what the store has to write.
+  if (saved_bytes_ > kCheapCheckpointBytes && unsaved_bytes_ < saved_bytes_ / 4) return false;
+  return unsaved_requests_ >= options.save_every || unsaved_bytes_ >= options.save_every_bytes;
+}
+
+void Memory::AdvanceTo(int64_t time) {
+  time_ = std::max(time_, time);
+  while (!remembered_.empty() && remembered_.front().time < time_ - kKeyLife.count()) {
+    remembered_bytes_ -= SizeOf(remembered_.front());
+    by_key_.erase(remembered_.front().key);
+    remembered_.pop_front();
+  }
+}
+
+void Memory::Note(const Record& record, std::string_view answer) {
+  AdvanceTo(record.time);
+  ++requests_;
+  ++unsaved_requests_;
+  unsaved_bytes_ += kRecordOverhead + record.key.size() + record.input.size();
+  if (record.key.empty()) return;
+  const bool failed = !record.failure.empty();
+  Remember({std::string(record.key), record.time, Checksum(record.input), failed,
+            std::string(failed ? record.failure : answer)});
+}
+
+void Memory::Remember(Remembered entry) {
+  if (by_key_.contains(entry.key)) return;
+  const Remembered& kept = remembered_.emplace_back(std::move(entry));
+  by_key_.emplace(kept.key, &kept);
+  remembered_bytes_ += SizeOf(kept);
+}
+
+std::string Memory::Save(const Checkpoint& checkpoint) {
+  std::string bytes;
+  WireWriter writer(&bytes);
+  writer.Bytes({checkpoint.seed.data(), checkpoint.seed.size()});
+  writer.U64(static_cast<uint64_t>(time_));
+  writer.Varint(requests_);
+  writer.String(checkpoint.state);
+  for (const Remembered& entry : remembered_) {
+    if (MUTATION("pair-keys-not-saved")) break;
+    writer.String(entry.key);
+    writer.U64(static_cast<uint64_t>(entry.time));
+    writer.U64(entry.input_hash);
+    writer.U8(entry.failed ? 1 : 0);
+    writer.String(entry.text);
+  }
+  PutOffCheckpoint();
+  saved_bytes_ = bytes.size();
+  return bytes;
+}
+
+std::optional<Checkpoint> Memory::Load(std::string_view bytes) {
+  by_key_.clear();
+  remembered_.clear();
+  remembered_bytes_ = 0;
+  PutOffCheckpoint();
+  saved_bytes_ = bytes.size();
+  WireReader reader(bytes);
+  Checkpoint checkpoint;
+  std::ranges::copy(reader.Bytes(checkpoint.seed.size()), checkpoint.seed.begin());
+  time_ = static_cast<int64_t>(reader.U64());
+  requests_ = reader.Varint();
+  checkpoint.state = reader.String();
+  while (!reader.rest().empty()) {
+    Remember({std::string(reader.String()), static_cast<int64_t>(reader.U64()), reader.U64(),
+              reader.U8() != 0, std::string(reader.String())});
+  }
+  if (!reader.ok() || time_ < 0) return std::nullopt;
+  return checkpoint;
+}
+
+}  // namespace cairn::primary

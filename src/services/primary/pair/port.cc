@@ -1,0 +1,67 @@
+#include "src/services/primary/pair/port.h"
+
+#include <string>
+#include <utility>
+
+#include "src/base/quoted.h"
+
+namespace cairn::primary {
+namespace {
+
+constexpr std::string_view kPlainText = "text/plain; charset=utf-8";
+
+void ServeStatus(Pair& pair, http::HttpCall call) {
+  const Pair::Report report = pair.report();
+  call.Reply(200, "application/json",
+             "{\"role\":" + Quoted(report.role) + ",\"primary\":" + Quoted(report.primary) +
+                 ",\"requests\":" + std::to_string(report.requests) + "}\n");
+}
+
+void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall call) {
+  if (request.path == "/status" && request.method != "POST") return ServeStatus(pair, call);
+  if (request.path != "/" || request.method != "POST") {
+    return call.Reply(request.path == "/" ? 405 : 404, kPlainText,
+                      "POST one line to /, or GET /status\n");
+  }
+  std::string_view line = request.body;
+  if (line.ends_with('\n')) line.remove_suffix(line.ends_with("\r\n") ? 2 : 1);
+  pair.Add(
+      {.key = request.metadata[0], .input = std::string(line), .done = [call](Reply reply) mutable {
+         reply.text += '\n';
+         call.Reply(static_cast<int>(reply.outcome), kPlainText, std::move(reply.text));
+       }});
+}
+
+void ServeBackup(Pair& pair, bool probe, std::string_view message, http::UnaryCall call) {
+  const std::optional<Passed> passed = DecodePassed(message);
+  if (!passed) return call.Fail({StatusCode::kInvalidArgument, "the request is malformed"});
+  if (!pair.Serves(*passed)) return call.Reply(Encode(Reply{Outcome::kNotPrimary}));
+  if (probe) return call.Reply(Encode(Reply{Outcome::kAnswered}));
+  pair.Add({.key = std::string(passed->key),
+            .input = std::string(passed->input),
+            .passed_on = true,
+            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(Encode(reply)); }});
+}
+
+}  // namespace
+
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair) {
+  http::Options options;
+  options.max_request_bytes = kMaxInputBytes + (4 << 10);
+  options.max_connections = 10'000;
+  options.metadata = {"idempotency-key"};
+  std::unique_ptr<http::Server> server = http::Server::Create(env, options);
+  server->HandleHttp("/", [&pair](const http::HttpRequest& request, http::HttpCall call) {
+    ServeClient(pair, request, call);
+  });
+  for (const bool probe : {false, true}) {
+    server->HandleUnary(
+        probe ? kProbePath : kPassPath,
+        [&pair, probe](const http::CallInfo&, std::string_view message, http::UnaryCall call) {
+          ServeBackup(pair, probe, message, call);
+        });
+  }
+  return server;
+}
+
+}  // namespace cairn::primary

@@ -1,0 +1,14 @@
+// The port of a copy: HTTP for clients, and gRPC for the backups.
+#pragma once
+
+#include <memory>
+
+#include "src/net/http/server.h"
+#include "src/services/primary/pair/pair.h"
+
+namespace cairn::primary {
+
+// It does not listen yet. `pair` must outlive it.
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair);
+
+}  // namespace cairn::primary

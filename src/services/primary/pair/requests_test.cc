@@ -1,0 +1,65 @@
+#include "src/services/primary/pair/requests.h"
+
+#include <gtest/gtest.h>
+
+#include "src/env/sim/process.h"
+
+namespace cairn::primary::requests_test {
+namespace {
+
+class RequestsTest : public ::testing::Test {
+ protected:
+  void Add(std::string key, bool passed_on = false) {
+    requests_.Add({std::move(key), "line", passed_on,
+                   [this](const Reply& reply) { outcomes_.push_back(reply.outcome); }});
+  }
+
+  env::sim::World world_{1};
+  env::sim::Process& process_ = world_.AddHost("a").Start([](env::sim::Process&) {});
+  const PairOptions options_{.max_open_requests = 2};
+  Requests requests_{process_, options_, [] {}};
+  std::vector<Outcome> outcomes_;
+};
+
+TEST_F(RequestsTest, OnlyAKeyAllowsAnotherTryAfterADoubt) {
+  Add("");
+  requests_.Return(requests_.Take(), /*in_doubt=*/false);
+  requests_.Return(requests_.Take(), /*in_doubt=*/true);
+  EXPECT_EQ(requests_.Take(), nullptr);
+  Add("key");
+  requests_.Return(requests_.Take(), /*in_doubt=*/true);
+  // The refusal of this try says nothing about the first one.
+  requests_.Finish(*requests_.Take(), {Outcome::kTooMany});
+  EXPECT_EQ(outcomes_, (std::vector{Outcome::kUnknown, Outcome::kUnknown}));
+}
+
+TEST_F(RequestsTest, ABackupTriesAgainItself) {
+  for (const bool in_doubt : {false, true}) {
+    Add("key", /*passed_on=*/true);
+    requests_.Return(requests_.Take(), in_doubt);
+  }
+  EXPECT_EQ(outcomes_, (std::vector{Outcome::kNotPrimary, Outcome::kUnknown}));
+}
+
+TEST_F(RequestsTest, NumberAndTimeAreLimited) {
+  for (int i = 0; i < 3; ++i) Add("");
+  const RequestPtr taken = requests_.Take();
+  world_.RunFor(env::seconds(60));
+  requests_.Finish(*taken, {Outcome::kAnswered});
+  EXPECT_EQ(outcomes_, (std::vector{Outcome::kTooMany, Outcome::kUnknown, Outcome::kUnavailable}));
+  EXPECT_EQ(requests_.Take(), nullptr);
+  EXPECT_EQ(requests_.open(), 0u);
+}
+
+TEST(Objections, NoLinePassesForTwoOrForTheSaveLine) {
+  using namespace std::string_view_literals;
+  for (const auto line :
+       {"a\nb"sv, "a\rb"sv, "a\u2028b"sv, "SAVE\0x"sv, "SAVE"sv, " SAVE\t"sv, "\xff"sv})
+    EXPECT_TRUE(ObjectionTo(line, "SAVE")) << line;
+  for (const auto line : {""sv, "SAVE me"sv, "gr\u00fc\u00df\tdich"sv})
+    EXPECT_FALSE(ObjectionTo(line, "SAVE")) << line;
+  EXPECT_FALSE(ObjectionTo("", ""));
+}
+
+}  // namespace
+}  // namespace cairn::primary::requests_test

@@ -1,0 +1,207 @@
+// `cairn pair` (docs/using/pair.md).
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/env/posix/guard/names.h"
+#include "src/env/posix/limits.h"
+#include "src/env/posix/real_env.h"
+#include "src/env/posix/replay/replayable.h"
+#include "src/env/posix/replay/replayed_child.h"
+#include "src/env/posix/signals.h"
+#include "src/services/common/config/values.h"
+#include "src/services/primary/pair/port.h"
+#include "src/services/primary/wiring/arguments.h"
+#include "src/services/primary/wiring/service.h"
+
+namespace cairn::primary {
+namespace {
+
+// POSIX fixes these numbers.
+constexpr int kSigint = 2;
+constexpr int kSigterm = 15;
+
+constexpr std::string_view kPairUsageHead = R"(usage: cairn pair NAME [flags] -- PROGRAM
+
+Runs a program so that its memory survives its machine. Start this on two machines or more.
+The program answers each line on stdin with one line on stdout. Clients POST a line to any
+copy. The primary logs each line with its time, and the backups replay them. The program
+must be linked dynamically, and use no threads, timers, files or sockets. See
+docs/using/pair.md.
+
+  --listen-urls URLS
+                     where clients and other copies connect; default: http://127.0.0.1:7000
+  --advertise-url URL
+                     where the other copies reach this one; default: the first of
+                     --listen-urls, with this machine's name for 0.0.0.0
+  --save-line LINE   the line that the program answers with its state; its first line is
+                     then such a state, or empty. Without this, the log is never cut
+  --save-every N     the requests between two checkpoints; default: 100000
+  --answer-timeout TIME
+                     how long the program may take for a line; default: 5s
+  --ttl TIME         how long a backup waits after a crash of the primary; default: 5s
+)";
+constexpr std::string_view kPairUsageTail = R"(
+Exit status: 0 after SIGTERM or SIGINT. 1 if this copy cannot go on, for example because it
+answers differently. 126 if the program cannot be replayed. 127 if it is not found. 2 if a
+flag is wrong.
+)";
+
+std::string PairUsage() {
+  return std::string(kPairUsageHead) + ClusterHelp() + std::string(kPairUsageTail);
+}
+
+class ChildProgram final : public Program {
+ public:
+  explicit ChildProgram(std::unique_ptr<env::posix::ReplayedChild> child)
+      : child_(std::move(child)) {}
+  void Send(std::string_view line, int64_t time, size_t max_answer_bytes) override {
+    child_->Send(line, time, max_answer_bytes);
+  }
+  Status CheckReplayable() override { return env::posix::CheckReplayable(child_->pid()); }
+
+ private:
+  const std::unique_ptr<env::posix::ReplayedChild> child_;
+};
+
+struct PairSettings {
+  PairOptions options;
+  std::vector<membership::Url> listen;
+};
+
+Result<membership::Url> ReadPlainUrl(std::string_view text) {
+  const bool has_scheme = text.find("://") != std::string_view::npos;
+  auto url = membership::ParseUrl((has_scheme ? "" : "http://") + std::string(text));
+  if (!url.ok() || !url->tls()) return url;
+  return Invalid(Quoted(text) + ": the port of a pair has no TLS; put a proxy in front of it");
+}
+
+Status ReadUrls(const Arguments& arguments, PairSettings* to) {
+  const std::string list = arguments.Flag("listen-urls", "http://127.0.0.1:7000");
+  for (const std::string_view text : SplitList(list)) {
+    auto url = ReadPlainUrl(text);
+    if (!url.ok()) return url.status();
+    to->listen.push_back(*std::move(url));
+  }
+  if (to->listen.empty()) return Invalid("--listen-urls names no URL");
+  const auto advertised = ReadPlainUrl(arguments.Flag("advertise-url", to->listen.front().text));
+  if (!advertised.ok()) return advertised.status();
+  if (advertised->port == "0") return Invalid("the other copies cannot find port 0; choose a port");
+  const bool any = advertised->host == "0.0.0.0" || advertised->host == "::";
+  to->options.url =
+      any ? "http://" + env::posix::HostName() + ":" + advertised->port : advertised->text;
+  return OkStatus();
+}
+
+Result<PairSettings> ReadPairSettings(const Arguments& arguments) {
+  if (arguments.words.size() != 1) return Invalid("write: cairn pair NAME [flags] -- PROGRAM");
+  PairSettings to;
+  PairOptions& options = to.options;
+  options.name = arguments.words.front();
+  const auto plain = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_' || c == '.';
+  };
+  if (options.name.empty() || options.name.size() > 200 ||
+      !std::ranges::all_of(options.name, plain))
+    return Invalid("the name of a pair has 1 to 200 letters, digits, dots, dashes and underscores");
+  options.lease_time = arguments.lease_time;
+  options.save_line = arguments.Flag("save-line");
+  if (arguments.flags.contains("save-line") &&
+      (Trim(options.save_line).empty() || ObjectionTo(options.save_line, ""))) {
+    return Invalid("--save-line must be one line of text, such as SAVE");
+  }
+  if (arguments.flags.contains("save-every")) {
+    const std::optional<int64_t> count = config::ParseInteger(arguments.Flag("save-every"));
+    if (!count || *count < 1) return Invalid("--save-every is a number of requests, at least 1");
+    if (options.save_line.empty()) return Invalid("--save-every needs --save-line");
+    options.save_every = static_cast<uint64_t>(*count);
+  }
+  const auto timeout = arguments.Time("answer-timeout", options.answer_timeout);
+  if (!timeout.ok()) return timeout.status();
+  options.answer_timeout = *timeout;
+  if (Status s = ReadUrls(arguments, &to); !s.ok()) return s;
+  return to;
+}
+
+int ServePair(const Arguments& arguments, const PairSettings& settings,
+              const env::posix::ChildOptions& child) {
+  using frontend::Complain;
+  env::posix::RealEnv real;
+  env::posix::Loop& loop = real.loop();
+  const auto dialer = client::Dialer::Create(real.env(), arguments.cluster);
+  if (!dialer.ok()) return Complain(dialer.status().message(), frontend::kBadCommandLine);
+  const StartProgram start = [&](const Seed& seed, int64_t time,
+                                 Program::OnAnswer on_answer) -> Result<std::unique_ptr<Program>> {
+    auto started = env::posix::ReplayedChild::Start(loop, child, seed, time, std::move(on_answer));
+    if (!started.ok()) return started.status();
+    return std::unique_ptr<Program>(std::make_unique<ChildProgram>(*std::move(started)));
+  };
+
+  // The order matters: signals are blocked before a name lookup starts a thread.
+  std::optional<Pair> pair;
+  const env::posix::SignalWatcher signals(loop, {kSigint, kSigterm}, [&](int) { pair->Stop(); });
+  Store store(**dialer, arguments.lease_time, TellUser);
+  std::unique_ptr<http::Server> port;
+  Status outcome;
+  pair.emplace(real.env(), store, settings.options, start, TellUser, [&](const Status& why) {
+    outcome = why;
+    port->Shutdown(env::milliseconds(200), [&loop] { loop.Stop(); });
+  });
+  port = NewPort(real.env(), *pair);
+  for (const membership::Url& url : settings.listen) {
+    if (outcome.ok()) outcome = port->Listen(url.ToAddress()).status();
+  }
+  if (outcome.ok()) loop.Run();
+  port.reset();
+  pair.reset();
+  return outcome.ok() ? 0 : Complain(outcome.message(), frontend::kFailed);
+}
+
+int RunPair(const frontend::Invocation& invocation) {
+  using frontend::Complain;
+  const Result<Arguments> arguments =
+      ReadArguments(invocation, "pair",
+                    {"advertise-url", "answer-timeout", "listen-urls", "save-every", "save-line"},
+                    PairOptions().lease_time);
+  if (!arguments.ok()) return Complain(arguments.status().message(), frontend::kBadCommandLine);
+  const Result<PairSettings> settings = ReadPairSettings(*arguments);
+  if (!settings.ok()) return Complain(settings.status().message(), frontend::kBadCommandLine);
+
+  const auto program =
+      env::posix::FindExecutable(arguments->command.front(), arguments->search_path);
+  if (!program.ok()) return CannotStart(program.status());
+  if (Status s = env::posix::CheckReplayable(*program, arguments->search_path); !s.ok())
+    return CannotStart(s);
+  if (Status s = env::posix::SwitchOffAddressRandomization(); !s.ok())
+    TellUser(s.message() + ". Answers that depend on addresses will differ between the copies");
+  const auto guardian = env::posix::Guardian::Start();
+  if (!guardian.ok()) return Complain(guardian.status().message(), frontend::kFailed);
+  env::posix::RaiseOpenFileLimit();
+
+  env::posix::ChildOptions child;
+  child.program = *program;
+  child.argv = arguments->command;
+  child.environment = env::posix::ReplayEnvironment(invocation.environment);
+  child.guardian = guardian->get();
+  return ServePair(*arguments, *settings, child);
+}
+
+}  // namespace
+
+frontend::Command PairCommand() {
+  return {.name = "pair",
+          .summary =
+              "  pair NAME -- PROGRAM\n"
+              "                   run a program with backups that have the same memory\n",
+          .usage = PairUsage,
+          .run = RunPair};
+}
+
+}  // namespace cairn::primary
