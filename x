@@ -54,6 +54,8 @@ usage: ./x COMMAND
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
+  endurance --primary
+                     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   endurance --sqlite random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   witness [options]  1,000 faults in real clusters of two machines and a witness (./x witness --help)
   engines [options]  pyarrow, Polars, Dask, Delta Lake and Iceberg on S3; needs micromamba (./x engines --help)
@@ -458,6 +460,12 @@ cmd_endurance() {
     shift
     build release cairn
     exec python3 -B tests/integration/jobs_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --primary ]; then
+    shift
+    command -v node >/dev/null 2>&1 || packages nodejs
+    build release cairn
+    exec python3 -B tests/integration/primary_endurance.py "$@"
   fi
   if [ "${1:-}" = --s3 ]; then
     shift

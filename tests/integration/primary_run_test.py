@@ -1,0 +1,186 @@
+#!/usr/bin/python3
+"""`cairn run`: what it passes on, and that its command is gone before the lock is."""
+
+import contextlib
+import fcntl
+import json
+import os
+import pty
+import signal
+import subprocess
+import unittest
+import urllib.error
+
+from cluster import BINARY, INHERITED, Cluster, encode_json, run_cairn, wait_for
+from primary_endurance import endure
+from primary_machines import Machine
+from secure import SecureCluster
+
+# Its processes hold a lock on a file as long as any of them lives. One may leave the process group.
+DAEMON = 'exec 9>>"$1"; flock -n 9 || echo OVERLAP; $2 sleep 600 & echo "started $CAIRN_FENCE"; wait'
+
+
+class Run(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster())
+        cls.endpoints = "--endpoints=" + ",".join(m.client for m in cls.cluster.members)
+
+    def arguments(self, command, *flags, lock=None):
+        return ["run", "--lock", lock or self._testMethodName, self.endpoints, *flags, "--", *command]
+
+    def machine(self, name, command, *flags, lock=None):
+        log = self.cluster.folder / f"{self._testMethodName}-{name}.log"
+        return self.enterContext(Machine(log, self.arguments(command, *flags, lock=lock)))
+
+    def daemon(self, name, *flags, lock=None, escape="setsid"):
+        file = self.cluster.folder / (lock or self._testMethodName)
+        return self.machine(name, ["sh", "-c", DAEMON, "sh", file, escape], *flags, lock=lock)
+
+    def assert_gone(self):
+        with open(self.cluster.folder / self._testMethodName, encoding="utf-8") as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def put(self, fence):
+        self.cluster.members[0].post("/v3/kv/put", json.loads(encode_json(key="k")), {"Cairn-Fence": fence})
+
+    def test_input_output_status_and_descriptors_are_the_commands(self):
+        read, write = os.pipe()
+        script = f'cat; echo "$1" >&2; echo more >&{write}; exit 7'
+        with open(read, encoding="utf-8") as extra:
+            done = subprocess.run([BINARY, *self.arguments(["bash", "-c", script, "sh", "--help"])], input="in",
+                                  capture_output=True, text=True, pass_fds=[write], env=INHERITED, check=False)
+            os.close(write)
+            self.assertEqual((done.returncode, done.stdout, done.stderr, extra.read()), (7, "in", "--help\n", "more\n"))
+        self.assertEqual(run_cairn(*self.arguments(["sh", "-c", "kill -9 $$"])).returncode, 137)
+        self.assertEqual(self.cluster.get_prefix(self._testMethodName), {})
+
+    def test_mistakes_show_before_it_waits(self):
+        for arguments, status, text in ((["run", "--lock", "a", "true"], 2, '" -- "'),
+                                        (["run", "--", "true"], 2, "--lock NAME"),
+                                        (self.arguments(["true"], "--ttl=soon"), 2, "such as 10s"),
+                                        (self.arguments(["no-such-program"]), 127, "no program"),
+                                        (self.arguments(["/etc/passwd"]), 126, "Permission denied"),
+                                        (self.arguments(["true"], "--store=absent"), 125, "absent")):
+            done = run_cairn(*arguments)
+            self.assertEqual(done.returncode, status, done)
+            self.assertIn(text, done.stderr)
+
+    def test_it_shares_the_queue_with_etcdctl_and_its_fence_holds(self):
+        lock = "a lock at 100%"
+        with self.cluster.start_etcdctl("lock", lock) as etcdctl:
+            key = etcdctl.wait_for_line(lock)
+            first = self.daemon("first", lock=lock)
+            first.wait_for(f'waiting for the lock "{lock}", which "{key}" holds')
+            etcdctl.process.send_signal(signal.SIGINT)
+            first.wait_for("started")
+        fence = first.text().split()[-1]
+        self.put(fence)
+        with self.cluster.start_etcdctl("lock", lock, "--", "sh", "-c", "echo token $ETCD_LOCK_REV") as etcdctl:
+            wait_for(lambda: self.cluster.etcdctl("get", "--prefix", lock).count(lock) == 2, "etcdctl waits")
+            self.assertEqual(etcdctl.lines, [])
+            first.process.terminate()
+            self.assertGreater(int(etcdctl.wait_for_line("token").split()[1]), int(fence.rpartition("@")[2]))
+        self.assertEqual(first.wait(), 128 + signal.SIGTERM)
+        self.assertIn("left behind", first.text())
+        with self.assertRaises(urllib.error.HTTPError) as refusal:
+            self.put(fence)
+        self.assertIn(b"the lock is lost", refusal.exception.read())
+
+    def test_signals_reach_the_command_and_end_a_standby(self):
+        script = "trap 'echo reloaded' HUP; trap 'exit 3' TERM; echo started; while :; do sleep 600 & wait; done"
+        holder = self.machine("holder", ["sh", "-c", script])
+        holder.wait_for("started")
+        standby = self.machine("standby", ["echo", "started"])
+        standby.wait_for(f":{holder.process.pid}\" holds")
+        for machine in (standby, holder):
+            machine.process.send_signal(signal.SIGHUP)
+        holder.wait_for("reloaded")
+        for machine, status in ((standby, 128 + signal.SIGTERM), (holder, 3)):
+            machine.process.terminate()
+            self.assertEqual(machine.wait(), status)
+        self.assertNotIn("started", standby.text())
+
+    def test_the_command_has_the_terminal(self):
+        script = "trap 'echo interrupted; exit 4' INT; read line; echo got $line; read line"
+        pid, terminal = pty.fork()
+        if pid == 0:
+            os.execve(BINARY, [BINARY, *self.arguments(["sh", "-c", script])], INHERITED)
+        with open(terminal, "r+b", buffering=0) as screen:
+            for typed, expected in ((b"word\n", b"got word"), (b"\x03", b"interrupted")):
+                screen.write(typed)
+                shown = b""
+                while expected not in shown:
+                    shown += screen.read(100)
+            self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), 4)
+
+    def test_the_command_is_gone_whichever_process_fails(self):
+        # The signal, the generations that get it, and how a child of the command leaves its group.
+        cases = [(signal.SIGKILL, 0, 1, "setsid"), (signal.SIGSTOP, 0, 1, "setsid"), (signal.SIGKILL, 1, 2, "setsid"),
+                 (signal.SIGSTOP, 1, 2, "setsid"), (signal.SIGKILL, 0, 2, ""), (signal.SIGSTOP, 0, 3, "")]
+        with contextlib.ExitStack() as stack:
+            struck = []
+            for number, (how, first, last, escape) in enumerate(cases):
+                holder = self.daemon(f"holder{number}", "--ttl=2", lock=f"gone{number}", escape=escape)
+                holder.wait_for("started")
+                standby = self.daemon(f"standby{number}", lock=f"gone{number}")
+                send = stack.enter_context(holder.family(last))
+                send(signal.SIGSTOP, first)  # so that none can act between two signals
+                send(how, first)
+                struck.append((holder, standby, send, (how, first)))
+            for holder, standby, send, case in struck:
+                standby.wait_for("started")
+                self.assertNotIn("OVERLAP", standby.text(), case)
+                send(signal.SIGCONT)
+                self.assertEqual(holder.wait(), -signal.SIGKILL if case == (signal.SIGKILL, 0) else 75)
+
+    def test_a_lock_that_is_deleted_by_hand_ends_the_command(self):
+        holder = self.daemon("holder", "--ttl=10m")
+        holder.wait_for("started")
+        self.cluster.etcdctl("del", "--prefix", self._testMethodName)
+        self.assertEqual(holder.wait(), 75)
+        self.assertIn("its key is gone", holder.text())
+        self.assert_gone()
+
+    def test_it_rides_out_the_loss_of_a_leader(self):
+        leader = self.cluster.leader()
+        endpoints = ",".join(m.client for m in sorted(self.cluster.members, key=lambda m: m is not leader))
+        holder = self.daemon("holder", "--ttl=4", f"--endpoints={endpoints}")
+        holder.wait_for("started")
+        standby = self.daemon("standby", f"--endpoints={endpoints}")
+        standby.wait_for("waiting")
+        leader.pause()
+        try:
+            with self.assertRaises(subprocess.TimeoutExpired):
+                holder.process.wait(4.5)
+            holder.process.terminate()
+            standby.wait_for("started")
+        finally:
+            leader.resume()
+        self.assertEqual(holder.wait(), 128 + signal.SIGTERM)
+
+    def test_faults(self):
+        counts = endure(self.cluster, "run", faults=6, lanes=6, seed=1)
+        self.assertGreater(counts["accepted writes"], 0)
+
+
+class Secure(unittest.TestCase):
+    def test_tls_users_and_named_stores(self):
+        with SecureCluster(size=1, user="ann", prefix="ann/") as cluster:
+            def run(*flags):
+                return run_cairn("run", f"--endpoints={cluster.members[0].endpoint()}", *cluster.etcdctl_flags, *flags,
+                                 "--", "sh", "-c", "echo $ETCD_LOCK_KEY")
+            self.assertRegex(run("--user=ann:ann", "--lock=ann/job").stdout, "^ann/job/[0-9a-f]+$")
+            for flags, text in ((["--user=ann:ann", "--lock=job"], "permission denied"),
+                                (["--user=ann:wrong", "--lock=ann/job"], "authentication failed")):
+                done = run(*flags)
+                self.assertEqual((done.returncode, done.stdout), (125, ""))
+                self.assertIn(text, done.stderr)
+            made = run_cairn("store", "create", "shop", f"--endpoints={cluster.members[0].endpoint()}",
+                             *cluster.etcdctl_flags)
+            self.assertEqual(made.returncode, 0, made)
+            self.assertRegex(run("--user=ann:ann", "--lock=job", "--store=shop").stdout, "^job/")
+
+
+if __name__ == "__main__":
+    unittest.main()
