@@ -81,7 +81,7 @@ void Copies::StartFaults() {
   const env::Duration lease_time = settings_.options.lease_time;
   const env::Duration gap = Upto(random_, 2 * lease_time);
   // So the backups are still replaying when the lease of the next victim ends.
-  if (random_.Chance(0.3)) slow_until_ = world_.now() + gap + lease_time * 3 / 2;
+  if (random_.Chance(0.4)) slow_until_ = world_.now() + gap + lease_time * 2;
   world_.After(gap, [this] {
     if (!faults_) return;
     Strike();

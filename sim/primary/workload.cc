@@ -32,7 +32,7 @@ Settings SettingsOf(const RunOptions& options) {
                       .batches_in_flight = OneOf<size_t>(random, {1, 3, 3}),
                       .max_unlogged_bytes = OneOf<size_t>(random, {500, 16 << 20}),
                       .page_batches = OneOf<uint64_t>(random, {3, 128}),
-                      .max_backlog_bytes = OneOf<size_t>(random, {300, 16 << 20}),
+                      .max_backlog_bytes = OneOf<size_t>(random, {300, 16 << 20, 16 << 20}),
                       .cut_batches = OneOf<uint64_t>(random, {5, 10'000})},
           .slowest_answer = env::microseconds(OneOf(random, {100, 10'000}))};
 }

@@ -30,10 +30,8 @@ LogReader::LogReader(Store& store, const PairOptions& options, env::Task changed
 }
 
 std::optional<LogReader::Item> LogReader::Take() {
-  if (items_.empty()) {
-    if (watch_ == nullptr && read_ == nullptr) Read();
-    return std::nullopt;
-  }
+  ReadIfRoom();
+  if (items_.empty()) return std::nullopt;
   Item item = std::move(items_.front());
   items_.pop_front();
   bytes_ -= sizeof item + item.bytes.size();
@@ -42,7 +40,12 @@ std::optional<LogReader::Item> LogReader::Take() {
 
 void LogReader::Refresh() {
   watch_ = read_ = nullptr;
-  if (items_.empty()) Read();
+  ReadIfRoom();
+}
+
+// A backup that lags must still learn who the primary is, to pass requests on.
+void LogReader::ReadIfRoom() {
+  if (watch_ == nullptr && read_ == nullptr && bytes_ <= options_.max_backlog_bytes / 2) Read();
 }
 
 // If the last batch is no longer there, the log was cut, or replaced by another one. Then this starts

@@ -41,7 +41,7 @@ class LogReader {
   LogReader(Store& store, const PairOptions& options, env::Task changed,
             std::function<void(const Status&)> refused);
 
-  // If there is none, more is read.
+  // Nothing if none has been received yet.
   std::optional<Item> Take();
   // The batches that were received are all those of some moment, and holder() is of the same one.
   bool caught_up() const { return watch_ != nullptr; }
@@ -53,6 +53,7 @@ class LogReader {
   void Refresh();
 
  private:
+  void ReadIfRoom();
   void Read();
   void OnRead(Result<etcdserverpb::TxnResponse> answer);
   void OnEvents(etcdserverpb::WatchResponse& response);

@@ -78,7 +78,7 @@ void Pair::OnHolder(const Holder& holder) {
   passer_.emplace(env_, options_, requests_, holder);
   if (holder.url != options_.url) {
     tell_("this copy is a backup of the primary at " + Quoted(holder.url));
-  } else {
+  } else if (holder.lease != revoked_lease_) {
     tell_(
         "waiting for the lease of the last primary, which had the same URL. If that primary runs "
         "on another machine, give each copy its own --advertise-url");
@@ -104,7 +104,8 @@ void Pair::Rejoin(const std::string& why) {
   primary_->Abandon();
   primary_.reset();
   requests_.RefuseWaiting(/*all=*/false);
-  revoking_ = Revoke(store_, lease_->id(), [] {});
+  revoked_lease_ = lease_->id();
+  revoking_ = Revoke(store_, revoked_lease_, [] {});
   Join();
 }
 

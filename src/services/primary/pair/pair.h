@@ -65,6 +65,7 @@ class Pair {
   Requests requests_;
   Machine machine_;
   std::optional<Lease> lease_;
+  int64_t revoked_lease_ = 0;  // that of its own last reign
   Pending revoking_;
   std::optional<Backup> backup_;
   std::optional<Passer> passer_;
