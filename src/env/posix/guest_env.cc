@@ -81,7 +81,7 @@ class GuestEnv::Socket final : public Stream {
     if (!addresses.ok() || addresses->empty()) return;
     untried_ = *std::move(addresses);
     const auto skipped = static_cast<ptrdiff_t>(env_.unanswered_[name_] % untried_.size());
-    std::ranges::rotate(untried_, untried_.begin() + skipped);
+    std::rotate(untried_.begin(), untried_.begin() + skipped, untried_.end());
     DialNext();
   }
   Socket(const Socket&) = delete;
