@@ -72,7 +72,7 @@ SYSTEM_ALLOWED = {
     "src/services/jobs/local/resources.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/services/jobs/local/tasks.h": ({"mutex"}, "a command with a thread for each core"),
     "src/services/jobs/programs/child_programs.cc": ({"filesystem"}, "the simulator has functions for programs"),
-    "src/services/jobs/programs/diagnosis.cc": ({"filesystem", "unistd.h"}, "see child_programs.cc"),
+    "src/services/jobs/programs/diagnosis.cc": ({"filesystem", "sys/statvfs.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/piped_child.cc":
         ({"fcntl.h", "poll.h", "signal.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/shipping.cc":

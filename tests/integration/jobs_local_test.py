@@ -155,6 +155,25 @@ class Programs(JobTest):
             self.fails(1, ["-mapper", mapper], "in/other", "status 1", "-D stream.non.zero.exit.is.failure=false")
         self.assertEqual(self.succeeds("-mapper", "grep a", TOLERANT), b"a\t2\n")
 
+    def test_stderr_is_shown_if_it_may_be_the_only_sign_of_lost_records(self):
+        self.succeeds("-mapper", "echo reporter:status:fine > /dev/stderr")
+        self.assertNotIn("stderr", self.said)
+        self.succeeds("-mapper", "sh missing.sh | cat", f"{SPLIT}4")
+        self.assertEqual(self.said.count("missing.sh"), 1, self.said)
+        self.write("in/latin1", b"a\xe4\n")
+        self.assertEqual(self.succeeds("-mapper", "grep -a a"), b"a\t2\na\xe4\t\n")
+        self.succeeds("-mapper", "grep a")
+        self.assertRegex(self.said, "in/latin1.*\n.*binary file matches")
+
+    def test_commands_as_a_shell_takes_them(self):
+        self.write("bin/m(1)", b"\n#!/bin/sh\ncat\n")
+        for mapper in "'bin/m(1)'", "'bin/m(1)' | cat", 'cat | while read line\ndo echo "$line"\ndone':
+            self.assertEqual(self.succeeds("-files", "bin/m(1)", "-mapper", mapper), b"a\t2\nb\t1\n")
+
+    def test_tmpdir_leaves_room_for_the_path_of_a_socket(self):
+        path = self.succeeds("-mapper", "printenv TMPDIR").strip().replace(bytes(self.scratch), b"/tmp")
+        self.assertLess(len(path + b"/pymp-12345678/listener-12345678"), 100)  # as in Python's multiprocessing
+
     def test_variables_and_the_counters_of_the_last_attempt(self):
         self.write("bin/m", b"""#!/bin/sh
             echo reporter:counter:Mine,Attempts,1 >&2

@@ -114,7 +114,7 @@ class RandomJob:
         for field, how in reversed(self.order):
             def rank(record):
                 rest = record[0].split(self.separator)[field - 1:]
-                if rest in ([], [b""]):  # the range would begin at the key's end, or later
+                if rest in ([], [b""]):  # as in Hadoop, a range that begins at the key's end is missing
                     return []
                 return [number_of(rest[0]) if "n" in how else rest[0]]
             records.sort(key=rank, reverse="r" in how)

@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "src/base/checksum.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/error.h"
@@ -60,11 +61,12 @@ Status CheckReadable(const std::string& path) {
               " is a pipe or a device, which a task cannot read twice; save it in a file first"};
 }
 
-// With the machine's name, because a lock on a shared disk may be invisible to other machines.
+// With a number for the machine, because a lock on a shared disk may be invisible to other machines.
+// Its name could make the programs' TMPDIR too long for a socket.
 std::string JobFolderPrefix() {
   std::array<char, 65> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
-  return ".cairn-job-" + std::string(machine.data()) + "-unfinished-";
+  return ".cairn-job-" + std::to_string(Checksum(machine.data()) % 100'000'000) + "-unfinished-";
 }
 
 // Not open if the folder is another user's, or was removed while this waited for the lock.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/file.h"
 #include "src/env/posix/thread.h"
@@ -12,6 +13,7 @@ namespace cairn::jobs {
 namespace {
 
 constexpr size_t kMaxWarnings = 20;
+constexpr size_t kNotedLineBytes = 300;
 
 bool ProgramFailed(const Status& status) {
   return status.code() == StatusCode::kAborted || status.code() == StatusCode::kDeadlineExceeded;
@@ -93,8 +95,10 @@ void LocalTasks::RunTask(PhaseState& phase, uint32_t index, const Buffers& buffe
 TaskResult LocalTasks::RunAttempt(const TaskIdentity& task, const Buffers& buffers,
                                   Progress& progress) {
   env::posix::PosixFileSystem disk;
-  const auto programs =
-      ChildPrograms::Make(spec_, task, plan_.scratch + "/" + AttemptName(task), plan_.setting);
+  // Short, because programs put sockets into their TMPDIR, and such a path has at most 107 bytes.
+  const std::string folder = plan_.scratch + (task.is_map ? "/m" : "/r") +
+                             std::to_string(task.index) + "." + std::to_string(task.attempt);
+  const auto programs = ChildPrograms::Make(spec_, task, folder, plan_.setting);
   const TaskTools tools{spec_, disk, *programs, progress, buffers};
   TaskResult result = task.is_map ? AttemptMap(task, tools) : AttemptReduce(task, tools);
   if (plan_.verbose && !progress.cancelled()) {
@@ -105,8 +109,22 @@ TaskResult LocalTasks::RunAttempt(const TaskIdentity& task, const Buffers& buffe
     text += "\n" + programs->StderrTail();
     text.pop_back();
     Note(std::move(text));
+  } else if (result.status.ok()) {
+    NoteStderr(task, programs->StderrTail());
   }
   return result;
+}
+
+// It may be the only sign of lost records: a program early in a pipe has failed, or grep has left
+// out lines that are not UTF-8.
+void LocalTasks::NoteStderr(const TaskIdentity& task, std::string_view text) {
+  text = Trim(text);
+  const std::lock_guard lock(mutex_);
+  if (text.empty() || std::exchange((task.is_map ? maps_ : reduces_).noted_stderr, true)) return;
+  notes_.push_back(
+      Describe(task) +
+      " succeeded, but wrote to stderr; -verbose shows that of all tasks. It ends with:\n  " +
+      std::string(text.substr(text.rfind('\n') + 1, kNotedLineBytes)));
 }
 
 TaskResult LocalTasks::AttemptMap(const TaskIdentity& task, const TaskTools& tools) {

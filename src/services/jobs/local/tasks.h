@@ -7,6 +7,7 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "src/services/jobs/core/task.h"
@@ -47,6 +48,7 @@ class LocalTasks {
     uint32_t next = 0;
     uint32_t done = 0;  // with those that were given up
     uint32_t given_up = 0;
+    bool noted_stderr = false;
   };
 
   void RunPhase(PhaseState& phase);
@@ -62,6 +64,8 @@ class LocalTasks {
   std::string Describe(const TaskIdentity& task) const;
   std::string MapFile(uint32_t index) const;
   void Note(std::string text);
+  // Only for the first task of each phase that has any.
+  void NoteStderr(const TaskIdentity& task, std::string_view text);
   // Each is said once, and only the first few are, because many tasks may have the same trouble.
   void Warn(std::string text);
   void Fail(Status why);

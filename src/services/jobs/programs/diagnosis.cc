@@ -1,5 +1,6 @@
 #include "src/services/jobs/programs/diagnosis.h"
 
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -24,14 +25,14 @@ std::string PathFrom(const std::string& folder, const std::string& name) {
   return name.starts_with('/') ? name : folder + "/" + name;
 }
 
-// Without its LF. Empty if the file cannot be read.
+// With the empty lines before it, and without its LF. Empty if the file cannot be read.
 std::string FirstLineOf(const std::string& path) {
   if (!IsPlainFile(path)) return "";
   auto file = env::posix::PosixFileSystem().Open(path, env::OpenMode::kRead);
   if (!file.ok()) return "";
   std::string line(256, '\0');
   const Result<size_t> got = (*file)->ReadAt(0, line);
-  line.resize(got.ok() ? std::min(*got, line.find('\n')) : 0);
+  line.resize(got.ok() ? std::min(*got, line.find('\n', line.find_first_not_of('\n'))) : 0);
   return line;
 }
 
@@ -95,8 +96,15 @@ Result<std::string> CheckProgram(const std::string& name, const ProgramSearch& s
     return CannotRun("there is no program " + Quoted(name) + ". " +
                      (cure.empty() ? "Install it, or ship it with -files." : cure));
   }
-  if (::access(path->c_str(), X_OK) != 0)
-    return CannotRun(Quoted(name) + " is not executable. Use chmod +x, or ship it with -files.");
+  if (::access(path->c_str(), X_OK) != 0) {
+    struct statvfs disk {};
+    if (::statvfs(path->c_str(), &disk) != 0 || (disk.f_flag & ST_NOEXEC) == 0)
+      return CannotRun(Quoted(name) + " is not executable. Use chmod +x, or ship it with -files.");
+    return CannotRun(
+        Quoted(name) +
+        " is on a file system that is mounted noexec. Begin the command with its interpreter" +
+        (search.callers_folder.empty() ? "." : ", or ship it and set $TMPDIR to another folder."));
+  }
   if (Status s = CheckScript(name, FirstLineOf(*path), search); !s.ok()) return s;
   return *std::move(path);
 }
@@ -104,8 +112,8 @@ Result<std::string> CheckProgram(const std::string& name, const ProgramSearch& s
 // Whether the shell would take the word as the name of a file to run.
 bool NamesProgram(const std::string& word) {
   constexpr std::string_view kOfShell =
-      " ! . : [ cd command echo eval exec exit export false hash kill printf pwd read set shift "
-      "test times trap true type ulimit umask unset wait ";
+      " ! . : [ case cd command echo eval exec exit export false for hash if kill printf pwd read "
+      "set shift test times trap true type ulimit umask unset until wait while ";
   return word.find_first_of("=$*?~<>#") == std::string::npos &&
          kOfShell.find(" " + word + " ") == std::string_view::npos;
 }

@@ -97,7 +97,7 @@ std::string WithShippedNames(const std::string& command, const std::vector<Shipp
     if (item == shipped.end() || item->path == item->name) continue;
     if (i > 0 && word.text.find('/') == std::string::npos) continue;  // it may be any other word
     const std::string quote = item->name.find('\'') == std::string::npos ? "'" : "\"";
-    const bool plain = item->name.find_first_of(" \t'\"") == std::string::npos;
+    const bool plain = !word.quoted && item->name.find_first_of(" \t'\"") == std::string::npos;
     result.replace(word.begin, word.end - word.begin,
                    plain ? "./" + item->name : quote + "./" + item->name + quote);
   }

@@ -56,9 +56,6 @@ Options of run:
   -background      print the job's id and return; only on a cluster
   -verbose         show each attempt and its stderr
 
-On a cluster, `ls` lists the jobs or the tasks of one, `log` shows the stderr of tasks, and `kill`
-ends a job. JOB is its id, or the last number in it. TASK is like m_000005.
-
 Exit status: 0 if the job succeeded. 1 if it failed, or an option is wrong. 2 if an input is
 missing. 3 if a property is invalid. 4 if the output exists. 5 if the job could not be
 submitted. 6 if the command lost track of it.
