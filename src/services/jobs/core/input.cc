@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/file_kind.h"
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
 #include "src/services/jobs/core/codec.h"
@@ -87,11 +88,11 @@ class SplitBytesReader {
       warnings.push_back(Quoted(task_.file.name) +
                          " seems to be in UTF-16, and its bytes pass unchanged; convert it with "
                          "iconv -f UTF-16 -t UTF-8");
-    } else if (head.starts_with("\x1f\x8b\x08") || head.starts_with("\x28\xb5\x2f\xfd")) {
-      warnings.push_back(Quoted(task_.file.name) +
-                         " seems to be compressed, and its bytes pass unchanged; to have it "
-                         "unpacked, give it the suffix " +
-                         (head[0] == '\x1f' ? ".gz" : ".zst"));
+    } else if (const FileGuess guess = GuessFileKind(head);
+               guess.kind == FileKind::kCompressed || guess.kind == FileKind::kArchive) {
+      warnings.push_back(Quoted(task_.file.name) + " seems to be " + std::string(guess.name) +
+                         ", and its bytes pass unchanged; " + std::string(guess.advice) +
+                         ". A job unpacks only .gz, .bz2, .zst and .deflate");
     }
   }
 

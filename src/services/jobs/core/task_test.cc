@@ -187,11 +187,14 @@ TEST_F(Tasks, WarnOnceAboutAFileThatIsNoText) {
                  "\xff\xfe"
                  "a\0\n\0b\0\n\0"s},
                 {"unmarked", "\0o\0n\0e\0s\0\n"s},
+                {"x.xz", "\xfd\x37zXZ"},
                 {"zipped", "\x1f\x8b\x08"}};
   ASSERT_EQ(Run({{"mapreduce.input.fileinputformat.split.maxsize", "3"}}, "a\0b\n"s), OkStatus());
-  EXPECT_THAT(run_->warnings, ElementsAre(HasSubstr("\"marked\" seems to be in UTF-16"),
-                                          HasSubstr("\"unmarked\" seems to be in UTF-16"),
-                                          HasSubstr("\"zipped\" seems to be compressed")));
+  EXPECT_THAT(run_->warnings,
+              ElementsAre(HasSubstr("\"marked\" seems to be in UTF-16"),
+                          HasSubstr("\"unmarked\" seems to be in UTF-16"),
+                          HasSubstr("\"x.xz\" seems to be a file compressed with xz"),
+                          HasSubstr("\"zipped\" seems to be a file compressed with gzip")));
 }
 
 TEST_F(Tasks, RecordsThatKillTheMapperAreSkipped) {
