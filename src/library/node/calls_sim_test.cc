@@ -52,6 +52,23 @@ TEST(Calls, WhatIsForgottenIsRefusedAndNeverAppliedAgain) {
   EXPECT_EQ(group.Call(1, Numbered(busy, 2)).error, "");
 }
 
+TEST(Calls, NoEnvelopeIsLoggedWhileAnAbsentMemberMayRunVersionZeroTwo) {
+  Trio trio;
+  ShareTheId(trio);
+  trio.Start(1);
+  trio.Start(2);
+  trio.world.RunFor(env::seconds(5));
+  ASSERT_EQ(trio.Write(1).error, "");
+  const uint64_t applied = trio.Info(1).applied_index;
+  ExpectFailure(trio.Call(1, NewClient{}), Outcome::kRefused, "a member that is away may run it");
+  ExpectFailure(trio.Call(2, Numbered(7, 1)), Outcome::kUnavailable, "knows no clients");
+  EXPECT_EQ(trio.Info(1).applied_index, applied);
+  trio.Start(3);
+  trio.world.RunFor(env::seconds(5));
+  trio.host(3).Kill(env::sim::CrashKind::kProcess);
+  EXPECT_EQ(trio.Call(2, Numbered(NewClientAt(trio, 1), 1)).error, "");
+}
+
 TEST(Calls, AnyCommandComesOutOfItsEnvelope) {
   const std::string wrapped = Envelope{7, 1, "x"}.Encode();
   for (size_t size = 0; size <= wrapped.size(); ++size) {
@@ -139,6 +156,26 @@ TEST(Calls, AGroupThatHasLostItsDataSaysSoAtEveryNode) {
   for (const uint64_t id : {1, 2, 3}) {
     ExpectFailure(trio.Write(id), Outcome::kUnavailable, "have lost data: node 2, node 3. Take");
   }
+}
+
+TEST(Calls, AFounderWithoutDataDoesNotGiveUpAGroupThatHasGrown) {
+  Group group(1, /*founders=*/1);
+  group.Start(1);
+  ASSERT_EQ(group.Settle(), 1u);
+  for (const uint64_t id : {2, 3}) {
+    group.Start(group.AddHost());
+    ASSERT_EQ(group.Call(1, Add(id)).error, "");
+    ASSERT_EQ(group.Call(1, Promote(id), env::seconds(20)).error, "");
+    ASSERT_NE(group.Settle(), 0u);
+  }
+  group.Wipe(1);
+  group.Kill(3);
+  group.world.RunFor(env::seconds(2));
+  group.Start(1);
+  group.world.RunFor(env::seconds(5));
+  ExpectFailure(group.Write(1), Outcome::kUnavailable, "once the others have a majority: node 1");
+  group.Start(3);
+  EXPECT_NE(group.Settle(), 0u);
 }
 
 }  // namespace

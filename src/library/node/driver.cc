@@ -188,6 +188,10 @@ void Driver::PassToReplica(CallPtr call) {
     Settle(std::move(owned), std::move(result));
   };
   if (const auto* command = std::get_if<Command>(&request)) {
+    // The user may have made up the client's id.
+    if (Envelope::Decode(command->bytes).client != 0) {
+      if (Status s = session_->AllowsClients(); !s.ok()) return settle(s);
+    }
     replica.Propose(command->bytes, deadline, std::move(settle));
   } else if (std::holds_alternative<NewClient>(request)) {
     if (Status s = session_->AllowsClients(); !s.ok()) return settle(s);
@@ -244,7 +248,9 @@ void Driver::Settle(CallPtr call, Result<std::string> result) {
 
 Reply Driver::ReplyForTimeout(const Call& call) const {
   if (call.refusal.code() == StatusCode::kFailedPrecondition) {
-    return Failure(Outcome::kRefused, call.refusal.message());
+    // A client takes kRefused as final, but this node may only lag behind its NewClient.
+    const bool command = std::holds_alternative<Command>(call.request);
+    return Failure(command ? Outcome::kUnavailable : Outcome::kRefused, call.refusal.message());
   }
   if (founding_) {
     return Failure(Outcome::kUnavailable,

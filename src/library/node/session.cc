@@ -200,20 +200,25 @@ bool Session::IsConnected(NodeId peer) const {
   });
 }
 
-// A member that is away now is refused when it calls: see `agreed_format`.
+// `agreed_format` refuses the calls of an old member, but that member would still get entries. So
+// one that is away counts as old, until the group's own id proves that all were upgraded.
 Status Session::AllowsClients() {
   if (user_.has_clients()) return OkStatus();
   client_waits_ = true;
-  const Status wait(StatusCode::kUnavailable, "not all members have told their version");
+  if (replica_->leader() == kNobody) return {StatusCode::kUnavailable, "there is no leader"};
+  const auto refuse = [](const std::string& why) {
+    return Status(StatusCode::kFailedPrecondition, "version 0.2 knows no clients, and " + why);
+  };
   for (const auto& [id, address] : members_->peers()) {
     const Introduction* said = inquiry_.AnswerOf(id);
-    if (said == nullptr && IsConnected(id)) return wait;
-    if (said != nullptr && !said->proposed_id) {
-      return {StatusCode::kFailedPrecondition,
-              NameOf(id) + " runs version 0.2, which knows no clients: upgrade it first"};
+    if (said == nullptr && IsConnected(id)) {
+      return refuse(NameOf(id) + " has not told its version at " + address +
+                    ": try again, or correct that address");
     }
+    if (said != nullptr && !said->proposed_id) return refuse(NameOf(id) + " runs it: upgrade it");
   }
-  return replica_->leader() == kNobody ? wait : OkStatus();
+  return own_id_ ? refuse("a member that is away may run it: upgrade it, or Remove it")
+                 : OkStatus();
 }
 
 // Which voters count for nothing, and what follows from that. Empty: none.
@@ -233,7 +238,12 @@ std::string Session::Losses() const {
     }
   }
   if (names.empty()) return {};
-  if (left > status.conf.voters.size() / 2) {
+  // A node without data may know only the founders, and the group may have grown since.
+  const auto unknown = [&](const auto& peer) {
+    return !raft::conf_change::Holds(status.conf, peer.first);
+  };
+  if (left > status.conf.voters.size() / 2 ||
+      (identity_.pleading && std::ranges::any_of(members_->peers(), unknown))) {
     return "a node that has lost data votes only once the others have a majority: " + names;
   }
   return "the group cannot go on, because too many of its voters have lost data: " + names +
@@ -246,10 +256,10 @@ std::string Session::Obstacles() const {
   std::string all = "no leader with a majority has answered in time";
   if (status.leader == kNobody && !raft::conf_change::Holds(status.conf, identity_.self)) {
     all = NameOf(identity_.self) + " is no member, as far as it knows: call AddLearner at a member";
-  } else if (std::string losses = Losses(); !losses.empty()) {
-    all = std::move(losses);
   } else if (transfer_->fetching()) {
     all = "this node is behind, and fetches a snapshot";
+  } else if (std::string losses = Losses(); !losses.empty()) {
+    all = std::move(losses);
   }
   for (const transport::PeerStats& link : transport_->stats()) {
     if (link.connected || link.last_error.empty()) continue;
