@@ -7,13 +7,15 @@ import itertools
 import os
 import pathlib
 import re
+import resource
 import shutil
 import socket
+import subprocess
 import tarfile
 import unittest
 
 from certificates import Authority
-from cluster import PATIENCE_S, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, run_cairn, wait_for
 from jobs_workers import JobsCluster, Worker, why_no_sandbox
 from s3_cluster import STEADY_MS
 
@@ -137,6 +139,10 @@ class Sandbox(WithWorker):
                 (hold(1 << 20), small, "32 MiB of memory"),
                 ("head -c 5M /dev/zero > a; head -c 5M /dev/zero > $TMPDIR/b", (), "8 MiB of disk"),
                 ("exec head -c 50M /dev/zero > a", (), "8 MiB of disk"),
+                ("exec > a; rm a; exec head -c 50M /dev/zero", (), "8 MiB of disk"),
+                (f"exec 3> a 4> b; rm a; head -c 5M /dev/zero >&3; head -c 5M /dev/zero >&4; sleep {PATIENCE_S}", (),
+                 "8 MiB of disk"),
+                (f"exec cat '{self.worker.token}'", (), "In the sandbox it can read only"),
                 (f"for i in $(seq 80); do sleep {PATIENCE_S} & done; wait", (), "64 processes")):
             with self.subTest(script):
                 self.assertIn(limit, self.error_of(script, *options))
@@ -146,6 +152,13 @@ class Sandbox(WithWorker):
                     if shutil.which(c.split()[0], path="/usr/bin")]
         with self.restarted("--max-task-processes=1024"):
             self.assertEqual(self.lines_of(" && ".join([*commands, "cat"])), ["line"])
+
+    def test_it_starts_although_the_user_may_have_fewer_processes_than_a_task(self):
+        most = resource.getrlimit(resource.RLIMIT_NPROC)[1]
+        most = 60000 if most == resource.RLIM_INFINITY else min(most, 60000)
+        told = subprocess.run(["prlimit", f"--nproc={most}", BINARY, "worker", "--check", "--max-task-processes=32768"],
+                              capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        self.assertEqual(told.returncode, 0, told.stderr)
 
     def test_nothing_outlives_its_attempt_or_a_killed_worker(self):
         mark = f"{PATIENCE_S * 2}{os.getpid()}"

@@ -75,8 +75,8 @@ Result<std::unique_ptr<ControlGroup>> ControlGroup::Make(const std::string& pare
       parent + "/child-" + std::to_string(::getpid()) + "-" + std::to_string(++last);
   if (::mkdir(folder.c_str(), 0755) != 0) return FileError("make the control group", folder, errno);
   auto group = std::make_unique<ControlGroup>(folder);
+  // No memory.oom.group: a child shares our memory until exec, so the kernel would kill us with it.
   for (const Status& s : {SetControl(folder + "/memory.max", std::to_string(limits.memory_bytes)),
-                          SetControl(folder + "/memory.oom.group", "1"),
                           SetControl(folder + "/pids.max", std::to_string(limits.processes))}) {
     if (!s.ok()) return s;
   }

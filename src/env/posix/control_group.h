@@ -20,8 +20,9 @@ Result<std::string> TakeOwnControlGroup(const std::string& root = "");
 class ControlGroup {
  public:
   struct Limits {
-    uint64_t memory_bytes = 0;  // without swap; when they are used up, all its processes are killed
-    uint64_t processes = 0;     // threads count too
+    uint64_t memory_bytes =
+        0;                   // without swap; when they are used up, its largest process is killed
+    uint64_t processes = 0;  // threads count too
     uint32_t cpu_weight = 100;  // ignored if the parent cannot share the CPU
   };
   // How often a limit has been hit.

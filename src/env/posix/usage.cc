@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,6 +10,8 @@
 #include <cstdlib>
 #include <fstream>
 #include <memory>
+#include <set>
+#include <utility>
 
 namespace cairn::env::posix {
 namespace {
@@ -84,11 +87,36 @@ bool Descendants::UseMoreThan(uint64_t bytes) const {
          SumOfKib("/smaps_rollup", {"Pss_Anon:", "Pss_Shmem:"}) > bytes / 1024;
 }
 
+uint64_t Descendants::NamelessBytes(const std::string& folder) const {
+  const std::string wanted = folder + "/";
+  std::string begin(wanted.size(), '\0');
+  uint64_t bytes = 0;
+  std::set<ino_t> counted;
+  for (const std::string& process : folders_) {
+    VisitNames(AT_FDCWD, (process + "/fd").c_str(), [&](int descriptors, const char* name) {
+      struct stat file {};
+      const ssize_t size = ::readlinkat(descriptors, name, begin.data(), begin.size());
+      if (std::cmp_equal(size, begin.size()) && begin == wanted &&
+          ::fstatat(descriptors, name, &file, 0) == 0 && file.st_nlink == 0 &&
+          counted.insert(file.st_ino).second) {
+        bytes += static_cast<uint64_t>(file.st_blocks) * 512;
+      }
+      return true;
+    });
+  }
+  return bytes;
+}
+
 bool TreeTakesMoreThan(const std::string& folder, uint64_t bytes) {
   return !TreeFits(AT_FDCWD, folder.c_str(), 0, bytes);
 }
 
 uint64_t MachineMemory() { return SumOfFigures("/proc/meminfo", {"MemTotal:"}) * 1024; }
+
+uint64_t MostProcesses() {
+  rlimit limit{};
+  return ::getrlimit(RLIMIT_NPROC, &limit) == 0 ? limit.rlim_max : RLIM_INFINITY;
+}
 
 uint64_t SumOfFigures(const std::string& path, std::initializer_list<std::string_view> names) {
   uint64_t sum = 0;

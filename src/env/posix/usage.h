@@ -17,6 +17,8 @@ class Descendants {
   uint64_t threads() const { return threads_; }
   // Whether they have more memory than this, without the pages of files. A shared page counts once.
   bool UseMoreThan(uint64_t bytes) const;
+  // The space of the deleted files below `folder` that they hold open. Its path has no links.
+  uint64_t NamelessBytes(const std::string& folder) const;
 
  private:
   uint64_t SumOfKib(const char* file, std::initializer_list<std::string_view> names) const;
@@ -30,6 +32,8 @@ class Descendants {
 bool TreeTakesMoreThan(const std::string& folder, uint64_t bytes);
 
 uint64_t MachineMemory();
+// Our hard RLIMIT_NPROC. No child can get more.
+uint64_t MostProcesses();
 
 // For files of the kernel with lines such as "NAME NUMBER".
 uint64_t SumOfFigures(const std::string& path, std::initializer_list<std::string_view> names);

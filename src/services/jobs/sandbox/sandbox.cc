@@ -41,10 +41,11 @@ class Sandbox::LimitedCell final : public Cell {
     child.nice = kProgramsNice;
     child.limits.push_back({RLIMIT_CORE, 0});
     child.limits.push_back({RLIMIT_FSIZE, options_.disk_bytes + kFileSlackBytes});
-    if (!sandbox_.groups_.ok()) {
+    if (!std::exchange(has_wrapped_, true)) MakeGroup();
+    if (group_ != nullptr) {
+      child.control_group = group_->folder();
+    } else {
       SetBackstops(child);
-    } else if (Status s = Join(child); !s.ok()) {
-      return s;
     }
     if (!sandbox_.bubblewrap_) return OkStatus();
     Result<env::posix::Descriptor> file = sandbox_.bubblewrap_->Wrap(folders, memory_bytes_, child);
@@ -54,6 +55,7 @@ class Sandbox::LimitedCell final : public Cell {
   }
 
   Status Check() override {
+    const env::posix::Descendants all;
     bool memory = false;
     bool processes = false;
     if (group_ != nullptr) {
@@ -61,16 +63,16 @@ class Sandbox::LimitedCell final : public Cell {
       memory = hits_.memory > before.memory;
       processes = hits_.processes > before.processes;
     } else {
-      const env::posix::Descendants all;
       memory = all.UseMoreThan(memory_bytes_);
       processes = all.threads() > options_.processes;
     }
     if (memory) return Exceeded(MemoryLimit());
     if (processes) return Exceeded(ProcessLimit());
-    if (writable_.empty() || !env::posix::TreeTakesMoreThan(writable_, options_.disk_bytes))
-      return OkStatus();
-    return Exceeded(monitor::Size(options_.disk_bytes) +
-                    " of disk (the worker's --max-task-disk sets this limit)");
+    if (writable_.empty()) return OkStatus();
+    const uint64_t nameless = all.NamelessBytes(writable_);
+    const bool disk = nameless > options_.disk_bytes ||
+                      env::posix::TreeTakesMoreThan(writable_, options_.disk_bytes - nameless);
+    return disk ? Exceeded(DiskLimit()) : OkStatus();
   }
 
   std::string HintFor(std::string_view error) const override {
@@ -81,6 +83,13 @@ class Sandbox::LimitedCell final : public Cell {
     }
     if (MentionsAny(error, {"Cannot fork", "temporarily unavailable", "start new thread"}))
       return "It may use " + ProcessLimit() + ".";
+    if (MentionsAny(error, {"File too large", "File size limit"}))
+      return "It may use " + DiskLimit() + ".";
+    if (sandbox_.bubblewrap_ &&
+        MentionsAny(error, {"No such file", ": not found", "Read-only file"})) {
+      return "In the sandbox it can read only the system, -files and the worker's --read-only. It "
+             "can write to its working directory and $TMPDIR.";
+    }
     return "";
   }
 
@@ -96,16 +105,23 @@ class Sandbox::LimitedCell final : public Cell {
     return std::to_string(options_.processes) +
            " processes and threads (the worker's --max-task-processes sets this limit)";
   }
+  std::string DiskLimit() const {
+    return monitor::Size(options_.disk_bytes) +
+           " of disk (the worker's --max-task-disk sets this limit)";
+  }
 
-  Status Join(env::posix::ChildOptions& child) {
-    if (group_ == nullptr) {
-      auto group = env::posix::ControlGroup::Make(
-          *sandbox_.groups_, {memory_bytes_, options_.processes, kProgramsCpuWeight});
-      if (!group.ok()) return group.status();
+  // This may fail at any time. For example, systemd takes back controllers that it has not delegated.
+  void MakeGroup() {
+    if (!sandbox_.groups_.ok()) return;
+    auto group = env::posix::ControlGroup::Make(
+        *sandbox_.groups_, {memory_bytes_, options_.processes, kProgramsCpuWeight});
+    const bool known = sandbox_.lacks_groups_.exchange(!group.ok());
+    if (group.ok()) {
       group_ = *std::move(group);
+    } else if (!known) {
+      log::Warn("no control group can be made, so the limits of tasks are measured each second",
+                {{"error", group.status()}});
     }
-    child.control_group = group_->folder();
-    return OkStatus();
   }
 
   // Check enforces the limits. These only stop a program that runs away between two checks.
@@ -114,18 +130,20 @@ class Sandbox::LimitedCell final : public Cell {
     child.limits.push_back({RLIMIT_DATA, memory_bytes_ + sandbox_.spare_address_bytes_});
     if (sandbox_.prlimit_.empty()) return;
     // Set inside the user namespace, it counts only the processes there.
+    const uint64_t processes = std::min(2 * options_.processes, env::posix::MostProcesses());
     child.argv.front() = std::exchange(child.program, sandbox_.prlimit_);
     child.argv.insert(child.argv.begin(),
-                      {"prlimit", "--nproc=" + std::to_string(2 * options_.processes), "--"});
+                      {"prlimit", "--nproc=" + std::to_string(processes), "--"});
   }
 
   const Sandbox& sandbox_;
   const SandboxOptions& options_;
   const uint64_t memory_bytes_;
   std::string writable_;
+  bool has_wrapped_ = false;
   env::posix::Descriptor wrap_options_;
-  std::unique_ptr<env::posix::ControlGroup> group_;
-  env::posix::ControlGroup::Hits hits_;  // at the last check
+  std::unique_ptr<env::posix::ControlGroup> group_;  // null: the limits are measured
+  env::posix::ControlGroup::Hits hits_;              // at the last check
 };
 
 // Java begins with a heap of 1/64 of the machine's memory, and each thread's stack counts in full.

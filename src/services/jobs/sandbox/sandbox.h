@@ -1,6 +1,7 @@
 // Sandbox: where a worker runs the programs of its attempts (docs/operating/workers.md).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -27,8 +28,8 @@ struct SandboxOptions {
 // The sandbox and the limits of one attempt. Use it on one thread, which starts no other children.
 class Cell : public Confinement {
  public:
-  // For the error of a failed program: names the limit if it looks as if the system refused memory
-  // or a process. Otherwise empty.
+  // For the error of a failed program: names the limit or the rule that it seems to have run into.
+  // Otherwise empty.
   virtual std::string HintFor(std::string_view error) const = 0;
 };
 
@@ -52,7 +53,8 @@ class Sandbox {
   Status TryOut() const;
 
   const SandboxOptions options_;
-  const Result<std::string> groups_;  // the folder for those of the attempts
+  const Result<std::string> groups_;                // the folder for those of the attempts
+  mutable std::atomic<bool> lacks_groups_ = false;  // the last one could not be made
   const uint64_t spare_address_bytes_;
   std::unique_ptr<env::posix::Guardian> guardian_;
   std::optional<Bubblewrap> bubblewrap_;
