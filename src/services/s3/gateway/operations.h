@@ -2,7 +2,10 @@
 // answers it at once or later.
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <cstdint>
+#include <string_view>
 
 #include "src/services/s3/gateway/call.h"
 
@@ -36,6 +39,10 @@ void GetObjectTagging(Call& call);
 
 // put.cc
 void PutObject(Call& call);  // also UploadPart
+// For an OwnPath. The last `stored_bytes` of the body go to the disks, and those before them stay in
+// memory. `then` runs if all hashes are right. The session holds the slices until the call ends.
+using OnBodyReceived = absl::AnyInvocable<void(std::string_view head, catalogpb::Body stored)>;
+void ReceiveBody(Call& call, uint64_t stored_bytes, OnBodyReceived then);
 
 // copy.cc
 void CopyObject(Call& call);  // also UploadPartCopy

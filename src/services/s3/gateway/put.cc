@@ -17,6 +17,7 @@
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/body.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/limits.h"
 
 namespace cairn::s3 {
 namespace {
@@ -55,6 +56,13 @@ class ObjectReceiver final : public Progress {
     });
   }
 
+  // Instead of Start, for ReceiveBody. Nothing is written to the store.
+  void StartFor(size_t head_bytes, OnBodyReceived recipient) {
+    head_bytes_ = head_bytes;
+    recipient_ = std::move(recipient);
+    Admit();
+  }
+
   void OnUpload(std::string_view piece, bool last) override {
     const auto take = [this](std::string_view content) { Take(content); };
     if (auto error = decoder_.Feed(piece, last, take)) return call_.Fail(*error);
@@ -68,6 +76,9 @@ class ObjectReceiver final : public Progress {
 
  private:
   bool small() const { return plan_.size && *plan_.size <= kSmallBodyBytes; }
+  std::optional<uint64_t> stored_bytes() const {
+    return plan_.size ? std::optional(*plan_.size - head_bytes_) : std::nullopt;
+  }
   bool is_part() const { return write_.has_put_part(); }
   bool appends() const { return write_.put().has_append_at(); }
   size_t window() const { return call_.context().transfers.window(); }
@@ -103,7 +114,7 @@ class ObjectReceiver final : public Progress {
   }
 
   void Admit() {
-    call_.Admit(small() ? 0 : kStreamBytes, [this] {
+    call_.Admit(small() ? 0 : kStreamBytes + head_bytes_, [this] {
       hashes_ = std::make_shared<PutHashes>(plan_);
       if (continued_crc_) hashes_->continued.emplace(*continued_crc_);
       if (!small()) {
@@ -113,20 +124,35 @@ class ObjectReceiver final : public Progress {
     });
   }
 
+  // Returns the rest.
+  std::string_view TakeHead(std::string_view content) {
+    const std::string_view front = content.substr(0, head_bytes_ - head_.size());
+    head_ += front;
+    if (small()) {
+      hashes_->body.Announce(decoder_.TakeChunks());
+      hashes_->Update(front);
+    } else {
+      unhashed_.push_back(SharedBytes::Copy(front));
+      unhashed_bytes_ += front.size();
+    }
+    return content.substr(front.size());
+  }
+
   void Take(std::string_view content) {
+    if (head_.size() < head_bytes_) content = TakeHead(content);
     if (content.empty()) return;
     call_.context().totals.object_bytes_received += content.size();
     if (small()) {
       hashes_->body.Announce(decoder_.TakeChunks());
       hashes_->Update(content);
       const bool begins_object = !is_part() && write_.put().append_at() == 0;
-      if (begins_object && *plan_.size <= objects::kMaxInlineBytes) {
+      if (begins_object && *stored_bytes() <= objects::kMaxInlineBytes) {
         body().mutable_data()->append(content);
         return;
       }
     }
     // Each piece for the disks and the workers has a cost, and a client may send single bytes.
-    const bool tiny = content.size() < objects::kBlockBytes && content.size() != plan_.size;
+    const bool tiny = content.size() < objects::kBlockBytes && content.size() != stored_bytes();
     if (tiny) gathered_ += content;
     if (!tiny || gathered_.size() >= objects::kBlockBytes) WriteGathered();
     if (!tiny) WriteToDisks(content);
@@ -138,7 +164,7 @@ class ObjectReceiver final : public Progress {
   }
 
   void WriteToDisks(std::string_view content) {
-    if (!upload_) upload_ = call_.context().extents.BeginUpload(plan_.size);
+    if (!upload_) upload_ = call_.context().extents.BeginUpload(stored_bytes());
     upload_->Write(content, small() ? nullptr : &unhashed_);
     unhashed_bytes_ += small() ? 0 : content.size();
   }
@@ -185,6 +211,7 @@ class ObjectReceiver final : public Progress {
   }
 
   void Commit() {
+    if (recipient_) return recipient_(head_, std::move(body()));
     if (is_part()) return CommitPart();
     // Only an append may be tried again.
     catalogpb::Write write = appends() ? write_ : std::move(write_);
@@ -239,6 +266,9 @@ class ObjectReceiver final : public Progress {
   BodyDecoder decoder_;
   catalogpb::Object present_;  // what an append adds to; its id is 0 if there is none
   std::optional<Algorithm> continued_crc_;
+  size_t head_bytes_ = 0;
+  std::string head_;
+  OnBodyReceived recipient_;
 
   std::shared_ptr<PutHashes> hashes_;
   std::optional<HashQueue> queue_;     // unless the body is small
@@ -285,6 +315,21 @@ void PutObject(Call& call) {
     return call.Fail(*error);
   }
   call.Keep<ObjectReceiver>(std::move(write), std::move(plan)).Start();
+}
+
+void ReceiveBody(Call& call, uint64_t stored_bytes, OnBodyReceived then) {
+  BodyPlan plan;
+  if (auto error = PlanBody(call.request(), call.TakePayload(), BodyKind::kObject, &plan)) {
+    return call.Fail(*error);
+  }
+  if (!plan.size || *plan.size < stored_bytes || *plan.size - stored_bytes > kMaxXmlBytes) {
+    return call.Fail(ErrorCode::kInvalidRequest, "the body needs a Content-Length, and at most " +
+                                                     std::to_string(kMaxXmlBytes >> 20) +
+                                                     " MiB before the bytes to store");
+  }
+  const size_t head_bytes = *plan.size - stored_bytes;
+  call.Keep<ObjectReceiver>(catalogpb::Write(), std::move(plan))
+      .StartFor(head_bytes, std::move(then));
 }
 
 }  // namespace cairn::s3
