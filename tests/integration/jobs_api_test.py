@@ -4,9 +4,13 @@
 import itertools
 import json
 import re
+import select
 import shutil
 import signal
+import socket
+import threading
 import unittest
+import urllib.parse
 
 import needs
 from browser import Browser
@@ -21,6 +25,34 @@ needs.program("chromium-driver", "chromedriver")
 MARKUP = "<i>count</i>&amp;<script>alert(1)</script>"
 HANG = f"sh -c 'echo reporter:status:dozing >&2; sleep {PATIENCE_S}'"
 NUMBERS = itertools.count()
+
+
+class Relay:
+    """Passes one connection on to `url`, and stalls after `limit` bytes of requests."""
+
+    def __init__(self, url, limit):
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        self.sockets, self.stalled = [self.listener], threading.Event()
+        threading.Thread(target=self.relay, args=(urllib.parse.urlsplit(url), limit), daemon=True).start()
+
+    def relay(self, target, limit):
+        client, server = self.listener.accept()[0], socket.create_connection((target.hostname, target.port))
+        self.sockets += [client, server]
+        while limit > 0:
+            source = select.select([client, server], [], [])[0][0]
+            if not (data := source.recv(1 << 16)):
+                return
+            (server if source is client else client).sendall(data)
+            limit -= len(data)
+        self.stalled.set()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for each in self.sockets:
+            each.close()
 
 
 class Jobs(unittest.TestCase):
@@ -75,7 +107,20 @@ class Jobs(unittest.TestCase):
         for key, data in [("out/part-00000", part), ("out/_SUCCESS", b"")]:
             answer = self.s3.get(f"{self.bucket}/{key}").ok()
             self.assertEqual((answer.body, answer.headers["etag"]), (data, etag_of(data)))
+
+    def test_an_interrupted_submission_leaves_nothing(self):
+        large = self.cluster.folder / "sparse"
+        with open(large, "wb") as file:
+            file.truncate(64 << 20)
+        for number, status in [(signal.SIGKILL, -signal.SIGKILL), (signal.SIGINT, 128 + signal.SIGINT)]:
+            with Relay(self.cluster.url(), 1 << 20) as relay, Lines(
+                    [BINARY, "job", *self.arguments("-files", str(large))],
+                    {**self.cluster.job_environment(), "AWS_ENDPOINT_URL": relay.url}) as command:
+                self.assertTrue(relay.stalled.wait(PATIENCE_S))
+                command.process.send_signal(number)
+                self.assertEqual(command.wait_for_end(), status, command.lines)
         self.assertEqual(self.s3.get(self.bucket, query={"uploads": ""}).ok().all("Upload"), [])
+        self.assertNotIn(self.bucket + "/", self.cluster.job("ls").stdout)
 
     def test_splits_by_lines(self):
         self.s3.put(f"{self.bucket}/in/a", b"line\n" * 500).ok()
@@ -88,6 +133,7 @@ class Jobs(unittest.TestCase):
         self.expect(2, "does not exist", *self.arguments("-files", self.cluster.folder / "missing"))
         self.expect(1, "all local or all s3://", "run", "-input", self.cluster.folder, "-output", "s3://b/out")
         self.expect(3, "must name its bucket", "run", "-input", "s3://*/in", "-output", f"s3://{self.bucket}/out")
+        self.expect(3, "must be UTF-8", *self.arguments(output="caf\udce9"))
         self.expect(4, "exists", *self.arguments(output="in"))
         self.expect(5, "there is no bucket", "run", "-input", f"s3://{self.bucket}/in", "-output", "s3://none/out")
         self.expect(2, "needs a job", "kill")
@@ -116,7 +162,8 @@ class Jobs(unittest.TestCase):
 
         plain, stranger = self.cluster.add_key("plain"), self.cluster.add_key("stranger", "--jobs", "--account=other")
         self.assertIn("write,jobs", self.cluster.cairn("key", "ls").stdout)
-        self.expect(5, "--jobs", *self.arguments(), key=plain)
+        for shipped in ([], ["-files", __file__]):
+            self.expect(5, "--jobs", *self.arguments(*shipped), key=plain)
         self.expect(5, "may not read", *self.arguments(), key=stranger)
         self.assertNotIn(job, self.expect(0, "STATE", "ls", key=stranger).stdout)
         for verb in ("ls", "log", "kill"):
@@ -124,6 +171,7 @@ class Jobs(unittest.TestCase):
             self.expect(1, "no such job", verb, job, key=stranger)
         self.assertEqual(self.s3.send(self.s3.unsigned("GET", "/_cairn/jobs")).status, 403)
         self.assertEqual(self.s3.request("POST", "_cairn/jobs", b"\xff").status, 400)
+        self.assertEqual(self.s3.request("POST", "_cairn/jobs", b"x", query={"bundle": "2"}).status, 400)
 
         narrow = self.cluster.add_key("narrow", "--jobs", f"--buckets={self.bucket}", "--prefixes=in/,out/")
         self.expect(5, "may not write", *self.arguments(output="other"), key=narrow)

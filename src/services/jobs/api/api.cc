@@ -10,7 +10,7 @@
 #include "src/services/jobs/api/answers.h"
 #include "src/services/jobs/api/submitter.h"
 #include "src/services/jobs/records/records.h"
-#include "src/services/s3/gateway/document.h"
+#include "src/services/s3/gateway/operations.h"
 
 namespace cairn::jobs {
 namespace {
@@ -78,14 +78,28 @@ void ServeKill(s3::Call& call, const std::string& id) {
   });
 }
 
-// Each submission holds a copy of `open`, and so does the gateway.
-void ServeSubmit(s3::Call& call, const ApiOptions& options, const std::shared_ptr<bool>& open) {
-  if (static_cast<size_t>(open.use_count()) > options.max_submissions) {
-    return ReplyWith(call, TroubleOf(jobspb::Trouble::UNAVAILABLE,
-                                     "the gateway is busy with the inputs of other jobs"));
-  }
-  s3::ReadDocument(call, [open, submitter = std::make_unique<Submitter>(call, options)](
-                             std::string_view body) { submitter->Start(body); });
+// The gateway holds a copy of `open`, and so does each submission whose body has arrived.
+void ReceiveSubmission(s3::Call& call, const ApiOptions& options, const std::weak_ptr<bool>& open) {
+  auto submit = [&call, options, open, held = std::shared_ptr<bool>(),
+                 submitter = std::make_unique<Submitter>(call, options)](
+                    std::string_view submission, catalogpb::Body bundle) mutable {
+    if (static_cast<size_t>(open.use_count()) > options.max_submissions) {
+      return ReplyWith(call, TroubleOf(jobspb::Trouble::UNAVAILABLE,
+                                       "the gateway is busy with the inputs of other jobs"));
+    }
+    held = open.lock();
+    submitter->Start(submission, std::move(bundle));
+  };
+  s3::ReceiveBody(call, NumberOf(call, "bundle"), std::move(submit));
+}
+
+// No byte goes to the disks for a key that may not use jobs.
+void ServeSubmit(s3::Call& call, const ApiOptions& options, const std::weak_ptr<bool>& open) {
+  if (NumberOf(call, "bundle") == 0) return ReceiveSubmission(call, options, open);
+  jobspb::Inquiry inquiry;
+  inquiry.set_token("");
+  AskPlanner(call, std::move(inquiry),
+             [&call, options, open](jobspb::Answer&) { ReceiveSubmission(call, options, open); });
 }
 
 void ServeJobs(s3::Call& call, const ApiOptions& options, const std::shared_ptr<bool>& open) {

@@ -1,7 +1,8 @@
 // /_cairn/jobs on S3's gateway. Requests are signed as S3's are, with a key that has `jobs`. Each
 // answer of the API is a jobspb::Answer, and has a `trouble` unless its status is 200.
 //
-//     POST   /_cairn/jobs                           a jobspb::Submission; answers with the job
+//     POST   /_cairn/jobs[?bundle=N]                a jobspb::Submission, and then N bytes of
+//                                                   shipped files; answers with the job
 //     GET    /_cairn/jobs                           the account's jobs
 //     GET    /_cairn/jobs/ID[?wait]                 one job; `wait` holds it for a moment
 //     GET    /_cairn/jobs/ID/tasks[?first=N]        up to 1,000 tasks

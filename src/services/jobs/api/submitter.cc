@@ -6,12 +6,12 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/client/session.h"
 #include "src/services/jobs/api/answers.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/records/rights.h"
-#include "src/services/s3/gateway/records.h"
 
 namespace cairn::jobs {
 namespace {
@@ -60,7 +60,8 @@ void Submitter::Refuse(const Status& why) {
 }
 
 // A repeated submission must not fail because its job has made the output, or its input is gone.
-void Submitter::Start(std::string_view body) {
+void Submitter::Start(std::string_view body, catalogpb::Body bundle) {
+  bundle_ = std::move(bundle);
   if (!objects::ParseRecord(body, &submission_) || submission_.token().empty() ||
       submission_.token().size() > kMaxLabelBytes) {
     return Refuse(Invalid("the body is not a submission with a token"));
@@ -81,6 +82,8 @@ Status Submitter::Check() {
   if (!IsRemote(spec_.output) || !std::ranges::all_of(spec_.inputs, IsRemote)) {
     return Invalid("on a cluster, the input and the output must be s3:// paths");
   }
+  // No client could read or delete such objects.
+  if (!IsUtf8(spec_.output)) return Invalid("the output's name must be UTF-8");
   const size_t room = objects::kMaxKeyBytes - kMaxPartNameBytes;
   if (ObjectName(spec_.output).AsPrefix().size() > room) {
     return Invalid("the output's name must have less than " + std::to_string(room) + " bytes");
@@ -147,7 +150,7 @@ Status Submitter::SearchShipped(uint32_t item) {
   std::string root = spec_.shipped[item].path;
   if (!IsRemote(root)) {
     const auto is_of_item = [item](const auto& file) { return file.item() == item; };
-    if (std::ranges::any_of(submission_.bundle().shipped(), is_of_item)) return OkStatus();
+    if (std::ranges::any_of(submission_.shipped(), is_of_item)) return OkStatus();
     return Invalid("the submission lacks the shipped file " + Quoted(root));
   }
   while (root.ends_with('/') && !root.ends_with("://")) root.pop_back();
@@ -190,22 +193,21 @@ Status Submitter::FindBelow(const std::string& folder, std::vector<std::string>*
 }
 
 Status Submitter::AddBundle() {
-  const jobspb::Submission::Bundle& bundle = submission_.bundle();
-  for (const jobspb::ShippedFile& given : bundle.shipped()) {
-    if (given.item() >= spec_.shipped.size() || given.length() > bundle.size() ||
-        given.offset() > bundle.size() - given.length()) {
+  uint64_t size = bundle_.data().size();
+  for (const objects::pb::Slice& slice : bundle_.slices()) size += slice.length();
+  for (const jobspb::ShippedFile& given : submission_.shipped()) {
+    if (given.item() >= spec_.shipped.size() || given.length() > size ||
+        given.offset() > size - given.length()) {
       return Invalid("the bundle lacks the shipped file " + Quoted(given.path()));
     }
     jobspb::ShippedFile& file = *draft_->description.add_shipped() = given;
     file.clear_content();
     file.set_file(static_cast<uint32_t>(draft_->sources.size()));
   }
-  if (bundle.size() == 0) return OkStatus();
+  if (size == 0) return OkStatus();
   jobspb::Prepare::Source& source = draft_->sources.emplace_back();
-  source.set_bucket(ObjectName(spec_.output).bucket);
-  source.set_key(bundle.key());
-  source.set_upload(s3::UploadIdOfText(bundle.upload_id()));
-  source.set_size(bundle.size());
+  *source.mutable_bundle() = bundle_;
+  source.set_session(call_.context().session.id().value);
   return OkStatus();
 }
 

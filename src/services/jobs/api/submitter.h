@@ -20,8 +20,8 @@ class Submitter {
  public:
   Submitter(s3::Call& call, const ApiOptions& options) : call_(call), options_(options) {}
 
-  // `body` is a jobspb::Submission.
-  void Start(std::string_view body);
+  // `body` is a jobspb::Submission. The gateway's session holds the slices of `bundle`.
+  void Start(std::string_view body, catalogpb::Body bundle);
 
  private:
   // All that begins again if an input changes meanwhile.
@@ -57,6 +57,7 @@ class Submitter {
   s3::Call& call_;
   const ApiOptions options_;
   jobspb::Submission submission_;
+  catalogpb::Body bundle_;
   Spec spec_;
   int tries_ = 0;
   std::unique_ptr<Draft> draft_;

@@ -27,6 +27,7 @@ struct PlannedTask {
   uint32_t round = 0;
   uint32_t attempts = 0;  // that are known to have begun
   uint32_t running = 0;   // wanted attempts
+  uint32_t orphans = 0;   // attempts whose workers have vanished under this leader
   bool seconded = false;  // it has had a second attempt in this round
   // The accepted result.
   uint64_t attempt = 0, session = 0, checksum = 0;
@@ -55,6 +56,7 @@ struct PlannedJob {
   std::array<PlannedStage, 2> stages;  // the maps, and the reduces
   bool loaded = false;                 // it runs, and has all its tasks
   bool inherited = false;              // it was there before this leader
+  std::string doom;                    // not empty: why it must fail
   env::Time changed;                   // its record
   env::Time maps_closed;               // when the last open map got its result
 

@@ -32,10 +32,24 @@ void Crew::DropWorkers(Predicate goes) {
       ++place;
       continue;
     }
-    for (auto& [id, attempt] : worker.attempts) Cancel(attempt);
+    for (auto& [id, attempt] : worker.attempts) Orphan(worker, attempt);
     if (worker.answer) worker.answer(std::string());
     place = workers_.erase(place);
   }
+}
+
+// A task that takes its worker down reports nothing, and would take down one after the other for ever.
+void Crew::Orphan(const LiveWorker& worker, LiveAttempt& attempt) {
+  const jobspb::TaskId& id = attempt.task();
+  PlannedJob* job = attempt.wanted() && attempt.seen ? board_.Find(id.job()) : nullptr;
+  if (job != nullptr && ++job->task(id).orphans >= job->record.max_setbacks()) {
+    job->doom = std::to_string(job->task(id).orphans) + " workers have vanished while they ran " +
+                (id.reduce() ? "reduce " : "map ") + std::to_string(id.index()) +
+                ". The last was " + worker.beat.name().substr(0, kMaxLabelBytes) +
+                "; see its log. If it ran out of memory, lower mapreduce.task.io.sort.mb or its "
+                "--slots.";
+  }
+  Cancel(attempt);
 }
 
 void Crew::OnBeat(jobspb::Beat beat, QueryAnswer answer) {

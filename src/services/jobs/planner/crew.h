@@ -68,6 +68,7 @@ class Crew {
  private:
   void Release(LiveAttempt& attempt, LiveAttempt::Standing standing);
   void Judge(LiveAttempt& attempt);
+  void Orphan(const LiveWorker& worker, LiveAttempt& attempt);
   template <class Predicate>
   void DropWorkers(Predicate goes);
 

@@ -100,6 +100,9 @@ void Planner::MoveOn(PlannedJob& job) {
     command.set_abandon(id);
   } else if (IsComplete(job.record)) {
     command.set_publish(id);
+  } else if (!job.doom.empty()) {
+    command.mutable_fail()->set_job(id);
+    command.mutable_fail()->set_message(job.doom);
   } else {
     if (!job.loaded || job.files_of.empty()) return;
     *command.mutable_lose() = FindLostMaps(job);

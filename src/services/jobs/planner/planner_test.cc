@@ -242,6 +242,19 @@ TEST_F(Planning, LostMapsRunAgainAndAWaitingReduceGivesWay) {
   EXPECT_EQ(ReadTask(store(), job, true, 0)->failures(), 0u);
 }
 
+TEST_F(Planning, ATaskThatTakesItsWorkersDownFailsItsJob) {
+  const uint64_t job = Submit(1, 0);
+  for (uint32_t i = 0; i < Job(job).max_setbacks(); ++i) {
+    FakeWorker& worker = AddWorker(1);
+    Pass(options_.grace + options_.hold);
+    EXPECT_THAT(worker.Tasks(), ElementsAre("m0"));
+    worker.alive = false;
+    Pass(options_.silent_after + options_.hold);
+  }
+  EXPECT_EQ(Job(job).state(), jobspb::Job::FAILED);
+  EXPECT_THAT(Job(job).trouble().message(), ::testing::HasSubstr("map 0. The last was w3"));
+}
+
 TEST_F(Planning, AFileThatEveryReduceHasIsNotMadeAgain) {
   FakeWorker& mapper = AddWorker(1);
   const uint64_t job = Submit(2, 1);

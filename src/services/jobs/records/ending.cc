@@ -97,6 +97,9 @@ jobspb::Trouble KillJob(JobEntry& entry, const jobspb::Command::Kill& kill) {
   if (jobspb::Trouble trouble = AdmitToJobs(judge); IsTrouble(trouble)) return trouble;
   jobspb::Job job;
   if (!entry.FindJob(kill.job(), &job) || !MaySee(judge, job)) return NoSuchJob();
+  if (judge.access_key.read_only()) {
+    return TroubleOf(jobspb::Trouble::DENIED, "the access key may only read; see `cairn key ls`");
+  }
   if (HasEnded(job)) return {};
   entry.EndJob(jobspb::Job::KILLED, TroubleOf(jobspb::Trouble::KILLED, "the job was killed"), &job);
   entry.SaveJob(job);
@@ -117,7 +120,7 @@ void CleanJob(JobEntry& entry, uint64_t id) {
         entry.DropParts(&task);
       }
     } else if (entry.records.Find(keys::File(id, step), &file)) {
-      entry.ledger.Drop(file.list(), /*copied=*/true);
+      entry.ledger.Drop(file.list(), /*copied=*/!file.path().empty());
       entry.records.Delete(keys::File(id, step));
     }
   }

@@ -1,10 +1,25 @@
 #include "src/services/jobs/records/entry.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "src/objects/catalog/limits.h"
+#include "src/objects/ledger/slices.h"
 #include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
+
+bool IsPlainBody(const catalogpb::Body& body) {
+  return body.data().size() <= objects::kMaxInlineBytes && !body.has_draft() &&
+         body.shared().empty();
+}
+
+std::vector<objects::Slice> SlicesOfBody(const catalogpb::Body& body) {
+  std::vector<objects::Slice> slices;
+  slices.reserve(body.slices().size());
+  for (const objects::pb::Slice& slice : body.slices()) slices.push_back(objects::SliceOf(slice));
+  return slices;
+}
 
 JobEntry::JobEntry(apply::Context& context, objects::Ledger& of_store, int64_t time,
                    std::vector<RecordChange>& changes)
@@ -44,7 +59,8 @@ void JobEntry::SaveTask(const jobspb::TaskId& id, const jobspb::Task& task) {
 void JobEntry::EndJob(jobspb::Job::State state, jobspb::Trouble trouble, jobspb::Job* job) {
   if (HasEnded(*job)) return;
   job->set_state(state);
-  job->set_ended(now);
+  // A worker's clock may be far behind, and the job would be forgotten before its user sees why.
+  job->set_ended(std::max(now, job->submitted()));
   if (IsTrouble(trouble)) *job->mutable_trouble() = std::move(trouble);
   jobspb::State live;
   records.Find(keys::kState, &live);

@@ -14,6 +14,10 @@
 
 namespace cairn::jobs {
 
+// Whether it has nothing but a little data, and then slices.
+bool IsPlainBody(const catalogpb::Body& body);
+std::vector<objects::Slice> SlicesOfBody(const catalogpb::Body& body);
+
 class JobEntry {
  public:
   // It adds to `changes` what it saves.

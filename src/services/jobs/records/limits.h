@@ -30,7 +30,8 @@ inline constexpr int kMaxLostAtOnce = 256;
 // ---- A report. EncodeReport cuts its texts to fit.
 
 inline constexpr int kMaxReportParts = 2;
-inline constexpr int kMaxReportSlices = 2048;  // of its parts and its log together
+inline constexpr int kMaxReportSlices =
+    2048;  // of its parts and its log together; also of a bundle
 inline constexpr size_t kMaxLogBytes = 64 << 10;
 inline constexpr size_t kMaxMessageBytes = 8 << 10;  // of a failure or a warning
 inline constexpr size_t kMaxCounterNameBytes = 256;  // its group may be as long again

@@ -26,6 +26,7 @@ bool IsWellFormedCommand(const jobspb::Command& command) {
     if (map.complaint().size() > kMaxMessageBytes) return false;
   }
   return command.lose().maps_size() <= kMaxLostAtOnce &&
+         command.fail().message().size() <= kMaxMessageBytes &&
          command.what_case() != jobspb::Command::WHAT_NOT_SET;
 }
 
@@ -76,6 +77,8 @@ class JobsMachine final : public Machine {
       *reply.mutable_trouble() = KillJob(entry, command.kill());
     } else if (command.has_lose()) {
       LoseMaps(entry, command.lose());
+    } else if (command.has_fail()) {
+      FailRunningJob(entry, command.fail());
     } else if (command.has_abandon()) {
       AbandonJob(entry, command.abandon());
     } else if (command.has_clean()) {

@@ -256,6 +256,29 @@ TEST_F(JobRecords, TheInputIsFrozenInSteps) {
   EXPECT_EQ(Clean(), 0u);
 }
 
+TEST_F(JobRecords, OnlyALiveSessionGivesAJobItsBundle) {
+  jobspb::Command command = Submission(1, 0);
+  jobspb::Prepare::Source& source = *command.mutable_prepare()->add_sources();
+  *source.mutable_bundle() = Slices(2, 50);
+  source.set_session(OpenSession().value);
+  EXPECT_EQ(Run(command).trouble().kind(), Trouble::UNAVAILABLE);
+  job_ = 1;
+  Forget();
+  source.set_session(session.value);
+  job_ = Run(command).job();
+  EXPECT_EQ(Run(command).job(), job_);
+  Expire(session);
+  EXPECT_EQ(Purge(), 2100u);
+  Kill("joe");
+  EXPECT_EQ(Clean(), 1000u);
+}
+
+TEST_F(JobRecords, AWorkersClockCannotEndAJobBeforeItBegan) {
+  job_ = Submit(1, 0);
+  Apply(EncodeReport(Failure(Attempt(kMap, 0), jobspb::Report::Failure::JOB), 1)).value();
+  EXPECT_EQ(Job(job_).ended(), Job(job_).submitted());
+}
+
 TEST_F(JobRecords, ARepeatedSubmissionMakesOneJob) {
   jobspb::Command half = Submission(1, 0);
   half.mutable_prepare()->clear_description();
@@ -294,6 +317,11 @@ TEST_F(JobRecords, RightsAreJudged) {
   job_ = Submit(1, 0);
   EXPECT_EQ(Kill("eve"), Trouble::NO_SUCH_JOB);
   EXPECT_EQ(Kill("alice"), Trouble::DENIED);
+  catalogpb::Write reader = AddKey("rita", "a");
+  reader.mutable_add_access_key()->set_jobs(true);
+  reader.mutable_add_access_key()->set_read_only(true);
+  Try(reader);
+  EXPECT_EQ(Kill("rita"), Trouble::DENIED);
   EXPECT_EQ(Kill("ned"), Trouble::NONE);
   EXPECT_EQ(Send(WithPart(Attempt(kMap, 0))), Reply::REFUSED);
   Try(Put("in", "new"));

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
-#include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/records/records.h"
@@ -129,7 +129,8 @@ class PreparingStep {
     if (files > kMaxJobFiles || splits > job_.maps().tasks()) return Inconsistent();
     while (job_.files() < files) {
       if (budget_ == 0) return {};
-      Trouble trouble = Freeze(step_.sources(static_cast<int>(job_.files() - step_.first_file())));
+      const auto& source = step_.sources(static_cast<int>(job_.files() - step_.first_file()));
+      Trouble trouble = source.has_bundle() ? TakeBundle(source) : Freeze(source);
       if (IsTrouble(trouble)) return trouble;
     }
     jobspb::Task task;
@@ -146,19 +147,27 @@ class PreparingStep {
     const catalogpb::Outcome outcome =
         judge_.Enter(source.bucket(), source.key(), objects::Judge::Use::kRead);
     if (outcome != catalogpb::OK) return outcome;
-    if (source.upload() == 0) {
-      const bool same =
-          judge_.FindObject(source.key()) && judge_.object.object().id() == source.object();
-      return same ? catalogpb::OK : catalogpb::CHANGED;
+    const bool same =
+        judge_.FindObject(source.key()) && judge_.object.object().id() == source.object();
+    return same ? catalogpb::OK : catalogpb::CHANGED;
+  }
+
+  // Until now the gateway's session has held its bytes, so an interrupted submission leaves none.
+  Trouble TakeBundle(const jobspb::Prepare::Source& source) {
+    const std::string key = keys::File(job_.id(), job_.files());
+    jobspb::File file;
+    if (entry_.records.Find(key, &file)) return Inconsistent();
+    const std::vector<objects::Slice> slices = SlicesOfBody(source.bundle());
+    if (!entry_.ledger.MayName(objects::SessionId(source.session()), slices).ok()) {
+      return TroubleOf(Trouble::UNAVAILABLE, "the gateway has lost the shipped files");
     }
-    if (!judge_.FindUpload(source.key(), source.upload()) ||
-        !entry_.records.Find(objects::catalog_keys::Part(judge_.bucket.id(), source.upload(), 1),
-                             &judge_.part)) {
-      return catalogpb::NO_SUCH_UPLOAD;
-    }
-    judge_.object.Clear();
-    *judge_.object.mutable_list() = judge_.part.list();
-    return catalogpb::OK;
+    file.set_data(source.bundle().data());
+    entry_.ledger.Add(slices, file.mutable_list());
+    file.set_size(file.data().size() + file.list().bytes());
+    entry_.records.Put(key, file);
+    budget_ -= std::min(budget_, 1 + slices.size());
+    job_.set_files(job_.files() + 1);
+    return {};
   }
 
   // Goes on with the job's next file, as far as the budget allows.
@@ -207,6 +216,10 @@ class PreparingStep {
 }  // namespace
 
 bool IsWellFormedStep(const jobspb::Prepare& step) {
+  for (const jobspb::Prepare::Source& source : step.sources()) {
+    if (!IsPlainBody(source.bundle()) || source.bundle().slices_size() > kMaxReportSlices)
+      return false;
+  }
   return (!step.has_begin() || IsWellFormedJob(step.begin())) &&
          step.sources_size() <= kMaxStepSources && step.splits_size() <= kMaxStepSplits &&
          step.description().shipped_size() <= kMaxShippedFiles &&

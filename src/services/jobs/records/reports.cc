@@ -6,7 +6,6 @@
 
 #include "src/base/mutation.h"
 #include "src/objects/catalog/limits.h"
-#include "src/objects/ledger/slices.h"
 #include "src/services/jobs/core/counters.h"
 #include "src/services/jobs/records/entry.h"
 #include "src/services/jobs/records/limits.h"
@@ -15,18 +14,6 @@
 
 namespace cairn::jobs {
 namespace {
-
-bool IsPlainBody(const catalogpb::Body& body) {
-  return body.data().size() <= objects::kMaxInlineBytes && !body.has_draft() &&
-         body.shared().empty();
-}
-
-std::vector<objects::Slice> SlicesOfBody(const catalogpb::Body& body) {
-  std::vector<objects::Slice> slices;
-  slices.reserve(body.slices().size());
-  for (const objects::pb::Slice& slice : body.slices()) slices.push_back(objects::SliceOf(slice));
-  return slices;
-}
 
 std::string TooManyCounters() {
   return "the job has more than " + std::to_string(kMaxCounters) + " counters; use fewer";
@@ -266,6 +253,13 @@ std::string FaultOfReport(const jobspb::Report& report) {
 
 jobspb::Reply::Verdict TakeReport(JobEntry& entry, const jobspb::Report& report, bool lives) {
   return ReportTaker(entry, report).Take(lives);
+}
+
+void FailRunningJob(JobEntry& entry, const jobspb::Command::Fail& fail) {
+  jobspb::Job job;
+  if (!entry.FindJob(fail.job(), &job) || job.state() != jobspb::Job::RUNNING) return;
+  FailJob(entry, fail.message(), &job);
+  entry.SaveJob(job);
 }
 
 void LoseMaps(JobEntry& entry, const jobspb::Command::Lose& lose) {

@@ -13,6 +13,7 @@ class JobEntry;
 std::string FaultOfReport(const jobspb::Report& report);
 // The report has no fault. `lives`: its session has not ended.
 jobspb::Reply::Verdict TakeReport(JobEntry& entry, const jobspb::Report& report, bool lives);
+void FailRunningJob(JobEntry& entry, const jobspb::Command::Fail& fail);
 void LoseMaps(JobEntry& entry, const jobspb::Command::Lose& lose);
 
 }  // namespace cairn::jobs

@@ -1,5 +1,5 @@
-// Bundle: the shipped files of the caller's machine, one after the other. They travel as one part of an
-// S3 upload that is never completed, so no object appears.
+// Bundle: the shipped files of the caller's machine, one after the other. They follow the submission
+// in its request.
 #pragma once
 
 #include <cstdint>
@@ -16,26 +16,22 @@ namespace cairn::jobs {
 
 class Bundle {
  public:
-  // Both outlive the bundle.
-  Bundle(env::FileSystem& files, GatewayLink& gateway) : files_(files), gateway_(gateway) {}
+  explicit Bundle(env::FileSystem& files) : files_(files) {}
 
   // Finds the files. NotFound: one is missing. InvalidArgument: they are beyond a limit.
   Status Collect(const Spec& spec);
-  // To a key below `output`.
-  Status Upload(const std::string& output);
-  // Removes the upload, if there is one. The job has its own slices by then.
-  void Discard();
-  const jobspb::Submission::Bundle& message() const { return message_; }
+  uint64_t size() const { return size_; }
+  // It reads the files once now, for their hash. The bundle must outlive the result.
+  Result<RequestBody> BodyWith(jobspb::Submission submission);
 
  private:
   Status Add(uint32_t item, const std::string& path, const std::string& below);
   Result<std::string> Read(uint64_t offset);
 
   env::FileSystem& files_;
-  GatewayLink& gateway_;
-  jobspb::Submission::Bundle message_;
-  std::vector<std::string> paths_;  // one for each of message_.shipped
-  std::string target_;              // "/BUCKET/KEY"
+  std::vector<jobspb::ShippedFile> shipped_;
+  std::vector<std::string> paths_;  // one for each of them
+  uint64_t size_ = 0;
 };
 
 }  // namespace cairn::jobs

@@ -40,23 +40,24 @@ class ClusterRun {
     auto gateway =
         GatewayLink::Make(real_.env(), environment,
                           {.run_turn = [this](env::Duration wait) { real_.loop().RunTurn(wait); },
-                           .gives_up = [this] { return signals_ > endured_; },
+                           .gives_up = [this] { return GivesUp(); },
                            .note = [this](const std::string& text) { display_.Note(text); }});
     if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
     gateway_ = *std::move(gateway);
-    Bundle bundle(real_.env().files, *gateway_);
+    Bundle bundle(real_.env().files);
     if (const Status s = bundle.Collect(spec_); !s.ok()) {
       return Stop(s.message(), s.code() == StatusCode::kNotFound ? kInputMissing : kNotSubmitted);
     }
+    const Result<RequestBody> body = bundle.BodyWith(MakeSubmission());
+    if (!body.ok()) return Stop(body.status().message(), kNotSubmitted);
     // Once it has answered, the link has patience with it.
-    Status uploaded = gateway_->Call({.path = "/_cairn/health"}).status();
-    if (uploaded.ok()) uploaded = bundle.Upload(spec_.output);
-    // A job that is being made cannot be killed yet, so the first signal waits for it.
-    endured_ = 1;
-    Result<jobspb::Answer> answer = uploaded.ok() ? Submit(bundle.message()) : uploaded;
-    const bool in_doubt = uploaded.ok() && gateway_->in_doubt();
-    if (answer.status().code() != StatusCode::kUnavailable) bundle.Discard();
-    if (!answer.ok() && in_doubt) {
+    if (const Status s = gateway_->Call({.path = "/_cairn/health"}).status(); !s.ok()) {
+      return Stop(s.message(), kNotSubmitted);
+    }
+    submitting_ = true;
+    Result<jobspb::Answer> answer =
+        gateway_->CallApi("POST", "", {{"bundle", std::to_string(bundle.size())}}, *body);
+    if (!answer.ok() && gateway_->in_doubt()) {
       return Stop(answer.status().message() + "\nThe job may run all the same; see `cairn job ls`.",
                   kTrackLost);
     }
@@ -73,18 +74,23 @@ class ClusterRun {
   }
 
  private:
+  // A job that is being made cannot be killed yet, so the first signal waits for it.
+  bool GivesUp() const {
+    const bool may_exist = !id_.empty() || (submitting_ && gateway_->in_doubt());
+    return signals_ > (may_exist ? 1 : 0);
+  }
+
   int Stop(std::string_view why, int status) {
     display_.Note(why);
     return signals_ > 0 && status != kTrackLost ? 128 + signal_ : status;
   }
 
-  Result<jobspb::Answer> Submit(const jobspb::Submission::Bundle& bundle) {
+  jobspb::Submission MakeSubmission() {
     jobspb::Submission submission;
     submission.mutable_token()->resize(kSubmitTokenBytes);
     real_.loop().FillSecret(*submission.mutable_token());
     *submission.mutable_properties() = ListOfProperties(spec_.properties);
-    *submission.mutable_bundle() = bundle;
-    return gateway_->CallApi("POST", "", {}, submission.SerializeAsString());
+    return submission;
   }
 
   void NoteWorkers(const jobspb::Answer& answer) {
@@ -135,7 +141,7 @@ class ClusterRun {
   const RunOptions& options_;
   const Spec& spec_;
   env::posix::RealEnv real_;
-  int signals_ = 0, endured_ = 0, signal_ = 0;
+  int signals_ = 0, signal_ = 0;
   env::posix::SignalWatcher watcher_{real_.loop(), {SIGINT, SIGTERM}, [this](int signal) {
                                        ++signals_;
                                        signal_ = signal;
@@ -143,6 +149,7 @@ class ClusterRun {
   Display display_;
   std::unique_ptr<GatewayLink> gateway_;
   std::string id_;
+  bool submitting_ = false;
   bool lacks_workers_ = false;
 };
 

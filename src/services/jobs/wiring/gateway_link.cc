@@ -76,14 +76,6 @@ Status ErrorOfAnswer(const s3::ClientAnswer& answer) {
 
 }  // namespace
 
-RequestBody RequestBody::Of(std::string bytes) {
-  RequestBody body{bytes.size(), s3::Hash(s3::Algorithm::kSha256, bytes)};
-  body.read = [all = std::move(bytes)](uint64_t offset) -> Result<std::string> {
-    return all.substr(offset);
-  };
-  return body;
-}
-
 Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
                                                        std::span<const std::string> environment,
                                                        Hooks hooks) {
@@ -118,10 +110,9 @@ GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, s3::Signer sign
     : dialer_(std::move(dialer)), signer_(std::move(signer)), hooks_(std::move(hooks)) {}
 
 Result<jobspb::Answer> GatewayLink::CallApi(std::string method, const std::string& path,
-                                            s3::NamedValues query, std::string body) {
+                                            s3::NamedValues query, const RequestBody& body) {
   Result<s3::ClientAnswer> answer =
-      Call({std::move(method), std::string(kApiPath) + path, std::move(query)},
-           RequestBody::Of(std::move(body)));
+      Call({std::move(method), std::string(kApiPath) + path, std::move(query)}, body);
   if (!answer.ok()) return answer.status();
   if (IsOfApi(*answer)) return DecodeAnswer(std::move(answer->body));
   return Status(StatusCode::kFailedPrecondition, "AWS_ENDPOINT_URL is not a gateway of Cairn");
@@ -133,10 +124,11 @@ Result<s3::ClientAnswer> GatewayLink::Call(const s3::ClientRequest& request,
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
   for (bool told = false;;) {
+    const bool doubted = in_doubt_;
     Result<s3::ClientAnswer> answer = Exchange(request, body);
     const Status error = answer.ok() ? ErrorOfAnswer(*answer) : answer.status();
     if (error.code() == StatusCode::kFailedPrecondition) {
-      in_doubt_ &= since.has_value();
+      in_doubt_ = doubted;
       return Status(error.code(), gateway + " refuses: " + error.message());
     }
     if (error.ok()) return answer;
@@ -183,7 +175,6 @@ Result<s3::ClientAnswer> GatewayLink::Exchange(const s3::ClientRequest& request,
       hooks_.run_turn(until - Now());
     }
   }
-  in_doubt_ |= connected_;
   body_ = nullptr;
   if (!reader_.done() || !unsent_.empty() || read_ < body.size) stream_.reset();
   if (!reader_.done()) return failure_;
@@ -210,6 +201,7 @@ void GatewayLink::OnWritable() {
     unsent_.erase(0, stream_->Write({&bytes, 1}));
     moved_ = Now();
     if (!unsent_.empty()) return;
+    in_doubt_ |= read_ == body_->size;
   }
 }
 

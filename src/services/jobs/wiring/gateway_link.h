@@ -17,8 +17,6 @@
 namespace cairn::jobs {
 
 struct RequestBody {
-  static RequestBody Of(std::string bytes);
-
   uint64_t size = 0;
   s3::Digest sha256 = s3::Hash(s3::Algorithm::kSha256, "");
   // At least one byte, from that offset on.
@@ -45,8 +43,8 @@ class GatewayLink final : private env::StreamHandler {
   Result<s3::ClientAnswer> Call(const s3::ClientRequest& request, const RequestBody& body = {});
   // The same for `path` below /_cairn/jobs. The answer may have trouble.
   Result<jobspb::Answer> CallApi(std::string method, const std::string& path,
-                                 s3::NamedValues query = {}, std::string body = "");
-  // Whether the last call may have had an effect although it failed.
+                                 s3::NamedValues query = {}, const RequestBody& body = {});
+  // Whether the present or last call may have an effect although it fails.
   bool in_doubt() const { return in_doubt_; }
 
  private:
