@@ -80,7 +80,7 @@ void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {
         {"anybody can make an access key for S3",
          "access keys",
          {cairnpb::Problem::NOTE, "keys_open",
-          "Anybody who reaches etcd's port can make an access key for S3.",
+          "Anybody who reaches etcd's port can make an access key for S3, and run jobs with it.",
           "Switch users on in the default store.", "docs/operating/objects.md#access-keys"}});
   }
   if (report.objects().frozen()) {
