@@ -73,7 +73,7 @@ SessionStream::SessionStream(VolumeApi& api, uint64_t number, const etcd::Caller
   is_new_ = r.U8() != 0;
   holds_ = r.U8() != 0;
   if (const Ticket ticket{r.Varint(), r.Varint()}; ticket.tag != 0) lock_ = ticket;
-  OnNewLeader();
+  KeepLock();
 }
 
 void SessionStream::OnMessage(std::string_view message) {
@@ -437,10 +437,10 @@ void SessionStream::TakeAlive(Ticket ticket) {
     lock_ = ticket;
     holds_ = true;
   }
-  OnNewLeader();
+  KeepLock();
 }
 
-void SessionStream::OnNewLeader() {
+void SessionStream::KeepLock() {
   if (holds_ && lock_) TellLeader(LockAsk::kAlive, *lock_);
 }
 
@@ -496,6 +496,8 @@ void SessionStream::Tick() {
   api_->KeepTicking();
   const bool quiet = parts().executor.Now() - quiet_since_ >= parts().times.tick;
   if (!quiet || parts().replica.leader() == kNobody || call_.unsent_bytes() > 0) return;
+  // The program's own signs of life wait in the inbox, for example behind a slow flush.
+  if (!inbox_.empty()) KeepLock();
   if (beginning_)
     return SendInterim(beginning_->job, beginning_->queued ? Outcome::kQueued : Outcome::kWorking);
   SendInterim(proposed_.empty() ? inbox_.front().job() : proposed_.front(), Outcome::kWorking);

@@ -33,7 +33,8 @@ class SessionStream final : public http::StreamHandler {
   // ---- For VolumeApi
   void Tick();
   void OnApplied();
-  void OnNewLeader();
+  // If the session holds the lock, tells the leader so.
+  void KeepLock();
   // From now on, it does nothing.
   void Leave();
 

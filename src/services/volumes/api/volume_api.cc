@@ -60,7 +60,11 @@ void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCa
     w.Varint(oldest->time_ms);
     call.ReplyToWrite(std::move(bytes));
   });
-  if (keep_ms == 0) return answer(std::string());
+  if (keep_ms == 0) {
+    return Refresh([answer = std::move(answer)](const Status& fresh) mutable {
+      answer(apply::EmptyReply(fresh));
+    });
+  }
   if (keep_ms < InMs(parts_.times.least_keep))
     return call.Fail(Invalid("the history must be at least 5 minutes long"));
   parts_.replica.Propose(CommandOf(kKeepCommand, {keep_ms}), deadline, std::move(answer));
@@ -69,7 +73,7 @@ void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCa
 void VolumeApi::OnReplicaChanged() {
   duties_.OnReplicaChanged();
   if (parts_.replica.leader() == kNobody) return;
-  ForEachStream([](SessionStream& stream) { stream.OnNewLeader(); });
+  ForEachStream([](SessionStream& stream) { stream.KeepLock(); });
 }
 
 void VolumeApi::OnApplied(const std::optional<Machine::Progress>& progress) {
