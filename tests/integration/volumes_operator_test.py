@@ -11,7 +11,7 @@ import urllib.error
 
 import needs
 import volumes
-from cluster import Cluster, run_cairn, wait_for
+from cluster import Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
 from secure import SecureCluster
 
@@ -107,8 +107,9 @@ class OnOneCluster(unittest.TestCase):
         link.write_text("precious")
         self.assertIn("not a link", cairn(cluster, "volume", "create", "first", f"--link={link}", status=2))
         self.assertIn("at least 5m", cairn(cluster, "volume", "create", "first", "--keep=1m", status=2))
+        self.assertIn("has no flag", cairn(cluster, "volume", "ls", "--keep=1h", status=2))
         link.unlink()
-        told = run_cairn("volume", "create", "first", "--link", link, "--keep=7d", f"--endpoints={member.client}")
+        told = run_cairn("volume", f"--endpoints={member.client}", "create", "first", "--link", link, "--keep=7d")
         self.assertEqual(told.returncode, 0, told)
         for each in cluster.members:
             self.assertIn(each.client, link.read_text())
@@ -212,7 +213,12 @@ class OnTheirOwn(unittest.TestCase):
             self.assertIn("authentication failed", link_with("ann", [*tls, "--user=ann:bob"], status=1))
             self.assertIn("role root", cairn(cluster, "volume", "keep", "shop", "1h", flags=[*tls, "--user=bob:bob"],
                                              status=1))
-            link_with("ann", [*tls, "--user=ann:ann"])
+            old, new, secret = (cluster.folder / name for name in ("old", "new", "secret"))
+            old.write_text("ann")
+            secret.symlink_to(old)
+            link_with("ann", [*tls, "--user=ann", f"--password-file={secret}"])
+            secret.unlink()
+            secret.symlink_to(old.rename(new))  # as Kubernetes renews a secret
             cluster.authority.sign("bob", subject="/CN=bob@shop")
             link_with("bob", cluster.authority.etcdctl_flags("bob"))
             volumes.shell(cluster.folder / "bob", "insert into t values (2)")
@@ -227,10 +233,18 @@ class OnTheirOwn(unittest.TestCase):
             self.assertEqual(volumes.shell(link, ROWS), "1,2")
 
     def test_backup_and_restore_with_an_open_upload(self):
-        with Cluster(size=1) as cluster:
-            member, file = cluster.members[0], cluster.folder / "backup"
+        cluster = Cluster(size=1)
+        member, file = cluster.members[0], cluster.folder / "backup"
+        door = Member(member.name, *free_ports(2), cluster.folder)
+        member.extra.append(f"--listen-store=shop={door.client_url()}")
+        with cluster:
             link = create(cluster, "shop", "--keep=3h")
             volumes.shell(link, "create table t(x); insert into t values ('old')")
+            refused = cluster.etcdctl("snapshot", "save", str(file), on=door, check=False)
+            self.assertIn("only `cairn backup`", refused.stderr)
+            cached = volumes.connect(link)
+            self.addCleanup(cached.close)
+            self.assertEqual(volumes.one(cached, ROWS), "old")
             raw = RawSession(self, member, "shop")
             old = raw.ask(raw.BEGIN, {})
             block = raw.ask(raw.READ, {3: old[3], 4: old[4], 10: 1, 11: 1})[15]
@@ -259,6 +273,7 @@ class OnTheirOwn(unittest.TestCase):
             self.assertEqual(restored.returncode, 0, restored)
             member.start()
             cluster.wait_healthy()
+            self.assertEqual(volumes.one(cached, ROWS), "new", "the restored history tells what has changed")
             check("shop")
 
     def test_six_copies_in_three_zones(self):
@@ -279,8 +294,11 @@ class OnTheirOwn(unittest.TestCase):
             # With one more, nothing is committed. But each survivor has all commits, and says so.
             cluster.running()[0].kill()
             survivor = cluster.running()[0]
-            stale = volumes.write_link(cluster.folder / "stale.db", "shop", [survivor], max_stale="1h")
+            stale, there = cluster.folder / "stale.db", f"--endpoints={survivor.client}"
+            linked = run_cairn("volume", "link", "shop", stale, "--max-stale=1h", there, "--command-timeout=60s")
+            self.assertEqual(linked.returncode, 0, linked)
             wait_for(lambda: volumes.shell(stale, ROWS) == "before,after", "stale reads go on")
+            self.assertEqual(run_cairn("volume", "keep", "shop", there, "--command-timeout=250ms").returncode, 1)
             survivor.kill()
             plan = run_cairn("recover", f"--data-dir={survivor.data_dir}").stdout
             self.assertRegex(plan, r"shop: after entry \d+ \(term [1-9]\d*\)")

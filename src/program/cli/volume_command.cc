@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -82,7 +81,19 @@ struct VolumeFlags {
   env::Duration keep{0};  // 0: unchanged
   env::Duration max_stale{0};
   std::optional<int64_t> at;
+  std::vector<std::string> given;  // their names
 };
+
+// Each with a verb that takes it.
+using FlagOfVerb = std::pair<std::string_view, std::string_view>;
+constexpr FlagOfVerb kVolumeFlags[] = {
+    {"link", "create"},    {"keep", "create"},        {"at", "link"},
+    {"max-stale", "link"}, {"password-file", "link"}, {"password-file", "keep"}};
+
+Status NoSuchFlag(const std::string& verb, const std::string& flag) {
+  return Invalid("`cairn volume " + verb + "` has no flag " + Quoted(flag) +
+                 "; see `cairn help volume`");
+}
 
 Result<env::Duration> ReadLength(const std::string& text) {
   constexpr env::Duration kLongest = std::chrono::hours(24 * 365 * 10);
@@ -120,21 +131,18 @@ Status TakeVolumeFlag(const std::string& name, const std::string& value, VolumeF
 // Appends all other arguments to `rest`.
 Result<VolumeFlags> ReadVolumeFlags(std::span<const std::string> arguments,
                                     std::vector<std::string>* rest) {
-  const std::multimap<std::string_view, std::string_view> verbs = {
-      {"link", "create"},    {"keep", "create"},        {"at", "link"},
-      {"max-stale", "link"}, {"password-file", "link"}, {"password-file", "keep"}};
   VolumeFlags flags;
   for (size_t i = 0; i < arguments.size(); ++i) {
     auto [name, value] = frontend::SplitFlag(arguments[i]);
-    const auto [first, end] = verbs.equal_range(name);
-    const auto is_meant = [&](const auto& each) { return each.second == arguments.front(); };
-    if (!arguments[i].starts_with('-') || std::none_of(first, end, is_meant)) {
+    if (!arguments[i].starts_with('-') ||
+        std::ranges::count(kVolumeFlags, std::string_view(name), &FlagOfVerb::first) == 0) {
       rest->push_back(arguments[i]);
       continue;
     }
     if (!value && ++i < arguments.size()) value = arguments[i];
     if (!value || value->empty()) return Invalid("--" + name + " needs a value");
     if (Status s = TakeVolumeFlag(name, *value, &flags); !s.ok()) return s;
+    flags.given.push_back(name);
   }
   return flags;
 }
@@ -189,19 +197,25 @@ class VolumeClient {
   }
 
   // Whether a program with this link could read.
-  Status Check(std::optional<int64_t> at) {
+  Status Check(const VolumeFlags& flags) {
+    const std::optional<int64_t>& at = flags.at;
     if (at > real_.loop().UnixNanos()) return Invalid("--at is in the future; check its time zone");
-    const auto at_ms = static_cast<uint64_t>(at ? std::max<int64_t>(*at / kNanosInMs, 1) : 0);
+    const volumes::Begin begin{
+        .max_stale_ms = static_cast<uint64_t>(flags.max_stale / env::milliseconds(1)),
+        .at_ms = static_cast<uint64_t>(at ? std::max<int64_t>(*at / kNanosInMs, 1) : 0)};
     std::string request;
-    Encode(volumes::Request{real_.loop().random().Next() | 1, 1, volumes::Begin{.at_ms = at_ms}},
-           &request);
+    Encode(volumes::Request{real_.loop().random().Next() | 1, 1, begin}, &request);
     return Ask(options_, volumes::kSessionPath, request).status();
   }
 
   Status WriteLink(const std::string& path, const VolumeFlags& flags,
                    const client::Options& of_cluster) {
+    // Symbolic links stay, because certbot and Kubernetes renew a secret by turning one. But
+    // /dev/stdin and its like would mean something else to the program.
     const auto absolute = [](const std::string& file) {
-      return file.empty() ? file : env::posix::RealPath(file);
+      if (file.starts_with("/dev/") || file.starts_with("/proc/"))
+        return env::posix::RealPath(file);
+      return file.empty() || file.starts_with('/') ? file : env::posix::RealPath(".") + "/" + file;
     };
     volumes::Link link;
     link.volume = options_.store;
@@ -316,8 +330,7 @@ Result<int> LinkOrKeep(const std::vector<std::string>& words, VolumeFlags flags,
   const bool links = words.front() == "link";
   const std::string command = "`cairn volume " + words.front() + "`";
   const auto flag = std::ranges::find_if(words, [](const auto& w) { return w.starts_with('-'); });
-  if (flag != words.end())
-    return Invalid(command + " has no flag " + Quoted(*flag) + "; see `cairn help volume`");
+  if (flag != words.end()) return NoSuchFlag(words.front(), *flag);
   if (words.size() != 3 && (links || words.size() != 2)) {
     return Invalid(command + " needs the name of a volume" +
                    (links ? " and a file" : ", and takes a time") + "; see `cairn help volume`");
@@ -338,7 +351,7 @@ Result<int> LinkOrKeep(const std::vector<std::string>& words, VolumeFlags flags,
   // A user of the volume must not be tried on the default store.
   client::Options of_cluster = options;
   of_cluster.user.clear();
-  Status status = volume.Check(flags.at);
+  Status status = volume.Check(flags);
   if (status.ok()) status = volume.WriteLink(words[2], flags, of_cluster);
   return status.ok() ? 0 : VolumeFailure(status, frontend::kFailed);
 }
@@ -387,7 +400,13 @@ Result<int> TryVolume(const frontend::Invocation& invocation) {
   }
   const auto options = client::ReadOptions(arguments, invocation.environment, &words);
   if (!options.ok()) return options.status();
-  const bool own = !words.empty() && (words.front() == "link" || words.front() == "keep");
+  // Only now is the verb known, because flags may come before it.
+  const std::string verb = words.empty() ? "" : words.front();
+  for (const std::string& name : flags->given) {
+    if (!verb.empty() && std::ranges::count(kVolumeFlags, FlagOfVerb(name, verb)) == 0)
+      return NoSuchFlag(verb, "--" + name);
+  }
+  const bool own = verb == "link" || verb == "keep";
   return own ? LinkOrKeep(words, *flags, *options) : AsStore(words, *flags, *options);
 }
 
