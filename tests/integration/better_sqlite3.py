@@ -1,6 +1,7 @@
 """Compiles npm's better-sqlite3, whose install script would download a binary or Node's headers.
 
 It gets the definitions and the linker's flags of its own recipe, but no optimization. ccache keeps the objects.
+The package asks for Node 20, but it also builds and runs with Node 18 of Debian 12.
 """
 
 import ast

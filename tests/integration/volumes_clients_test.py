@@ -147,6 +147,41 @@ class Programs(OnVolume):
         self.assertEqual(told, "1000 40")
         self.assertEqual(shell(self.link, "select count(*) from cats"), "1000")
 
+    def test_the_script_for_node_lets_npm_install_better_sqlite3(self):
+        unbuilt = self.folder / "node_modules/better-sqlite3"
+        unbuilt.mkdir(parents=True)
+        (unbuilt / "index.js").write_text("module.exports = function () { throw new Error('no bindings file'); };")
+        self.assertEqual(run("node", "-r", LIBRARY.with_name("cairn-sqlite.cjs"), "-p", "1", folder=unbuilt,
+                             environment={"PATH": os.environ["PATH"]}), "1")
+
+    def test_a_failed_check_ends_only_its_connection(self):
+        shell(self.link, "create table t(x)")
+        (self.folder / "entropy.c").write_text(
+            "#include <stdlib.h>\n#include <sys/random.h>\n"
+            'int getentropy(void* to, size_t n) { return getenv("NO_ENTROPY") || getrandom(to, n, 0) < 0 ? -1 : 0; }')
+        run("cc", "-shared", "-fPIC", "entropy.c", "-o", "entropy.so", folder=self.folder,
+            environment={"PATH": os.environ["PATH"]})
+        told = run(sys.executable, "-Bc", """
+import os, sqlite3, sys
+def connect():
+    return sqlite3.connect(sys.argv[1], isolation_level=None, timeout=100)
+def fails(work):
+    try:
+        work()
+    except sqlite3.Error as error:
+        print(error.sqlite_errorname)
+ended, other = connect(), connect()
+os.environ["NO_ENTROPY"] = "1"
+fails(lambda: ended.execute("insert into t values(100)"))
+fails(connect)
+del os.environ["NO_ENTROPY"]
+fails(lambda: ended.execute("select * from t"))
+other.execute("insert into t values(1)")
+ended.close()
+print(*connect().execute("select sum(x) from t").fetchone())""", self.link, folder=self.folder,
+                   environment=volumes.environment(LD_PRELOAD=f"./entropy.so {LIBRARY}"))
+        self.assertEqual(told.split(), ["SQLITE_IOERR", "SQLITE_CANTOPEN", "SQLITE_IOERR", "1"])
+
     def test_threads(self):
         shell(self.link, "create table t(x)", "insert into t values(0)")
 
@@ -276,6 +311,14 @@ class Transactions(OnVolume):
                 received.append(stats(database)["bytes_received"])
         self.assertTrue(0 < received[1] - received[0] < 1000, received)
 
+    def test_a_connection_without_locks_does_not_read_a_parked_snapshot(self):
+        link = self.new_link()
+        shell(link, "create table t(x)", "insert into t values(1)")
+        volumes.connect(link).execute("select * from t").connection.close()
+        shell(link, "update t set x = 2")
+        self.assertEqual(one(self.connect(f"{link.as_uri()}?immutable=1", uri=True), "select x from t"), 2)
+        self.assertIn("remove nolock", self.error_of(f"{link.as_uri()}?nolock=1"))
+
     def test_max_stale(self):
         shell(self.link, "create table t(x)", "insert into t values(1)")
         patient, hasty = (self.connect(self.new_link(max_stale=age)) for age in ("1h", "50ms"))
@@ -291,17 +334,20 @@ class Transactions(OnVolume):
         link = self.new_link(timeout="1s")
         shell(self.link, "create table t(x)")
         with volumes.start_python("import sqlite3, sys\n"
-                                  "db = sqlite3.connect(sys.argv[1], isolation_level=None)\n"
+                                  "db = None\n"
                                   "for line in sys.stdin:\n"
-                                  "    try: print('=', *db.execute(line).fetchall())\n"
+                                  "    try:\n"
+                                  "        db = db or sqlite3.connect(sys.argv[1], isolation_level=None)\n"
+                                  "        print('=', *db.execute(line).fetchall())\n"
                                   "    except sqlite3.Error as error: print('=', error.sqlite_errorname)",
                                   link) as program:
             def ask(sql):
                 count = len(program.lines)
                 program.say(sql)
                 return program.wait_for(lambda lines: [line for line in lines[count:] if line[0] == "="], sql)[0]
-            wait_for(lambda: ask("begin immediate") == "=", "the lock is taken")
-            ask("insert into t values(1)")
+            # On a busy machine, each step may run into the link's short timeout.
+            wait_for(lambda: ask("rollback") and ask("begin immediate") == "=" == ask("insert into t values(1)"),
+                     "a row is written")
             with contextlib.ExitStack() as paused:
                 for member in CLUSTER.members:
                     member.pause()

@@ -1,15 +1,16 @@
 // For `node -r`: loads libcairn-sqlite.so into the program's better-sqlite3, which LD_PRELOAD does not reach.
 const fs = require('fs');
 
-// NODE_OPTIONS also reaches npm and other programs that have no database.
-function find(from) {
+// NODE_OPTIONS also reaches programs that have no database, and the scripts that are just installing better-sqlite3.
+function open(from) {
   try {
-    return require.resolve('better-sqlite3', { paths: [fs.realpathSync(from)] });
+    const Database = require(require.resolve('better-sqlite3', { paths: [fs.realpathSync(from)] }));
+    return new Database(':memory:');
   } catch {
     return undefined;
   }
 }
 
-const found = find(process.argv[1]) ?? find('.');
+const loader = open(process.argv[1]) ?? open('.');
 const beside = `${__dirname}/libcairn-sqlite.so`;
-if (found) new (require(found))(':memory:').loadExtension(fs.existsSync(beside) ? beside : 'libcairn-sqlite.so').close();
+loader?.loadExtension(fs.existsSync(beside) ? beside : 'libcairn-sqlite.so').close();

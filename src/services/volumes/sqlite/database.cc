@@ -33,13 +33,13 @@ void SetCounter(char* header, uint32_t counter) {
 
 }  // namespace
 
-int Database::Open(std::string_view link) {
+int Database::Open(std::string_view link, bool immutable) {
   auto taken = WaitingSession::Take(path_, link);
   if (!taken.ok()) return Fail(taken.status(), SQLITE_CANTOPEN);
   waiting_ = *std::move(taken);
   DropInherited();
   // SQLite reads the page size without a lock. That of a parked session will do.
-  if (session().revision() == 0 || session().Cached(0) == nullptr) {
+  if (immutable || session().revision() == 0 || session().Cached(0) == nullptr) {
     if (Status s = Begin(); !s.ok()) {
       // A commit of unknown outcome must still be settled before anybody looks.
       if (session().unsettled() && s.code() != StatusCode::kPermissionDenied) Close();
@@ -251,7 +251,7 @@ int Database::Truncate(uint64_t size) {
   if (!doomed_.ok() || size == size_) return SQLITE_OK;
   written_ = true;
   size_ = size;
-  dirty_.Cut((size + kBlockBytes - 1) / kBlockBytes);
+  dirty_.Cut(BlocksIn(size));
   return SQLITE_OK;
 }
 

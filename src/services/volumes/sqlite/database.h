@@ -32,8 +32,9 @@ class Database final : public OpenFile {
   Database(const Host& host, std::string path)
       : host_(host), path_(std::move(path)), dirty_(host.system) {}
 
-  // Takes the contents of the link. After an error, only destroy the object.
-  int Open(std::string_view link);
+  // Takes the contents of the link. After an error, only destroy the object. If it is `immutable`,
+  // SQLite never locks the file, so the first snapshot stays.
+  int Open(std::string_view link, bool immutable);
   bool read_only() const { return waiting_->link().at.has_value(); }
 
   int Read(char* to, size_t count, uint64_t at) override;

@@ -34,7 +34,7 @@ int Journal::Write(const char* from, size_t count, uint64_t at) {
 
 int Journal::Truncate(uint64_t size) {
   size_ = size;
-  blocks_.Cut((size + kBlockBytes - 1) / kBlockBytes);
+  blocks_.Cut(BlocksIn(size));
   return SQLITE_OK;
 }
 

@@ -4,7 +4,6 @@
 #include <cstdio>
 #include <exception>
 #include <memory>
-#include <new>
 #include <set>
 #include <string>
 
@@ -44,11 +43,10 @@ bool IsJournalOfVolume(const char* name) {
   return JournalNames().contains(name);
 }
 
-int LogException(const Host& host, const std::exception& error, const char* consequence) {
+int LogException(const Host& host, int code, const std::exception& error, const char* consequence) {
   char text[400];  // there may be no memory
   std::snprintf(text, sizeof text, "%s: %s", consequence, error.what());
-  const bool no_memory = dynamic_cast<const std::bad_alloc*>(&error) != nullptr;
-  return host.Log(no_memory ? SQLITE_IOERR_NOMEM : SQLITE_IOERR, text);
+  return host.Log(code, text);
 }
 
 // No exception may reach SQLite. One leaves the file in any state, so that ends.
@@ -60,7 +58,8 @@ int Guarded(sqlite3_file* file, Work work) {
     return work(*slot.file);
   } catch (const std::exception& error) {
     delete std::exchange(slot.file, nullptr);
-    return LogException(*slot.host, error,
+    // Also without memory: only this code tells a program that its commit may have been applied.
+    return LogException(*slot.host, SQLITE_IOERR, error,
                         "open the database again; if this was a commit, its outcome is unknown");
   }
 }
@@ -151,8 +150,15 @@ int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flag
   const std::optional<std::string> link = LinkIn(file);
   if (!link) return SQLITE_OK;
   CloseSystemFile(file);
+  const bool immutable = host.api.uri_boolean(name, "immutable", 0) != 0;
+  if (!immutable && host.api.uri_boolean(name, "nolock", 0) != 0) {
+    return host.Log(SQLITE_CANTOPEN,
+                    "remove nolock from the URI: without locks, a connection would never see "
+                    "the commits of others (" +
+                        std::string(name) + ")");
+  }
   auto database = std::make_unique<Database>(host, name);
-  if (const int failure = database->Open(*link); failure != SQLITE_OK) return failure;
+  if (const int failure = database->Open(*link, immutable); failure != SQLITE_OK) return failure;
   // The members decide who may write, so a link may be on a read-only mount.
   if (database->read_only()) {
     flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
@@ -196,7 +202,7 @@ void FillVfs(Host& host) {
       return OpenAnyFile(HostOfVfs(self), name, file, flags, opened);
     } catch (const std::exception& error) {
       CloseSystemFile(file);
-      return LogException(HostOfVfs(self), error, "cannot open a file");
+      return LogException(HostOfVfs(self), SQLITE_CANTOPEN, error, "cannot open a file");
     }
   };
   vfs.xDelete = [](sqlite3_vfs* self, const char* name, int sync) {
