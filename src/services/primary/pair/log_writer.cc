@@ -72,8 +72,11 @@ void LogWriter::Send() {
       IfAbsent(txn, key);
     }
     SetPut(txn.add_success(), key, batch.bytes);
-    SetRange(txn.add_failure(), keys_.primary()).set_keys_only(true);
-    SetRange(txn.add_failure(), key).set_keys_only(true);
+    // The first try nearly always succeeds, so only a later one asks why it fails.
+    if (batch.sent) {
+      SetRange(txn.add_failure(), keys_.primary()).set_keys_only(true);
+      SetRange(txn.add_failure(), key).set_keys_only(true);
+    }
     batch.open = false;
     batch.sent = true;
     batch.call = store_.Txn(txn, [this, number, first = i == 0](Result<pb::TxnResponse> answer) {
@@ -86,13 +89,15 @@ void LogWriter::OnAppended(uint64_t number, bool was_first, Result<pb::TxnRespon
   if (stopped_) return;
   if (!answer.ok()) return Refuse(answer.status());
   if (answer->succeeded()) return Commit(number);
-  const auto& primary = KeysOf(*answer, 0);
-  if (primary.empty() || primary[0].create_revision() != revision_)
-    return Refuse({StatusCode::kAborted, "its key `primary` is gone"});
-  // Nobody else writes during this reign, so the batch has arrived twice.
-  if (!KeysOf(*answer, 1).empty()) return Commit(number);
-  if (was_first) return Refuse({StatusCode::kAborted, "somebody has deleted the end of its log"});
-  // It has overtaken the batch before it.
+  if (answer->responses_size() > 0) {
+    const auto& primary = KeysOf(*answer, 0);
+    if (primary.empty() || primary[0].create_revision() != revision_)
+      return Refuse({StatusCode::kAborted, "its key `primary` is gone"});
+    // Nobody else writes during this reign, so the batch has arrived twice.
+    if (!KeysOf(*answer, 1).empty()) return Commit(number);
+    if (was_first) return Refuse({StatusCode::kAborted, "somebody has deleted the end of its log"});
+  }
+  // The reason is not known yet, or it has overtaken the batch before it.
   batches_[number - committed_ - 1].call = nullptr;
   if (number == committed_ + 1) Send();
 }
