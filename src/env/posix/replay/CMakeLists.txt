@@ -2,7 +2,7 @@
 # runtime of C++.
 add_library(cairn_preload MODULE preload.cc)
 set_target_properties(cairn_preload PROPERTIES COMPILE_OPTIONS "" LINK_OPTIONS "" LINKER_LANGUAGE C
-  CXX_VISIBILITY_PRESET hidden)
+  CXX_VISIBILITY_PRESET hidden LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR} DEBUG_POSTFIX "")
 target_compile_options(cairn_preload PRIVATE -O2 -fno-exceptions -fno-rtti -U_FORTIFY_SOURCE -U_GLIBCXX_ASSERTIONS)
 target_link_options(cairn_preload PRIVATE -s LINKER:--as-needed,--no-undefined)
 target_link_libraries(cairn_preload PRIVATE cairn_flags ${CMAKE_DL_LIBS})

@@ -3,7 +3,7 @@
 //
 // It needs nothing but libc. Other libraries may call it before its constructor has run.
 #include <dlfcn.h>
-#include <sched.h>
+#include <linux/futex.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -77,19 +77,29 @@ bool InputWaits(const SharedPage& page) {
   return waits;
 }
 
+// The write that wakes the program often gives it the core of `cairn pair`, within the odd turn.
+// Merely yielding would then cost a time slice on a busy machine.
+void SleepDuring(SharedPage& page, uint64_t turn) {
+  const int error = errno;
+  page.sleeping = true;
+  // The kernel compares the lower half of the turn.
+  (*real_syscall)(SYS_futex, &page.turn, long{FUTEX_WAIT}, turn, nullptr);
+  errno = error;
+}
+
 int64_t Now() {
-  const SharedPage& page = Page();
-  for (int tries = 0;; ++tries) {
+  SharedPage& page = Page();
+  for (;;) {
     const uint64_t turn = page.turn;
-    if (turn % 2 == 0) {
-      const bool waits = turn != read_turn && InputWaits(page);
-      const int64_t time = waits ? page.before : page.after;
-      if (turn != page.turn) continue;
-      if (!waits) read_turn = turn;
-      return time;
+    if (turn % 2 != 0) {
+      SleepDuring(page, turn);
+      continue;
     }
-    // After so many tries, `cairn pair` is probably stopped.
-    tries < 1000 ? ::sched_yield() : ::usleep(1000);
+    const bool waits = turn != read_turn && InputWaits(page);
+    const int64_t time = waits ? page.before : page.after;
+    if (turn != page.turn) continue;
+    if (!waits) read_turn = turn;
+    return time;
   }
 }
 

@@ -1,14 +1,17 @@
 #include "src/env/posix/replay/replayed_child.h"
 
 #include <fcntl.h>
+#include <linux/futex.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/personality.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <new>
 #include <utility>
 
@@ -120,6 +123,7 @@ void ReplayedChild::Write() {
   // The program has read the last request, and cannot read all of this one yet.
   if (!whole) page_->before = page_->after.load();
   ++page_->turn;
+  if (page_->sleeping.exchange(false)) ::syscall(SYS_futex, &page_->turn, FUTEX_WAKE, INT_MAX);
   if (whole) return writable_.reset();
   if (!writable_) writable_.emplace(loop_, input_.write.get(), EPOLLOUT, [this] { Write(); });
 }

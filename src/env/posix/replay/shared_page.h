@@ -18,6 +18,8 @@ inline constexpr int kPageDescriptor = 201;
 struct SharedPage {
   // Odd while `cairn pair` writes to the pipe and sets the two times.
   std::atomic<uint64_t> turn = 0;
+  // The program sets it before it waits for the next turn, with `turn` as a futex.
+  std::atomic<bool> sleeping = false;
   // Nanoseconds since 1970: while the pipe has bytes, and once it is empty.
   std::atomic<int64_t> before = 0;
   std::atomic<int64_t> after = 0;
