@@ -16,7 +16,7 @@ print("ready")
 
 for line in sys.stdin:
     match line.split():
-        case ["SAVE"]:
+        case ["SAVE"] if line == "SAVE\n":  # exactly: a client may send similar lines
             print(json.dumps(best))
         case ["bid", amount] if amount.isdecimal() and len(amount) < 19:
             if int(amount) > best["amount"]:

@@ -6,7 +6,7 @@ namespace cairn::primary {
 namespace {
 
 constexpr int kTicksPerTimeout = 10;
-// Saving or loading a state, or being a backup, each allows this many times as long.
+// Starting, saving a state, or being a backup, each allows this many times as long.
 constexpr int kMorePatience = 4;
 
 }  // namespace
@@ -27,7 +27,9 @@ void Machine::Restart(const Checkpoint& checkpoint, Done done) {
 }
 
 void Machine::Ask(std::string_view line, Done done) {
-  Send(line, kMaxAnswerBytes, kTicksPerTimeout, std::move(done));
+  // Until its first answer, the program may still be starting.
+  const int ticks = checked_ ? kTicksPerTimeout : kTicksPerTimeout * kMorePatience;
+  Send(line, kMaxAnswerBytes, ticks, std::move(done));
 }
 
 void Machine::AskForState(Done done) {

@@ -52,7 +52,7 @@ class Machine {
   const std::function<void(const Status&)> fatal_;
   Memory memory_;
   std::unique_ptr<Program> program_;
-  bool checked_ = false;  // this run is known to be replayable
+  bool checked_ = false;  // this run has answered, and is known to be replayable
   bool patient_ = false;
   bool busy_ = false;
   Done done_;
