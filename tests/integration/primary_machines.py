@@ -14,6 +14,8 @@ from cluster import BINARY, INHERITED, PATIENCE_S, ROOT, free_ports, wait_for
 
 EXAMPLES = ROOT / "examples/pair"
 PYTHON = "/usr/bin/python3"
+# The tests may have been started by nohup or with `&`, and `cairn run` respects the signals that these ignore.
+CAIRN = ["/usr/bin/env", "--default-signal", str(BINARY)]
 # Like the two examples of this name, with all that a program in Python may depend on.
 TICKETS_PY = """
 import datetime, hashlib, os, random, sys, time, uuid
@@ -57,7 +59,7 @@ class Machine:
 
     def start(self):
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([BINARY, *self.arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            self.process = subprocess.Popen([*CAIRN, *self.arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             start_new_session=True, env={**INHERITED, **self.environment})
         return self
 

@@ -13,6 +13,7 @@ from secure import SecureCluster
 
 needs.program("nodejs", "node")
 
+ECHO_C = "#include <unistd.h>\nint main(void) { char c; while (read(0, &c, 1) > 0 && write(1, &c, 1) > 0); }"
 AUCTION = [PYTHON, str(EXAMPLES / "auction.py")]
 COUNTER = """
 import os, sys, time
@@ -99,7 +100,8 @@ class Pair(unittest.TestCase):
 
     def test_programs_that_cannot_be_replayed(self):
         folder = self.cluster.folder
-        static = compile_c(EXAMPLES / "tickets.c", folder / "static", "-static")
+        (folder / "echo.c").write_text(ECHO_C)
+        static = compile_c(folder / "echo.c", folder / "static", "-static")
         (folder / "script").write_text("#!/usr/bin/env static\n")
         (folder / "script").chmod(0o755)
         shutil.copy("/bin/cat", folder / "setuid")
@@ -113,7 +115,7 @@ class Pair(unittest.TestCase):
         # These show only when they run.
         cases = [(["sh", "-c", f"{static}; true"], "statically"), (["env", "-i", "/bin/cat"], "LD_PRELOAD"),
                  (["sh", "-c", "echo welcome; cat"], '"welcome", which answers no request')]
-        copies = [self.copy(program, "--answer-timeout=500ms", name=str(i)) for i, (program, _) in enumerate(cases)]
+        copies = [self.copy(program, name=str(i)) for i, (program, _) in enumerate(cases)]
         for copy in copies[:2]:
             self.assertEqual(copy.wait_for_role("primary").ask("a")[0], 503)
         for copy, (_, text) in zip(copies, cases):

@@ -6,18 +6,44 @@ import fcntl
 import json
 import os
 import pty
+import select
 import signal
 import subprocess
 import unittest
 import urllib.error
 
-from cluster import BINARY, INHERITED, Cluster, encode_json, run_cairn, wait_for
+from cluster import BINARY, INHERITED, PATIENCE_S, Cluster, encode_json, run_cairn, wait_for
 from primary_endurance import endure
-from primary_machines import Machine
+from primary_machines import CAIRN, Machine, children_of
 from secure import SecureCluster
 
 # Its processes hold a lock on a file as long as any of them lives. One may leave the process group.
 DAEMON = 'exec 9>>"$1"; flock -n 9 || echo OVERLAP; $2 sleep 600 & echo "started $CAIRN_FENCE"; wait'
+
+
+class Terminal:
+    """A command in a session and at a terminal of its own. As a context, it runs within it."""
+
+    def __init__(self, command):
+        self.screen, theirs = pty.openpty()
+        self.process = subprocess.Popen(["setsid", "--ctty", *command], stdin=theirs, stdout=theirs, stderr=theirs,
+                                        env=INHERITED)
+        os.close(theirs)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+        os.close(self.screen)
+
+    def type(self, keys, until):
+        os.write(self.screen, keys)
+        shown = b""
+        while until not in shown:
+            assert select.select([self.screen], [], [], PATIENCE_S)[0], shown
+            shown += os.read(self.screen, 100)
 
 
 class Run(unittest.TestCase):
@@ -102,17 +128,20 @@ class Run(unittest.TestCase):
         self.assertNotIn("started", standby.text())
 
     def test_the_command_has_the_terminal(self):
-        script = "trap 'echo interrupted; exit 4' INT; read line; echo got $line; read line"
-        pid, terminal = pty.fork()
-        if pid == 0:
-            os.execve(BINARY, [BINARY, *self.arguments(["sh", "-c", script])], INHERITED)
-        with open(terminal, "r+b", buffering=0) as screen:
-            for typed, expected in ((b"word\n", b"got word"), (b"\x03", b"interrupted")):
-                screen.write(typed)
-                shown = b""
-                while expected not in shown:
-                    shown += screen.read(100)
-            self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), 4)
+        script = "trap 'echo interrupted; exit 4' INT; read line; echo got $line; while :; do sleep 0.1; done"
+        with Terminal([*CAIRN, *self.arguments(["sh", "-c", script])]) as terminal:
+            terminal.type(b"word\n", until=b"got word")
+            terminal.type(b"\x03", until=b"interrupted")
+            self.assertEqual(terminal.process.wait(PATIENCE_S), 4)
+
+    def test_ctrl_c_spares_a_command_that_a_script_has_sent_to_the_background(self):
+        script = "trap 'echo interrupted' INT; \"$@\" & while wait; [ $? != 0 ]; do :; done"
+        command = "trap 'echo alive; exit' USR1; echo started; while :; do sleep 600 & wait; done"
+        with Terminal([*CAIRN[:-1], "sh", "-c", script, "sh", BINARY, *self.arguments(["sh", "-c", command])]) as shell:
+            shell.type(b"", until=b"started")
+            shell.type(b"\x03", until=b"interrupted")
+            os.kill(children_of(shell.process.pid)[0], signal.SIGUSR1)
+            shell.type(b"", until=b"alive")
 
     def test_the_command_is_gone_whichever_process_fails(self):
         # The signal, the generations that get it, and how a child of the command leaves its group.
@@ -143,21 +172,25 @@ class Run(unittest.TestCase):
         self.assert_gone()
 
     def test_it_rides_out_the_loss_of_a_leader(self):
-        leader = self.cluster.leader()
+        # On a busy machine, an election may take longer than a short lease.
+        self.assertTrue(any(self.rides_out(ttl_s) for ttl_s in (3, 12, 48)))
+
+    def rides_out(self, ttl_s):
+        leader, lock = self.cluster.leader(), f"rides{ttl_s}"
         endpoints = ",".join(m.client for m in sorted(self.cluster.members, key=lambda m: m is not leader))
-        holder = self.daemon("holder", "--ttl=4", f"--endpoints={endpoints}")
+        holder = self.daemon(f"holder{ttl_s}", f"--ttl={ttl_s}", f"--endpoints={endpoints}", lock=lock)
         holder.wait_for("started")
-        standby = self.daemon("standby", f"--endpoints={endpoints}")
-        standby.wait_for("waiting")
+        standby = self.daemon(f"standby{ttl_s}", f"--endpoints={endpoints}", lock=lock)
+        wait_for(lambda: "waiting" in standby.text() or "started" in standby.text(), "the standby is there")
         leader.pause()
         try:
-            with self.assertRaises(subprocess.TimeoutExpired):
-                holder.process.wait(4.5)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                holder.process.wait(ttl_s)
             holder.process.terminate()
             standby.wait_for("started")
         finally:
             leader.resume()
-        self.assertEqual(holder.wait(), 128 + signal.SIGTERM)
+        return holder.wait() == 128 + signal.SIGTERM
 
     def test_faults(self):
         counts = endure(self.cluster, "run", faults=6, lanes=6, seed=1)

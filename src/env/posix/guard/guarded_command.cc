@@ -19,11 +19,19 @@
 namespace cairn::env::posix {
 namespace {
 
+bool IsIgnored(int signal) {
+  struct sigaction action {};
+  ::sigaction(signal, nullptr, &action);
+  return action.sa_handler == SIG_IGN;
+}
+
 // Whether a person may type to the command. Only the group in the foreground may read a terminal.
 bool UsesTerminal() {
   const Descriptor terminal(::open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (!terminal.is_open()) return false;
-  return ::isatty(STDIN_FILENO) != 0 || ::tcgetpgrp(terminal.get()) == ::getpgrp();
+  if (::isatty(STDIN_FILENO) != 0) return true;
+  // After nohup, or `&` in a script, the terminal's signals are not meant for the command.
+  return !IsIgnored(SIGHUP) && !IsIgnored(SIGINT) && ::tcgetpgrp(terminal.get()) == ::getpgrp();
 }
 
 std::vector<ChildOptions::Passed> InheritedDescriptors() {
@@ -40,9 +48,7 @@ sigset_t PassedSignals() {
   sigset_t passed;
   sigemptyset(&passed);
   for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH}) {
-    struct sigaction action {};
-    ::sigaction(signal, nullptr, &action);
-    if (action.sa_handler != SIG_IGN) sigaddset(&passed, signal);  // as after nohup
+    if (!IsIgnored(signal)) sigaddset(&passed, signal);
   }
   return passed;
 }
