@@ -30,6 +30,7 @@ struct FakeWorker {
 
   std::vector<std::string> Tasks() const {
     std::vector<std::string> names;
+    names.reserve(running.size());
     for (const auto& [name, told] : running) names.push_back(name);
     return names;
   }
@@ -77,18 +78,19 @@ class Planning : public ::testing::Test, public JobsHarness {
     jobspb::Beat beat = worker.beat;
     for (const auto& [name, told] : worker.running) *beat.add_running() = told;
     for (const auto& [id, known] : worker.jobs) *beat.add_jobs() = known;
-    planner_->OnQuery(EncodeBeat(beat), [this, &worker, sequence = beat.sequence()](auto bytes) {
-      executor().Schedule(executor().Now() + env::milliseconds(1),
-                          [this, &worker, sequence, bytes] {
-                            if (!worker.alive || sequence != worker.beat.sequence()) return;
-                            if (lost_orders_ > 0 && !bytes->empty()) {
-                              --lost_orders_;
-                            } else {
-                              Obey(worker, *DecodeOrders(bytes));
-                            }
-                            Beat(worker);
-                          });
-    });
+    planner_->OnQuery(
+        EncodeBeat(beat), [this, &worker, sequence = beat.sequence()](const auto& bytes) {
+          executor().Schedule(executor().Now() + env::milliseconds(1),
+                              [this, &worker, sequence, bytes] {
+                                if (!worker.alive || sequence != worker.beat.sequence()) return;
+                                if (lost_orders_ > 0 && !bytes->empty()) {
+                                  --lost_orders_;
+                                } else {
+                                  Obey(worker, *DecodeOrders(bytes));
+                                }
+                                Beat(worker);
+                              });
+        });
   }
   static void Obey(FakeWorker& worker, const jobspb::Orders& orders) {
     for (const uint64_t job : orders.ended_jobs()) worker.jobs.erase(job);
@@ -132,7 +134,7 @@ class Planning : public ::testing::Test, public JobsHarness {
   void Ask(const std::string& key, jobspb::Inquiry inquiry, std::optional<jobspb::Answer>* answer) {
     inquiry.mutable_caller()->set_access_key(key);
     planner_->OnQuery(EncodeInquiry(inquiry),
-                      [answer](auto bytes) { *answer = *DecodeAnswer(bytes); });
+                      [answer](const auto& bytes) { *answer = *DecodeAnswer(bytes); });
     Pass();
   }
 
