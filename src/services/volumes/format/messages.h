@@ -43,9 +43,8 @@ inline constexpr size_t kMaxPartBytes = 500 << 10;
 // While a request waits and the member knows a leader, it sends kWorking or kQueued at least this
 // often.
 inline constexpr env::Duration kWorkingEvery = env::milliseconds(500);
-// The holder of the lock sends Alive this often. After kLockSilence without it or a part, the holder
+// The holder of the lock sends Alive now and then. After this long without it or a part, the holder
 // loses the lock to a writer that waits, and its open upload in any case.
-inline constexpr env::Duration kAliveEvery = env::seconds(2);
 inline constexpr env::Duration kLockSilence = env::seconds(10);
 
 // Names a state of the volume. A restored or replaced volume has the same revisions with other ids.
