@@ -108,9 +108,11 @@ def measure_statements(context: Context, wanted: Sequence[str]) -> Outcomes:
         members, folder = volume.members(), volume.cluster.folder
         links = {"": volume.link(members), "follower_": volume.link(members[1:]), "file_": folder / "local.db",
                  "stale_": volume.link(members, "max-stale: 1s")}
-        databases = {name: stack.enter_context(contextlib.closing(connect(path))) for name, path in links.items()}
-        loads = {name: workloads(statements_of(database), {"follower_": 1 << 30, "stale_": 1}.get(name, 0))
-                 for name, database in databases.items()}
+        databases, loads = {}, {}
+        # One after another, because a stale connection must open after the tables are made.
+        for name, path in links.items():
+            databases[name] = stack.enter_context(contextlib.closing(connect(path)))
+            loads[name] = workloads(statements_of(databases[name]), {"follower_": 1 << 30, "stale_": 1}.get(name, 0))
         if set(wanted) != {"stale"}:
             loads |= {name: workloads(stack.enter_context(start(folder)), 0) for name, start in PEERS.items()}
         for shape in wanted:
