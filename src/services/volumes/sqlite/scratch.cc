@@ -9,7 +9,7 @@ namespace cairn::volumes {
 namespace {
 
 sqlite3_int64 PlaceOfBlock(uint64_t block) {
-  return static_cast<sqlite3_int64>(block * kBlockBytes);
+  return static_cast<sqlite3_int64>(block) * sqlite3_int64{kBlockBytes};
 }
 
 std::unique_ptr<char[]> NewBlock() { return std::make_unique_for_overwrite<char[]>(kBlockBytes); }
