@@ -13,7 +13,7 @@ BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
   libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler"
-# What a user talks to a running cluster with, and the integration tests too. Workers need bubblewrap.
+# Clients for users and for the integration tests. Workers need bubblewrap.
 CLIENT_PACKAGES="etcd-client bubblewrap"
 # The linker of test programs.
 TEST_PACKAGES="mold"

@@ -1,4 +1,4 @@
-// What the programs that measure three processes of the ready node have in common.
+// Starts three processes of the ready node, for the programs that measure it.
 #pragma once
 
 #include <sys/prctl.h>

@@ -1,4 +1,4 @@
-"""What SQLite on a volume is compared with: three servers of PostgreSQL, and three of dqlite, as Debian has them.
+"""The peers of SQLite on a volume: three servers of PostgreSQL, and three of dqlite, as Debian has them.
 
 Each has a thin client with prepared statements, whose own work is a few microseconds.
 """

@@ -13,7 +13,7 @@ namespace cairn::sim::batch {
 
 using Files = std::map<std::string, std::string>;  // by name
 
-// What a doomed job's mapper says.
+// The message of a doomed job's mapper.
 inline constexpr std::string_view kDoom = "broken on purpose";
 
 struct Plan {

@@ -14,7 +14,7 @@
 
 namespace cairn::sim::batch {
 
-// What the submitters and the workers of a run share.
+// Shared by the submitters and the workers of a run.
 struct Shared {
   const RunOptions& options;
   Violations& violations;

@@ -69,7 +69,7 @@ struct Link {
   env::Time first_answered = env::Time::Never();
 };
 
-// What the tries say about one input.
+// The outcomes of all tries of one input.
 struct Input {
   env::Time first_sent = env::Time::Never();
   bool may_have_run = false;

@@ -290,7 +290,7 @@ class VolumesRun {
     }
   }
 
-  // What is held back still arrives afterwards, perhaps long after its sender has given up.
+  // Held messages still arrive afterwards, perhaps long after their sender has given up.
   void HoldBack(env::sim::Host& program, bool answers, env::Duration length) {
     for (size_t i = 0; i < options_.members; ++i) {
       env::sim::Host* from = answers ? &cluster_.host(i) : &program;

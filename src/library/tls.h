@@ -1,4 +1,4 @@
-// Tls: what a node knows of TLS. Only with_tls.cc has more, so the rest needs no OpenSSL.
+// Tls: an interface that with_tls.cc implements, so that the rest needs no OpenSSL.
 #pragma once
 
 #include <memory>

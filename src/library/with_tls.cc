@@ -1,4 +1,4 @@
-// What cairn/tls.h and cairn/raft_tls.h declare.
+// Implements cairn/tls.h and cairn/raft_tls.h.
 #include <algorithm>
 #include <utility>
 

@@ -58,7 +58,7 @@ def one(database, sql, *values):
 
 
 def stats(database):
-    """What the connection's session has sent and received so far."""
+    """The counters of the connection's session."""
     return {key: int(value) for key, value in (word.split("=") for word in one(database, "pragma cairn_stats").split())}
 
 

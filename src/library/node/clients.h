@@ -14,7 +14,7 @@
 
 namespace cairn::node {
 
-// What an entry of the log asks for.
+// A command in the log, with its client and number.
 struct Envelope {
   uint64_t client = 0;  // 0: none
   uint64_t number = 0;

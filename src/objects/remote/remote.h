@@ -31,7 +31,7 @@
 
 namespace cairn::objects {
 
-// What a member has said about the cluster.
+// The cluster, as a member has described it.
 struct Contact {
   std::vector<env::Address> members;  // all data ports
   // This process's address without a port, as that member sees it. Empty over a unix socket.

@@ -1,4 +1,4 @@
-// What the stages of a task share. Each stage pushes lines or records into the next one.
+// Shared by the stages of a task. Each stage pushes lines or records into the next one.
 //
 // Stages return no errors. The first error stays in the TaskContext, and every loop ends once it is
 // set. Data that still flows after it is never kept.

@@ -1,4 +1,4 @@
-// What the Spec does with a key: its partition, and its place in the order.
+// A key's partition and its place in the order, by the Spec.
 #pragma once
 
 #include <cstdint>

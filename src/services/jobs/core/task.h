@@ -46,7 +46,7 @@ struct Buffers {
   size_t merge_width = 64;          // files that are merged at once; at least 2
 };
 
-// What a task works with. All of it must outlive the call.
+// The surroundings of a task. All must outlive the call.
 struct TaskTools {
   const Spec& spec;
   env::FileSystem& files;

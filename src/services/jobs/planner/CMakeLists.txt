@@ -1,4 +1,4 @@
-# What the leader of the store `files` does for jobs.
+# Plans jobs, on the leader of the store `files`.
 cairn_library(jobs_planner
   SOURCES board.cc crew.cc dispatch.cc inquiries.cc orders.cc planner.cc
   DEPS cairn_jobs_records cairn_env absl::btree)

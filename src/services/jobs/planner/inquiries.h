@@ -1,4 +1,4 @@
-// What the planner tells users and the status page.
+// The planner's answers to users and the status page.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What a worker must do so that it agrees with the plan.
+// The orders that make a worker agree with the plan.
 #pragma once
 
 #include "proto/cairn/jobs.pb.h"

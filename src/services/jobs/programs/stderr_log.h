@@ -1,4 +1,4 @@
-// What programs write to stderr: lines for the reporter, and a log of which the end is kept.
+// The stderr of programs: lines for the reporter, and a log of which the end is kept.
 #pragma once
 
 #include <mutex>

@@ -1,4 +1,4 @@
-// What a key may do with jobs. Commands and inquiries are judged by the same code.
+// A key's rights for jobs. Commands and inquiries are judged by the same code.
 #pragma once
 
 #include <string_view>

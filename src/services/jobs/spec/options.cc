@@ -158,7 +158,7 @@ class RunOptionsParser {
         return BadOption(OptionOf(needed) + " is missing; see `cairn help job`");
       given_.insert(*all.find(needed));
     }
-    // What the options alone get wrong is reported under their names.
+    // Mistakes in the options alone are reported under their names.
     const Result<Spec> spec = MakeSpec(given_);
     if (!spec.ok()) {
       const std::string message = spec.status().message();

@@ -40,7 +40,7 @@ struct PipeFormat {
   bool output_key_only = false;         // keyonlytext: the whole line is the key
 };
 
-// What maps and reduces each have.
+// Settings that maps and reduces have separately.
 struct Phase {
   PipeFormat pipe;
   uint32_t max_attempts = 4;        // at least 1

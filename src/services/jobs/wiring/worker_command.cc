@@ -195,7 +195,7 @@ class WorkerProcess {
                           .folder = flags_.scratch + "/tasks",
                           .slots = flags_.slots,
                           .disk_bytes = flags_.max_disk};
-    // What a killed worker has left must not count as used.
+    // Files that a killed worker has left must not count as used.
     if (Status s = RemoveProgramsFolder(options.folder); !s.ok()) return s;
     if (options.disk_bytes == 0) {
       const Result<env::DiskSpace> space = files().Space(flags_.scratch);

@@ -350,7 +350,7 @@ void WorkerAttempt::Clean() {
   auto clean = [this, keep_output = map_file_.has_value(), half_shipped = shipping_to_] {
     programs_.reset();
     if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
-    // What cannot be removed now goes with the job's folder, or with the worker's.
+    // A file that cannot be removed now goes with the job's folder, or with the worker's.
     if (!keep_output) static_cast<void>(files_.Remove(output_));
     if (!half_shipped.empty()) static_cast<void>(env::RemoveTree(files_, half_shipped));
     static_cast<void>(env::RemoveTree(files_, folder_));

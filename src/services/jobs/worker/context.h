@@ -1,4 +1,4 @@
-// What the parts of a worker share, and how they reach a thread.
+// The state that a worker's parts share, and their way to a thread.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +43,7 @@ void RunOnThread(env::Worker& thread, Work work, Then then) {
              [result, then = std::move(then)]() mutable { then(std::move(**result)); });
 }
 
-// What the steps of one attempt work with. Only `thread` uses `files`, which outlive all its work.
+// Shared by the steps of one attempt. Only `thread` uses `files`, which outlive all its work.
 struct AttemptTools {
   WorkerContext& context;
   env::Worker& thread;

@@ -41,7 +41,7 @@ class ScratchFiles final : public env::FileSystem {
  public:
   ScratchFiles(env::FileSystem& files, DiskBudget& budget) : files_(files), budget_(budget) {}
 
-  // What its files still take of the budget. Whoever removes them later must return it.
+  // Its files' part of the budget. Whoever removes them later must return it.
   uint64_t held() const;
   // An operation has failed, so a task's error is this machine's fault.
   bool troubled() const { return troubled_; }

@@ -21,7 +21,7 @@
 
 namespace cairn::jobs {
 
-// What the programs of an attempt are made from. It outlives them.
+// Describes the programs of an attempt, and outlives them.
 struct AttemptSetup {
   const Spec& spec;
   TaskIdentity task;

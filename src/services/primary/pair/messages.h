@@ -1,4 +1,4 @@
-// What clients and copies say to each other (docs/reference/formats/pair.md).
+// The messages between clients and copies (docs/reference/formats/pair.md).
 #pragma once
 
 #include <cstdint>

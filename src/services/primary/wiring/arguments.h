@@ -1,4 +1,4 @@
-// What `cairn run` and `cairn pair` have in common on their command lines.
+// The arguments that `cairn run` and `cairn pair` have in common.
 #pragma once
 
 #include <initializer_list>

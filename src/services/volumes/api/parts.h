@@ -1,4 +1,4 @@
-// What the API of one volume works with.
+// The parts that the API of one volume uses.
 #pragma once
 
 #include <chrono>

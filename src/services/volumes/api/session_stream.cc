@@ -410,7 +410,7 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
   parts().replica.Propose(command, parts().Deadline(), IfOpen(done));
 }
 
-// What this copy has applied is final, however old it is.
+// Entries that this copy has applied are final, however old.
 void SessionStream::Settle(const Job& job, Attempt attempt) {
   const std::optional<Upload>& upload = parts().machine.upload();
   Result<Snapshot> next = head();

@@ -34,7 +34,7 @@ void ApplyPatch(std::string_view patch, BlockSpan block);
 // Appends the patch that has the effect of `first` and then `second`.
 void JoinPatches(std::string_view first, std::string_view second, std::string* to);
 
-// What a message says about one block. It refers to bytes of others.
+// One block in a message. It refers to bytes of others.
 struct Block {
   enum class Form : uint8_t {
     kWhole = 0,  // `bytes` is the block

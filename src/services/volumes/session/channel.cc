@@ -286,7 +286,7 @@ void Channel::Leave(const Status& why, Break kind) {
   const std::string_view host =
       std::string_view(address).substr(address.starts_with("tls:") ? 4 : 0);
   const bool named = why.message().find(host) != std::string::npos;
-  // What a member has said tells more than that another one is down.
+  // A member's own error is more useful than that another one is down.
   if (last_failure_.ok() || last_failure_.code() == StatusCode::kUnavailable ||
       why.code() != StatusCode::kUnavailable) {
     last_failure_ = {why.code(), named ? why.message() : std::string(host) + ": " + why.message()};

@@ -1,4 +1,4 @@
-// What a session needs to know, and what it counts. The simulator makes the sizes and times small.
+// A session's settings and counters. The simulator makes the sizes and times small.
 #pragma once
 
 #include <cstddef>

@@ -51,7 +51,7 @@ Session::Session(const env::Env& env, SessionOptions options)
       options_(std::move(options)),
       channel_(env, options_, stats_, *this),
       cache_(options_.cache_blocks),
-      // What is under way must not push the block that is waited for out of the cache.
+      // Reading ahead must not push the awaited block out of the cache.
       read_ahead_(std::min<uint64_t>(
           {options_.read_ahead_blocks, options_.cache_blocks / 8, kMaxReadBlocks})) {}
 

@@ -18,7 +18,7 @@ namespace {
 constexpr char kVfsName[] = "cairn";
 constexpr int kOldestSqlite = 3'031'000;  // for the names of a database's journals
 
-// What SQLite allocates for a file of ours.
+// SQLite allocates this for each of our files.
 struct FileSlot {
   sqlite3_file base;
   const Host* host;

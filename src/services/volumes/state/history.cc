@@ -39,7 +39,7 @@ Result<std::pair<Snapshot, Snapshot>> Bisect(mvcc::Store& store, Snapshot low, S
   return std::pair(low, high);
 }
 
-// What has happened to a block.
+// The change of one block.
 struct BlockNews {
   bool replaced = false;  // its patch alone does not tell
   std::string patch;      // the newest value of that key

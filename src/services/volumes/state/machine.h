@@ -36,7 +36,7 @@ inline constexpr uint64_t kDefaultKeepMs = 3'600'000;
 
 class Machine final : public etcd::Machine {
  public:
-  // What an entry has done for a program.
+  // An entry's result for a program.
   struct Progress {
     Ticket by;
     bool finished = false;  // its commit is made or aborted; otherwise a part is in
