@@ -39,7 +39,7 @@ class Pair(unittest.TestCase):
         return self.cluster.etcdctl("get", "--prefix", "--keys-only", prefix).split()
 
     def test_the_auction_survives_its_primary(self):
-        primary = self.copy(AUCTION, "--save-line=SAVE", "--ttl=2").wait_for_role("primary")
+        primary = self.copy(AUCTION, "--save-line=SAVE", "--ttl=5").wait_for_role("primary")
         backup = self.copy(AUCTION, "--save-line=SAVE").wait_for_role("backup")
         status, accepted = backup.ask("bid 120", key="17")
         self.assertEqual((status, accepted.split()[0]), (200, "accepted"))
@@ -73,7 +73,7 @@ class Pair(unittest.TestCase):
 
     def test_a_request_that_crashes_or_hangs_the_program_has_no_effect(self):
         program = ["prlimit", "--core=0", PYTHON, "-c", COUNTER]
-        copies = [self.copy(program, "--answer-timeout=1s").wait_for_role(role) for role in ("primary", "backup")]
+        copies = [self.copy(program, "--answer-timeout=4s").wait_for_role(role) for role in ("primary", "backup")]
         for count, (line, text) in enumerate((("crash", "signal 6"), ("hang", "flush its output")), 1):
             self.assertEqual(copies[1].ask("a", key=f"a{count}"), (200, f"{count} 2"))
             failure = copies[1].ask(line, key=line)

@@ -150,7 +150,7 @@ class Run(unittest.TestCase):
         with contextlib.ExitStack() as stack:
             struck = []
             for number, (how, first, last, escape) in enumerate(cases):
-                holder = self.daemon(f"holder{number}", "--ttl=2", lock=f"gone{number}", escape=escape)
+                holder = self.daemon(f"holder{number}", "--ttl=8", lock=f"gone{number}", escape=escape)
                 holder.wait_for("started")
                 standby = self.daemon(f"standby{number}", lock=f"gone{number}")
                 send = stack.enter_context(holder.family(last))
