@@ -1,4 +1,4 @@
-// Starts three processes of the ready node, for the programs that measure it.
+// Starts a group of three ready nodes for a benchmark.
 #pragma once
 
 #include <sys/prctl.h>

@@ -144,7 +144,7 @@ def open_and_read(link: pathlib.Path, rows: int) -> tuple[float, int]:
 
 
 def fill(volume: Volume, rows: int) -> tuple[float, float, float]:
-    """Imports so many rows of 1,000 bytes. Returns their MB, the seconds, and the program's peak memory in MB."""
+    """Imports `rows` rows of 1,000 bytes. Returns (size in MB, seconds, peak memory in MB)."""
     plain = volume.cluster.folder / "plain.db"
     volume.shell(plain, "create table t(x)", f"insert into t select randomblob(1000) from generate_series(1, {rows})")
     result = plain.stat().st_size / 1e6, *volume.shell(plain, f".backup '{volume.link()}'")

@@ -29,7 +29,7 @@ class Crew {
   // The faults begin too, if the run has any.
   void Start(const objects::RemoteOptions& remote);
   void Heal();
-  // A file that a worker still has. Empty if there is none.
+  // Returns the path of a file left on any worker, or "".
   std::string Leftover();
 
  private:

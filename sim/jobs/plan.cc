@@ -102,7 +102,7 @@ jobs::RandomJob JobOfKind(Kind kind, Random& random) {
   return job;
 }
 
-// Empty if there is none.
+// Returns "" if the files are equal.
 std::string FirstDifference(const Files& got, const Files& wanted) {
   for (const auto& [name, bytes] : wanted) {
     if (!got.contains(name)) return name + " is missing";

@@ -40,7 +40,7 @@ struct Plan {
   size_t number = 0;
   Kind kind = Kind::kPlain;
   jobs::RandomJob job;
-  std::string shipped;  // the contents of a shipped file; empty: there is none
+  std::string shipped;  // the contents of the shipped file, if any
   bool flaky = false;   // some attempts fail
   bool slow = false;    // programs take time, and some of them very much
   bool changes_input = false;

@@ -70,10 +70,10 @@ TEST_F(ControlGroupTest, ASharedGroupOrOneWithoutControllersIsLeftAlone) {
 }
 
 TEST_F(ControlGroupTest, ATreeIsMeasuredWithoutFollowingLinks) {
-  Write(root_ + "/work/deep/small", "x");
-  std::filesystem::create_directory_symlink("/usr", root_ + "/work/link");
-  EXPECT_FALSE(TreeTakesMoreThan(root_ + "/work", 1 << 20));
-  EXPECT_TRUE(TreeTakesMoreThan(root_ + "/work", 3 * 4096 - 1));
+  Write(root_ + "/tree/deep/small", "x");
+  std::filesystem::create_directory_symlink("/usr", root_ + "/tree/link");
+  EXPECT_FALSE(TreeTakesMoreThan(root_ + "/tree", 1 << 20));
+  EXPECT_TRUE(TreeTakesMoreThan(root_ + "/tree", 3 * 4096 - 1));
 }
 
 }  // namespace

@@ -61,7 +61,7 @@ std::string VolumeUsage() {
          "  --from-store NAME  create: that volume's name; default: the new one's\n"
          "  --at TIME          link: only read, and the database as it was then, such as\n"
          "                     2027-01-05T09:00Z\n"
-         "  --max-stale TIME   link: reads may lack the commits of this last time\n"
+         "  --max-stale TIME   link: how far reads may lag behind the commits\n"
          "  --password-file FILE\n"
          "                     link, keep: the password of --user; without it, a link's\n"
          "                     password is written to a file beside it\n"

@@ -14,7 +14,7 @@ inline constexpr char kPreloadName[] = "cairn-pair-preload";
 
 // Before the start. It follows the first lines of scripts, also through `env`.
 Status CheckReplayable(const std::string& path, std::string_view search_path);
-// While it runs, for what a script has started: this process and its descendants.
+// Checks a running process and its descendants, because a script may start other programs.
 Status CheckReplayable(int pid);
 
 // Both take any bytes, and return an empty text if they find nothing.
