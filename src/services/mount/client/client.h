@@ -1,0 +1,128 @@
+// Client: a mount without its kernel. It takes the kernel's requests, one function for each of
+// FUSE's, and answers them through `Kernel`.
+//
+// A request that the cache can serve is answered inside the call. Others wait, without a deadline.
+// Views are valid only during the call. Flags, modes and error numbers are Linux's. Everything runs
+// on one loop. The comments name the reply for a success; an error always comes by Kernel::Reply.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "src/base/status.h"
+#include "src/env/executor.h"
+#include "src/env/network.h"
+#include "src/services/mount/client/kernel.h"
+#include "src/services/mount/client/options.h"
+#include "src/services/mount/tree/item.h"
+
+namespace cairn::mount {
+
+struct ClientParts;
+
+// A new inode. The kernel has applied the umask.
+struct NewInode {
+  uint32_t mode = 0;  // with the type
+  uint32_t uid = 0;   // of the caller
+  uint32_t gid = 0;
+  uint32_t device = 0;
+  std::string_view target{};  // of a symlink
+};
+
+class Client {
+ public:
+  using Done = absl::AnyInvocable<void(const Status&)>;
+
+  // `kernel` is not used before the first request. Callbacks must not destroy the client.
+  Client(env::Executor& executor, env::Network& network, Kernel& kernel, ClientOptions options);
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+  // Waiting requests get no reply. A `done` of a drop may still be called, and does nothing.
+  ~Client();
+
+  // Opens a session. An error says why that failed, and what to do. Make requests only after Ok.
+  //
+  // `failed` runs if the mount cannot go on later: the file system was removed or restored. All
+  // requests then get EIO. If only the user is refused, calls wait and the mount keeps trying.
+  void Start(Done started, Done failed);
+  // Waits until the journal is durable, and ends the session. From now on requests get ENOTCONN.
+  // DataLoss: changes were lost meanwhile, or `patience` ran out first. The message counts them.
+  void Stop(env::Duration patience, Done stopped);
+
+  // After Start. Changes then get EROFS.
+  bool read_only() const;
+  const ClientStats& stats() const;
+
+  // A signal has come. The request may get EINTR, inside this call or later. `fatal`: the process
+  // is known to die of it, so there is no reason to wait. Unknown requests are ignored.
+  void Interrupt(Request request, bool fatal = false);
+  void Forget(Ino ino, uint64_t lookups);
+
+  // ---- Names
+
+  void Lookup(Request request, Ino directory, std::string_view name);  // ReplyNamed
+  // MKNOD, MKDIR and SYMLINK.
+  void Make(Request request, Ino directory, std::string_view name,
+            const NewInode& inode);                                           // ReplyNamed
+  void Link(Request request, Ino ino, Ino directory, std::string_view name);  // ReplyNamed
+  void Unlink(Request request, Ino directory, std::string_view name);
+  void RemoveDirectory(Request request, Ino directory, std::string_view name);
+  // `flags` as for renameat2.
+  void Rename(Request request, Ino directory, std::string_view name, Ino to_directory,
+              std::string_view to_name, uint32_t flags);
+  void OpenDirectory(Request request, Ino ino);  // ReplyOpened
+  // ReplyEntries, with "." and "..". `most` is the number of entries that could fit.
+  void ReadDirectory(Request request, HandleId handle, uint64_t offset, size_t most);
+
+  // ---- Attributes
+
+  // ReplyAttributes. `by_handle`: the request has FUSE_GETATTR_FH.
+  void GetAttributes(Request request, Ino ino, bool by_handle);
+  // ReplyAttributes. For "now", pass the time.
+  void SetAttributes(Request request, const item::SetAttributes& change,
+                     std::optional<HandleId> handle);
+  void ReadLink(Request request, Ino ino);  // ReplyBytes
+  // ReplyBytes, or ReplySize if `size` is 0.
+  void GetXattr(Request request, Ino ino, std::string_view name, size_t size);
+  void ListXattrs(Request request, Ino ino, size_t size);
+  // `flags` as for setxattr. POSIX ACLs get EOPNOTSUPP.
+  void SetXattr(Request request, Ino ino, std::string_view name, std::string_view value, int flags);
+  void RemoveXattr(Request request, Ino ino, std::string_view name);
+  void GetSpace(Request request);  // ReplySpace
+
+  // ---- Files
+
+  // `flags` as for open. With O_SYNC the kernel itself sends an FSYNC after each write.
+  void Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
+              int flags);                                        // ReplyCreated
+  void Open(Request request, Ino ino, int flags, uint32_t uid);  // ReplyOpened
+  // ReplyBytes. Reads and writes have at most kMaxWriteBytes.
+  void Read(Request request, HandleId handle, uint64_t offset, size_t size);
+  // ReplyWritten. `append`: the request's flags have O_APPEND, and it does not come from a mapping.
+  void Write(Request request, HandleId handle, uint64_t offset, std::string_view bytes,
+             bool append);
+  // `mode` as for fallocate. It reserves no space.
+  void Allocate(Request request, HandleId handle, int mode, uint64_t offset, uint64_t length);
+  // FSYNC and FSYNCDIR.
+  void Sync(Request request, HandleId handle);
+  // Each `close`. It drops the owner's `fcntl` locks, so do not set FOPEN_NOFLUSH.
+  void Flush(Request request, HandleId handle, uint64_t lock_owner);
+  // RELEASE and RELEASEDIR. It drops the file locks that were set through the handle.
+  void Release(Request request, HandleId handle);
+
+  // ---- `fcntl` and `flock`. The client fills in FileLock::session.
+
+  void GetFileLock(Request request, HandleId handle, const FileLock& lock);  // ReplyFileLock
+  enum class Locking : uint8_t { kTry, kWait, kUnlock };
+  void SetFileLock(Request request, HandleId handle, const FileLock& lock, Locking how);
+
+ private:
+  std::unique_ptr<ClientParts> parts_;
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,64 @@
+// The settings and counters of a mount. The simulator makes the sizes small.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "src/env/network.h"
+#include "src/env/time.h"
+#include "src/services/mount/wire/frames.h"
+
+namespace cairn::mount {
+
+struct ClientOptions {
+  std::string name;  // of the file system
+  // Mount ports, tried in this order. For TLS they have tls::kPrefix, and the network comes from
+  // tls::Wrap.
+  std::vector<env::Address> gateways;
+  std::string user;  // empty: no login, or the name in the certificate
+  std::string password;
+  std::string host;  // how `cairn fs status` names this mount
+  bool read_only = false;
+  bool sync_close = false;  // `close` waits for the handle's writes
+
+  env::Duration start_timeout = env::seconds(10);
+  env::Duration silence = env::milliseconds(1000);  // after this, a gateway is left for the next
+  // Most signals have handlers, and programs do not expect EINTR from a file. So a signal ends a
+  // call only once it has waited this long. A wait for a file lock ends at once.
+  env::Duration interrupt_after = env::seconds(3);
+
+  env::Duration journal_delay = env::milliseconds(5);
+  size_t journal_bytes = wire::kMaxUnconfirmedBytes;
+
+  // A revoked lock still serves calls for up to `hold`, until it is unused for `hold_gap`.
+  env::Duration hold = env::milliseconds(5);
+  env::Duration hold_gap = env::microseconds(300);
+  env::Duration exclusive_idle = env::seconds(10);  // then a lock becomes shared
+  env::Duration pin = env::seconds(5);              // after the last use of an inode
+  size_t max_locks = 500'000;
+  size_t max_names = 2'000'000;  // cached entries of directories
+
+  size_t first_ask_ahead = 64;  // locks; it doubles
+  size_t max_ask_ahead = 1024;
+  uint32_t list_page = wire::kMaxListed;
+  uint32_t read_block_bytes = 1 << 20;  // a power of two
+  size_t read_ahead_blocks = 8;
+};
+
+struct ClientStats {
+  uint64_t calls = 0;
+  uint64_t calls_that_waited = 0;
+  uint64_t items = 0;
+  uint64_t wants = 0;
+  uint64_t revocations = 0;
+  uint64_t links = 0;  // that were welcomed
+  uint64_t sessions_lost = 0;
+  uint64_t items_lost = 0;  // unconfirmed when their session ended
+  uint64_t names_dropped = 0;
+  uint64_t pages_dropped = 0;  // counts files
+  uint64_t sizes_stored = 0;
+};
+
+}  // namespace cairn::mount
