@@ -51,7 +51,7 @@ void AutoCompactor::Wait() {
 // Keeps as many revisions as there are checks in a period, so that the first one is a period old.
 void AutoCompactor::Note() {
   if (options_.keep_revisions > 0) return;
-  noted_.push_back(store_.revision());
+  noted_.push_back(Revision());
   const auto most = static_cast<size_t>(options_.period / interval_) + 1;
   if (noted_.size() > most) noted_.pop_front();
 }
@@ -67,7 +67,7 @@ void AutoCompactor::OnTimer() {
 int64_t AutoCompactor::Due() const {
   int64_t revision = 0;
   if (options_.keep_revisions > 0) {
-    revision = store_.revision() - options_.keep_revisions;
+    revision = Revision() - options_.keep_revisions;
   } else if (executor_.Now() - last_success_ >= pause_) {
     revision = noted_.front();
   }
@@ -76,10 +76,12 @@ int64_t AutoCompactor::Due() const {
 
 void AutoCompactor::Compact(int64_t revision) {
   log::Info("starting automatic compaction", {{"revision", revision}});
-  replica_.Propose(command::CompactionCommand(revision), executor_.Now() + kPatience,
-                   [this, revision](const Result<std::string>& reply) {
-                     OnCompacted(revision, reply.ok() ? OkStatus() : reply.status());
-                   });
+  const std::string command = command::CompactionCommand(revision);
+  const auto done = [this, revision](const Result<std::string>& reply) {
+    OnCompacted(revision, reply.status());
+  };
+  if (log_ != nullptr) return log_->ProposeDuty(command, executor_.Now() + kPatience, done);
+  replica_.Propose(command, executor_.Now() + kPatience, done);
 }
 
 void AutoCompactor::OnCompacted(int64_t revision, const Status& status) {

@@ -19,6 +19,7 @@
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/cluster/leader/auto_compaction.h"
+#include "src/cluster/leader/duty_log.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
@@ -35,7 +36,11 @@ class AutoCompactor {
   AutoCompactor(const AutoCompactor&) = delete;
   AutoCompactor& operator=(const AutoCompactor&) = delete;
 
+  // Null, as initially: the replica and the store.
+  void SetLog(DutyLog* log) { log_ = log; }
+
  private:
+  int64_t Revision() const { return log_ != nullptr ? log_->newest_revision() : store_.revision(); }
   void Note();
   void OnTimer();
   // The revision to compact to now, or 0 for none.
@@ -48,6 +53,7 @@ class AutoCompactor {
   replica::Replica& replica_;
   const mvcc::Store& store_;
   const NodeId self_;
+  DutyLog* log_ = nullptr;
   const AutoCompaction options_;
   const env::Duration interval_;  // time between two checks
 

@@ -33,9 +33,13 @@ void LeaseDuties::Propose(lease::EntryKind kind, const std::string& body, env::T
   command::Encode(kind == lease::EntryKind::kExpire ? command::Kind::kLeaseExpire
                                                     : command::Kind::kLeaseCheckpoint,
                   body, &command_);
-  replica_.Propose(
-      command_, deadline,
-      [done = std::move(done)](const Result<std::string>& reply) mutable { done(reply.status()); });
+  auto then = [done = std::move(done)](const Result<std::string>& reply) mutable {
+    done(reply.status());
+  };
+  if (ends_log_ != nullptr && kind == lease::EntryKind::kExpire) {
+    return ends_log_->ProposeDuty(command_, deadline, std::move(then));
+  }
+  replica_.Propose(command_, deadline, std::move(then));
 }
 
 }  // namespace cairn::leader

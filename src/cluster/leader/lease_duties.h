@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "src/cluster/leader/duty_log.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/lease/keeper.h"
@@ -27,6 +28,8 @@ class LeaseDuties final : private lease::KeeperLog {
 
   // Call this from the replica's observer.
   void OnReplicaChanged();
+  // The ends of leases go there, unless it is null.
+  void SetLog(DutyLog* log) { ends_log_ = log; }
 
   lease::Keeper& keeper() { return keeper_; }
   const lease::Keeper& keeper() const { return keeper_; }
@@ -39,6 +42,7 @@ class LeaseDuties final : private lease::KeeperLog {
   replica::Replica& replica_;
   const lease::Lessor& lessor_;
   const NodeId self_;
+  DutyLog* ends_log_ = nullptr;
   std::optional<Term> asked_in_;  // the last term in which we asked to be confirmed as leader
   std::string command_;           // a member only to avoid allocations
   lease::Keeper keeper_;

@@ -104,7 +104,7 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica::Options replica{options_.replica};
   replica.self = host_.options.self;
   replica.group = id();
-  replica.neighbours = &host_.neighbours;
+  if (replica.neighbours == nullptr) replica.neighbours = &host_.neighbours;
   replica.advice.alone = "see `cairn help recover`";
   if (is_first()) replica.refusal = host_.options.refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
@@ -177,7 +177,7 @@ void GroupMember::AnswerQuestions() {
         if (own != query_handlers_.end() && own->second) {
           return own->second(term, query, std::move(answer));
         }
-        leases_->keeper().Handle(term, query, std::move(answer));
+        if (options_.times_leases) leases_->keeper().Handle(term, query, std::move(answer));
       });
   replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {
     if (!leader::IsComparisonQuestion(query)) leases_->keeper().OnDelayedQuery(term, query);
@@ -186,7 +186,7 @@ void GroupMember::AnswerQuestions() {
 
 void GroupMember::Observe() {
   replica_->SetObserver([this] {
-    leases_->OnReplicaChanged();
+    if (options_.times_leases) leases_->OnReplicaChanged();
     if (cluster_duties_) cluster_duties_->OnReplicaChanged();
     UpdateServes();
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();

@@ -82,6 +82,13 @@ class GroupMember final {
     query_handlers_[kind] = std::move(handler);
   }
 
+  // The ends of leases and automatic compactions go through `log`. Null ends that.
+  void SetDutyLog(leader::DutyLog* log) {
+    leases_->SetLog(log);
+    if (auto_compactor_) auto_compactor_->SetLog(log);
+  }
+  const GroupOptions& options() const { return options_; }
+
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
   // This member has lost its promises, and no leader has readmitted it yet.

@@ -70,6 +70,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   // runs in a later turn, when all attempts have ended.
   void HandOverStores(env::Task done);
 
+  const MemberOptions& options() const { return options_; }
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
   const ScrubStats& scrub_stats() const { return scrubber_->stats(); }

@@ -109,6 +109,7 @@ struct GroupOptions {
   env::Duration min_lease_checkpoint_period = lease::KeeperOptions().min_checkpoint_period;
   std::function<env::Time()> read_until;  // as in lease::KeeperOptions
   leader::ComparisonOptions comparison;
+  bool times_leases = true;  // false: another group decides when its leases end
 };
 
 // The GroupOptions are those of the first group. The other groups begin with a copy of them.

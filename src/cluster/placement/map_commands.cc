@@ -4,7 +4,16 @@ namespace cairn::placement {
 namespace {
 
 // Part of the log's format: a number never gets a second meaning.
-enum Operation : uint8_t { kCreate = 1, kRemove, kSetQuota, kMove, kAnnounce, kSettle, kReplace };
+enum Operation : uint8_t {
+  kCreate = 1,
+  kRemove,
+  kSetQuota,
+  kMove,
+  kAnnounce,
+  kSettle,
+  kReplace,
+  kSetBalanced
+};
 
 struct CommandWriter {
   WireWriter w;
@@ -21,6 +30,10 @@ struct CommandWriter {
     w.U32(c.copies);
     w.U64(static_cast<uint64_t>(c.quota_bytes));
     w.Varint(c.seed);
+    if (c.owner == GroupId() && c.origin.empty() && c.shards.empty()) return;
+    w.Varint(c.owner.value);
+    w.String(c.origin);
+    for (const Placement& shard : c.shards) PutPlacement(w, shard);
   }
   void operator()(const Replace& c) {
     w.U8(kReplace);
@@ -30,6 +43,10 @@ struct CommandWriter {
   void operator()(const SetQuota& c) {
     Begin(kSetQuota, c.group);
     w.U64(static_cast<uint64_t>(c.bytes));
+  }
+  void operator()(const SetBalanced& c) {
+    Begin(kSetBalanced, c.group);
+    w.U8(c.on ? 1 : 0);
   }
   void operator()(const Move& c) {
     Begin(kMove, c.group);
@@ -49,19 +66,33 @@ struct CommandWriter {
 };
 
 // The items of a braced list are evaluated in order.
+std::optional<MapCommand> ReadCreate(WireReader& r) {
+  const std::string name(r.String());
+  const std::string kind(r.String());
+  const auto first = ReadPlacement(r);
+  if (!first) return std::nullopt;
+  Create create{name, kind, *first, r.U32(), static_cast<int64_t>(r.U64()), r.Varint()};
+  if (r.rest().empty()) return create;
+  create.owner = GroupId(r.Varint());
+  create.origin = r.String();
+  while (!r.rest().empty()) {
+    const auto shard = ReadPlacement(r);
+    if (!shard) return std::nullopt;
+    create.shards.push_back(*shard);
+  }
+  return create;
+}
+
 std::optional<MapCommand> ReadCommand(WireReader& r) {
   switch (r.U8()) {
-    case kCreate: {
-      const std::string name(r.String());
-      const std::string kind(r.String());
-      const auto first = ReadPlacement(r);
-      if (!first) return std::nullopt;
-      return Create{name, kind, *first, r.U32(), static_cast<int64_t>(r.U64()), r.Varint()};
-    }
+    case kCreate:
+      return ReadCreate(r);
     case kRemove:
       return Remove{GroupId(r.Varint())};
     case kSetQuota:
       return SetQuota{GroupId(r.Varint()), static_cast<int64_t>(r.U64())};
+    case kSetBalanced:
+      return SetBalanced{GroupId(r.Varint()), r.U8() != 0};
     case kMove: {
       const GroupId group(r.Varint());
       const uint64_t generation = r.Varint();

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "src/cluster/placement/store_map.h"
 
@@ -19,6 +20,10 @@ struct Create {
   uint32_t copies = kDefaultCopies;
   int64_t quota_bytes = 0;
   uint64_t seed = 0;
+  // These came with version::kObjects.
+  GroupId owner = {};
+  std::string origin = {};
+  std::vector<Placement> shards = {};  // made with it: the next groups, with the numbers from 1 on
 };
 
 struct Remove {
@@ -28,6 +33,12 @@ struct Remove {
 struct SetQuota {
   GroupId group;
   int64_t bytes = 0;
+};
+
+// It came with version::kObjects.
+struct SetBalanced {
+  GroupId group;
+  bool on = false;
 };
 
 struct Move {
@@ -55,7 +66,8 @@ struct Replace {
   StoreMap map;
 };
 
-using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace>;
+using MapCommand =
+    std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace, SetBalanced>;
 
 std::string EncodeMapCommand(const MapCommand& command);
 // Nothing if the bytes are malformed.

@@ -41,6 +41,27 @@ Status CheckMembers(const Placement& placement, const Cluster& cluster) {
   return Invalid("the witness has just been removed; try again");
 }
 
+Status Removed() { return {StatusCode::kNotFound, "the store has been removed"}; }
+
+Status CheckNewName(const Create& create, const mvcc::Store& store) {
+  if (create.owner == GroupId()) return CheckName(create.name);
+  const std::optional<std::string> owner = store.System(GroupKey(create.owner));
+  if (!owner) return Removed();
+  if (create.name.starts_with(Decoded(*owner).name + ".")) return OkStatus();
+  return Invalid(Quoted(create.name) + " is not the name of a shard of this store");
+}
+
+StoreRecord FirstShard(const StoreRecord& root, uint64_t number, const Placement& placement) {
+  return {.group = GroupId(root.group.value + number),
+          .name = ShardName(root.name, number),
+          .kind = std::string(kShardKind),
+          .first = placement,
+          .copies = root.copies,
+          .wanted = placement,
+          .holders = placement.members,
+          .owner = root.group};
+}
+
 Status Overtaken() {
   return {StatusCode::kAborted, "the store has been given another place since"};
 }
@@ -49,6 +70,11 @@ Status Edit(const Remove&, const Cluster&, StoreRecord*) { return OkStatus(); }
 
 Status Edit(const SetQuota& quota, const Cluster&, StoreRecord* record) {
   record->quota_bytes = quota.bytes;
+  return OkStatus();
+}
+
+Status Edit(const SetBalanced& balanced, const Cluster&, StoreRecord* record) {
+  record->balanced = balanced.on;
   return OkStatus();
 }
 
@@ -101,12 +127,15 @@ StoreMap MapRecords::Read() const {
 }
 
 Result<StoreRecord> MapRecords::After(const Create& create, const Cluster& cluster) const {
-  if (Status s = CheckName(create.name); !s.ok()) return s;
+  if (Status s = CheckNewName(create, store_); !s.ok()) return s;
   if (create.name == kDefaultStore || store_.System(NameKey(create.name))) {
     return Status(StatusCode::kAlreadyExists,
                   "the store " + Quoted(create.name) + " already exists");
   }
   if (Status s = CheckMembers(create.first, cluster); !s.ok()) return s;
+  for (const Placement& shard : create.shards) {
+    if (Status s = CheckMembers(shard, cluster); !s.ok()) return s;
+  }
   GroupId group(ReadHead().last_group().value + 1);
   if (MUTATION("group-id-reused")) {
     for (group.value = 2; store_.System(GroupKey(group));) group.value += 1;
@@ -119,13 +148,16 @@ Result<StoreRecord> MapRecords::After(const Create& create, const Cluster& clust
                      .quota_bytes = create.quota_bytes,
                      .copies = create.copies,
                      .wanted = create.first,
-                     .holders = create.first.members};
+                     .holders = create.first.members,
+                     .owner = create.owner,
+                     .origin = create.origin,
+                     .balanced = create.kind == kShardedKind};
 }
 
 template <class Change>
 Result<StoreRecord> MapRecords::After(const Change& change, const Cluster& cluster) const {
   const std::optional<std::string> bytes = store_.System(GroupKey(change.group));
-  if (!bytes) return Status(StatusCode::kNotFound, "the store has been removed");
+  if (!bytes) return Removed();
   StoreRecord record = Decoded(*bytes);
   if (Status s = Edit(change, cluster, &record); !s.ok()) return s;
   return record;
@@ -137,6 +169,10 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
       std::visit([&](const auto& c) { return After(c, cluster); }, command);
   if (!record.ok()) return record;
   if (std::holds_alternative<Remove>(command)) {
+    const StoreMap before = record->kind == kShardedKind ? Read() : StoreMap();
+    for (const auto& [group, store] : before.all()) {
+      if (store.owner == record->group) Erase(store, txn);
+    }
     Erase(*record, txn);
   } else if (const auto* replace = std::get_if<Replace>(&command)) {
     const StoreMap before = Read();
@@ -145,6 +181,10 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
     txn.SetSystem(kHeadKey, EncodeMap({replace->map.version(), replace->map.last_group()}));
   } else {
     Save(*record, txn);
+  }
+  if (const auto* create = std::get_if<Create>(&command)) {
+    uint64_t number = 0;
+    for (const Placement& shard : create->shards) Save(FirstShard(*record, ++number, shard), txn);
   }
   return record;
 }

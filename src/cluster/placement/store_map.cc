@@ -10,6 +10,7 @@ namespace cairn::placement {
 namespace {
 
 constexpr uint8_t kRecordFormat = 1;
+constexpr uint8_t kShardedRecordFormat = 2;
 constexpr size_t kLongestName = 63;
 
 void PutIds(WireWriter& writer, const std::vector<NodeId>& ids) {
@@ -75,6 +76,10 @@ Status CheckName(std::string_view name) {
                  "hyphens, with no hyphen at either end");
 }
 
+std::string ShardName(std::string_view store, uint64_t number) {
+  return std::string(store) + "." + std::to_string(number);
+}
+
 void PutPlacement(WireWriter& writer, const Placement& placement) {
   PutIds(writer, placement.members);
   writer.U64(placement.witness.value);
@@ -91,7 +96,8 @@ std::optional<Placement> ReadPlacement(WireReader& reader) {
 std::string EncodeRecord(const StoreRecord& record) {
   std::string bytes;
   WireWriter w(&bytes);
-  w.U8(kRecordFormat);
+  const bool sharded = record.is_shard() || !record.origin.empty() || record.balanced;
+  w.U8(sharded ? kShardedRecordFormat : kRecordFormat);
   w.Varint(record.group.value);
   w.String(record.name);
   w.String(record.kind);
@@ -103,12 +109,17 @@ std::string EncodeRecord(const StoreRecord& record) {
   w.Varint(record.generation);
   PutIds(w, record.holders);
   w.U32(record.least_voters);
+  if (!sharded) return bytes;
+  w.Varint(record.owner.value);
+  w.String(record.origin);
+  w.U8(record.balanced ? 1 : 0);
   return bytes;
 }
 
 std::optional<StoreRecord> DecodeRecord(std::string_view bytes) {
   WireReader r(bytes);
-  if (r.U8() != kRecordFormat) return std::nullopt;
+  const uint8_t format = r.U8();
+  if (format != kRecordFormat && format != kShardedRecordFormat) return std::nullopt;
   StoreRecord record;
   record.group = GroupId(r.Varint());
   record.name = r.String();
@@ -121,6 +132,11 @@ std::optional<StoreRecord> DecodeRecord(std::string_view bytes) {
   record.generation = r.Varint();
   auto holders = ReadIds(r);
   record.least_voters = r.U32();
+  if (format == kShardedRecordFormat) {
+    record.owner = GroupId(r.Varint());
+    record.origin = r.String();
+    record.balanced = r.U8() != 0;
+  }
   if (!r.done() || !first || !wanted || !holders || record.group <= kFirstGroup)
     return std::nullopt;
   record.first = *std::move(first);

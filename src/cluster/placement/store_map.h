@@ -23,6 +23,9 @@ namespace cairn::placement {
 inline constexpr std::string_view kDefaultStore = "default";
 inline constexpr std::string_view kEtcdKind = "etcd";
 inline constexpr std::string_view kVolumeKind = "volume";
+// A sharded store is one record of the first kind, its root, and one of the second for each shard.
+inline constexpr std::string_view kShardedKind = "sharded";
+inline constexpr std::string_view kShardKind = "shard";
 // Whether stores of this kind are served on etcd's port, and have its users.
 constexpr bool HasEtcdApi(std::string_view kind) {
   return kind == kEtcdKind || kind == kVolumeKind;
@@ -62,6 +65,13 @@ struct StoreRecord {
   // During a move: the group has at least this many voters. Otherwise 0.
   uint32_t least_voters = 0;
 
+  // These never change either. A shard is removed with its owner, and clients cannot name it.
+  GroupId owner = {};       // of a shard: the group of its root
+  std::string origin = {};  // how its kind makes the first state
+
+  bool balanced = false;  // the balancer may move it, and split or merge its shards
+
+  bool is_shard() const { return owner != GroupId(); }
   bool moving() const { return least_voters != 0; }
   bool IsHolder(NodeId member) const;
   // Whether this member must keep a copy with data.
@@ -96,6 +106,8 @@ class StoreMap {
 
 // A name must be usable as a label of a host name. InvalidArgument says what is wrong.
 Status CheckName(std::string_view name);
+// Such as "shop.3". It never passes CheckName.
+std::string ShardName(std::string_view store, uint64_t number);
 
 // The readers return nothing if the bytes are malformed.
 void PutPlacement(WireWriter& writer, const Placement& placement);

@@ -21,6 +21,18 @@ uint32_t CopiesOf(const Where& where, const placement::Placement& chosen) {
   return where.members.empty() ? where.copies : static_cast<uint32_t>(chosen.members.size());
 }
 
+// Users name the stores of these kinds, so the kinds reserve no names.
+bool IsForNamedStores(std::string_view kind) {
+  return placement::HasEtcdApi(kind) || kind == placement::kShardedKind ||
+         kind == placement::kShardKind;
+}
+
+placement::Placement PlaceWith(placement::Planner& planner, const Where& where,
+                               const std::vector<NodeId>& present) {
+  return where.members.empty() ? planner.Choose(where.copies, present)
+                               : planner.Exactly(where.members);
+}
+
 }  // namespace
 
 using placement::MapCommand;
@@ -31,57 +43,72 @@ StoreAdmin::StoreAdmin(env::Executor& executor, const HostOptions& options, MapF
     : executor_(executor), options_(options), map_(map), reachable_(std::move(reachable)) {}
 
 void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
-  Submit(deadline, std::move(done), [this, store = std::move(store)]() -> Result<MapCommand> {
-    if (!options_.kinds.contains(store.kind)) {
-      return Invalid("there is no kind of store called " + Quoted(store.kind));
+  Submit(deadline, std::move(done), [this, store = std::move(store)] { return CommandFor(store); });
+}
+
+Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
+  if (!options_.kinds.contains(store.kind)) {
+    return Invalid("there is no kind of store called " + Quoted(store.kind));
+  }
+  const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;
+  if (reserved && store.name != store.kind && !IsForNamedStores(store.name)) {
+    return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
+  }
+  if (map_.map().all().size() + store.shards >= kMaxStores &&
+      map_.map().Find(store.name) == nullptr) {
+    return Status(StatusCode::kResourceExhausted, "a cluster can have at most " +
+                                                      std::to_string(kMaxStores) +
+                                                      " named stores; each shard counts as one");
+  }
+  GroupMember& group = *map_.first();
+  if (store.kind != placement::kEtcdKind && IsForNamedStores(store.kind)) {
+    if (Status s = group.versions().Check(version::kObjects); !s.ok()) return s;
+  }
+  for (const NodeId id : store.where.members) {
+    // Its copy would plead, and a new group may have no majority without it.
+    if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
+        !group.versions().Of(id)) {
+      return Status(
+          StatusCode::kUnavailable,
+          "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
     }
-    const bool reserved = options_.kinds.contains(store.name) || store.name == kFilesStore;
-    if (reserved && store.name != store.kind && !placement::HasEtcdApi(store.name)) {
-      return Invalid("the name " + Quoted(store.name) + " is reserved for that front end's store");
-    }
-    if (map_.map().all().size() >= kMaxStores && map_.map().Find(store.name) == nullptr) {
-      return Status(StatusCode::kResourceExhausted,
-                    "a cluster can have at most " + std::to_string(kMaxStores) + " named stores");
-    }
-    GroupMember& group = *map_.first();
-    if (store.kind == placement::kVolumeKind) {
-      if (Status s = group.versions().Check(version::kObjects); !s.ok()) return s;
-    }
-    for (const NodeId id : store.where.members) {
-      // Its copy would plead, and a new group may have no majority without it.
-      if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
-          !group.versions().Of(id)) {
-        return Status(
-            StatusCode::kUnavailable,
-            "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
-      }
-    }
-    const placement::Placement wanted = Place(store.where, {});
-    const placement::Placement first =
-        store.seed == 0 ? wanted : Place({.members = {options_.self}}, {});
-    return MapCommand(placement::Create{store.name, store.kind, first,
-                                        CopiesOf(store.where, wanted), store.quota_bytes,
-                                        store.seed});
-  });
+  }
+  placement::Planner planner(map_.map(), group.cluster(), group.versions(), reachable_,
+                             executor_.random());
+  std::vector<placement::Placement> shards(store.shards);
+  for (placement::Placement& shard : shards) shard = PlaceWith(planner, store.where, {});
+  const placement::Placement wanted = PlaceWith(planner, store.where, {});
+  const placement::Placement first = store.seed == 0 ? wanted : planner.Exactly({options_.self});
+  return MapCommand(placement::Create{store.name, store.kind, first, CopiesOf(store.where, wanted),
+                                      store.quota_bytes, store.seed, store.owner, store.origin,
+                                      std::move(shards)});
 }
 
 void StoreAdmin::Remove(std::string name, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done),
-         [](const StoreRecord& store) { return placement::Remove{store.group}; });
+         [](const StoreRecord& store) { return MapCommand(placement::Remove{store.group}); });
 }
 
 void StoreAdmin::Move(std::string name, Where where, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done),
          [this, where = std::move(where)](const StoreRecord& store) {
            const placement::Placement wanted = Place(where, store.wanted.members);
-           return placement::Move{store.group, 0, wanted, CopiesOf(where, wanted)};
+           return MapCommand(placement::Move{store.group, 0, wanted, CopiesOf(where, wanted)});
          });
 }
 
 void StoreAdmin::SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done), [bytes](const StoreRecord& store) {
-    return placement::SetQuota{store.group, bytes};
+    return MapCommand(placement::SetQuota{store.group, bytes});
   });
+}
+
+void StoreAdmin::SetBalanced(std::string name, bool on, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done),
+         [this, on](const StoreRecord& store) -> Result<MapCommand> {
+           if (Status s = map_.first()->versions().Check(version::kObjects); !s.ok()) return s;
+           return MapCommand(placement::SetBalanced{store.group, on});
+         });
 }
 
 // The command is made from a fresh map, and fresh members.
@@ -114,8 +141,7 @@ placement::Placement StoreAdmin::Place(const Where& where,
   GroupMember& first = *map_.first();
   placement::Planner planner(map_.map(), first.cluster(), first.versions(), reachable_,
                              executor_.random());
-  return where.members.empty() ? planner.Choose(where.copies, present)
-                               : planner.Exactly(where.members);
+  return PlaceWith(planner, where, present);
 }
 
 }  // namespace cairn::member

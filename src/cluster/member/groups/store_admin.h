@@ -37,6 +37,10 @@ struct NewStore {
   // (group_folders.h). The caller should move it to `where`. If that never happens, the controller
   // still gives it as many copies.
   uint64_t seed = 0;
+  // For a shard: its root. The name must then be a placement::ShardName.
+  GroupId owner = {};
+  std::string origin = {};  // as in StoreRecord
+  uint32_t shards = 0;      // for a root: this many are made with it, each placed by `where`
 };
 
 class StoreAdmin {
@@ -50,12 +54,13 @@ class StoreAdmin {
 
   // The copies open and elect a leader shortly after `done`.
   void Create(NewStore store, env::Time deadline, Done done);
-  // Each member deletes its copy when it learns of this.
+  // Each member deletes its copy when it learns of this. A root takes its shards with it.
   void Remove(std::string name, env::Time deadline, Done done);
   // Begins a move, or gives a running one another goal. It has ended when the record is no longer
   // moving().
   void Move(std::string name, Where where, env::Time deadline, Done done);
   void SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done);
+  void SetBalanced(std::string name, bool on, env::Time deadline, Done done);
   // Ok: Host::stores() shows all changes that any member acknowledged before this call. Use it
   // before a list of stores, and before telling a client that a store is unknown.
   void Refresh(env::Time deadline, MapFollower::Done done) {
@@ -64,9 +69,11 @@ class StoreAdmin {
 
  private:
   using MakeCommand = absl::AnyInvocable<Result<placement::MapCommand>()>;
-  using MakeChange = absl::AnyInvocable<placement::MapCommand(const placement::StoreRecord&)>;
+  using MakeChange =
+      absl::AnyInvocable<Result<placement::MapCommand>(const placement::StoreRecord&)>;
   void Submit(env::Time deadline, Done done, MakeCommand make);
   void Change(std::string name, env::Time deadline, Done done, MakeChange make);
+  Result<placement::MapCommand> CommandFor(const NewStore& store) const;
   placement::Placement Place(const Where& where, const std::vector<NodeId>& present) const;
 
   env::Executor& executor_;
