@@ -1,0 +1,87 @@
+// Order: all that gives the sharded stores one order of revisions, on one member. It follows the map
+// and the open groups, and lets the layers above build their own objects beside its own:
+//
+//     order.ExtendShards([&](ShardCopy& shard) {
+//       auto reads = std::make_shared<Reads>(shard);
+//       order.calls().Handle(shard.group().id(), kRead, std::bind_front(&Reads::Take, reads.get()));
+//       shard.Keep(std::move(reads));
+//     });
+//
+// Use on the executor's thread only.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "src/base/status.h"
+#include "src/base/types.h"
+#include "src/env/executor.h"
+#include "src/services/sharding/order/calls.h"
+#include "src/services/sharding/order/gate.h"
+#include "src/services/sharding/order/sequencer.h"
+#include "src/services/sharding/order/sharded_store.h"
+
+namespace cairn::member {
+class GroupMember;
+class Host;
+struct HostOptions;
+}  // namespace cairn::member
+
+namespace cairn::sharding {
+
+class RootMachine;
+class ShardMachine;
+
+// This member's copy of a group, from its opening to its closing. Its state may be damaged: see
+// GroupMember::serves. Calls reach only a copy that serves or leads.
+class Copy {
+ public:
+  virtual ~Copy() = default;
+  virtual member::GroupMember& group() = 0;
+  virtual ShardedStore& store() = 0;
+  // Keeps an object until the group closes. Later ones are destroyed first.
+  virtual void Keep(std::shared_ptr<void> object) = 0;
+};
+
+class RootCopy : public Copy {
+ public:
+  virtual RootMachine& machine() = 0;
+  virtual Sequencer& sequencer() = 0;
+};
+
+class ShardCopy : public Copy {
+ public:
+  virtual ShardMachine& machine() = 0;
+  virtual Gate& gate() = 0;
+  // ShardedStore::Close, and then a wait until this copy has applied the index. `done` runs between
+  // entries. It is dropped if the group closes.
+  virtual void Close(int64_t item, env::Time deadline,
+                     absl::AnyInvocable<void(const Status&)> done) = 0;
+};
+
+class Order {
+ public:
+  // `host` must have the kinds of AddStoreKinds, and outlive the result. Destroy both in one turn.
+  static std::unique_ptr<Order> Make(env::Executor& executor, member::Host& host);
+  virtual ~Order() = default;
+
+  virtual Calls& calls() = 0;
+  // Null: the map has no such store, or the group is not open here.
+  virtual ShardedStore* FindStore(GroupId root) = 0;
+  virtual RootCopy* FindRoot(GroupId root) = 0;
+  virtual ShardCopy* FindShard(GroupId shard) = 0;
+
+  // Each runs `extend` for those that exist, and for each later one. A store is made before its
+  // copies, and goes after them. A copy is made after etcd's front end has seen its group open.
+  virtual void ExtendStores(std::function<void(ShardedStore&)> extend) = 0;
+  virtual void ExtendRoots(std::function<void(RootCopy&)> extend) = 0;
+  virtual void ExtendShards(std::function<void(ShardCopy&)> extend) = 0;
+};
+
+// Adds placement::kShardedKind and kShardKind. `options` must have etcd's kind already.
+void AddStoreKinds(member::HostOptions& options);
+
+}  // namespace cairn::sharding
