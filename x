@@ -47,7 +47,7 @@ usage: ./x COMMAND
   sim [options]      run the simulator (./x sim --help)
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
   fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N (./x fuzz --help)
-  model [options]    search small worlds of the core and of an extent exhaustively (./x model --help)
+  model [options]    search small worlds of the core, an extent and a sharded store (./x model --help)
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root

@@ -1,4 +1,5 @@
-// cairn-model: an exhaustive search of small worlds of the core and of an extent. See `./x model --help`.
+// cairn-model: an exhaustive search of small worlds of the core and of an extent, and random
+// walks through a sharded store. See `./x model --help`.
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -8,6 +9,7 @@
 #include "src/base/mutation_list.h"
 #include "tests/model/explorer.h"
 #include "tests/model/extent_model.h"
+#include "tests/model/sharding_model.h"
 
 namespace {
 
@@ -69,6 +71,18 @@ bool SearchExtents(const Arguments& a) {
   return true;
 }
 
+bool WalkShards(const Arguments& a) {
+  if (!a.only.empty() && a.only != "sharding") return true;
+  const auto w = cairn::sharding::model::Walk({}, a.scale == 0 ? 10'000 : a.scale * 300'000);
+  std::printf("%-28s %10llu histories, %llu commits, %llu replacements\n", "sharding",
+              static_cast<unsigned long long>(w.histories),
+              static_cast<unsigned long long>(w.commits),
+              static_cast<unsigned long long>(w.switches));
+  if (w.failure.empty()) return true;
+  std::fprintf(stderr, "model 'sharding', last history: %s\n", std::string(w.failure).c_str());
+  return false;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -87,5 +101,5 @@ int main(int argc, char** argv) {
         e.deepest, e.most_committed, e.complete ? "" : ", not all: more states than --max-states");
     std::fflush(stdout);
   }
-  return SearchExtents(a) ? 0 : 1;
+  return SearchExtents(a) && WalkShards(a) ? 0 : 1;
 }
