@@ -6,6 +6,10 @@
 // Every member judges it when it applies the entry (guard_applier.h), on the same state. So neither
 // a change of permissions nor the loss of a lock can slip in between the check and the write.
 //
+// A request id travels in front of both, in a command of kind kOnce:
+//
+//     kOnce | id | hash of the request (8 bytes) | the command, guarded or not
+//
 // A command without conditions has no guard and costs nothing. Guards are part of
 // version::kGuardedCommands: nobody may propose one before Versions::Allows says so.
 #pragma once
@@ -19,6 +23,11 @@
 
 namespace cairn::etcd {
 
+// These two came with version::kObjects.
+inline constexpr command::Kind kOnce{35};
+inline constexpr command::Kind kForgetRequests{36};
+inline constexpr size_t kRequestIdBytes = 16;
+
 // Refers to bytes of others. docs/reference/formats/commands.md describes the message.
 struct Guard {
   // auth::Caller: who asks. Empty: nobody in particular.
@@ -28,7 +37,11 @@ struct Guard {
   // The key of a lock that somebody holds. Empty: no fence.
   std::string_view fence_key = {};
   int64_t fence_revision = 0;
+  // The command does nothing if one with this id was applied (request_records.h). Empty: no id.
+  std::string_view request_id = {};
+  uint64_t request_hash = 0;
 
+  // Whether it needs no kGuarded.
   bool empty() const { return user.empty() && fence_key.empty(); }
 };
 
@@ -48,5 +61,8 @@ struct GuardedCommand {
 // Takes the body of a kGuarded apart. Nothing if it is malformed: also if there is no condition in
 // it, if the command within is itself guarded, or changes the configuration.
 std::optional<GuardedCommand> DecodeGuarded(std::string_view body);
+// Undoes EncodeCommand, whatever the guard was. Nothing if the command is malformed.
+std::optional<GuardedCommand> DecodeCommand(command::Kind kind, std::string_view body);
+std::optional<GuardedCommand> DecodeCommand(std::string_view command);
 
 }  // namespace cairn::etcd

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,15 @@
 #include "src/store/command/command.h"
 
 namespace cairn::etcd {
+
+// A write that was applied earlier.
+struct Past {
+  int64_t before = 0;  // the revision of the state that it found
+  int64_t after = 0;   // and that it left: the next one, or the same if it changed nothing
+  TxnPath path;        // of a transaction
+  // The number of keys that each of its deletions removed. A transaction over shards leaves it empty.
+  std::vector<int64_t> deleted = {};
+};
 
 struct LateTxn {
   // The response to one operation, which is not itself a transaction.
@@ -32,6 +42,9 @@ struct LateTxn {
   int64_t revision_before = 0;               // the store's revision
   int64_t changes = 0;                       // made by the transaction, all in the next revision
   std::vector<Response> responses;           // in the order of execution
+  // Set for a repeated request, whose responses TxnAnswer reads from the history. It has `path`
+  // and `revision_before` too.
+  std::optional<Past> past;
 };
 
 // Whether a transaction that writes must be answered in this way. That is the case if a branch

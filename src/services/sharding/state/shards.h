@@ -1,0 +1,61 @@
+// The shards of a store, and which keys each of them owns.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/types.h"
+#include "src/base/wire.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::sharding {
+
+// The keys from `begin` up to, but without, `end`. An empty `end` means no end.
+struct Bounds {
+  std::string begin;
+  std::string end;
+
+  bool Has(std::string_view key) const { return key >= begin && (end.empty() || key < end); }
+  // An empty range, whose end is not above its key, belongs to the owner of its key.
+  bool HasAll(mvcc::KeyRange range) const;
+  // The keys of `range` within the bounds, as views of either. Nothing: there are none.
+  std::optional<mvcc::KeyRange> Clip(mvcc::KeyRange range) const;
+  // All of its keys. A key is never empty, so the lowest one is "\0".
+  mvcc::KeyRange range() const;
+  friend bool operator==(const Bounds&, const Bounds&) = default;
+};
+
+// The bounds of a group never change.
+struct Shard {
+  GroupId group;
+  Bounds bounds;
+  friend bool operator==(const Shard&, const Shard&) = default;
+};
+
+// The shards that serve, in key order. Together they own all keys, unless there are none yet.
+struct ShardList {
+  int64_t version = 0;  // rises with each change
+  std::vector<Shard> shards;
+
+  // These two need a list that is not empty.
+  const Shard& Owner(std::string_view key) const;
+  std::span<const Shard> Owners(mvcc::KeyRange range) const;  // at least one
+  // Null: the group is not in the list.
+  const Shard* Find(GroupId group) const;
+  friend bool operator==(const ShardList&, const ShardList&) = default;
+};
+
+// Whether there is a shard, none is empty, each begins where the one before ends, and no group
+// comes twice.
+bool AreAdjacent(std::span<const Shard> shards);
+
+// The readers leave errors to WireReader::ok().
+void Write(WireWriter& to, std::span<const Shard> shards);
+std::vector<Shard> ReadShards(WireReader& from);
+std::string Encode(const ShardList& list);
+std::optional<ShardList> DecodeShardList(std::string_view bytes);
+
+}  // namespace cairn::sharding
