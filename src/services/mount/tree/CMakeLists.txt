@@ -1,0 +1,2 @@
+# Records, items, and the function that applies an item. Mounts and members share them.
+cairn_library(mount_tree SOURCES apply.cc item.cc records.cc DEPS cairn_base)
