@@ -10,6 +10,7 @@
 #include "src/objects/ledger/list_table.h"
 #include "src/objects/ledger/node_table.h"
 #include "src/objects/ledger/records.h"
+#include "src/objects/ledger/segment_table.h"
 #include "src/objects/ledger/session_table.h"
 #include "src/store/lease/entries.h"
 
@@ -86,6 +87,9 @@ struct Ledger::Parts {
     if (command.has_register_node()) return nodes.Register(command.register_node());
     if (command.has_create_extent()) return CreateExtent(command.create_extent(), reply);
     if (command.has_pin()) return sessions.Pin(command.pin());
+    if (command.has_claim()) return segments.Claim(command.claim(), reply);
+    if (command.has_disclaim()) return segments.Disclaim(command.disclaim());
+    if (command.has_reclaim()) return segments.Reclaim(command.reclaim());
     if (command.has_purge()) return Purge(command.purge());
     if (command.has_open_session()) {
       const Result<SessionId> session = sessions.Open(command.open_session().ttl_seconds());
@@ -135,6 +139,7 @@ struct Ledger::Parts {
   ExtentTable extents{txn, nodes};
   ListTable lists{txn, extents};
   SessionTable sessions{txn, lessor, extents, lists};
+  SegmentTable segments{txn, extents, lists, sessions};
 };
 
 Result<std::unique_ptr<Ledger>> Ledger::Open(mvcc::Store& store, lease::Lessor& lessor) {

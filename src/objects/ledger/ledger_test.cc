@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "src/objects/ledger/ledger_harness.h"
+#include "src/objects/ledger/slices.h"
 
 namespace cairn::objects::ledger_test {
 
@@ -333,6 +334,39 @@ TEST_F(LedgerTest, OfTwoMachinesOneIsEnoughUnlessThatIsForbidden) {
   EXPECT_EQ(Try(command).code(), StatusCode::kUnavailable);
   SetDisk(2, pb::DiskRecord::REMOVED);
   EXPECT_TRUE(Try(command).ok());
+}
+
+TEST_F(LedgerTest, ATenantOwnsSegmentsAndGetsThemBackOnlyWhileTheStoreIsFrozen) {
+  pb::LedgerCommand claim, disclaim, reclaim;
+  claim.mutable_claim()->set_session(extent_.handle.session.value);
+  claim.mutable_claim()->set_tenant(5);
+  claim.mutable_claim()->set_above(1000);
+  SetSlice(extent_.Blocks(0, 2), claim.mutable_claim()->add_slices());
+  SetSlice(extent_.Blocks(2, 3), claim.mutable_claim()->add_slices());
+  EXPECT_EQ(Must(claim).segment(), 1001u);
+  Release(extent_.handle);
+  EXPECT_EQ(Try(claim).code(), StatusCode::kAborted);
+
+  disclaim.mutable_disclaim()->set_tenant(5);
+  disclaim.mutable_disclaim()->add_segments(1002);
+  Must(disclaim);
+  Must(disclaim);
+  EXPECT_EQ(Table('o').size(), 1u);
+  EXPECT_EQ(Table('t').size(), 1u);
+
+  reclaim.mutable_reclaim()->set_cluster(kCluster.value);
+  reclaim.mutable_reclaim()->set_tenant(5);
+  reclaim.mutable_reclaim()->add_segments(1001);
+  reclaim.mutable_reclaim()->add_segments(2000);
+  *reclaim.mutable_reclaim()->mutable_slices() = claim.claim().slices();
+  Must(reclaim);
+  EXPECT_EQ(Table('o').size(), 1u);
+  EXPECT_GE(state().last_id(), 2000u);
+  reclaim.mutable_reclaim()->set_cluster(kCluster.value + 1);
+  Must(reclaim);
+  EXPECT_EQ(Purge(), OkStatus());
+  EXPECT_EQ(Table('o').size(), 2u);
+  EXPECT_EQ(Extent(extent_.id).references(), 2u);
 }
 
 }  // namespace cairn::objects::ledger_test

@@ -37,6 +37,9 @@ class LedgerKey {
     return LedgerKey('w').Add(good, 1).Add(extent);
   }
   static LedgerKey Queued(uint64_t extent) { return LedgerKey('q').Add(extent); }
+  static LedgerKey Segment(uint64_t tenant, uint64_t number) {
+    return LedgerKey('o').Add(tenant).Add(number);
+  }
 
   // Of a key whose numbers have 8 bytes.
   static uint64_t FirstNumber(std::string_view key) { return LastNumber(key.substr(0, 10)); }
