@@ -112,7 +112,8 @@ void Quota::RaiseAlarm() {
   raising_ = true;
   log::Warn("the data exceeds the space quota; raising the NOSPACE alarm",
             {{"store", parts_.store_name}, {"bytes", bytes_}, {"quota-backend-bytes", limit_}});
-  parts_.replica.Propose(
+  const Proposer proposer(parts_.replica, parts_.other_way);
+  proposer.Propose(
       alarm::RaiseCommand({alarm::Type::kNoSpace, parts_.self}),
       parts_.executor.Now() + parts_.alarm_timeout, [this](const Result<std::string>& raised) {
         if (!raised.ok()) {

@@ -24,6 +24,7 @@
 #include "src/base/types.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
+#include "src/services/common/proposer.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/mvcc/store.h"
 
@@ -49,6 +50,7 @@ class Quota {
     env::Duration alarm_timeout;  // how long it may take to raise the alarm
     // Has the state machine run the task once, when its entries have added more than `bytes`.
     std::function<void(uint64_t bytes, env::Task)> tell_of_growth;
+    Proposer::OtherWay other_way = {};  // for the alarm
   };
 
   explicit Quota(Parts parts, int64_t bytes = -1);

@@ -70,7 +70,8 @@ class EtcdApi {
         catch_up_(source()),
         freshness_(source(), catch_up_, limits_.serializable_max_staleness),
         methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
-                 freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader),
+                 freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader,
+                 frontend::Proposer(parts_.replica, parts_.elsewhere.propose)),
         quota_(quota_parts(), limits_.quota_backend_bytes),
         slices_(std::make_shared<frontend::SliceQueue>(parts_.executor)),
         delete_limit_(parts_.store, failures_, limits_, slices_),
@@ -81,8 +82,8 @@ class EtcdApi {
             limits_),
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
                parts_.applier, member_, quota_, slices_, limits_),
-        auth_(methods_, callers_, parts_.executor, parts_.replica, parts_.store, parts_.directory,
-              agreement_, parts_.login, member_),
+        auth_(methods_, callers_, parts_.executor, parts_.store, parts_.directory, agreement_,
+              parts_.login, member_),
         cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
                  parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
@@ -93,7 +94,7 @@ class EtcdApi {
                failures_, catch_up_, parts_.server.options().max_sent_message_bytes(), limits_,
                *budgets_),
         claims_(inner_calls(), parts_.store, parts_.watch_hub, member_, failures_, slices_,
-                budgets_->claims),
+                budgets_->claims, parts_.elsewhere.await_turn),
         lock_(methods_, inner_calls(), claims_),
         election_(methods_, inner_calls(), claims_),
         health_(methods_, member_),
@@ -119,6 +120,7 @@ class EtcdApi {
     slices_->Close();
   }
 
+  Methods& methods() { return methods_; }
   const Callers& callers() const { return callers_; }
   const frontend::CatchUp& catch_up() const { return catch_up_; }
   frontend::Quota& quota() { return quota_; }
@@ -174,9 +176,13 @@ class EtcdApi {
             .self = parts_.self,
             .store_name = parts_.store_name.empty() ? "default" : parts_.store_name,
             .alarm_timeout = limits_.request_timeout,
-            .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &parts_.applier)};
+            .tell_of_growth = std::bind_front(&apply::Applier::TellOfGrowth, &parts_.applier),
+            .other_way = parts_.elsewhere.propose};
   }
-  InnerCalls inner_calls() const { return {parts_.executor, parts_.server, callers_}; }
+  InnerCalls inner_calls() const {
+    http::Routes* const other = parts_.elsewhere.server;
+    return {parts_.executor, other != nullptr ? *other : parts_.server, callers_};
+  }
   std::string Metrics() {
     stats_.reads = kv_.reads();
     return MetricsPage(parts_, monitored_, member_, quota_, stats_);

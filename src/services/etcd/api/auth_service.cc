@@ -14,13 +14,11 @@
 namespace cairn::etcd {
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
-                         replica::Replica& replica, const mvcc::Store& store,
-                         const auth::Directory& directory, Agreement& agreement, auth::Login& login,
-                         const ThisMember& member)
+                         const mvcc::Store& store, const auth::Directory& directory,
+                         Agreement& agreement, auth::Login& login, const ThisMember& member)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
-      replica_(replica),
       store_(store),
       directory_(directory),
       agreement_(agreement),
@@ -66,8 +64,8 @@ void AuthService::Authenticate(const http::CallInfo& info, std::string_view mess
         .caller = std::make_shared<const auth::Caller>(auth::Caller{std::string(auth::kRoot)})};
     std::string command;
     ProposeCommand(
-        replica_, command::Kind::kAuthEnable, as_root, deadline, DrawSecret() + kOnlyIfEnabled,
-        &command,
+        methods_.proposer(), command::Kind::kAuthEnable, as_root, deadline,
+        DrawSecret() + kOnlyIfEnabled, &command,
         [this, request = std::string(bytes), held](const Result<std::string>& set) mutable {
           if (!set.ok()) return held.Fail(ToEtcdError(set.status()));
           LogIn(request, held);
@@ -125,7 +123,7 @@ void AuthService::ProposeChange(Change change, http::UnaryCall call) {
                    [this, change = std::move(change), call](const Status& reached) mutable {
                      if (call.cancelled()) return;
                      if (!reached.ok()) return call.Fail(reached);
-                     Propose(replica_, change.kind, change.conditions, change.deadline,
+                     Propose(methods_.proposer(), change.kind, change.conditions, change.deadline,
                              change.message, std::move(call));
                    });
 }

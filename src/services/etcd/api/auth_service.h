@@ -9,7 +9,6 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/replication/replica/replica.h"
 #include "src/services/etcd/api/agreement.h"
 #include "src/services/etcd/api/callers.h"
 #include "src/services/etcd/api/methods.h"
@@ -26,8 +25,8 @@ class AuthService {
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
   AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
-              replica::Replica& replica, const mvcc::Store& store, const auth::Directory& directory,
-              Agreement& agreement, auth::Login& login, const ThisMember& member);
+              const mvcc::Store& store, const auth::Directory& directory, Agreement& agreement,
+              auth::Login& login, const ThisMember& member);
   AuthService(const AuthService&) = delete;
   AuthService& operator=(const AuthService&) = delete;
 
@@ -71,7 +70,6 @@ class AuthService {
   const Methods& methods_;
   const Callers& callers_;
   env::Executor& executor_;
-  replica::Replica& replica_;
   const mvcc::Store& store_;
   const auth::Directory& directory_;
   Agreement& agreement_;

@@ -19,6 +19,7 @@ class CallOrigin {
   explicit CallOrigin(const http::CallInfo& info)
       : peer_(info.peer),
         common_name_(info.common_name),
+        site_(info.site),
         known_(info.known != nullptr ? info.known : Resumed(info.resumed).caller),
         metadata_(info.metadata.begin(), info.metadata.end()) {}
 
@@ -40,7 +41,8 @@ class CallOrigin {
             .peer = peer_,
             .common_name = common_name_,
             .known = known_,
-            .metadata = metadata_};
+            .metadata = metadata_,
+            .site = site_};
   }
   // Null unless the user is known.
   const auth::Caller* caller() const { return static_cast<const auth::Caller*>(known_.get()); }
@@ -52,7 +54,7 @@ class CallOrigin {
   }
 
  private:
-  std::string peer_, common_name_;
+  std::string peer_, common_name_, site_;
   std::shared_ptr<const void> known_;
   std::vector<std::string> metadata_;
 };

@@ -89,8 +89,8 @@ void ClusterService::Change(const http::CallInfo& info, command::Kind kind,
                             return held.Fail(s);
                           // New addresses do not change the Raft configuration.
                           if (kind == command::Kind::kMemberUpdate) {
-                            return Propose(replica_, kind, {.caller = caller}, deadline, bytes,
-                                           held);
+                            return Propose(methods_.proposer(), kind, {.caller = caller}, deadline,
+                                           bytes, held);
                           }
                           std::string command;
                           command::Encode(kind, bytes, &command);

@@ -61,15 +61,14 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
   CountJob(mvcc::Store& store, const ReadFailures& failures, int64_t max_deleted,
            int64_t max_compared, std::shared_ptr<frontend::SliceQueue> slices,
            DeleteLimit::Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
-           http::UnaryCall call, DeleteLimit::GoOn go_on)
+           DeleteLimit::Counted done)
       : frontend::SlicedWork(std::move(slices)),
         store_(store),
         failures_(failures),
         max_deleted_(max_deleted),
         max_compared_(max_compared),
         request_(std::move(request)),
-        call_(call),
-        go_on_(std::move(go_on)) {
+        done_(std::move(done)) {
     constexpr std::string_view kParsed = "the same bytes were parsed before";
     const std::string_view bytes = request_->bytes();
     if (kind == command::Kind::kDeleteRange) {
@@ -82,21 +81,21 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
     if (work.deleted) AddRanges(txn_, &ranges_);
     if (work.compared) decision_.emplace(txn_);
   }
-  using frontend::SlicedWork::Begin;
+  using frontend::SlicedWork::Continue;
 
  private:
   bool RunSlice() override {
-    if (!go_on_ || call_.cancelled()) return false;
+    if (!done_) return false;
     Slice slice(queue().executor(), frontend::SliceQueue::kSlice);
     do {
       const Result<bool> counted = Step();
       if (!counted.ok()) {
-        call_.Fail(failures_.Report(counted.status()));
+        std::exchange(done_, {})(failures_.Report(counted.status()));
         return false;
       }
       if (*counted) {
         scan_.reset();
-        std::exchange(go_on_, {})(request_->bytes());
+        std::exchange(done_, {})(request_->bytes());
         request_.reset();
         return false;
       }
@@ -147,8 +146,7 @@ class CountJob final : public http::AnswerMaker, public frontend::SlicedWork {
   TxnRequest txn_;
   std::optional<TxnDecision> decision_;  // while the conditions are being decided
   int64_t compared_ = 0;                 // number of keys compared
-  http::UnaryCall call_;
-  DeleteLimit::GoOn go_on_;  // null: done
+  DeleteLimit::Counted done_;            // null: done
   std::vector<mvcc::KeyRange> ranges_;
   size_t next_ = 0;
   std::unique_ptr<mvcc::RangeScan> scan_;  // of ranges_[next_]
@@ -184,13 +182,13 @@ DeleteLimit::Work DeleteLimit::ToCount(const TxnRequest& request) {
   return work;
 }
 
-void DeleteLimit::Count(Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
-                        http::UnaryCall& call, GoOn go_on) {
+std::unique_ptr<http::AnswerMaker> DeleteLimit::Count(Work work, command::Kind kind,
+                                                      std::unique_ptr<HeldRequest> request,
+                                                      Counted done) {
   auto job = std::make_unique<CountJob>(store_, failures_, max_deleted_, max_compared_, slices_,
-                                        work, kind, std::move(request), call, std::move(go_on));
-  CountJob& running = *job;
-  call.Attach(std::move(job));
-  running.Begin();
+                                        work, kind, std::move(request), std::move(done));
+  job->Continue();
+  return job;
 }
 
 }  // namespace cairn::etcd

@@ -35,7 +35,8 @@ class DeleteLimit {
     bool compared = false;
     bool empty() const { return !deleted && !compared; }
   };
-  using GoOn = absl::AnyInvocable<void(std::string_view request)>;
+  // Gets the request's bytes, or the reason why it must not be proposed.
+  using Counted = absl::AnyInvocable<void(const Result<std::string_view>& request)>;
 
   DeleteLimit(mvcc::Store& store, const ReadFailures& failures, const Limits& limits,
               std::shared_ptr<frontend::SliceQueue> slices)
@@ -51,10 +52,10 @@ class DeleteLimit {
   // count.
   Work ToCount(const DeleteRangeRequest& request);
   Work ToCount(const TxnRequest& request);
-  // Counts the keys of `request`, a command of `kind`, then runs `go_on` with its bytes. If there
-  // are too many, it fails the call instead. It does nothing if the call has ended by then.
-  void Count(Work work, command::Kind kind, std::unique_ptr<HeldRequest> request,
-             http::UnaryCall& call, GoOn go_on);
+  // Counts the keys of `request`, a command of `kind`, and then runs `done` in a later turn.
+  // Destroying the result stops that; `done` must not do it.
+  std::unique_ptr<http::AnswerMaker> Count(Work work, command::Kind kind,
+                                           std::unique_ptr<HeldRequest> request, Counted done);
 
  private:
   int64_t Keys();  // in the store, recently

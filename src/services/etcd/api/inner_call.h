@@ -39,8 +39,9 @@ class InnerCall final : private http::LocalReceiver {
   using Done = absl::AnyInvocable<void(Result<std::string> answer)>;
 
   // Destroying this object cancels the call.
-  explicit InnerCall(InnerCalls calls)
-      : server_(calls.server), turn_(calls.executor, [this] { Finish(); }) {}
+  InnerCall(env::Executor& executor, http::Routes& server)
+      : server_(server), turn_(executor, [this] { Finish(); }) {}
+  explicit InnerCall(InnerCalls calls) : InnerCall(calls.executor, calls.server) {}
 
   // Starts a call; the one before must have ended. `done` runs at the end of a turn, never within
   // Start. It may start the next call, or destroy this object.

@@ -28,50 +28,6 @@ constexpr size_t kUsualAnswerBytes = 256;
 // A transaction with a larger answer is answered in slices, whatever it reads.
 constexpr size_t kMostBytesAtOnce = 1 << 20;
 
-// Whether this member alone may answer every range of the transaction, and there is at least one. A
-// transaction that has only conditions must not decide them on stale data.
-bool AllSerializable(const std::vector<RequestOp>& ops, bool* any) {
-  for (const RequestOp& op : ops) {
-    if (const auto* range = std::get_if<RangeRequest>(&op)) {
-      if (!range->serializable) return false;
-      *any = true;
-    } else if (const auto* txn = std::get_if<std::unique_ptr<TxnRequest>>(&op)) {
-      if (!AllSerializable((*txn)->success, any) || !AllSerializable((*txn)->failure, any)) {
-        return false;
-      }
-    }
-  }
-  return true;
-}
-
-bool IsSerializable(const TxnRequest& txn) {
-  bool any = false;
-  return AllSerializable(txn.success, &any) && AllSerializable(txn.failure, &any) && any;
-}
-
-// Parses and checks a request that is not a transaction.
-template <class Request>
-Status Accept(std::string_view message, Request* request) {
-  if (!Parse(message, request)) return MalformedRequest();
-  return Validate(*request);
-}
-
-Status AcceptTxn(std::string_view message, uint64_t max_operations, TxnRequest* request) {
-  switch (Parse(message, max_operations, request)) {
-    case ParseOutcome::kOk:
-      return Validate(*request, max_operations);
-    case ParseOutcome::kTooMany:
-      return TooManyOperations();
-    case ParseOutcome::kTooDeep:
-      return {StatusCode::kInvalidArgument,
-              "etcdserver: transactions are nested too deeply: " + std::to_string(kMaxTxnDepth) +
-                  " levels are allowed"};
-    case ParseOutcome::kMalformed:
-      break;
-  }
-  return MalformedRequest();
-}
-
 // The transaction was applied, but its answer cannot be made. The status says that the outcome is
 // unknown, because an error must not suggest that nothing happened.
 Status NotAnswered(const Status& why) {
@@ -238,7 +194,7 @@ void KvService::DeleteRange(const http::CallInfo& info, std::string_view message
 void KvService::Txn(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
   const uint64_t limit = max_txn_ops_;
   TxnRequest request;
-  if (Status status = AcceptTxn(message, limit, &request); !status.ok()) return call.Fail(status);
+  if (Status status = Accept(message, limit, &request); !status.ok()) return call.Fail(status);
   // A fence is judged when the transaction is applied, so one that only reads goes that way too.
   if (!IsReadOnly(request) || !info.metadata[kFence].empty()) {
     Result<Conditions> conditions = callers_.ConditionsOf(info);
@@ -340,8 +296,8 @@ void KvService::Compact(const http::CallInfo& info, std::string_view message,
        physical = request->physical](std::string_view bytes, http::UnaryCall& held) {
         if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
         if (!physical) return Propose(command::Kind::kCompact, conditions, deadline, bytes, held);
-        ProposeCommand(replica_, command::Kind::kCompact, conditions, deadline, bytes, &command_,
-                       [this, revision, call = held](Result<std::string> reply) mutable {
+        ProposeCommand(methods_.proposer(), command::Kind::kCompact, conditions, deadline, bytes,
+                       &command_, [this, revision, call = held](Result<std::string> reply) mutable {
                          if (!reply.ok()) return call.Fail(ToEtcdError(reply.status()));
                          AwaitRemoval(revision, *std::move(reply), std::move(call));
                        });
@@ -388,11 +344,13 @@ void KvService::ProposeCounted(DeleteLimit::Work work, command::Kind kind, Condi
     return Propose(kind, conditions, deadline, message, std::move(call));
   auto held = HeldRequest::Hold(jobs_.budget, message);
   if (held == nullptr) return call.Fail(TooMuchHeld());
-  delete_limit_.Count(
-      work, kind, std::move(held), call,
-      [this, kind, conditions = std::move(conditions), deadline, call](std::string_view bytes) {
-        Propose(kind, conditions, deadline, bytes, call);
-      });
+  call.Attach(delete_limit_.Count(work, kind, std::move(held),
+                                  [this, kind, conditions = std::move(conditions), deadline,
+                                   call](const Result<std::string_view>& bytes) mutable {
+                                    if (call.cancelled()) return;
+                                    if (!bytes.ok()) return call.Fail(bytes.status());
+                                    Propose(kind, conditions, deadline, *bytes, call);
+                                  }));
 }
 
 void KvService::Propose(command::Kind kind, const Conditions& conditions, env::Time deadline,
@@ -400,7 +358,7 @@ void KvService::Propose(command::Kind kind, const Conditions& conditions, env::T
   if (message.size() > max_request_bytes_) {
     return call.Fail(EtcdError(Reason::kRequestTooLarge));
   }
-  ProposeCommand(replica_, kind, conditions, deadline, message, &command_,
+  ProposeCommand(methods_.proposer(), kind, conditions, deadline, message, &command_,
                  [this, call](Result<std::string> reply) mutable {
                    if (!reply.ok()) {
                      call.Fail(ToEtcdError(reply.status()));

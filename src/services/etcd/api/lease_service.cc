@@ -288,7 +288,7 @@ void LeaseService::Grant(const http::CallInfo& info, std::string_view message,
     request.set_id(static_cast<int64_t>(executor_.random().Next() >> 1));
   }
   request.set_ttl(std::max(request.ttl(), limits_.min_lease_ttl));
-  Propose(replica_, command::Kind::kLeaseGrant, *conditions, methods_.Deadline(info),
+  Propose(methods_.proposer(), command::Kind::kLeaseGrant, *conditions, methods_.Deadline(info),
           request.SerializeAsString(), std::move(call));
 }
 
@@ -298,8 +298,8 @@ void LeaseService::Revoke(const http::CallInfo& info, std::string_view message,
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
   const Result<Conditions> conditions = callers_.ConditionsOf(info);
   if (!conditions.ok()) return call.Fail(conditions.status());
-  Propose(replica_, command::Kind::kLeaseRevoke, *conditions, methods_.Deadline(info), message,
-          std::move(call));
+  Propose(methods_.proposer(), command::Kind::kLeaseRevoke, *conditions, methods_.Deadline(info),
+          message, std::move(call));
 }
 
 void LeaseService::TimeToLive(const http::CallInfo& info, std::string_view message,

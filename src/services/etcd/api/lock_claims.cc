@@ -149,9 +149,11 @@ class LockClaims::Claim {
   void Wait() {
     if (ended_) return Withdraw(OkStatus());
     if (!owner_.end_.ok()) return Fail(owner_.end_);
-    place_ = owner_.queues_.Join(
-        QueueBegin(), key_, revision_,
-        [this](const Result<ClaimQueues::Turn>& turn, int64_t at) { OnTurn(turn, at); });
+    const auto done = [this](const Result<ClaimQueues::Turn>& turn, int64_t at) {
+      OnTurn(turn, at);
+    };
+    place_ = owner_.await_turn_ ? owner_.await_turn_(origin_, QueueBegin(), key_, revision_, done)
+                                : owner_.queues_.Join(QueueBegin(), key_, revision_, done);
   }
   void OnTurn(const Result<ClaimQueues::Turn>& turn, int64_t at) {
     place_.reset();
@@ -236,7 +238,7 @@ class LockClaims::Claim {
   std::string key_;
   etcdserverpb::ResponseHeader header_;      // of a revision at which the client owns the key
   int64_t put_revision_ = 0, revision_ = 0;  // of this call's put; of the key's creation
-  std::unique_ptr<ClaimQueues::Place> place_;
+  std::shared_ptr<void> place_;              // while it waits for its turn
   InnerCall inner_;
 };
 
@@ -255,11 +257,12 @@ std::optional<http::Suspended> LockClaims::CallEnd::Suspend() {
 LockClaims::LockClaims(InnerCalls inner_calls, mvcc::Store& store, mvcc::WatchHub& watch_hub,
                        const ThisMember& member, const ReadFailures& failures,
                        std::shared_ptr<frontend::SliceQueue> slices,
-                       std::shared_ptr<IndexBudget> budget)
+                       std::shared_ptr<IndexBudget> budget, AwaitTurn await_turn)
     : inner_calls_(inner_calls),
       member_(member),
       budget_(std::move(budget)),
-      queues_(store, watch_hub, failures, std::move(slices), budget_) {}
+      queues_(store, watch_hub, failures, std::move(slices), budget_),
+      await_turn_(std::move(await_turn)) {}
 
 LockClaims::~LockClaims() { *self_ = nullptr; }
 

@@ -42,10 +42,17 @@ struct ClaimRequest {
 
 class LockClaims {
  public:
-  // The references must outlive this object.
+  // Like ClaimQueues::Join, for keys that are not in `store`. Destroying the result ends the wait.
+  // `origin` outlives it.
+  using AwaitTurn = std::function<std::shared_ptr<void>(
+      const CallOrigin& origin, const std::string& prefix, const std::string& key, int64_t revision,
+      ClaimQueues::Done done)>;
+
+  // The references must outlive this object. `await_turn` may be empty.
   LockClaims(InnerCalls inner_calls, mvcc::Store& store, mvcc::WatchHub& watch_hub,
              const ThisMember& member, const ReadFailures& failures,
-             std::shared_ptr<frontend::SliceQueue> slices, std::shared_ptr<IndexBudget> budget);
+             std::shared_ptr<frontend::SliceQueue> slices, std::shared_ptr<IndexBudget> budget,
+             AwaitTurn await_turn);
   LockClaims(const LockClaims&) = delete;
   LockClaims& operator=(const LockClaims&) = delete;
   ~LockClaims();
@@ -66,6 +73,7 @@ class LockClaims {
   const ThisMember& member_;
   const std::shared_ptr<IndexBudget> budget_;
   ClaimQueues queues_;
+  const AwaitTurn await_turn_;
   Status end_;  // the argument of EndAll
   uint64_t last_ = 0;
   absl::flat_hash_map<uint64_t, std::unique_ptr<Claim>> claims_;

@@ -140,7 +140,7 @@ void MaintenanceService::Alarm(const http::CallInfo& info, std::string_view mess
           [this, conditions = *std::move(conditions), deadline = methods_.Deadline(info)](
               std::string_view bytes, http::UnaryCall& held) {
             if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
-            Propose(replica_, command::Kind::kAlarm, conditions, deadline, bytes, held);
+            Propose(methods_.proposer(), command::Kind::kAlarm, conditions, deadline, bytes, held);
           });
     }
     case etcdserverpb::AlarmRequest::GET:

@@ -20,6 +20,7 @@
 #include "src/net/http/server.h"
 #include "src/services/common/catch_up.h"
 #include "src/services/common/freshness.h"
+#include "src/services/common/proposer.h"
 #include "src/services/etcd/api/agreement.h"
 #include "src/services/etcd/api/callers.h"
 #include "src/services/etcd/api/errors.h"
@@ -44,7 +45,8 @@ class Methods {
   Methods(http::Routes& server, const env::Executor& executor, const ThisMember& member,
           const Callers& callers, Agreement& agreement, const frontend::CatchUp& catch_up,
           frontend::Freshness& freshness, env::Duration request_timeout,
-          std::shared_ptr<IndexBudget> budget, std::function<bool()> expects_leader)
+          std::shared_ptr<IndexBudget> budget, std::function<bool()> expects_leader,
+          frontend::Proposer proposer)
       : server_(server),
         executor_(executor),
         member_(member),
@@ -54,7 +56,8 @@ class Methods {
         freshness_(freshness),
         request_timeout_(request_timeout),
         budget_(std::move(budget)),
-        expects_leader_(std::move(expects_leader)) {}
+        expects_leader_(std::move(expects_leader)),
+        proposer_(std::move(proposer)) {}
   Methods(const Methods&) = delete;
   Methods& operator=(const Methods&) = delete;
 
@@ -98,6 +101,8 @@ class Methods {
                            return (service->*open)(info, std::move(call));
                          });
   }
+
+  const frontend::Proposer& proposer() const { return proposer_; }
 
   // The client's deadline or ours, whichever is earlier.
   env::Time Deadline(const http::CallInfo& info) const;
@@ -160,6 +165,7 @@ class Methods {
   // For requests that wait until this member has caught up.
   const std::shared_ptr<IndexBudget> budget_;
   const std::function<bool()> expects_leader_;  // as in Parts
+  const frontend::Proposer proposer_;
 };
 
 }  // namespace cairn::etcd

@@ -15,7 +15,9 @@
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
+#include "src/services/common/proposer.h"
 #include "src/services/etcd/api/budgets.h"
+#include "src/services/etcd/api/lock_claims.h"
 #include "src/services/etcd/backup/backups.h"
 #include "src/services/etcd/state/machine.h"
 #include "src/store/alarm/alarms.h"
@@ -27,6 +29,14 @@
 #include "src/store/mvcc/watch/watch_hub.h"
 
 namespace cairn::etcd {
+
+// For a group that has the users and leases of a store, but not its keys. Empty for all others.
+struct KeysElsewhere {
+  frontend::Proposer::OtherWay propose = {};
+  // Takes the calls that locks and elections make. These name the store as their site.
+  http::Routes* server = nullptr;
+  LockClaims::AwaitTurn await_turn = {};
+};
 
 struct Parts {
   env::Executor& executor;
@@ -53,6 +63,7 @@ struct Parts {
   std::function<std::vector<membership::Member>()> copies = {};
   // While this is true, calls that require a leader wait for one instead of failing.
   std::function<bool()> expects_leader = [] { return false; };
+  KeysElsewhere elsewhere = {};
 };
 
 }  // namespace cairn::etcd

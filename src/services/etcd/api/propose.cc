@@ -20,13 +20,13 @@ auto AnswerTo(http::UnaryCall call) {
 
 }  // namespace
 
-void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
-                    env::Time deadline, std::string_view message, std::string* buffer,
-                    replica::Replica::ProposeDone done) {
+void ProposeCommand(const frontend::Proposer& proposer, command::Kind kind,
+                    const Conditions& conditions, env::Time deadline, std::string_view message,
+                    std::string* buffer, replica::Replica::ProposeDone done) {
   EncodeCommand(conditions.guard(), kind, message, buffer);
   if (conditions.fence.key.empty()) [[likely]]
-    return replica.Propose(*buffer, deadline, std::move(done));
-  replica.Propose(
+    return proposer.Propose(*buffer, deadline, std::move(done));
+  proposer.Propose(
       *buffer, deadline,
       [fence = conditions.fence, done = std::move(done)](Result<std::string> reply) mutable {
         if (reply.status().reason() == Reason::kFenced) reply = LockIsLost(fence);
@@ -34,10 +34,11 @@ void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditi
       });
 }
 
-void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
+void Propose(const frontend::Proposer& proposer, command::Kind kind, const Conditions& conditions,
              env::Time deadline, std::string_view message, http::UnaryCall call) {
   std::string command;
-  ProposeCommand(replica, kind, conditions, deadline, message, &command, AnswerTo(std::move(call)));
+  ProposeCommand(proposer, kind, conditions, deadline, message, &command,
+                 AnswerTo(std::move(call)));
 }
 
 bool Admit(frontend::Quota& quota, uint64_t cost, http::UnaryCall& call) {

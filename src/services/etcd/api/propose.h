@@ -7,6 +7,7 @@
 #include "src/env/time.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
+#include "src/services/common/proposer.h"
 #include "src/services/common/quota.h"
 #include "src/services/etcd/api/callers.h"
 #include "src/store/command/command.h"
@@ -14,11 +15,11 @@
 namespace cairn::etcd {
 
 // Proposes a command. `buffer` is for its bytes: a caller that reuses it avoids allocations.
-void ProposeCommand(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
-                    env::Time deadline, std::string_view message, std::string* buffer,
-                    replica::Replica::ProposeDone done);
+void ProposeCommand(const frontend::Proposer& proposer, command::Kind kind,
+                    const Conditions& conditions, env::Time deadline, std::string_view message,
+                    std::string* buffer, replica::Replica::ProposeDone done);
 // Proposes a command and answers the call with the result.
-void Propose(replica::Replica& replica, command::Kind kind, const Conditions& conditions,
+void Propose(const frontend::Proposer& proposer, command::Kind kind, const Conditions& conditions,
              env::Time deadline, std::string_view message, http::UnaryCall call);
 
 // Whether a request that adds `cost` bytes (src/services/etcd/state/space_cost.h) may be proposed.

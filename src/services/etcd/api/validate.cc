@@ -150,6 +150,20 @@ Status ValidateShape(const TxnRequest& request, uint64_t max_operations) {
   return status;
 }
 
+bool AllSerializable(const std::vector<RequestOp>& ops, bool* any) {
+  for (const RequestOp& op : ops) {
+    if (const auto* range = std::get_if<RangeRequest>(&op)) {
+      if (!range->serializable) return false;
+      *any = true;
+    } else if (const auto* txn = std::get_if<std::unique_ptr<TxnRequest>>(&op)) {
+      if (!AllSerializable((*txn)->success, any) || !AllSerializable((*txn)->failure, any)) {
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 Status TooManyOperations() { return Invalid("etcdserver: too many operations in txn request"); }
@@ -185,6 +199,27 @@ Status Validate(const TxnRequest& request, uint64_t max_operations) {
     if (Status status = CollectTouched(*ops, &touched); !status.ok()) return status;
   }
   return OkStatus();
+}
+
+Status Accept(std::string_view message, uint64_t max_operations, TxnRequest* request) {
+  switch (Parse(message, max_operations, request)) {
+    case ParseOutcome::kOk:
+      return Validate(*request, max_operations);
+    case ParseOutcome::kTooMany:
+      return TooManyOperations();
+    case ParseOutcome::kTooDeep:
+      return {StatusCode::kInvalidArgument,
+              "etcdserver: transactions are nested too deeply: " + std::to_string(kMaxTxnDepth) +
+                  " levels are allowed"};
+    case ParseOutcome::kMalformed:
+      break;
+  }
+  return MalformedRequest();
+}
+
+bool IsSerializable(const TxnRequest& txn) {
+  bool any = false;
+  return AllSerializable(txn.success, &any) && AllSerializable(txn.failure, &any) && any;
 }
 
 }  // namespace cairn::etcd

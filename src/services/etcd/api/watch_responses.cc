@@ -7,9 +7,17 @@
 
 namespace cairn::etcd {
 
+// etcd writes the code too, and its client asks again if it finds an invalid token here.
+std::string CancelReasonOf(const Status& refusal) {
+  const char* const code = refusal.code() == StatusCode::kUnauthenticated    ? "Unauthenticated"
+                           : refusal.code() == StatusCode::kPermissionDenied ? "PermissionDenied"
+                                                                             : "InvalidArgument";
+  return std::string("rpc error: code = ") + code + " desc = " + refusal.message();
+}
+
 std::string WatchResponses::Encode(int64_t revision, const Plain& response) const {
   std::string bytes;
-  AppendHeader(member_.header(), revision, &bytes);
+  AppendHeader(header_(), revision, &bytes);
   ProtoWriter w(&bytes);
   w.Int64(2, response.watch_id);
   w.Bool(3, response.created);
@@ -23,7 +31,7 @@ std::span<const std::string_view> WatchResponses::Encode(const mvcc::WatchEvents
                                                          size_t begin, size_t end, bool more) {
   heads_.clear();
   head_ends_.clear();
-  AppendHeader(member_.header(), events.revision, &heads_);
+  AppendHeader(header_(), events.revision, &heads_);
   ProtoWriter w(&heads_);
   w.Int64(2, events.watch_id);
   w.Bool(7, more);

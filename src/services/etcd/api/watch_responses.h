@@ -2,19 +2,28 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "src/services/etcd/api/this_member.h"
+#include "src/services/etcd/state/answer.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 
 namespace cairn::etcd {
 
+// Reasons for refusing or ending a watch.
+inline constexpr std::string_view kTooManyWatches =
+    "etcdserver: all watches together take the memory that this member has for them";
+inline constexpr std::string_view kChangesTooLarge =
+    "etcdserver: the changes of one transaction are too large for one response; ask for fragments";
+std::string CancelReasonOf(const Status& refusal);
+
 class WatchResponses {
  public:
-  explicit WatchResponses(const ThisMember& member) : member_(member) {}
+  explicit WatchResponses(std::function<HeaderBase()> header) : header_(std::move(header)) {}
 
   // A response without events.
   struct Plain {
@@ -38,7 +47,7 @@ class WatchResponses {
   static size_t LargestEvent(const mvcc::WatchEvents& events);
 
  private:
-  const ThisMember& member_;
+  const std::function<HeaderBase()> header_;
   std::string heads_;  // everything except the events
   std::vector<size_t> head_ends_;
   std::vector<std::string_view> pieces_;

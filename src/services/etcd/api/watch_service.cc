@@ -24,11 +24,6 @@ constexpr size_t kJudgedWatches = 2000;
 // The memory for a watch, in addition to its key and the end of its range.
 constexpr size_t kWatchBytes = 128;
 
-constexpr std::string_view kTooMany =
-    "etcdserver: all watches together take the memory that this member has for them";
-constexpr std::string_view kTooLarge =
-    "etcdserver: the changes of one transaction are too large for one response; ask for fragments";
-
 mvcc::WatchSpec SpecOf(const WatchCreateRequest& request) {
   mvcc::WatchSpec spec;
   spec.keys = {request.key(), request.range_end()};
@@ -56,14 +51,6 @@ WatchCreateRequest RequestOf(const mvcc::WatchSpec& spec) {
   request.set_fragment(spec.fragment);
   request.set_progress_notify(spec.progress);
   return request;
-}
-
-// etcd writes the code too, and its client asks again if it finds an invalid token here.
-std::string ReasonOf(const Status& refusal) {
-  const char* const code = refusal.code() == StatusCode::kUnauthenticated    ? "Unauthenticated"
-                           : refusal.code() == StatusCode::kPermissionDenied ? "PermissionDenied"
-                                                                             : "InvalidArgument";
-  return std::string("rpc error: code = ") + code + " desc = " + refusal.message();
 }
 
 }  // namespace
@@ -103,7 +90,7 @@ class WatchService::Stream final : public http::StreamHandler,
       const Status may = MayCreate(request.create_request());
       if (may.ok()) return Create(request.create_request());
       if (!finally) return service().waiting_.Reconsider(number_, message);
-      Refuse(ReasonOf(may));
+      Refuse(CancelReasonOf(may));
     } else if (request.has_cancel_request()) {
       Cancel(request.cancel_request().watch_id());
     } else if (request.has_progress_request()) {
@@ -145,7 +132,7 @@ class WatchService::Stream final : public http::StreamHandler,
     for (const int64_t id : ids) {
       const mvcc::WatchWish wish = hub_.WishOf(id_, id);
       const Status may = callers.MayRead(caller_.Earlier(), {wish.key, wish.range_end});
-      if (!may.ok()) EndWatch(id, ReasonOf(may));
+      if (!may.ok()) EndWatch(id, CancelReasonOf(may));
       if (left_) break;
     }
     return ids.size();
@@ -173,7 +160,7 @@ class WatchService::Stream final : public http::StreamHandler,
   Result<int64_t> Add(const WatchCreateRequest& request) {
     const size_t bytes = kWatchBytes + request.key().size() + request.range_end().size();
     if (!service().TakeMemory(bytes))
-      return Status(StatusCode::kUnavailable, std::string(kTooMany));
+      return Status(StatusCode::kUnavailable, std::string(kTooManyWatches));
     Result<int64_t> id = hub_.Create(id_, SpecOf(request));
     if (!id.ok()) {
       service().GiveMemory(bytes);
@@ -232,7 +219,7 @@ class WatchService::Stream final : public http::StreamHandler,
     if (size > most && (!in_fragments || WatchResponses::LargestEvent(events) > most)) {
       const int64_t id = events.watch_id;
       if (hub_.Cancel(id_, id)) OnWatchOver();
-      Say({.watch_id = id, .canceled = true, .cancel_reason = kTooLarge});
+      Say({.watch_id = id, .canceled = true, .cancel_reason = kChangesTooLarge});
       return true;
     }
     if (!in_fragments) return output_.SendEvents(events);
@@ -328,7 +315,7 @@ WatchService::WatchService(Methods& methods, const Callers& callers, env::Execut
       failures_(failures),
       max_message_bytes_(max_message_bytes),
       limits_(limits),
-      responses_(member),
+      responses_([&member] { return member.header(); }),
       streams_(std::make_shared<Streams>(Streams{this})),
       leader_loss_(executor, member, limits.election_timeout,
                    [this] {

@@ -40,6 +40,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
                            const EtcdFrontEndOptions& options)
     : env_(env),
       host_(host),
+      http_(http),
       options_(options),
       budgets_(std::make_shared<Budgets>(options.api.limits)),
       router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
@@ -69,8 +70,23 @@ void EtcdFrontEnd::ExtendFirst(std::function<void(StoreApi&)> extend) {
 }
 
 void EtcdFrontEnd::ExtendAll(std::function<void(StoreApi&)> extend) {
-  for (auto& [id, api] : apis_) extend(api);
+  for (auto& [id, api] : apis_) {
+    if (!api.fronted()) extend(api);
+  }
   extensions_of_all_.push_back(std::move(extend));
+}
+
+void EtcdFrontEnd::AddFrontedKind(const std::string& kind, FrontedKind fronted) {
+  fronted_[kind] = std::move(fronted);
+  router_.AddFrontedKind(kind);
+  for (member::GroupMember* const group : host_.OpenGroups()) {
+    if (group->kind() == kind) OnOpened(*group);
+  }
+}
+
+void EtcdFrontEnd::RemoveFrontedKind(const std::string& kind) {
+  fronted_.erase(kind);
+  std::erase_if(apis_, [&](auto& each) { return each.second.group().kind() == kind; });
 }
 
 int64_t EtcdFrontEnd::QuotaOf(GroupId group) const {
@@ -101,6 +117,10 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
     around.copies = [this, &group] { return CopiesOf(group); };
     around.leaving = [this, id] { router_.OnLeaving(id); };
     around.may_begin = [this, &group] { return router_.MayBegin(group); };
+    if (const auto fronted = fronted_.find(group.kind()); fronted != fronted_.end()) {
+      around.elsewhere = fronted->second.elsewhere(group);
+      around.elsewhere.server = &http_;
+    }
     return around;
   }
   around.monitored.wal = [this] { return host_.wal().stats(); };
@@ -124,12 +144,13 @@ std::vector<membership::Member> EtcdFrontEnd::CopiesOf(member::GroupMember& grou
 }
 
 void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
-  if (!placement::HasEtcdApi(group.kind())) return;
+  if (!placement::HasEtcdApi(group.kind()) && !fronted_.contains(group.kind())) return;
   StoreApi& api =
       apis_
           .try_emplace(group.id(), group, logins_->For(group.directory(), RealmOf(group)),
                        SurroundingsOf(group))
           .first->second;
+  if (api.fronted()) return fronted_.at(group.kind()).extend(api);
   for (const auto& extend : extensions_of_all_) extend(api);
   if (group.id() != kFirstGroup) return;
   for (const auto& extend : extensions_) extend(api);
@@ -175,6 +196,7 @@ void EtcdFrontEnd::Stop(env::Time deadline, env::Task done) {
     for (auto& [id, api] : apis_) api.HandOver();
     if (router_.busy() && env_.executor.Now() < deadline) return Stop(deadline, std::move(then));
     for (auto& [id, api] : apis_) api.services().EndStreams();
+    for (const auto& [kind, fronted] : fronted_) fronted.end_streams();
     router_.EndStreams(EtcdError(Reason::kStopped));
     then();
   };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -56,6 +57,25 @@ class EtcdFrontEnd final : private member::GroupObserver {
   void ExtendFirst(std::function<void(StoreApi&)> extend);
   // The same for the API of every store.
   void ExtendAll(std::function<void(StoreApi&)> extend);
+
+  // A kind of store whose clients talk to another service first. That service gives the store's name
+  // to a site of its own, and passes calls on with StoreRouter::to_copies. The groups of the kind get
+  // a StoreApi, which no client reaches directly.
+  struct FrontedKind {
+    // KeysElsewhere::server is filled in here.
+    std::function<KeysElsewhere(member::GroupMember&)> elsewhere;
+    std::function<void(StoreApi&)> extend;
+    // Part of Stop.
+    std::function<void()> end_streams;
+  };
+  void AddFrontedKind(const std::string& kind, FrontedKind fronted);
+  // Ends the APIs of that kind. Call it before anything that they refer to is destroyed.
+  void RemoveFrontedKind(const std::string& kind);
+  StoreRouter& router() { return router_; }
+  http::Server& http() { return http_; }
+  const Limits& limits() const { return options_.api.limits; }
+  const std::shared_ptr<Budgets>& budgets() const { return budgets_; }
+
   // Like GroupMember::replica_observers, for the default store. They stay when it opens anew.
   mvcc::ObserverList<>& replica_observers() { return replica_observers_; }
   const DurationHistogram& syncs() const { return syncs_; }
@@ -84,12 +104,14 @@ class EtcdFrontEnd final : private member::GroupObserver {
 
   const env::Env env_;
   member::Host& host_;
+  http::Server& http_;
   const EtcdFrontEndOptions options_;
   std::unique_ptr<auth::Logins> logins_;
   const std::shared_ptr<Budgets> budgets_;
   DurationHistogram syncs_{ApiStats::kDiskBounds};
   std::vector<std::function<void(StoreApi&)>> extensions_, extensions_of_all_;
   mvcc::ObserverList<> replica_observers_;
+  std::map<std::string, FrontedKind> fronted_;
   StoreApis apis_;
   StoreRouter router_;
   const std::shared_ptr<frontend::SliceQueue> slices_;  // the gateway's

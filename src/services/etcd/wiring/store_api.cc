@@ -55,6 +55,7 @@ StoreApi::StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> logi
       leaving_(std::move(around.leaving)),
       may_begin_(std::move(around.may_begin)),
       election_timeout_(around.options.limits.election_timeout),
+      fronted_(around.elsewhere.server != nullptr),
       site_(around.sites, named() ? group.name() : ""),
       api_(PartsOf(around), around.options, around.monitored),
       settle_(group.env().executor, [this] { Settle(); }) {
@@ -97,6 +98,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .store_name = named() ? group_.name() : "",
       .copies = around.copies,
       .expects_leader = [this] { return named() && leader_due_ > group_.env().executor.Now(); },
+      .elsewhere = around.elsewhere,
   };
 }
 
@@ -119,7 +121,7 @@ void StoreApi::Review() {
     leader_due_ = group_.env().executor.Now() + election_timeout_;
   }
   // Until the first leader is known, calls take the detour, which makes the other members hurry.
-  site_.SetServing(serves_ && (had_leader_ || !named()));
+  site_.SetServing(serves_ && !awaits_leader() && !fronted_);
   if (served && !serves_) leaving_();
   if (!serves_) settle_.Request();
 }

@@ -33,6 +33,8 @@ class StoreApi {
     // The calls of a named store go to other members from now on.
     std::function<void()> leaving = [] {};
     std::function<void()> backup_sent = {};
+    // With these, its site never takes the store's name: see EtcdFrontEnd::AddFrontedKind.
+    KeysElsewhere elsewhere = {};
   };
 
   StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login, Surroundings around);
@@ -41,7 +43,7 @@ class StoreApi {
   // Ends the calls that are still open. No completion of the group may run afterwards.
   ~StoreApi();
 
-  member::GroupMember& group() { return group_; }
+  member::GroupMember& group() const { return group_; }
   EtcdApi& services() { return api_; }
   auth::Login& login() { return *login_; }
   http::Site& site() { return site_; }
@@ -52,6 +54,9 @@ class StoreApi {
   // Whether new calls should come to this copy. The default store has one on each member, so it
   // always takes them, if only to say what is wrong.
   bool serves() const { return serves_; }
+  // It serves, but calls wait until it knows its first leader.
+  bool awaits_leader() const { return serves_ && named() && !had_leader_; }
+  bool fronted() const { return fronted_; }
   // Call this when GroupMember::serves() or the map may have changed.
   void Review();
   // The process stops: a named store serves no more.
@@ -73,6 +78,7 @@ class StoreApi {
   const std::function<void()> replica_changed_, leaving_;
   const std::function<bool()> may_begin_;
   const env::Duration election_timeout_;
+  const bool fronted_;
   http::Site site_;
   EtcdApi api_;
   std::vector<std::shared_ptr<void>> kept_;

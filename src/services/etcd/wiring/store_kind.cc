@@ -27,8 +27,9 @@ void AddStoreKind(member::HostOptions& options) {
 }
 
 Machine& MachineOf(member::GroupMember& group) {
-  CHECK(placement::HasEtcdApi(group.kind()));
-  return static_cast<Machine&>(group.kind_applier());
+  auto* const machine = dynamic_cast<Machine*>(&group.kind_applier());
+  CHECK(machine != nullptr);
+  return *machine;
 }
 
 }  // namespace cairn::etcd

@@ -67,6 +67,7 @@ StoreRouter::StoreRouter(env::Executor& executor, member::Host& host, http::Serv
       relay_(executor, host.sender(), http.options(), *this),
       tokens_(executor, relay_, apis, self),
       detour_(executor, *this, {patience, http.options().connection_budget_bytes}),
+      to_copies_(executor, copy_guide_, {patience, http.options().connection_budget_bytes}),
       sites_(executor, http,
              {std::bind_front(&relay::Detour::Unary, &detour_),
               std::bind_front(&relay::Detour::Stream, &detour_),
@@ -95,18 +96,36 @@ StoreRouter::Started StoreRouter::Lead(const http::CallInfo& info, relay::Search
       search.group ? map.Find(*search.group) : map.Find(info.site);
   if (store == nullptr) return search.group ? NoSuchStore(info.site) : Inquire(info.site, search);
   if (!placement::HasEtcdApi(store->kind)) {
+    // The call came before the site that stands in front of this store.
+    if (http::Site* const front = sites_.Find(store->name)) return front->Take(info, receiver);
+    if (fronted_kinds_.contains(store->kind)) return NotNow();
     return Status(StatusCode::kFailedPrecondition,
                   "cairn: the store " + Quoted(info.site) + " is for clients of " + store->kind);
   }
-  search.group = store->group;
-  Started here = Take(store->group, info, receiver);
+  return LeadToCopy(*store, info, search, receiver);
+}
+
+StoreRouter::Started StoreRouter::CopyGuide::Lead(const http::CallInfo& info, relay::Search& search,
+                                                  http::FollowingReceiver* receiver) {
+  const placement::StoreMap& map = router_.host_.stores();
+  const placement::StoreRecord* const store =
+      search.group ? map.Find(*search.group) : map.Find(info.site);
+  if (store == nullptr) return NoSuchStore(info.site);
+  return router_.LeadToCopy(*store, info, search, receiver);
+}
+
+StoreRouter::Started StoreRouter::LeadToCopy(const placement::StoreRecord& store,
+                                             const http::CallInfo& info, relay::Search& search,
+                                             http::FollowingReceiver* receiver) {
+  search.group = store.group;
+  Started here = Take(store.group, info, receiver);
   if (!here.ok() || *here != nullptr) return here;
-  const bool opens = host_.StatusOf(store->group).stage == member::CopyStatus::Stage::kOpening;
-  StoreApi* const api = Find(store->group);
-  if ((opens && !store->moving()) || (api != nullptr && api->serves())) return NotNow();
-  search.member = Choose(*store, search.member);
+  const bool opens = host_.StatusOf(store.group).stage == member::CopyStatus::Stage::kOpening;
+  StoreApi* const api = Find(store.group);
+  if ((opens && !store.moving()) || (api != nullptr && api->serves())) return NotNow();
+  search.member = Choose(store, search.member);
   if (search.member == kNobody) return NotNow();
-  return relay_.Start(search.member, store->group, info, search.streaming, receiver);
+  return relay_.Start(search.member, store.group, info, search.streaming, receiver);
 }
 
 // This member may not have heard of a new store yet.
@@ -145,15 +164,17 @@ StoreRouter::Started StoreRouter::Take(GroupId group, const http::CallInfo& info
                                        http::FollowingReceiver* receiver) {
   StoreApi* const api = Find(group);
   const bool waits = api != nullptr
-                         ? api->serves() && !api->site().serving()
+                         ? api->awaits_leader()
                          : host_.StatusOf(group).stage == member::CopyStatus::Stage::kOpening;
   if (waits) host_.Hurry(group);
   if (api == nullptr) return NotNow();
-  if (!api->serves())
-    return IsLastResort(api->group()) ? api->site().Take(info, receiver) : NotNow();
+  if (!api->serves() && !IsLastResort(api->group())) return NotNow();
   // An old state might not know the caller, or what that user may read.
-  if (!info.resumed.empty() && !api->caught_up()) return NotNow();
-  return api->site().Take(info, receiver);
+  if (api->serves() && !info.resumed.empty() && !api->caught_up()) return NotNow();
+  if (!api->fronted()) return api->site().Take(info, receiver);
+  http::CallInfo named = info;
+  named.site = api->group().name();
+  return api->site().Take(named, receiver);
 }
 
 // Nobody can repair or readmit the only copy. It can still say what is wrong, or give a backup.
