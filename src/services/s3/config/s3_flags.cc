@@ -100,12 +100,13 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
   }
 }
 
-void ReadDisks(const FlagValues& values, Common* member, Reader* reader, S3Config* s3) {
+void ReadDisks(const FlagValues& values, bool needs_disk, Common* member, Reader* reader,
+               S3Config* s3) {
   for (const std::string& given : values.GetList("disk")) {
     std::string disk = env::NormalPath(given);
     if (std::ranges::count(s3->disks, disk) == 0) s3->disks.push_back(std::move(disk));
   }
-  if (s3->disks.empty() && !s3->listen.empty()) {
+  if (s3->disks.empty() && needs_disk) {
     s3->disks = {member->data_dir + ".objects"};
     member->warnings.push_back("--disk is not given, using " + Quoted(s3->disks.front()));
   }
@@ -168,11 +169,11 @@ void ReadDataPort(const FlagValues& values, Common* member, Reader* reader, S3Co
 
 FlagSet S3Flags() { return {kS3Flags, "S3 and the disks for its objects:"}; }
 
-Result<S3Config> ReadS3(const FlagValues& values, Common* member) {
+Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_disk) {
   Reader reader(values, &member->warnings);
   S3Config s3;
   ReadGateway(values, member, &reader, &s3);
-  ReadDisks(values, member, &reader, &s3);
+  ReadDisks(values, needs_disk || !s3.listen.empty(), member, &reader, &s3);
   ReadDataPort(values, member, &reader, &s3);
   s3.trash_time = reader.NotNegative("objects-trash-time");
   s3.repair_after = reader.NotNegative("repair-after");

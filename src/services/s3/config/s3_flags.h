@@ -28,7 +28,8 @@ struct S3Config {
 FlagSet S3Flags();
 
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
-Result<S3Config> ReadS3(const FlagValues& values, Common* member);
+// With `needs_disk`, the member gets the default disk even without a gateway.
+Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_disk = false);
 
 // InvalidArgument if the disk is in the data directory. Both paths are in the same form.
 Status CheckDiskPlace(const std::string& data_dir, const std::string& disk);

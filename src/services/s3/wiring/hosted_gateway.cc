@@ -8,11 +8,13 @@ namespace cairn::s3 {
 
 Result<std::unique_ptr<HostedGateway>> HostedGateway::Make(env::Loops& loops, member::Host& host,
                                                            HostedGatewayOptions options) {
-  options.node.writes = !options.listen.empty();
+  options.node.writes |= !options.listen.empty();
   auto node = objects::Node::Make(loops, host, options.node);
   if (!node.ok()) return node.status();
   auto made = std::make_unique<HostedGateway>(loops.env().executor, *std::move(node));
-  if (Status s = options.node.writes ? made->OpenGateway(options) : OkStatus(); !s.ok()) return s;
+  Status built = options.listen.empty() ? OkStatus() : made->OpenGateway(options);
+  if (built.ok() && options.before_start) built = options.before_start(*made->node_);
+  if (!built.ok()) return built;
   made->node_->Start();
   return made;
 }

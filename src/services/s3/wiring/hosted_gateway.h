@@ -14,11 +14,13 @@
 namespace cairn::s3 {
 
 struct HostedGatewayOptions {
-  objects::NodeOptions node{};         // `writes` is set from `listen`
+  objects::NodeOptions node{};         // `listen` also sets `writes`
   std::vector<env::Address> listen{};  // empty: the member has no gateway
   // Puts the gateway's TLS around the network of the data loop. Null: no TLS.
   std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
   GatewayOptions gateway{};
+  // Builds more on the node, just before its data loop starts. May be null.
+  std::function<Status(objects::Node&)> before_start{};
 };
 
 class HostedGateway {

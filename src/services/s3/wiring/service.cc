@@ -81,16 +81,26 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
 
 class RunningS3 final : public frontend::Running {
  public:
-  RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted, bool has_disks)
+  RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted, bool has_disks,
+            std::unique_ptr<Guest::Running> guest)
       : cluster_(process.host.group().cluster().id()),
         has_disks_(has_disks),
         hosted_(std::move(hosted)),
-        calls_(process.env.executor, process.host, hosted_->node()) {}
+        calls_(process.env.executor, process.host, hosted_->node()),
+        guest_(std::move(guest)) {}
+  ~RunningS3() override { hosted_->node().Stop(); }
 
+  void OnCarrierStarted(Running& carrier) override {
+    if (guest_) guest_->OnCarrierStarted(carrier);
+  }
   void Stop(env::Duration grace, env::Task done) override {
-    hosted_->Shutdown(grace, std::move(done));
+    if (!guest_) return hosted_->Shutdown(grace, std::move(done));
+    guest_->Stop(grace, [this, grace, done = std::move(done)]() mutable {
+      hosted_->Shutdown(grace, std::move(done));
+    });
   }
   void Describe(cairnpb::Vitals* vitals) const override {
+    if (guest_) guest_->Describe(vitals);
     if (hosted_->has_gateway()) AddGatewayRow(hosted_->stats(), vitals);
     if (member::GroupMember* files = hosted_->node().store())
       *vitals->mutable_objects() = ReportOf(files->store(), cluster_);
@@ -98,24 +108,37 @@ class RunningS3 final : public frontend::Running {
       vitals->add_unusable_disks(monitor::Printable(disk));
   }
   void AddMetrics(frontend::MetricsText* page) const override {
+    if (guest_) guest_->AddMetrics(page);
     if (hosted_->has_gateway()) AddGatewayMetrics(hosted_->stats(), page);
     if (has_disks_) AddPortMetrics(hosted_->node().counters(), page);
     if (member::GroupMember* files = hosted_->node().store())
       AddLedgerMetrics(ReportOf(files->store(), cluster_), page);
   }
-  std::vector<frontend::RootCall> RootCalls() override { return calls_.All(); }
+  std::vector<frontend::RootCall> RootCalls() override {
+    std::vector<frontend::RootCall> all = calls_.All();
+    if (!guest_) return all;
+    auto& resume = std::ranges::find(all, calls::kResume, &frontend::RootCall::path)->handler;
+    resume = [this, then = resume](std::string_view request, env::Time deadline,
+                                   const frontend::RootCall::Answer& answer) {
+      const Status allowed = guest_->MayResume();
+      allowed.ok() ? then(request, deadline, answer) : answer(allowed);
+    };
+    for (frontend::RootCall& call : guest_->RootCalls()) all.push_back(std::move(call));
+    return all;
+  }
 
  private:
   const ClusterId cluster_;
   const bool has_disks_;
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
+  const std::unique_ptr<Guest::Running> guest_;  // may be null
 };
 
 class S3Setup final : public frontend::Setup {
  public:
-  S3Setup(S3Config settings, std::vector<OwnPath> own_paths)
-      : config_(std::move(settings)), own_paths_(std::move(own_paths)) {}
+  S3Setup(S3Config settings, std::vector<OwnPath> own_paths, std::shared_ptr<const Guest> guest)
+      : config_(std::move(settings)), own_paths_(std::move(own_paths)), guest_(std::move(guest)) {}
 
   size_t weight() const override { return config_.disks.empty() ? 0 : 1; }
   bool needs_buffers() const override { return !config_.disks.empty(); }
@@ -123,6 +146,7 @@ class S3Setup final : public frontend::Setup {
   size_t largest_request() const override { return config_.disks.empty() ? 0 : 3 << 19; }
   void AddStoreKinds(member::HostOptions& options) const override {
     objects::AddStoreKind(options);
+    if (guest_) guest_->AddStoreKinds(options);
   }
   void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
     AddRisksOfObjects(report, risks);
@@ -137,26 +161,37 @@ class S3Setup final : public frontend::Setup {
     }
     HostedGatewayOptions options = OptionsOf(config_, process);
     options.gateway.own_paths = own_paths_;
+    std::unique_ptr<Guest::Running> guest;
+    if (guest_) {
+      options.node.writes = guest_->writes();
+      options.before_start = [&](objects::Node& node) {
+        auto started = guest_->Start(process, node, config_.trash_time);
+        if (started.ok()) guest = *std::move(started);
+        return started.status();
+      };
+    }
     auto hosted = HostedGateway::Make(process.loops, process.host, std::move(options));
     if (!hosted.ok()) return hosted.status();
-    return std::unique_ptr<frontend::Running>(
-        std::make_unique<RunningS3>(process, *std::move(hosted), !config_.disks.empty()));
+    return std::unique_ptr<frontend::Running>(std::make_unique<RunningS3>(
+        process, *std::move(hosted), !config_.disks.empty(), std::move(guest)));
   }
 
  private:
   const S3Config config_;
   const std::vector<OwnPath> own_paths_;
+  const std::shared_ptr<const Guest> guest_;  // may be null
 };
 
 }  // namespace
 
 Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues& values,
                                                    config::Common* member,
-                                                   std::vector<OwnPath> own_paths) {
-  auto settings = config::ReadS3(values, member);
+                                                   std::vector<OwnPath> own_paths,
+                                                   std::shared_ptr<const Guest> guest) {
+  auto settings = config::ReadS3(values, member, guest && guest->writes());
   if (!settings.ok()) return settings.status();
   return std::unique_ptr<frontend::Setup>(
-      std::make_unique<S3Setup>(*std::move(settings), std::move(own_paths)));
+      std::make_unique<S3Setup>(*std::move(settings), std::move(own_paths), std::move(guest)));
 }
 
 frontend::Service AsService() {

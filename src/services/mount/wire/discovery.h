@@ -1,0 +1,12 @@
+// The call with which `cairn mount` finds the gateways. It goes to etcd's port of any member, and
+// any user may make it.
+#pragma once
+
+namespace cairn::mount::wire {
+
+// The request is the name of a file system. The answer has the URLs of the mount ports, with commas,
+// and those of the asked member first. The messages of errors are for people. NotFound: there is no
+// such file system. FailedPrecondition: no member has --listen-mount-urls. Unavailable: ask another.
+inline constexpr char kGatewaysCall[] = "/cairnpb.Mount/Gateways";
+
+}  // namespace cairn::mount::wire
