@@ -14,6 +14,7 @@
 #include "src/cluster/leader/lease_duties.h"
 #include "src/cluster/leader/state_comparison.h"
 #include "src/cluster/member/cluster_duties.h"
+#include "src/cluster/member/gather.h"
 #include "src/cluster/member/group_scope.h"
 #include "src/cluster/member/group_state.h"
 #include "src/cluster/member/groups/mover.h"
@@ -87,6 +88,8 @@ class GroupMember final {
     leases_->SetLog(log);
     if (auto_compactor_) auto_compactor_->SetLog(log);
   }
+  // Set if this group stands for a store whose data is in other groups. Backups then use it.
+  Gather& gather() { return gather_; }
   const GroupOptions& options() const { return options_; }
 
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
@@ -139,6 +142,7 @@ class GroupMember final {
   bool serves_ = false;
   mvcc::ObserverList<> replica_observers_;
   std::map<command::QueryKind, replica::Replica::QueryHandler> query_handlers_;
+  Gather gather_;
   // Declared in order of creation; each uses only those above it.
   GroupScope scope_;
   const env::Env env_;

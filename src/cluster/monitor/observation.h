@@ -33,6 +33,8 @@ struct Observation {
     std::vector<NodeId> leaving = {};
     NodeId witness = kNobody;
     bool moving = false;
+    bool balanced = false;
+    GroupId owner = {};  // of a shard
   };
 
   env::Time now;

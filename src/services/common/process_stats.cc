@@ -74,4 +74,13 @@ ProcessStats ReadProcessStats() {
   return stats;
 }
 
+double ReadBusySeconds() {
+  rusage used{};
+  getrusage(RUSAGE_THREAD, &used);
+  double unused = 0, waited_ns = 0;  // not every kernel counts them
+  std::ifstream("/proc/thread-self/schedstat") >> unused >> waited_ns;
+  return static_cast<double>(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
+         static_cast<double>(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6 + waited_ns / 1e9;
+}
+
 }  // namespace cairn::frontend

@@ -18,5 +18,8 @@ struct ProcessStats {
 
 // Reads /proc and the resource limits. Takes some microseconds and does not block.
 ProcessStats ReadProcessStats();
+// The time in which the calling thread has run, or has waited for a processor. So it rises by one
+// each second while the thread is overloaded, also under a CPU quota.
+double ReadBusySeconds();
 
 }  // namespace cairn::frontend

@@ -65,6 +65,14 @@ Status TtlTooLarge() {
   return {StatusCode::kOutOfRange, Reason::kTtlTooLarge, "too large lease TTL"};
 }
 
+void AppendLease(const Lessor::Lease& lease, std::string* to) {
+  WireWriter w(to);
+  w.U8(kRecordVersion);
+  w.Varint(static_cast<uint64_t>(lease.ttl));
+  w.Varint(static_cast<uint64_t>(lease.remaining));
+  w.Varint(lease.granted.value);
+}
+
 }  // namespace
 
 Status LeaseNotFound() {
@@ -80,6 +88,12 @@ std::optional<LeaseRecord> DecodeLeaseRecord(std::string_view key, std::string_v
   }
   decoded.id = ReadId(key.substr(id_at));
   return decoded;
+}
+
+std::string RecordWithoutKeys(const Lessor::Lease& lease) {
+  std::string record;
+  AppendLease(lease, &record);
+  return record;
 }
 
 Lessor::Lessor(mvcc::Store& store) : store_(store) { store_.observers().lease = this; }
@@ -144,12 +158,8 @@ bool LeaseListing::Next(std::vector<int64_t>* ids) {
 void Lessor::EncodeRecord(int64_t id, const Entry& entry) {
   LeaseRecordKey(id, &record_key_);
   record_.clear();
-  WireWriter w(&record_);
-  w.U8(kRecordVersion);
-  w.Varint(static_cast<uint64_t>(entry.lease.ttl));
-  w.Varint(static_cast<uint64_t>(entry.lease.remaining));
-  w.Varint(entry.lease.granted.value);
-  w.Bytes(entry.keys.packed());
+  AppendLease(entry.lease, &record_);
+  record_ += entry.keys.packed();
 }
 
 Status Lessor::Grant(mvcc::WriteTxn& txn, int64_t id, int64_t ttl) {

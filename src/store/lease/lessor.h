@@ -218,5 +218,7 @@ struct LeaseRecord {
 };
 // Nothing: it is damaged.
 std::optional<LeaseRecord> DecodeLeaseRecord(std::string_view key, std::string_view record);
+// The record of this lease if it held no keys.
+std::string RecordWithoutKeys(const Lessor::Lease& lease);
 
 }  // namespace cairn::lease

@@ -89,6 +89,10 @@ void StoreAdmin::Remove(std::string name, env::Time deadline, Done done) {
          [](const StoreRecord& store) { return MapCommand(placement::Remove{store.group}); });
 }
 
+void StoreAdmin::Remove(GroupId group, env::Time deadline, Done done) {
+  Submit(deadline, std::move(done), [group] { return MapCommand(placement::Remove{group}); });
+}
+
 void StoreAdmin::Move(std::string name, Where where, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done),
          [this, where = std::move(where)](const StoreRecord& store) {

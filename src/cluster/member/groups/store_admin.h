@@ -56,6 +56,8 @@ class StoreAdmin {
   void Create(NewStore store, env::Time deadline, Done done);
   // Each member deletes its copy when it learns of this. A root takes its shards with it.
   void Remove(std::string name, env::Time deadline, Done done);
+  // For callers that mean exactly this group. A name may be given to another store meanwhile.
+  void Remove(GroupId group, env::Time deadline, Done done);
   // Begins a move, or gives a running one another goal. It has ended when the record is no longer
   // moving().
   void Move(std::string name, Where where, env::Time deadline, Done done);

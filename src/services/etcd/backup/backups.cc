@@ -88,6 +88,7 @@ Backup::Backup(env::Executor& executor, mvcc::Store& store, const Source& source
       store_(store),
       folder_(std::move(folder)),
       removed_(std::move(removed)),
+      gather_(source.gather),
       stream_(std::make_unique<Stream>(source, folder_, stop_)),
       worker_(executor.NewWorker("backup", env::Priority::kOrdinary)) {}
 
@@ -100,6 +101,10 @@ void Backup::Next(Done done) {
   done_ = std::move(done);
   if (state_ != State::kNew) return Read();
   state_ = State::kLinking;
+  if (gather_ != nullptr && *gather_) {
+    gathering_ = (*gather_)(folder_, [this](const Status& made) { OnLinked(made); });
+    return;
+  }
   store_.Checkpoint(folder_, "", [weak = weak_from_this()](const auto& made) {
     if (const auto backup = weak.lock()) backup->OnLinked(made.status());
   });
@@ -139,9 +144,10 @@ void Backup::Read() {
 
 void Backup::End() {
   done_ = nullptr;
-  if (state_ == State::kLinking) {
+  if (state_ == State::kLinking && gathering_ == nullptr) {
     state_ = State::kUnwanted;
-  } else if (state_ == State::kNew || state_ == State::kReading) {
+  } else if (state_ != State::kUnwanted && state_ != State::kRemoving) {
+    gathering_.reset();
     Remove();
   }
 }

@@ -23,6 +23,7 @@
 #include <utility>
 
 #include "src/base/status.h"
+#include "src/cluster/member/gather.h"
 #include "src/env/executor.h"
 #include "src/env/file.h"
 #include "src/store/mvcc/files/sorted_files.h"
@@ -57,6 +58,8 @@ struct Source {
   std::function<std::string()> left_out = {};
   // Empty: the backups are etcd databases.
   std::function<std::unique_ptr<Content>(std::unique_ptr<mvcc::SortedFiles>)> content = {};
+  // If it points to a function, that makes the folder, and not the store.
+  const member::Gather* gather = nullptr;
 };
 
 struct Piece {
@@ -81,6 +84,8 @@ class Backup : public std::enable_shared_from_this<Backup> {
   void Next(Done done);
   // The reader needs no more. The folder is removed in the background, and then this object.
   void End();
+  // Rises while Source::gather works.
+  uint64_t gathered_bytes() const { return gathering_ ? gathering_->bytes() : 0; }
 
  private:
   class Stream;  // used on the worker only
@@ -99,6 +104,8 @@ class Backup : public std::enable_shared_from_this<Backup> {
   mvcc::Store& store_;
   const std::string folder_;
   const std::function<void()> removed_;
+  const member::Gather* const gather_;
+  std::unique_ptr<member::Gathering> gathering_;
   State state_ = State::kNew;
   Done done_;
   int64_t revision_ = 0;  // the store's, after the last step of the plan

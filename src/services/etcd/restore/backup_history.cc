@@ -108,23 +108,34 @@ History::History(mvcc::SortedFiles& files, uint64_t memory, uint64_t seed)
 History::~History() = default;
 
 Status History::Load(const bolt::Reader& database, int64_t compacted_revision) {
-  Writer writer(files_, {LoadWindowBytes(memory_), seed_}, compacted_revision, /*last=*/0);
+  Begin(compacted_revision);
   const auto add = [&](std::string_view key, std::string_view value) {
     // `etcdutl snapshot restore --bump-revision` leaves a revision without a change.
     const auto revision = backup::DecodeRevision(key);
-    if (revision && value.empty()) return writer.Pass(revision->main);
+    if (revision && value.empty()) return writer_->Pass(revision->main);
     const std::optional<mvcc::Change> change = backup::DecodeChange(key, value);
-    return change ? writer.Add(*change) : Damaged();
+    return change ? AddOld(*change) : Damaged();
   };
   const Result<bool> found = database.Visit(backup::kKeyBucket, add);
   if (!found.ok()) return found.status();
   if (!*found) return Status(StatusCode::kDataLoss, "it has no bucket `key`");
-  if (Status s = writer.Flush(); !s.ok()) return s;
-
   // The newest changes may be deletions that are compacted.
-  point_.revision = std::max({point_.revision, writer.last(), compacted_revision});
+  return EndOld(compacted_revision);
+}
+
+void History::Begin(int64_t compacted_revision) {
+  point_.compacted_revision = compacted_revision;
+  writer_ = std::make_unique<Writer>(files_, Writer::Options{LoadWindowBytes(memory_), seed_},
+                                     compacted_revision, /*last=*/0);
+}
+
+Status History::AddOld(const mvcc::Change& change) { return writer_->Add(change); }
+
+Status History::EndOld(int64_t revision) {
+  if (Status s = writer_->Flush(); !s.ok()) return s;
+  point_.revision = std::max({point_.revision, writer_->last(), revision});
   writer_ = std::make_unique<Writer>(files_, Writer::Options{kLateWindowBytes, seed_},
-                                     compacted_revision, point_.revision);
+                                     point_.compacted_revision, point_.revision);
   return CountKeys();
 }
 

@@ -18,7 +18,7 @@
 
 namespace cairn::etcd::restore {
 
-// Call Load, then Add for any later changes, then Finish. DataLoss: the database or a change is
+// Call Load (or Begin, AddOld and EndOld), then Add for any later changes, then Finish. DataLoss: the database or a change is
 // damaged. After an error the files are of no use.
 class History {
  public:
@@ -30,6 +30,10 @@ class History {
   ~History();
 
   Status Load(const bolt::Reader& database, int64_t compacted_revision);
+  // The same for versions from elsewhere, in the order of their revisions and up to `revision`.
+  void Begin(int64_t compacted_revision);
+  Status AddOld(const mvcc::Change& change);
+  Status EndOld(int64_t revision);
   // Takes the changes that follow the database, without a gap.
   Status Add(const mvcc::Change& change);
   // Completes the files, with a durable point before the first entry. Its time does not depend on
