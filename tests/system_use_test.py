@@ -61,6 +61,7 @@ SYSTEM_ALLOWED = {
     "src/services/common/process_stats.cc":
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),
+    "src/services/s3/link/append_command.cc": ({"poll.h", "unistd.h"}, "reads the command's stdin"),
     "src/services/jobs/sandbox/bubblewrap.cc":
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),

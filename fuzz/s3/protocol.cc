@@ -1,10 +1,13 @@
 // The targets for S3. s3_request reads a request as text. s3_chunks reads the form and the size of
-// pieces, and then a body. s3_xml reads a document.
+// pieces, and then a body. s3_xml reads a document. s3_form reads the size of pieces, and then a
+// form with the boundary "b". Its field `json` is taken for the policy.
 #include <array>
 
 #include "fuzz/target.h"
 #include "src/base/check.h"
 #include "src/services/s3/protocol/dispatch.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/form.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/ranges.h"
 #include "src/services/s3/protocol/test_message.h"
@@ -120,7 +123,38 @@ std::vector<std::string> XmlSeeds() {
           "<!DOCTYPE a [<!ENTITY b 'c'>]><s:Delete xmlns:s='u'><![CDATA[&]]>&b;</s:Delete>"};
 }
 
-const bool kAdded = fuzz::AddTarget("s3_request", {ReadRequest, RequestSeeds}) &&
+// Nothing if it is refused or incomplete.
+std::optional<std::string> FileOfForm(std::string_view body, size_t piece_bytes) {
+  FormDecoder decoder("b");
+  std::string file;
+  for (size_t at = 0; at < body.size(); at += piece_bytes) {
+    std::string_view piece = body.substr(at, piece_bytes);
+    if (!decoder.at_file() && decoder.FeedFields(std::exchange(piece, {}))) break;
+    if (!decoder.at_file() || !decoder.FeedFile(piece, [&](auto bytes) { file += bytes; }))
+      continue;
+    NamedValues fields = decoder.TakeFields();
+    fields.emplace_back("policy", Base64(FindValue(fields, "json").value_or("")));
+    SizeRange sizes;
+    CheckError(CheckFormPolicy(fields, 0, &sizes), "");
+    return file;
+  }
+  return std::nullopt;
+}
+
+void ReadForm(std::string_view input) {
+  const size_t piece_bytes = fuzz::TakeByte(input) + 1;
+  CHECK(FileOfForm(input, piece_bytes) == FileOfForm(input, input.size()));
+}
+
+std::vector<std::string> FormSeeds() {
+  const std::string part = "\r\n--b\r\nContent-Disposition: form-data; name=";
+  return {fuzz::WithByte(2, part + "json\r\n\r\n" + R"({"expiration": "2026-01-02T03:04:05Z",
+      "conditions": [{"a": ""}, ["starts-with", "$json", ""], ["content-length-range", 1, 9]]})" +
+                                part + "\"file\"; filename=\"a\"\r\n\r\none\r\n-\r\n--b--")};
+}
+
+const bool kAdded = fuzz::AddTarget("s3_form", {ReadForm, FormSeeds}) &&
+                    fuzz::AddTarget("s3_request", {ReadRequest, RequestSeeds}) &&
                     fuzz::AddTarget("s3_chunks", {ReadChunks, ChunksSeeds}) &&
                     fuzz::AddTarget("s3_xml", {ReadXml, XmlSeeds});
 

@@ -61,7 +61,7 @@ std::optional<Records> ReadRecords(mvcc::Store& store, ClusterId cluster) {
                            reference.length()});
     } else if (kv.key.starts_with("Lp")) {
       pages.emplace(number, Parsed<pb::SlicePage>(kv.value));
-    } else if (kv.key[9] == 'o') {
+    } else if (kv.key[9] == 'o' || kv.key[9] == 'v') {
       lists.push_back(Parsed<catalogpb::ObjectRecord>(kv.value).list());
     } else if (kv.key[9] == 'p') {
       lists.push_back(Parsed<catalogpb::Part>(kv.value).list());

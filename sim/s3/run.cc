@@ -4,6 +4,8 @@
 #include <functional>
 
 #include "sim/s3/client.h"
+#include "sim/s3/historian.h"
+#include "sim/s3/producer.h"
 #include "src/env/sim/loops.h"
 #include "src/objects/catalog/commands.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
@@ -26,7 +28,8 @@ class S3Run : public StoreRun {
       : StoreRun(options, settings.store,
                  {"appends", "backups", "completed uploads", "conditional puts", "copies",
                   "damaged copies", "emptied disks", "further pages", "gets", "hangs", "holes",
-                  "repairs"}),
+                  "repairs", "records", "repeated records", "versions", "removed versions",
+                  "expired objects"}),
         settings_(settings) {
     Extend({}, std::bind_front(&S3Run::Serve, this));
   }
@@ -46,6 +49,7 @@ class S3Run : public StoreRun {
     env::sim::SimLoops loops(process);
     s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {GatewayOf(i)}};
     options.gateway.pin_after = settings_.store.trash_time / 2;
+    options.gateway.lifecycle_day = milliseconds(300);
     return *s3::HostedGateway::Make(loops, host, std::move(options));
   }
 
@@ -63,12 +67,25 @@ class S3Run : public StoreRun {
         client.emplace(process, setting).Work();
       });
     }
+    AddErrand<Producer>("p0");
+    settings_.versions ? AddErrand<Historian>("h") : AddErrand<Producer>("p1");
     nemesis_.Start();
     Until(options_.safety_phase, [this](const Records& records) {
       Disturb(records);
       return false;
     });
     return violations_.empty();
+  }
+
+  template <class Kind>
+  void AddErrand(const std::string& name) {
+    std::unique_ptr<Errand>& errand = errands_.emplace_back();
+    world_.AddHost(name).Start([this, name, &errand](env::sim::Process& process) {
+      process.OnDeath([&errand] { errand.reset(); });
+      errand =
+          std::make_unique<Kind>(process, Errand::Setting{name, options_, violations_, counts_});
+      errand->Next();
+    });
   }
 
   // Faults beyond those of the nemesis.
@@ -114,8 +131,10 @@ class S3Run : public StoreRun {
   bool ProgressPhase() {
     nemesis_.Heal();
     for (std::optional<Client>& client : clients_) client->Stop();
+    for (const std::unique_ptr<Errand>& errand : errands_) errand->Stop();
     const auto idle = [this](const Records&) {
-      return std::ranges::all_of(clients_, [](const auto& client) { return client->idle(); });
+      return std::ranges::all_of(clients_, [](const auto& client) { return client->idle(); }) &&
+             std::ranges::all_of(errands_, [](const auto& errand) { return errand->idle(); });
     };
     if (!Until(Patience(), idle)) return Stalls("liveness", "a client does not come to an end");
     Client& surveyor = *clients_.front();
@@ -126,6 +145,7 @@ class S3Run : public StoreRun {
   const Settings settings_;
   KeyHistory history_;
   std::deque<std::optional<Client>> clients_;
+  std::deque<std::unique_ptr<Errand>> errands_;
   env::Time next_hang_{};
 };
 

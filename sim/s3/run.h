@@ -12,7 +12,8 @@ struct Settings {
   StoreSettings store;
   bool damage;  // to single copies
   bool emptied_disk;
-  bool backup;  // for a while, a backup or a freeze keeps the trash
+  bool backup;    // for a while, a backup or a freeze keeps the trash
+  bool versions;  // a Historian takes the place of the second Producer
   // A loop of the gateway's member hangs amid changes of this kind. Empty: of none.
   std::string_view hang_in;
 };

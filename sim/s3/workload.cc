@@ -16,11 +16,16 @@ constexpr base::MutationInfo kMutations[] = {
     {"objects-commit-after-release", "a session names bytes of an extent that it no longer holds"},
     {"objects-copy-not-checked", "a copy names bytes that have left the trash"},
     {"objects-delete-hits-newer-copy", "an order to delete a copy also hits its successor"},
+    {"objects-expiry-not-judged-again",
+     "a lifecycle rule deletes an object that has been replaced"},
     {"objects-folder-not-synced", "an append is acknowledged before its file's name is durable"},
     {"objects-free-while-held", "the collector frees blocks of an extent that a session holds"},
     {"objects-list-repeats-prefix", "the next page of a list repeats a common prefix"},
     {"objects-other-owner-ignored", "an extent is freed when one of its owners drops it"},
+    {"objects-record-appended-again", "a repeated record is appended a second time"},
     {"objects-repair-not-synced", "a repaired copy counts before it is durable"},
+    {"objects-version-loses-bytes", "an object gives up its bytes although it stays as a version"},
+    {"objects-version-not-promoted", "no version becomes the latest when the latest is removed"},
 };
 
 Settings SettingsOf(const RunOptions& options) {
@@ -29,6 +34,7 @@ Settings SettingsOf(const RunOptions& options) {
           .damage = random.Chance(0.6),
           .emptied_disk = random.Chance(0.5),
           .backup = random.Chance(0.5),
+          .versions = random.Chance(0.5),
           .hang_in = OneOf<std::string_view>(random, {"", "", "puts", "copies"})};
 }
 
@@ -44,11 +50,12 @@ void Adapt(RunOptions* o) {
 std::string Describe(const RunOptions& options) {
   const Settings s = SettingsOf(options);
   const env::Duration ms = env::milliseconds(1);
-  return fmt::format("trash {} ms, repair after {} ms, seal after {} ms, {} MiB{}{}{}{}{}",
+  return fmt::format("trash {} ms, repair after {} ms, seal after {} ms, {} MiB{}{}{}{}{}{}",
                      s.store.trash_time / ms, s.store.repair_after / ms, s.store.seal_after / ms,
                      s.store.memory_bytes >> 20, s.damage ? ", damaged copies" : "",
                      s.emptied_disk ? ", an emptied disk" : "", s.backup ? ", a backup" : "",
-                     s.hang_in.empty() ? "" : ", hangs in ", s.hang_in);
+                     s.versions ? ", versions" : "", s.hang_in.empty() ? "" : ", hangs in ",
+                     s.hang_in);
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {

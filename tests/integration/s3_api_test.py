@@ -70,15 +70,13 @@ class Buckets(S3Case):
     def test_what_is_not_served_never_seems_to_succeed(self):
         path = self.path("k")
         self.s3.put(path, b"old").ok()
-        for name in ("versioning", "lifecycle", "cors", "tagging", "policy", "encryption", "replication", "website"):
+        for name in ("policy", "encryption", "replication", "website"):
             self.expect("501 NotImplemented", self.s3.put(self.bucket, b"<a/>", query={name: ""}), name)
-        for name in ("tagging", "retention", "legal-hold"):
+        for name in ("retention", "legal-hold"):
             self.expect("501 NotImplemented", self.s3.put(path, b"<a/>", query={name: ""}), name)
-        self.expect("501 NotImplemented", self.s3.delete(path, query={"tagging": ""}))
         for name, value, outcome in (("x-amz-server-side-encryption", "AES256", "501 NotImplemented"),
                                      ("x-amz-object-lock-mode", "COMPLIANCE", "501 NotImplemented"),
-                                     ("x-amz-tagging", "a=b", "501 NotImplemented"),
-                                     ("x-cairn-append", "true", "501 NotImplemented"),
+                                     ("x-cairn-other", "true", "501 NotImplemented"),
                                      ("x-amz-acl", "public-read", "400 AccessControlListNotSupported"),
                                      ("x-amz-storage-class", "GLACIER", "400 InvalidStorageClass"),
                                      ("x-amz-expected-bucket-owner", "123456789012", "403 AccessDenied")):

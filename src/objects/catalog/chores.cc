@@ -7,19 +7,20 @@
 #include <vector>
 
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
 namespace {
 
-constexpr int64_t kCompletionMillis = int64_t{24} * 3600 * 1000;
+constexpr int64_t kProducerMillis = 7 * kDayMillis;
 constexpr size_t kSweptRecords = 256;  // in one entry
 constexpr size_t kSeekCost = 8;        // counts as this many records
 
 // A chore that a wrong clock has put far ahead must not hold up those behind it.
 bool IsDue(const catalogpb::Chore& chore, int64_t now) {
-  return chore.due() <= now || chore.due() - now > 2 * kCompletionMillis;
+  return chore.due() <= now || chore.due() - now > 2 * kDayMillis;
 }
 
 bool FindFirst(CatalogRecords& records, catalog_keys::Queue queue,
@@ -75,6 +76,16 @@ size_t DropSome(mvcc::Store& store, CatalogRecords& records, Ledger& ledger,
   return found->size();
 }
 
+void Forget(CatalogRecords& records, const catalogpb::Chore& chore, int64_t now) {
+  if (chore.has_forget_completion()) {
+    return records.Delete(catalog_keys::Completion(chore.bucket(), chore.forget_completion()));
+  }
+  catalogpb::Producer producer;
+  if (!records.Find(chore.forget_producer(), &producer)) return;
+  if (now - producer.time() >= kProducerMillis) return records.Delete(chore.forget_producer());
+  ForgetProducerLater(records, chore.forget_producer(), now);
+}
+
 }  // namespace
 
 void DropPartsLater(CatalogRecords& records, uint64_t bucket, const catalogpb::Upload& upload,
@@ -91,7 +102,15 @@ void ForgetCompletionLater(CatalogRecords& records, uint64_t bucket, uint64_t up
   catalogpb::Chore chore;
   chore.set_bucket(bucket);
   chore.set_forget_completion(upload);
-  chore.set_due(now + kCompletionMillis);
+  chore.set_due(now + kDayMillis);
+  records.AddChore(catalog_keys::Queue::kLater, chore);
+}
+
+// All chores of this queue wait equally long, so a producer is looked at once a day.
+void ForgetProducerLater(CatalogRecords& records, const std::string& key, int64_t now) {
+  catalogpb::Chore chore;
+  chore.set_forget_producer(key);
+  chore.set_due(now + kDayMillis);
   records.AddChore(catalog_keys::Queue::kLater, chore);
 }
 
@@ -121,7 +140,7 @@ void DoChores(mvcc::Store& store, CatalogRecords& records, Ledger& ledger, int64
   }
   while (spent++ < kSweptRecords &&
          FindFirst(records, Queue::kLater, state.chores_later(), &chore) && IsDue(chore, now)) {
-    records.Delete(catalog_keys::Completion(chore.bucket(), chore.forget_completion()));
+    Forget(records, chore, now);
     PopFirst(records, Queue::kLater, state.mutable_chores_later());
   }
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "proto/cairn/objects.pb.h"
 #include "src/store/mvcc/store.h"
@@ -16,6 +17,8 @@ class Ledger;
 void DropPartsLater(CatalogRecords& records, uint64_t bucket, const catalogpb::Upload& upload,
                     bool completed);
 void ForgetCompletionLater(CatalogRecords& records, uint64_t bucket, uint64_t upload, int64_t now);
+// `key` is that of its record. It goes after a week without a record.
+void ForgetProducerLater(CatalogRecords& records, const std::string& key, int64_t now);
 
 // Whether a Sweep with this time would do something. Outside of entries.
 bool HasChores(mvcc::Store& store, int64_t now);

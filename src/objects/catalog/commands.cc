@@ -57,9 +57,21 @@ bool IsStage(const catalogpb::Body& body) {
 
 bool IsPut(const catalogpb::Put& put) {
   // Copying a range may fail halfway, and an object's list cannot be shortened again.
-  if (put.has_append_at() && (put.body().has_draft() || !put.body().shared().empty())) return false;
-  return IsBody(put.body(), put.append_at() == 0 ? kMaxInlineBytes : 0) && HasShortHashes(put) &&
-         AreHeaders(put.headers());
+  const bool appends = put.has_append_at() || put.has_record();
+  if (appends && (put.body().has_draft() || !put.body().shared().empty())) return false;
+  const catalogpb::Record& record = put.record();
+  if (record.producer().size() > kMaxNameBytes ||
+      record.producer().empty() != (record.sequence() == 0) ||
+      (put.has_append_at() && put.has_record())) {
+    return false;
+  }
+  return IsBody(put.body(), put.append_at() == 0 && !put.has_record() ? kMaxInlineBytes : 0) &&
+         HasShortHashes(put) && AreHeaders(put.headers()) && AreHeaders(put.tags());
+}
+
+bool IsExpire(const catalogpb::Expire& expire) {
+  return expire.day() > 0 && expire.day() <= kDayMillis &&
+         expire.targets_size() <= kMaxDeleteTargets && expire.next().size() <= 3 * kMaxKeyBytes;
 }
 
 bool IsComplete(const catalogpb::Complete& complete) {
@@ -104,7 +116,8 @@ size_t WeightOf(const Write& write) {
   const catalogpb::Body* body = BodyOf(write);
   const uint64_t items = body != nullptr
                              ? SlicesOf(*body)
-                             : static_cast<uint64_t>(write.delete_objects().targets_size());
+                             : static_cast<uint64_t>(write.delete_objects().targets_size() +
+                                                     write.expire().targets_size());
   return std::min<uint64_t>(1 + items, kMaxBatchWeight);
 }
 
@@ -119,13 +132,25 @@ bool IsWellFormed(const Write& write) {
     case Write::kCreateBucket:
     case Write::kDeleteBucket:
       return IsName(write.bucket());
+    case Write::kExpire:
+      return IsName(write.bucket()) && IsExpire(write.expire());
+    case Write::kSetVersioning:
+      return IsName(write.bucket()) && (write.set_versioning() == catalogpb::ENABLED ||
+                                        write.set_versioning() == catalogpb::SUSPENDED);
+    case Write::kSetSetting:
+      return IsName(write.bucket()) &&
+             catalogpb::Setting::Kind_IsValid(write.set_setting().kind()) &&
+             write.set_setting().ByteSizeLong() <= kMaxSettingBytes;
+    case Write::kSetTags:
+      return names_object && AreHeaders(write.set_tags().tags());
     case Write::kPut:
       return names_object && IsPut(write.put());
     case Write::kDeleteObjects:
       return IsName(write.bucket()) && write.delete_objects().targets_size() <= kMaxDeleteTargets;
     case Write::kCreateUpload:
       return names_object && write.create_upload().checksum().value().empty() &&
-             AreHeaders(write.create_upload().headers());
+             AreHeaders(write.create_upload().headers()) &&
+             AreHeaders(write.create_upload().tags());
     case Write::kPutPart:
       return names_object && write.put_part().number() >= 1 &&
              write.put_part().number() <= kMaxParts && IsBody(write.put_part().body(), 0) &&

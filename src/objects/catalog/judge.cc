@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "src/base/checksum.h"
+#include "src/base/mutation.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/versions.h"
 
 namespace cairn::objects {
 namespace {
@@ -62,6 +65,18 @@ bool Judge::FindObject(std::string_view key) {
   return exists;
 }
 
+bool Judge::FindVersion(std::string_view key, std::optional<uint64_t> version) {
+  FindObject(key);
+  if (!version || (exists && VersionOf(object.object()) == *version)) return exists;
+  catalogpb::History history;
+  if (*version == 0) records_.Find(catalog_keys::History(bucket.id(), key), &history);
+  object_key =
+      catalog_keys::Version(bucket.id(), key, *version != 0 ? *version : history.null_version());
+  exists = records_.Find(object_key, &object) && VersionOf(object.object()) == *version;
+  if (!exists) object.Clear();
+  return exists;
+}
+
 bool Judge::FindUpload(std::string_view key, uint64_t id) {
   return records_.Find(catalog_keys::Upload(bucket.id(), key, id), &upload);
 }
@@ -92,12 +107,34 @@ catalogpb::Outcome Judge::Put(const catalogpb::Write& write, uint64_t size) {
   const catalogpb::Put& put = write.put();
   catalogpb::Outcome outcome = Enter(write.bucket(), write.key(), Use::kWrite);
   if (outcome != catalogpb::OK) return outcome;
+  if (!put.record().producer().empty()) {
+    outcome = Sequence(write);
+    if (outcome != catalogpb::OK || repeated != nullptr) return outcome;
+  }
+  const bool appends = put.has_append_at() || put.has_record();
+  if (appends && bucket.versioning() != catalogpb::UNVERSIONED) return catalogpb::VERSIONED;
   FindObject(write.key());
   outcome = Replace(put.conditions(),
                     put.has_append_at() ? std::optional(put.append_at()) : std::nullopt);
   if (outcome != catalogpb::OK) return outcome;
-  if (size > kMaxObjectBytes - put.append_at()) return catalogpb::MALFORMED;
-  return Quota(size, put.has_append_at() ? 0 : object.object().size());
+  const uint64_t present = object.object().size();
+  if (size > kMaxObjectBytes - (appends ? present : 0)) return catalogpb::MALFORMED;
+  return Quota(size, appends || Survives(object.object(), bucket) ? 0 : present);
+}
+
+// A producer outlives the object, so its numbers go on after a log is rotated.
+catalogpb::Outcome Judge::Sequence(const catalogpb::Write& write) {
+  const catalogpb::Record& record = write.put().record();
+  records_.Find(catalog_keys::Producer(bucket.id(), write.key(), record.producer()), &producer);
+  if (record.sequence() == producer.sequence() + 1) return catalogpb::OK;
+  if (record.sequence() > producer.sequence()) return catalogpb::WRONG_SEQUENCE;
+  if (MUTATION("objects-record-appended-again")) return catalogpb::OK;
+  const uint64_t back = producer.sequence() - record.sequence();
+  if (back >= static_cast<uint64_t>(producer.last_size())) return catalogpb::WRONG_SEQUENCE;
+  repeated = &producer.last(producer.last_size() - 1 - static_cast<int>(back));
+  // A check comes before the body, and so has no ETag.
+  const bool same = write.put().etag().empty() || repeated->hash() == Checksum(write.put().etag());
+  return same ? catalogpb::OK : catalogpb::WRONG_SEQUENCE;
 }
 
 catalogpb::Outcome Judge::PutPart(const catalogpb::Write& write, uint64_t size) {

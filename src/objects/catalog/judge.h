@@ -18,6 +18,12 @@ using GrantScope = std::optional<std::string_view>;
 // It does not look at the bucket's owner, nor at `read_only`.
 bool IsGranted(const catalogpb::AccessKey& key, std::string_view bucket, GrantScope scope);
 
+// The field `version` of a message, which may be missing.
+template <class Message>
+std::optional<uint64_t> VersionIn(const Message& message) {
+  return message.has_version() ? std::optional(message.version()) : std::nullopt;
+}
+
 class Judge {
  public:
   enum class Use : uint8_t { kRead, kWrite };
@@ -32,6 +38,8 @@ class Judge {
   catalogpb::Outcome Enter(std::string_view bucket_name, GrantScope scope, Use use);
   // After Enter. These set `object` and `upload`.
   bool FindObject(std::string_view key);
+  // Also an older version or a delete marker. Without a `version`, the same as FindObject.
+  bool FindVersion(std::string_view key, std::optional<uint64_t> version);
   bool FindUpload(std::string_view key, uint64_t id);
 
   // Each of these begins with Enter. `size` is that of the body.
@@ -50,8 +58,12 @@ class Judge {
   catalogpb::ObjectRecord object;
   catalogpb::Upload upload;
   catalogpb::Part part;  // that PutPart replaces
+  catalogpb::Producer producer;
+  // Put: the record is in the object already. It points into `producer`.
+  const catalogpb::Producer::Appended* repeated = nullptr;
 
  private:
+  catalogpb::Outcome Sequence(const catalogpb::Write& write);
   catalogpb::Outcome Quota(uint64_t added, uint64_t freed) const;
 
   CatalogRecords& records_;

@@ -16,6 +16,22 @@ std::string InBucket(uint64_t bucket, char kind, size_t more_bytes) {
   return key;
 }
 
+// Each 00 becomes 00 FF, and 00 00 ends the key. So whatever follows does not change the order.
+std::string Escaped(uint64_t bucket, char kind, std::string_view prefix) {
+  std::string record = InBucket(bucket, kind, prefix.size() + 10);
+  for (const char c : prefix) {
+    record.push_back(c);
+    if (c == '\0') record.push_back('\xff');
+  }
+  return record;
+}
+
+std::string Numbered(std::string escaped, uint64_t number) {
+  AppendNumber(0, 2, &escaped);
+  AppendNumber(number, 8, &escaped);
+  return escaped;
+}
+
 }  // namespace
 
 std::string AccessKey(std::string_view id) { return std::string("K").append(id); }
@@ -28,21 +44,12 @@ std::string Object(uint64_t bucket, std::string_view key) {
   return record;
 }
 
-// Each 00 becomes 00 FF, and 00 00 ends the key. So the id that follows does not change the order.
 std::string Uploads(uint64_t bucket, std::string_view prefix) {
-  std::string record = InBucket(bucket, 'u', prefix.size() + 10);
-  for (const char c : prefix) {
-    record.push_back(c);
-    if (c == '\0') record.push_back('\xff');
-  }
-  return record;
+  return Escaped(bucket, 'u', prefix);
 }
 
 std::string Upload(uint64_t bucket, std::string_view key, uint64_t upload) {
-  std::string record = Uploads(bucket, key);
-  AppendNumber(0, 2, &record);
-  AppendNumber(upload, 8, &record);
-  return record;
+  return Numbered(Uploads(bucket, key), upload);
 }
 
 std::string Parts(uint64_t bucket, uint64_t upload) {
@@ -61,6 +68,34 @@ std::string Completion(uint64_t bucket, uint64_t upload) {
   std::string record = InBucket(bucket, 'c', 8);
   AppendNumber(upload, 8, &record);
   return record;
+}
+
+std::string Versions(uint64_t bucket, std::string_view prefix) {
+  return Escaped(bucket, 'v', prefix);
+}
+
+std::string Version(uint64_t bucket, std::string_view key, uint64_t id) {
+  return Numbered(Versions(bucket, key), ~id);
+}
+
+std::string History(uint64_t bucket, std::string_view key) {
+  return InBucket(bucket, 'h', key.size()).append(key);
+}
+
+std::string Producer(uint64_t bucket, std::string_view key, std::string_view producer) {
+  return Escaped(bucket, 'r', key).append(2, '\0').append(producer);
+}
+
+std::string Setting(uint64_t bucket, int kind) {
+  return InBucket(bucket, 's', 1).append(1, static_cast<char>(kind));
+}
+
+std::string ExpiryPass(uint64_t bucket) { return InBucket(bucket, 'e', 0); }
+
+std::string Contents(uint64_t bucket) {
+  std::string prefix = InBucket(bucket, 0, 0);
+  prefix.pop_back();
+  return prefix;
 }
 
 std::string Chore(Queue queue, uint64_t position) {

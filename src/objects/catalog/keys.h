@@ -22,6 +22,17 @@ std::string Parts(uint64_t bucket, uint64_t upload);
 std::string Part(uint64_t bucket, uint64_t upload, uint32_t number);
 std::string Completion(uint64_t bucket, uint64_t upload);
 
+// The prefix of all older versions and delete markers whose keys begin with `prefix`.
+std::string Versions(uint64_t bucket, std::string_view prefix);
+// Those of one key come newest first.
+std::string Version(uint64_t bucket, std::string_view key, uint64_t id);
+std::string History(uint64_t bucket, std::string_view key);
+std::string Producer(uint64_t bucket, std::string_view key, std::string_view producer);
+std::string Setting(uint64_t bucket, int kind);
+std::string ExpiryPass(uint64_t bucket);
+// The prefix of all of these that belong to the bucket.
+std::string Contents(uint64_t bucket);
+
 enum class Queue : char { kNow = 'n', kLater = 'l' };
 std::string Chore(Queue queue, uint64_t position);
 

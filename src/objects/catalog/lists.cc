@@ -122,6 +122,63 @@ BegunList ListObjects(mvcc::Store& store, uint64_t bucket, const catalogpb::List
                         std::move(take));
 }
 
+// One listing visits both ranges, so that they are of one revision.
+BegunList ListVersions(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
+                       uint64_t after_id, catalogpb::ReadReply* reply) {
+  if (list.limit() == 0) return std::unique_ptr<Listing>();
+  ListPage page(catalog_keys::Object, bucket, list, reply);
+  ListPage older_page(catalog_keys::Versions, bucket, list, reply);
+  const std::string last = catalog_keys::Object(bucket, list.after());
+  ListPlan objects = page.Plan(last);
+  if (after_id != 0 && objects.from == last + '\0') objects.from = last;
+  const ListPlan older = older_page.Plan(catalog_keys::Version(bucket, list.after(), after_id));
+  const size_t skip = catalog_keys::Object(bucket, "").size();
+
+  auto take = [=](const mvcc::KeyValue& kv, std::string* skip_to) mutable {
+    const bool is_object = kv.key.starts_with(objects.prefix);
+    if (!is_object && kv.key < older.from) {
+      *skip_to = older.from;
+      return Verdict::kMore;
+    }
+    if (!is_object && !kv.key.starts_with(older.prefix)) return Verdict::kEnough;
+    catalogpb::ObjectRecord record;
+    if (!ParseRecord(kv.value, &record)) return Verdict::kDamaged;
+    if (kv.key == last && record.object().id() >= after_id) return Verdict::kMore;
+    const std::string_view key = is_object ? kv.key.substr(skip) : std::string_view(record.key());
+    if (!(is_object ? page : older_page).Admit(key, skip_to)) {
+      if (!is_object) return Verdict::kEnough;
+      *skip_to = older.from;
+    }
+    if (!skip_to->empty()) return Verdict::kMore;
+    catalogpb::Listed* listed = reply->add_objects();
+    listed->set_key(key.data(), key.size());
+    listed->mutable_object()->Swap(record.mutable_object());
+    return Verdict::kMore;
+  };
+  return Listing::Begin(store, {catalog_keys::Contents(bucket), objects.from, 2 * objects.count},
+                        std::move(take));
+}
+
+void JoinVersions(uint32_t limit, catalogpb::ReadReply* reply) {
+  auto& objects = *reply->mutable_objects();
+  auto& prefixes = *reply->mutable_prefixes();
+  std::sort(objects.pointer_begin(), objects.pointer_end(), [](const auto* a, const auto* b) {
+    return a->key() != b->key() ? a->key() < b->key() : a->object().id() > b->object().id();
+  });
+  std::sort(prefixes.begin(), prefixes.end());
+  prefixes.erase(std::unique(prefixes.begin(), prefixes.end()), prefixes.end());
+  const auto prefix_is_last = [&] {
+    return objects.empty() || (!prefixes.empty() && *prefixes.rbegin() > objects.rbegin()->key());
+  };
+  while (static_cast<uint32_t>(objects.size() + prefixes.size()) > limit) {
+    prefix_is_last() ? prefixes.RemoveLast() : objects.RemoveLast();
+    reply->set_truncated(true);
+  }
+  if (objects.empty() && prefixes.empty()) return;
+  reply->set_next(prefix_is_last() ? *prefixes.rbegin() : objects.rbegin()->key());
+  reply->set_next_id(prefix_is_last() ? 0 : objects.rbegin()->object().id());
+}
+
 BegunList ListUploads(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
                       catalogpb::ReadReply* reply) {
   if (list.limit() == 0) return std::unique_ptr<Listing>();
@@ -130,8 +187,9 @@ BegunList ListUploads(mvcc::Store& store, uint64_t bucket, const catalogpb::List
     catalogpb::Upload upload;
     if (!ParseRecord(record.value, &upload)) return Verdict::kDamaged;
     if (!page.Admit(upload.key(), skip_to)) return Verdict::kEnough;
-    reply->set_next_upload(skip_to->empty() ? upload.id() : 0);
+    reply->set_next_id(skip_to->empty() ? upload.id() : 0);
     upload.clear_headers();
+    upload.clear_tags();
     if (skip_to->empty()) *reply->add_uploads() = std::move(upload);
     return Verdict::kMore;
   };

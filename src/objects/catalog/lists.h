@@ -19,6 +19,12 @@ BegunList ListAccessKeys(mvcc::Store& store, catalogpb::ReadReply* reply);
 BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key, catalogpb::ReadReply* reply);
 BegunList ListObjects(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
                       catalogpb::ReadReply* reply);
+// The reply has two pages, one of objects and one of older versions. JoinVersions makes them one.
+// `after_id`, unless it is 0, adds those versions of the key list.after whose ids are lower.
+BegunList ListVersions(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
+                       uint64_t after_id, catalogpb::ReadReply* reply);
+// Sorts by key, newest first, and cuts the page.
+void JoinVersions(uint32_t limit, catalogpb::ReadReply* reply);
 BegunList ListUploads(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
                       catalogpb::ReadReply* reply);
 BegunList ListParts(mvcc::Store& store, uint64_t bucket, const catalogpb::ListParts& list,

@@ -70,7 +70,7 @@ class Lists : public ::testing::Test, public CatalogHarness {
       EXPECT_EQ(page.size(), list.limit());
       if (entries.size() > 10'000) return entries;
       list.set_after(reply.next());
-      list.set_after_upload(reply.next_upload());
+      list.set_after_upload(reply.next_id());
     }
   }
 

@@ -9,6 +9,8 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/judge.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/lifecycle.h"
+#include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/lists.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/ledger/ledger.h"
@@ -63,6 +65,10 @@ class CatalogRead {
   Outcome Answer() {
     if (read_.has_get_slices()) return AddSlices(read_.get_slices());
     if (read_.has_check()) return Check(read_.check().write(), read_.check().size());
+    if (read_.has_get_cors()) {
+      const bool found = records_.FindBucket(read_.bucket(), &judge_.bucket);
+      return found ? GetSetting(catalogpb::Setting::CORS) : catalogpb::OK;
+    }
     if (const Outcome outcome = Admit(); outcome != catalogpb::OK) return outcome;
     switch (read_.op_case()) {
       case Read::kGetAccessKey:
@@ -79,6 +85,12 @@ class CatalogRead {
         return Get(read_.get());
       case Read::kListObjects:
         return List(ListObjects(store_, judge_.bucket.id(), read_.list_objects(), reply_));
+      case Read::kListVersions:
+        return Versions(read_.list_versions());
+      case Read::kGetSetting:
+        return GetSetting(read_.get_setting());
+      case Read::kFindExpired:
+        return Expired(read_.find_expired());
       case Read::kListUploads:
         return List(ListUploads(store_, judge_.bucket.id(), read_.list_uploads(), reply_));
       case Read::kListParts:
@@ -94,7 +106,9 @@ class CatalogRead {
     }
     if (read_.has_get_access_key() || read_.has_list_buckets()) return judge_.Identify();
     GrantScope scope = read_.key();
-    if (read_.has_get_bucket()) scope.reset();
+    if (read_.has_find_expired() && !read_.caller().is_operator()) return catalogpb::ACCESS_DENIED;
+    if (read_.has_get_bucket() || read_.has_get_setting()) scope.reset();
+    if (read_.has_list_versions()) scope = read_.list_versions().prefix();
     if (read_.has_list_objects()) scope = read_.list_objects().prefix();
     if (read_.has_list_uploads()) scope = read_.list_uploads().prefix();
     return judge_.Enter(read_.bucket(), scope, Judge::Use::kRead);
@@ -106,10 +120,60 @@ class CatalogRead {
     return catalogpb::OK;
   }
 
+  bool IsVersioned() {
+    reply_->set_versioned(judge_.bucket.versioning() != catalogpb::UNVERSIONED);
+    return reply_->versioned();
+  }
+
+  Outcome GetSetting(catalogpb::Setting::Kind kind) {
+    records_.Find(catalog_keys::Setting(judge_.bucket.id(), kind), reply_->mutable_setting());
+    return catalogpb::OK;
+  }
+
+  Outcome Versions(const catalogpb::List& list) {
+    const uint64_t bucket = judge_.bucket.id();
+    if (!IsVersioned()) return List(ListObjects(store_, bucket, list, reply_));
+    uint64_t after_id = list.after_version();
+    // If the version null is gone, its place is unknown. Repeating versions is better than a gap.
+    if (list.has_after_version() && after_id == 0) {
+      after_id = judge_.FindVersion(list.after(), 0) ? judge_.object.object().id() : UINT64_MAX;
+    }
+    return List(ListVersions(store_, bucket, list, after_id, reply_));
+  }
+
+  Outcome Expired(const catalogpb::FindExpired& find) {
+    if (find.day() <= 0 || find.day() > kDayMillis) return catalogpb::MALFORMED;
+    if (!IsPassDue(judge_.bucket, find.time())) return catalogpb::CHANGED;
+    return List(ListExpired(store_, records_, judge_.bucket, find, reply_->mutable_expired()));
+  }
+
+  Outcome NotFound(const catalogpb::Get& get) {
+    if (get.has_version()) return catalogpb::NO_SUCH_VERSION;
+    const uint64_t bucket = judge_.bucket.id();
+    catalogpb::History history;
+    if (reply_->versioned() &&
+        records_.Find(catalog_keys::History(bucket, read_.key()), &history) &&
+        records_.Find(catalog_keys::Version(bucket, read_.key(), history.newest()),
+                      &judge_.object)) {
+      reply_->set_allocated_marker(judge_.object.release_object());
+    }
+    return catalogpb::NO_SUCH_OBJECT;
+  }
+
   Outcome Get(const catalogpb::Get& get) {
-    if (!judge_.FindObject(read_.key())) return catalogpb::NO_SUCH_OBJECT;
+    IsVersioned();
+    if (!judge_.FindVersion(read_.key(), VersionIn(get))) return NotFound(get);
     catalogpb::ObjectRecord& record = judge_.object;
+    if (record.object().delete_marker()) {
+      reply_->set_allocated_marker(record.release_object());
+      return catalogpb::IS_DELETE_MARKER;
+    }
+    if (auto expiry = ExpiryOf(records_, judge_.bucket, read_.key(), record)) {
+      *reply_->mutable_expiry() = *std::move(expiry);
+    }
     const std::optional<ListRange> wanted = WantedBytes(get, record);
+    if (get.part_sizes()) reply_->mutable_part_sizes()->Swap(record.mutable_part_sizes());
+    reply_->mutable_tags()->Swap(record.mutable_tags());
     reply_->set_allocated_object(record.release_object());
     reply_->mutable_headers()->Swap(record.mutable_headers());
     if (!wanted) return get.part() != 0 ? catalogpb::NO_SUCH_PART : catalogpb::INVALID_RANGE;
@@ -180,7 +244,8 @@ class CatalogRead {
 
 bool IsList(const catalogpb::Read& read) {
   return read.has_list_objects() || read.has_list_uploads() || read.has_list_parts() ||
-         read.has_list_buckets() || read.has_list_access_keys();
+         read.has_list_buckets() || read.has_list_access_keys() || read.has_list_versions() ||
+         read.has_find_expired();
 }
 
 Result<Unfinished> BeginRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,

@@ -1,13 +1,18 @@
 #include "src/objects/catalog/writes.h"
 
+#include <absl/strings/str_format.h>
+
 #include <algorithm>
 #include <numeric>
 #include <string>
 #include <utility>
 
+#include "src/base/checksum.h"
+#include "src/base/mutation.h"
 #include "src/objects/catalog/chores.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/limits.h"
 
 namespace cairn::objects {
@@ -15,11 +20,22 @@ namespace {
 
 // Access keys may always be added, because deleting needs one.
 bool AddsData(const catalogpb::Write& write) {
-  return BodyOf(write) != nullptr || write.has_create_upload() || write.has_stage();
+  return BodyOf(write) != nullptr || write.has_create_upload() || write.has_stage() ||
+         !write.set_tags().tags().empty();
 }
 
 bool IsForOperator(const catalogpb::Write& write) {
-  return write.has_add_access_key() || write.has_remove_access_key() || write.has_set_quota();
+  return write.has_add_access_key() || write.has_remove_access_key() || write.has_set_quota() ||
+         write.has_expire();
+}
+
+catalogpb::ObjectRecord* PresentOf(Judge& judge) { return judge.exists ? &judge.object : nullptr; }
+
+// The gateway cannot know what a record follows, so the hashes of the whole are made here.
+void HashAfterRecord(const catalogpb::Object& before, catalogpb::Put* put) {
+  put->set_etag(absl::StrFormat("%016x%016x-a%d", before.id(),
+                                Checksum(before.etag() + put->etag()), before.appends() + 1));
+  put->clear_checksum();
 }
 
 template <class Op, class Record>
@@ -50,6 +66,14 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return CreateBucket(judge, write);
     case Write::kDeleteBucket:
       return DeleteBucket(judge, write);
+    case Write::kSetVersioning:
+      return SetVersioning(judge, write);
+    case Write::kSetSetting:
+      return SetSetting(judge, write);
+    case Write::kSetTags:
+      return SetTags(judge, write, reply);
+    case Write::kExpire:
+      return Expire(judge, write);
     case Write::kPut:
       return Put(judge, write, reply);
     case Write::kDeleteObjects:
@@ -128,7 +152,11 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Judge& judge, const Write& write)
 catalogpb::Outcome CatalogWrites::DeleteBucket(Judge& judge, const Write& write) {
   const Outcome outcome = judge.Enter(write.bucket(), "", Judge::Use::kWrite);
   if (outcome != catalogpb::OK) return outcome;
-  if (judge.bucket.objects() > 0) return catalogpb::BUCKET_NOT_EMPTY;
+  if (judge.bucket.objects() + judge.bucket.versions() > 0) return catalogpb::BUCKET_NOT_EMPTY;
+  for (int kind = 0; kind < catalogpb::Setting::Kind_ARRAYSIZE; ++kind) {
+    records_.Delete(catalog_keys::Setting(judge.bucket.id(), kind));
+  }
+  records_.Delete(catalog_keys::ExpiryPass(judge.bucket.id()));
   records_.DeleteBucket(write.bucket());
   records_.state().set_buckets(records_.state().buckets() - 1);
   catalogpb::Chore chore;
@@ -138,25 +166,42 @@ catalogpb::Outcome CatalogWrites::DeleteBucket(Judge& judge, const Write& write)
   return catalogpb::OK;
 }
 
-// ---- Objects
-
-// The present object gives up its bytes. Its record is deleted or replaced next.
-void CatalogWrites::Retire(Judge& judge) {
-  if (!judge.exists) return;
-  if (judge.object.list().count() > 0) ledger_.Drop(judge.object.list());
-  judge.bucket.set_objects(judge.bucket.objects() - 1);
-  judge.bucket.set_bytes(judge.bucket.bytes() - judge.object.object().size());
+catalogpb::Outcome CatalogWrites::SetVersioning(Judge& judge, const Write& write) {
+  const Outcome outcome = judge.Enter(write.bucket(), "", Judge::Use::kWrite);
+  if (outcome != catalogpb::OK) return outcome;
+  judge.bucket.set_versioning(write.set_versioning());
+  records_.SaveBucket(judge.bucket);
+  return catalogpb::OK;
 }
 
-void CatalogWrites::Publish(Judge& judge, catalogpb::ObjectRecord& record, Reply* reply) {
-  catalogpb::Object& object = *record.mutable_object();
-  object.set_size(record.data().size() + record.list().bytes());
-  object.set_modified(now_);
-  object.set_parts(static_cast<uint32_t>(record.part_sizes_size()));
-  records_.Put(judge.object_key, record);
-  judge.bucket.set_objects(judge.bucket.objects() + 1);
-  judge.bucket.set_bytes(judge.bucket.bytes() + object.size());
-  reply->mutable_object()->Swap(&object);
+catalogpb::Outcome CatalogWrites::SetSetting(Judge& judge, const Write& write) {
+  const Outcome outcome = judge.Enter(write.bucket(), "", Judge::Use::kWrite);
+  if (outcome != catalogpb::OK) return outcome;
+  const catalogpb::Setting& setting = write.set_setting();
+  const std::string key = catalog_keys::Setting(judge.bucket.id(), setting.kind());
+  const bool empty =
+      setting.tags().empty() && setting.cors().empty() && setting.lifecycle().empty();
+  empty ? records_.Delete(key) : records_.Put(key, setting);
+  if (setting.kind() != catalogpb::Setting::LIFECYCLE) return catalogpb::OK;
+  records_.Delete(catalog_keys::ExpiryPass(judge.bucket.id()));
+  judge.bucket.set_expiry_due(empty ? 0 : 1);  // a pass begins at once
+  records_.SaveBucket(judge.bucket);
+  return catalogpb::OK;
+}
+
+// ---- Objects
+
+KeyVersions CatalogWrites::VersionsOf(Judge& judge, std::string_view key) {
+  return {records_, ledger_, judge.bucket, key, now_};
+}
+
+void CatalogWrites::Publish(Judge& judge, std::string_view key, catalogpb::ObjectRecord& record,
+                            Reply* reply) {
+  VersionsOf(judge, key).Publish(PresentOf(judge), record);
+  if (auto expiry = ExpiryOf(records_, judge.bucket, key, record)) {
+    *reply->mutable_expiry() = *std::move(expiry);
+  }
+  reply->mutable_object()->Swap(record.mutable_object());
 }
 
 catalogpb::Outcome CatalogWrites::Put(Judge& judge, Write& write, Reply* reply) {
@@ -164,10 +209,18 @@ catalogpb::Outcome CatalogWrites::Put(Judge& judge, Write& write, Reply* reply) 
   const uint64_t size = bodies_.SizeOf(put.body());
   Outcome outcome = judge.Put(write, size);
   if (outcome != catalogpb::OK) return outcome;
-  const bool appends = put.has_append_at() && judge.exists;
+  if (judge.repeated != nullptr) {
+    reply->set_offset(judge.repeated->offset());
+    reply->mutable_object()->set_size(judge.repeated->end());
+    return catalogpb::OK;
+  }
+  const uint64_t hash = put.has_record() ? Checksum(put.etag()) : 0;
+  const bool appends = (put.has_append_at() || put.has_record()) && judge.exists;
+  if (put.has_record()) reply->set_offset(judge.object.object().size());
   if (appends && size == 0) {
     // So an object's id and size always determine its ETag.
     reply->mutable_object()->Swap(judge.object.mutable_object());
+    NoteRecord(judge, write, hash, *reply);
     return catalogpb::OK;
   }
   catalogpb::ObjectRecord record;
@@ -175,41 +228,121 @@ catalogpb::Outcome CatalogWrites::Put(Judge& judge, Write& write, Reply* reply) 
   outcome = bodies_.Fill(put.body(), record.mutable_list());
   if (outcome != catalogpb::OK) return outcome;
   if (appends) {
+    if (put.has_record()) HashAfterRecord(record.object(), &put);
     judge.object.clear_list();  // it has moved to the new record
     record.clear_part_sizes();
     record.mutable_object()->set_appends(record.object().appends() + 1);
   } else {
     record.mutable_object()->set_id(records_.NewId());
     record.mutable_headers()->Swap(put.mutable_headers());
+    record.mutable_tags()->Swap(put.mutable_tags());
   }
   if (!put.body().data().empty()) record.set_data(std::move(*put.mutable_body()->mutable_data()));
   MoveHashes(put, record.mutable_object());
-  Retire(judge);
-  Publish(judge, record, reply);
+  Publish(judge, write.key(), record, reply);
+  NoteRecord(judge, write, hash, *reply);
   records_.SaveBucket(judge.bucket);
   return catalogpb::OK;
+}
+
+// In the entry of the append, so that no crash comes between the two.
+void CatalogWrites::NoteRecord(Judge& judge, const Write& write, uint64_t hash,
+                               const Reply& reply) {
+  const catalogpb::Record& record = write.put().record();
+  if (record.producer().empty()) return;
+  const std::string key = catalog_keys::Producer(judge.bucket.id(), write.key(), record.producer());
+  catalogpb::Producer& producer = judge.producer;
+  if (producer.sequence() == 0) ForgetProducerLater(records_, key, now_);
+  if (producer.last_size() == kRememberedRecords) producer.mutable_last()->DeleteSubrange(0, 1);
+  catalogpb::Producer::Appended& appended = *producer.add_last();
+  appended.set_hash(hash);
+  appended.set_offset(reply.offset());
+  appended.set_end(reply.object().size());
+  producer.set_sequence(record.sequence());
+  producer.set_time(std::max(producer.time(), now_));
+  records_.Put(key, producer);
 }
 
 catalogpb::Outcome CatalogWrites::Delete(Judge& judge, const Write& write, Reply* reply) {
   const Outcome outcome = judge.Enter(write.bucket(), std::nullopt, Judge::Use::kWrite);
   if (outcome != catalogpb::OK) return outcome;
   const uint64_t objects = judge.bucket.objects();
+  const bool versioned = judge.bucket.versioning() != catalogpb::UNVERSIONED;
   for (const catalogpb::Delete::Target& target : write.delete_objects().targets()) {
-    reply->add_deleted(DeleteOne(judge, target));
+    catalogpb::Object version;
+    reply->add_deleted(DeleteOne(judge, target, &version));
+    if (versioned) reply->add_versions()->Swap(&version);
   }
-  if (judge.bucket.objects() != objects) records_.SaveBucket(judge.bucket);
+  if (versioned || judge.bucket.objects() != objects) records_.SaveBucket(judge.bucket);
   return catalogpb::OK;
 }
 
-catalogpb::Outcome CatalogWrites::DeleteOne(Judge& judge, const catalogpb::Delete::Target& target) {
+catalogpb::Outcome CatalogWrites::DeleteOne(Judge& judge, const catalogpb::Delete::Target& target,
+                                            catalogpb::Object* version) {
+  if (target.key().empty() || target.key().size() > kMaxKeyBytes) return catalogpb::MALFORMED;
   if (!IsGranted(judge.access_key, judge.bucket.name(), target.key())) {
     return catalogpb::ACCESS_DENIED;
   }
-  if (!judge.FindObject(target.key())) return catalogpb::OK;
-  const Outcome outcome = judge.Replace(target.conditions(), std::nullopt);
+  if (judge.FindVersion(target.key(), VersionIn(target))) {
+    const Outcome outcome = judge.Replace(target.conditions(), std::nullopt);
+    if (outcome != catalogpb::OK) return outcome;
+  } else if (target.has_version() || target.conditions().ByteSizeLong() > 0) {
+    return catalogpb::OK;
+  }
+  if (target.has_version()) {
+    *version = judge.object.object();
+    VersionsOf(judge, target.key()).Remove(judge.object);
+  } else {
+    *version = VersionsOf(judge, target.key()).Delete(PresentOf(judge));
+  }
+  return catalogpb::OK;
+}
+
+catalogpb::Outcome CatalogWrites::SetTags(Judge& judge, Write& write, Reply* reply) {
+  const Outcome outcome = judge.Enter(write.bucket(), write.key(), Judge::Use::kWrite);
   if (outcome != catalogpb::OK) return outcome;
-  Retire(judge);
-  records_.Delete(judge.object_key);
+  catalogpb::SetTags& set = *write.mutable_set_tags();
+  if (!judge.FindVersion(write.key(), VersionIn(set))) {
+    return set.has_version() ? catalogpb::NO_SUCH_VERSION : catalogpb::NO_SUCH_OBJECT;
+  }
+  if (judge.object.object().delete_marker()) return catalogpb::IS_DELETE_MARKER;
+  judge.object.mutable_tags()->Swap(set.mutable_tags());
+  records_.Put(judge.object_key, judge.object);
+  reply->mutable_object()->Swap(judge.object.mutable_object());
+  return catalogpb::OK;
+}
+
+// Objects, tags and rules may all have changed since the page was read.
+catalogpb::Outcome CatalogWrites::Expire(Judge& judge, const Write& write) {
+  const Outcome outcome = judge.Enter(write.bucket(), "", Judge::Use::kWrite);
+  if (outcome != catalogpb::OK) return outcome;
+  const catalogpb::Expire& page = write.expire();
+  const std::string pass_key = catalog_keys::ExpiryPass(judge.bucket.id());
+  catalogpb::Expire pass;
+  records_.Find(pass_key, &pass);
+  if (!IsPassDue(judge.bucket, now_) || pass.from() != page.from()) return catalogpb::CHANGED;
+
+  const Lifecycle rules(records_, judge.bucket, page.day());
+  for (const catalogpb::Expire::Target& target : page.targets()) {
+    const std::string& key = target.key();
+    if (target.is_upload()) {
+      if (judge.FindUpload(key, target.id()) && rules.Ends(judge.upload, now_)) {
+        EndUpload(judge, /*completed=*/false);
+      }
+    } else if (records_.Find(catalog_keys::Version(judge.bucket.id(), key, target.id()),
+                             &judge.object)) {
+      if (rules.EndsVersion(judge.object, target.newer(), now_)) {
+        VersionsOf(judge, key).Remove(judge.object);
+      }
+    } else if (judge.FindObject(key) && (rules.EndsObject(key, judge.object, now_) ||
+                                         MUTATION("objects-expiry-not-judged-again"))) {
+      VersionsOf(judge, key).Delete(&judge.object);
+    }
+  }
+  pass.set_from(page.next());
+  page.next().empty() ? records_.Delete(pass_key) : records_.Put(pass_key, pass);
+  if (page.next().empty()) judge.bucket.set_expiry_due((now_ / page.day() + 1) * page.day());
+  records_.SaveBucket(judge.bucket);
   return catalogpb::OK;
 }
 
@@ -224,6 +357,7 @@ catalogpb::Outcome CatalogWrites::CreateUpload(Judge& judge, Write& write, Reply
   upload.set_created(now_);
   *upload.mutable_checksum() = write.create_upload().checksum();
   upload.mutable_headers()->Swap(write.mutable_create_upload()->mutable_headers());
+  upload.mutable_tags()->Swap(write.mutable_create_upload()->mutable_tags());
   records_.Put(catalog_keys::Upload(judge.bucket.id(), write.key(), upload.id()), upload);
   reply->set_upload(upload.id());
   return catalogpb::OK;
@@ -291,10 +425,10 @@ catalogpb::Outcome CatalogWrites::Complete(Judge& judge, Write& write, Reply* re
 
   record.mutable_object()->set_id(records_.NewId());
   record.mutable_headers()->Swap(judge.upload.mutable_headers());
+  record.mutable_tags()->Swap(judge.upload.mutable_tags());
   record.mutable_part_sizes()->Swap(complete.mutable_sizes());
   MoveHashes(complete, record.mutable_object());
-  Retire(judge);
-  Publish(judge, record, reply);
+  Publish(judge, write.key(), record, reply);
   EndUpload(judge, /*completed=*/size == judge.upload.bytes());
   records_.SaveBucket(judge.bucket);
 

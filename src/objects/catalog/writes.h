@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "proto/cairn/objects.pb.h"
 #include "src/objects/catalog/bodies.h"
 #include "src/objects/catalog/judge.h"
 #include "src/objects/catalog/records.h"
+#include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
@@ -35,17 +37,23 @@ class CatalogWrites {
   Outcome SetQuota(Judge& judge, const Write& write);
   Outcome CreateBucket(Judge& judge, const Write& write);
   Outcome DeleteBucket(Judge& judge, const Write& write);
+  Outcome SetVersioning(Judge& judge, const Write& write);
+  Outcome SetSetting(Judge& judge, const Write& write);
   Outcome Put(Judge& judge, Write& write, Reply* reply);
   Outcome Delete(Judge& judge, const Write& write, Reply* reply);
-  Outcome DeleteOne(Judge& judge, const catalogpb::Delete::Target& target);
+  Outcome DeleteOne(Judge& judge, const catalogpb::Delete::Target& target,
+                    catalogpb::Object* version);
+  Outcome SetTags(Judge& judge, Write& write, Reply* reply);
+  Outcome Expire(Judge& judge, const Write& write);
   Outcome CreateUpload(Judge& judge, Write& write, Reply* reply);
   Outcome PutPart(Judge& judge, Write& write, Reply* reply);
   Outcome Complete(Judge& judge, Write& write, Reply* reply);
   Outcome Abort(Judge& judge, const Write& write);
 
+  void NoteRecord(Judge& judge, const Write& write, uint64_t hash, const Reply& reply);
   // These change the sums in judge.bucket, which the caller saves.
-  void Retire(Judge& judge);
-  void Publish(Judge& judge, catalogpb::ObjectRecord& record, Reply* reply);
+  KeyVersions VersionsOf(Judge& judge, std::string_view key);
+  void Publish(Judge& judge, std::string_view key, catalogpb::ObjectRecord& record, Reply* reply);
   void EndUpload(Judge& judge, bool completed);
 
   CatalogRecords& records_;

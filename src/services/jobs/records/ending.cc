@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/versions.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/records/rights.h"
 
@@ -63,21 +64,18 @@ class Publisher final : public apply::LongWork {
  private:
   // The job's success alone says that the list has a new owner, so the task's record stays as it is.
   void AddObject(jobspb::Task::Part& part) {
-    const std::string key =
-        objects::catalog_keys::Object(bucket_->id(), job_.prefix() + part.name());
+    const std::string key = job_.prefix() + part.name();
     catalogpb::ObjectRecord record;
     // Only a faulty worker gives a name twice.
-    if (entry_.records.Find(key, &record)) return entry_.ledger.Drop(part.list());
-    catalogpb::Object& object = *record.mutable_object();
-    object.set_id(entry_.records.NewId());
-    object.set_size(part.data().size() + part.list().bytes());
-    object.set_etag(part.etag());
-    object.set_modified(entry_.now);
+    if (entry_.records.Find(objects::catalog_keys::Object(bucket_->id(), key), &record)) {
+      return entry_.ledger.Drop(part.list());
+    }
+    record.mutable_object()->set_id(entry_.records.NewId());
+    record.mutable_object()->set_etag(part.etag());
     record.mutable_data()->swap(*part.mutable_data());
     record.mutable_list()->Swap(part.mutable_list());
-    entry_.records.Put(key, record);
-    bucket_->set_objects(bucket_->objects() + 1);
-    bucket_->set_bytes(bucket_->bytes() + object.size());
+    objects::KeyVersions(entry_.records, entry_.ledger, *bucket_, key, entry_.now)
+        .Publish(nullptr, record);
   }
 
   JobEntry& entry_;

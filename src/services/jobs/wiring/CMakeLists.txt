@@ -8,9 +8,9 @@ cairn_library(jobs_worker_command
 
 # The half of `cairn job` that talks to a cluster, and what a member tells of jobs.
 cairn_library(jobs_cluster
-  SOURCES bundle.cc cluster_command.cc gateway_link.cc job_verbs.cc member_setup.cc
+  SOURCES api_link.cc bundle.cc cluster_command.cc job_verbs.cc member_setup.cc
   DEPS cairn_jobs_api cairn_jobs_hosted cairn_jobs_local cairn_client cairn_frontend cairn_monitor cairn_service
-    absl::time)
+    cairn_s3_link absl::time)
 
 # The service, as the process sees it.
 cairn_library(jobs_service

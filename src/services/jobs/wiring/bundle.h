@@ -10,7 +10,7 @@
 #include "src/base/status.h"
 #include "src/env/file.h"
 #include "src/services/jobs/spec/spec.h"
-#include "src/services/jobs/wiring/gateway_link.h"
+#include "src/services/jobs/wiring/api_link.h"
 
 namespace cairn::jobs {
 

@@ -12,8 +12,8 @@
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/records.h"
+#include "src/services/jobs/wiring/api_link.h"
 #include "src/services/jobs/wiring/bundle.h"
-#include "src/services/jobs/wiring/gateway_link.h"
 #include "src/services/jobs/wiring/job_verbs.h"
 
 namespace cairn::jobs {
@@ -38,10 +38,10 @@ class ClusterRun {
 
   int Run(std::span<const std::string> environment) {
     auto gateway =
-        GatewayLink::Make(real_.env(), environment,
-                          {.run_turn = [this](env::Duration wait) { real_.loop().RunTurn(wait); },
-                           .gives_up = [this] { return GivesUp(); },
-                           .note = [this](const std::string& text) { display_.Note(text); }});
+        MakeApiLink(real_.env(), environment,
+                    {.run_turn = [this](env::Duration wait) { real_.loop().RunTurn(wait); },
+                     .gives_up = [this] { return GivesUp(); },
+                     .note = [this](const std::string& text) { display_.Note(text); }});
     if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
     gateway_ = *std::move(gateway);
     Bundle bundle(real_.env().files);
@@ -56,7 +56,7 @@ class ClusterRun {
     }
     submitting_ = true;
     Result<jobspb::Answer> answer =
-        gateway_->CallApi("POST", "", {{"bundle", std::to_string(bundle.size())}}, *body);
+        CallApi(*gateway_, "POST", "", {{"bundle", std::to_string(bundle.size())}}, *body);
     if (!answer.ok() && gateway_->in_doubt()) {
       return Stop(answer.status().message() + "\nThe job may run all the same; see `cairn job ls`.",
                   kTrackLost);
@@ -119,8 +119,8 @@ class ClusterRun {
       if (job.state() != jobspb::Job::RUNNING) return Conclude(job);
       NoteWorkers(*answer);
       display_.Update({PhaseOf(job.maps()), PhaseOf(job.reduces())});
-      answer = signals_ > 0 ? gateway_->CallApi("DELETE", "/" + id_)
-                            : gateway_->CallApi("GET", "/" + id_, {{"wait", ""}});
+      answer = signals_ > 0 ? CallApi(*gateway_, "DELETE", "/" + id_)
+                            : CallApi(*gateway_, "GET", "/" + id_, {{"wait", ""}});
     }
   }
 
@@ -169,10 +169,10 @@ int ManageJobs(const frontend::Invocation& invocation) {
   }
   env::posix::RealEnv real;
   const auto gateway =
-      GatewayLink::Make(real.env(), invocation.environment,
-                        {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
-                         .gives_up = [] { return false; },
-                         .note = [&](const std::string& text) { complain(text, 0); }});
+      MakeApiLink(real.env(), invocation.environment,
+                  {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
+                   .gives_up = [] { return false; },
+                   .note = [&](const std::string& text) { complain(text, 0); }});
   if (!gateway.ok()) return complain(gateway.status().message(), frontend::kFailed);
   const auto print = [](std::string_view text) {
     std::fwrite(text.data(), 1, text.size(), stdout);

@@ -23,7 +23,7 @@ using TableRows = std::vector<std::vector<std::string>>;
 // Trouble becomes an error. The answer has the job, unless the path is that of the list.
 Result<jobspb::Answer> AskGateway(GatewayLink& gateway, std::string method, const std::string& path,
                                   s3::NamedValues query = {}) {
-  Result<jobspb::Answer> answer = gateway.CallApi(std::move(method), path, std::move(query));
+  Result<jobspb::Answer> answer = CallApi(gateway, std::move(method), path, std::move(query));
   if (!answer.ok() ||
       (!IsTrouble(answer->trouble()) && (path.empty() || !answer->jobs().empty()))) {
     return answer;

@@ -9,7 +9,7 @@
 #include "proto/cairn/jobs.pb.h"
 #include "src/base/status.h"
 #include "src/services/jobs/core/counters.h"
-#include "src/services/jobs/wiring/gateway_link.h"
+#include "src/services/jobs/wiring/api_link.h"
 
 namespace cairn::jobs {
 

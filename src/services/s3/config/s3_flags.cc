@@ -31,6 +31,8 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"s3-cert-file", kPath, "", kOwn, "the certificate for S3's clients (default: --cert-file)"},
     {"s3-domain", kText, "", kOwn, "also serve BUCKET.DOMAIN/KEY"},
     {"s3-key-file", kPath, "", kOwn, "the key of --s3-cert-file"},
+    {"s3-lifecycle-day", kDuration, "24h", kOwn,
+     "for tests only: how long a day of lifecycle rules lasts"},
     {"s3-region", kText, "", kOwn, "the only region that signatures may name (default: any)"},
 });
 
@@ -176,6 +178,11 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
   ReadDisks(values, needs_disk || !s3.listen.empty(), member, &reader, &s3);
   ReadDataPort(values, member, &reader, &s3);
   s3.trash_time = reader.NotNegative("objects-trash-time");
+  s3.lifecycle_day = reader.NotNegative("s3-lifecycle-day");
+  if (reader.status().ok() &&
+      (s3.lifecycle_day < env::milliseconds(100) || s3.lifecycle_day > env::seconds(24 * 3600))) {
+    return Invalid("--s3-lifecycle-day must be from 100ms to 24h");
+  }
   s3.repair_after = reader.NotNegative("repair-after");
   if (!reader.status().ok()) return reader.status();
   return s3;

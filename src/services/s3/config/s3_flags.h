@@ -16,6 +16,7 @@ struct S3Config {
   std::vector<env::Address> listen;  // empty: no gateway
   tls::Settings tls;                 // of the gateway
   std::string domain, region;
+  env::Duration lifecycle_day{0};
 
   std::vector<std::string> disks;              // not empty if there is a gateway
   std::vector<env::Address> listen_data;       // not empty if there are disks

@@ -1,9 +1,10 @@
 # S3's operations.
 cairn_library(s3_gateway
-  SOURCES acl.cc buckets.cc call.cc conditions.cc copy.cc delete.cc document.cc gateway.cc get.cc hash_queue.cc
-    lists.cc multipart.cc object_reader.cc operations.cc outcomes.cc put.cc records.cc transfers.cc
-  DEPS cairn_s3_protocol cairn_objects_client cairn_http absl::flat_hash_map)
+  SOURCES acl.cc buckets.cc call.cc conditions.cc copy.cc cors.cc delete.cc document.cc expirer.cc gateway.cc get.cc
+    hash_queue.cc lifecycle.cc lists.cc multipart.cc object_reader.cc operations.cc outcomes.cc post.cc put.cc
+    records.cc settings.cc tags.cc transfers.cc
+  DEPS cairn_s3_form cairn_s3_protocol cairn_objects_client cairn_http absl::flat_hash_map)
 
 cairn_test(s3_gateway_test
-  SOURCES operations_test.cc streams_test.cc
+  SOURCES operations_test.cc settings_test.cc streams_test.cc
   DEPS cairn_s3_gateway cairn_objects_node cairn_etcd_kind cairn_proto cairn_env_sim)

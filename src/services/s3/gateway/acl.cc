@@ -35,13 +35,7 @@ MaybeError CheckPolicy(std::string_view document, std::string_view account) {
 }  // namespace
 
 void GetAcl(Call& call) {
-  catalogpb::Read read = call.NewRead();
-  if (call.operation() == Operation::kGetBucketAcl) {
-    read.set_get_bucket(true);
-  } else {
-    read.mutable_get()->set_head(true);
-  }
-  call.Read(std::move(read), [&call](const catalogpb::ReadReply& reply) {
+  const auto answer = [&call](const catalogpb::ReadReply& reply) {
     XmlWriter xml("AccessControlPolicy");
     AddAccount("Owner", reply.account(), xml);
     xml.Open("AccessControlList").Open("Grant");
@@ -50,26 +44,25 @@ void GetAcl(Call& call) {
     xml.Text("ID", reply.account()).Text("DisplayName", reply.account()).Close();
     xml.Text("Permission", "FULL_CONTROL");
     call.ReplyXml(xml);
-  });
+  };
+  if (call.operation() == Operation::kGetObjectAcl) return ReadHead(call, answer);
+  catalogpb::Read read = call.NewRead();
+  read.set_get_bucket(true);
+  call.Read(std::move(read), answer);
 }
 
 // It changes nothing, but the caller needs the right to change the bucket or the object.
 void PutAcl(Call& call) {
   ReadDocument(call, [&call](std::string_view body) {
-    const bool of_object = call.operation() == Operation::kPutObjectAcl;
     catalogpb::Read read;
-    catalogpb::Write& write = *read.mutable_check()->mutable_write() = call.NewWrite();
-    if (of_object) {
-      write.mutable_put()->mutable_conditions()->add_if_match("*");
-    } else {
-      write.set_delete_bucket(true);
-    }
+    (*read.mutable_check()->mutable_write() = call.NewWrite()).mutable_set_tags();
     call.Read(std::move(read), [&call, document = std::string(body)](const auto& reply) {
       // Dispatch has refused any other value of the header.
       if (!document.empty() || !call.request().Header("x-amz-acl")) {
         if (auto error = CheckPolicy(document, reply.account())) return call.Fail(*error);
       }
-      call.Reply(200);
+      if (call.operation() == Operation::kPutBucketAcl) return call.Reply(200);
+      ReadHead(call, [&call](const catalogpb::ReadReply&) { call.Reply(200); });
     });
   });
 }

@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "src/base/text.h"
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
@@ -23,7 +24,7 @@ MaybeError CheckLocation(std::string_view document, std::string_view region) {
   XmlElement root;
   if (auto error = ParseXml(document, "CreateBucketConfiguration", &root)) return error;
   if (root.Child("Tags") != nullptr) {
-    return Error{ErrorCode::kNotImplemented, "tags are not served"};
+    return Error{ErrorCode::kNotImplemented, "make the bucket first, and then set its tags"};
   }
   const std::string_view wanted = root.TextOf("LocationConstraint").value_or("");
   if (region.empty() || wanted.empty() || wanted == region || wanted == "us-east-1") {
@@ -103,6 +104,37 @@ void GetBucketLocation(Call& call) {
     XmlWriter xml("LocationConstraint");
     if (call.context().region() != "us-east-1") xml.Content(call.context().region());
     call.ReplyXml(xml);
+  });
+}
+
+void GetBucketVersioning(Call& call) {
+  catalogpb::Read read = call.NewRead();
+  read.set_get_bucket(true);
+  call.Read(std::move(read), [&call](const catalogpb::ReadReply& reply) {
+    XmlWriter xml("VersioningConfiguration");
+    if (const auto state = reply.buckets(0).versioning(); state != catalogpb::UNVERSIONED) {
+      xml.Text("Status", state == catalogpb::ENABLED ? "Enabled" : "Suspended");
+    }
+    call.ReplyXml(xml);
+  });
+}
+
+void PutBucketVersioning(Call& call) {
+  ReadDocument(call, [&call](std::string_view document) {
+    XmlElement root;
+    if (auto error = ParseXml(document, "VersioningConfiguration", &root)) return call.Fail(*error);
+    for (const XmlElement& element : root.children) {
+      const bool harmless = element.name == "MfaDelete" && Trim(element.text) == "Disabled";
+      if (element.name == "Status" || harmless) continue;
+      return call.Fail(ErrorCode::kNotImplemented, "versioning has no " + element.name + " here");
+    }
+    const std::string_view status = Trim(root.TextOf("Status").value_or(""));
+    if (status != "Enabled" && status != "Suspended") {
+      return call.Fail(ErrorCode::kMalformedXML, "Status must be Enabled or Suspended");
+    }
+    catalogpb::Write write = call.NewWrite();
+    write.set_set_versioning(status == "Enabled" ? catalogpb::ENABLED : catalogpb::SUSPENDED);
+    call.Write(std::move(write), [&call](const catalogpb::WriteReply&) { call.Reply(200); });
   });
 }
 

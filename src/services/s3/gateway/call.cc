@@ -3,6 +3,7 @@
 #include "src/base/log.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/client/session.h"
+#include "src/services/s3/gateway/cors.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
 
@@ -38,12 +39,44 @@ Call::~Call() {
 void Call::Start(const http::RawRequest& raw) {
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
   if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerHealth();
+  if (raw.method != "OPTIONS" && !request_.Header("origin")) return Begin();
+  ApplyCors(*this, [this](NamedValues fields) {
+    cors_fields_ = std::move(fields);
+    request_.raw.method == "OPTIONS" ? Reply(200) : Begin();
+  });
+}
+
+void Call::Begin() {
+  if (IsForm(request_)) {
+    operation_ = static_cast<size_t>(Operation::kPostObject);
+    return PostObject(*this);
+  }
   if (auto error = ReadCredentials(request_, &credentials_)) return Fail(*error);
+  Authenticate([this] {
+    if (request_.bucket == "_cairn") return FindOwnPath()->serve(*this);
+    if (Choose()) RunOperation(*this);
+  });
+}
+
+void Call::AcceptForm(std::string key, NamedValues fields, env::Task then) {
+  request_.raw.fields = {};
+  request_.raw.length.reset();
+  request_.raw.chunked = true;
+  request_.link_headers = std::move(fields);
+  if (auto error = ReadFormCredentials(request_, &credentials_)) return Fail(*error);
+  Authenticate([this, key = std::move(key), then = std::move(then)]() mutable {
+    if (!Choose()) return;
+    request_.key = std::move(key);
+    then();
+  });
+}
+
+void Call::Authenticate(env::Task then) {
   const auto known = context_.secrets.find(
       absl::string_view(credentials_.access_key.data(), credentials_.access_key.size()));
   // Only the store's present secret can prove a signature wrong.
-  if (known == context_.secrets.end() || Verify(known->second)) return FetchSecret();
-  Run();
+  if (known == context_.secrets.end() || Verify(known->second)) return FetchSecret(std::move(then));
+  then();
 }
 
 const OwnPath* Call::FindOwnPath() const {
@@ -69,20 +102,20 @@ void Call::AnswerHealth() {
 }
 
 // An unknown key is not remembered. So a new one works at once, and wrong ones take no memory.
-void Call::FetchSecret() {
+void Call::FetchSecret(env::Task then) {
   if (credentials_.access_key.size() > objects::kMaxNameBytes) {
     return Fail(catalogpb::NO_SUCH_ACCESS_KEY);
   }
   catalogpb::Read read;
   read.mutable_caller()->set_access_key(std::string(credentials_.access_key));
   read.set_get_access_key(true);
-  Read(std::move(read), [this](const catalogpb::ReadReply& reply) {
+  Read(std::move(read), [this, then = std::move(then)](const catalogpb::ReadReply& reply) mutable {
     const catalogpb::AccessKey& key = reply.access_keys(0);
     // A removed key stays here until somebody uses it.
     if (context_.secrets.size() > size_t{objects::kMaxAccessKeys}) context_.secrets.clear();
     const KnownSecret& known = context_.secrets[key.id()] = {key.secret(), key.serial()};
     if (auto error = Verify(known)) return Fail(*error);
-    Run();
+    then();
   });
 }
 
@@ -92,13 +125,15 @@ MaybeError Call::Verify(const KnownSecret& known) {
   return context_.verifier.Verify(request_, credentials_, known.secret, now, &payload_);
 }
 
-void Call::Run() {
-  if (request_.bucket == "_cairn") return FindOwnPath()->serve(*this);
+bool Call::Choose() {
   Operation chosen{};
-  if (auto error = Dispatch(request_, &chosen)) return Fail(*error);
+  if (auto error = Dispatch(request_, &chosen)) {
+    Fail(*error);
+    return false;
+  }
   operation_ = static_cast<size_t>(chosen);
   expected_owner_ = request_.Header("x-amz-expected-bucket-owner").value_or("");
-  RunOperation(*this);
+  return true;
 }
 
 void Call::OnUpload(std::string_view piece, bool last) {
@@ -130,6 +165,12 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
     done(std::move(reply));
   };
   context_.client.Write(std::move(write), context_.lifetime.Guard(std::move(release)));
+}
+
+http::AnswerFields& Call::Fields() {
+  http::AnswerFields& fields = BeginFields(context_, id_);
+  for (const auto& [name, value] : cors_fields_) fields.Add(name, value);
+  return fields;
 }
 
 void Call::Reply(int status, const http::AnswerFields& fields, std::string_view body) {

@@ -46,6 +46,7 @@ class Call final : public http::AnswerMaker {
   http::Exchange& exchange() { return exchange_; }
   const Request& request() const { return request_; }
   Operation operation() const { return static_cast<Operation>(operation_); }
+  bool ended() const { return ended_; }
   Payload TakePayload() { return std::move(payload_); }
 
   template <class T, class... Arguments>
@@ -63,6 +64,9 @@ class Call final : public http::AnswerMaker {
   }
   // Runs `then` once the memory has room for a body of `bytes`, which may be at once. Call it once.
   void Admit(size_t bytes, env::Task then);
+  // For a form, which is signed in its body. Its `fields` take the place of the request's headers.
+  // `then` runs if the signature is right, and all fields are served.
+  void AcceptForm(std::string key, NamedValues fields, env::Task then);
 
   // ---- The store. If it does not answer, the call fails, and `then` does not run.
 
@@ -92,7 +96,7 @@ class Call final : public http::AnswerMaker {
   // ---- The answer. All but Fields end the call.
 
   // Begins the fields of the answer. All calls share their buffer, so answer before you return.
-  http::AnswerFields& Fields() { return BeginFields(context_, id_); }
+  http::AnswerFields& Fields();
   void Reply(int status, const http::AnswerFields& fields, std::string_view body = {});
   void Reply(int status) { Reply(status, Fields()); }
   void ReplyXml(XmlWriter& xml, http::AnswerFields& fields);
@@ -136,9 +140,11 @@ class Call final : public http::AnswerMaker {
 
   const OwnPath* FindOwnPath() const;
   void AnswerHealth();
-  void FetchSecret();
+  void Begin();
+  void Authenticate(env::Task then);
+  void FetchSecret(env::Task then);
   MaybeError Verify(const KnownSecret& known);
-  void Run();
+  bool Choose();
   void Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
               objects::Done<catalogpb::WriteReply> done);
   void Log(std::string_view message, const Error& error);
@@ -151,6 +157,7 @@ class Call final : public http::AnswerMaker {
   Credentials credentials_;
   uint64_t key_serial_ = 0;
   Payload payload_;
+  NamedValues cors_fields_;
   std::string_view expected_owner_;
   size_t operation_ = kOperations;
   bool ended_ = false;

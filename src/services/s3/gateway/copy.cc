@@ -10,6 +10,7 @@
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/ranges.h"
@@ -23,6 +24,7 @@ struct CopyOrder {
   catalogpb::Read source;
   catalogpb::Write target;  // without a body
   bool replaces_headers = false;
+  bool replaces_tags = false;
   bool onto_itself = false;
   std::optional<Algorithm> algorithm;  // of the target's checksum, if one is chosen
 };
@@ -70,6 +72,9 @@ class Copier final : public Progress {
   }
 
   MaybeError CheckSource() const {
+    if (found_.outcome() == catalogpb::IS_DELETE_MARKER) {
+      return Error{ErrorCode::kInvalidRequest, "the source of the copy is a delete marker"};
+    }
     if (!found_.has_object()) return ErrorOfSource(found_.outcome());
     const catalogpb::Object& object = found_.object();
     if (JudgeRead(call_.request(), kSourceConditions, object) != Verdict::kHolds) {
@@ -159,6 +164,7 @@ class Copier final : public Progress {
       catalogpb::Put& put = *write.mutable_put();
       fill(put);
       if (!order_.replaces_headers) *put.mutable_headers() = found_.headers();
+      if (!order_.replaces_tags) *put.mutable_tags() = found_.tags();
       // Otherwise a change of the headers could undo a write that came in between.
       if (order_.onto_itself) {
         put.mutable_conditions()->set_if_id(found_.object().id());
@@ -177,7 +183,12 @@ class Copier final : public Progress {
     xml.Text("LastModified", XmlTime(is_part() ? reply.modified() : reply.object().modified()));
     xml.Text("ETag", QuotedEtag(etag_));
     is_part() ? AddChecksumValue(checksum_, {}, xml) : AddChecksumValueAndType(reply.object(), xml);
-    call_.ReplyXml(xml);
+    http::AnswerFields& fields = call_.Fields();
+    AddVersionFields(reply.object(), false, fields);
+    AddExpiryField(reply.expiry(), fields);
+    if (found_.versioned())
+      fields.Add("x-amz-copy-source-version-id", VersionText(found_.object()));
+    call_.ReplyXml(xml, fields);
   }
 
   Call& call_;
@@ -206,23 +217,33 @@ MaybeError OrderPartCopy(const Request& request, CopyOrder* order) {
   return std::nullopt;
 }
 
+MaybeError ReadDirective(const Request& request, const std::string& header, bool* replaces) {
+  const std::string_view directive = request.Header(header).value_or("COPY");
+  *replaces = directive == "REPLACE";
+  if (*replaces || directive == "COPY") return std::nullopt;
+  return Error{ErrorCode::kInvalidArgument, header + " must be COPY or REPLACE"};
+}
+
 MaybeError OrderObjectCopy(const Request& request, CopyOrder* order) {
-  const std::string_view directive = request.Header("x-amz-metadata-directive").value_or("COPY");
-  if (directive != "COPY" && directive != "REPLACE") {
-    return Error{ErrorCode::kInvalidArgument, "x-amz-metadata-directive must be COPY or REPLACE"};
-  }
-  order->replaces_headers = directive == "REPLACE";
+  if (auto error = ReadDirective(request, "x-amz-metadata-directive", &order->replaces_headers))
+    return error;
+  if (auto error = ReadDirective(request, "x-amz-tagging-directive", &order->replaces_tags))
+    return error;
   if (const auto name = request.Header("x-amz-checksum-algorithm")) {
     if (auto error = ParseChecksumAlgorithm(*name, &order->algorithm.emplace())) return error;
   }
-  order->onto_itself =
-      order->source.bucket() == request.bucket && order->source.key() == request.key;
-  if (order->onto_itself && !order->replaces_headers && !order->algorithm) {
+  order->onto_itself = order->source.bucket() == request.bucket &&
+                       order->source.key() == request.key && !order->source.get().has_version();
+  if (order->onto_itself && !order->replaces_headers && !order->replaces_tags &&
+      !order->algorithm) {
     return Error{ErrorCode::kInvalidRequest,
                  "a copy of an object onto itself needs x-amz-metadata-directive: REPLACE"};
   }
   catalogpb::Put& put = *order->target.mutable_put();
   ReadWriteConditions(request, put.mutable_conditions());
+  if (order->replaces_tags) {
+    if (auto error = ReadTagHeader(request, put.mutable_tags())) return error;
+  }
   return order->replaces_headers ? StoreHeaders(request, put.mutable_headers()) : std::nullopt;
 }
 
@@ -240,7 +261,10 @@ void CopyObject(Call& call) {
       std::string(request.Header("x-amz-source-expected-bucket-owner").value_or("")));
   order.source.set_bucket(std::move(source.bucket));
   order.source.set_key(std::move(source.key));
-  order.source.mutable_get();
+  catalogpb::Get* get = order.source.mutable_get();
+  if (!source.version.empty()) {
+    if (auto error = ReadVersion(source.version, get)) return call.Fail(*error);
+  }
   order.target = call.NewWrite();
   const bool part = call.operation() == Operation::kUploadPartCopy;
   if (auto error = part ? OrderPartCopy(request, &order) : OrderObjectCopy(request, &order)) {

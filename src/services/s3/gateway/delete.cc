@@ -44,8 +44,8 @@ struct Deletion {
 MaybeError ReadTarget(const XmlElement& object, const Deletion& deletion,
                       catalogpb::Delete::Target* target) {
   if (auto error = CheckKey(deletion.key)) return error;
-  if (deletion.version && !deletion.version->empty() && *deletion.version != "null") {
-    return Error{ErrorCode::kNoSuchVersion, "versions are not served; the only one is null"};
+  if (!deletion.version.value_or("").empty() && ReadVersion(*deletion.version, target)) {
+    return ErrorOfOutcome(catalogpb::NO_SUCH_VERSION);
   }
   target->set_key(deletion.key);
   catalogpb::Conditions& conditions = *target->mutable_conditions();
@@ -81,13 +81,18 @@ void AnswerDeletions(Call& call, const std::vector<Deletion>& deletions, bool qu
   int next = 0;
   for (const Deletion& deletion : deletions) {
     MaybeError error = deletion.error;
+    catalogpb::Object version;
     if (!error) {
+      if (next < reply.versions_size()) version = reply.versions(next);
       const catalogpb::Outcome outcome = reply.deleted(next++);
       if (outcome != catalogpb::OK) error = ErrorOfOutcome(outcome);
     }
     if (!error && quiet) continue;
     xml.Open(error ? "Error" : "Deleted").Text("Key", deletion.key);
     if (deletion.version) xml.Text("VersionId", *deletion.version);
+    if (version.delete_marker()) {
+      xml.Bool("DeleteMarker", true).Text("DeleteMarkerVersionId", VersionText(version));
+    }
     if (error) xml.Text("Code", NameOf(error->code)).Text("Message", error->message);
     xml.Close();
   }
@@ -101,6 +106,7 @@ void DeleteObject(Call& call) {
   catalogpb::Write write = call.NewWrite();
   catalogpb::Delete::Target& target = *write.mutable_delete_objects()->add_targets();
   target.mutable_key()->swap(*write.mutable_key());
+  if (auto error = ReadVersion(request.Query("versionId"), &target)) return call.Fail(*error);
   ReadWriteConditions(request, target.mutable_conditions());
   if (auto error = ReadSizeAndTime(request.Header("x-amz-if-match-size"),
                                    request.Header("x-amz-if-match-last-modified-time"),
@@ -108,7 +114,12 @@ void DeleteObject(Call& call) {
     return call.Fail(*error);
   }
   call.Write(std::move(write), [&call](const catalogpb::WriteReply& reply) {
-    reply.deleted(0) == catalogpb::OK ? call.Reply(204) : call.Fail(reply.deleted(0));
+    if (reply.deleted(0) != catalogpb::OK) return call.Fail(reply.deleted(0));
+    http::AnswerFields& fields = call.Fields();
+    for (const catalogpb::Object& version : reply.versions()) {
+      AddVersionFields(version, version.id() != 0, fields);
+    }
+    call.Reply(204, fields);
   });
 }
 

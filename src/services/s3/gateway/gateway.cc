@@ -6,6 +6,7 @@
 #include "src/net/http/exchange.h"
 #include "src/services/s3/gateway/call.h"
 #include "src/services/s3/gateway/context.h"
+#include "src/services/s3/gateway/expirer.h"
 #include "src/services/s3/protocol/limits.h"
 
 namespace cairn::s3 {
@@ -26,6 +27,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   ServingGateway(env::Env env, objects::Client& client, objects::Session& session,
                  objects::Extents& extents, const GatewayOptions& options)
       : context_{env.executor, client, session, extents, options},
+        expirer_(env.executor, client, options.lifecycle_day),
         server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
     for (size_t i = 0; i < kOperations; ++i) {
       context_.counts[i].name = NameOf(static_cast<Operation>(i));
@@ -67,6 +69,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   }
 
   GatewayContext context_;
+  Expirer expirer_;
   const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first
 };
 

@@ -44,6 +44,7 @@ struct GatewayOptions {
   // A download that lasts longer gives its slices to the session. Keep it at half of the trash's
   // time at most.
   env::Duration pin_after = env::seconds(60);
+  env::Duration lifecycle_day = env::seconds(24 * 3600);
   std::vector<OwnPath> own_paths;
 };
 

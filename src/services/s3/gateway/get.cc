@@ -1,4 +1,5 @@
-// GetObject and HeadObject. A small object costs one read of the store, and one of a disk.
+// GetObject and its relatives. A small object costs one read of the store, and one of a disk.
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -7,6 +8,8 @@
 #include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/ranges.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -41,10 +44,10 @@ void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
   }
 }
 
-http::AnswerFields& VersionFields(Call& call, const catalogpb::Object& object) {
-  return call.Fields()
-      .Add("ETag", QuotedEtag(object.etag()))
-      .Add("Last-Modified", HttpTime(object.modified() / 1000));
+http::AnswerFields& VersionFields(Call& call, const catalogpb::ReadReply& found) {
+  http::AnswerFields& fields = call.Fields().Add("ETag", QuotedEtag(found.object().etag()));
+  AddVersionFields(found.object(), found.versioned(), fields);
+  return fields.Add("Last-Modified", HttpTime(found.object().modified() / 1000));
 }
 
 // `partial`: a range or a part was asked for.
@@ -56,8 +59,12 @@ int StatusOfFound(const catalogpb::ReadReply& found, bool partial) {
 http::AnswerFields& FieldsOfFound(Call& call, const catalogpb::ReadReply& found, bool partial) {
   const Request& request = call.request();
   const catalogpb::Object& object = found.object();
-  http::AnswerFields& fields = VersionFields(call, object).Add("Accept-Ranges", "bytes");
+  http::AnswerFields& fields = VersionFields(call, found).Add("Accept-Ranges", "bytes");
   AddStoredHeaders(request, found.headers(), fields);
+  AddExpiryField(found.expiry(), fields);
+  if (!found.tags().empty()) {
+    fields.Add("x-amz-tagging-count", static_cast<uint64_t>(found.tags_size()));
+  }
   if (StatusOfFound(found, partial) == 206) {
     fields.Add("Content-Range",
                ContentRange(ByteRange{found.offset(), found.length()}, object.size()));
@@ -116,11 +123,11 @@ class ObjectSender final : public Progress {
 void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t part);
 
 void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool partial) {
-  if (!found.has_object()) return call.Fail(found.outcome());
+  if (!found.has_object()) return FailToFind(call, found);
   const catalogpb::Object& object = found.object();
   const Verdict verdict = JudgeRead(call.request(), kReadConditions, object);
   if (verdict == Verdict::kFails) return call.Fail(catalogpb::PRECONDITION_FAILED);
-  if (verdict == Verdict::kNotModified) return call.Reply(304, VersionFields(call, object));
+  if (verdict == Verdict::kNotModified) return call.Reply(304, VersionFields(call, found));
   if (ranged && !RangeApplies(call.request(), object)) return FindObject(call, std::nullopt, 0);
   if (found.outcome() == catalogpb::INVALID_RANGE) {
     return call.Fail(ErrorOfOutcome(found.outcome()),
@@ -145,6 +152,7 @@ void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t pa
   catalogpb::Get& get = *read.mutable_get();
   get.set_head(call.operation() == Operation::kHeadObject);
   get.set_part(part);
+  if (auto error = ReadVersion(call.request().Query("versionId"), &get)) return call.Fail(*error);
   if (range && range->first) get.set_first(*range->first);
   if (range && range->last) get.set_last(*range->last);
   call.TryRead(std::move(read), [&call, ranged = range.has_value(), part](auto& found) {
@@ -152,7 +160,73 @@ void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t pa
   });
 }
 
+// The store does not keep the checksums of parts.
+void AddObjectParts(const catalogpb::ReadReply& found, uint64_t after, uint64_t limit,
+                    XmlWriter& xml) {
+  const auto count = static_cast<uint64_t>(found.part_sizes_size());
+  const uint64_t end = std::min(count, after + limit);
+  xml.Open("ObjectParts").Number("PartsCount", count).Number("PartNumberMarker", after);
+  xml.Number("NextPartNumberMarker", end)
+      .Number("MaxParts", limit)
+      .Bool("IsTruncated", end < count);
+  for (uint64_t i = after; i < end; ++i) {
+    xml.Open("Part").Number("PartNumber", i + 1);
+    xml.Number("Size", found.part_sizes(static_cast<int>(i))).Close();
+  }
+  xml.Close();
+}
+
+void AnswerAttributes(Call& call, const catalogpb::ReadReply& found) {
+  const Request& request = call.request();
+  const auto after = ParseNumber(request.Header("x-amz-part-number-marker").value_or("0"));
+  const auto limit = ParseNumber(request.Header("x-amz-max-parts").value_or("1000"));
+  std::string wanted;
+  request.ForEachHeader([&](std::string_view name, std::string_view value) {
+    if (name == "x-amz-object-attributes") wanted += value;
+    return MaybeError();
+  });
+  if (!after || !limit || wanted.empty()) {
+    return call.Fail(ErrorCode::kInvalidArgument,
+                     "x-amz-object-attributes is missing, or a header for the parts is no number");
+  }
+  const auto wants = [&](const char* name) { return wanted.find(name) != std::string::npos; };
+  const catalogpb::Object& object = found.object();
+  XmlWriter xml("GetObjectAttributesResponse");
+  if (wants("ETag")) xml.Text("ETag", object.etag());
+  if (wants("Checksum") && AlgorithmOf(object.checksum())) {
+    AddChecksumValueAndType(object, xml.Open("Checksum"));
+    xml.Close();
+  }
+  if (wants("ObjectParts") && object.parts() > 0) {
+    AddObjectParts(found, *after, std::min<uint64_t>(*limit, kMaxListed), xml);
+  }
+  if (wants("StorageClass")) xml.Text("StorageClass", "STANDARD");
+  if (wants("ObjectSize")) xml.Number("ObjectSize", object.size());
+  call.ReplyXml(xml, VersionFields(call, found));
+}
+
 }  // namespace
+
+void FailToFind(Call& call, const catalogpb::ReadReply& reply) {
+  if (!reply.has_marker()) return call.Fail(reply.outcome());
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(reply.marker(), true, fields);
+  if (reply.outcome() == catalogpb::IS_DELETE_MARKER) {
+    fields.Add("Last-Modified", HttpTime(reply.marker().modified() / 1000)).Add("Allow", "DELETE");
+  }
+  call.Fail(ErrorOfOutcome(reply.outcome()), fields);
+}
+
+void ReadHead(Call& call, absl::AnyInvocable<void(const catalogpb::ReadReply&)> then) {
+  catalogpb::Read read = call.NewRead();
+  catalogpb::Get& get = *read.mutable_get();
+  get.set_head(true);
+  get.set_part_sizes(call.operation() == Operation::kGetObjectAttributes);
+  if (auto error = ReadVersion(call.request().Query("versionId"), &get)) return call.Fail(*error);
+  call.TryRead(std::move(read), [&call, then = std::move(then)](const auto& found) mutable {
+    found.outcome() == catalogpb::OK ? then(found) : FailToFind(call, found);
+  });
+}
 
 void GetObject(Call& call) {
   const Request& request = call.request();
@@ -165,14 +239,8 @@ void GetObject(Call& call) {
   FindObject(call, range ? ParseRange(*range) : std::nullopt, part);
 }
 
-// No object has tags. Clients ask for them before a large copy.
-void GetObjectTagging(Call& call) {
-  catalogpb::Read read = call.NewRead();
-  read.mutable_get()->set_head(true);
-  call.Read(std::move(read), [&call](const catalogpb::ReadReply&) {
-    XmlWriter xml("Tagging");
-    call.ReplyXml(xml.Open("TagSet"));
-  });
+void GetObjectAttributes(Call& call) {
+  ReadHead(call, [&call](const catalogpb::ReadReply& found) { AnswerAttributes(call, found); });
 }
 
 }  // namespace cairn::s3

@@ -1,4 +1,6 @@
 // The lists of a bucket's objects, versions and uploads, and of an upload's parts.
+#include "src/objects/catalog/lists.h"
+
 #include <string>
 #include <utility>
 
@@ -50,14 +52,18 @@ class ListPage {
   void Objects(std::string_view element, bool with_owner) {
     for (const catalogpb::Listed& listed : reply_.objects()) {
       const catalogpb::Object& object = listed.object();
-      xml_.Open(element);
+      xml_.Open(object.delete_marker() ? "DeleteMarker" : element);
       Name("Key", listed.key());
-      if (element == "Version") xml_.Text("VersionId", "null").Bool("IsLatest", true);
-      xml_.Text("LastModified", XmlTime(object.modified())).Text("ETag", QuotedEtag(object.etag()));
-      AddChecksumKind(object.checksum(), xml_);
-      xml_.Number("Size", object.size());
+      if (element == "Version") {
+        xml_.Text("VersionId", VersionText(object)).Bool("IsLatest", object.superseded() == 0);
+      }
+      xml_.Text("LastModified", XmlTime(object.modified()));
+      if (!object.delete_marker()) {
+        AddChecksumKind(object.checksum(), xml_.Text("ETag", QuotedEtag(object.etag())));
+        xml_.Number("Size", object.size()).Text("StorageClass", "STANDARD");
+      }
       if (with_owner) AddAccount("Owner", reply_.account(), xml_);
-      xml_.Text("StorageClass", "STANDARD").Close();
+      xml_.Close();
     }
   }
 
@@ -96,7 +102,10 @@ void ListKeys(Call& call, std::string_view root, std::string_view after, void (*
     return call.Fail(ErrorCode::kInvalidArgument, "the only encoding-type is url");
   }
   catalogpb::Read read = call.NewRead();
-  catalogpb::List& list = uploads ? *read.mutable_list_uploads() : *read.mutable_list_objects();
+  const bool versions = call.operation() == Operation::kListObjectVersions;
+  catalogpb::List& list = uploads    ? *read.mutable_list_uploads()
+                          : versions ? *read.mutable_list_versions()
+                                     : *read.mutable_list_objects();
   list.set_prefix(std::string(request.Query("prefix").value_or("")));
   list.set_delimiter(std::string(request.Query("delimiter").value_or("")));
   list.set_after(std::string(after));
@@ -105,7 +114,17 @@ void ListKeys(Call& call, std::string_view root, std::string_view after, void (*
   if (uploads && !after.empty() && !after_upload.empty()) {
     list.set_after_upload(UploadIdOfText(after_upload));
   }
-  call.Read(std::move(read), [&call, root, limit, fill](const catalogpb::ReadReply& reply) {
+  if (const auto marker = request.Query("version-id-marker");
+      versions && !marker.value_or("").empty()) {
+    const std::optional<uint64_t> version = VersionOfText(*marker);
+    if (!version || after.empty()) {
+      return call.Fail(ErrorCode::kInvalidArgument,
+                       "version-id-marker must come from a list, and needs its key-marker");
+    }
+    list.set_after_version(*version);
+  }
+  call.Read(std::move(read), [&call, root, limit, fill](catalogpb::ReadReply& reply) {
+    if (reply.versioned()) objects::JoinVersions(limit, &reply);
     ListPage page(call, root, reply, limit);
     fill(page);
     page.Finish();
@@ -135,7 +154,8 @@ void FillVersions(ListPage& page) {
   page.xml().Text("VersionIdMarker", page.Query("version-id-marker").value_or(""));
   if (page.truncated()) {
     page.Name("NextKeyMarker", page.reply().next());
-    page.xml().Text("NextVersionIdMarker", "null");
+    // The id also marks the place of the version null, which the client may delete meanwhile.
+    page.xml().Text("NextVersionIdMarker", VersionText(page.reply().next_id()));
   }
   page.Objects("Version", true);
 }
@@ -148,8 +168,7 @@ void FillUploads(ListPage& page) {
   xml.Text("UploadIdMarker", page.Query("upload-id-marker").value_or(""));
   if (page.truncated()) {
     page.Name("NextKeyMarker", reply.next());
-    xml.Text("NextUploadIdMarker",
-             reply.next_upload() == 0 ? "" : UploadIdText(reply.next_upload()));
+    xml.Text("NextUploadIdMarker", reply.next_id() == 0 ? "" : UploadIdText(reply.next_id()));
   }
   for (const catalogpb::Upload& upload : reply.uploads()) {
     xml.Open("Upload");
@@ -206,12 +225,7 @@ void ListObjectsV2(Call& call) {
   ListKeys(call, "ListBucketResult", after, FillV2);
 }
 
-// Each object has one version, so the key alone is the position.
 void ListObjectVersions(Call& call) {
-  const std::string_view version = call.request().Query("version-id-marker").value_or("");
-  if (!version.empty() && version != "null") {
-    return call.Fail(ErrorCode::kInvalidArgument, "the only version-id-marker is null");
-  }
   ListKeys(call, "ListVersionsResult", call.request().Query("key-marker").value_or(""),
            FillVersions);
 }

@@ -11,6 +11,7 @@
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/times.h"
@@ -216,7 +217,7 @@ MaybeError JoinParts(const Completing& order, const catalogpb::ReadReply& stored
   return CheckClaims(order, *complete);
 }
 
-void AnswerCompleted(Call& call, const catalogpb::Object& object) {
+void AnswerCompleted(Call& call, const catalogpb::Object& object, const catalogpb::Expiry& expiry) {
   const Request& request = call.request();
   std::string location = request.raw.encrypted ? "https://" : "http://";
   location.append(request.Header("host").value_or("")).append(request.raw_path);
@@ -224,7 +225,10 @@ void AnswerCompleted(Call& call, const catalogpb::Object& object) {
   xml.Text("Location", location).Text("Bucket", request.bucket).Text("Key", request.key);
   xml.Text("ETag", QuotedEtag(object.etag()));
   AddChecksumValueAndType(object, xml);
-  call.ReplyXml(xml);
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(object, false, fields);
+  AddExpiryField(expiry, fields);
+  call.ReplyXml(xml, fields);
 }
 
 catalogpb::Read PartsRead(const Call& call, uint32_t limit) {
@@ -239,7 +243,7 @@ void TryToComplete(Call& call, const std::shared_ptr<Completing>& order) {
     // The client has missed the answer, and asks again.
     const catalogpb::Completion& earlier = stored.completion();
     if (earlier.digest() == order->digest && earlier.key() == call.request().key) {
-      return AnswerCompleted(call, earlier.object());
+      return AnswerCompleted(call, earlier.object(), {});
     }
     if (stored.outcome() != catalogpb::OK) return call.Fail(stored.outcome());
     catalogpb::Write write = call.NewWrite();
@@ -250,7 +254,7 @@ void TryToComplete(Call& call, const std::shared_ptr<Completing>& order) {
         return TryToComplete(call, order);
       }
       if (reply.outcome() != catalogpb::OK) return call.Fail(reply.outcome());
-      AnswerCompleted(call, reply.object());
+      AnswerCompleted(call, reply.object(), reply.expiry());
     });
   });
 }
@@ -267,6 +271,7 @@ void CreateMultipartUpload(Call& call) {
   catalogpb::Write write = call.NewWrite();
   catalogpb::CreateUpload& create = *write.mutable_create_upload();
   if (auto error = StoreHeaders(call.request(), create.mutable_headers())) return call.Fail(*error);
+  if (auto error = ReadTagHeader(call.request(), create.mutable_tags())) return call.Fail(*error);
   catalogpb::Checksum checksum;
   if (auto error = ChooseUploadChecksum(call.request(), &checksum)) return call.Fail(*error);
   *create.mutable_checksum() = checksum;

@@ -18,6 +18,17 @@ void RunOperation(Call& call) {
     case kDeleteBucket:            return DeleteBucket(call);
     case kGetBucketLocation:       return GetBucketLocation(call);
     case kGetBucketSetting:        return GetBucketSetting(call);
+    case kGetBucketVersioning:     return GetBucketVersioning(call);
+    case kPutBucketVersioning:     return PutBucketVersioning(call);
+    case kGetBucketTagging:        return GetSetting(call, catalogpb::Setting::TAGS);
+    case kPutBucketTagging:        return PutSetting(call, catalogpb::Setting::TAGS);
+    case kDeleteBucketTagging:     return DeleteSetting(call, catalogpb::Setting::TAGS);
+    case kGetBucketCors:           return GetSetting(call, catalogpb::Setting::CORS);
+    case kPutBucketCors:           return PutSetting(call, catalogpb::Setting::CORS);
+    case kDeleteBucketCors:        return DeleteSetting(call, catalogpb::Setting::CORS);
+    case kGetBucketLifecycle:      return GetSetting(call, catalogpb::Setting::LIFECYCLE);
+    case kPutBucketLifecycle:      return PutSetting(call, catalogpb::Setting::LIFECYCLE);
+    case kDeleteBucketLifecycle:   return DeleteSetting(call, catalogpb::Setting::LIFECYCLE);
     case kGetBucketAcl:
     case kGetObjectAcl:            return GetAcl(call);
     case kPutBucketAcl:
@@ -29,7 +40,11 @@ void RunOperation(Call& call) {
     case kListParts:               return ListParts(call);
     case kGetObject:
     case kHeadObject:              return GetObject(call);
+    case kGetObjectAttributes:     return GetObjectAttributes(call);
     case kGetObjectTagging:        return GetObjectTagging(call);
+    case kPutObjectTagging:        return PutObjectTagging(call);
+    case kDeleteObjectTagging:     return DeleteObjectTagging(call);
+    case kPostObject:              return PostObject(call);
     case kPutObject:
     case kUploadPart:              return PutObject(call);
     case kCopyObject:

@@ -8,7 +8,7 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
   using enum ErrorCode;
   switch (outcome) {
     case catalogpb::MALFORMED:
-      return {kInvalidArgument, "a name, a header or a condition is longer than the store allows"};
+      return {kInvalidArgument, "a name, a header or a setting is longer than the store allows"};
     case catalogpb::NO_SUCH_ACCESS_KEY:
       return {kInvalidAccessKeyId, "the access key does not exist; see `cairn key ls`"};
     case catalogpb::ACCESS_DENIED:
@@ -18,6 +18,16 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kNoSuchBucket, "the bucket does not exist"};
     case catalogpb::NO_SUCH_OBJECT:
       return {kNoSuchKey, "the bucket has no object with this key"};
+    case catalogpb::NO_SUCH_VERSION:
+      return {kNoSuchVersion, "the key has no such version"};
+    case catalogpb::IS_DELETE_MARKER:
+      return {kMethodNotAllowed, "this version is a delete marker; it can only be deleted"};
+    case catalogpb::VERSIONED:
+      return {kNotImplemented, "a bucket that has or had versioning takes no appends; use another"};
+    case catalogpb::WRONG_SEQUENCE:
+      return {kOperationAborted,
+              "x-cairn-sequence is not the producer's next number, nor one of its last 16 with the "
+              "same bytes; a new producer begins with 1"};
     case catalogpb::NO_SUCH_UPLOAD:
       return {kNoSuchUpload, "the key has no such upload; it may have been completed or aborted"};
     case catalogpb::NO_SUCH_PART:
@@ -25,7 +35,8 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
     case catalogpb::ALREADY_EXISTS:
       return {kBucketAlreadyExists, "another account has a bucket with this name"};
     case catalogpb::BUCKET_NOT_EMPTY:
-      return {kBucketNotEmpty, "the bucket still has objects; delete them first"};
+      return {kBucketNotEmpty,
+              "the bucket still has objects, versions or delete markers; delete them first"};
     case catalogpb::TOO_MANY_BUCKETS:
       return {kTooManyBuckets, "the cluster has as many buckets as it may; delete one first"};
     case catalogpb::PRECONDITION_FAILED:

@@ -1,9 +1,12 @@
-// PutObject, also as an append, and UploadPart. A body takes these steps:
+// PutObject, also as an append or a record, and UploadPart. A body takes these steps:
 //
 // 1. The store says whether the write would pass now. A small PUT saves this round.
 // 2. The body goes to the disks as it comes. Meanwhile workers hash it, or the loop if it is small.
 //    Reading pauses while either lags behind.
 // 3. If all hashes are right and the disks have synced, one write makes it visible.
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +18,7 @@
 #include "src/services/s3/gateway/conditions.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
+#include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/body.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
@@ -54,6 +58,13 @@ class ObjectReceiver final : public Progress {
       if (auto error = ChooseChecksum(reply)) return call_.Fail(*error);
       Admit();
     });
+  }
+
+  // Instead of Start, for StoreContent.
+  void StartFor(env::Task on_ready, OnStored on_stored) {
+    on_ready_ = std::move(on_ready);
+    on_stored_ = std::move(on_stored);
+    Start();
   }
 
   // Instead of Start, for ReceiveBody. Nothing is written to the store.
@@ -120,7 +131,7 @@ class ObjectReceiver final : public Progress {
       if (!small()) {
         queue_.emplace(call_.context().hash_workers, call_.Guard([this] { Advance(); }));
       }
-      call_.exchange().ReadBody();
+      on_ready_ ? on_ready_() : call_.exchange().ReadBody();
     });
   }
 
@@ -145,7 +156,8 @@ class ObjectReceiver final : public Progress {
     if (small()) {
       hashes_->body.Announce(decoder_.TakeChunks());
       hashes_->Update(content);
-      const bool begins_object = !is_part() && write_.put().append_at() == 0;
+      const bool begins_object =
+          !is_part() && write_.put().append_at() == 0 && !write_.put().has_record();
       if (begins_object && *stored_bytes() <= objects::kMaxInlineBytes) {
         body().mutable_data()->append(content);
         return;
@@ -223,16 +235,21 @@ class ObjectReceiver final : public Progress {
       put.set_etag(Hex(digests_.md5.view()));
       SetChecksum(plan_.algorithm, digests_.checksum, put.mutable_checksum());
     }
-    const bool is_append = put.has_append_at();
-    call_.TryWrite(std::move(write), upload_, [this, is_append](catalogpb::WriteReply& reply) {
+    const bool is_append = put.has_append_at(), is_record = put.has_record();
+    call_.TryWrite(std::move(write), upload_, [this, is_append, is_record](const auto& reply) {
       if (is_append && reply.outcome() == catalogpb::CHANGED && ++attempts_ < kMaxAttempts) {
         return Check([this](const catalogpb::ReadReply&) { Commit(); });
       }
       if (reply.outcome() != catalogpb::OK) return call_.Fail(reply.outcome());
-      http::AnswerFields& fields = call_.Fields().Add("ETag", QuotedEtag(reply.object().etag()));
-      AddChecksumFields(reply.object(), fields);
-      if (is_append) fields.Add("x-amz-object-size", reply.object().size());
-      call_.Reply(200, fields);
+      const catalogpb::Object& object = reply.object();
+      http::AnswerFields& fields = call_.Fields();
+      if (is_append || is_record) fields.Add("x-amz-object-size", object.size());
+      // A repetition gets the same answer, so it says nothing else about the object.
+      if (is_record) return call_.Reply(200, fields.Add("x-cairn-offset", reply.offset()));
+      AddChecksumFields(object, fields.Add("ETag", QuotedEtag(object.etag())));
+      AddVersionFields(object, false, fields);
+      AddExpiryField(reply.expiry(), fields);
+      on_stored_ ? on_stored_(object, fields) : call_.Reply(200, fields);
     });
   }
 
@@ -269,6 +286,8 @@ class ObjectReceiver final : public Progress {
   size_t head_bytes_ = 0;
   std::string head_;
   OnBodyReceived recipient_;
+  env::Task on_ready_;
+  OnStored on_stored_;
 
   std::shared_ptr<PutHashes> hashes_;
   std::optional<HashQueue> queue_;     // unless the body is small
@@ -285,8 +304,34 @@ class ObjectReceiver final : public Progress {
   int attempts_ = 0;
 };
 
+MaybeError DescribeRecord(const Request& request, catalogpb::Put* put) {
+  const auto append = request.Header("x-cairn-append");
+  const auto producer = request.Header("x-cairn-producer");
+  const auto sequence = request.Header("x-cairn-sequence");
+  if (!append && !producer && !sequence) return std::nullopt;
+  if (append != "true" || request.Header("x-amz-write-offset-bytes")) {
+    return Error{ErrorCode::kInvalidArgument, "a record needs x-cairn-append: true, and no offset"};
+  }
+  catalogpb::Record& record = *put->mutable_record();
+  if (!producer && !sequence) return std::nullopt;
+  record.set_producer(std::string(producer.value_or("")));
+  record.set_sequence(ParseNumber(sequence.value_or("")).value_or(0));
+  const auto in_name = [](char c) {
+    return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-';
+  };
+  if (!record.producer().empty() && record.producer().size() <= kMaxProducerBytes &&
+      std::ranges::all_of(record.producer(), in_name) && record.sequence() > 0) {
+    return std::nullopt;
+  }
+  return Error{ErrorCode::kInvalidArgument,
+               "x-cairn-producer needs 1 to 64 of A-Z, a-z, 0-9 and ._- and x-cairn-sequence a "
+               "number from 1 on"};
+}
+
 MaybeError DescribePut(const Request& request, catalogpb::Put* put) {
   if (auto error = StoreHeaders(request, put->mutable_headers())) return error;
+  if (auto error = ReadTagHeader(request, put->mutable_tags())) return error;
+  if (auto error = DescribeRecord(request, put)) return error;
   if (request.Header("if-match") || request.Header("if-none-match")) {
     ReadWriteConditions(request, put->mutable_conditions());
   }
@@ -311,10 +356,17 @@ void PutObject(Call& call) {
     return call.Fail(*error);
   }
   BodyPlan plan;
-  if (auto error = PlanBody(request, call.TakePayload(), BodyKind::kObject, &plan)) {
-    return call.Fail(*error);
-  }
+  const BodyKind kind = write.put().has_record() ? BodyKind::kRecord : BodyKind::kObject;
+  if (auto error = PlanBody(request, call.TakePayload(), kind, &plan)) return call.Fail(*error);
   call.Keep<ObjectReceiver>(std::move(write), std::move(plan)).Start();
+}
+
+std::unique_ptr<Progress> StoreContent(Call& call, catalogpb::Write write, BodyPlan plan,
+                                       env::Task on_ready, OnStored on_stored) {
+  CHECK(!plan.size, "without a size, the store is asked first, so no callback runs in here");
+  auto receiver = std::make_unique<ObjectReceiver>(call, std::move(write), std::move(plan));
+  receiver->StartFor(std::move(on_ready), std::move(on_stored));
+  return receiver;
 }
 
 void ReceiveBody(Call& call, uint64_t stored_bytes, OnBodyReceived then) {

@@ -3,7 +3,9 @@
 #include <charconv>
 #include <utility>
 
+#include "src/objects/catalog/versions.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/times.h"
 
 namespace cairn::s3 {
 
@@ -24,6 +26,30 @@ uint64_t UploadIdOfText(std::string_view text) {
   uint64_t id = 0;
   if (!text.empty()) std::from_chars(text.data() + 1, text.data() + text.size(), id, 16);
   return id != 0 && UploadIdText(id) == text ? id : UINT64_MAX;
+}
+
+std::string VersionText(uint64_t version) { return version == 0 ? "null" : "v" + IdText(version); }
+
+std::string VersionText(const catalogpb::Object& object) {
+  return VersionText(objects::VersionOf(object));
+}
+
+std::optional<uint64_t> VersionOfText(std::string_view text) {
+  uint64_t id = 0;
+  if (!text.empty()) std::from_chars(text.data() + 1, text.data() + text.size(), id, 16);
+  return VersionText(id) == text ? std::optional(id) : std::nullopt;
+}
+
+void AddVersionFields(const catalogpb::Object& object, bool versioned, http::AnswerFields& fields) {
+  if (versioned || object.has_version()) fields.Add("x-amz-version-id", VersionText(object));
+  if (object.delete_marker()) fields.Add("x-amz-delete-marker", "true");
+}
+
+void AddExpiryField(const catalogpb::Expiry& expiry, http::AnswerFields& fields) {
+  if (expiry.time() == 0) return;
+  fields.Add("x-amz-expiration", "expiry-date=\"" + HttpTime(expiry.time() / 1000) +
+                                     "\", rule-id=\"" +
+                                     PercentEncoded(expiry.rule(), UrlPart::kPath) + "\"");
 }
 
 std::string QuotedEtag(std::string_view etag) {

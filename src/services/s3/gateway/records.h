@@ -20,6 +20,13 @@ std::string UploadIdText(uint64_t id);
 // For any other text it is an id that no upload has.
 uint64_t UploadIdOfText(std::string_view text);
 
+std::string VersionText(uint64_t version);  // 0 is "null"
+std::string VersionText(const catalogpb::Object& object);
+std::optional<uint64_t> VersionOfText(std::string_view text);
+// `versioned`: also the version null is named.
+void AddVersionFields(const catalogpb::Object& object, bool versioned, http::AnswerFields& fields);
+void AddExpiryField(const catalogpb::Expiry& expiry, http::AnswerFields& fields);
+
 std::string QuotedEtag(std::string_view etag);
 std::string_view BareEtag(std::string_view text);
 

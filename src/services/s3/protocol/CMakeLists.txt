@@ -4,5 +4,7 @@ cairn_library(s3_protocol SOURCES body.cc canonical.cc checksums.cc client.cc cr
   DEPS cairn_base absl::flat_hash_map absl::strings OpenSSL::Crypto PkgConfig::EXPAT)
 # hashes.cc says why.
 target_compile_definitions(cairn_s3_protocol PRIVATE OPENSSL_SUPPRESS_DEPRECATED)
-cairn_test(s3_protocol_test SOURCES body_test.cc dispatch_test.cc hashes_test.cc signature_test.cc text_test.cc xml_test.cc
-  DEPS cairn_s3_protocol)
+cairn_library(s3_form SOURCES form.cc policy.cc DEPS cairn_s3_protocol cairn_boost_json)
+cairn_test(s3_protocol_test
+  SOURCES body_test.cc dispatch_test.cc form_test.cc hashes_test.cc signature_test.cc text_test.cc xml_test.cc
+  DEPS cairn_s3_form cairn_s3_protocol)

@@ -19,7 +19,10 @@ Error BadChunks(std::string_view why) {
 }
 
 MaybeError CheckBodySize(BodyKind kind, uint64_t size) {
-  if (kind != BodyKind::kObject && size > kMaxXmlBytes) {
+  if (kind == BodyKind::kRecord && size > kMaxRecordBytes) {
+    return Error{ErrorCode::kEntityTooLarge, "a record has at most 16 MiB"};
+  }
+  if (kind >= BodyKind::kXml && size > kMaxXmlBytes) {
     return Error{ErrorCode::kMaxMessageLengthExceeded,
                  "the XML has more than " + std::to_string(kMaxXmlBytes) + " bytes"};
   }
@@ -41,7 +44,7 @@ MaybeError PlanSize(const Request& request, BodyPlan* plan) {
                  "a body in aws-chunked needs an x-amz-content-sha256 that begins with STREAMING-"};
   } else if (request.raw.length || request.raw.chunked) {
     plan->size = request.raw.length;
-  } else if (plan->kind == BodyKind::kObject) {
+  } else if (plan->kind < BodyKind::kXml) {
     return Error{ErrorCode::kMissingContentLength, "the header Content-Length is missing"};
   } else {
     plan->size = 0;

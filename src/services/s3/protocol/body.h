@@ -22,6 +22,7 @@ namespace cairn::s3 {
 
 enum class BodyKind : uint8_t {
   kObject,      // of PutObject or UploadPart: it needs a length or chunks
+  kRecord,      // the same, but at most kMaxRecordBytes
   kXml,         // at most kMaxXmlBytes; it may be missing
   kCompletion,  // the same, but a checksum in the head is that of the object, and is not read here
 };

@@ -145,4 +145,26 @@ MaybeError ReadCredentials(const Request& request, Credentials* credentials) {
   return Error{ErrorCode::kAccessDenied, "the request has no signature"};
 }
 
+MaybeError ReadFormCredentials(const Request& request, Credentials* credentials) {
+  const auto field = [&](std::string_view name) { return request.Header(name).value_or(""); };
+  *credentials = {};
+  if (field("policy").empty()) {
+    return Error{ErrorCode::kAccessDenied, "the form has no policy; there is no anonymous access"};
+  }
+  if (field("x-amz-credential").empty()) {
+    credentials->form = Credentials::Form::kPolicyV2;
+    credentials->access_key = field("awsaccesskeyid");
+    credentials->signature = field("signature");
+    if (!credentials->access_key.empty() && !credentials->signature.empty()) return {};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "a form needs x-amz-credential and x-amz-signature, or AWSAccessKeyId and signature"};
+  }
+  credentials->form = Credentials::Form::kPolicy;
+  credentials->signed_headers = "policy";
+  credentials->signature = field("x-amz-signature");
+  if (MaybeError error = CheckAlgorithm(field("x-amz-algorithm"), *credentials)) return error;
+  return FinishVersion4(field("x-amz-credential"), credentials);
+}
+
 }  // namespace cairn::s3

@@ -46,6 +46,21 @@ constexpr std::array<OperationRow, kOperations> kOperationRows = {{
     {"PutBucketAcl", "PUT", Resource::kBucket, "acl"},
     {"PutObjectAcl", "PUT", Resource::kObject, "acl"},
     {"GetObjectTagging", "GET", Resource::kObject, "tagging"},
+    {"PutObjectTagging", "PUT", Resource::kObject, "tagging"},
+    {"DeleteObjectTagging", "DELETE", Resource::kObject, "tagging"},
+    {"GetObjectAttributes", "GET", Resource::kObject, "attributes"},
+    {"PostObject", "POST", Resource::kBucket},
+    {"GetBucketVersioning", "GET", Resource::kBucket, "versioning"},
+    {"PutBucketVersioning", "PUT", Resource::kBucket, "versioning"},
+    {"GetBucketTagging", "GET", Resource::kBucket, "tagging"},
+    {"PutBucketTagging", "PUT", Resource::kBucket, "tagging"},
+    {"DeleteBucketTagging", "DELETE", Resource::kBucket, "tagging"},
+    {"GetBucketCors", "GET", Resource::kBucket, "cors"},
+    {"PutBucketCors", "PUT", Resource::kBucket, "cors"},
+    {"DeleteBucketCors", "DELETE", Resource::kBucket, "cors"},
+    {"GetBucketLifecycleConfiguration", "GET", Resource::kBucket, "lifecycle"},
+    {"PutBucketLifecycleConfiguration", "PUT", Resource::kBucket, "lifecycle"},
+    {"DeleteBucketLifecycle", "DELETE", Resource::kBucket, "lifecycle"},
     {"GetBucketSetting", ""},
 }};
 
@@ -57,23 +72,19 @@ struct SettingRow {
 };
 
 constexpr auto kSettingRows = std::to_array<SettingRow>({
-    {"cors", ErrorCode::kNoSuchCORSConfiguration},
     {"encryption", ErrorCode::kServerSideEncryptionConfigurationNotFoundError},
-    {"lifecycle", ErrorCode::kNoSuchLifecycleConfiguration},
     {"logging", std::nullopt, "BucketLoggingStatus"},
     {"notification", std::nullopt, "NotificationConfiguration"},
     {"object-lock", ErrorCode::kObjectLockConfigurationNotFoundError},
     {"ownershipControls", ErrorCode::kOwnershipControlsNotFoundError},
     {"policy", ErrorCode::kNoSuchBucketPolicy},
-    {"tagging", ErrorCode::kNoSuchTagSet},
-    {"versioning", std::nullopt, "VersioningConfiguration"},
     {"website", ErrorCode::kNoSuchWebsiteConfiguration},
 });
 
 // Those that neither table has. "append" and "events" come from other servers' clients.
 // clang-format off
 constexpr auto kUnservedSubResources = std::to_array<std::string_view>({
-    "abac", "accelerate", "analytics", "annotation", "annotationName", "append", "attributes",
+    "abac", "accelerate", "analytics", "annotation", "annotationName", "append",
     "events", "intelligent-tiering", "inventory", "legal-hold", "metadataAnnotationTable",
     "metadataConfiguration", "metadataInventoryTable", "metadataJournalTable", "metadataTable",
     "metrics", "policyStatus", "publicAccessBlock", "renameObject", "replication", "requestPayment",
@@ -97,25 +108,23 @@ constexpr auto kUnservedHeaders = std::to_array<UnservedHeader>({
     {"x-amz-copy-source-server-side-encryption", "the server does not encrypt objects"},
     {"x-amz-object-lock-", "objects have no locks"},
     {"x-amz-bucket-object-lock-enabled", "objects have no locks", "false"},
-    {"x-amz-tagging", "objects have no tags"},
     {"x-amz-website-redirect-location", "buckets are not websites"},
     {"x-amz-rename-source", "copy the object, and delete the old one"},
-    {"x-cairn-", "append with x-amz-write-offset-bytes"},
 });
 
 template <class... Operations>
-constexpr uint32_t SetOf(Operations... operations) {
-  return (0u | ... | (1u << static_cast<int>(operations)));
+constexpr uint64_t SetOf(Operations... operations) {
+  return (uint64_t{0} | ... | (uint64_t{1} << static_cast<int>(operations)));
 }
-static_assert(kOperations <= 32);
+static_assert(kOperations <= 64);
 
 // These change what a write does, so only the writes that obey them may have them.
 struct WriteHeader {
   std::string_view name;
-  uint32_t operations;
+  uint64_t operations;
 };
 
-constexpr uint32_t kObjectMakers =
+constexpr uint64_t kObjectMakers =
     SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCompleteMultipartUpload);
 constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {"content-range", SetOf()},
@@ -127,8 +136,16 @@ constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {"x-amz-if-match-initiated-time", SetOf(Operation::kAbortMultipartUpload)},
     {"x-amz-if-match-last-modified-time", SetOf(Operation::kDeleteObject)},
     {"x-amz-if-match-size", SetOf(Operation::kDeleteObject)},
+    {"x-amz-tagging",
+     SetOf(Operation::kPutObject, Operation::kCopyObject, Operation::kCreateMultipartUpload)},
     {"x-amz-write-offset-bytes", SetOf(Operation::kPutObject)},
+    {"x-cairn-append", SetOf(Operation::kPutObject)},
+    {"x-cairn-producer", SetOf(Operation::kPutObject)},
+    {"x-cairn-sequence", SetOf(Operation::kPutObject)},
 });
+constexpr uint64_t kVersionChangers =
+    SetOf(Operation::kDeleteObject, Operation::kPutObjectAcl, Operation::kPutObjectTagging,
+          Operation::kDeleteObjectTagging);
 
 bool IsSetting(std::string_view name) {
   return std::ranges::count(kSettingRows, name, &SettingRow::sub_resource) > 0;
@@ -173,10 +190,6 @@ MaybeError FindOperation(const Request& request, Operation* operation) {
     return Error{ErrorCode::kNotImplemented,
                  std::string(method) + " with ?" + std::string(sub_resource) + " is not served"};
   }
-  if (method == "OPTIONS") return Error{ErrorCode::kNotImplemented, "CORS is not served"};
-  if (method == "POST" && resource == Resource::kBucket) {
-    return Error{ErrorCode::kNotImplemented, "forms are not served; upload with a presigned PUT"};
-  }
   return Error{ErrorCode::kMethodNotAllowed, "this resource has no method " + Quoted(method)};
 }
 
@@ -205,8 +218,11 @@ MaybeError Refine(const Request& request, bool writes, Operation* operation) {
 }
 
 MaybeError CheckServed(std::string_view name, std::string_view value) {
-  // No object has tags, so it does not matter whether a copy keeps them.
-  if (!name.starts_with("x-") || value.empty() || name == "x-amz-tagging-directive") return {};
+  if (!name.starts_with("x-") || value.empty()) return {};
+  if (name.starts_with("x-cairn-") &&
+      std::ranges::count(kWriteHeaders, name, &WriteHeader::name) == 0) {
+    return Error{ErrorCode::kNotImplemented, "the header " + std::string(name) + " is not known"};
+  }
   for (const UnservedHeader& header : kUnservedHeaders) {
     if (!name.starts_with(header.prefix) || value == header.harmless) continue;
     return Error{header.code,
@@ -217,8 +233,9 @@ MaybeError CheckServed(std::string_view name, std::string_view value) {
 
 // Only the first of these would be read. And a signature does not tell "a,b" from "a" and "b".
 MaybeError CheckSingle(const Request& request, std::string_view name, std::string_view value) {
-  const bool single =
-      name.starts_with("x-amz-") ? !name.starts_with(kMetadataPrefix) : name == "content-md5";
+  const bool single = name.starts_with("x-amz-")
+                          ? !name.starts_with(kMetadataPrefix)
+                          : name == "content-md5" || name.starts_with("x-cairn-");
   if (!single || request.Header(name) == value) return {};
   return Error{ErrorCode::kInvalidArgument, "the header " + std::string(name) + " has two values"};
 }
@@ -240,11 +257,16 @@ MaybeError Dispatch(const Request& request, Operation* operation) {
   const bool writes = request.raw.method != "GET" && request.raw.method != "HEAD";
   if (MaybeError error = FindOperation(request, operation)) return error;
   if (MaybeError error = Refine(request, writes, operation)) return error;
-  if (MaybeError error = CheckVersionId(request.Query("versionId").value_or(""))) return error;
+  if (writes && request.Query("versionId") && (kVersionChangers & SetOf(*operation)) == 0) {
+    return Error{ErrorCode::kInvalidArgument,
+                 std::string(NameOf(*operation)) + " takes no versionId"};
+  }
   return request.ForEachHeader([&](std::string_view name, std::string_view value) {
     if (MaybeError error = CheckServed(name, value)) return error;
     if (MaybeError error = CheckSingle(request, name, value)) return error;
-    return writes ? CheckObeyed(name, *operation) : MaybeError();
+    // Some clients send empty tags with each part.
+    const bool idle = !writes || (name == "x-amz-tagging" && value.empty());
+    return idle ? MaybeError() : CheckObeyed(name, *operation);
   });
 }
 

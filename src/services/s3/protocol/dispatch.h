@@ -37,6 +37,21 @@ enum class Operation : uint8_t {
   kPutBucketAcl,
   kPutObjectAcl,
   kGetObjectTagging,
+  kPutObjectTagging,
+  kDeleteObjectTagging,
+  kGetObjectAttributes,
+  kPostObject,
+  kGetBucketVersioning,
+  kPutBucketVersioning,
+  kGetBucketTagging,
+  kPutBucketTagging,
+  kDeleteBucketTagging,
+  kGetBucketCors,
+  kPutBucketCors,
+  kDeleteBucketCors,
+  kGetBucketLifecycle,
+  kPutBucketLifecycle,
+  kDeleteBucketLifecycle,
   kGetBucketSetting,  // one that no bucket has: see UnsetSetting
 };
 inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketSetting) + 1;
@@ -44,14 +59,14 @@ inline constexpr size_t kOperations = static_cast<size_t>(Operation::kGetBucketS
 std::string_view NameOf(Operation operation);  // such as "PutObject"
 
 // After Ok, the request has no sub-resource and no header that would have to be ignored. So these
-// are refused here: encryption, locks, tags, grants, ACLs but "private", storage classes but
-// STANDARD, redirects, record append, versions but "null", and an offset, a copy source or a
-// condition on a write that does not take it. The name for CreateBucket is valid.
+// are refused here: encryption, locks, grants, ACLs but "private", storage classes but STANDARD and
+// redirects. So are an offset, tags, a copy source, a version or a condition on a write that does not
+// take it. The name for CreateBucket is valid.
 //
 // The caller checks the values of the operation's own parameters, and x-amz-expected-bucket-owner.
 MaybeError Dispatch(const Request& request, Operation* operation);
 
-// For kGetBucketSetting (versioning, policy, CORS, tags, ...), once the bucket is known to exist.
+// For kGetBucketSetting (policy, website, ...), once the bucket is known to exist.
 // Returns the error, or else gives the name of the empty element that is the answer.
 MaybeError UnsetSetting(const Request& request, std::string_view* element);
 

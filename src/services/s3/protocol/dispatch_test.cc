@@ -36,11 +36,10 @@ TEST(Address, OfACopysSource) {
   const auto of = [](std::string_view text) {
     CopySource source;
     const MaybeError error = ParseCopySource(text, &source);
-    return error ? std::string(Outcome(error)) : source.bucket + "|" + source.key;
+    return error ? std::string(Outcome(error)) : source.bucket + "|" + source.key + source.version;
   };
   EXPECT_EQ(of("/b/c++%20file%25231"), "b|c++ file%231");
-  EXPECT_EQ(of("b%2F/k%3FversionId=1?versionId=null"), "b|/k?versionId=1");
-  EXPECT_EQ(of("b/k?versionId=1"), "NotImplemented");
+  EXPECT_EQ(of("b%2F/k%3FversionId=1?versionId=null"), "b|/k?versionId=1null");
   for (const char* bad : {"", "/b", "b/", "b/%"}) EXPECT_EQ(of(bad), "InvalidArgument");
 }
 
@@ -90,7 +89,22 @@ TEST(Dispatch, FindsEveryOperation) {
       {"PUT /b?acl", "PutBucketAcl"},
       {"PUT /b/k?acl", "PutObjectAcl"},
       {"GET /b/k?tagging", "GetObjectTagging"},
-      {"GET /b?tagging", "GetBucketSetting"}};
+      {"PUT /b/k?tagging", "PutObjectTagging"},
+      {"DELETE /b/k?tagging&versionId=1", "DeleteObjectTagging"},
+      {"GET /b/k?attributes", "GetObjectAttributes"},
+      {"POST /b", "PostObject"},
+      {"GET /b?versioning", "GetBucketVersioning"},
+      {"PUT /b?versioning", "PutBucketVersioning"},
+      {"GET /b?tagging", "GetBucketTagging"},
+      {"PUT /b?tagging", "PutBucketTagging"},
+      {"DELETE /b?tagging", "DeleteBucketTagging"},
+      {"GET /b?cors", "GetBucketCors"},
+      {"PUT /b?cors", "PutBucketCors"},
+      {"DELETE /b?cors", "DeleteBucketCors"},
+      {"GET /b?lifecycle", "GetBucketLifecycleConfiguration"},
+      {"PUT /b?lifecycle", "PutBucketLifecycleConfiguration"},
+      {"DELETE /b?lifecycle", "DeleteBucketLifecycle"},
+      {"GET /b?website", "GetBucketSetting"}};
   ASSERT_EQ(requests.size(), kOperations);
   for (size_t i = 0; i < kOperations; ++i) {
     EXPECT_EQ(Chosen(requests[i].first), requests[i].second);
@@ -100,32 +114,20 @@ TEST(Dispatch, FindsEveryOperation) {
 
 TEST(Dispatch, WhatIsNotServedNeverBecomesAnotherOperation) {
   for (const char* request :
-       {"PUT /b/k?tagging",
-        "DELETE /b/k?tagging",
-        "DELETE /b?cors",
-        "PUT /b?versioning",
-        "GET /b/k?attributes",
-        "GET /b?replication",
-        "PUT /b/k?renameObject",
-        "HEAD /b?acl",
-        "PUT /b/k?acl&uploadId=u",
-        "POST /b",
-        "OPTIONS /b/k",
-        "DELETE /b/k?versionId=1",
-        "PUT /b/k?x-amz-tagging=a%3Db",
+       {"DELETE /b?policy", "GET /b?replication", "PUT /b/k?renameObject", "HEAD /b?acl",
+        "PUT /b/k?acl&uploadId=u", "POST /b/k?uploadId=u&x-amz-tagging=a%3Db",
+        "POST /b/k?uploads\nx-cairn-append: true",
         "PUT /b/k\nx-amz-server-side-encryption-customer-key: k",
-        "PUT /b/k\nx-amz-object-lock-mode: COMPLIANCE",
-        "PUT /b/k\nx-cairn-append: true",
-        "PUT /bucket\nx-amz-bucket-object-lock-enabled: true",
-        "PUT /b/k\ncontent-range: x",
-        "DELETE /b/k\nif-none-match: *",
-        "POST /b/k?uploads\nif-match: e",
+        "PUT /b/k\nx-amz-object-lock-mode: COMPLIANCE", "PUT /b/k\nx-cairn-other: true",
+        "PUT /bucket\nx-amz-bucket-object-lock-enabled: true", "PUT /b/k\ncontent-range: x",
+        "DELETE /b/k\nif-none-match: *", "POST /b/k?uploads\nif-match: e",
         "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-write-offset-bytes: 1",
         "PUT /b/k\nx-amz-copy-source: b/j\nx-amz-copy-source-range: bytes=0-1"}) {
     EXPECT_EQ(Chosen(request), "NotImplemented") << request;
   }
-  for (const char* request : {"PUT /b/k?partNumber=1", "PUT /b/k?uploadId=u",
-                              "DELETE /b/k?partNumber=1", "GET /b?list-type=3"}) {
+  for (const char* request :
+       {"PUT /b/k?partNumber=1", "PUT /b/k?uploadId=u", "DELETE /b/k?partNumber=1",
+        "GET /b?list-type=3", "PUT /b/k?versionId=1"}) {
     EXPECT_EQ(Chosen(request), "InvalidArgument") << request;
   }
   EXPECT_EQ(Chosen("PUT /b/k\nx-amz-acl: public-read"), "AccessControlListNotSupported");
@@ -144,12 +146,12 @@ TEST(Dispatch, NoSecondValueIsIgnored) {
 }
 
 TEST(Dispatch, SettingsThatNoBucketHas) {
-  Message policy("GET /b?policy"), versioning("GET /b?versioning");
-  ASSERT_FALSE(policy.Parse() || versioning.Parse());
+  Message policy("GET /b?policy"), logging("GET /b?logging");
+  ASSERT_FALSE(policy.Parse() || logging.Parse());
   std::string_view element;
   EXPECT_EQ(Outcome(UnsetSetting(policy.request, &element)), "NoSuchBucketPolicy");
-  EXPECT_EQ(Outcome(UnsetSetting(versioning.request, &element)), "Ok");
-  EXPECT_EQ(element, "VersioningConfiguration");
+  EXPECT_EQ(Outcome(UnsetSetting(logging.request, &element)), "Ok");
+  EXPECT_EQ(element, "BucketLoggingStatus");
 }
 
 }  // namespace

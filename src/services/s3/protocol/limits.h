@@ -21,6 +21,19 @@ inline constexpr uint32_t kMaxParts = 10'000;
 inline constexpr uint32_t kMaxListed = 1000;  // in one page
 inline constexpr uint32_t kMaxDeleted = 1000;
 
+inline constexpr uint64_t kMaxRecordBytes = 16 << 20;  // of one record append
+inline constexpr size_t kMaxProducerBytes = 64;
+inline constexpr size_t kMaxFormBytes = 32 << 10;  // before the file's content
+
+inline constexpr int kMaxObjectTags = 10;
+inline constexpr int kMaxBucketTags = 50;
+inline constexpr size_t kMaxTagKeyCharacters = 128;
+inline constexpr size_t kMaxTagValueCharacters = 256;
+inline constexpr int kMaxCorsRules = 100;
+inline constexpr int kMaxLifecycleRules = 1000;
+inline constexpr size_t kMaxRuleIdBytes = 255;
+inline constexpr uint32_t kMaxKeptVersions = 100;
+
 inline constexpr size_t kMaxChunkBytes = 16 << 20;
 inline constexpr size_t kMaxTrailerBytes = 8 << 10;
 // Each signature takes memory until it is checked, so a body may have only this many signed chunks

@@ -34,24 +34,6 @@ void SplitBucketAndKey(std::string_view path, std::string* bucket, std::string* 
   *key = path;
 }
 
-MaybeError ParseQuery(std::string_view text, NamedValues* query) {
-  while (!text.empty()) {
-    std::string_view parameter = TakeUntil('&', text);
-    if (parameter.empty()) continue;
-    std::optional<std::string> name = PercentDecoded(TakeUntil('=', parameter), UrlPart::kQuery);
-    std::optional<std::string> value = PercentDecoded(parameter, UrlPart::kQuery);
-    if (!name || !value) {
-      return Error{ErrorCode::kInvalidURI, "a % in the query lacks its two hex digits"};
-    }
-    if (query->size() == kMaxParameters) {
-      return Error{ErrorCode::kInvalidArgument,
-                   "the query has more than " + std::to_string(kMaxParameters) + " parameters"};
-    }
-    query->emplace_back(*std::move(name), *std::move(value));
-  }
-  return {};
-}
-
 MaybeError FindLinkHeaders(Request* request) {
   const auto in_name = [](char c) { return absl::ascii_isgraph(c) && c != ':'; };
   const auto in_value = [](char c) { return !absl::ascii_iscntrl(c) || c == '\t'; };
@@ -119,15 +101,28 @@ MaybeError ParseRequest(const http::RawRequest& raw, std::string_view domain, Re
   return request->key.empty() ? MaybeError() : CheckKey(request->key);
 }
 
-MaybeError CheckVersionId(std::string_view version) {
-  if (version.empty() || version == "null") return {};
-  return Error{ErrorCode::kNotImplemented, "objects have no versions; versionId can only be null"};
+MaybeError ParseQuery(std::string_view text, NamedValues* query) {
+  while (!text.empty()) {
+    std::string_view parameter = TakeUntil('&', text);
+    if (parameter.empty()) continue;
+    std::optional<std::string> name = PercentDecoded(TakeUntil('=', parameter), UrlPart::kQuery);
+    std::optional<std::string> value = PercentDecoded(parameter, UrlPart::kQuery);
+    if (!name || !value) {
+      return Error{ErrorCode::kInvalidURI, "a % in the query lacks its two hex digits"};
+    }
+    if (query->size() == kMaxParameters) {
+      return Error{ErrorCode::kInvalidArgument,
+                   "the query has more than " + std::to_string(kMaxParameters) + " parameters"};
+    }
+    query->emplace_back(*std::move(name), *std::move(value));
+  }
+  return {};
 }
 
 MaybeError ParseCopySource(std::string_view text, CopySource* source) {
   constexpr std::string_view kVersion = "?versionId=";
   if (const size_t version = text.find(kVersion); version != std::string_view::npos) {
-    if (MaybeError error = CheckVersionId(text.substr(version + kVersion.size()))) return error;
+    source->version = text.substr(version + kVersion.size());
     text = text.substr(0, version);
   }
   const std::string path = PercentDecoded(text, UrlPart::kPath).value_or("");

@@ -54,12 +54,13 @@ struct Request {
 // With a `domain`, the host BUCKET.DOMAIN names a bucket. The key is checked (names.h).
 MaybeError ParseRequest(const http::RawRequest& raw, std::string_view domain, Request* request);
 
-// Only objects without versions exist, so any version but "null" is an error.
-MaybeError CheckVersionId(std::string_view version);
+// For a query, or for the header x-amz-tagging.
+MaybeError ParseQuery(std::string_view text, NamedValues* query);
 
 struct CopySource {
   std::string bucket = {};
   std::string key = {};
+  std::string version = {};  // empty: the latest
 };
 
 // For the value of x-amz-copy-source.

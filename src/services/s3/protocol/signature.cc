@@ -62,7 +62,8 @@ MaybeError CheckSigned(std::string_view name, const Credentials& credentials) {
 MaybeError CheckAllSigned(const Request& request, const Credentials& credentials) {
   for (const http::Field& header : request.raw.fields) {
     // The payload's hash has a line of its own.
-    if (!header.name.starts_with("x-amz-") || header.name == kPayloadHeader) continue;
+    const bool acts = header.name.starts_with("x-amz-") || header.name.starts_with("x-cairn-");
+    if (!acts || header.name == kPayloadHeader) continue;
     if (MaybeError error = CheckSigned(header.name, credentials)) return error;
   }
   return CheckSigned("host", credentials);
@@ -119,6 +120,9 @@ std::string StringToSignOfVersion2(const Request& request, std::string_view path
 
 MaybeError VerifyVersion2(const Request& request, const Credentials& credentials,
                           std::string_view secret, Payload* payload) {
+  if (request.Header("x-cairn-append")) {
+    return Error{ErrorCode::kAccessDenied, "x-cairn-append needs a signature of version 4"};
+  }
   const Hmac key(Algorithm::kSha1, secret);
   const auto matches = [&](std::string_view path_end) {
     const Digest signature = key.Sign(StringToSignOfVersion2(request, path_end));
@@ -188,9 +192,29 @@ const Hmac& Verifier::KeyFor(std::string_view secret, std::string_view scope) {
   return keys_.emplace(key_name_, SigningKey(secret, scope)).first->second;
 }
 
+// The policy says how long it is valid.
+MaybeError Verifier::VerifyPolicy(const Request& request, const Credentials& credentials,
+                                  std::string_view secret) {
+  const std::string_view policy = request.Header("policy").value_or("");
+  std::string signature;
+  if (credentials.form == Credentials::Form::kPolicyV2) {
+    signature = Base64(Hmac(Algorithm::kSha1, secret).Sign(policy).view());
+  } else {
+    if (MaybeError error = CheckScope(credentials, credentials.scope)) return error;
+    signature = Hex(KeyFor(secret, credentials.scope).Sign(policy).view());
+  }
+  if (SameSignature(signature, credentials.signature)) return {};
+  return Error{ErrorCode::kSignatureDoesNotMatch,
+               "the signature is not that of the form's policy; check the secret key"};
+}
+
 MaybeError Verifier::Verify(const Request& request, const Credentials& credentials,
                             std::string_view secret, int64_t now, Payload* payload) {
   *payload = {};
+  if (credentials.form == Credentials::Form::kPolicy ||
+      credentials.form == Credentials::Form::kPolicyV2) {
+    return VerifyPolicy(request, credentials, secret);
+  }
   if (MaybeError error = CheckTime(credentials, now)) return error;
   if (credentials.form == Credentials::Form::kQueryV2) {
     return VerifyVersion2(request, credentials, secret, payload);

@@ -1,4 +1,4 @@
-// Checks signatures: version 4 in the header or the query, and version 2 in the query.
+// Checks signatures: version 4 in the header, and versions 4 and 2 in the query or in a form.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -17,7 +17,7 @@ namespace cairn::s3 {
 
 // What a request claims. The views point into the Request, which must not move meanwhile.
 struct Credentials {
-  enum class Form : uint8_t { kHeader, kQuery, kQueryV2 };
+  enum class Form : uint8_t { kHeader, kQuery, kQueryV2, kPolicy, kPolicyV2 };
 
   Form form = Form::kHeader;
   std::string_view access_key = {};
@@ -30,6 +30,8 @@ struct Credentials {
 
 // Checks only the form. A request without a signature gets AccessDenied.
 MaybeError ReadCredentials(const Request& request, Credentials* credentials);
+// The same for a form, whose fields are the request's link_headers.
+MaybeError ReadFormCredentials(const Request& request, Credentials* credentials);
 
 // Signs the chunks of a body. Each signature covers the one before it.
 class ChunkSigner {
@@ -67,6 +69,8 @@ class Verifier {
 
  private:
   MaybeError CheckScope(const Credentials& credentials, std::string_view time) const;
+  MaybeError VerifyPolicy(const Request& request, const Credentials& credentials,
+                          std::string_view secret);
   const Hmac& KeyFor(std::string_view secret, std::string_view scope);
 
   std::string region_;

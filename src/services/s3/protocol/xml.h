@@ -29,7 +29,7 @@ MaybeError ParseXml(std::string_view document, std::string_view root_name, XmlEl
 // Names and attributes are written as they are, and must outlive the writer. Text is escaped.
 class XmlWriter {
  public:
-  // Begins with the declaration. The root gets S3's namespace, unless it is "Error".
+  // Begins with the declaration. The root gets S3's namespace, unless it is Error or PostResponse.
   explicit XmlWriter(std::string_view root);
 
   XmlWriter& Open(std::string_view name, std::string_view attributes = {});

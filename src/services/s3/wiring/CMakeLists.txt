@@ -4,6 +4,6 @@ cairn_library(s3_wiring SOURCES hosted_gateway.cc DEPS cairn_objects_node cairn_
 # The service, as the process sees it.
 cairn_library(s3_service
   SOURCES objects_command.cc operator_calls.cc report.cc service.cc
-  DEPS cairn_s3_config cairn_s3_wiring cairn_client cairn_frontend cairn_monitor cairn_service absl::time)
+  DEPS cairn_s3_config cairn_s3_link cairn_s3_wiring cairn_client cairn_frontend cairn_monitor cairn_service absl::time)
 
 cairn_test(s3_wiring_test SOURCES operator_calls_test.cc DEPS cairn_s3_service cairn_etcd_kind cairn_env_sim)

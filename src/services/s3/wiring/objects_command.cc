@@ -19,6 +19,7 @@
 #include "src/objects/remote/token.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
+#include "src/services/s3/link/append_command.h"
 #include "src/services/s3/wiring/calls.h"
 
 namespace cairn::s3 {
@@ -309,6 +310,7 @@ Printed RunVerb(std::string_view command, const frontend::Invocation& call) {
   const auto cluster = call.connect(&words);
   if (!cluster.ok()) return cluster.status();
   std::vector<std::string> known;
+  if (command == "objects") known.emplace_back("append");
   for (const Verb& verb : kVerbs) {
     if (verb.command != command) continue;
     known.emplace_back(verb.name);
@@ -321,6 +323,8 @@ Printed RunVerb(std::string_view command, const frontend::Invocation& call) {
 }
 
 int RunCommand(const std::string& command, const frontend::Invocation& call) {
+  if (command == "objects" && !call.arguments.empty() && call.arguments[0] == "append")
+    return AppendLines(call.arguments.subspan(1), call.environment);
   const Printed printed = RunVerb(command, call);
   const std::string why = monitor::Printable(printed.status().message());
   if (printed.status().code() == StatusCode::kInvalidArgument)
@@ -339,6 +343,7 @@ std::string ObjectsUsage() {
          "       cairn bucket quota NAME SIZE [flags]\n"
          "       cairn disk ls [flags]\n"
          "       cairn disk rm MEMBER PATH [flags]\n"
+         "       cairn objects append s3://BUCKET/KEY [--endpoint-url URLS]\n"
          "       cairn objects resume [flags]\n"
          "       cairn objects disarm [flags]\n"
          "\n"
@@ -347,6 +352,10 @@ std::string ObjectsUsage() {
          "`objects resume` lets bytes be freed again after a restore or a recovery.\n"
          "`objects disarm` ends the alarms of the store `files`. With users on, all need the\n"
          "role root of the default store. See docs/operating/objects.md.\n"
+         "\n"
+         "`objects append` is a client of S3, and needs the variables that `key add` prints. It\n"
+         "appends each line of stdin exactly once, through any of the gateways in --endpoint-url\n"
+         "or AWS_ENDPOINT_URL. See docs/using/s3.md.\n"
          "\n"
          "  --account NAME     key add: who owns its buckets; default: default\n"
          "  --read-only        key add: it may not write\n"

@@ -73,6 +73,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   GatewayOptions& gateway = options.gateway;
   gateway.region = s3.region;
   gateway.domain = s3.domain;
+  gateway.lifecycle_day = s3.lifecycle_day;
   gateway.max_connections = ConnectionsOfEach(process.budget);
   gateway.memory_bytes = process.budget.buffer_bytes / 5 * 2;
   gateway.pin_after = std::min(gateway.pin_after, s3.trash_time / 2);

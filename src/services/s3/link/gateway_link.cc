@@ -1,4 +1,4 @@
-#include "src/services/jobs/wiring/gateway_link.h"
+#include "src/services/s3/link/gateway_link.h"
 
 #include <algorithm>
 #include <initializer_list>
@@ -6,14 +6,11 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/services/jobs/api/api.h"
-#include "src/services/jobs/records/calls.h"
 #include "src/services/s3/protocol/xml.h"
 
-namespace cairn::jobs {
+namespace cairn::s3 {
 namespace {
 
-constexpr env::Duration kOutagePatience = env::seconds(60);
 // A gateway that has never taken a connection is more likely a wrong address.
 constexpr env::Duration kFirstPatience = env::seconds(2);
 constexpr env::Duration kConnectTimeout = env::seconds(5);
@@ -51,82 +48,70 @@ Result<membership::Url> ParseEndpoint(std::string text, std::string* host) {
   return url;
 }
 
-bool IsOfApi(const s3::ClientAnswer& answer) {
-  return answer.Header("content-type") == kApiContentType;
-}
+}  // namespace
 
 // Unavailable if the request should be repeated.
-Status ErrorOfAnswer(const s3::ClientAnswer& answer) {
-  const StatusCode code =
-      answer.status >= 500 ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
-  if (IsOfApi(answer)) {
-    if (answer.status < 500) return OkStatus();
-    const Result<jobspb::Answer> decoded = DecodeAnswer(answer.body);
-    return decoded.ok() ? Status(code, decoded->trouble().message()) : decoded.status();
-  }
+Status GatewayLink::ErrorOf(const ClientAnswer& answer) const {
+  if (const auto judged = options_.judge ? options_.judge(answer) : std::nullopt) return *judged;
   if (answer.status / 100 == 2) return OkStatus();
-  s3::XmlElement error;
-  if (s3::ParseXml(answer.body, "Error", &error)) {
-    return {code, "it answers with status " + std::to_string(answer.status) +
-                      "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
-  }
-  return {code, std::string(error.TextOf("Message").value_or("")) + " (" +
-                    std::string(error.TextOf("Code").value_or("")) + ")"};
+  XmlElement error;
+  const bool of_s3 = !ParseXml(answer.body, "Error", &error);
+  const std::string name(error.TextOf("Code").value_or(""));
+  const bool passes = (answer.status >= 500 && answer.status != 501) || name == "RequestTimeout";
+  const StatusCode code = passes ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
+  if (of_s3) return {code, std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
+  return {code, "it answers with status " + std::to_string(answer.status) +
+                    "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
 }
-
-}  // namespace
 
 Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
                                                        std::span<const std::string> environment,
-                                                       Hooks hooks) {
-  const std::string endpoint =
-      AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
-  if (endpoint.empty()) {
+                                                       Options options) {
+  if (options.endpoints.empty()) {
+    options.endpoints = AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
+  }
+  if (SplitList(options.endpoints).empty()) {
     return Invalid("set AWS_ENDPOINT_URL to one of the cluster's --listen-s3-urls");
   }
-  s3::Signer::Options key{.access_key = AwsVariable(environment, {"AWS_ACCESS_KEY_ID"}),
-                          .secret = AwsVariable(environment, {"AWS_SECRET_ACCESS_KEY"})};
+  Signer::Options key{.access_key = AwsVariable(environment, {"AWS_ACCESS_KEY_ID"}),
+                      .secret = AwsVariable(environment, {"AWS_SECRET_ACCESS_KEY"})};
   if (key.access_key.empty() || key.secret.empty()) {
-    return Invalid(
-        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; `cairn key add NAME --jobs` prints them");
+    return Invalid("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; `" + options.key_command +
+                   "` prints them");
   }
   const std::string region = AwsVariable(environment, {"AWS_REGION", "AWS_DEFAULT_REGION"});
   if (!region.empty()) key.region = region;
   if (std::ranges::any_of(key.access_key + region, [](char c) { return c <= ' ' || c > '~'; })) {
     return Invalid("AWS_ACCESS_KEY_ID and AWS_REGION must be one word each");
   }
-  Result<membership::Url> url = ParseEndpoint(endpoint, &key.host);
-  if (!url.ok()) return url.status();
-  client::Options options;
-  if (url->tls()) options.ca_file = AwsVariable(environment, {"AWS_CA_BUNDLE"});
-  options.endpoints = {*std::move(url)};
-  Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(options));
+  client::Options dialing;
+  std::vector<Signer> signers;
+  dialing.endpoints.clear();
+  for (const std::string_view endpoint : SplitList(options.endpoints)) {
+    Result<membership::Url> url = ParseEndpoint(std::string(endpoint), &key.host);
+    if (!url.ok()) return url.status();
+    if (url->tls()) dialing.ca_file = AwsVariable(environment, {"AWS_CA_BUNDLE"});
+    dialing.endpoints.push_back(*std::move(url));
+    signers.emplace_back(key);
+  }
+  Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(dialing));
   if (!dialer.ok()) return Invalid("AWS_CA_BUNDLE is wrong: " + dialer.status().message());
-  return std::make_unique<GatewayLink>(*std::move(dialer), s3::Signer(std::move(key)),
-                                       std::move(hooks));
+  return std::make_unique<GatewayLink>(*std::move(dialer), std::move(signers), std::move(options));
 }
 
-GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, s3::Signer signer, Hooks hooks)
-    : dialer_(std::move(dialer)), signer_(std::move(signer)), hooks_(std::move(hooks)) {}
+GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
+                         Options options)
+    : dialer_(std::move(dialer)), signers_(std::move(signers)), options_(std::move(options)) {}
 
-Result<jobspb::Answer> GatewayLink::CallApi(std::string method, const std::string& path,
-                                            s3::NamedValues query, const RequestBody& body) {
-  Result<s3::ClientAnswer> answer =
-      Call({std::move(method), std::string(kApiPath) + path, std::move(query)}, body);
-  if (!answer.ok()) return answer.status();
-  if (IsOfApi(*answer)) return DecodeAnswer(std::move(answer->body));
-  return Status(StatusCode::kFailedPrecondition, "AWS_ENDPOINT_URL is not a gateway of Cairn");
-}
-
-Result<s3::ClientAnswer> GatewayLink::Call(const s3::ClientRequest& request,
-                                           const RequestBody& body) {
-  const std::string gateway = "the gateway " + dialer_->options().endpoints.front().text;
+Result<ClientAnswer> GatewayLink::Call(const ClientRequest& request, const RequestBody& body) {
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
+  size_t failures = 0;
   for (bool told = false;;) {
+    const std::string gateway = "the gateway " + dialer_->options().endpoints[endpoint_].text;
     const bool doubted = in_doubt_;
-    Result<s3::ClientAnswer> answer = Exchange(request, body);
-    const Status error = answer.ok() ? ErrorOfAnswer(*answer) : answer.status();
+    Result<ClientAnswer> answer = Exchange(request, body);
+    const Status error = answer.ok() ? ErrorOf(*answer) : answer.status();
     if (error.code() == StatusCode::kFailedPrecondition) {
       in_doubt_ = doubted;
       return Status(error.code(), gateway + " refuses: " + error.message());
@@ -135,31 +120,34 @@ Result<s3::ClientAnswer> GatewayLink::Call(const s3::ClientRequest& request,
     if (error.code() != StatusCode::kUnavailable) return error;
     if (!since) since = Now();
     const std::string outage = gateway + " does not serve: " + error.message();
-    if (Now() - *since >= (answered_ ? kOutagePatience : kFirstPatience)) {
+    if (signers_.size() > 1) stream_.reset();
+    endpoint_ = (endpoint_ + 1) % signers_.size();
+    if (++failures % signers_.size() != 0) continue;
+    if (Now() - *since >= (answered_ ? options_.patience : kFirstPatience)) {
       return Status(error.code(), outage);
     }
     if (Now() - *since >= kFirstPatience && !std::exchange(told, true)) {
-      hooks_.note(outage + "; trying for a minute");
+      options_.note(outage + "; trying for " + options_.patience_text);
     }
     for (const env::Time until = Now() + kRetryPause; Now() < until;)
-      hooks_.run_turn(until - Now());
+      options_.run_turn(until - Now());
   }
 }
 
-Result<s3::ClientAnswer> GatewayLink::Exchange(const s3::ClientRequest& request,
-                                               const RequestBody& body) {
+Result<ClientAnswer> GatewayLink::Exchange(const ClientRequest& request, const RequestBody& body) {
   const Status interrupted(StatusCode::kCancelled, "interrupted");
-  if (hooks_.gives_up()) return interrupted;
-  unsent_ = signer_.Head(request, body.size, body.sha256,
-                         dialer_->env().executor.UnixNanos() / 1'000'000'000);
+  options_.run_turn({});  // the clock, and the end of an idle connection
+  if (options_.gives_up()) return interrupted;
+  unsent_ = signers_[endpoint_].Head(request, body.size, body.sha256,
+                                     dialer_->env().executor.UnixNanos() / 1'000'000'000);
   body_ = &body;
   read_ = 0;
-  reader_ = s3::AnswerReader();
+  reader_ = AnswerReader();
   failure_ = OkStatus();
   moved_ = Now();
   if (stream_ == nullptr) {
     connected_ = false;
-    stream_ = dialer_->DialHttp(dialer_->options().endpoints.front());
+    stream_ = dialer_->DialHttp(dialer_->options().endpoints[endpoint_]);
     stream_->Start(this);
   } else {
     OnWritable();
@@ -167,12 +155,12 @@ Result<s3::ClientAnswer> GatewayLink::Exchange(const s3::ClientRequest& request,
   const env::Duration timeout = request.method == "POST" ? kPostTimeout : kAnswerTimeout;
   while (failure_.ok() && !reader_.done()) {
     const env::Time until = moved_ + (connected_ ? timeout : kConnectTimeout);
-    if (hooks_.gives_up()) {
+    if (options_.gives_up()) {
       failure_ = interrupted;
     } else if (Now() >= until) {
       failure_ = {StatusCode::kUnavailable, "it does not answer"};
     } else {
-      hooks_.run_turn(until - Now());
+      options_.run_turn(until - Now());
     }
   }
   body_ = nullptr;
@@ -221,4 +209,4 @@ void GatewayLink::OnClosed(const Status& why) {
   failure_ = {StatusCode::kUnavailable, why.ok() ? "it has closed the connection" : why.message()};
 }
 
-}  // namespace cairn::jobs
+}  // namespace cairn::s3

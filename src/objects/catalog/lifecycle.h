@@ -1,0 +1,48 @@
+// A bucket's lifecycle rules, and the pass that applies them once a day. A gateway reads the pass page
+// by page, and proposes what it finds. So entries stay short, and only one member reads the bucket.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "proto/cairn/objects.pb.h"
+#include "src/objects/catalog/lists.h"
+
+namespace cairn::objects {
+
+class CatalogRecords;
+
+class Lifecycle {
+ public:
+  // `day` is the length of one. An age counts up to the next midnight.
+  Lifecycle(CatalogRecords& records, const catalogpb::Bucket& bucket, int64_t day);
+
+  // The earliest of all rules.
+  std::optional<catalogpb::Expiry> ExpiryOf(std::string_view key,
+                                            const catalogpb::ObjectRecord& object) const;
+  bool EndsObject(std::string_view key, const catalogpb::ObjectRecord& object, int64_t now) const;
+  // For an older version or a marker. `newer` noncurrent versions come before it.
+  bool EndsVersion(const catalogpb::ObjectRecord& version, uint32_t newer, int64_t now) const;
+  bool Ends(const catalogpb::Upload& upload, int64_t now) const;
+  // The first key from `key` on that has the prefix of a rule, if there is one.
+  std::optional<std::string_view> FirstRuled(std::string_view key) const;
+
+ private:
+  int64_t After(int64_t time, uint32_t days) const;
+
+  catalogpb::Setting setting_;  // only the enabled rules
+  int64_t day_;
+};
+
+// For the answer to a client. It reads nothing if the bucket has no rules.
+std::optional<catalogpb::Expiry> ExpiryOf(CatalogRecords& records, const catalogpb::Bucket& bucket,
+                                          std::string_view key,
+                                          const catalogpb::ObjectRecord& record);
+
+bool IsPassDue(const catalogpb::Bucket& bucket, int64_t now);
+// Fills `page` from where the pass has got to.
+BegunList ListExpired(mvcc::Store& store, CatalogRecords& records, const catalogpb::Bucket& bucket,
+                      const catalogpb::FindExpired& find, catalogpb::Expire* page);
+
+}  // namespace cairn::objects
