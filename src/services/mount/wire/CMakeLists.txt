@@ -1,0 +1,2 @@
+# The frames between a mount and its gateway, and the connection that carries them.
+cairn_library(mount_wire SOURCES channel.cc frames.cc DEPS cairn_mount_tree cairn_env absl::inlined_vector)
