@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/env/executor.h"
@@ -34,6 +35,13 @@ struct NewInode {
   std::string_view target{};  // of a symlink
 };
 
+struct WriteFlags {
+  bool append = false;  // the request's flags have O_APPEND, and it does not come from a mapping
+  // On a handle with `direct_io`, the kernel leaves these two to the mount.
+  bool sync = false;  // O_SYNC or O_DSYNC
+  bool kill_suid = false;
+};
+
 class Client {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;
@@ -50,13 +58,16 @@ class Client {
   // `failed` runs if the mount cannot go on later: the file system was removed or restored. All
   // requests then get EIO. If only the user is refused, calls wait and the mount keeps trying.
   void Start(Done started, Done failed);
-  // Waits until the journal is durable, and ends the session. From now on requests get ENOTCONN.
+  // Waits until the journal is durable, and ends the session. Waiting and new requests get ENOTCONN.
   // DataLoss: changes were lost meanwhile, or `patience` ran out first. The message counts them.
   void Stop(env::Duration patience, Done stopped);
 
   // After Start. Changes then get EROFS.
   bool read_only() const;
   const ClientStats& stats() const;
+  bool connected() const;
+  // For the next connections. The list must not be empty.
+  void SetGateways(std::vector<env::Address> gateways);
 
   // A signal has come. The request may get EINTR, inside this call or later. `fatal`: the process
   // is known to die of it, so there is no reason to wait. Unknown requests are ignored.
@@ -97,20 +108,20 @@ class Client {
 
   // ---- Files
 
-  // `flags` as for open. With O_SYNC the kernel itself sends an FSYNC after each write.
+  // `flags` as for open.
   void Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
               int flags);                                        // ReplyCreated
   void Open(Request request, Ino ino, int flags, uint32_t uid);  // ReplyOpened
   // ReplyBytes. Reads and writes have at most kMaxWriteBytes.
   void Read(Request request, HandleId handle, uint64_t offset, size_t size);
-  // ReplyWritten. `append`: the request's flags have O_APPEND, and it does not come from a mapping.
   void Write(Request request, HandleId handle, uint64_t offset, std::string_view bytes,
-             bool append);
+             WriteFlags flags);  // ReplyWritten
   // `mode` as for fallocate. It reserves no space.
   void Allocate(Request request, HandleId handle, int mode, uint64_t offset, uint64_t length);
   // FSYNC and FSYNCDIR.
   void Sync(Request request, HandleId handle);
-  // Each `close`. It drops the owner's `fcntl` locks, so do not set FOPEN_NOFLUSH.
+  // Each `close`. It drops the owner's `fcntl` locks, so do not set FOPEN_NOFLUSH. A dying
+  // process sends it too, so it waits for that only briefly.
   void Flush(Request request, HandleId handle, uint64_t lock_owner);
   // RELEASE and RELEASEDIR. It drops the file locks that were set through the handle.
   void Release(Request request, HandleId handle);

@@ -1,0 +1,5 @@
+# A mount without its kernel: the cache under locks, the journal, and the gate to the kernel's caches.
+cairn_library(mount_client
+  SOURCES cache.cc calls.cc client.cc file_locking.cc files.cc gate.cc journal.cc link.cc listing.cc locks.cc names.cc
+    parts.cc reader.cc
+  DEPS cairn_mount_wire absl::btree absl::flat_hash_map absl::flat_hash_set absl::node_hash_map)

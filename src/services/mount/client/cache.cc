@@ -1,0 +1,242 @@
+#include "src/services/mount/client/cache.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn::mount {
+namespace {
+
+// The first lookup fetches a directory of this size whole. Otherwise a lookup fetches a few names.
+constexpr uint32_t kSmallDirectory = 128;
+constexpr uint32_t kNamesPerLookup = 8;
+
+}  // namespace
+
+// The cache as Apply sees it, for one run of a call.
+class Cache::Editor final : public Records {
+ public:
+  Editor(Cache& cache, Call& call) : cache_(cache), call_(call) {}
+
+  const Inode* GetInode(Ino ino, LockMode mode) override { return cache_.Get(call_, ino, mode); }
+  bool GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) override {
+    return cache_.Find(call_, directory, name, entry);
+  }
+  const Xattrs* GetXattrs(Ino ino) override { return &cache_.XattrsOf(ino); }
+  const FileLocks* GetFileLocks(Ino ino) override {
+    return cache_.GetFileLocks(call_, ino, LockMode::kExclusive);
+  }
+  bool HasEnded(SessionId /*session*/) override { return false; }
+
+  void AddInode(Ino ino, Inode inode) override {
+    cache_.Add(ino, std::move(inode));
+    cache_.locks_.HoldNew(call_, ino);
+    changed.push_back(ino);
+  }
+  void PutInode(Ino ino, Inode inode) override {
+    cache_.nodes_.at(ino).inode = std::move(inode);
+    changed.push_back(ino);
+  }
+  void PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) override {
+    Listing& listing = cache_.DirectoryOf(directory).listing;
+    cache_.names_ -= listing.size();
+    listing.Put(name, entry);
+    cache_.names_ += listing.size();
+  }
+  void PutXattrs(Ino ino, Xattrs xattrs) override {
+    cache_.nodes_.at(ino).xattrs = std::make_unique<Xattrs>(std::move(xattrs));
+  }
+  void PutFileLocks(Ino ino, FileLocks locks) override {
+    cache_.file_locks_.at(ino) = std::move(locks);
+  }
+  void WriteBytes(Ino ino, uint64_t offset, uint32_t length) override {
+    range = {ino, offset, length};
+  }
+  void EraseBytes(Ino ino, uint64_t offset, uint64_t length) override {
+    range = {ino, offset, length};
+  }
+
+  Journal::Inodes changed;
+  std::optional<item::Punch> range;  // of changed bytes
+
+ private:
+  Cache& cache_;
+  Call& call_;
+};
+
+Cache::Cache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
+             Reader& reader)
+    : context_(context),
+      link_(link),
+      calls_(calls),
+      journal_(journal),
+      locks_(locks),
+      reader_(reader) {}
+
+// ---- Records ----
+
+Cache::Node& Cache::Add(Ino ino, Inode inode) {
+  Node& node = nodes_[ino];
+  node.inode = std::move(inode);
+  node.tenure = node.version = ++last_version_;
+  return node;
+}
+
+void Cache::OnGranted(wire::Granted& granted) {
+  // Records that are here already stay, because the journal may have changed them.
+  if (granted.gone) return;
+  if (granted.id.part == LockPart::kFileLocks) {
+    file_locks_.try_emplace(granted.id.ino, std::move(granted.file_locks));
+  } else if (!nodes_.contains(granted.id.ino)) {
+    Node& node = Add(granted.id.ino, std::move(granted.inode));
+    if (!granted.xattrs.empty()) node.xattrs = std::make_unique<Xattrs>(std::move(granted.xattrs));
+  }
+}
+
+void Cache::OnLost(LockId id) {
+  if (id.part == LockPart::kFileLocks) {
+    file_locks_.erase(id.ino);
+    return;
+  }
+  const auto it = nodes_.find(id.ino);
+  if (it->second.directory != nullptr) names_ -= it->second.directory->listing.size();
+  nodes_.erase(it);
+}
+
+const Inode* Cache::Get(Call& call, Ino ino, LockMode mode) {
+  return locks_.Hold(call, {ino}, mode) ? &InodeOf(ino) : nullptr;
+}
+
+const Inode* Cache::Peek(Ino ino) const {
+  const auto it = nodes_.find(ino);
+  return it == nodes_.end() ? nullptr : &it->second.inode;
+}
+
+const Xattrs& Cache::XattrsOf(Ino ino) const {
+  static const Xattrs none;
+  const Node& node = nodes_.at(ino);
+  return node.xattrs != nullptr ? *node.xattrs : none;
+}
+
+Reader::File Cache::FileOf(Ino ino) const {
+  const Node& node = nodes_.at(ino);
+  return {ino, node.inode.size, node.tenure, node.version};
+}
+
+const FileLocks* Cache::GetFileLocks(Call& call, Ino ino, LockMode mode) {
+  return locks_.Hold(call, {ino, LockPart::kFileLocks}, mode) ? &file_locks_.at(ino) : nullptr;
+}
+
+void Cache::DropFileLocksOf(SessionId session) {
+  for (auto& [ino, locks] : file_locks_)
+    std::erase_if(locks, [session](const FileLock& lock) { return lock.session == session; });
+}
+
+int Cache::Change(Call& call, Item item, const SharedBytes& data) {
+  if (!journal_.HasRoom(call, data.size())) return kLacking;
+  Editor editor(*this, call);
+  if (const int error = Apply(item, link_.session(), editor)) return error;
+  const uint64_t number = journal_.Add(std::move(item), data, std::move(editor.changed));
+  locks_.NoteItem(call, number);
+  if (const auto& range = editor.range) {
+    nodes_.at(range->ino).version = ++last_version_;
+    reader_.OnChange(range->ino, number, range->offset, range->length, data);
+  }
+  KeepWithinLimits();
+  return 0;
+}
+
+void Cache::KeepWithinLimits() {
+  locks_.KeepWithinLimit();
+  // Names go with their directory's lock. A few locks at a time, in case one listing is to blame.
+  for (int i = 0; i < 4 && names_ > context_.options.max_names; ++i) locks_.GiveUpOldest();
+}
+
+// ---- Directories ----
+
+Cache::Directory& Cache::DirectoryOf(Ino ino) {
+  Node& node = nodes_.at(ino);
+  if (node.directory == nullptr) node.directory = std::make_unique<Directory>(node.inode.size == 0);
+  return *node.directory;
+}
+
+void Cache::Fetch(Call& call, Ino ino, std::string from, uint32_t limit) {
+  Directory& directory = DirectoryOf(ino);
+  call.AwaitHolding(directory.waiters);
+  if (std::exchange(directory.fetching, true)) return;
+  // The first name may be known already, so one would be no progress.
+  limit = std::max(2u, std::min(limit, context_.options.list_page));
+  link_.Ask<wire::Listed>(
+      wire::List{.directory = ino, .from = from, .limit = limit},
+      [this, ino, from, tenure = nodes_.at(ino).tenure](wire::Listed& listed, SharedBytes&) {
+        const auto it = nodes_.find(ino);
+        if (it == nodes_.end() || it->second.tenure != tenure) return;
+        Directory& fetched = *it->second.directory;
+        fetched.fetching = false;
+        names_ -= fetched.listing.size();
+        fetched.listing.Merge(from, listed);
+        names_ += fetched.listing.size();
+        calls_.Wake(fetched.waiters);
+        KeepWithinLimits();
+      });
+}
+
+bool Cache::Find(Call& call, Ino directory, std::string_view name, std::optional<Entry>* entry,
+                 bool in_order) {
+  const Listing& listing = DirectoryOf(directory).listing;
+  if (listing.Find(name, entry)) return true;
+  if (listing.size() == 0 && InodeOf(directory).size < kSmallDirectory) {
+    Fetch(call, directory, "", kSmallDirectory);
+  } else {
+    Fetch(call, directory, std::string(name), in_order ? kSmallDirectory : kNamesPerLookup);
+  }
+  return false;
+}
+
+bool Cache::Walk(Call& call, Ino directory, std::string_view after,
+                 absl::FunctionRef<bool(std::string_view, Entry)> visit) {
+  Directory& cached = DirectoryOf(directory);
+  cached.listed = true;
+  if (after.empty()) cached.ahead = {};
+  bool visited = false;
+  std::optional<std::string> unknown =
+      cached.listing.Walk(after, [&](std::string_view name, Entry entry) {
+        visited = true;
+        return visit(name, entry);
+      });
+  if (visited || !unknown) return true;
+  Fetch(call, directory, std::move(*unknown), wire::kMaxListed);
+  return false;
+}
+
+bool Cache::GetNamed(Call& call, Ino directory, std::string_view name, LockMode mode,
+                     std::optional<Entry>* entry) {
+  if (Get(call, directory, mode) == nullptr || !Find(call, directory, name, entry)) return false;
+  if (!*entry) return true;
+  const bool missing = locks_.IsMissing({(*entry)->ino}, mode);
+  if (Get(call, (*entry)->ino, mode) != nullptr) return true;
+  if (missing && link_.HasLease()) AskAhead(directory, name, mode);
+  return false;
+}
+
+void Cache::AskAhead(Ino directory, std::string_view name, LockMode mode) {
+  Directory& cached = DirectoryOf(directory);
+  if (!cached.listed) return;
+  size_t& ahead = cached.ahead[mode == LockMode::kExclusive ? 1 : 0];
+  if (ahead == 0) {
+    // A single miss in the middle is a person who picks one file.
+    ahead = context_.options.first_ask_ahead;
+    bool first = false;
+    cached.listing.Walk("", [&](std::string_view other, Entry) {
+      first = other == name;
+      return false;
+    });
+    if (!first) return;
+  }
+  size_t left = std::exchange(ahead, std::min(2 * ahead, context_.options.max_ask_ahead));
+  cached.listing.Walk(name, [&](std::string_view, Entry entry) {
+    locks_.AskAhead({entry.ino}, mode);
+    return left-- > 1;
+  });
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,95 @@
+// Cache: the records whose locks the session has, with the journal's items applied.
+//
+// Its functions take the lock for the call. If they return null, false or kLacking, the call waits
+// or has a failure, and its body returns kLacking. Records stay in place while the call holds them.
+#pragma once
+
+#include <absl/container/node_hash_map.h>
+#include <absl/functional/function_ref.h>
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "src/services/mount/client/journal.h"
+#include "src/services/mount/client/listing.h"
+#include "src/services/mount/client/locks.h"
+#include "src/services/mount/client/reader.h"
+
+namespace cairn::mount {
+
+class Cache {
+ public:
+  Cache(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
+        Reader& reader);
+
+  const Inode* Get(Call& call, Ino ino, LockMode mode = LockMode::kShared);
+  // Gets the inode of a name, too, and asks ahead if a listing is being worked through.
+  bool GetNamed(Call& call, Ino directory, std::string_view name, LockMode mode,
+                std::optional<Entry>* entry);
+  const FileLocks* GetFileLocks(Call& call, Ino ino, LockMode mode);
+
+  // These follow a Get. `in_order`: later names are needed too.
+  bool Find(Call& call, Ino directory, std::string_view name, std::optional<Entry>* entry,
+            bool in_order = false);
+  // As Listing::Walk. It waits only if it cannot visit anything.
+  bool Walk(Call& call, Ino directory, std::string_view after,
+            absl::FunctionRef<bool(std::string_view, Entry)> visit);
+  const Inode& InodeOf(Ino ino) const { return nodes_.at(ino).inode; }
+  const Xattrs& XattrsOf(Ino ino) const;
+  Reader::File FileOf(Ino ino) const;
+  const FileLocks& FileLocksOf(Ino ino) const { return file_locks_.at(ino); }
+
+  // Applies the item, and adds it to the journal. Returns as Apply does.
+  int Change(Call& call, Item item, const SharedBytes& data = {});
+
+  // Null without the lock.
+  const Inode* Peek(Ino ino) const;
+  // Removes the file locks of a session that has ended.
+  void DropFileLocksOf(SessionId session);
+
+  void OnGranted(wire::Granted& granted);
+  void OnLost(LockId id);
+  void KeepWithinLimits();
+
+ private:
+  class Editor;
+
+  struct Directory {
+    explicit Directory(bool empty) : listing(empty) {}
+
+    Listing listing;
+    bool fetching = false;
+    Waiters waiters;
+    bool listed = false;            // by a program
+    std::array<size_t, 2> ahead{};  // the next number of shared and exclusive locks to ask for
+  };
+  struct Node {
+    Inode inode;
+    uint64_t tenure = 0;
+    uint64_t version = 0;
+    std::unique_ptr<Xattrs> xattrs;
+    std::unique_ptr<Directory> directory;
+  };
+
+  Node& Add(Ino ino, Inode inode);
+  Directory& DirectoryOf(Ino ino);
+  void Fetch(Call& call, Ino ino, std::string from, uint32_t limit);
+  void AskAhead(Ino directory, std::string_view name, LockMode mode);
+
+  Context& context_;
+  GatewayLink& link_;
+  Calls& calls_;
+  Journal& journal_;
+  LockCache& locks_;
+  Reader& reader_;
+
+  absl::node_hash_map<Ino, Node> nodes_;
+  absl::node_hash_map<Ino, FileLocks> file_locks_;
+  uint64_t last_version_ = 0;
+  size_t names_ = 0;  // in all listings
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,27 @@
+// Context: the things that all parts of a client use.
+#pragma once
+
+#include <utility>
+
+#include "src/base/lifetime.h"
+#include "src/env/executor.h"
+#include "src/services/mount/client/kernel.h"
+#include "src/services/mount/client/options.h"
+
+namespace cairn::mount {
+
+struct Context {
+  // The task does not run if the client is gone by then.
+  template <class Task>
+  env::TimerId After(env::Duration delay, Task task) {
+    return executor.Schedule(executor.Now() + delay, lifetime.Guard(std::move(task)));
+  }
+
+  env::Executor& executor;
+  Kernel& kernel;
+  const ClientOptions options;
+  ClientStats stats{};
+  Lifetime lifetime{};
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,70 @@
+// FileLocking: `fcntl` and `flock`. An inode's file locks are a record under a lock of its own, so
+// a mount that is alone sets them in its cache. A blocked call tries again when that record changes
+// hands. It also asks now and then whether the holder's session has ended.
+#pragma once
+
+#include <absl/container/btree_map.h>
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "src/services/mount/client/cache.h"
+#include "src/services/mount/client/client.h"
+#include "src/services/mount/client/handles.h"
+
+namespace cairn::mount {
+
+class FileLocking {
+ public:
+  FileLocking(Context& context, GatewayLink& link, Calls& calls, Journal& journal, LockCache& locks,
+              Cache& cache, Handles& handles);
+
+  void Get(Request request, HandleId handle, const FileLock& lock);
+  void Set(Request request, HandleId handle, const FileLock& lock, Client::Locking how);
+
+  // Whether the owner may have `fcntl` locks on the file.
+  bool HasLocks(Ino ino, uint64_t owner) const { return owners_.contains({ino, owner, false}); }
+  // These two work in the background. `waiter` is woken once the locks are gone.
+  void DropOwner(Ino ino, uint64_t owner, CallId waiter);
+  void DropHandle(Ino ino, HandleId handle);
+
+  void OnLost(Ino ino) { WakeBlocked(ino); }
+  void OnSessionEnded();
+  void Sweep();
+
+ private:
+  struct Owner {
+    Ino ino;
+    uint64_t owner;
+    bool flock;
+    friend auto operator<=>(const Owner&, const Owner&) = default;
+  };
+  struct Probe {
+    bool asking = false;
+    env::Time alive_until;
+    Waiters waiters;
+  };
+
+  uint64_t BirthItem(Ino ino) const;
+  // Finds a conflict with a session that still exists. False: the call waits.
+  bool FindLiveConflict(Call& call, const FileLocks& locks, const FileLock& lock,
+                        const FileLock** conflict);
+  int Change(Call& call, Ino ino, const FileLock& lock, bool unlock, HandleId handle);
+  void Drop(Owner owner, CallId waiter);
+  void WakeBlocked(Ino ino);
+
+  Context& context_;
+  GatewayLink& link_;
+  Calls& calls_;
+  Journal& journal_;
+  LockCache& locks_;
+  Cache& cache_;
+  Handles& handles_;
+
+  absl::btree_map<Owner, HandleId> owners_;  // those with locks, and the handle that set the last
+  absl::btree_map<Ino, Waiters> blocked_;
+  std::map<SessionId, Probe> probes_;
+};
+
+}  // namespace cairn::mount

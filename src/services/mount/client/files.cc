@@ -1,0 +1,249 @@
+// The requests about open files.
+#include <cerrno>
+#include <string>
+#include <utility>
+
+#include "src/services/mount/client/flags.h"
+#include "src/services/mount/client/parts.h"
+
+namespace cairn::mount {
+namespace {
+
+bool MayWrite(int flags) { return (flags & kOpenAccess) != kOpenReadOnly; }
+bool MayRead(int flags) { return (flags & kOpenAccess) != kOpenWriteOnly; }
+
+// The kernel's offset for an append is stale, and it would split a cached write at the pages.
+Opened OpenedAs(ClientParts& p, HandleId handle, int flags, bool keep_cache) {
+  const bool direct_io = MayWrite(flags) && (flags & kOpenAppend) != 0;
+  p.handles.Find(handle)->direct_io = direct_io;
+  return {handle, keep_cache, direct_io};
+}
+
+// The mode after a write by an ordinary user. No value: it stays.
+std::optional<uint32_t> WithoutSetId(uint32_t mode) {
+  const uint32_t bits = (mode & 00010) != 0 ? 06000 : 04000;
+  return (mode & bits) != 0 ? std::optional(mode & ~bits) : std::nullopt;
+}
+
+int TruncateAtOpen(ClientParts& p, Call& call, Ino ino, uint32_t uid) {
+  if (const int error = p.Refusal(ClientParts::Adds::kNothing)) return error;
+  const Inode* inode = p.cache.Get(call, ino, LockMode::kExclusive);
+  if (inode == nullptr) return kLacking;
+  item::SetAttributes change{.ino = ino, .size = 0};
+  if (uid != 0) change.mode = WithoutSetId(inode->mode);
+  return p.Change(call, change, ClientParts::Adds::kNothing);
+}
+
+bool IsPermitted(Kernel& kernel, Request request, const Inode& inode, const item::Make& by,
+                 int flags) {
+  if (by.uid == 0) return true;
+  const uint32_t needed =
+      (MayRead(flags) ? 4u : 0u) | (MayWrite(flags) || (flags & kOpenTruncate) != 0 ? 2u : 0u);
+  const int shift = inode.uid == by.uid                                           ? 6
+                    : inode.gid == by.gid || kernel.IsInGroup(request, inode.gid) ? 3
+                                                                                  : 0;
+  return (inode.mode >> shift & needed) == needed;
+}
+
+int CreateOrOpen(ClientParts& p, Call& call, const item::Make& make, int flags) {
+  if (p.link.read_only()) return EROFS;
+  if (make.name.size() > kMaxNameBytes) return ENAMETOOLONG;
+  std::optional<Entry> entry;
+  if (!p.cache.GetNamed(call, make.parent, make.name, LockMode::kExclusive, &entry))
+    return kLacking;
+  Ino ino = entry ? entry->ino : Ino();
+  const bool truncates = entry && (flags & kOpenTruncate) != 0;
+  if (!entry) {
+    if (const int error = p.Make(call, make, &ino)) return error;
+  } else {
+    // Another mount has made the name since the kernel looked. After ESTALE it looks again.
+    if ((flags & kOpenExclusive) != 0) return EEXIST;
+    if (entry->type == FileType::kDirectory) return EISDIR;
+    if (entry->type != FileType::kRegular) return ESTALE;
+    if (!IsPermitted(p.context.kernel, call.request, p.cache.InodeOf(ino), make, flags))
+      return EACCES;
+    if (const int error = truncates ? TruncateAtOpen(p, call, ino, make.uid) : 0) return error;
+  }
+  const Named named = p.NewName(make.parent, make.name, ino);
+  const HandleId handle = p.OpenHandle(ino);
+  if (!entry || truncates) {
+    p.handles.Find(handle)->last_item = p.journal.last();
+    p.gate.OnTruncated(ino, 0);
+  }
+  // The attributes have no timeout, so the first read passes the gate.
+  const bool keep_cache = !p.gate.IsShut(ino, *named.attributes.inode);
+  if (!p.context.kernel.ReplyCreated(call.request, named, OpenedAs(p, handle, flags, keep_cache))) {
+    p.CloseHandle(handle);
+    p.gate.Forget(ino, 1);
+  }
+  return kReplied;
+}
+
+int WriteBytes(ClientParts& p, Call& call, Handle& file, uint64_t offset, const SharedBytes& bytes,
+               WriteFlags flags) {
+  constexpr auto kAdds = ClientParts::Adds::kSomething;
+  if (const int error = p.Refusal(kAdds)) return error;
+  const Inode* inode = p.cache.Get(call, file.ino, LockMode::kExclusive);
+  if (inode == nullptr) return kLacking;
+  if (const auto mode = flags.kill_suid ? WithoutSetId(inode->mode) : std::nullopt) {
+    const item::SetAttributes change{.ino = file.ino, .mode = mode};
+    if (const int error = p.Change(call, change, kAdds)) return error;
+    p.gate.DropAttributes(file.ino, [] {});
+  }
+  const uint64_t at = flags.append ? inode->size : offset;
+  const item::Write write{file.ino, at, static_cast<uint32_t>(bytes.size())};
+  if (const int error = p.Change(call, write, kAdds, bytes)) return error;
+  file.last_item = p.journal.last();
+  if (at == offset) p.gate.OnGrown(file.ino, at + bytes.size());
+  if (!file.direct_io) p.gate.OnPagesFilled(file.ino);
+  if (file.direct_io || at != offset) p.gate.OnPagesStale(file.ino);
+  return 0;
+}
+
+// Returns 0 once the items up to `number` are durable.
+int AwaitDurable(ClientParts& p, Call& call, uint64_t number) {
+  if (!p.journal.IsSettled(call, number)) return kLacking;
+  return p.journal.WasLost(number) ? EIO : 0;
+}
+
+}  // namespace
+
+void Client::Create(Request request, Ino directory, std::string_view name, const NewInode& inode,
+                    int flags) {
+  item::Make make{directory, std::string(name), {}, ModeOf(FileType::kRegular, inode.mode),
+                  inode.uid, inode.gid};
+  parts_->calls.Start(request, [&p = *parts_, make = std::move(make), flags](Call& call) {
+    return CreateOrOpen(p, call, make, flags);
+  });
+}
+
+void Client::Open(Request request, Ino ino, int flags, uint32_t uid) {
+  // The handle exists while the call waits, so that the gate counts the file as open.
+  const HandleId handle = parts_->OpenHandle(ino);
+  auto body = [&p = *parts_, ino, handle, flags, uid,
+               passage = Gate::Passage()](Call& call) mutable {
+    if (MayWrite(flags) && p.link.read_only()) return EROFS;
+    if ((flags & kOpenTruncate) != 0) {
+      // The kernel drops the pages itself. Until the reply it writes none back, which blocks a drop.
+      if (const int error = TruncateAtOpen(p, call, ino, uid)) return error;
+      p.handles.Find(handle)->last_item = p.journal.last();
+      p.gate.OnTruncated(ino, 0);
+    } else {
+      if (p.cache.Get(call, ino) == nullptr) return kLacking;
+      if (const int error = MayRead(flags) ? p.gate.PassFile(call, ino, passage) : 0) return error;
+    }
+    const Opened opened = OpenedAs(p, handle, flags, true);
+    if (!p.context.kernel.ReplyOpened(call.request, opened)) p.CloseHandle(handle);
+    return kReplied;
+  };
+  parts_->calls.Start(request, std::move(body), [&p = *parts_, handle] { p.CloseHandle(handle); });
+}
+
+void Client::Read(Request request, HandleId handle, uint64_t offset, size_t size) {
+  parts_->calls.Start(request, [&p = *parts_, handle, offset, size,
+                                reading = Reader::Reading()](Call& call) mutable {
+    const Handle* file = p.handles.FindSound(handle);
+    if (file == nullptr) return EIO;
+    if (size > wire::kMaxDataBytes) return EINVAL;
+    if (p.cache.Get(call, file->ino) == nullptr) return kLacking;
+    // Also before the reply, because an append may come between the fetch and the reply.
+    p.gate.OnPagesFilled(file->ino);
+    Reader::Pieces pieces;
+    const Reader::File cached = p.cache.FileOf(file->ino);
+    if (const int error = p.reader.Read(call, cached, handle, offset, size, reading, &pieces))
+      return error;
+    p.context.kernel.ReplyBytes(call.request, pieces);
+    return kReplied;
+  });
+}
+
+void Client::Write(Request request, HandleId handle, uint64_t offset, std::string_view bytes,
+                   WriteFlags flags) {
+  if (bytes.empty()) return parts_->context.kernel.ReplyWritten(request, 0);
+  parts_->calls.Start(request, [&p = *parts_, handle, offset, data = parts_->arena.Copy(bytes),
+                                flags, number = uint64_t{0}](Call& call) mutable {
+    if (number == 0) {
+      Handle* file = p.handles.FindSound(handle);
+      if (file == nullptr) return EIO;
+      if (const int error = WriteBytes(p, call, *file, offset, data, flags)) return error;
+      number = file->last_item;
+      // After EINTR the program would append the bytes again.
+      if (flags.sync) call.signal = Call::Signal::kOnlyFatal;
+    }
+    if (const int error = flags.sync ? AwaitDurable(p, call, number) : 0) return error;
+    p.context.kernel.ReplyWritten(call.request, data.size());
+    return kReplied;
+  });
+}
+
+void Client::Allocate(Request request, HandleId handle, int mode, uint64_t offset,
+                      uint64_t length) {
+  parts_->calls.Start(request, [&p = *parts_, handle, mode, offset, length](Call& call) {
+    using Adds = ClientParts::Adds;
+    const bool grows = (mode & kAllocateKeepSize) == 0;
+    const int kind = mode & ~kAllocateKeepSize;
+    if (kind != 0 && kind != kAllocateZeroRange && (kind != kAllocatePunchHole || grows))
+      return EOPNOTSUPP;
+    if (length > kMaxFileBytes || offset > kMaxFileBytes - length) return EFBIG;
+    Handle* file = p.handles.FindSound(handle);
+    if (file == nullptr) return EIO;
+    const Adds adds = kind == kAllocatePunchHole ? Adds::kNothing : Adds::kSomething;
+    if (const int error = p.Refusal(adds)) return error;
+    const Inode* inode = p.cache.Get(call, file->ino, LockMode::kExclusive);
+    if (inode == nullptr) return kLacking;
+    // Each of the two changes may be repeated, in case the call waits between them.
+    if (grows && offset + length > inode->size) {
+      const item::SetAttributes change{.ino = file->ino, .size = offset + length};
+      if (const int error = p.Change(call, change, adds)) return error;
+      file->last_item = p.journal.last();
+    }
+    if (kind != 0) {
+      if (const int error = p.Change(call, item::Punch{file->ino, offset, length}, adds))
+        return error;
+      file->last_item = p.journal.last();
+    }
+    if (grows) p.gate.OnGrown(file->ino, offset + length);
+    return 0;
+  });
+}
+
+void Client::Sync(Request request, HandleId handle) {
+  const Journal& journal = parts_->journal;
+  const uint64_t number = journal.last() > journal.settled() ? journal.last() : 0;
+  parts_->calls.Start(request, [&p = *parts_, handle, number](Call& call) {
+    const int error = AwaitDurable(p, call, number);
+    if (error == kLacking) return kLacking;
+    const Handle* file = p.handles.Find(handle);
+    const bool lost = file != nullptr && p.journal.TakeLoss(file->ino);
+    return lost || p.handles.FindSound(handle) == nullptr ? EIO : error;
+  });
+}
+
+void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
+  parts_->calls.Start(request, [&p = *parts_, handle, lock_owner,
+                                deadline = std::optional<env::Time>()](Call& call) mutable {
+    const Handle* file = p.handles.Find(handle);
+    if (file == nullptr) return EBADF;
+    if (!deadline && p.file_locking.HasLocks(file->ino, lock_owner)) {
+      const env::Duration patience = 2 * p.context.options.silence;
+      deadline = p.context.executor.Now() + patience;
+      p.file_locking.DropOwner(file->ino, lock_owner, call.id);
+      if (p.file_locking.HasLocks(file->ino, lock_owner))
+        p.context.After(patience, [&p, id = call.id] { p.calls.Wake(id); });
+    }
+    if (deadline && p.context.executor.Now() < *deadline &&
+        p.file_locking.HasLocks(file->ino, lock_owner)) {
+      return kLacking;
+    }
+    if (p.context.options.sync_close && !p.journal.IsSettled(call, file->last_item))
+      return kLacking;
+    return p.handles.FindSound(handle) == nullptr ? EIO : 0;
+  });
+}
+
+void Client::Release(Request request, HandleId handle) {
+  parts_->CloseHandle(handle);
+  parts_->context.kernel.Reply(request, 0);
+}
+
+}  // namespace cairn::mount

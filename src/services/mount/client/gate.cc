@@ -1,0 +1,297 @@
+#include "src/services/mount/client/gate.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+namespace {
+
+// In units of the cache's timeout. The kernel counts from when it applies a reply, which is later.
+constexpr int kNameMemory = 2;
+// A wait for names may last until they expire. So a directory that others change gets none cached.
+constexpr int kContendedTime = 10;
+
+// It differs from every entry, and from an absent name.
+constexpr Ino kUnsureIno{UINT64_MAX};
+
+}  // namespace
+
+Gate::Gate(Context& context, GatewayLink& link, Calls& calls, Cache& cache, Reader& reader)
+    : context_(context), link_(link), calls_(calls), cache_(cache), reader_(reader) {
+  known_[kRootIno].lookups = 1;
+}
+
+// ---- The kernel's references ----
+
+bool Gate::IsOpen(Ino ino) const {
+  const auto it = known_.find(ino);
+  return it != known_.end() && it->second.opens > 0;
+}
+
+void Gate::Remember(Ino ino, const Inode& inode) {
+  const auto [it, added] = known_.try_emplace(ino);
+  if (added) it->second.least_size = inode.size;
+  ++it->second.lookups;
+}
+
+void Gate::Forget(Ino ino, uint64_t lookups) {
+  const auto it = known_.find(ino);
+  if (it == known_.end() || ino == kRootIno) return;
+  it->second.lookups -= std::min(lookups, it->second.lookups);
+  if (it->second.lookups == 0 && it->second.opens == 0) known_.erase(it);
+}
+
+void Gate::OnClosed(Ino ino) {
+  --known_.at(ino).opens;
+  Forget(ino, 0);
+}
+
+// ---- Attributes ----
+
+bool Gate::IsShut(Ino ino, const Inode& inode) const {
+  if (MUTATION("mount-gate-open-early")) return false;
+  if (inode.is_directory()) {
+    const auto it = names_.find(ino);
+    return it != names_.end() && !it->second.suspect.empty();
+  }
+  // Without a handle nobody gets at the pages, and OPEN passes the gate itself.
+  const auto it = known_.find(ino);
+  if (it == known_.end() || it->second.opens == 0) return false;
+  const Known& known = it->second;
+  return known.has_stale_pages || known.round > rounds_done_ || known.least_size < inode.size;
+}
+
+env::Duration Gate::GiveAttributes(Ino ino, const Inode& inode) {
+  const auto it = known_.find(ino);
+  if (it == known_.end() || IsShut(ino, inode)) return {};
+  it->second.has_attributes = true;
+  return link_.cache_timeout();
+}
+
+bool Gate::MayHaveAttributes(Ino ino) const {
+  const auto it = known_.find(ino);
+  return it != known_.end() && (it->second.has_attributes || it->second.attribute_drops > 0);
+}
+
+void Gate::DropAttributes(Ino ino, absl::AnyInvocable<void()> done) {
+  if (!MayHaveAttributes(ino)) return done();
+  Known& known = known_.at(ino);
+  known.has_attributes = false;
+  ++known.attribute_drops;
+  RepeatDrop(ino, context_.executor.Now() + kNameMemory * link_.cache_timeout(), std::move(done));
+}
+
+void Gate::RepeatDrop(Ino ino, env::Time deadline, absl::AnyInvocable<void()> done) {
+  auto dropped = [this, ino, deadline, done = std::move(done)](bool found) mutable {
+    const auto it = known_.find(ino);
+    if (it == known_.end()) return done();
+    if (found || context_.executor.Now() >= deadline) {
+      if (it->second.attribute_drops > 0) --it->second.attribute_drops;
+      return done();
+    }
+    // Either a FORGET is on its way here, or a reply with the attributes is on its way there.
+    context_.After(env::milliseconds(1), [this, ino, deadline, done = std::move(done)]() mutable {
+      RepeatDrop(ino, deadline, std::move(done));
+    });
+  };
+  context_.kernel.DropAttributes(ino, context_.lifetime.Guard(std::move(dropped)));
+}
+
+void Gate::OnGranted(Ino ino, const Inode& inode) {
+  if (const auto it = known_.find(ino); it != known_.end())
+    it->second.least_size = std::min(it->second.least_size, inode.size);
+}
+
+void Gate::OnLost(Ino ino, absl::AnyInvocable<void()> released) {
+  if (const auto it = names_.find(ino); it != names_.end()) {
+    Names& names = it->second;
+    names.contended_until = context_.executor.Now() + kContendedTime * link_.cache_timeout();
+    for (auto& [name, given] : std::exchange(names.current, {})) Suspect(names, name, given);
+  }
+  if (const auto it = known_.find(ino); it != known_.end()) {
+    Known& known = it->second;
+    known.has_stale_pages = known.has_stale_pages || known.has_pages;
+    // Mappings do not pass the gate, so they get the drop at once.
+    if (known.opens > 0 && known.has_stale_pages) DropPages(ino, known);
+    if (known.round > rounds_done_ && MUTATION("mount-revocation-waits-for-drop")) {
+      return context_.kernel.DropPages(ino, context_.lifetime.Guard(std::move(released)));
+    }
+  }
+  DropAttributes(ino, std::move(released));
+}
+
+// ---- Names ----
+
+bool Gate::IsContended(Ino directory) const {
+  const auto it = names_.find(directory);
+  return it != names_.end() && context_.executor.Now() < it->second.contended_until;
+}
+
+env::Duration Gate::GiveName(Ino directory, std::string_view name, Ino ino) {
+  Names& names = names_[directory];
+  const env::Time now = context_.executor.Now();
+  if (now < names.contended_until || !names.suspect.empty()) return {};
+  auto it = names.current.lower_bound(name);
+  if (it == names.current.end() || it->first != name)
+    it = names.current.emplace_hint(it, name, GivenName{});
+  it->second = {ino, now + kNameMemory * link_.cache_timeout()};
+  return link_.cache_timeout();
+}
+
+env::Duration Gate::GiveNewName(Ino directory, std::string_view name, Ino ino) {
+  const env::Duration timeout = GiveName(directory, name, ino);
+  if (timeout == env::Duration(0)) OnUnlinked(directory, name);
+  return timeout;
+}
+
+void Gate::OnUnlinked(Ino directory, std::string_view name) {
+  GivenNames& current = names_[directory].current;
+  if (const auto it = current.find(name); it != current.end()) current.erase(it);
+}
+
+void Gate::Suspect(Names& names, std::string name, GivenName given) {
+  given.drop = 0;
+  const auto [it, added] = names.suspect.try_emplace(std::move(name), given);
+  if (added) return;
+  it->second = {it->second.ino == given.ino && it->second.drop == 0 ? given.ino : kUnsureIno,
+                std::max(it->second.until, given.until)};
+}
+
+void Gate::OnRenamed(const item::Rename& rename, Ino moved, Ino replaced) {
+  struct Cached {
+    std::optional<GivenName> current, suspect;
+  };
+  const auto take = [this](Ino directory, const std::string& name) {
+    Names& names = names_[directory];
+    Cached cached;
+    if (auto node = names.current.extract(name)) cached.current = node.mapped();
+    if (const auto it = names.suspect.find(name); it != names.suspect.end())
+      cached.suspect = it->second;
+    return cached;
+  };
+  const auto put = [this](const Cached& cached, Ino directory, const std::string& name, Ino ino) {
+    Names& names = names_[directory];
+    if (cached.current) names.current[name] = *cached.current;
+    if (!cached.suspect) return;
+    // The kernel may have looked the name up before somebody else replaced it.
+    Suspect(names, name, *cached.suspect);
+    if (cached.suspect->ino != ino) DropAttributes(directory, [] {});
+  };
+  const Cached from = take(rename.from_parent, rename.from_name);
+  const Cached to = take(rename.to_parent, rename.to_name);
+  put(from, rename.to_parent, rename.to_name, moved);
+  if (rename.how == item::Rename::How::kExchange)
+    put(to, rename.from_parent, rename.from_name, replaced);
+}
+
+int Gate::PassDirectory(Call& call, Ino ino) {
+  const auto found = names_.find(ino);
+  if (found == names_.end() || MUTATION("mount-gate-open-early")) return 0;
+  Names& names = found->second;
+  const env::Time now = context_.executor.Now();
+  env::Time deadline;
+  for (auto it = names.suspect.begin(); it != names.suspect.end();) {
+    auto& [name, given] = *it;
+    if (given.until <= now) {
+      it = names.suspect.erase(it);
+      continue;
+    }
+    if (given.drop == 0) {
+      std::optional<Entry> entry;
+      if (!cache_.Find(call, ino, name, &entry, names.suspect.size() > 16)) return kLacking;
+      // An unchanged name stays, because a drop would break `getcwd` below it.
+      if (given.ino == (entry ? entry->ino : Ino())) {
+        env::Time& until = names.current.try_emplace(name, given).first->second.until;
+        until = std::max(until, given.until);
+        it = names.suspect.erase(it);
+        continue;
+      }
+      given.drop = DropName(ino, names, name);
+    }
+    deadline = std::max(deadline, given.until);
+    ++it;
+  }
+  if (names.suspect.empty()) return 0;
+  // The caller may be the one that blocks the drop: `mkdir` asks while it holds the directory.
+  if (!MUTATION("mount-no-deadline"))
+    context_.After(deadline - now, [this, id = call.id] { calls_.Wake(id); });
+  return call.Await(names.waiters);
+}
+
+uint64_t Gate::DropName(Ino directory, Names& names, const std::string& name) {
+  ++names.drops;
+  const uint64_t drop = ++context_.stats.names_dropped;
+  context_.kernel.DropName(directory, name, context_.lifetime.Guard([this, &names, name, drop] {
+    // Sweep keeps `names` while a drop is in progress.
+    const auto it = names.suspect.find(name);
+    if (it != names.suspect.end() && it->second.drop == drop) names.suspect.erase(it);
+    if (--names.drops == 0) calls_.Wake(names.waiters);
+  }));
+  return drop;
+}
+
+void Gate::Sweep() {
+  const env::Time now = context_.executor.Now();
+  const auto expired = [now](const auto& given) { return given.second.until <= now; };
+  for (auto it = names_.begin(); it != names_.end();) {
+    Names& names = it->second;
+    std::erase_if(names.current, expired);
+    std::erase_if(names.suspect, expired);
+    const bool unused = names.current.empty() && names.suspect.empty() && names.drops == 0 &&
+                        names.contended_until <= now;
+    it = unused ? names_.erase(it) : std::next(it);
+  }
+}
+
+// ---- Pages ----
+
+void Gate::OnPagesStale(Ino ino) {
+  Known& known = known_[ino];
+  known.has_stale_pages = known.has_stale_pages || known.has_pages;
+}
+
+void Gate::OnGrown(Ino ino, uint64_t size) {
+  Known& known = known_[ino];
+  known.least_size = std::max(known.least_size, size);
+}
+
+void Gate::DropPages(Ino ino, Known& known) {
+  known.has_pages = known.has_stale_pages = false;
+  rounds_.emplace_back();
+  known.round = rounds_done_ + rounds_.size();
+  ++context_.stats.pages_dropped;
+  context_.kernel.DropPages(ino, context_.lifetime.Guard([this] {
+    ++rounds_done_;
+    calls_.Wake(rounds_.front());
+    rounds_.pop_front();
+  }));
+}
+
+int Gate::PassFile(Call& call, Ino ino, Passage& passage) {
+  // One round is enough, even if the gate has shut again: later changes overlap with this call.
+  if (passage.round == 0) {
+    const Reader::File file = cache_.FileOf(ino);
+    if (!IsShut(ino, cache_.InodeOf(ino))) return 0;
+    Known& known = known_.at(ino);
+    if (known.least_size < file.size && !MUTATION("mount-size-not-stored")) {
+      if (std::exchange(passage.size, file.size) != file.size) passage.last_byte = {};
+      Reader::Pieces byte;
+      const int error = reader_.Read(call, file, {}, file.size - 1, 1, passage.last_byte, &byte);
+      if (error == kLacking) return kLacking;
+      // A drop first writes a dirty mapped page back, so that the byte cannot undo a change in it.
+      if (known.has_pages || known.has_stale_pages) DropPages(ino, known);
+      context_.kernel.StoreByte(ino, file.size - 1, error == 0 ? byte[0][0] : '\0', [] {});
+      ++context_.stats.sizes_stored;
+      known.has_stale_pages = true;
+    }
+    known.least_size = file.size;
+    if (known.has_stale_pages) DropPages(ino, known);
+    passage.round = known.round;
+  }
+  if (passage.round <= rounds_done_) return 0;
+  return call.Await(rounds_[passage.round - rounds_done_ - 1]);
+}
+
+}  // namespace cairn::mount

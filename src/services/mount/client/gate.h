@@ -1,0 +1,124 @@
+// Gate: keeps the kernel's caches from going stale.
+//
+// Dropping names or pages can block behind unanswered requests, so a revocation must not wait for
+// it. It only drops the inode's attributes. The kernel then asks for them before it uses a cached
+// name or page. That request waits at the gate until the stale ones are gone. While the gate is
+// shut, other replies carry no timeout for the attributes, because that would open it.
+#pragma once
+
+#include <absl/container/btree_map.h>
+#include <absl/container/flat_hash_map.h>
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "src/services/mount/client/cache.h"
+
+namespace cairn::mount {
+
+class Gate {
+ public:
+  // The state of a call at a file's gate, from one run to the next.
+  struct Passage {
+    uint64_t round = 0;  // the drop that it waits for
+    Reader::Reading last_byte;
+    uint64_t size = 0;  // of the file, when that was asked for
+  };
+
+  Gate(Context& context, GatewayLink& link, Calls& calls, Cache& cache, Reader& reader);
+
+  // ---- The kernel's references
+
+  bool IsKnown(Ino ino) const { return known_.contains(ino); }
+  bool IsOpen(Ino ino) const;
+  // A reply names the inode.
+  void Remember(Ino ino, const Inode& inode);
+  void Forget(Ino ino, uint64_t lookups);
+  void OnOpened(Ino ino) { ++known_[ino].opens; }
+  void OnClosed(Ino ino);
+
+  // ---- Replies. The call holds the locks.
+
+  bool IsShut(Ino ino, const Inode& inode) const;
+  // These return the timeout, and note what the kernel then has. Inode 0: an absent name.
+  env::Duration GiveAttributes(Ino ino, const Inode& inode);
+  env::Duration GiveName(Ino directory, std::string_view name, Ino ino);
+  // The same for a name that the request has made.
+  env::Duration GiveNewName(Ino directory, std::string_view name, Ino ino);
+  void OnUnlinked(Ino directory, std::string_view name);
+  // The kernel moves its cached names too. The inodes are those that the names had before.
+  void OnRenamed(const item::Rename& rename, Ino moved, Ino replaced);
+  // Whether the kernel may have taken another inode for the one that a name leads to.
+  bool IsContended(Ino directory) const;
+
+  void OnPagesFilled(Ino ino) { known_[ino].has_pages = true; }
+  // The kernel does not know which bytes have changed.
+  void OnPagesStale(Ino ino);
+  // The kernel's size becomes at least, or exactly, this one.
+  void OnGrown(Ino ino, uint64_t size);
+  void OnTruncated(Ino ino, uint64_t size) { known_[ino].least_size = size; }
+
+  // ---- Waiting. These return 0 once the call may go on.
+
+  int PassDirectory(Call& call, Ino ino);
+  int PassFile(Call& call, Ino ino, Passage& passage);
+
+  // ---- Locks
+
+  void OnGranted(Ino ino, const Inode& inode);
+  void OnLost(Ino ino, absl::AnyInvocable<void()> released);
+  bool MayHaveAttributes(Ino ino) const;
+  // `done` may run inside the call.
+  void DropAttributes(Ino ino, absl::AnyInvocable<void()> done);
+  // Forgets the names that have expired.
+  void Sweep();
+
+ private:
+  struct Known {
+    uint64_t lookups = 0;
+    // The kernel discards replies that race with a drop, so its size may be as old as this.
+    uint64_t least_size = 0;
+    uint64_t round = 0;  // the last drop of its pages
+    uint32_t opens = 0;
+    uint16_t attribute_drops = 0;  // in progress
+    bool has_attributes : 1 = false;
+    bool has_pages : 1 = false;
+    bool has_stale_pages : 1 = false;
+  };
+  struct GivenName {
+    Ino ino;
+    env::Time until;
+    uint64_t drop = 0;  // the number of its drop, once that has begun
+  };
+  using GivenNames = std::map<std::string, GivenName, std::less<>>;
+  struct Names {
+    GivenNames current;
+    GivenNames suspect;  // given before the lock was lost, and not checked since
+    size_t drops = 0;    // in progress
+    env::Time contended_until;
+    Waiters waiters;
+  };
+
+  static void Suspect(Names& names, std::string name, GivenName given);
+  uint64_t DropName(Ino directory, Names& names, const std::string& name);
+  void RepeatDrop(Ino ino, env::Time deadline, absl::AnyInvocable<void()> done);
+  void DropPages(Ino ino, Known& known);
+
+  Context& context_;
+  GatewayLink& link_;
+  Calls& calls_;
+  Cache& cache_;
+  Reader& reader_;
+
+  absl::flat_hash_map<Ino, Known> known_;
+  std::map<Ino, Names> names_;  // of directories
+  uint64_t rounds_done_ = 0;
+  std::deque<Waiters> rounds_;  // the drops of pages in progress
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,274 @@
+#include "src/services/mount/client/link.h"
+
+#include <algorithm>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr int kTicksPerSilence = 4;
+constexpr int kMaxPatience = 4;
+// Disks may be slow, so the data connection gets much longer.
+constexpr int kStalledTicks = 30 * kTicksPerSilence;
+
+}  // namespace
+
+GatewayLink::GatewayLink(Context& context, env::Network& network, Events& events)
+    : context_(context), network_(network), events_(events), gateways_(context.options.gateways) {}
+
+void GatewayLink::Start() {
+  CHECK(!gateways_.empty());
+  start_deadline_ = context_.executor.Now() + context_.options.start_timeout;
+  Connect();
+  Tick();
+}
+
+void GatewayLink::Leave() {
+  leaving_ = true;
+  lease_until_ = {};
+  Send(wire::Goodbye{});
+}
+
+void GatewayLink::Close() {
+  closed_ = true;
+  lease_until_ = {};
+  Disconnect();
+}
+
+void GatewayLink::SetGateways(std::vector<env::Address> gateways) {
+  CHECK(!gateways.empty());
+  gateways_ = std::move(gateways);
+}
+
+void GatewayLink::Fail(const Status& why) {
+  Close();
+  events_.OnFailed(why);
+}
+
+bool GatewayLink::HasLease() const {
+  if (MUTATION("mount-lease-ignored")) return lease_until_ != env::Time{};
+  return context_.executor.BootTime() < lease_until_;
+}
+
+env::Duration GatewayLink::cache_timeout() const {
+  return std::min<env::Duration>(lease_ / 10, env::seconds(1));
+}
+
+// ---- Connections ----
+
+void GatewayLink::Connect() {
+  if (closed_ || control_ != nullptr) return;
+  const ClientOptions& options = context_.options;
+  silent_ticks_ = 0;
+  address_ = gateways_[next_gateway_ % gateways_.size()];
+  control_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
+  control_->Send(wire::Hello{.name = options.name,
+                             .user = options.user,
+                             .password = options.password,
+                             .host = options.host,
+                             .read_only = options.read_only,
+                             .identity = identity_,
+                             .session = session_});
+}
+
+void GatewayLink::Disconnect() {
+  control_.reset();
+  data_.reset();
+  keep_alive_ = 0;
+  stalled_ticks_ = 0;
+  open_reads_ = 0;
+  unsent_reads_.clear();
+}
+
+void GatewayLink::TryNext(const std::string& why, env::Duration pause) {
+  const size_t gateways = gateways_.size();
+  problem_ = address_.text + ": " + why;
+  if (started_ && !leaving_ && (failures_ < gateways || failures_ % 256 == 0))
+    log::Warn("the mount tries another gateway", {{"problem", problem_}});
+  Disconnect();
+  ++next_gateway_;
+  if (++failures_ % gateways == 0) pause = std::max(pause, context_.options.silence / 10);
+  context_.After(pause, [this] { Connect(); });
+}
+
+void GatewayLink::Tick() {
+  if (closed_) return;
+  const env::Duration tick = context_.options.silence / kTicksPerSilence;
+  context_.After(tick, [this] { Tick(); });
+  if (!started_ && context_.executor.Now() >= start_deadline_) {
+    if (problem_.empty()) problem_ = address_.text + ": no answer";
+    return Fail({StatusCode::kUnavailable,
+                 "no member serves the file system (" + problem_ +
+                     "); check that a majority of the members runs, with --listen-mount-urls"});
+  }
+  if (control_ == nullptr) return;
+
+  const bool awaits_data = open_reads_ > 0 || (linked() && confirmed_ < last_change_);
+  stalled_ticks_ = awaits_data ? stalled_ticks_ + 1 : 0;
+  if (stalled_ticks_ > kStalledTicks) return TryNext("reads or writes make no progress");
+  if (!linked() || keep_alive_ != 0) {
+    if (++silent_ticks_ < patience_ * kTicksPerSilence) return;
+    // If all gateways are silent, the cluster may just be slow.
+    if ((failures_ + 1) % gateways_.size() == 0) patience_ = std::min(2 * patience_, kMaxPatience);
+    return TryNext("no answer");
+  }
+  if (awaits_data || !questions_.empty() || events_.IsWaiting() ||
+      context_.executor.BootTime() - keep_alive_sent_ + tick > lease_ / 5) {
+    SendKeepAlive();
+  }
+}
+
+void GatewayLink::SendKeepAlive() {
+  keep_alive_ = ++last_call_;
+  keep_alive_sent_ = context_.executor.BootTime();
+  silent_ticks_ = 0;
+  Send(wire::KeepAlive{keep_alive_});
+}
+
+void GatewayLink::EndSession(const std::string& why) {
+  Disconnect();
+  session_ = {};
+  lease_until_ = {};
+  questions_.clear();
+  closed_ = leaving_;
+  events_.OnSessionEnded(why);
+  context_.After(context_.options.silence / 100, [this] { Connect(); });
+}
+
+// ---- Frames to the gateway ----
+
+void GatewayLink::Send(const wire::Frame& frame) {
+  if (linked()) control_->Send(frame);
+}
+
+void GatewayLink::SendChange(uint64_t number, std::string_view frame,
+                             std::span<const SharedBytes> data) {
+  if (!linked()) return;
+  last_change_ = number;
+  data_->SendEncoded(frame, data);
+}
+
+void GatewayLink::AddQuestion(wire::Frame frame, OnAnswer on_answer) {
+  if (linked()) SendQuestion(last_call_, frame);
+  questions_.emplace(last_call_, OpenQuestion{std::move(frame), std::move(on_answer)});
+}
+
+void GatewayLink::SendQuestion(uint64_t call, const wire::Frame& frame) {
+  if (!std::holds_alternative<wire::Read>(frame)) return control_->Send(frame);
+  if (open_reads_ == wire::kMaxOpenReads) return unsent_reads_.push_back(call);
+  ++open_reads_;
+  data_->Send(frame);
+}
+
+// ---- Frames from the gateway ----
+
+void GatewayLink::Receiver::OnFrame(wire::Frame&& frame, SharedBytes data) {
+  if (!link.OnFrame(frame, data)) link.TryNext("it does not follow the mount protocol");
+}
+
+bool GatewayLink::OnFrame(wire::Frame& frame, SharedBytes& data) {
+  if (const auto* farewell = std::get_if<wire::Farewell>(&frame)) {
+    OnFarewell(*farewell);
+  } else if (!linked()) {
+    const auto* welcome = std::get_if<wire::Welcome>(&frame);
+    return welcome != nullptr && OnWelcome(*welcome);
+  } else if (const auto* alive = std::get_if<wire::Alive>(&frame)) {
+    OnAlive(*alive);
+  } else if (auto* granted = std::get_if<wire::Granted>(&frame)) {
+    events_.OnGranted(std::move(*granted));
+  } else if (const auto* revoke = std::get_if<wire::Revoke>(&frame)) {
+    events_.OnRevoke(*revoke);
+  } else if (const auto* confirmed = std::get_if<wire::Confirmed>(&frame)) {
+    silent_ticks_ = stalled_ticks_ = 0;
+    confirmed_ = std::max(confirmed_, confirmed->number);
+    return confirmed_ <= last_change_ && events_.OnConfirmed(confirmed_);
+  } else {
+    const auto call_of = [](const auto& answer) -> uint64_t {
+      if constexpr (requires { answer.call; }) {
+        return answer.call;
+      } else {
+        return 0;
+      }
+    };
+    return OnAnswerTo(std::visit(call_of, frame), frame, data);
+  }
+  return true;
+}
+
+bool GatewayLink::OnAnswerTo(uint64_t call, wire::Frame& frame, SharedBytes& data) {
+  auto question = questions_.extract(call);
+  if (question.empty()) return false;
+  if (!question.mapped().on_answer(frame, data)) {
+    questions_.insert(std::move(question));
+    return false;
+  }
+  if (!std::holds_alternative<wire::Data>(frame)) return true;
+  if (std::erase(unsent_reads_, call) > 0) return false;
+  stalled_ticks_ = 0;
+  --open_reads_;
+  if (!unsent_reads_.empty()) {
+    const uint64_t next = unsent_reads_.front();
+    unsent_reads_.pop_front();
+    SendQuestion(next, questions_.at(next).frame);
+  }
+  return true;
+}
+
+bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
+  const bool resumed = session_ != SessionId();
+  if (welcome.session == SessionId() || welcome.lease_ms == 0) return false;
+  if (resumed && (welcome.session != session_ || welcome.identity != identity_)) return false;
+  if (resumed && welcome.read_only && !read_only_) {
+    EndSession("the user may no longer write");
+    return true;
+  }
+  ++context_.stats.links;
+  identity_ = welcome.identity;
+  session_ = welcome.session;
+  read_only_ = welcome.read_only;
+  lease_ = env::milliseconds(welcome.lease_ms);
+  last_change_ = confirmed_ = welcome.applied;
+  data_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
+  data_->Send(wire::Join{welcome.ticket});
+  SendKeepAlive();
+  for (const auto& [call, question] : questions_) SendQuestion(call, question.frame);
+  if (leaving_) Send(wire::Goodbye{});
+  return events_.OnLinked(welcome.applied);
+}
+
+void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
+  using Cause = wire::Farewell::Cause;
+  switch (farewell.cause) {
+    case Cause::kElsewhere:
+      return TryNext(farewell.message);
+    case Cause::kSessionEnded:
+      return EndSession(farewell.message);
+    case Cause::kNotFound:
+      return Fail({StatusCode::kNotFound, farewell.message});
+    case Cause::kDenied:
+    case Cause::kVersion:
+      if (started_) return TryNext(farewell.message, context_.options.silence);
+      return Fail({farewell.cause == Cause::kDenied ? StatusCode::kPermissionDenied
+                                                    : StatusCode::kFailedPrecondition,
+                   farewell.message});
+  }
+}
+
+void GatewayLink::OnAlive(const wire::Alive& alive) {
+  space_ = alive.space;
+  if (alive.call == 0 || alive.call != keep_alive_) return;
+  keep_alive_ = 0;
+  if (leaving_) return;
+  if (started_ && failures_ > 0) log::Info("the mount is served", {{"gateway", address_.text}});
+  failures_ = 0;
+  patience_ = 1;
+  // The margin covers the kernel's timeouts, the drift of clocks, and a short pause before a reply.
+  lease_until_ = keep_alive_sent_ + (lease_ - lease_ / 5);
+  if (!HasLease()) return SendKeepAlive();
+  started_ = true;
+  events_.OnRenewed();
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,357 @@
+#include "src/services/mount/client/locks.h"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+
+LockCache::LockCache(Context& context, GatewayLink& link, Calls& calls, Journal& journal,
+                     Events& events)
+    : context_(context),
+      link_(link),
+      calls_(calls),
+      journal_(journal),
+      events_(events),
+      send_batches_(context.executor, [this] { SendBatches(); }) {}
+
+// ---- The table ----
+
+CachedLock& LockCache::Get(LockId id) {
+  CachedLock& lock = locks_[id];
+  lock.id = id;
+  return lock;
+}
+
+CachedLock* LockCache::Lookup(LockId id) {
+  const auto it = locks_.find(id);
+  return it == locks_.end() ? nullptr : &it->second;
+}
+
+const CachedLock* LockCache::Find(LockId id) const {
+  const auto it = locks_.find(id);
+  return it == locks_.end() ? nullptr : &it->second;
+}
+
+void LockCache::Unlink(CachedLock& lock) {
+  if (lock.newer == &lock) return;
+  lock.older->newer = lock.newer;
+  lock.newer->older = lock.older;
+  lock.older = lock.newer = &lock;
+  --ringed_;
+}
+
+void LockCache::Touch(CachedLock& lock) {
+  lock.used = context_.executor.Now();
+  Unlink(lock);
+  if (lock.step != CachedLock::Step::kOpen || lock.mode == LockMode::kNone) return;
+  LockRing& ring = lock.id.part == LockPart::kFileLocks ? of_file_locks_
+                   : lock.mode == LockMode::kExclusive  ? exclusive_
+                   : lock.mode == LockMode::kShared     ? shared_
+                                                        : pinned_;
+  lock.older = ring.older;
+  lock.newer = &ring;
+  ring.older = ring.older->newer = &lock;
+  ++ringed_;
+}
+
+CachedLock* LockCache::Oldest(LockRing& ring) {
+  return ring.newer == &ring ? nullptr : static_cast<CachedLock*>(ring.newer);
+}
+
+void LockCache::EraseIfUnused(CachedLock& lock) {
+  if (lock.mode == LockMode::kNone && lock.step == CachedLock::Step::kOpen && lock.holders == 0 &&
+      !waiters_.contains(lock.id)) {
+    locks_.erase(LockId(lock.id));
+  }
+}
+
+// ---- Holders ----
+
+void LockCache::AddHold(Call& call, CachedLock& lock, LockMode mode) {
+  auto hold = std::find_if(call.holds.begin(), call.holds.end(),
+                           [&](const Call::Hold& h) { return h.lock == &lock; });
+  if (hold == call.holds.end()) {
+    hold = call.holds.insert(hold, {&lock, false});
+    ++lock.holders;
+  }
+  if (mode == LockMode::kExclusive && !std::exchange(hold->exclusive, true))
+    ++lock.exclusive_holders;
+}
+
+bool LockCache::Hold(Call& call, LockId id, LockMode mode) {
+  if (!link_.HasLease()) {
+    call.Await(awaiting_lease_);
+    return false;
+  }
+  CachedLock& lock = Get(id);
+  if (lock.gone) {
+    call.failure = ESTALE;
+    return false;
+  }
+  const auto is_held = [&](const Call::Hold& hold) {
+    return hold.lock == &lock && (hold.exclusive || mode == LockMode::kShared);
+  };
+  if (lock.mode >= mode && (lock.step != CachedLock::Step::kClosing || lock.keep >= mode ||
+                            std::any_of(call.holds.begin(), call.holds.end(), is_held))) {
+    AddHold(call, lock, mode);
+    Touch(lock);
+    return true;
+  }
+  call.keeps_below = MUTATION("mount-locks-out-of-order") ? LockId{Ino(UINT64_MAX)} : id;
+  waiters_[id].push_back({call.id, mode});
+  Want(lock, mode);
+  return false;
+}
+
+void LockCache::LetGo(Call& call) {
+  for (size_t i = call.holds.size(); i-- > 0;) {
+    const auto [lock, exclusive] = call.holds[i];
+    if (lock->id < call.keeps_below) continue;
+    call.holds.erase(call.holds.begin() + static_cast<ptrdiff_t>(i));
+    --lock->holders;
+    if (exclusive) --lock->exclusive_holders;
+    if (lock->step == CachedLock::Step::kClosing) {
+      Advance(*lock);
+    } else {
+      EraseIfUnused(*lock);
+    }
+  }
+}
+
+void LockCache::NoteItem(const Call& call, uint64_t number) {
+  for (const Call::Hold& hold : call.holds) {
+    hold.lock->last_item = number;
+    hold.lock->changed = hold.lock->changed || hold.exclusive;
+  }
+}
+
+void LockCache::HoldNew(Call& call, Ino ino) {
+  CachedLock& lock = Get({ino});
+  lock.mode = LockMode::kExclusive;
+  lock.grant = kBirthGrant;
+  AddHold(call, lock, lock.mode);
+  Touch(lock);
+}
+
+// ---- Wants ----
+
+bool LockCache::IsMissing(LockId id, LockMode mode) const {
+  const CachedLock* lock = Find(id);
+  return lock == nullptr || (std::max(lock->mode, lock->wanted) < mode && !lock->gone &&
+                             lock->step == CachedLock::Step::kOpen);
+}
+
+void LockCache::AskAhead(LockId id, LockMode mode) {
+  if (IsMissing(id, mode)) Want(Get(id), mode);
+}
+
+void LockCache::Want(CachedLock& lock, LockMode mode) {
+  // A Want follows the Release, so that it cannot undo it.
+  if (lock.step != CachedLock::Step::kOpen || lock.wanted >= mode) return;
+  lock.wanted = lock.changed_before ? LockMode::kExclusive : mode;
+  waiters_.try_emplace(lock.id);
+  wants_.push_back({lock.id, lock.wanted});
+  ++context_.stats.wants;
+  send_batches_.Request();
+}
+
+void LockCache::WantForWaiters(CachedLock& lock) {
+  const auto it = waiters_.find(lock.id);
+  if (it == waiters_.end()) return;
+  LockMode mode = LockMode::kNone;
+  for (const Waiter& waiter : it->second)
+    if (calls_.Find(waiter.call) != nullptr) mode = std::max(mode, waiter.mode);
+  if (mode != LockMode::kNone) return Want(lock, mode);
+  if (lock.wanted == LockMode::kNone) waiters_.erase(it);
+}
+
+void LockCache::OnLinked() {
+  wants_.clear();
+  for (const auto& [id, waiters] : waiters_)
+    if (const LockMode mode = Find(id)->wanted; mode != LockMode::kNone)
+      wants_.push_back({id, mode});
+  send_batches_.Request();
+}
+
+void LockCache::OnGranted(const wire::Granted& granted) {
+  CachedLock& lock = Get(granted.id);
+  if (granted.gone) {
+    lock.gone = lock.mode < LockMode::kShared;
+    lock.wanted = LockMode::kNone;
+  } else {
+    lock.mode = std::max(lock.mode, granted.mode);
+    lock.grant = granted.grant;
+    if (lock.wanted <= lock.mode) lock.wanted = LockMode::kNone;
+    if (lock.step == CachedLock::Step::kDropping) lock.step = CachedLock::Step::kOpen;
+    Touch(lock);
+  }
+  // The waiters become holders now, so that a revocation right behind the grant lets them finish.
+  if (const auto it = waiters_.find(lock.id); it != waiters_.end()) {
+    std::erase_if(it->second, [&](const Waiter& waiter) {
+      if (waiter.mode > lock.mode && !lock.gone) return false;
+      if (Call* call = calls_.Find(waiter.call)) AddHold(*call, lock, waiter.mode);
+      calls_.Wake(waiter.call);
+      return true;
+    });
+  }
+  WantForWaiters(lock);
+  EraseIfUnused(lock);
+}
+
+// ---- Releases ----
+
+void LockCache::OnRevoke(const wire::Revoke& revoke) {
+  ++context_.stats.revocations;
+  CachedLock& lock = Get(revoke.id);
+  if (revoke.grant < lock.grant) return;
+  lock.grant = revoke.grant;
+  if (lock.step == CachedLock::Step::kDropping) return;
+  if (lock.step == CachedLock::Step::kOpen && lock.mode <= revoke.keep) return Release(lock);
+  if (lock.last_item > journal_.settled()) journal_.Hurry();
+  lock.revoked = true;
+  if (lock.step != CachedLock::Step::kOpen) {
+    lock.keep = std::min(lock.keep, revoke.keep);
+    return;
+  }
+  Unlink(lock);
+  lock.keep = revoke.keep;
+  lock.step = CachedLock::Step::kLingering;
+  Linger(lock, context_.executor.Now() + context_.options.hold);
+}
+
+void LockCache::Linger(CachedLock& lock, env::Time deadline) {
+  const env::Duration rest =
+      std::min(deadline, lock.used + context_.options.hold_gap) - context_.executor.Now();
+  if (rest <= env::Duration(0)) return Close(lock, lock.keep);
+  context_.After(rest, [this, id = lock.id, deadline] {
+    CachedLock* later = Lookup(id);
+    if (later != nullptr && later->step == CachedLock::Step::kLingering) Linger(*later, deadline);
+  });
+}
+
+void LockCache::Close(CachedLock& lock, LockMode keep) {
+  Unlink(lock);
+  lock.keep = keep;
+  lock.step = CachedLock::Step::kClosing;
+  Advance(lock);
+}
+
+void LockCache::Advance(CachedLock& lock) {
+  if ((lock.keep == LockMode::kShared ? lock.exclusive_holders : lock.holders) > 0) return;
+  if (lock.last_item > journal_.settled() && !MUTATION("mount-early-release")) {
+    if (lock.revoked) journal_.Hurry();
+    awaiting_item_.emplace(lock.last_item, lock.id);
+    return;
+  }
+  const Ino ino = lock.id.ino;
+  const bool lost = lock.mode >= LockMode::kShared && lock.keep < LockMode::kShared;
+  lock.mode = std::min(lock.mode, lock.keep);
+  if (lock.mode == LockMode::kPin) {
+    // The kernel may be about to open an inode that it has just looked up.
+    const bool recent = context_.executor.Now() - lock.used < context_.options.pin;
+    const bool needed = events_.IsOpen(ino) || (recent && events_.IsKnownToKernel(ino));
+    if (!needed || lock.id.part == LockPart::kFileLocks) lock.mode = LockMode::kNone;
+  }
+  if (!lost) return Release(lock);
+  lock.changed_before = std::exchange(lock.changed, false) && lock.revoked;
+  lock.step = CachedLock::Step::kDropping;
+  events_.OnLost(lock.id, [this, id = lock.id, drop = lock.drop = ++last_drop_] {
+    CachedLock* later = Lookup(id);
+    if (later != nullptr && later->step == CachedLock::Step::kDropping && later->drop == drop)
+      Release(*later);
+  });
+}
+
+void LockCache::Release(CachedLock& lock) {
+  releases_.push_back({lock.id, lock.grant, lock.mode});
+  send_batches_.Request();
+  lock.step = CachedLock::Step::kOpen;
+  lock.revoked = false;
+  Touch(lock);
+  WantForWaiters(lock);
+  EraseIfUnused(lock);
+}
+
+void LockCache::OnSettled() {
+  while (!awaiting_item_.empty() && awaiting_item_.begin()->first <= journal_.settled()) {
+    CachedLock* lock = Lookup(awaiting_item_.begin()->second);
+    awaiting_item_.erase(awaiting_item_.begin());
+    if (lock != nullptr && lock->step == CachedLock::Step::kClosing) Advance(*lock);
+  }
+}
+
+void LockCache::SendBatches() {
+  const auto in_frames = [](auto& all, auto send) {
+    for (auto from = all.begin(); from != all.end();) {
+      const auto to = from + std::min<ptrdiff_t>(all.end() - from, wire::kMaxLocksPerFrame);
+      send(std::vector(from, to));
+      from = to;
+    }
+    all.clear();
+  };
+  in_frames(releases_, [this](auto locks) {
+    link_.Ask<wire::Released>(wire::Release{.locks = std::move(locks)}, [](auto&...) {});
+  });
+  in_frames(wants_, [this](auto locks) { link_.Send(wire::Want{std::move(locks)}); });
+}
+
+void LockCache::GiveUp(LockId id) {
+  CachedLock* lock = Lookup(id);
+  if (lock == nullptr || lock->mode == LockMode::kNone) return;
+  if (lock->step == CachedLock::Step::kOpen) return Close(*lock, LockMode::kPin);
+  lock->keep = std::min(lock->keep, LockMode::kPin);
+}
+
+bool LockCache::GiveUpOldest() {
+  CachedLock* oldest = Oldest(shared_);
+  CachedLock* other = Oldest(exclusive_);
+  if (oldest == nullptr || (other != nullptr && other->used < oldest->used)) oldest = other;
+  if (oldest == nullptr) return false;
+  // A pin would count towards the limit too. Without one, only a race with a remote unlink is lost.
+  Close(*oldest, events_.IsOpen(oldest->id.ino) ? LockMode::kPin : LockMode::kNone);
+  return true;
+}
+
+void LockCache::KeepWithinLimit() {
+  // Some more than needed, so that their releases share a commit.
+  if (ringed_ <= context_.options.max_locks) return;
+  const size_t target = context_.options.max_locks - context_.options.max_locks / 512;
+  while (ringed_ > target && GiveUpOldest()) {
+  }
+}
+
+void LockCache::Sweep() {
+  const env::Time now = context_.executor.Now();
+  const auto lower = [&](LockRing& ring, env::Duration idle, LockMode keep) {
+    for (CachedLock* lock = nullptr; (lock = Oldest(ring)) != nullptr && now - lock->used > idle;) {
+      if (lock->mode == LockMode::kPin && events_.IsOpen(lock->id.ino)) {
+        Touch(*lock);
+      } else {
+        Close(*lock, keep);
+      }
+    }
+  };
+  lower(exclusive_, context_.options.exclusive_idle, LockMode::kShared);
+  lower(of_file_locks_, context_.options.exclusive_idle, LockMode::kNone);
+  lower(pinned_, context_.options.pin, LockMode::kNone);
+}
+
+void LockCache::OnSessionEnded() {
+  std::vector<LockId> lost;
+  for (auto& [id, lock] : locks_) {
+    CHECK_EQ(lock.holders, 0u);
+    Unlink(lock);
+    if (lock.mode >= LockMode::kShared) lost.push_back(id);
+  }
+  locks_.clear();
+  waiters_.clear();
+  awaiting_item_.clear();
+  wants_.clear();
+  releases_.clear();
+  std::sort(lost.begin(), lost.end());
+  for (const LockId id : lost) events_.OnLost(id, [] {});
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,194 @@
+#include "src/services/mount/client/parts.h"
+
+#include <cerrno>
+#include <string>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+
+ClientParts::ClientParts(env::Executor& executor, env::Network& network, Kernel& kernel,
+                         ClientOptions options)
+    : context{executor, kernel, std::move(options)},
+      link(context, network, *this),
+      calls(context, [this](Call& call) { locks.LetGo(call); }),
+      journal(context, link, calls),
+      locks(context, link, calls, journal, *this),
+      reader(context, link, calls),
+      cache(context, link, calls, journal, locks, reader),
+      gate(context, link, calls, cache, reader),
+      handles(journal),
+      file_locking(context, link, calls, journal, locks, cache, handles) {}
+
+// ---- Start and end ----
+
+void ClientParts::Start(Client::Done started, Client::Done failed) {
+  started_ = std::move(started);
+  failed_ = std::move(failed);
+  link.Start();
+}
+
+void ClientParts::OnRenewed() {
+  locks.OnRenewed();
+  if (!started_) return;
+  Sweep();
+  std::exchange(started_, nullptr)(OkStatus());
+}
+
+void ClientParts::OnFailed(const Status& why) {
+  if (started_) return std::exchange(started_, nullptr)(why);
+  if (!calls.refusing()) calls.Refuse(EIO);
+  OnSessionEnded(why.message());
+  if (!leaving_ && failed_) std::exchange(failed_, nullptr)(why);
+}
+
+void ClientParts::Stop(env::Duration patience, Client::Done stopped) {
+  stopped_ = std::move(stopped);
+  lost_before_stop_ = context.stats.items_lost;
+  calls.Refuse(ENOTCONN);
+  journal.Hurry();
+  context.After(patience, [this] { FinishStop(); });
+  LeaveIfDrained();
+}
+
+void ClientParts::LeaveIfDrained() {
+  if (!stopped_ || journal.settled() < journal.last() || std::exchange(leaving_, true)) return;
+  // The Goodbye only spares others the wait for the lease's end, so it is not worth a long wait.
+  const bool has_session = link.session() != SessionId();
+  link.Leave();
+  context.After(has_session ? context.options.silence : env::Duration(0), [this] { FinishStop(); });
+}
+
+void ClientParts::FinishStop() {
+  if (!stopped_) return;
+  link.Close();
+  const uint64_t lost =
+      context.stats.items_lost - lost_before_stop_ + (journal.last() - journal.settled());
+  std::exchange(stopped_, nullptr)(
+      lost == 0
+          ? OkStatus()
+          : Status(StatusCode::kDataLoss, "the cluster has not confirmed the last " +
+                                              std::to_string(lost) + " changes; they may be lost"));
+}
+
+void ClientParts::OnSessionEnded(std::string_view why) {
+  if (leaving_) {
+    context.After({}, [this] { FinishStop(); });
+    return;
+  }
+  calls.WakeAll();
+  locks.OnSessionEnded();
+  const size_t lost = journal.OnSessionEnded();
+  file_locking.OnSessionEnded();
+  last_ino_ = 0;
+  ++context.stats.sessions_lost;
+  context.stats.items_lost += lost;
+  log::Error("the mount has lost its session", {{"why", why},
+                                                {"unconfirmed-changes", lost},
+                                                {"file-locks-lost", handles.HasLostFileLock()}});
+  OnSettled();
+}
+
+void ClientParts::Sweep() {
+  locks.Sweep();
+  reader.Sweep();
+  gate.Sweep();
+  file_locking.Sweep();
+  context.After(link.cache_timeout(), [this] { Sweep(); });
+}
+
+// ---- News from the gateway ----
+
+bool ClientParts::OnLinked(uint64_t applied) {
+  if (!journal.OnLinked(applied)) return false;
+  locks.OnLinked();
+  OnSettled();
+  return true;
+}
+
+bool ClientParts::OnConfirmed(uint64_t number) {
+  if (!journal.OnConfirmed(number)) return false;
+  OnSettled();
+  return true;
+}
+
+void ClientParts::OnSettled() {
+  reader.OnSettled(journal.settled());
+  locks.OnSettled();
+  LeaveIfDrained();
+}
+
+void ClientParts::OnGranted(wire::Granted&& granted) {
+  const Ino ino = granted.id.ino;
+  cache.OnGranted(granted);
+  locks.OnGranted(granted);
+  if (const Inode* inode = cache.Peek(ino)) gate.OnGranted(ino, *inode);
+  GiveUpIfOrphan(ino);
+  cache.KeepWithinLimits();
+}
+
+void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
+  cache.OnLost(id);
+  if (id.part == LockPart::kContent) return gate.OnLost(id.ino, std::move(released));
+  file_locking.OnLost(id.ino);
+  released();
+}
+
+// ---- For requests ----
+
+int ClientParts::Refusal(Adds adds) const {
+  if (link.read_only()) return EROFS;
+  // The owner of a lost file lock may be writing any file under it.
+  if (handles.HasLostFileLock() && !MUTATION("mount-write-after-lost-file-lock")) return EIO;
+  return adds == Adds::kSomething && link.space().full ? ENOSPC : 0;
+}
+
+int ClientParts::Change(Call& call, decltype(Item::change) change, Adds adds,
+                        const SharedBytes& data) {
+  if (const int error = Refusal(adds)) return error;
+  return cache.Change(call, {context.executor.UnixNanos(), std::move(change)}, data);
+}
+
+int ClientParts::Make(Call& call, item::Make make, Ino* ino) {
+  if (const int error = Refusal(Adds::kSomething)) return error;
+  // Under a lock there is a session, whose number the inode needs.
+  if (cache.Get(call, make.parent, LockMode::kExclusive) == nullptr) return kLacking;
+  if ((last_ino_ + 1) >> kInoCounterBits != 0) return ENOSPC;
+  *ino = make.ino = MakeIno(link.session(), last_ino_ + 1);
+  if (const int error = Change(call, std::move(make), Adds::kSomething)) return error;
+  ++last_ino_;
+  return 0;
+}
+
+Named ClientParts::NewName(Ino directory, std::string_view name, Ino ino) {
+  const Inode& inode = cache.InodeOf(ino);
+  gate.Remember(ino, inode);
+  return {{ino, &inode}, gate.GiveNewName(directory, name, ino)};
+}
+
+HandleId ClientParts::OpenHandle(Ino ino) {
+  gate.OnOpened(ino);
+  return handles.Add(ino);
+}
+
+void ClientParts::CloseHandle(HandleId id) {
+  const Handle* handle = handles.Find(id);
+  if (handle == nullptr) return;
+  const Ino ino = handle->ino;
+  handles.Remove(id);
+  file_locking.DropHandle(ino, id);
+  reader.OnClosed(id);
+  gate.OnClosed(ino);
+  GiveUpIfOrphan(ino);
+}
+
+void ClientParts::GiveUpIfOrphan(Ino ino) {
+  const Inode* inode = cache.Peek(ino);
+  if (inode == nullptr || inode->links > 0 || gate.IsOpen(ino)) return;
+  locks.GiveUp({ino});
+  locks.GiveUp({ino, LockPart::kFileLocks});
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,77 @@
+// ClientParts: puts the parts of a client together, and has what the requests share.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "src/base/bytes.h"
+#include "src/services/mount/client/cache.h"
+#include "src/services/mount/client/client.h"
+#include "src/services/mount/client/file_locking.h"
+#include "src/services/mount/client/gate.h"
+#include "src/services/mount/client/handles.h"
+
+namespace cairn::mount {
+
+struct ClientParts final : private GatewayLink::Events, private LockCache::Events {
+  enum class Adds : bool { kNothing, kSomething };
+
+  ClientParts(env::Executor& executor, env::Network& network, Kernel& kernel,
+              ClientOptions options);
+
+  void Start(Client::Done started, Client::Done failed);
+  void Stop(env::Duration patience, Client::Done stopped);
+
+  // The errno with which a change is refused now, or 0.
+  int Refusal(Adds adds) const;
+  // As Cache::Change, with the checks of Refusal. Afterwards journal.last() is the item's number.
+  int Change(Call& call, decltype(Item::change) change, Adds adds, const SharedBytes& data = {});
+  // The same. It chooses the inode's number, and returns it in `ino`.
+  int Make(Call& call, item::Make make, Ino* ino);
+  // For a reply that makes a name. The kernel may apply it late, so the attributes get no timeout.
+  Named NewName(Ino directory, std::string_view name, Ino ino);
+
+  HandleId OpenHandle(Ino ino);
+  void CloseHandle(HandleId id);
+  // An inode without a name goes once no mount has a lock on it.
+  void GiveUpIfOrphan(Ino ino);
+
+  Context context;
+  GatewayLink link;
+  Calls calls;
+  Journal journal;
+  LockCache locks;
+  Reader reader;
+  Cache cache;
+  Gate gate;
+  Handles handles;
+  FileLocking file_locking;
+  BytesArena arena;  // for the bytes of writes
+
+ private:
+  bool OnLinked(uint64_t applied) override;
+  void OnRenewed() override;
+  bool OnConfirmed(uint64_t number) override;
+  void OnGranted(wire::Granted&& granted) override;
+  void OnRevoke(const wire::Revoke& revoke) override { locks.OnRevoke(revoke); }
+  void OnSessionEnded(std::string_view why) override;
+  void OnFailed(const Status& why) override;
+  bool IsWaiting() const override { return locks.IsWaiting(); }
+
+  void OnLost(LockId id, absl::AnyInvocable<void()> released) override;
+  bool IsOpen(Ino ino) const override { return gate.IsOpen(ino); }
+  bool IsKnownToKernel(Ino ino) const override { return gate.IsKnown(ino); }
+
+  void OnSettled();
+  void Sweep();
+  void LeaveIfDrained();
+  void FinishStop();
+
+  Client::Done started_, failed_, stopped_;
+  bool leaving_ = false;
+  uint64_t lost_before_stop_ = 0;
+  uint64_t last_ino_ = 0;  // the session's counter
+};
+
+}  // namespace cairn::mount
