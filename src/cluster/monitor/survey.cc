@@ -206,6 +206,7 @@ Member Survey::Describe(const membership::Member& member) const {
     if (vitals->has_machine()) *to.mutable_machine() = vitals->machine();
     to.set_zookeeper_open(vitals->zookeeper_open());
     *to.mutable_unusable_disks() = vitals->unusable_disks();
+    if (!vitals->s3_url().empty()) to.set_s3_url(vitals->s3_url());
   }
   if (member.id == seen_.self) to.set_clock_ahead_ms(0);
   DescribeLinks(member.id, &to);
