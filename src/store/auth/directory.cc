@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/base/wire.h"
 #include "src/store/auth/records.h"
 
 namespace cairn::auth {
@@ -65,6 +67,49 @@ Directory::Directory(const mvcc::Store& store) {
   store.VisitSystem(kRolePrefix, [this](std::string_view key, std::string_view record) {
     roles_.emplace(key.substr(kRolePrefix.size()), DecodeRole(record));
   });
+}
+
+std::string Directory::Export() const {
+  std::string bytes;
+  WireWriter writer(&bytes);
+  writer.String(Encode(State{enabled_, revision_, token_secret_}));
+  const auto write = [&](const auto& records) {
+    writer.Varint(records.size());
+    for (const auto& [name, record] : records) {
+      writer.String(name);
+      writer.String(Encode(record));
+    }
+  };
+  write(users_);
+  write(roles_);
+  writer.U64(Checksum(bytes));  // the records' decoders trust their input
+  return bytes;
+}
+
+bool Directory::Replace(mvcc::WriteTxn* txn, std::string_view exported) {
+  const size_t size = exported.size() - std::min(exported.size(), sizeof(uint64_t));
+  if (WireReader(exported.substr(size)).U64() != Checksum(exported.substr(0, size))) return false;
+  WireReader reader(exported.substr(0, size));
+  State state = DecodeState(reader.String());
+  enabled_ = state.enabled;
+  revision_ = state.revision;
+  token_secret_ = std::move(state.token_secret);
+  const auto replace = [&](auto& records, std::string_view prefix, auto decode) {
+    for (const auto& old : std::exchange(records, {})) {
+      if (txn != nullptr) txn->EraseSystem(std::string(prefix).append(old.first));
+    }
+    for (uint64_t left = reader.Varint(); left > 0; --left) {
+      const std::string_view name = reader.String();
+      const auto& record = records[std::string(name)] = decode(reader.String());
+      if (txn != nullptr) Save(*txn, prefix, name, record);
+    }
+  };
+  replace(users_, kUserPrefix, DecodeUser);
+  replace(roles_, kRolePrefix, DecodeRole);
+  ++generation_;
+  observers_.Notify();
+  if (txn != nullptr) SaveState(*txn);
+  return true;
 }
 
 const User* Directory::FindUser(std::string_view name) const { return FindIn(users_, name); }

@@ -77,6 +77,8 @@ class Directory {
  public:
   // `store` must outlive the directory. No transaction may be open.
   explicit Directory(const mvcc::Store& store);
+  // An empty one, which follows another through Replace.
+  Directory() = default;
   Directory(const Directory&) = delete;
   Directory& operator=(const Directory&) = delete;
 
@@ -156,6 +158,14 @@ class Directory {
   Status GrantPermission(mvcc::WriteTxn& txn, std::string_view name, const Permission& permission);
   // Takes away the permission for exactly this range. kRoleNotFound, kPermissionNotGranted.
   Status RevokePermission(mvcc::WriteTxn& txn, std::string_view name, mvcc::KeyRange range);
+
+  // ---- Copies
+
+  // Everything in the directory, also the secret.
+  std::string Export() const;
+  // Makes this one equal to the exported one, and runs the observers. `txn` is null if it has no
+  // store. False: the bytes are malformed, and nothing has changed.
+  bool Replace(mvcc::WriteTxn* txn, std::string_view exported);
 
  private:
   // What a user may do, merged from all its roles.

@@ -15,7 +15,7 @@ cairn_library(mvcc_rocksdb
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
 cairn_test(mvcc_test BACKGROUND
-  SOURCES codec_test.cc files/files_home_test.cc files/flush_test.cc files/hidden_versions_test.cc key_counts_test.cc memory/flushed_values_test.cc memory/key_table_test.cc latest_ahead_test.cc files/latest_rebuild_test.cc long_entry_test.cc memory/lookahead_test.cc files/reclaimer_test.cc record_journal_test.cc
+  SOURCES codec_test.cc files/files_home_test.cc files/flush_test.cc gaps_test.cc files/hidden_versions_test.cc key_counts_test.cc memory/flushed_values_test.cc memory/key_table_test.cc latest_ahead_test.cc files/latest_rebuild_test.cc long_entry_test.cc memory/lookahead_test.cc files/reclaimer_test.cc record_journal_test.cc
     store_test.cc store_twin_test.cc memory/upcoming_keys_test.cc memory/value_cache_test.cc
   DEPS cairn_mvcc cairn_env_sim)
 cairn_test(mvcc_watch_test BACKGROUND

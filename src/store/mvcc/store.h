@@ -101,7 +101,7 @@ class LeaseObserver {
 struct StoreObservers {
   // Null: nobody. The owner of the leases sets it before the first entry.
   LeaseObserver* lease = nullptr;
-  // Called in Commit of each transaction that changed a key; revision() is already the new one.
+  // Called in Commit of each transaction that moved the revision; revision() is the new one.
   // These observers only note that there is work, and call only const functions of the store.
   ObserverList<> commit;
   // Called in WriteTxn::Compact just before the compacted revision moves. This is the last moment
@@ -214,6 +214,12 @@ class WriteTxn {
 
   // The next change takes a main revision of its own. All of them become visible at Commit.
   virtual void BeginRevision() = 0;
+  // Leaves a gap: revision() rises to `revision`, unless it is there already. The next change takes
+  // the one after it.
+  virtual void SkipTo(int64_t revision) = 0;
+  // Adds a version of another store, with its metadata and its main revision. That is above
+  // revision(), or is the one of this transaction's last change. A deleted key need not exist.
+  virtual Status Import(const Change& change) = 0;
   // The store's revision if the transaction were committed now.
   virtual int64_t revision() const = 0;
 

@@ -97,6 +97,31 @@ Status Txn::Add(std::string_view key, std::string_view value, int64_t lease) {
   return OkStatus();
 }
 
+void Txn::SkipTo(int64_t revision) {
+  CheckOpen();
+  revisions_ = std::max(revisions_, revision - store_.applied.revision());
+  changes_ = 0;
+}
+
+Status Txn::Import(const Change& change) {
+  CheckOpen();
+  if (!error_.ok()) return error_;
+  const KeyValue& kv = change.kv;
+  if (change.revision.main > revision()) SkipTo(change.revision.main - 1);
+  const Result<KeyState*> state = StateForChange(kv.key, store_.memory.keys().Hash(kv.key));
+  if (!state.ok()) return Fail(state.status());
+  const Revision revision = NextRevision();
+  CHECK_EQ(revision.main, change.revision.main);
+  if (change.deleted == (*state)->live()) Count(kv.key, change.deleted ? -1 : 1);
+  if (change.deleted) {
+    Append(*state, revision, VersionMeta{}, {});
+  } else {
+    creates_ = true;
+    Append(*state, revision, {kv.create_revision, kv.version, kv.lease}, kv.value);
+  }
+  return OkStatus();
+}
+
 Result<KeyState*> Txn::StateForChange(std::string_view key, uint64_t hash) {
   if (KeyState* state = store_.memory.keys().Find(key, hash); state != nullptr) return state;
   const Result<LatestMeta> latest = store_.reader.FindLatestInFiles(key);

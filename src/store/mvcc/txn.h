@@ -52,6 +52,8 @@ class Txn final : public WriteTxn {
   Result<Deleted> DeleteSome(KeyRange keys, size_t max_keys) override;
   Status DeleteHeld(std::span<const HeldKey> keys) override;
   void BeginRevision() override { changes_ = 0; }
+  void SkipTo(int64_t revision) override;
+  Status Import(const Change& change) override;
   int64_t revision() const override { return store_.applied.revision() + revisions_; }
   void SetSystem(std::string_view key, std::string_view value) override;
   void EraseSystem(std::string_view key) override;
@@ -101,7 +103,7 @@ class Txn final : public WriteTxn {
   const Parts store_;
   std::vector<Found> found_;
   std::string found_keys_;
-  int64_t revisions_ = 0;  // that this entry has made
+  int64_t revisions_ = 0;  // that this entry has made or skipped
   int64_t changes_ = 0;    // in the present one
   int64_t made_keys_ = 0;  // keys created minus keys deleted
   bool creates_ = false;   // a key that did not exist
