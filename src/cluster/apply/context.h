@@ -47,7 +47,7 @@ class Context {
   // A reply may name the cluster and this member. The effect of an entry must not depend on them.
   const ClusterId cluster;
   const NodeId self;
-  const bool reply_wanted;
+  bool reply_wanted;          // an applier that stores the reply sets it on all members
   const size_t slice_keys;    // how many keys to change in a slice, roughly
   const size_t answer_bytes;  // maximum size of the reply
   Stats& stats;

@@ -44,6 +44,7 @@
 #include "src/services/etcd/api/root_method.h"
 #include "src/services/etcd/api/this_member.h"
 #include "src/services/etcd/api/watch_service.h"
+#include "src/services/etcd/state/request_expiry.h"
 
 namespace cairn::etcd {
 
@@ -76,6 +77,7 @@ class EtcdApi {
         slices_(std::make_shared<frontend::SliceQueue>(parts_.executor)),
         delete_limit_(parts_.store, failures_, limits_, slices_),
         hashes_(parts_.store, member_, failures_, stats_, slices_),
+        request_expiry_(parts_.executor, parts_.replica, parts_.machine.requests()),
         kv_(methods_, parts_.replica, parts_.machine, quota_, delete_limit_, freshness_,
             {parts_.store, member_, failures_, callers_, limits_.reader_patience, slices_,
              budgets_->answers},
@@ -205,6 +207,7 @@ class EtcdApi {
   const std::shared_ptr<frontend::SliceQueue> slices_;
   DeleteLimit delete_limit_;
   HashQueue hashes_;
+  RequestExpiry request_expiry_;
   // ---- The services.
   KvService kv_;
   LeaseService lease_;

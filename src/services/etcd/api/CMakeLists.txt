@@ -6,7 +6,7 @@ cairn_library(etcd_api
   SOURCES agreement.cc auth_service.cc callers.cc claim_queues.cc cluster_service.cc defragmentation.cc delete_limit.cc
     election_service.cc endpoints.cc fence.cc fragment_reader.cc hash_queue.cc health_service.cc
     held_request.cc inner_call.cc kv_service.cc leader_loss.cc lease_service.cc lock_claims.cc lock_service.cc
-    maintenance_service.cc methods.cc metrics.cc propose.cc range_job.cc
+    maintenance_service.cc methods.cc metrics.cc propose.cc range_job.cc request_id.cc
     sliced_answer.cc backup_service.cc stream_caller.cc this_member.cc validate.cc waiting_watches.cc
     watch_output.cc watch_responses.cc watch_service.cc
   DEPS cairn_auth_login cairn_etcd_backup cairn_etcd_errors cairn_etcd_state cairn_frontend

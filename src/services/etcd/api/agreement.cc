@@ -14,7 +14,9 @@ constexpr env::Duration kLookAgain = env::milliseconds(50);
 
 }  // namespace
 
-Status Agreement::Check() const { return ToEtcdError(versions_.Check(version::kGuardedCommands)); }
+Status Agreement::Check(version::Version needed) const {
+  return ToEtcdError(versions_.Check(needed));
+}
 
 void Agreement::Await(env::Time deadline, Done done) {
   if (reached()) return done(OkStatus());

@@ -27,7 +27,7 @@ class Agreement {
 
   bool reached() const { return versions_.Allows(version::kGuardedCommands); }
   // Ok if it is reached. Otherwise the error for the client.
-  Status Check() const;
+  Status Check(version::Version needed = version::kGuardedCommands) const;
   // Calls `done` with Ok once it is reached, or with the error of Check() if that takes too long.
   // `done` may run within this call. It does not run after this object's end.
   void Await(env::Time deadline, Done done);

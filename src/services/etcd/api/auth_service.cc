@@ -131,7 +131,9 @@ void AuthService::ProposeChange(Change change, http::UnaryCall call) {
 template <command::Kind kind>
 void AuthService::ChangeAsAsked(const http::CallInfo& info, std::string_view message,
                                 http::UnaryCall call) {
-  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  // Each try to switch authentication on brings another secret.
+  const std::string_view same = kind == command::Kind::kAuthEnable ? std::string_view() : message;
+  Result<Conditions> conditions = callers_.ConditionsOf(info, kind, same);
   if (!conditions.ok()) return call.Fail(conditions.status());
   ProposeChange({kind, *std::move(conditions), methods_.Deadline(info), std::string(message)},
                 std::move(call));
@@ -140,7 +142,10 @@ void AuthService::ChangeAsAsked(const http::CallInfo& info, std::string_view mes
 template <command::Kind kind, class Request>
 void AuthService::ChangeHashed(const http::CallInfo& info, std::string_view message,
                                http::UnaryCall call) {
-  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  // The hash for a request id is quick to compute, so it must not cover the password.
+  Request named;
+  CHECK(Parse(message, &named), "the same bytes were parsed before");
+  Result<Conditions> conditions = callers_.ConditionsOf(info, kind, named.name());
   if (!conditions.ok()) return call.Fail(conditions.status());
   // A hash is expensive, so only those who may change users get one.
   methods_.AfterCatchUp(

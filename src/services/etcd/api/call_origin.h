@@ -34,6 +34,8 @@ class CallOrigin {
   }
   // From now on, calls do not depend on the client's lock (fence.h).
   void DropFence() { metadata_[kFence].clear(); }
+  // For work that makes several writes: an id stands for one.
+  void DropRequestId() { metadata_[kRequestId].clear(); }
 
   // For a call on behalf of the first one. It has no deadline. The result refers to this object.
   http::CallInfo InfoFor(std::string_view path) const {

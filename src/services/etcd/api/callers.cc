@@ -51,7 +51,8 @@ Result<CallerPtr> Callers::Identify(std::string_view token, std::string_view com
   return certified_;
 }
 
-Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info) const {
+Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info, command::Kind kind,
+                                         std::string_view message) const {
   Result<CallerPtr> caller = Of(info);
   if (!caller.ok()) [[unlikely]]
     return caller.status();
@@ -63,6 +64,12 @@ Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info) const {
     if (!fence.ok()) return fence.status();
     if (Status s = agreement_.Check(); !s.ok()) return s;
     conditions.fence = *std::move(fence);
+  }
+  if (!info.metadata[kRequestId].empty()) [[unlikely]] {
+    Result<RequestId> request = RequestIdOf(info, kind, message);
+    if (!request.ok()) return request.status();
+    if (Status s = agreement_.Check(version::kObjects); !s.ok()) return s;
+    conditions.request = *std::move(request);
   }
   return conditions;
 }

@@ -15,6 +15,7 @@
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/agreement.h"
 #include "src/services/etcd/api/fence.h"
+#include "src/services/etcd/api/request_id.h"
 #include "src/services/etcd/api/resumed.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/etcd/state/requests.h"
@@ -32,9 +33,13 @@ using CallerPtr = auth::Login::CallerPtr;
 struct Conditions {
   CallerPtr caller;
   Fence fence = {};
+  RequestId request = {};
   // Refers to this object.
   Guard guard() const {
-    Guard guard{.fence_key = fence.key, .fence_revision = fence.revision};
+    Guard guard{.fence_key = fence.key,
+                .fence_revision = fence.revision,
+                .request_id = request.bytes,
+                .request_hash = request.hash};
     if (caller != nullptr) [[unlikely]] {
       guard.user = caller->name;
       guard.user_since = caller->since;
@@ -77,9 +82,11 @@ class Callers {
                              std::string_view peer) const;
   // The token that a call brings. Empty: none.
   static std::string_view TokenOf(const http::CallInfo& info);
-  // For a write: also reads its fence. Fails if that is malformed, or if not all members know fences.
-  // Also fails if nobody makes the call, so such a write does not get into the log.
-  Result<Conditions> ConditionsOf(const http::CallInfo& info) const;
+  // For a write: also reads its fence and its request id (RequestIdOf). Fails if one is malformed,
+  // or if not all members know it. Also fails if nobody makes the call, so such a write does not get
+  // into the log.
+  Result<Conditions> ConditionsOf(const http::CallInfo& info, command::Kind kind,
+                                  std::string_view message) const;
 
   // ---- What the caller may do. Ok while authentication is off.
 

@@ -14,6 +14,7 @@
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/expected_keys.h"
 #include "src/services/etcd/state/late_txn.h"
+#include "src/services/etcd/state/request_records.h"
 #include "src/services/etcd/state/space_cost.h"
 #include "src/services/etcd/state/txn.h"
 #include "src/services/etcd/state/txn_answer.h"
@@ -169,7 +170,7 @@ void KvService::AnswerRange(const RangeRequest& request, const CallerPtr& caller
 void KvService::Put(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
   PutRequest request;
   if (Status status = Accept(message, &request); !status.ok()) return call.Fail(status);
-  const Result<Conditions> conditions = callers_.ConditionsOf(info);
+  const Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kPut, message);
   if (!conditions.ok()) return call.Fail(conditions.status());
   if (MUTATION("permission-judged-when-proposed")) {
     DeleteRangeRequest similar;  // needs the same permission
@@ -184,7 +185,7 @@ void KvService::DeleteRange(const http::CallInfo& info, std::string_view message
                             http::UnaryCall call) {
   DeleteRangeRequest request;
   if (Status status = Accept(message, &request); !status.ok()) return call.Fail(status);
-  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kDeleteRange, message);
   if (!conditions.ok()) return call.Fail(conditions.status());
   const DeleteLimit::Work work = ToCount(request, conditions->caller);
   ProposeCounted(work, command::Kind::kDeleteRange, *std::move(conditions), methods_.Deadline(info),
@@ -197,7 +198,7 @@ void KvService::Txn(const http::CallInfo& info, std::string_view message, http::
   if (Status status = Accept(message, limit, &request); !status.ok()) return call.Fail(status);
   // A fence is judged when the transaction is applied, so one that only reads goes that way too.
   if (!IsReadOnly(request) || !info.metadata[kFence].empty()) {
-    Result<Conditions> conditions = callers_.ConditionsOf(info);
+    Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kTxn, message);
     if (!conditions.ok()) return call.Fail(conditions.status());
     if (!Admit(quota_, SpaceCost(request), call)) return;
     const DeleteLimit::Work work = ToCount(request, conditions->caller);
@@ -287,7 +288,7 @@ void KvService::Compact(const http::CallInfo& info, std::string_view message,
                         http::UnaryCall call) {
   const std::optional<command::Compaction> request = command::DecodeCompaction(message);
   if (!request) return call.Fail(MalformedRequest());
-  Result<Conditions> conditions = callers_.ConditionsOf(info);
+  Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kCompact, message);
   if (!conditions.ok()) return call.Fail(conditions.status());
   methods_.AfterCatchUp(
       info, message, std::move(call),
@@ -375,7 +376,11 @@ void KvService::AnswerLate(http::UnaryCall& call) {
   const std::unique_ptr<LateTxn> late = machine_.TakeLateTxn();
   CHECK(late != nullptr, "an empty reply means that the answer is still to be made");
   if (call.cancelled()) return;
+  const bool repeated = late->past.has_value();
   auto answer = TxnAnswer::Open(store_, jobs_.slices->executor(), std::move(*late), jobs_.budget);
+  if (repeated && answer.status().reason() != Reason::kNone) {
+    return call.Fail(ToEtcdError(AnswerIsLost(answer.status())));
+  }
   if (!answer.ok()) return call.Fail(NotAnswered(failures_.Report(answer.status())));
   StartTxn(*std::move(answer), call);
 }

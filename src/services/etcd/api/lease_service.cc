@@ -280,7 +280,8 @@ void LeaseService::Grant(const http::CallInfo& info, std::string_view message,
   etcdserverpb::LeaseGrantRequest request;
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
   if (request.ttl() > lease::kMaxTtl) return call.Fail(EtcdError(Reason::kTtlTooLarge));
-  const Result<Conditions> conditions = callers_.ConditionsOf(info);
+  const Result<Conditions> conditions =
+      callers_.ConditionsOf(info, command::Kind::kLeaseGrant, message);
   if (!conditions.ok()) return call.Fail(conditions.status());
   if (!Admit(quota_, apply::kLeaseGrantCost, call)) return;
   // Members may choose differently, so the values are fixed here and stored in the entry.
@@ -296,7 +297,8 @@ void LeaseService::Revoke(const http::CallInfo& info, std::string_view message,
                           http::UnaryCall call) {
   etcdserverpb::LeaseRevokeRequest request;
   if (!Parse(message, &request)) return call.Fail(MalformedRequest());
-  const Result<Conditions> conditions = callers_.ConditionsOf(info);
+  const Result<Conditions> conditions =
+      callers_.ConditionsOf(info, command::Kind::kLeaseRevoke, message);
   if (!conditions.ok()) return call.Fail(conditions.status());
   Propose(methods_.proposer(), command::Kind::kLeaseRevoke, *conditions, methods_.Deadline(info),
           message, std::move(call));

@@ -51,6 +51,7 @@ class LockClaims::Claim {
         share_(owner.budget_),
         inner_(owner.inner_calls_) {
     // The client may wait for longer than its token lives.
+    origin_.DropRequestId();
     origin_.Identify(owner.inner_calls_.callers);
   }
 

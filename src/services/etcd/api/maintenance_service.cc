@@ -132,7 +132,7 @@ void MaintenanceService::Alarm(const http::CallInfo& info, std::string_view mess
   switch (request.action()) {
     case etcdserverpb::AlarmRequest::ACTIVATE:
     case etcdserverpb::AlarmRequest::DEACTIVATE: {
-      Result<Conditions> conditions = callers_.ConditionsOf(info);
+      Result<Conditions> conditions = callers_.ConditionsOf(info, command::Kind::kAlarm, message);
       if (!conditions.ok()) return call.Fail(conditions.status());
       // Members propose alarms too, so one without a caller is not refused when it is applied.
       return methods_.AfterCatchUp(

@@ -10,11 +10,18 @@
 namespace cairn::etcd {
 
 // Positions in http::CallInfo::metadata.
-enum Metadata : size_t { kToken, kAuthorization, kHasLeader, kClientApiVersion, kFence };
+enum Metadata : size_t {
+  kToken,
+  kAuthorization,
+  kHasLeader,
+  kClientApiVersion,
+  kFence,
+  kRequestId
+};
 
 // In the same order. The server of the API needs them as http::Options::metadata.
-inline constexpr std::array<std::string_view, kFence + 1> kMetadataNames = {
-    "token", "authorization", "hasleader", "client-api-version", "cairn-fence"};
+inline constexpr std::array<std::string_view, kRequestId + 1> kMetadataNames = {
+    "token", "authorization", "hasleader", "client-api-version", "cairn-fence", "cairn-request-id"};
 
 // Whether the client wants an error while there is no leader.
 inline bool RequiresLeader(const http::CallInfo& info) {

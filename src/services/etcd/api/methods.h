@@ -142,9 +142,10 @@ class Methods {
     return (catch_up_.done() && !callers_.enabled() && !FenceMustWait(needs, info)) ||
            needs == Needs::kNothing || needs == Needs::kLogin;
   }
-  // Ranges ignore fences.
+  // The same goes for a request id. Ranges ignore both.
   bool FenceMustWait(Needs needs, const http::CallInfo& info) const {
-    return !info.metadata[kFence].empty() && needs != Needs::kWorking && !agreement_.reached();
+    return !(info.metadata[kFence].empty() && info.metadata[kRequestId].empty()) &&
+           needs != Needs::kWorking && !agreement_.reached();
   }
   // Finds out who calls, and adds that to `info`. Returns false if this is not known, or not known
   // yet.

@@ -208,7 +208,9 @@ class JsonGateway::Call final : public http::AnswerMaker,
   void Run(const http::HttpRequest& request) {
     peer_ = request.peer;
     site_ = request.site;
-    for (const Metadata name : {kAuthorization, kFence}) metadata_[name] = request.metadata[name];
+    for (const Metadata name : {kAuthorization, kFence, kRequestId}) {
+      metadata_[name] = request.metadata[name];
+    }
     if (request.body_stays || request.body.size() <= kStepBytes) {
       decoder_.emplace(*route_.request, request.body, request.body_whole);
       return Read();

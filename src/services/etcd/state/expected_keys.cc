@@ -48,10 +48,9 @@ std::string_view FirstKey(command::Kind kind, std::string_view body) {
   constexpr uint32_t kPutKey = 1, kTxnCompare = 1, kCompareKey = 3;
   if (kind == command::Kind::kPut) return FirstField(body, kPutKey);
   if (kind == command::Kind::kTxn) return FirstField(FirstField(body, kTxnCompare), kCompareKey);
-  if (kind != command::Kind::kGuarded) return {};
-  const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
-  if (!guarded || guarded->kind == command::Kind::kGuarded) return {};
-  return FirstKey(guarded->kind, guarded->body);
+  if (kind != command::Kind::kGuarded && kind != kOnce) return {};
+  const std::optional<GuardedCommand> guarded = DecodeCommand(kind, body);
+  return guarded ? FirstKey(guarded->kind, guarded->body) : std::string_view();
 }
 
 void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit) {
@@ -64,8 +63,8 @@ void VisitExpectedKeys(command::Kind kind, std::string_view body, Visitor visit)
   } else if (kind == command::Kind::kTxn) {
     TxnRequest txn;
     if (Parse(body, kNoOperationLimit, &txn) == ParseOutcome::kOk) VisitTxn(txn, visit);
-  } else if (kind == command::Kind::kGuarded) {
-    const std::optional<GuardedCommand> guarded = DecodeGuarded(body);
+  } else if (kind == command::Kind::kGuarded || kind == kOnce) {
+    const std::optional<GuardedCommand> guarded = DecodeCommand(kind, body);
     if (!guarded.has_value()) return;
     if (!guarded->guard.fence_key.empty()) visit(guarded->guard.fence_key);
     VisitExpectedKeys(guarded->kind, guarded->body, visit);

@@ -36,21 +36,16 @@ bool MayBeGuarded(command::Kind kind) {
     case command::Kind::kMemberRestore:
       return false;
     default:
-      return true;
+      return kind != kOnce;
   }
 }
 
-}  // namespace
-
-void EncodeCommand(const Guard& guard, command::Kind kind, std::string_view message,
-                   std::string* to) {
-  if (guard.empty()) return command::Encode(kind, message, to);
+void AppendGuard(const Guard& guard, size_t more, std::string* to) {
   const size_t size = ProtoWriter::BytesFieldSize(guard.user.size()) +
                       ProtoWriter::VarintFieldSize(guard.user_since) +
                       ProtoWriter::BytesFieldSize(guard.fence_key.size()) +
                       ProtoWriter::VarintFieldSize(static_cast<uint64_t>(guard.fence_revision));
-  to->clear();
-  to->reserve(2 + ProtoWriter::VarintSize(size) + size + message.size());
+  to->reserve(to->size() + 1 + ProtoWriter::VarintSize(size) + size + more);
   to->push_back(static_cast<char>(command::Kind::kGuarded));
   ProtoWriter writer(to);
   writer.RawVarint(size);
@@ -58,6 +53,21 @@ void EncodeCommand(const Guard& guard, command::Kind kind, std::string_view mess
   writer.Varint(2, guard.user_since);
   writer.Bytes(3, guard.fence_key);
   writer.Int64(4, guard.fence_revision);
+}
+
+}  // namespace
+
+void EncodeCommand(const Guard& guard, command::Kind kind, std::string_view message,
+                   std::string* to) {
+  if (guard.empty() && guard.request_id.empty()) return command::Encode(kind, message, to);
+  to->clear();
+  if (!guard.request_id.empty()) {
+    WireWriter writer(to);
+    writer.U8(static_cast<uint8_t>(kOnce));
+    writer.Bytes(guard.request_id);
+    writer.U64(guard.request_hash);
+  }
+  if (!guard.empty()) AppendGuard(guard, 1 + message.size(), to);
   to->push_back(static_cast<char>(kind));
   to->append(message);
 }
@@ -75,6 +85,28 @@ std::optional<GuardedCommand> DecodeGuarded(std::string_view body) {
     return std::nullopt;
   }
   return command;
+}
+
+std::optional<GuardedCommand> DecodeCommand(command::Kind kind, std::string_view body) {
+  if (kind == command::Kind::kGuarded) return DecodeGuarded(body);
+  if (kind != kOnce) return GuardedCommand{{}, kind, body};
+  WireReader reader(body);
+  const std::string_view id = reader.Bytes(kRequestIdBytes);
+  const uint64_t hash = reader.U64();
+  const command::Kind inner{reader.U8()};
+  if (!reader.ok() || (inner != command::Kind::kGuarded && !MayBeGuarded(inner))) {
+    return std::nullopt;
+  }
+  std::optional<GuardedCommand> command = DecodeCommand(inner, reader.rest());
+  if (!command.has_value()) return command;
+  command->guard.request_id = id;
+  command->guard.request_hash = hash;
+  return command;
+}
+
+std::optional<GuardedCommand> DecodeCommand(std::string_view command) {
+  if (command.empty()) return std::nullopt;
+  return DecodeCommand(command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
 }
 
 }  // namespace cairn::etcd

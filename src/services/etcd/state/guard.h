@@ -64,5 +64,9 @@ std::optional<GuardedCommand> DecodeGuarded(std::string_view body);
 // Undoes EncodeCommand, whatever the guard was. Nothing if the command is malformed.
 std::optional<GuardedCommand> DecodeCommand(command::Kind kind, std::string_view body);
 std::optional<GuardedCommand> DecodeCommand(std::string_view command);
+// The command within the body of a kOnce that DecodeCommand accepts.
+inline std::string_view WithoutRequestId(std::string_view body) {
+  return body.substr(kRequestIdBytes + sizeof(Guard::request_hash));
+}
 
 }  // namespace cairn::etcd

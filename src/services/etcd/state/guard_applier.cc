@@ -153,22 +153,24 @@ Status GuardApplier::CheckFence(apply::Context& context, const Guard& guard) {
           "the lock that this request depends on is no longer held"};
 }
 
+Status GuardApplier::Judge(const GuardedCommand& command) {
+  if (!directory_.enabled()) return OkStatus();
+  const Guard& guard = command.guard;
+  caller_.name = guard.user;
+  caller_.since = guard.user_since;
+  if (Status s = CheckCaller(command); !s.ok() && !MUTATION("permission-judged-when-proposed")) {
+    return s;
+  }
+  return guard.fence_key.empty() ? OkStatus() : directory_.MayRead(caller_, {guard.fence_key, {}});
+}
+
 Result<std::string> GuardApplier::ApplyGuarded(apply::Context& context, std::string_view body) {
   const std::optional<GuardedCommand> command = DecodeGuarded(body);
   if (!command.has_value()) {
     return Status(StatusCode::kInvalidArgument, Reason::kOther, "the request cannot be parsed");
   }
   const Guard& guard = command->guard;
-  if (directory_.enabled()) {
-    caller_.name = guard.user;
-    caller_.since = guard.user_since;
-    if (Status s = CheckCaller(*command); !s.ok() && !MUTATION("permission-judged-when-proposed")) {
-      return s;
-    }
-    if (!guard.fence_key.empty()) {
-      if (Status s = directory_.MayRead(caller_, {guard.fence_key, {}}); !s.ok()) return s;
-    }
-  }
+  if (Status s = Judge(*command); !s.ok()) return s;
   if (!guard.fence_key.empty()) {
     if (Status s = CheckFence(context, guard); !s.ok()) return s;
   }

@@ -47,6 +47,8 @@ class GuardApplier final : public apply::CommandApplier {
     }
     return next_->Apply(context, kind, body);
   }
+  // Whether the command's user may do it now, and read its fence.
+  Status Judge(const GuardedCommand& command);
 
  private:
   Result<std::string> ApplyGuarded(apply::Context& context, std::string_view body);

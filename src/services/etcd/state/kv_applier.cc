@@ -60,18 +60,21 @@ class LongDelete final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
   LongDelete(apply::Context& context, const DeleteRangeRequest& request, std::string_view body,
-             std::unique_ptr<LateTxn>& late)
-      : result_(late), run_(request, HeaderOf(context), context.reply_wanted ? &answer_ : nullptr) {
+             std::unique_ptr<LateTxn>& late, Past* past)
+      : result_(late),
+        past_(past),
+        run_(request, HeaderOf(context), context.reply_wanted ? &answer_ : nullptr) {
     if (!context.reply_wanted || !IsAnsweredLate(request)) return;
     late_ = std::make_unique<LateTxn>();
     late_->header = HeaderOf(context);
     late_->kind = command::Kind::kDeleteRange;
     late_->request = body;
-    late_->revision_before = context.store().revision();
+    late_->revision_before = context.revision();
   }
   replica::StateMachine::Reply Go(apply::Context& context) override {
     size_t left = context.slice_keys;
     if (!run_.Go(context.txn(), &left)) return std::nullopt;
+    if (past_ != nullptr) past_->deleted = {run_.deleted()};
     if (late_ == nullptr) return Finish(context, run_.done(), std::move(answer_));
     late_->changes = run_.deleted();
     late_->responses.push_back({.bytes = std::move(answer_), .late = true});
@@ -81,17 +84,18 @@ class LongDelete final : public apply::LongWork {
 
  private:
   std::unique_ptr<LateTxn>& result_;  // gets late_ at the end
+  Past* const past_;
   std::string answer_;
   std::unique_ptr<LateTxn> late_;  // if the previous versions must be added to the answer
   DeleteRun run_;
 };
 
 Result<std::string> ApplyDeleteRange(apply::Context& context, std::string_view body,
-                                     std::unique_ptr<LateTxn>& late) {
+                                     std::unique_ptr<LateTxn>& late, Past* past) {
   DeleteRangeRequest request;
   if (!Parse(body, &request)) [[unlikely]]
     return command::Malformed();
-  return context.Do(std::make_unique<LongDelete>(context, request, body, late));
+  return context.Do(std::make_unique<LongDelete>(context, request, body, late, past));
 }
 
 // Decides, checks and executes a transaction. Everything is done in slices except the checks, which
@@ -100,8 +104,9 @@ class LongTxn final : public apply::LongWork {
  public:
   // `request` refers to the bytes of `body`.
   LongTxn(apply::Context& context, const lease::Lessor& lessor, TxnRequest request,
-          std::string_view body, std::unique_ptr<LateTxn>& late)
+          std::string_view body, std::unique_ptr<LateTxn>& late, Past* past)
       : result_(late),
+        past_(past),
         body_(body),
         request_(std::move(request)),
         lessor_(lessor),
@@ -147,11 +152,15 @@ class LongTxn final : public apply::LongWork {
       late_ = std::make_unique<LateTxn>();
       late_->header = HeaderOf(context);
       late_->request = body_;
-      late_->revision_before = context.store().revision();
+      late_->revision_before = context.revision();
       run_.emplace(view_, &context.txn(), request_, path_, context.answer_bytes, late_.get());
     } else {
       run_.emplace(view_, &context.txn(), request_, path_, context.answer_bytes,
                    context.reply_wanted ? &rest_ : nullptr);
+    }
+    if (past_ != nullptr) [[unlikely]] {
+      past_->path = path_;
+      run_->ListDeleted(&past_->deleted);
     }
     return outcome;
   }
@@ -179,6 +188,7 @@ class LongTxn final : public apply::LongWork {
   }
 
   std::unique_ptr<LateTxn>& result_;  // gets late_ at the end
+  Past* const past_;
   const std::string_view body_;
   const TxnRequest request_;
   const lease::Lessor& lessor_;
@@ -193,13 +203,14 @@ class LongTxn final : public apply::LongWork {
 };
 
 Result<std::string> ApplyTxn(apply::Context& context, const lease::Lessor& lessor,
-                             std::string_view body, std::unique_ptr<LateTxn>& late) {
+                             std::string_view body, std::unique_ptr<LateTxn>& late, Past* past) {
   TxnRequest request;
   // The limit on operations is not checked here. It is a setting of the member that received the
   // request, and all members must apply the entry in the same way.
   if (Parse(body, kNoOperationLimit, &request) != ParseOutcome::kOk) [[unlikely]]
     return command::Malformed();
-  return context.Do(std::make_unique<LongTxn>(context, lessor, std::move(request), body, late));
+  return context.Do(
+      std::make_unique<LongTxn>(context, lessor, std::move(request), body, late, past));
 }
 
 Result<std::string> ApplyCompact(apply::Context& context, std::string_view body) {
@@ -217,9 +228,9 @@ Result<std::string> KvApplier::Apply(apply::Context& context, command::Kind kind
     case command::Kind::kPut:
       return ApplyPut(context, lessor_, body);
     case command::Kind::kDeleteRange:
-      return ApplyDeleteRange(context, body, late_);
+      return ApplyDeleteRange(context, body, late_, past_);
     case command::Kind::kTxn:
-      return ApplyTxn(context, lessor_, body, late_);
+      return ApplyTxn(context, lessor_, body, late_, past_);
     case command::Kind::kCompact:
       return ApplyCompact(context, body);
     default:

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/wire.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/requests.h"
 #include "src/services/etcd/state/txn.h"
@@ -26,6 +27,11 @@ struct Past {
   // The number of keys that each of its deletions removed. A transaction over shards leaves it empty.
   std::vector<int64_t> deleted = {};
 };
+// The readers leave errors to WireReader::ok().
+void Write(WireWriter& to, const TxnPath& path);
+TxnPath ReadPath(WireReader& from);
+void Write(WireWriter& to, const Past& past);
+Past ReadPast(WireReader& from);
 
 struct LateTxn {
   // The response to one operation, which is not itself a transaction.
@@ -46,6 +52,10 @@ struct LateTxn {
   // and `revision_before` too.
   std::optional<Past> past;
 };
+
+// Makes late->responses and late->changes from late->past. `txn` is the request, or has the
+// DeleteRange as its only operation. Reason::kCompacted: a version to be shown is gone.
+Status RecallResponses(mvcc::Store& store, const TxnRequest& txn, LateTxn* late);
 
 // Whether a transaction that writes must be answered in this way. That is the case if a branch
 // taken reads a range of many keys. It is also the case if it returns so many values that a single

@@ -10,6 +10,7 @@
 #include "src/services/etcd/state/kv_applier.h"
 #include "src/services/etcd/state/lease_applier.h"
 #include "src/services/etcd/state/membership_applier.h"
+#include "src/services/etcd/state/once_applier.h"
 
 namespace cairn::etcd {
 
@@ -24,13 +25,17 @@ Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms
     chain = std::make_unique<MembershipApplier>(cluster, std::move(chain));
   }
   chain = std::make_unique<LeaseApplier>(lessor, std::move(chain));
-  chain = std::make_unique<KvApplier>(lessor, late_, std::move(chain));
+  chain = std::make_unique<KvApplier>(lessor, late_, past_, std::move(chain));
   chain = std::make_unique<AlarmApplier>(alarms, std::move(chain));
   if (group == kFirstGroup) {
     chain = std::make_unique<apply::VersionApplier>(versions, cluster, std::move(chain));
   }
   chain_ = std::make_unique<GuardApplier>(directory, lessor, std::move(chain));
+  once_ = std::make_unique<OnceApplier>(*chain_, late_, past_);
+  loaded_ = once_->records().Load(store);
 }
+
+RequestRecords& Machine::requests() { return once_->records(); }
 
 Machine::~Machine() = default;
 
@@ -38,6 +43,8 @@ Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
                                    std::string_view body) {
   late_.reset();
   last_command_ = context.entry().index;
+  if (kind == kOnce || kind == kForgetRequests) [[unlikely]]
+    return once_->Apply(context, kind, body);
   return chain_->Apply(context, kind, body);
 }
 
@@ -45,6 +52,8 @@ std::unique_ptr<LateTxn> Machine::TakeLateTxn() {
   CHECK(late_ == nullptr || store_.applied().index == last_command_, "a later entry is applied");
   return std::move(late_);
 }
+
+void Machine::DropLateTxn() { late_.reset(); }
 
 void Machine::Expect(command::Kind kind, std::string_view body) {
   if (const std::string_view first = FirstKey(kind, body); !first.empty())

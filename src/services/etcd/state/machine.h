@@ -18,12 +18,15 @@
 namespace cairn::etcd {
 
 class GuardApplier;
+class OnceApplier;
+class RequestRecords;
 struct LateTxn;
+struct Past;
 
 // A kind of store that builds on this one derives from it, and takes its own commands first.
 class Machine : public apply::KindApplier {
  public:
-  // Everything passed here must outlive the machine. Load `lessor` before the first entry.
+  // Everything passed here must outlive the machine. Make it, and load `lessor`, before the first entry.
   // Only the first group has commands for members, versions and the map.
   Machine(
       mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
@@ -40,11 +43,22 @@ class Machine : public apply::KindApplier {
   // the command has left (Replica::Propose).
   std::unique_ptr<LateTxn> TakeLateTxn();
 
+  RequestRecords& requests();
+  // Not Ok if the constructor could not read its records. The machine must then get no entries.
+  const Status& loaded() const { return loaded_; }
+
+ protected:
+  // For a kind that may answer a KV command without Apply.
+  void DropLateTxn();
+
  private:
   mvcc::Store& store_;
   std::unique_ptr<LateTxn> late_;
+  Past* past_ = nullptr;  // see KvApplier
   LogIndex last_command_;
   std::unique_ptr<GuardApplier> chain_;  // the first applier of the chain
+  std::unique_ptr<OnceApplier> once_;    // takes request ids off, in front of the chain
+  Status loaded_;
 };
 
 }  // namespace cairn::etcd

@@ -123,6 +123,10 @@ bool HoldsWithoutKey(const Compare& compare) {
   return compare.target != CompareTarget::kValue && Holds(compare, mvcc::KeyValue{});
 }
 
+Status KeyNotFound() {
+  return {StatusCode::kInvalidArgument, Reason::kKeyNotFound, "key not found"};
+}
+
 Outcome CheckKept(ReadView& view, const PutRequest& put) {
   if (!put.ignore_value && !put.ignore_lease) return {};
   mvcc::RangeSpec spec;
@@ -131,7 +135,7 @@ Outcome CheckKept(ReadView& view, const PutRequest& put) {
   mvcc::RangeSummary summary;
   Outcome read = view.Range(spec, &summary, [](const mvcc::KeyValue&) {});
   if (!read.ok() || summary.count > 0) return read;
-  return Outcome::Refused({StatusCode::kInvalidArgument, Reason::kKeyNotFound, "key not found"});
+  return Outcome::Refused(KeyNotFound());
 }
 
 Outcome DecideTxn(ReadView& view, const TxnRequest& txn, TxnPath* path) {

@@ -59,6 +59,7 @@ bool IsReadOnly(const TxnRequest& txn);
 Outcome AppendReadOnlyTxn(ReadView& view, const TxnRequest& txn, const HeaderBase& base,
                           std::string* to);
 
+Status KeyNotFound();
 // Refuses a put that keeps the value or lease of a missing key. The put's own lease is checked by
 // Lessor::CheckLease.
 Outcome CheckKept(ReadView& view, const PutRequest& put);

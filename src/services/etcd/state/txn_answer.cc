@@ -1,5 +1,6 @@
 #include "src/services/etcd/state/txn_answer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/check.h"
@@ -85,14 +86,21 @@ TxnAnswer::TxnAnswer(mvcc::Store& store, env::Executor& executor, std::string by
   } else {
     CHECK(Parse(bytes_, kNoOperationLimit, &request_) == ParseOutcome::kOk, kParsed);
   }
-  if (!late_.has_value()) return;
-  for (const LateTxn::Response& response : late_->responses) {
-    response_bytes_ += response.bytes.size();
-  }
 }
 
 Status TxnAnswer::Start() {
-  Result<std::unique_ptr<mvcc::RangeScan>> scan = ScanOfNothing(store_, 0);
+  const Past* const past = late_.has_value() && late_->past ? &*late_->past : nullptr;
+  if (past != nullptr) {
+    if (Status s = RecallResponses(store_, request_, &*late_); !s.ok()) return s;
+  }
+  revision_ = past != nullptr ? past->after : store_.revision();
+  if (late_.has_value()) {
+    for (const LateTxn::Response& response : late_->responses) {
+      response_bytes_ += response.bytes.size();
+    }
+    if (std::ranges::none_of(late_->responses, &LateTxn::Response::late)) return OkStatus();
+  }
+  Result<std::unique_ptr<mvcc::RangeScan>> scan = ScanOfNothing(store_, revision_);
   if (!scan.ok()) return scan.status();
   current_ = *std::move(scan);
   PinRevisions(request_);
@@ -160,7 +168,7 @@ Result<bool> TxnAnswer::Run(Slice& slice, Pieces* answer) {
         BeginDeleted(std::get<DeleteRangeRequest>(request_.success.front()), answer);
         continue;
       }
-      AppendHeader(header_, current_->revision(), answer->Tail());
+      AppendHeader(header_, revision_, answer->Tail());
       Enter(request_, answer);
       written_ = answer->bytes();
     } else {

@@ -95,6 +95,7 @@ class TxnAnswer {
   const HeaderBase header_;
   const std::shared_ptr<IndexBudget> budget_;
 
+  int64_t revision_ = 0;         // of the answer
   std::optional<LateTxn> late_;  // set if the transaction has written
   size_t response_at_ = 0;       // position in late_->responses
   size_t response_bytes_ = 0;    // size of the remaining ones

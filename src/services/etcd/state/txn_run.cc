@@ -133,6 +133,7 @@ bool TxnRun::Go(size_t* left) {
       if (!deleting_->Go(*txn_, left)) return false;
       Note(deleting_->done());
       if (late_ != nullptr) late_->changes += deleting_->deleted();
+      if (deleted_ != nullptr) deleted_->push_back(deleting_->deleted());
       EndAnswer(*deleting_place_);
       deleting_.reset();
     }

@@ -65,6 +65,8 @@ class TxnRun {
   TxnRun(const TxnRun&) = delete;
   TxnRun& operator=(const TxnRun&) = delete;
 
+  // From now on, each deletion appends the number of its keys to *to.
+  void ListDeleted(std::vector<int64_t>* to) { deleted_ = to; }
   // True when it is complete.
   bool Go(size_t* left);
   const Done& done() const { return done_; }
@@ -103,6 +105,7 @@ class TxnRun {
   std::string* to_ = nullptr;  // null while nothing is written
   size_t answer_bytes_ = 0;    // size of the responses in late_
   size_t slice_bytes_ = 0;     // size of the responses in this slice
+  std::vector<int64_t>* deleted_ = nullptr;
   std::vector<Level> levels_;
   std::optional<DeleteRun> deleting_;
   std::optional<Place> deleting_place_;

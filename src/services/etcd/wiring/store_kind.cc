@@ -11,10 +11,12 @@ namespace cairn::etcd {
 
 void AddStoreKind(member::HostOptions& options) {
   member::StoreKind& kind = options.kinds[std::string(placement::kEtcdKind)];
-  kind.make = [](const member::MachineParts& parts) {
-    return std::unique_ptr<apply::KindApplier>(
+  kind.make = [](const member::MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
+    auto machine =
         std::make_unique<Machine>(parts.store, parts.cluster, parts.alarms, parts.directory,
-                                  parts.lessor, parts.versions, parts.group, parts.map_changed));
+                                  parts.lessor, parts.versions, parts.group, parts.map_changed);
+    if (!machine->loaded().ok()) return machine->loaded();
+    return std::unique_ptr<apply::KindApplier>(std::move(machine));
   };
   kind.events = kWatchEvents;
   // With the secret, a reader of the backup could make tokens. The first login draws a new one.

@@ -24,10 +24,7 @@ constexpr size_t kKeysForABlock = 4;
 using SliceReply = replica::StateMachine::Reply;
 
 bool ChangesKeys(command::Kind kind, std::string_view body) {
-  if (kind == command::Kind::kGuarded) {
-    const std::optional<etcd::GuardedCommand> guarded = etcd::DecodeGuarded(body);
-    if (guarded) kind = guarded->kind;
-  }
+  if (const auto inner = etcd::DecodeCommand(kind, body)) kind = inner->kind;
   return kind == command::Kind::kPut || kind == command::Kind::kDeleteRange ||
          kind == command::Kind::kTxn || kind == command::Kind::kCompact ||
          kind == command::Kind::kLeaseGrant;
@@ -157,6 +154,7 @@ Machine::Machine(const member::MachineParts& parts, size_t most_patch_bytes)
       last_command_(parts.store.applied().index) {}
 
 Status Machine::Load() {
+  if (!loaded().ok()) return loaded();
   const Result<Snapshot> head = ReadHead(store_, 0);
   if (!head.ok()) return head.status();
   head_ = *head;
