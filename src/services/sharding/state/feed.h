@@ -15,6 +15,7 @@
 
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/services/sharding/state/shards.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::sharding {
@@ -22,7 +23,7 @@ namespace cairn::sharding {
 // A shard applies an item only right after `previous`, and answers Refusal::kStale otherwise. An
 // item that it has applied before does nothing. Items need no stamp, and their replies are empty.
 struct Item {
-  enum class Kind : uint8_t { kOpen = 1, kCommit, kHorizon, kLeasesEnd, kCommand, kSeal };
+  enum class Kind : uint8_t { kOpen = 1, kFinish, kDropParts, kLeasesEnd, kCommand, kSeal };
   int64_t revision = 0;
   int64_t previous = 0;
   Kind kind{};
@@ -32,7 +33,7 @@ std::optional<Item> DecodeItem(std::string_view body);
 
 // The body of Item::Kind::kOpen.
 struct Opening {
-  std::string shards;  // Write(shards) of all that open together
+  std::vector<Shard> shards;  // all that open together
   int64_t compacted = 0;
   std::string users;                // auth::Directory::Export
   std::vector<std::string> alarms;  // alarm::RaiseCommand
@@ -47,7 +48,9 @@ class Feeds {
   // ---- For the root's leader
 
   bool Has(GroupId shard) const { return feeds_.contains(shard); }
-  // The revision of the shard's newest item, also if that is trimmed. 0: it has no feed.
+  // Whether it has a feed in which nothing is held back.
+  bool Flows(GroupId shard) const;
+  // The revision of the shard's newest item, also if that is trimmed or held back. 0: it has no feed.
   int64_t Newest(GroupId shard) const;
   // The same for its last item at or below `revision`, or for the last trimmed one if that is later.
   int64_t LastUpTo(GroupId shard, int64_t revision) const;
@@ -81,7 +84,10 @@ class Feeds {
     std::deque<std::shared_ptr<const Stored>> items;  // its last owner erases an item's record
   };
 
+  static void Save(mvcc::WriteTxn& txn, GroupId shard, const Feed& feed);
+
   std::map<GroupId, Feed> feeds_;
+  std::string record_;  // a member only to avoid allocations
   size_t size_ = 0;
 };
 

@@ -20,6 +20,8 @@ struct Footprint {
   std::string_view request_id;  // counts as compared and written
 };
 
+bool Contains(mvcc::KeyRange range, std::string_view key);
+void AddKeys(const etcd::TxnRequest& txn, Footprint* to);
 // For a put, a delete, a transaction or a prepare, without its stamp. Reuses the memory of *to.
 // False: it is malformed, or of another kind.
 bool ReadFootprint(std::string_view command, Footprint* to);

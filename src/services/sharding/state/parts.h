@@ -45,7 +45,8 @@ std::string AsTxn(std::string_view delete_range);
 std::vector<Shard> ShardsOf(const ShardList& list, const etcd::TxnRequest& txn,
                             const etcd::Guard& guard);
 // The TxnRequest with the same nested transactions, but only the conditions and operations for
-// which Bounds::Clip finds keys, each clipped. So it has the same TxnPath.
+// which Bounds::Clip finds keys, each clipped. So it has the same TxnPath. Its ranges keep only
+// their keys and their revision.
 std::string ClipTxn(const etcd::TxnRequest& txn, const Bounds& bounds);
 
 // The fence goes only to its owner, and the request id to the owner of etcd::LowestKey. A shard
@@ -68,10 +69,12 @@ struct LeaseNeeds {
   std::vector<int64_t> ids;
   bool all = false;
   LogIndex root_index;  // Stamp::root_index
+
+  void Add(int64_t id);  // 0 is no lease
 };
 
 struct Vote {
-  enum class Result : uint8_t { kNoKey, kHolds, kFails };
+  enum class Result : uint8_t { kNoKey, kHolds, kFails };  // of several, the highest counts
   // An operation that cannot be done (etcd::CheckTxn). Transactions are numbered from 0 in the order
   // of their beginnings, and transaction n has the lists 2n (success) and 2n + 1 (failure).
   struct Problem {
@@ -82,7 +85,8 @@ struct Vote {
   std::vector<Result> conditions;
   std::vector<Problem> problems;
   LeaseNeeds leases;
-  // Set if the request id has a record. The shard has then stored no part.
+  // Set if the request id has a record. The shard has then stored no part. This vote counts even
+  // if another shard refuses its part: the write has happened.
   std::optional<etcd::Past> repeated;
 };
 std::string Encode(const Vote& vote);

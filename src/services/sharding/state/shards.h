@@ -51,6 +51,7 @@ struct ShardList {
 // Whether there is a shard, none is empty, each begins where the one before ends, and no group
 // comes twice.
 bool AreAdjacent(std::span<const Shard> shards);
+bool OwnAllKeys(std::span<const Shard> shards);
 
 // The readers leave errors to WireReader::ok().
 void Write(WireWriter& to, std::span<const Shard> shards);

@@ -1,0 +1,162 @@
+#include "src/services/sharding/state/commands.h"
+
+#include <array>
+#include <memory>
+
+#include "src/base/proto.h"
+#include "src/services/etcd/state/guard.h"
+#include "src/services/etcd/state/requests.h"
+#include "src/services/sharding/state/coding.h"
+#include "src/services/sharding/state/parts.h"
+
+namespace cairn::sharding {
+namespace {
+
+// In the order of Refusal, from kStale on. The Reason of a status is for errors that clients see.
+constexpr std::array<std::string_view, 4> kRefusalTexts = {
+    "the command's revision is no longer valid",
+    "a transaction over shards holds a key of the command",
+    "the transaction over shards must begin again",
+    "the keys are moving to another shard",
+};
+
+void AppendLeases(const etcd::TxnRequest& txn, std::vector<int64_t>* to) {
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const etcd::RequestOp& op : *branch) {
+      if (const auto* put = std::get_if<etcd::PutRequest>(&op); put != nullptr && put->lease != 0) {
+        to->push_back(put->lease);
+      } else if (const auto* inner = std::get_if<std::unique_ptr<etcd::TxnRequest>>(&op)) {
+        AppendLeases(**inner, to);
+      }
+    }
+  }
+}
+
+std::string NumberCommand(command::Kind kind, uint64_t number) {
+  std::string command = coding::Begin(kind);
+  WireWriter(&command).Varint(number);
+  return command;
+}
+
+}  // namespace
+
+Status Refuse(Refusal refusal) {
+  return {StatusCode::kUnavailable, Reason::kOther,
+          std::string(kRefusalTexts.at(static_cast<size_t>(refusal) - 1))};
+}
+
+Refusal RefusalOf(const Status& status) {
+  if (status.code() != StatusCode::kUnavailable || status.outcome_unknown()) return Refusal::kNone;
+  for (size_t i = 0; i < kRefusalTexts.size(); ++i) {
+    if (status.message() == kRefusalTexts[i]) return static_cast<Refusal>(i + 1);
+  }
+  return Refusal::kNone;
+}
+
+void EncodeStamped(const Stamp& stamp, std::string_view command, std::string* to) {
+  std::array<char, 51> head;  // the kind and five varints
+  char* end = head.data();
+  *end++ = static_cast<char>(kStamped);
+  // Only a prepare uses the root's index. The distance to the item is shorter than its revision.
+  const bool prepares = !command.empty() && coding::KindOf(command) == kPrepare;
+  const auto revision = static_cast<uint64_t>(stamp.revision);
+  for (const uint64_t number :
+       {stamp.term.value, revision, revision - static_cast<uint64_t>(stamp.item),
+        prepares ? stamp.root_index.value : 0, uint64_t{stamp.leases.size()}}) {
+    end = ProtoWriter::PutVarint(end, number);
+  }
+  to->assign(head.data(), end);
+  WireWriter writer(to);
+  for (const int64_t lease : stamp.leases) coding::PutNumber(writer, lease);
+  to->append(command);
+}
+
+std::optional<Stamped> DecodeStamped(std::string_view body) {
+  WireReader reader(body);
+  Stamp stamp;
+  stamp.term = Term(reader.Varint());
+  const uint64_t revision = reader.Varint();
+  stamp.revision = static_cast<int64_t>(revision);
+  stamp.item = static_cast<int64_t>(revision - reader.Varint());
+  stamp.root_index = LogIndex(reader.Varint());
+  stamp.leases = coding::GetNumbers(reader);
+  if (reader.rest().empty()) return std::nullopt;
+  return Stamped{std::move(stamp), reader.rest()};
+}
+
+void LeasesOf(std::string_view command, std::vector<int64_t>* to) {
+  if (!command.empty() && coding::KindOf(command) == kPrepare) {
+    const std::optional<Prepare> prepare = DecodePrepare(command.substr(1));
+    command = prepare ? prepare->command : std::string_view();
+  }
+  const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(command);
+  if (!inner.has_value()) return;
+  if (inner->kind == command::Kind::kPut) {
+    if (etcd::PutRequest put; Parse(inner->body, &put) && put.lease != 0) to->push_back(put.lease);
+  } else if (etcd::TxnRequest txn;
+             inner->kind == command::Kind::kTxn &&
+             Parse(inner->body, etcd::kNoOperationLimit, &txn) == etcd::ParseOutcome::kOk) {
+    AppendLeases(txn, to);
+  }
+}
+
+bool RootNeedsStamp(std::string_view command) {
+  const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(command);
+  if (!inner.has_value()) return false;
+  const command::Kind kind = inner->kind;
+  return kind != command::Kind::kLeaseGrant && kind != command::Kind::kLeaseCheckpoint &&
+         kind != etcd::kForgetRequests && kind != kReserve && kind != kTrim && kind != kSettings;
+}
+
+std::string ReserveCommand(Term term, int64_t count) {
+  std::string command = NumberCommand(kReserve, term.value);
+  WireWriter(&command).Varint(static_cast<uint64_t>(count));
+  return command;
+}
+
+std::optional<Block> DecodeBlock(std::string_view reply) {
+  WireReader reader(reply);
+  const Block block{coding::GetNumber(reader), coding::GetNumber(reader)};
+  return reader.done() ? std::optional(block) : std::nullopt;
+}
+
+std::string TrimCommand(std::span<const Position> positions) {
+  std::string command = coding::Begin(kTrim);
+  WireWriter writer(&command);
+  for (const Position& position : positions) {
+    writer.Varint(position.group.value);
+    coding::PutNumber(writer, position.item);
+  }
+  return command;
+}
+
+std::string HorizonCommand(int64_t revision) {
+  return NumberCommand(kHorizon, static_cast<uint64_t>(revision));
+}
+
+std::string CreateCommand(std::span<const Shard> shards) {
+  std::string command = coding::Begin(kCreate);
+  WireWriter writer(&command);
+  Write(writer, shards);
+  return command;
+}
+
+std::string SettingsCommand(std::string_view settings) {
+  return coding::Begin(kSettings).append(settings);
+}
+
+std::string ReplaceCommand(std::span<const Shard> from, std::span<const Shard> to) {
+  std::string command = coding::Begin(kReplace);
+  WireWriter writer(&command);
+  Write(writer, from);
+  Write(writer, to);
+  return command;
+}
+
+std::string StepCommand(GroupId id, Replacement::Step step) {
+  return NumberCommand(kReplaceStep, id.value) + static_cast<char>(step);
+}
+
+std::string RetireCommand(GroupId group) { return NumberCommand(kRetire, group.value); }
+
+}  // namespace cairn::sharding
