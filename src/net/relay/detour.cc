@@ -1,5 +1,7 @@
 #include "src/net/relay/detour.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -23,19 +25,23 @@ class Detour::Passage final : public http::StreamHandler,
  public:
   Passage(Detour& detour, const http::CallInfo& info, http::CallRef call, bool streaming)
       : detour_(&detour),
-        number_(++detour.last_),
+        older_(std::exchange(detour.newest_, this)),
         unary_(call),
         stream_(call),
-        path_(info.path),
-        peer_(info.peer),
-        common_name_(info.common_name),
-        site_(info.site),
-        metadata_(info.metadata.begin(), info.metadata.end()),
         deadline_(info.deadline),
         search_{.streaming = streaming},
         since_(detour.executor_.Now()),
         waiting_{std::string(info.resumed), {}} {
-    detour.passages_.emplace(number_, this);
+    if (older_ != nullptr) older_->newer_ = this;
+    ++detour.calls_;
+    texts_.reserve(info.path.size() + info.peer.size() + info.common_name.size() +
+                   info.site.size());
+    path_ = Keep(info.path);
+    peer_ = Keep(info.peer);
+    common_name_ = Keep(info.common_name);
+    site_ = Keep(info.site);
+    if (!std::ranges::all_of(info.metadata, [](const std::string& each) { return each.empty(); }))
+      metadata_.assign(info.metadata.begin(), info.metadata.end());
   }
   ~Passage() override { Leave(); }
 
@@ -56,8 +62,8 @@ class Detour::Passage final : public http::StreamHandler,
     next_ = *std::move(next);
     placed_ = true;
     detour_->held_bytes_ -= std::exchange(held_bytes_, 0);
-    const http::Suspended waiting = std::exchange(waiting_, {});
-    for (const std::string& message : waiting.messages) next_->Send(message);
+    waiting_.state.clear();
+    for (const std::string& message : std::exchange(waiting_.messages, {})) next_->Send(message);
     if (half_closed_) next_->HalfClose();
   }
 
@@ -84,6 +90,7 @@ class Detour::Passage final : public http::StreamHandler,
   }
 
   bool streaming() const { return search_.streaming; }
+  Passage* older() const { return older_; }
   void End(const Status& why) {
     OnDone(why);
     next_.reset();
@@ -116,6 +123,10 @@ class Detour::Passage final : public http::StreamHandler,
     TryAfter(0);
   }
 
+  std::string_view Keep(std::string_view text) {
+    texts_.insert(texts_.end(), text.begin(), text.end());
+    return {texts_.data() + texts_.size() - text.size(), text.size()};
+  }
   env::Time Now() const { return detour_->executor_.Now(); }
   void TryLater() {
     if (Now() - since_ < detour_->options_.patience)
@@ -135,18 +146,21 @@ class Detour::Passage final : public http::StreamHandler,
   void Leave() {
     if (detour_ == nullptr) return;
     placed_ = false;
-    detour_->executor_.Cancel(timer_);
+    if (timer_ != env::TimerId()) detour_->executor_.Cancel(timer_);
     detour_->held_bytes_ -= held_bytes_;
-    std::exchange(detour_, nullptr)->passages_.erase(number_);
+    (newer_ != nullptr ? newer_->older_ : detour_->newest_) = older_;
+    if (older_ != nullptr) older_->newer_ = newer_;
+    --std::exchange(detour_, nullptr)->calls_;
   }
 
   Detour* detour_;  // null: the call has ended
-  const uint64_t number_;
+  Passage *older_, *newer_ = nullptr;
   // Two faces of the same call.
   http::UnaryCall unary_;
   http::StreamCall stream_;
-  const std::string path_, peer_, common_name_, site_;
-  const std::vector<std::string> metadata_;
+  absl::InlinedVector<char, 96> texts_;
+  std::string_view path_, peer_, common_name_, site_;
+  std::vector<std::string> metadata_;  // empty if all of it is
   const env::Time deadline_;
   Search search_;
   uint32_t attempts_ = 0;
@@ -159,7 +173,7 @@ class Detour::Passage final : public http::StreamHandler,
 };
 
 Detour::~Detour() {
-  while (!passages_.empty()) passages_.begin()->second->OnCancelled();
+  while (newest_ != nullptr) newest_->OnCancelled();
 }
 
 void Detour::Unary(const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
@@ -179,8 +193,8 @@ std::unique_ptr<http::StreamHandler> Detour::Stream(const http::CallInfo& info,
 }
 
 void Detour::EndStreams(const Status& why) {
-  for (auto at = passages_.begin(); at != passages_.end();) {
-    Passage& passage = *(at++)->second;
+  for (Passage* next = newest_; next != nullptr;) {
+    Passage& passage = *std::exchange(next, next->older());
     if (passage.streaming()) passage.End(why);
   }
 }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -56,7 +55,7 @@ class Detour {
   std::unique_ptr<http::StreamHandler> Stream(const http::CallInfo& info, http::StreamCall call);
 
   void EndStreams(const Status& why);
-  size_t calls() const { return passages_.size(); }
+  size_t calls() const { return calls_; }
 
  private:
   class Passage;
@@ -64,8 +63,8 @@ class Detour {
   env::Executor& executor_;
   Guide& guide_;
   const Options options_;
-  std::map<uint64_t, Passage*> passages_;  // of open calls, which own them
-  uint64_t last_ = 0;
+  Passage* newest_ = nullptr;  // a list of those of open calls, which own them
+  size_t calls_ = 0;
   size_t held_bytes_ = 0;
 };
 

@@ -35,7 +35,7 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
   static constexpr size_t kShortAnswer = 1 << 10;  // not much longer than an error
 
   size_t OnMessage(std::string message) override { return Pass(Record::kAnswer, message); }
-  void OnBegin(uint64_t size) override { Write(Record::kSize, VarintOf(size)); }
+  void OnBegin(uint64_t size) override { Write(Record::kSize, Head().Varint(size).view()); }
   size_t OnPiece(std::string piece) override { return Pass(Record::kPiece, piece); }
   size_t unsent_bytes() const override { return unread_; }
   // Messages that can wait leave most of the room to those that cannot.
@@ -63,7 +63,7 @@ class IncomingCalls::Call final : public http::FollowingReceiver {
     return unread_ += bytes.size();
   }
   void Write(Record record, std::string_view bytes) {
-    if (!ended_) link_.Write(record, id_, VarintOf(std::exchange(taken_, 0)), bytes);
+    if (!ended_) link_.Write(record, id_, Head().Varint(std::exchange(taken_, 0)).view(), bytes);
   }
   void End(Record record, std::string_view bytes) {
     Write(record, bytes);
@@ -89,13 +89,15 @@ IncomingCalls::IncomingCalls(env::Executor& executor, NodeId from, uint64_t id, 
       metadata_(metadata),
       most_bytes_(most_bytes),
       destination_(destination),
-      sweep_(executor, [this] {
-        for (const uint64_t call : std::exchange(ended_, {})) calls_.erase(call);
-      }) {}
+      sweep_(executor,
+             [this] {
+               for (const uint64_t call : std::exchange(ended_, {})) Erase(call);
+             }),
+      values_(metadata.size()) {}
 
 IncomingCalls::~IncomingCalls() = default;
 
-void IncomingCalls::ConfirmRequests() {
+void IncomingCalls::OnTick() {
   for (const uint64_t call : std::exchange(unconfirmed_, {})) {
     if (const auto found = calls_.find(call); found != calls_.end())
       found->second->ConfirmRequests();
@@ -111,6 +113,14 @@ void IncomingCalls::OnRecord(Record record, uint64_t call, WireReader& body) {
   const auto found = calls_.find(call);
   if (found == calls_.end()) return;
   if (record != Record::kCancel) return found->second->OnRecord(record, body);
+  Erase(call);
+}
+
+// A call's destructor runs handlers, so the tree must be whole by then.
+void IncomingCalls::Erase(uint64_t call) {
+  const auto found = calls_.find(call);
+  if (found == calls_.end()) return;
+  const std::unique_ptr<Call> erased = std::move(found->second);
   calls_.erase(found);
 }
 
@@ -121,15 +131,16 @@ void IncomingCalls::Open(uint64_t id, WireReader& body) {
   if (timeout > env::Duration(0)) info.deadline = executor_.Now() + timeout;
   for (std::string_view* text : {&info.path, &info.peer, &info.common_name, &info.resumed})
     *text = body.String();
-  std::vector<std::string> values(metadata_.size());
+  for (std::string& value : values_) value.clear();
   while (!body.rest().empty()) {
     const auto name = std::ranges::find(metadata_, body.String());
     const std::string_view value = body.String();
-    if (name != metadata_.end()) values[static_cast<size_t>(name - metadata_.begin())] = value;
+    if (name != metadata_.end()) values_[static_cast<size_t>(name - metadata_.begin())] = value;
   }
-  info.metadata = values;
-  if (!body.ok() || calls_.contains(id)) return Break();
-  calls_.emplace(id, std::make_unique<Call>(*this, id)).first->second->Open(group, info);
+  info.metadata = values_;
+  if (!body.ok() || (!calls_.empty() && id <= calls_.rbegin()->first)) return Break();
+  calls_.emplace_hint(calls_.end(), id, std::make_unique<Call>(*this, id))
+      ->second->Open(group, info);
 }
 
 void IncomingCalls::OnBroken() { calls_.clear(); }

@@ -1,8 +1,9 @@
 // IncomingCalls: the end of a link at the member that has the store.
 #pragma once
 
+#include <absl/container/btree_map.h>
+
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -34,17 +35,17 @@ class IncomingCalls final : public Link {
                 Destination& destination);
   ~IncomingCalls() override;
 
-  bool busy() const { return !broken() && (!calls_.empty() || backlog() > 0); }
-  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
-  // Call this now and then for the requests that have none.
-  void ConfirmRequests();
-
  private:
   class Call;
 
   void OnRecord(Record record, uint64_t call, WireReader& body) override;
   void OnBroken() override;
+  // The other end keeps each request until it hears that it was taken. Usually the answer says so.
+  // This confirms the requests that have none.
+  void OnTick() override;
+  bool HasCalls() const override { return !calls_.empty(); }
   void Open(uint64_t id, WireReader& body);
+  void Erase(uint64_t call);
 
   env::Executor& executor_;
   const NodeId from_;
@@ -54,7 +55,8 @@ class IncomingCalls final : public Link {
   std::vector<uint64_t> unconfirmed_;  // calls that may owe a confirmation
   std::vector<uint64_t> ended_;        // they are destroyed at the end of the turn
   env::TurnTask sweep_;
-  std::map<uint64_t, std::unique_ptr<Call>> calls_;
+  std::vector<std::string> values_;  // of the metadata; a member only to avoid allocations
+  absl::btree_map<uint64_t, std::unique_ptr<Call>> calls_;
 };
 
 }  // namespace cairn::relay

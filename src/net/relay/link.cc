@@ -7,6 +7,7 @@ namespace cairn::relay {
 namespace {
 
 constexpr size_t kFrameBytes = 256 << 10;
+constexpr size_t kMostFrameHeadBytes = 28;
 constexpr size_t kWindowBytes = 8 * kFrameBytes;
 // Frames are refused for a moment while Raft fills the queue, or while the other member has
 // connected to this one but not the other way round.
@@ -19,19 +20,19 @@ Link::Link(env::Executor& executor, uint64_t id, SendFrame send)
 
 void Link::Write(Record record, uint64_t call, std::string_view head, std::string_view rest) {
   if (broken_) return;
-  std::string prefix;
-  WireWriter writer(&prefix);
-  writer.U8(static_cast<uint8_t>(record));
-  writer.Varint(call);
-  writer.Varint(head.size() + rest.size());
-  for (const std::string_view bytes : {std::string_view(prefix), head, rest}) Append(bytes);
+  Head prefix;
+  prefix.Varint(static_cast<uint8_t>(record)).Varint(call).Varint(head.size() + rest.size());
+  Append(prefix.view());
+  if (!head.empty()) Append(head);
+  if (!rest.empty()) Append(rest);
   flush_.Request();
 }
 
 void Link::Append(std::string_view bytes) {
   written_ += bytes.size();
   while (!bytes.empty()) {
-    if (out_.empty() || out_.back().size() == kFrameBytes) out_.emplace_back();
+    if (out_.empty() || out_.back().size() == kFrameBytes)
+      out_.push_back(std::exchange(spare_, {}));
     const std::string_view part = bytes.substr(0, kFrameBytes - out_.back().size());
     out_.back().append(part);
     bytes.remove_prefix(part.size());
@@ -44,6 +45,8 @@ void Link::Flush() {
       if (!HasCallsToLose()) Break();  // those that wait can go to another member
       return;
     }
+    spare_ = std::move(out_.front());
+    spare_.clear();
     out_.pop_front();
   }
   if (received_ - told_ >= kFrameBytes) Send({});
@@ -52,12 +55,14 @@ void Link::Flush() {
 bool Link::Send(std::string_view bytes) {
   if (broken_) return false;
   std::string frame;
+  frame.reserve(kMostFrameHeadBytes + bytes.size());
   WireWriter writer(&frame);
   writer.U64(id_);
   writer.Varint(sent_);
   writer.Varint(received_);
   writer.Bytes(bytes);
-  if (!send_(std::move(frame))) return false;
+  refused_ = !send_(std::move(frame));
+  if (refused_) return false;
   sent_ += bytes.size();
   told_ = received_;
   return true;
@@ -73,22 +78,31 @@ void Link::OnFrame(std::string_view frame) {
   silent_ticks_ = 0;
   confirmed_ = std::max(confirmed_, confirmed);
   received_ += reader.rest().size();
-  flush_.Request();
+  if (!out_.empty() || received_ - told_ >= kFrameBytes) flush_.Request();
+  if (in_.empty()) {
+    in_ = ReadRecords(reader.rest());
+    return;
+  }
   in_.append(reader.rest());
-  std::string_view rest = in_;
+  const std::string_view rest = ReadRecords(in_);
+  if (rest.size() < in_.size()) std::string(rest).swap(in_);
+}
+
+std::string_view Link::ReadRecords(std::string_view bytes) {
   while (!broken_) {
-    WireReader next(rest);
+    WireReader next(bytes);
     const auto record = static_cast<Record>(next.U8());
     const uint64_t call = next.Varint();
     WireReader body(next.String());
     if (!next.ok()) break;
-    rest = next.rest();
+    bytes = next.rest();
     OnRecord(record, call, body);
   }
-  if (rest.size() < in_.size()) std::string(rest).swap(in_);
+  return bytes;
 }
 
 void Link::Tick() {
+  OnTick();
   Flush();
   refused_ticks_ = Send({}) ? 0 : refused_ticks_ + 1;
   if (++silent_ticks_ >= kMostSilentTicks || refused_ticks_ >= kMostRefusedTicks) Break();

@@ -10,6 +10,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "src/base/wire.h"
 #include "src/env/executor.h"
@@ -34,6 +35,22 @@ enum class Record : uint8_t {
   kTaken = 22,
 };
 
+// The numbers in front of a record's bytes. It needs no allocation.
+class Head {
+ public:
+  Head& Varint(uint64_t number) {
+    CHECK_LE(size_ + 10, sizeof bytes_);
+    for (; number >= 0x80; number >>= 7) bytes_[size_++] = static_cast<char>(number | 0x80);
+    bytes_[size_++] = static_cast<char>(number);
+    return *this;
+  }
+  std::string_view view() const { return {bytes_, size_}; }
+
+ private:
+  char bytes_[48];
+  size_t size_ = 0;
+};
+
 // The base of the two ends.
 class Link {
  public:
@@ -56,8 +73,12 @@ class Link {
   bool broken() const { return broken_; }
   // No late frame is expected any more.
   bool over() const { return broken_ && silent_ticks_ >= kMostSilentTicks; }
+  // The other end may be gone: it is silent, or frames to it are refused.
+  bool stalled() const { return refused_ || silent_ticks_ >= kStalledTicks; }
+  bool busy() const { return !broken_ && (HasCalls() || backlog() > 0); }
+  // Whether nothing has happened since the last call of this, and nothing is to be done.
+  bool TakeIdle() { return std::exchange(seen_, written_) == sent_ && !busy(); }
 
- protected:
   // The record leaves at the end of the turn, or when there is room. Its body is `head` and `rest`.
   void Write(Record record, uint64_t call, std::string_view head = {}, std::string_view rest = {});
   // Positions in the sequence of all records. What lies beyond sent() has not left this process.
@@ -65,34 +86,36 @@ class Link {
   uint64_t sent() const { return sent_; }
   uint64_t backlog() const { return written_ - sent_; }
 
+ protected:
   // Neither runs within Write.
   virtual void OnRecord(Record record, uint64_t call, WireReader& body) = 0;
   virtual void OnBroken() = 0;
+  virtual void OnTick() {}
+  virtual bool HasCalls() const = 0;
   // Whether a break might make a call fail.
   virtual bool HasCallsToLose() const { return true; }
 
  private:
   static constexpr int kMostSilentTicks = 20;
+  static constexpr int kStalledTicks = 3;
 
   void Append(std::string_view bytes);
+  // Returns the bytes after the last whole record.
+  std::string_view ReadRecords(std::string_view bytes);
   void Flush();
   bool Send(std::string_view bytes);
 
   const uint64_t id_;
   const SendFrame send_;
   std::deque<std::string> out_;  // one for each frame
+  std::string spare_;            // the memory of the last one
   std::string in_;               // an incomplete record
   uint64_t written_ = 0, sent_ = 0, confirmed_ = 0;
   uint64_t received_ = 0, told_ = 0;  // the other end knows of told_
+  uint64_t seen_ = 0;                 // written_ at the last TakeIdle
   int silent_ticks_ = 0, refused_ticks_ = 0;
-  bool broken_ = false;
+  bool broken_ = false, refused_ = false;
   env::TurnTask flush_;
 };
-
-inline std::string VarintOf(uint64_t number) {
-  std::string bytes;
-  WireWriter(&bytes).Varint(number);
-  return bytes;
-}
 
 }  // namespace cairn::relay

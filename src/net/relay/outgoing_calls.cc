@@ -1,7 +1,8 @@
 #include "src/net/relay/outgoing_calls.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
-#include <list>
 
 namespace cairn::relay {
 
@@ -16,7 +17,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
         streaming_(streaming),
         receiver_(receiver),
         resumed_(resumed) {
-    link.calls_.emplace(id_, this);
+    link.calls_.emplace_hint(link.calls_.end(), id_, this);
   }
   ~Call() override { Cancel(); }
 
@@ -27,7 +28,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
       Cancel();
       return receiver_->OnDone(room);
     }
-    link_->kept_bytes_ += Cost(untaken_.emplace_back(message));
+    link_->kept_bytes_ += Cost(untaken_.emplace_back(link_->requests_.Copy(message)));
     link_->Write(Record::kRequest, id_, message);
   }
   void HalfClose() override {
@@ -35,16 +36,15 @@ class OutgoingCalls::Call final : public http::LocalCall {
   }
   void Drained() override {
     if (link_ != nullptr && unread_ > 0)
-      link_->Write(Record::kRead, id_, VarintOf(std::exchange(unread_, 0)));
+      link_->Write(Record::kRead, id_, Head().Varint(std::exchange(unread_, 0)).view());
   }
 
   void OnRecord(Record record, WireReader& body) {
     if (record == Record::kDeclined) return GiveBack({std::move(resumed_), {}});
-    std::string().swap(resumed_);
-    for (uint64_t taken = body.Varint(); taken > 0 && !untaken_.empty(); --taken) {
-      link_->kept_bytes_ -= Cost(untaken_.front());
-      untaken_.pop_front();
-    }
+    if (!resumed_.empty()) std::string().swap(resumed_);
+    const size_t taken = std::min<uint64_t>(body.Varint(), untaken_.size());
+    for (size_t i = 0; i < taken; ++i) link_->kept_bytes_ -= Cost(untaken_[i]);
+    if (taken > 0) untaken_.erase(untaken_.begin(), untaken_.begin() + taken);
     if (record == Record::kSize) return receiver_->OnBegin(body.Varint());
     if (record == Record::kAnswer || record == Record::kPiece)
       return Pass(record, std::string(body.rest()));
@@ -67,12 +67,12 @@ class OutgoingCalls::Call final : public http::LocalCall {
                                 "lost the connection to the member that has this store"}));
   }
   void Leave() {
-    for (const std::string& message : untaken_) link_->kept_bytes_ -= Cost(message);
+    for (const SharedBytes& message : untaken_) link_->kept_bytes_ -= Cost(message);
     std::exchange(link_, nullptr)->calls_.erase(id_);
   }
 
  private:
-  static size_t Cost(const std::string& message) {
+  static size_t Cost(const SharedBytes& message) {
     return message.size() + 2 * sizeof(std::string);
   }
 
@@ -89,7 +89,8 @@ class OutgoingCalls::Call final : public http::LocalCall {
   }
   void GiveBack(http::Suspended suspended) {
     Leave();
-    for (std::string& message : untaken_) suspended.messages.push_back(std::move(message));
+    for (const SharedBytes& message : untaken_) suspended.messages.emplace_back(message.view());
+    untaken_.clear();
     receiver_->OnSuspended(std::move(suspended));
   }
 
@@ -99,7 +100,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
   const bool streaming_;
   http::FollowingReceiver* const receiver_;
   std::string resumed_;  // until the first answer
-  std::list<std::string> untaken_;
+  absl::InlinedVector<SharedBytes, 1> untaken_;
   uint64_t unread_ = 0;  // bytes of answers that the other member counts as unsent
 };
 
@@ -120,8 +121,8 @@ Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,
   if (Status s = CheckRoom(); !s.ok()) return s;
   std::unique_ptr<http::LocalCall> call =
       std::make_unique<Call>(*this, streaming, info.resumed, receiver);
-  std::string body;
-  WireWriter writer(&body);
+  opening_.clear();
+  WireWriter writer(&opening_);
   writer.Varint(group.value);
   const bool timed = info.deadline != env::Time::Never();
   writer.Varint(
@@ -134,7 +135,7 @@ Result<std::unique_ptr<http::LocalCall>> OutgoingCalls::Start(GroupId group,
     writer.String(metadata_[i]);
     writer.String(info.metadata[i]);
   }
-  Write(Record::kOpen, last_call_, body);
+  Write(Record::kOpen, last_call_, opening_);
   return call;
 }
 

@@ -1,13 +1,15 @@
 // OutgoingCalls: the end of a link at the member that has the clients.
 #pragma once
 
+#include <absl/container/btree_map.h>
+
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "src/base/bytes.h"
 #include "src/base/types.h"
 #include "src/net/http/server.h"
 #include "src/net/relay/link.h"
@@ -30,11 +32,7 @@ class OutgoingCalls final : public Link {
   Result<std::unique_ptr<http::LocalCall>> Start(GroupId group, const http::CallInfo& info,
                                                  bool streaming, http::FollowingReceiver* receiver);
   void SendNote(GroupId group, std::string_view note) {
-    Write(Record::kNote, 0, VarintOf(group.value), note);
-  }
-  // Whether nothing has happened since the last call of this, and nothing is to be done.
-  bool TakeIdle() {
-    return std::exchange(seen_, written()) == sent() && sent() == written() && calls_.empty();
+    Write(Record::kNote, 0, Head().Varint(group.value).view(), note);
   }
 
  private:
@@ -42,16 +40,18 @@ class OutgoingCalls final : public Link {
 
   void OnRecord(Record record, uint64_t call, WireReader& body) override;
   void OnBroken() override;
+  bool HasCalls() const override { return !calls_.empty(); }
   bool HasCallsToLose() const override;
   Status CheckRoom() const;
 
   env::Executor& executor_;
   const std::vector<std::string>& metadata_;
   const size_t most_bytes_;
-  std::map<uint64_t, Call*> calls_;
+  absl::btree_map<uint64_t, Call*> calls_;
+  BytesArena requests_;
+  std::string opening_;  // a member only to avoid allocations
   uint64_t last_call_ = 0;
   size_t kept_bytes_ = 0;
-  uint64_t seen_ = 0;  // written() at the last TakeIdle
 };
 
 }  // namespace cairn::relay

@@ -8,12 +8,11 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string_view>
-#include <utility>
 
 #include "src/net/relay/incoming_calls.h"
+#include "src/net/relay/links.h"
 #include "src/net/relay/outgoing_calls.h"
 #include "src/net/transport/transport.h"
 
@@ -22,15 +21,17 @@ namespace cairn::relay {
 inline constexpr uint8_t kRequestsFrame = 56;
 inline constexpr uint8_t kAnswersFrame = 57;
 
-class Relay {
+class Relay final : private Links::Maker {
  public:
   // `options` are those of the clients' server. The references must outlive this object.
   Relay(env::Executor& executor, transport::Sender& sender, const http::Options& options,
         Destination& destination)
-      : executor_(executor), sender_(sender), options_(options), destination_(destination) {}
+      : executor_(executor),
+        options_(options),
+        destination_(destination),
+        links_(executor, sender, kRequestsFrame, *this) {}
   Relay(const Relay&) = delete;
   Relay& operator=(const Relay&) = delete;
-  ~Relay() { executor_.Cancel(timer_); }
 
   // Like http::Site::Take, on another member. A call that this member cannot send, or that the other
   // does not take, comes back as suspended. If the link breaks later, it ends with
@@ -44,28 +45,21 @@ class Relay {
   void SendNote(NodeId member, GroupId group, std::string_view note) {
     LinkTo(member).SendNote(group, note);
   }
-  void OnFrame(NodeId from, uint8_t kind, std::string_view payload);
+  void OnFrame(NodeId from, uint8_t kind, std::string_view payload) {
+    links_.OnFrame(from, kind, payload);
+  }
   // Whether other members wait for answers from this one.
-  bool busy() const;
+  bool busy() const { return links_.busy(); }
 
  private:
-  struct Outgoing {
-    uint64_t id = 0;
-    std::unique_ptr<OutgoingCalls> link;
-  };
-
-  OutgoingCalls& LinkTo(NodeId member);
-  Link::SendFrame SenderTo(NodeId member, uint8_t kind);
-  void TickLater();
-  void Tick();
+  OutgoingCalls& LinkTo(NodeId member) { return static_cast<OutgoingCalls&>(links_.To(member)); }
+  std::unique_ptr<Link> MakeOutgoing(NodeId to, uint64_t id, Link::SendFrame send) override;
+  std::unique_ptr<Link> MakeIncoming(NodeId from, uint64_t id, Link::SendFrame send) override;
 
   env::Executor& executor_;
-  transport::Sender& sender_;
   const http::Options& options_;
   Destination& destination_;
-  std::map<NodeId, Outgoing> outgoing_;
-  std::map<std::pair<NodeId, uint64_t>, IncomingCalls> incoming_;
-  env::TimerId timer_;
+  Links links_;
 };
 
 }  // namespace cairn::relay
