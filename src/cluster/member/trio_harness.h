@@ -1,4 +1,4 @@
-// For tests: three members as shipped, on three machines of one simulated world.
+// For tests: members as shipped, usually three, each on a machine of one simulated world.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -35,12 +35,17 @@ class TrioBase {
   TrioBase& operator=(const TrioBase&) = delete;
 
  protected:
-  explicit TrioBase(uint64_t seed, const env::sim::WorldOptions& options = {})
-      : world_(seed, options) {
+  explicit TrioBase(uint64_t seed, const env::sim::WorldOptions& options = {},
+                    size_t count = kMembers)
+      : world_(seed, options),
+        processes_(count),
+        members_(count),
+        opened_(count),
+        followers_(count) {
     log::SetSink([](log::Level, std::string_view, std::span<const log::Field>) {},
                  log::Level::kError);
     std::vector<NodeId> ids;
-    for (size_t i = 0; i < kMembers; ++i) {
+    for (size_t i = 0; i < count; ++i) {
       membership::Member m;
       m.peer_urls = {"http://m" + std::to_string(i) + ":2380"};
       m.id = membership::MemberId(m.peer_urls, "sim");
@@ -63,6 +68,7 @@ class TrioBase {
       size_t i, const Adjust& adjust, std::function<void()> died = [] {}) {
     hosts_[i]->Start([this, i, adjust, died = std::move(died)](env::sim::Process& process) {
       process.OnDeath([this, i, died] {
+        on_dying_(i);
         members_[i] = nullptr;
         processes_[i].reset();
         died();
@@ -85,6 +91,7 @@ class TrioBase {
       followers_[i].first = &members_[i];
       followers_[i].tell = [this, i] { on_closing_(i); };
       processes_[i]->AddObserver(&followers_[i]);
+      on_started_(i, process);
     });
   }
 
@@ -94,7 +101,7 @@ class TrioBase {
   }
   // Cuts a member off from the others: its outgoing messages, its incoming ones, or both.
   void Cut(size_t i, bool sends = true, bool hears = true) {
-    for (size_t j = 0; j < kMembers; ++j) {
+    for (size_t j = 0; j < hosts_.size(); ++j) {
       if (j != i && sends) world_.network().Block(*hosts_[i], *hosts_[j]);
       if (j != i && hears) world_.network().Block(*hosts_[j], *hosts_[i]);
     }
@@ -145,10 +152,13 @@ class TrioBase {
   std::vector<env::sim::Host*> hosts_;
   std::vector<membership::Member> first_;
   ClusterId cluster_;
-  std::array<std::unique_ptr<Host>, kMembers> processes_;  // null while the member is down
-  std::array<GroupMember*, kMembers> members_ = {};        // their first groups
-  std::array<Status, kMembers> opened_;
+  std::vector<std::unique_ptr<Host>> processes_;  // null while the member is down
+  std::vector<GroupMember*> members_;             // their first groups
+  std::vector<Status> opened_;
 
+  // They run right after a member's Host has opened, and right before it is destroyed.
+  std::function<void(size_t, env::sim::Process&)> on_started_ = [](size_t, env::sim::Process&) {};
+  std::function<void(size_t)> on_dying_ = [](size_t) {};
   // Runs when a member's first group closes, right before it opens again.
   std::function<void(size_t)> on_closing_ = [](size_t) {};
   // How often a member's first group has closed in a living process.
@@ -169,7 +179,7 @@ class TrioBase {
     std::function<void()> tell;
     int closings = 0;
   };
-  std::array<Follower, kMembers> followers_;
+  std::vector<Follower> followers_;
 };
 
 }  // namespace cairn::member

@@ -30,7 +30,7 @@ class Gate {
   // Takes a put, a delete, a transaction, a prepare or a release. The gate stamps it, and keeps it
   // while a part is in its way, so the answer is never Refusal::kBlocked. After Ok, `done` runs
   // before the next entry is applied, as with Replica::Propose. `deadline` limits only the wait at
-  // the gate: a command in the log is answered when its outcome is known.
+  // the gate, to within an election timeout. A command in the log is answered when its outcome is known.
   virtual void Submit(std::string_view command, env::Time deadline, Done done) = 0;
 
   // `item` is this shard's in a Now. Ok: nothing can happen here any more at or below that Now, for

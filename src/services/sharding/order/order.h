@@ -69,7 +69,7 @@ class Order {
   virtual ~Order() = default;
 
   virtual Calls& calls() = 0;
-  // Null: the map has no such store, or the group is not open here.
+  // Null: there is no such store, or the group is not open here.
   virtual ShardedStore* FindStore(GroupId root) = 0;
   virtual RootCopy* FindRoot(GroupId root) = 0;
   virtual ShardCopy* FindShard(GroupId shard) = 0;

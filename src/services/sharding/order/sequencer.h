@@ -2,7 +2,7 @@
 // answers the gates, and says what *now* is. It also makes the first shards, trims the feeds, moves
 // the horizon, and raises NOSPACE when all shards together exceed the store's quota.
 //
-// Every copy of the root has one. One that does not lead answers Refusal::kStale, as a Gate does.
+// Every copy of the root has one. One that does not lead, or has no revisions yet, answers Refusal::kStale, as a Gate does.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -23,8 +23,7 @@ class Sequencer {
 
   virtual ~Sequencer() = default;
 
-  // As Replica::Propose, with a stamp if the command needs one. `deadline` limits only the wait for
-  // revisions. After Ok, the root's mvcc::Store has the stamp's revision while `done` runs.
+  // As Replica::Propose, with a stamp if the command needs one. Such a one has no deadline. After Ok, the root's mvcc::Store has the stamp's revision while `done` runs.
   virtual void Propose(std::string_view command, env::Time deadline, Done done) = 0;
   // The last revision handed out, if this member leads. Else that of the last stamped entry. It may
   // be old, so use it only for headers and reports.

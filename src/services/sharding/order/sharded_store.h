@@ -1,8 +1,8 @@
 // ShardedStore: one sharded store as any member uses it, with or without copies of its groups. It
-// exists while the map has the store.
+// exists while the map has the store, and until its last copy here has closed.
 //
 // Each `done` runs once, in about the time to its deadline, and never inside the call. Those of
-// Write, Commit and Propose go straight to Calls, so they may run after this object is gone. Errors
+// Write, Commit and Propose go straight to Calls, so they may run after this object is gone. The others are dropped with it. Errors
 // are those of Calls::Call and of the state machines.
 #pragma once
 
