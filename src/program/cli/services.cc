@@ -10,6 +10,7 @@
 #include "src/services/jobs/wiring/service.h"
 #include "src/services/primary/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
+#include "src/services/sharding/wiring/service.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
@@ -29,8 +30,10 @@ frontend::Service S3WithJobs() {
 
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
-      etcd::AsService(), zookeeper::AsService(), S3WithJobs(), volumes::AsService(VolumeCommand()),
-      jobs::AsService(), primary::AsService(),
+      etcd::AsService(),     zookeeper::AsService(),
+      S3WithJobs(),          volumes::AsService(VolumeCommand()),
+      jobs::AsService(),     primary::AsService(),
+      sharding::AsService(),
   };
   return kServices;
 }

@@ -1,0 +1,66 @@
+// Callee: the half of Calls that takes the calls of all members for the groups that are open here.
+#pragma once
+
+#include <array>
+#include <list>
+#include <map>
+#include <memory>
+
+#include "src/services/sharding/order/call_link.h"
+
+namespace cairn::member {
+class GroupMember;
+class Host;
+}  // namespace cairn::member
+
+namespace cairn::sharding {
+
+// The way back to one caller. Replies share it with their link, which may go first.
+struct ReplyPath {
+  CallLink* link = nullptr;
+  size_t replies = 0;
+};
+
+// Whether this member believes that it leads the group.
+bool Leads(member::GroupMember& group, NodeId self);
+
+class Callee {
+ public:
+  Callee(env::Executor& executor, member::Host& host);
+  ~Callee();
+
+  std::unique_ptr<relay::Link> MakeLink(NodeId from, uint64_t id, relay::Link::SendFrame send);
+
+  void OnOpened(member::GroupMember& group);
+  void OnClosing(GroupId group);
+  void Handle(GroupId group, CallKind kind, CallHandler handler);
+  void HandleStream(GroupId group, CallKind kind, StreamHandler handler);
+
+ private:
+  class Incoming;
+  struct Served {
+    std::unique_ptr<StreamEnd> stream;
+    std::unique_ptr<StreamServer> server;
+  };
+  struct Group {
+    member::GroupMember* member = nullptr;
+    std::array<CallHandler, 128> calls;
+    std::map<CallKind, StreamHandler> streams;
+    std::list<Served> served;
+  };
+
+  Group* Find(GroupId group);
+  void Take(Incoming& link, relay::Record kind, uint64_t call, WireReader& body);
+  void Accept(Group& group, StreamHandler& handler, CallLink& link, uint64_t call,
+              const Request& request);
+  void SayWhere(CallLink& link, GroupId id);
+  void Sweep();
+
+  env::Executor& executor_;
+  member::Host& host_;
+  const NodeId self_;
+  env::TurnTask sweep_;
+  std::map<GroupId, Group> groups_;
+};
+
+}  // namespace cairn::sharding

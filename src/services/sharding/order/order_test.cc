@@ -1,0 +1,187 @@
+// Tickets, the feed, now and close, with two shards that begin at "" and at "m".
+#include <gtest/gtest.h>
+
+#include "src/services/sharding/order/cluster_harness.h"
+#include "src/services/sharding/state/parts.h"
+
+namespace cairn::sharding::order_test {
+
+using command::Kind;
+using env::milliseconds;
+using env::seconds;
+
+class OrderTest : public ::testing::Test, public ClusterHarness {
+ protected:
+  static constexpr size_t kGateway = 3;  // it has no copy
+
+  OrderTest() : ClusterHarness(4) {
+    StartAll();
+    root_ = CreateStore("s", {"m"}, Among({0, 1, 2}));
+    list_ = *NowAt(kGateway, root_)->list;
+  }
+
+  ShardedStore& store(size_t i = kGateway) { return *orders_[i]->FindStore(root_); }
+  RootMachine& root() { return orders_[LeaderOf(root_)]->FindRoot(root_)->machine(); }
+  GroupId GroupOf(const std::string& key) { return list_.Owner(key).group; }
+  ShardCopy& Leading(const std::string& key) {
+    return *orders_[LeaderOf(GroupOf(key))]->FindShard(GroupOf(key));
+  }
+
+  Later<std::string> Write(const std::string& key, const std::string& command,
+                           size_t i = kGateway) {
+    return Begin<std::string>(i, [&](env::Time by, const auto& done) {
+      store(i).Write(GroupOf(key), command, by, done);
+    });
+  }
+  Later<std::string> BeginPut(const std::string& key, int64_t lease = 0, size_t i = kGateway) {
+    etcdserverpb::PutRequest put = PutOf(key, "v");
+    put.set_lease(lease);
+    return Write(key, Command(Kind::kPut, put), i);
+  }
+  int64_t RevisionOf(const Later<std::string>& put) {
+    etcdserverpb::PutResponse response;
+    EXPECT_TRUE(response.ParseFromString(*Wait(put)));
+    return response.header().revision();
+  }
+  Result<std::string> Commit(const std::string& command) {
+    return Await<std::string>(
+        kGateway, [&](env::Time by, const auto& done) { store().Commit(command, by, done); });
+  }
+  Later<LogIndex> Close(const std::string& key, const Now& now) {
+    return Begin<LogIndex>(kGateway, [&](env::Time by, const auto& done) {
+      store().Close(GroupOf(key), now.ItemOf(GroupOf(key)), by, done);
+    });
+  }
+  // A part that compares the key, and may write it.
+  Later<std::string> Prepare(uint64_t age, const std::string& key, bool writes = true) {
+    etcdserverpb::TxnRequest txn;
+    txn.add_compare()->set_key(key);
+    if (writes) *txn.add_success()->mutable_request_put() = PutOf(key);
+    std::string command(1, static_cast<char>(kPrepare));
+    WireWriter writer(&command);
+    sharding::Write(writer, TryId{age, age, 1});
+    return Write(key, command + Command(Kind::kTxn, txn));
+  }
+  Later<std::string> Release(uint64_t age, const std::string& key) {
+    return Write(key, ReleaseCommand({age, age, 1}));
+  }
+  // Makes member `i` the leader of the group.
+  void Lead(GroupId group, size_t i) {
+    while (LeaderOf(group) != i) {
+      const size_t leader = LeaderOf(group);
+      On(leader, [&] {
+        processes_[leader]->Find(group)->replica().TransferLeadership(first_[i].id,
+                                                                      [](const Status&) {});
+      });
+      world_.RunFor(milliseconds(50));
+    }
+  }
+
+  GroupId root_;
+  ShardList list_;
+};
+
+TEST_F(OrderTest, RevisionsFollowRealTimeOverShardsAndLeaders) {
+  ASSERT_EQ(list_.shards.size(), 2u);
+  int64_t last = 0;
+  for (size_t round = 0; round < 6; ++round) {
+    const auto during = BeginPut("b");
+    Lead(round % 2 == 0 ? root_ : GroupOf("a"), round % 3);
+    EXPECT_GT(RevisionOf(during), last);
+    for (const char* key : {"a", "z"}) {
+      const int64_t revision = RevisionOf(BeginPut(key, 0, round % 4));
+      EXPECT_GT(revision, std::exchange(last, revision));
+      EXPECT_GE(NowAt(round % 4, root_)->revision, revision);
+    }
+  }
+  EXPECT_TRUE(IsMoved(Wait(Write("a", Command(Kind::kPut, PutOf("z")))).status()));
+}
+
+TEST_F(OrderTest, ARootThatIsCutOffGivesNoTicketAndNoNow) {
+  Lead(root_, 0);
+  Lead(GroupOf("a"), 1);
+  Lead(GroupOf("z"), 2);
+  const int64_t before = RevisionOf(BeginPut("a"));
+  ASSERT_TRUE(NowAt(kGateway, root_).ok());
+  for (const size_t i : {1, 2}) world_.network().Block(*hosts_[i], *hosts_[0]);
+  const auto now =
+      Begin<Now>(kGateway, [&](env::Time by, const auto& done) { store().AskNow(by, done); });
+  const auto put = BeginPut("a");
+  EXPECT_GT(Wait(now)->revision, before + 1'000'000) << "it is of a later term";
+  EXPECT_GT(RevisionOf(put), before + 1'000'000);
+}
+
+TEST_F(OrderTest, ACloseWaitsForCommandsThatHaveATicket) {
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  for (int round = 0; round < 20; ++round) {
+    const auto put = BeginPut("a");
+    world_.RunFor(env::microseconds(200) * round);
+    const Now now = *NowAt(kGateway, root_);
+    ASSERT_TRUE(Wait(Close("a", now)).ok());
+    const int64_t closed = Leading("a").group().store().revision();
+    const int64_t revision = RevisionOf(put);
+    EXPECT_TRUE(revision > now.revision || revision <= closed) << round;
+  }
+}
+
+TEST_F(OrderTest, ALeaseEndsInAllShardsAtOneRevisionAndThenNothingIsWritten) {
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(7);
+  grant.set_ttl(2);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseGrant, grant)).ok());
+  EXPECT_EQ(Wait(BeginPut("a", 8)).status().reason(), Reason::kLeaseNotFound);
+  ASSERT_TRUE(Wait(BeginPut("a", 7)).ok());
+  const int64_t last_put = RevisionOf(BeginPut("z", 7));
+  const auto revision = [&](const char* key) { return Leading(key).group().store().revision(); };
+  ASSERT_TRUE(Until([&] { return revision("a") > last_put && revision("z") > last_put; }));
+  EXPECT_EQ(revision("a"), revision("z"));
+  EXPECT_FALSE(Leading("a").group().lessor().Find(7));
+
+  ASSERT_TRUE(Until([&] { return root().feeds().size() == 0; }));
+  const auto entries = [&] {
+    return processes_[LeaderOf(root_)]->Find(root_)->store().applied().index.value +
+           Leading("a").group().store().applied().index.value;
+  };
+  const uint64_t before = entries();
+  world_.RunFor(seconds(2));
+  EXPECT_EQ(entries(), before);
+}
+
+TEST_F(OrderTest, TheOlderPartWaitsAndTheYoungerYields) {
+  ASSERT_TRUE(Wait(Prepare(20, "a")).ok());
+  EXPECT_EQ(RefusalOf(Wait(Prepare(30, "a")).status()), Refusal::kYield);
+  const auto older = Prepare(10, "a"), given_up = Prepare(5, "a");
+  ASSERT_TRUE(Wait(BeginPut("b")).ok());
+  EXPECT_FALSE(older->has_value());
+  ASSERT_TRUE(Wait(Release(5, "a")).ok());
+  EXPECT_EQ(RefusalOf(Wait(given_up).status()), Refusal::kYield);
+  ASSERT_TRUE(Wait(Release(20, "a")).ok());
+  EXPECT_TRUE(Wait(older).ok());
+  EXPECT_EQ(root().horizon(), 0);
+}
+
+TEST_F(OrderTest, NeitherNewPartsNorADeadGatewayHoldUpAWrite) {
+  ASSERT_TRUE(Wait(Prepare(20, "a", /*writes=*/false)).ok());
+  const auto put = BeginPut("a");
+  ASSERT_TRUE(Wait(BeginPut("b")).ok());
+  EXPECT_EQ(RefusalOf(Wait(Prepare(30, "a", false)).status()), Refusal::kYield);
+  const auto older = Prepare(10, "a", false);
+  EXPECT_FALSE(put->has_value());
+  ASSERT_TRUE(Until(seconds(2), [&] { return put->has_value(); }));
+  EXPECT_GT(DecodeVote(*Wait(older))->prepared, RevisionOf(put));
+}
+
+TEST_F(OrderTest, TheQuotaIsForAllShardsTogether) {
+  ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
+                processes_[0]->admin().SetQuota("s", 390'000, by, done);
+              }).ok());
+  for (const char* key : {"a", "z"}) {
+    for (int i = 0; i < 20; ++i)
+      ASSERT_TRUE(Wait(Write(key, Command(Kind::kPut, PutOf(key, std::string(10'000, 'x'))))).ok());
+    world_.RunFor(seconds(1));
+  }
+  ASSERT_TRUE(Until([&] { return Leading("a").group().alarms().IsRaised(alarm::Type::kNoSpace); }));
+  EXPECT_EQ(Wait(BeginPut("a")).status().reason(), Reason::kNoSpace);
+}
+
+}  // namespace cairn::sharding::order_test

@@ -1,0 +1,101 @@
+// RootLeader: the Sequencer of one copy of a root.
+//
+// A question gets its revisions when it arrives. It is answered once two things hold: a majority has
+// confirmed this leader since then, and all entries with lower revisions are settled.
+#pragma once
+
+#include <array>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/cluster/member/group_member.h"
+#include "src/services/sharding/order/calls.h"
+#include "src/services/sharding/order/questions.h"
+#include "src/services/sharding/order/sequencer.h"
+#include "src/services/sharding/state/root_machine.h"
+
+namespace cairn::sharding {
+
+class RootLeader final : public Sequencer, private leader::DutyLog {
+ public:
+  RootLeader(member::GroupMember& group, RootMachine& machine, Calls& calls, NodeId self);
+  RootLeader(const RootLeader&) = delete;
+  RootLeader& operator=(const RootLeader&) = delete;
+  ~RootLeader() override;
+
+  void Propose(std::string_view command, env::Time deadline, Done done) override;
+  int64_t revision() const override {
+    return CanDraw(0) ? lead_->next - 1 : group_.store().revision();
+  }
+
+ private:
+  struct Question {
+    Reply reply;
+    int64_t below = 0;  // its first revision; for now, the next one
+    std::optional<TicketQuestion> ticket = {};
+    LogIndex root_index = {};
+    int64_t list_version = 0;  // of a question for now
+  };
+  struct Listener {
+    Reply reply;
+    int64_t after = 0;
+    bool old = false;  // it has seen a tick
+  };
+  // All that belongs to one term.
+  struct Lead {
+    Term term;
+    int64_t next = 0, last = -1;  // of the revisions that it may hand out
+    bool reserving = false, confirming = false, creating = false;
+    std::deque<int64_t> unsettled = {};  // the revisions of its entries that are not applied yet
+    std::deque<Question> questions = {};
+    size_t confirmed = 0;  // of these
+    std::map<GroupId, Listener> listeners = {};
+    std::map<GroupId, ShardReport> reports = {};
+    std::array<int64_t, 2> next_at_ticks = {};  // the last two, the older first
+  };
+
+  void ProposeDuty(std::string_view command, env::Time deadline, Done done) override {
+    Propose(command, deadline, std::move(done));
+  }
+  int64_t newest_revision() const override { return revision(); }
+
+  void OnRole();
+  bool InTerm(Term term) const;
+  bool CanDraw(int64_t count) const;
+  int64_t Draw(int64_t count);
+  void Reserve();
+
+  void TakeTicket(const Request& request, Reply reply);
+  void TakeNow(const Request& request, Reply reply);
+  void Look();
+  void Confirm();
+  void AnswerTicket(Question& question);
+  void AnswerNow(Question& question);
+  void AnswerListeners();
+  bool IsListed(GroupId shard);
+
+  void Tick();
+  void CreateShards();
+  void Trim();
+  void MoveHorizon();
+  void CheckQuota();
+
+  member::GroupMember& group_;
+  RootMachine& machine_;
+  replica::Replica& replica_;
+  env::Executor& executor_;
+  const NodeId self_;
+  const env::Duration election_timeout_;
+  std::optional<Lead> lead_;
+  std::vector<GroupId> listed_;  // sorted
+  int64_t listed_version_ = -1;
+  bool feeds_changed_ = false;
+  std::string stamped_;
+  env::TurnTask look_;
+  env::TimerId tick_;
+};
+
+}  // namespace cairn::sharding

@@ -1,0 +1,90 @@
+#include "src/services/sharding/order/store_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/services/sharding/order/member_calls.h"
+#include "src/services/sharding/order/questions.h"
+#include "src/services/sharding/state/commands.h"
+
+namespace cairn::sharding {
+
+int64_t Now::ItemOf(GroupId shard) const {
+  const Shard* const found = list->Find(shard);
+  return found == nullptr ? 0 : items[static_cast<size_t>(found - list->shards.data())];
+}
+
+bool IsMoved(const Status& status) {
+  return RefusalOf(status) == Refusal::kMoved || IsGroupGone(status);
+}
+
+StoreClient::StoreClient(env::Executor& executor, Calls& calls, GroupId root, std::string name)
+    : calls_(calls), root_(root), name_(std::move(name)), send_(executor, [this] { Send(); }) {}
+
+void StoreClient::Write(GroupId shard, std::string_view command, env::Time deadline,
+                        Calls::Done done) {
+  calls_.Call({shard, kWriteCall}, command, deadline, std::move(done));
+}
+
+void StoreClient::Commit(std::string_view command, env::Time deadline, Calls::Done done) {
+  calls_.Call({root_, kCommitCall}, command, deadline, std::move(done));
+}
+
+void StoreClient::Propose(GroupId shard, std::string_view command, env::Time deadline,
+                          Calls::Done done) {
+  calls_.Call({shard, kProposeCall}, command, deadline, std::move(done));
+}
+
+void StoreClient::AskNow(env::Time deadline, NowDone done) {
+  now_.askers.push_back(std::move(done));
+  now_.deadline = std::max(now_.deadline, deadline);
+  send_.Request();
+}
+
+void StoreClient::Close(GroupId shard, int64_t item, env::Time deadline, Closed done) {
+  Shared<Closed>& close = closes_[shard];
+  close.askers.push_back(std::move(done));
+  close.deadline = std::max(close.deadline, deadline);
+  close.item = std::max(close.item, item);
+  send_.Request();
+}
+
+void StoreClient::Send() {
+  for (auto& [shard, close] : std::exchange(closes_, {})) {
+    auto closed = [askers =
+                       std::move(close.askers)](const Result<std::string_view>& answer) mutable {
+      Result<LogIndex> index = LogIndex(WireReader(answer.ok() ? *answer : "").Varint());
+      if (!answer.ok()) index = answer.status();
+      for (Closed& done : askers) done(index);
+    };
+    calls_.Call({shard, kCloseCall, Place::kLeader, /*repeatable=*/true}, EncodeNumber(close.item),
+                close.deadline, lifetime_.Guard(std::move(closed)));
+  }
+  if (now_.askers.empty()) return;
+  Shared<NowDone> asked = std::exchange(now_, {});
+  auto answered = [this, known = list_, askers = std::move(asked.askers)](
+                      const Result<std::string_view>& answer) mutable {
+    const Result<Now> now = NowOf(answer, std::move(known));
+    for (NowDone& done : askers) done(now);
+  };
+  calls_.Call({root_, kNowCall, Place::kLeader, /*repeatable=*/true},
+              EncodeNumber(list_ ? list_->version : -1), asked.deadline,
+              lifetime_.Guard(std::move(answered)));
+}
+
+Result<Now> StoreClient::NowOf(const Result<std::string_view>& answer,
+                               std::shared_ptr<const ShardList> known) {
+  if (!answer.ok()) return answer.status();
+  std::optional<NowAnswer> now = DecodeNowAnswer(*answer);
+  if (now && !now->list.empty()) {
+    std::optional<ShardList> list = DecodeShardList(now->list);
+    known = list ? std::make_shared<const ShardList>(*std::move(list)) : nullptr;
+  }
+  if (!now || !known || known->shards.empty() || known->shards.size() != now->items.size())
+    return Status(StatusCode::kInternal, "the answer of the store's root is malformed");
+  if (!list_ || known->version > list_->version) list_ = known;
+  return Now{now->revision, now->users_changed, now->compacted, std::move(known),
+             std::move(now->items)};
+}
+
+}  // namespace cairn::sharding

@@ -1,0 +1,51 @@
+#include "src/services/sharding/wiring/service.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "src/services/sharding/order/order.h"
+
+namespace cairn::sharding {
+namespace {
+
+class RunningShards final : public frontend::Running {
+ public:
+  explicit RunningShards(const frontend::Process& process)
+      : executor_(process.env.executor), order_(Order::Make(executor_, process.host)) {}
+
+  // Gates work until the member has handed its groups over.
+  void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
+  void Describe(cairnpb::Vitals*) const override {}
+  void AddMetrics(frontend::MetricsText*) const override {}
+
+ private:
+  env::Executor& executor_;
+  const std::unique_ptr<Order> order_;
+};
+
+class ShardingSetup final : public frontend::Setup {
+ public:
+  // Its clients and their requests count as etcd's.
+  size_t weight() const override { return 0; }
+  size_t largest_request() const override { return 0; }
+  void AddStoreKinds(member::HostOptions& options) const override {
+    sharding::AddStoreKinds(options);
+  }
+  void AddRisks(const cairnpb::Report&, std::vector<monitor::Risk>*) const override {}
+  Result<std::unique_ptr<frontend::Running>> Start(
+      const frontend::Process& process) const override {
+    return std::unique_ptr<frontend::Running>(std::make_unique<RunningShards>(process));
+  }
+};
+
+Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues&, config::TextOfFile,
+                                                   config::Common*) {
+  return std::unique_ptr<frontend::Setup>(std::make_unique<ShardingSetup>());
+}
+
+}  // namespace
+
+frontend::Service AsService() { return {.flags = {}, .configure = Configure}; }
+
+}  // namespace cairn::sharding

@@ -1,0 +1,10 @@
+// The service of sharded stores, as the process sees it.
+#pragma once
+
+#include "src/services/common/service.h"
+
+namespace cairn::sharding {
+
+frontend::Service AsService();
+
+}  // namespace cairn::sharding
