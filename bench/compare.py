@@ -54,6 +54,8 @@ def parser() -> argparse.ArgumentParser:
     for mode in MODES:
         modes.add_argument(f"--{mode.name}", help=mode.help, **mode.argument)
     result.add_argument("--restart-stores", type=int, default=1000, help="of stores-restart (default 1,000)")
+    result.add_argument("--cpu-share", type=float,
+                        help="of a core for each member of --sharded (default: what leaves half a core idle)")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
@@ -110,7 +112,7 @@ def options_of(arguments: Sequence[str], table: page.Table | None = None) -> arg
             planned = {shape for _, wanted in options.plan for shape in wanted}
             if planned & set(library.SHAPES):
                 need(options.node)
-            if planned & {"migration", "stores-list"}:  # they start an etcd themselves
+            if planned & {"migration", "stores-list", "sharded-transfers"}:  # they start an etcd themselves
                 etcd.command(options)
     except (ValueError, Skipped) as error:
         parser().error(str(error))

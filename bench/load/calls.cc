@@ -283,6 +283,12 @@ void Calls::Issue(Link& link, uint32_t s, env::Time since) {
     case Workload::kTxn:
       link.Unary(link.txn, requests_.Txn(keys_.Next(random_)), s);
       break;
+    case Workload::kTransfer: {
+      const uint64_t half = (options_.keys + 1) / 2;
+      const uint64_t from = keys_.Next(random_) % half, to = half + keys_.Next(random_) % half;
+      link.Unary(link.txn, requests_.Transfer(from, to), s);
+      break;
+    }
     case Workload::kGrant:
       link.Unary(link.grant, requests_.Grant(options_.ttl_seconds), s);
       break;
@@ -358,7 +364,7 @@ Status Calls::CheckAnswer(const Link::Slot& slot, std::string_view message) cons
   uint32_t wanted;
   if (slot.reads && options_.expect_found) {
     wanted = ProtoKey(4, ProtoType::kVarint);  // RangeResponse.count
-  } else if (options_.workload == Workload::kTxn) {
+  } else if (options_.workload == Workload::kTxn || options_.workload == Workload::kTransfer) {
     wanted = ProtoKey(2, ProtoType::kVarint);  // TxnResponse.succeeded
   } else {
     return OkStatus();

@@ -1,4 +1,4 @@
-// Calls: a load of calls of the same kind (put, range, mixed, txn, lease grant, lease keep-alive,
+// Calls: a load of calls of the same kind (put, range, mixed, txn, transfer, lease grant, lease keep-alive,
 // login, or any method with a fixed body).
 //
 // Closed loop: each answer triggers the slot's next call. Open loop (`rate`): calls are due at

@@ -123,6 +123,7 @@ Options ParseCommandLine(int argc, char** argv) {
   CLI::App* range = add("range", "Range of one key, or of --limit from a key on", Workload::kRange);
   CLI::App* mixed = add("mixed", "Range and Put", Workload::kMixed);
   add("txn", "Txn: a compare that holds, one put", Workload::kTxn);
+  add("transfer", "Txn: compares and puts a key from each half of --keys", Workload::kTransfer);
   CLI::App* grant = add("lease-grant", "LeaseGrant", Workload::kGrant);
   CLI::App* alive = add("lease-keepalive", "LeaseKeepAlive, a lease for each call in flight",
                         Workload::kKeepAlive);
@@ -154,6 +155,7 @@ Options ParseCommandLine(int argc, char** argv) {
         ->capture_default_str();
     watches->add_option("--watches-per-stream", o.watches_per_stream, "0: one stream a connection");
   }
+  watch->add_flag("--all-keys", o.watch_all, "watch all keys, not only the one that changes");
   idle->add_option("--hold", o.hold_seconds,
                    "seconds to stay once all watches are there (a line \"ready\" says so)");
   try {

@@ -14,6 +14,7 @@ enum class Workload {
   kRange,
   kMixed,      // Range and Put
   kTxn,        // one compare that succeeds, one put, and a range in the other branch
+  kTransfer,   // compares and puts two keys, one from each half of the key space
   kGrant,      // LeaseGrant
   kKeepAlive,  // each slot keeps its own lease alive; one stream per connection
   kLogin,      // Authenticate
@@ -55,6 +56,7 @@ struct Options {
   std::string body;            // for kCall, without gRPC's prefix
   uint32_t watchers = 1000;
   uint32_t watches_per_stream = 0;  // 0: one stream per connection for all its watches
+  bool watch_all = false;           // for kWatch: watches are of all keys
   double hold_seconds = 0;          // for kIdleWatch: how long to hold the watches
   double timeout_seconds = 0;       // sent with each call; 0: none
   double max_error_share = 0.001;   // with more errors than this, nothing is reported

@@ -17,7 +17,10 @@ namespace cairn::load {
 class RequestMaker {
  public:
   explicit RequestMaker(const Options& options)
-      : key_size_(options.key_size), value_size_(options.value_size), random_(options.seed) {
+      : key_size_(options.key_size),
+        value_size_(options.value_size),
+        watch_all_(options.watch_all),
+        random_(options.seed) {
     // Values are slices of this random pool, so they all differ.
     pool_.resize(kPoolBytes + value_size_);
     for (char& c : pool_) c = static_cast<char>('!' + random_.Below(90));
@@ -59,6 +62,11 @@ class RequestMaker {
   std::string_view Put(uint64_t key) { return Fill(put_, key); }
   std::string_view Range(uint64_t key) { return Fill(range_, key); }
   std::string_view Txn(uint64_t key) { return Fill(txn_, key); }
+  // Messages that follow each other are merged, so this has both compares and both puts.
+  std::string_view Transfer(uint64_t from, uint64_t to) {
+    scratch_ = Txn(from);
+    return scratch_ += Txn(to);
+  }
   // A single transaction that puts the keys [first, first + count).
   std::string_view PutMany(uint64_t first, uint64_t count) {
     scratch_.clear();
@@ -99,6 +107,7 @@ class RequestMaker {
     ProtoWriter watch(&scratch_);
     const size_t create = watch.Begin(1);
     watch.Bytes(1, Key(key));
+    if (watch_all_) watch.Bytes(2, std::string_view("\0", 1));
     watch.End(create);
     return scratch_;
   }
@@ -152,6 +161,7 @@ class RequestMaker {
   }
 
   uint32_t key_size_, value_size_;
+  bool watch_all_;
   Random random_;
   Template put_, range_, txn_;
   std::string pool_, scratch_;

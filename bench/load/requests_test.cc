@@ -43,6 +43,11 @@ TEST(Requests, AreWhatTheySayForAllSizes) {
       EXPECT_EQ(txn.success(0).request_put().value().size(), value_size);
       EXPECT_EQ(txn.failure(0).request_range().key(), key);
 
+      const auto transfer = Parse<etcdserverpb::TxnRequest>(maker.Transfer(7, 42));
+      ASSERT_EQ(transfer.compare_size(), 2);
+      EXPECT_EQ(transfer.compare(0).key(), maker.Key(7));
+      EXPECT_EQ(transfer.success(1).request_put().key(), key);
+
       const auto many = Parse<etcdserverpb::TxnRequest>(maker.PutMany(7, 3));
       ASSERT_EQ(many.success_size(), 3);
       EXPECT_EQ(many.success(2).request_put().key(), maker.Key(9));

@@ -1,63 +1,23 @@
 """More data than memory: each member in a memory cgroup of its own, as small as the options say."""
 
 import argparse
-import contextlib
-import os
-import pathlib
-from typing import Self, Sequence
+from typing import Sequence
 
+from .cgroups import Groups
 from .context import Context, Outcomes
-from .errors import ShapeFailed, Skipped
+from .errors import ShapeFailed
 from .loading import Figures
-from .processes import Enter, Member
+from .processes import Cluster
 
 VALUE_SIZE = 1024
 SMALL_KEYS = 100_000
-ROOTS = (pathlib.Path("/sys/fs/cgroup/memory"), pathlib.Path("/sys/fs/cgroup"))
 PUT = ["put", "--connections=64", "--streams=8", f"--value-size={VALUE_SIZE}"]
 
 
-class MemoryGroups:
-    """A cgroup for each member, made by hand; gone at the end."""
-
+class MemoryGroups(Groups):
     def __init__(self, limit_bytes: int) -> None:
-        self.groups: list[pathlib.Path] = []
-        for number in range(3):
-            self.groups.append(self.make(f"cairn-bench-{os.getpid()}-{number}", limit_bytes))
-
-    def make(self, name: str, limit_bytes: int) -> pathlib.Path:
-        for root in ROOTS:
-            group = root / name
-            try:
-                group.mkdir()
-            except OSError:
-                continue
-            for file in ("memory.limit_in_bytes", "memory.max"):
-                if (group / file).exists():
-                    (group / file).write_text(str(limit_bytes), encoding="utf-8")
-                    return group
-            group.rmdir()
-        raise Skipped("no memory cgroup can be made under /sys/fs/cgroup")
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        for group in self.groups:
-            with contextlib.suppress(OSError):
-                group.rmdir()
-
-    def hold(self, members: Sequence[Member]) -> None:
-        """Gives each of the members its own group."""
-        for group, member in zip(self.groups, members):
-            member.enter = entrance(group)
-
-
-def entrance(group: pathlib.Path) -> Enter:
-    """Puts the process that calls it into the group."""
-    def enter() -> None:
-        (group / "cgroup.procs").write_text(str(os.getpid()), encoding="utf-8")
-    return enter
+        super().__init__("memory", Cluster.SIZE, ("memory.limit_in_bytes", "memory.max"))
+        self.write({"memory.limit_in_bytes": str(limit_bytes), "memory.max": str(limit_bytes)})
 
 
 def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
