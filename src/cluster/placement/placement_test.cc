@@ -75,6 +75,28 @@ TEST_F(PlacementTest, StepsOfAnEarlierMoveAreRefused) {
   EXPECT_EQ(Apply(Settle{kGroup, later})->holders, On({4, 5}).members);
 }
 
+TEST_F(PlacementTest, AShardedStoreComesAndGoesWithItsShards) {
+  const Create create{.name = "s",
+                      .kind = "sharded",
+                      .first = On({1}),
+                      .origin = "how",
+                      .shards = {On({2}), On({3, 4})}};
+  const GroupId root = Apply(*DecodeMapCommand(EncodeMapCommand(create)))->group;
+  const Create third{.name = "s.3", .kind = "shard", .first = On({5}), .owner = root};
+  EXPECT_TRUE(Apply(third).ok());
+  EXPECT_FALSE(Apply(Create{"s.4", "etcd", On({5})}).ok()) << "only a shard has such a name";
+  const StoreMap map = records_.Read();
+  EXPECT_EQ(map.Find(root)->origin, "how");
+  EXPECT_EQ(map.Find("s.2")->group.value, root.value + 2);
+  EXPECT_EQ(map.Find("s.2")->wanted, On({3, 4}));
+  EXPECT_EQ(EncodeRecord(*map.Find("a")).front(), 1) << "released members must read it";
+
+  ASSERT_TRUE(Apply(Remove{root}).ok());
+  EXPECT_EQ(records_.Read().all().size(), 1u);
+  ASSERT_TRUE(Apply(create).ok());
+  EXPECT_EQ(Apply(third).status().code(), StatusCode::kNotFound) << "it is of the earlier store";
+}
+
 // The cluster could spare both members, but the store cannot.
 TEST_F(PlacementTest, AMemberStaysWhileAnotherOneOfItsStoreIsDown) {
   EXPECT_TRUE(MayRemove(2).ok());

@@ -11,7 +11,7 @@
 namespace cairn::sharding {
 
 // The kinds of this folder.
-inline constexpr CallKind kWriteCall = 1;
+inline constexpr CallKind kSubmitCall = 1;
 inline constexpr CallKind kCloseCall = 2;
 inline constexpr CallKind kProposeCall = 3;
 inline constexpr CallKind kCommitCall = 4;

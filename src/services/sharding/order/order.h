@@ -7,7 +7,7 @@
 //       shard.Keep(std::move(reads));
 //     });
 //
-// Use on the executor's thread only.
+// docs/internals/sharding-order.md explains it. Use on the executor's thread only.
 #pragma once
 
 #include <absl/functional/any_invocable.h>

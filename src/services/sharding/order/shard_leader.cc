@@ -44,7 +44,7 @@ ShardLeader::ShardLeader(member::GroupMember& group, ShardMachine& machine, Call
       self_(self),
       election_timeout_(group.options().replica.election_timeout),
       look_(executor_, [this] { Look(); }) {
-  calls.Handle(group.id(), kWriteCall, [this](const Request& request, Reply reply) {
+  calls.Handle(group.id(), kSubmitCall, [this](const Request& request, Reply reply) {
     Submit(request.body, request.deadline,
            [reply = std::move(reply)](const Result<std::string>& result) mutable {
              Answer(reply, result);

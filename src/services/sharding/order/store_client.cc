@@ -23,7 +23,7 @@ StoreClient::StoreClient(env::Executor& executor, Calls& calls, GroupId root, st
 
 void StoreClient::Write(GroupId shard, std::string_view command, env::Time deadline,
                         Calls::Done done) {
-  calls_.Call({shard, kWriteCall}, command, deadline, std::move(done));
+  calls_.Call({shard, kSubmitCall}, command, deadline, std::move(done));
 }
 
 void StoreClient::Commit(std::string_view command, env::Time deadline, Calls::Done done) {
