@@ -1,0 +1,103 @@
+// Fsck: checks the records of a file system against each other, at one revision, and that the object
+// store has their bytes. It changes nothing. It needs about 150 bytes of memory for each inode.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/stored.h"
+
+namespace cairn::mount {
+
+struct FsckReport {
+  static constexpr size_t kMaxLines = 1000;
+
+  Counts counts;  // as it has found them
+  uint64_t problems = 0;
+  std::vector<std::string> lines;  // the first problems; names in them are any bytes
+};
+
+class Fsck {
+ public:
+  // Whether the object store has the bytes of a segment. It is not asked if null.
+  using IsKept = std::function<Result<bool>(const NewSegment&)>;
+
+  // Destroy it before the store.
+  Fsck(mvcc::Store& store, IsKept is_kept) : store_(store), is_kept_(std::move(is_kept)) {}
+
+  // Works for a millisecond or two. Returns whether there is more to do. The first call chooses the
+  // revision, and asks nothing of the object store. Errors are those of the stores' files.
+  Result<bool> Step();
+  const FsckReport& report() const { return report_; }
+
+  // All steps at once.
+  static Result<FsckReport> Run(mvcc::Store& store, IsKept is_kept);
+
+ private:
+  // All that the other tables say of an inode.
+  struct Seen {
+    Ino parent{};  // of its first name
+    std::string name{};
+    FileType named_as = FileType::kRegular;
+    uint32_t names = 0;
+    uint32_t subdirectories = 0;
+    uint64_t entries = 0;
+    uint64_t end = 0;  // of its last piece
+    uint64_t bytes = 0;
+    uint64_t lost_bytes = 0;
+    uint32_t xattr_bytes = 0;
+    bool file_locks = false;
+    bool exists = false;
+    bool rooted = false;
+  };
+  struct Tally {
+    Segment segment{};
+    uint64_t named = 0;
+    bool lost = false;
+  };
+  enum class Phase : uint8_t { kBegin, kSegments, kRecords, kInodes, kEnd };
+
+  void Visit(const mvcc::KeyValue& kv);
+  bool VisitSegment(const mvcc::KeyValue& kv);
+  bool VisitRecord(const mvcc::KeyValue& kv);
+  bool VisitChunk(Ino ino, uint64_t index, std::string_view value);
+  bool VisitEntry(const mvcc::KeyValue& kv);
+  bool VisitNode(Ino ino, std::string_view value);
+  bool VisitMark(std::string_view key);
+  void CheckLock(LockId id, const LockState& lock);
+  Status AskForSegments();
+  bool CheckSomeInodes();
+  void CheckInode(Ino ino, const Seen& seen);
+  bool IsRooted(Ino ino);
+  void Conclude();
+  std::string PathOf(Ino ino) const;
+  void Complain(std::string line);
+  void Complain(Ino ino, const char* problem) { faults_.emplace(ino, problem); }
+
+  mvcc::Store& store_;
+  const IsKept is_kept_;
+  Phase phase_ = Phase::kBegin;
+  std::unique_ptr<mvcc::RangeScan> scan_;
+  Head head_;
+  std::set<SessionId> sessions_;
+  std::map<uint64_t, Tally> segments_;
+  std::vector<uint64_t> unasked_;
+  std::map<std::string, size_t> stashes_;                    // their sizes, until their chunks come
+  std::set<std::string> marks_;                              // index keys that must come
+  std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live
+  std::set<Ino> remains_;
+  std::map<Ino, Seen> inodes_;
+  std::multimap<Ino, const char*> faults_;
+  Ino next_inode_;
+  FsckReport report_;
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,53 @@
+// The segments of file systems, as the store `files` has them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/services/mount/cleaner/parts.h"
+
+namespace cairn::mount {
+
+// A command in `files` takes so many.
+inline constexpr size_t kSegmentsAtOnce = 512;
+
+// All segments up to this number that will ever be claimed are in this copy.
+uint64_t LastSegmentNumber(const FilesCopy& files);
+// The numbers of the tenant's first segments in (after, last].
+Result<std::vector<uint64_t>> ListSegments(const FilesCopy& files, GroupId tenant, uint64_t after,
+                                           uint64_t last);
+// Whether the tenant owns the segment, and a disk still has it.
+Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segment);
+
+void Disclaim(const FilesCopy& files, GroupId tenant, std::span<const uint64_t> segments,
+              env::Time deadline, CleanerParts::Done done);
+void Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
+             std::span<const NewSegment> segments, env::Time deadline, CleanerParts::Done done);
+
+// Gives back the segments of file systems that were removed. It runs beside the leader of `files`.
+class Undertaker {
+ public:
+  struct Parts {
+    env::Executor& executor;
+    std::function<std::optional<FilesCopy>()> files;  // nothing unless this member leads it
+    std::function<bool(GroupId)> is_removed;          // for good
+  };
+
+  Undertaker(Parts parts, const CleanerOptions& options)
+      : parts_(std::move(parts)), options_(options) {}
+  void Tick();
+
+ private:
+  void Look(uint64_t first_tenant);
+
+  const Parts parts_;
+  const CleanerOptions options_;
+  env::Time next_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::mount

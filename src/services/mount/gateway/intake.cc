@@ -1,0 +1,123 @@
+#include "src/services/mount/gateway/intake.h"
+
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+namespace {
+
+// A batch ends with the item that passes one of these, so its entry stays below 1.5 MiB.
+constexpr size_t kBatchFieldBytes = 128 << 10;
+constexpr size_t kStashedBatchBytes = 128 << 10;
+
+constexpr env::Duration kStuckAfter = env::seconds(5);
+// By then the ledger knows that the disks are full, and the desk says so.
+constexpr env::Duration kRefusalCountsFor = env::seconds(10);
+
+}  // namespace
+
+Intake::Intake(PortCommons& port, LinkId link, Tenant tenant, uint64_t applied, Hooks hooks)
+    : port_(port),
+      link_(link),
+      tenant_(tenant),
+      hooks_(std::move(hooks)),
+      last_number_(applied),
+      advance_(port.writer.env.executor, [this] { Advance(); }) {}
+
+bool Intake::MustStash() const {
+  return stashing_ == Stashing::kAll || port_.writer.env.executor.Now() < port_.full_until;
+}
+
+bool Intake::IsFull(const Draft& draft) const {
+  return draft.batch.items.size() >= port_.options.batch_items ||
+         draft.field_bytes >= kBatchFieldBytes ||
+         draft.data_bytes >= (MustStash() ? kStashedBatchBytes : port_.options.batch_data_bytes);
+}
+
+bool Intake::HasRoom() const {
+  return held_bytes_ == 0 || (held_bytes_ < port_.options.link_memory_bytes &&
+                              port_.held_bytes < port_.options.memory_bytes);
+}
+
+bool Intake::IsStuck() const {
+  return !drafts_.empty() && port_.writer.env.executor.Now() - drafts_.front().began >= kStuckAfter;
+}
+
+bool Intake::Add(wire::Change change, SharedBytes data) {
+  if (change.number != ++last_number_) return false;
+  encoded_.clear();
+  WireWriter to(&encoded_);
+  Encode(change.item, to);
+  if (encoded_.size() > kBatchFieldBytes) return false;
+  if (drafts_.empty() || drafts_.back().begun() || IsFull(drafts_.back())) {
+    drafts_.push_back({.batch = {change.number}, .began = port_.writer.env.executor.Now()});
+  }
+  Draft& draft = drafts_.back();
+  const size_t field_bytes = encoded_.size() + wire::kItemOverheadBytes;
+  draft.batch.items.push_back(std::move(change.item));
+  draft.field_bytes += field_bytes;
+  draft.data_bytes += data.size();
+  held_bytes_ += field_bytes + data.size();
+  port_.held_bytes += field_bytes + data.size();
+  if (!data.empty()) draft.data.push_back(std::move(data));
+  advance_.Request();
+  return true;
+}
+
+void Intake::Advance() {
+  for (Draft& draft : drafts_) {
+    if (!draft.begun() && !Begin(draft)) break;
+  }
+  for (; !drafts_.empty() && drafts_.front().ready; drafts_.pop_front()) {
+    Draft& draft = drafts_.front();
+    held_bytes_ -= draft.field_bytes + draft.data_bytes;
+    port_.held_bytes -= draft.field_bytes + draft.data_bytes;
+    const size_t weight = draft.field_bytes + draft.batch.stash.size();
+    port_.desk.Call(&DeskSide::Submit, link_, std::move(draft.batch), weight);
+  }
+  hooks_.progress();
+}
+
+bool Intake::Begin(Draft& draft) {
+  // Beside an upload it would have to wait anyway.
+  const bool small = stashing_ == Stashing::kSmall && uploads_ == 0 &&
+                     draft.data_bytes <= port_.options.stash_bytes;
+  const bool forced = MustStash() && draft.data_bytes <= kStashedBatchBytes + kMaxWriteBytes;
+  if (draft.data_bytes == 0 || small || forced) {
+    draft.batch.stash.reserve(draft.data_bytes);
+    for (const SharedBytes& piece : draft.data) draft.batch.stash.append(piece.view());
+    draft.ready = true;
+  } else {
+    if (uploads_ == port_.options.max_uploads) return false;
+    ++uploads_;
+    if (MUTATION("mount-item-before-bytes")) {
+      const wire::Confirmed early{draft.batch.first + draft.batch.items.size() - 1};
+      port_.desk.Call(&DeskSide::Serve, link_, wire::Frame(early), false);
+    }
+    draft.write =
+        std::make_unique<SegmentWrite>(port_.writer, draft.data, tenant_,
+                                       [this, &draft](Result<std::vector<NewSegment>> segments) {
+                                         OnWritten(draft, std::move(segments));
+                                       });
+  }
+  draft.data = {};
+  return true;
+}
+
+void Intake::OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments) {
+  if (!segments.ok()) {
+    if (segments.status().code() == StatusCode::kResourceExhausted) {
+      port_.full_until = port_.writer.env.executor.Now() + kRefusalCountsFor;
+    }
+    const auto failed = hooks_.failed;
+    return failed(segments.status());
+  }
+  draft.batch.segments = *std::move(segments);
+  draft.ready = true;
+  draft.write.reset();
+  --uploads_;
+  advance_.Request();
+}
+
+}  // namespace cairn::mount

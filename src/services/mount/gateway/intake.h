@@ -1,0 +1,82 @@
+// Intake: takes the journal of one link, on the data loop. It cuts the items into batches, stores
+// their bytes, and passes the batches on in order. It keeps no byte for a second try: after a failure
+// the link ends, and the mount sends its journal again.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/services/mount/gateway/options.h"
+#include "src/services/mount/gateway/sides.h"
+#include "src/services/mount/gateway/transfers.h"
+
+namespace cairn::mount {
+
+// The links of a port share this.
+struct PortCommons {
+  objects::Writer writer;
+  GatewayOptions options;
+  Bridge<DeskSide>& desk;
+  size_t held_bytes = 0;   // of all intakes
+  env::Time full_until{};  // the disks have just refused an upload
+};
+
+class Intake {
+ public:
+  // No hook runs inside a call of the intake. Only `failed` may destroy it.
+  struct Hooks {
+    std::function<void()> progress;  // HasRoom may have changed
+    std::function<void(const Status&)> failed;
+  };
+
+  Intake(PortCommons& port, LinkId link, Tenant tenant, uint64_t applied, Hooks hooks);
+  Intake(const Intake&) = delete;
+  Intake& operator=(const Intake&) = delete;
+  ~Intake() { port_.held_bytes -= held_bytes_; }
+
+  // False: it is not the next item, or it is too large.
+  bool Add(wire::Change change, SharedBytes data);
+  void SetStashing(Stashing stashing) { stashing_ = stashing; }
+  bool HasRoom() const;
+  // Whether a batch has waited for the disks for seconds.
+  bool IsStuck() const;
+
+ private:
+  struct Draft {
+    op::Batch batch{};
+    env::Time began{};
+    std::vector<SharedBytes> data{};
+    size_t data_bytes = 0;
+    size_t field_bytes = 0;
+    std::unique_ptr<SegmentWrite> write{};
+    bool ready = false;
+
+    bool begun() const { return ready || write != nullptr; }
+  };
+
+  bool MustStash() const;
+  bool IsFull(const Draft& draft) const;
+  void Advance();
+  // Returns false if it has to wait.
+  bool Begin(Draft& draft);
+  void OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments);
+
+  PortCommons& port_;
+  const LinkId link_;
+  const Tenant tenant_;
+  const Hooks hooks_;
+  uint64_t last_number_;
+  Stashing stashing_ = Stashing::kSmall;
+  std::deque<Draft> drafts_;
+  size_t uploads_ = 0;
+  size_t held_bytes_ = 0;
+  std::string encoded_;  // a member only to avoid allocations
+  env::TurnTask advance_;
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,43 @@
+// The settings and counters of a gateway. The simulator makes the sizes small.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "src/env/time.h"
+
+namespace cairn::mount {
+
+struct GatewayOptions {
+  env::seconds lease{10};                         // of a session
+  env::Duration revoke_limit = env::seconds(60);  // a mount that ignores a revocation is evicted
+  env::Duration request_timeout = env::seconds(5);
+  size_t max_connections = 1024;
+
+  // A journal is cut into batches. Each has one upload at most, and goes into one entry.
+  size_t batch_items = 256;
+  size_t batch_data_bytes = 4 << 20;
+  size_t max_uploads = 4;  // of a link; meanwhile the next batch grows
+  // Reading pauses while so much waits for the disks, for one link or for all.
+  size_t link_memory_bytes = 16 << 20;
+  size_t memory_bytes = 64 << 20;
+
+  // A batch with no more data than this takes it along in its entry. That is one sync in place of
+  // three. It ends when the file system has `max_stashed_bytes` that the cleaner has not moved.
+  size_t stash_bytes = 32 << 10;
+  uint64_t max_stashed_bytes = 256 << 20;
+};
+
+// They only rise.
+struct GatewayStats {
+  uint64_t steps = 0;
+  env::Duration step_time{0};
+  uint64_t items = 0;
+  uint64_t written_bytes = 0;
+  uint64_t stashed_bytes = 0;  // a part of the written ones
+  uint64_t read_bytes = 0;
+  uint64_t grants = 0;
+  uint64_t revocations = 0;
+};
+
+}  // namespace cairn::mount

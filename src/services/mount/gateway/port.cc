@@ -1,0 +1,224 @@
+#include "src/services/mount/gateway/port.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr env::Duration kGreetingTimeout = env::seconds(10);
+// A mount that is silent for so many leases has lapsed long ago. It connects again if it returns.
+constexpr int kSilentLeases = 3;
+// Only a mount that asks without reading the answers gets this far.
+constexpr size_t kMaxUnsentControlBytes = 64 << 20;
+constexpr size_t kTicketSecretBytes = 16;
+
+bool IsControlRequest(const wire::Frame& frame) {
+  return std::holds_alternative<wire::KeepAlive>(frame) ||
+         std::holds_alternative<wire::Want>(frame) ||
+         std::holds_alternative<wire::Release>(frame) ||
+         std::holds_alternative<wire::List>(frame) || std::holds_alternative<wire::Probe>(frame) ||
+         std::holds_alternative<wire::Goodbye>(frame);
+}
+
+// Its time does not tell where they differ.
+bool IsSameTicket(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  int difference = 0;
+  for (size_t i = 0; i < a.size(); ++i) difference |= a[i] ^ b[i];
+  return difference == 0;
+}
+
+}  // namespace
+
+std::string MakeTicket(LinkId link, env::Executor& executor) {
+  std::string ticket, secret(kTicketSecretBytes, '\0');
+  executor.FillSecret(secret);
+  WireWriter(&ticket).U64(link.value);
+  return ticket + secret;
+}
+
+class MountPort::Connection final : public wire::Channel::Handler {
+ public:
+  Connection(MountPort& port, LinkId own, std::unique_ptr<env::Stream> stream)
+      : id(own),
+        heard(port.commons_.writer.env.executor.Now()),
+        channel(port.commons_.writer.env.executor, std::move(stream), *this),
+        port_(port) {}
+
+  void OnFrame(wire::Frame&& frame, SharedBytes data) override {
+    heard = port_.commons_.writer.env.executor.Now();
+    Link* link = port_.Find(id);
+    if (link == nullptr) return port_.OnGreeting(id, std::move(frame));
+    const bool fits = link->control.get() == this
+                          ? port_.OnControl(id, *link, std::move(frame))
+                          : OnData(*link, std::move(frame), std::move(data));
+    if (!fits) port_.Drop(id);
+  }
+  void OnDrained() override {
+    Link* link = port_.Find(id);
+    if (link != nullptr && link->data.get() == this) link->reads->BeginMore();
+  }
+  void OnEnd(const Status&) override { port_.Drop(id); }
+
+  LinkId id;  // after a Join, that of its link
+  env::Time heard;
+  bool reading = true;
+  wire::Channel channel;
+
+  void SetReading(bool on) {
+    if (std::exchange(reading, on) != on) channel.SetReading(on);
+  }
+
+ private:
+  MountPort& port_;
+};
+
+MountPort::MountPort(const objects::Writer& writer, env::Network& network,
+                     const GatewayOptions& options, Bridge<DeskSide>& desk)
+    : commons_{writer, options, desk}, network_(network), tick_(writer.env.executor) {}
+
+MountPort::~MountPort() = default;
+
+Result<env::Address> MountPort::Listen(const env::Address& address) {
+  auto listener = network_.Listen(
+      address, [this](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream)); });
+  if (!listener.ok()) return listener.status();
+  return listeners_.emplace_back(*std::move(listener))->BoundTo();
+}
+
+void MountPort::Shut() {
+  listeners_.clear();
+  greeting_.clear();
+  while (!links_.empty()) {
+    End(links_.begin()->first, {wire::Farewell::Cause::kElsewhere, "the member stops"});
+  }
+}
+
+// The oldest stranger makes room, so silent connections cannot keep mounts out.
+void MountPort::Accept(std::unique_ptr<env::Stream> stream) {
+  if (greeting_.size() + 2 * links_.size() >= commons_.options.max_connections) {
+    if (greeting_.empty() && 2 * links_.size() > commons_.options.max_connections) return;
+    if (!greeting_.empty()) greeting_.erase(greeting_.begin());
+  }
+  const LinkId id(++last_id_);
+  greeting_.emplace(id, std::make_unique<Connection>(*this, id, std::move(stream)));
+  if (!std::exchange(ticking_, true)) Tick();
+}
+
+void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
+  std::unique_ptr<Connection> connection = std::move(greeting_.extract(id).mapped());
+  if (const auto* join = std::get_if<wire::Join>(&frame)) {
+    return Join(std::move(connection), join->ticket);
+  }
+  auto* hello = std::get_if<wire::Hello>(&frame);
+  if (hello == nullptr) return;
+  commons_.desk.Call(&DeskSide::Open, id, std::move(*hello),
+                     connection->channel.stream().PeerCommonName());
+  links_[id].control = std::move(connection);
+  if (2 * links_.size() > commons_.options.max_connections) {
+    End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});
+  }
+}
+
+void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& ticket) {
+  const LinkId id(WireReader(ticket).U64());
+  Link* link = Find(id);
+  if (link == nullptr || !link->intake || link->data || !IsSameTicket(link->ticket, ticket)) return;
+  connection->id = id;
+  link->reads = std::make_unique<Reads>(commons_, id, connection->channel);
+  link->data = std::move(connection);
+}
+
+bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
+  if (!link.intake || !IsControlRequest(frame)) return false;
+  commons_.desk.Call(&DeskSide::Serve, id, std::move(frame), link.intake->IsStuck());
+  return true;
+}
+
+bool MountPort::OnData(Link& link, wire::Frame frame, SharedBytes data) {
+  if (const auto* read = std::get_if<wire::Read>(&frame)) return link.reads->Add(*read);
+  auto* change = std::get_if<wire::Change>(&frame);
+  if (change == nullptr || !link.intake->Add(std::move(*change), std::move(data))) return false;
+  link.data->SetReading(link.intake->HasRoom());
+  return true;
+}
+
+MountPort::Link* MountPort::Find(LinkId id) {
+  const auto found = links_.find(id);
+  return found != links_.end() ? &found->second : nullptr;
+}
+
+void MountPort::Drop(LinkId id) {
+  greeting_.erase(id);
+  if (links_.erase(id) > 0) commons_.desk.Call(&DeskSide::Close, id);
+}
+
+void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant) {
+  Link* found = Find(link);
+  if (found == nullptr) return;
+  const auto progress = [found] { found->data->SetReading(found->intake->HasRoom()); };
+  const auto failed = [this, link](const Status& why) {
+    log::Warn("the bytes of a mount cannot be stored; it will send them again", {{"error", why}});
+    End(link, {wire::Farewell::Cause::kElsewhere, why.message()});
+  };
+  found->ticket = welcome.ticket;
+  found->intake = std::make_unique<Intake>(commons_, link, tenant, welcome.applied,
+                                           Intake::Hooks{progress, failed});
+  found->control->channel.Send(std::move(welcome));
+}
+
+void MountPort::Send(LinkId link, wire::Frame frame) {
+  Link* found = Find(link);
+  if (found == nullptr) return;
+  found->control->channel.Send(frame);
+  if (found->control->channel.unsent_bytes() > kMaxUnsentControlBytes) Drop(link);
+}
+
+void MountPort::SetStashing(LinkId link, Stashing stashing) {
+  if (Link* found = Find(link)) found->intake->SetStashing(stashing);
+}
+
+void MountPort::Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) {
+  if (Link* found = Find(link)) found->reads->Fetch(call, std::move(sources));
+}
+
+void MountPort::End(LinkId link, wire::Farewell farewell) {
+  Link* found = Find(link);
+  if (found == nullptr) return;
+  found->control->channel.Send(std::move(farewell));
+  found->control->channel.Flush();
+  Drop(link);
+}
+
+void MountPort::Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::Done done) {
+  const uint64_t id = ++last_id_;
+  const auto finish = [this, id](Result<std::vector<NewSegment>> segments) {
+    copies_.extract(id).mapped().done(std::move(segments));
+  };
+  Copying& copying = copies_[id];
+  copying.done = std::move(done);
+  copying.read = std::make_unique<SourceRead>(
+      commons_.writer, std::move(sources),
+      [this, &copying, tenant, finish](const Result<std::vector<SharedBytes>>& pieces) {
+        if (!pieces.ok()) return finish(pieces.status());
+        copying.write = std::make_unique<SegmentWrite>(commons_.writer, *pieces, tenant, finish);
+        copying.read.reset();
+      });
+}
+
+void MountPort::Tick() {
+  const env::Time now = commons_.writer.env.executor.Now();
+  std::erase_if(greeting_,
+                [now](const auto& each) { return now - each.second->heard >= kGreetingTimeout; });
+  std::vector<LinkId> silent;
+  for (const auto& [id, link] : links_) {
+    if (now - link.control->heard >= kSilentLeases * commons_.options.lease) silent.push_back(id);
+  }
+  for (const LinkId id : silent) Drop(id);
+  ticking_ = !greeting_.empty() || !links_.empty();
+  if (ticking_) tick_.After(env::seconds(1), [this] { Tick(); });
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,76 @@
+// MountPort: the gateway's side on the data loop. It has the connections, and pairs them to links.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "src/env/network.h"
+#include "src/services/mount/gateway/intake.h"
+#include "src/services/mount/gateway/reads.h"
+#include "src/services/mount/gateway/sides.h"
+
+namespace cairn::mount {
+
+class MountPort final : public PortSide {
+ public:
+  // `network` and `desk` outlive it.
+  MountPort(const objects::Writer& writer, env::Network& network, const GatewayOptions& options,
+            Bridge<DeskSide>& desk);
+  ~MountPort();
+
+  Result<env::Address> Listen(const env::Address& address);
+  // Takes no more connections, and sends all mounts to other members.
+  void Shut();
+  // Reads the sources, and stores their bytes as new segments.
+  void Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::Done done);
+
+  void Admit(LinkId link, wire::Welcome welcome, Tenant tenant) override;
+  void Send(LinkId link, wire::Frame frame) override;
+  void SetStashing(LinkId link, Stashing stashing) override;
+  void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) override;
+  void End(LinkId link, wire::Farewell farewell) override;
+
+ private:
+  class Connection;
+  // It has the id of its control connection.
+  struct Link {
+    std::unique_ptr<Connection> control;
+    std::unique_ptr<Connection> data;  // null before the Join
+    std::string ticket;                // these two from the Welcome on
+    std::unique_ptr<Intake> intake;
+    std::unique_ptr<Reads> reads;  // with `data`
+  };
+  struct Copying {
+    SegmentWrite::Done done;
+    std::unique_ptr<SourceRead> read;
+    std::unique_ptr<SegmentWrite> write;
+  };
+
+  void Accept(std::unique_ptr<env::Stream> stream);
+  void OnGreeting(LinkId id, wire::Frame frame);
+  void Join(std::unique_ptr<Connection> connection, const std::string& ticket);
+  // These two return false if the frame does not belong there.
+  bool OnControl(LinkId id, Link& link, wire::Frame frame);
+  static bool OnData(Link& link, wire::Frame frame, SharedBytes data);
+  void Drop(LinkId id);
+  Link* Find(LinkId id);
+  void Tick();
+
+  PortCommons commons_;
+  env::Network& network_;
+  std::vector<std::unique_ptr<env::Listener>> listeners_;
+  std::map<LinkId, std::unique_ptr<Connection>> greeting_;  // their first frame has not come
+  std::map<LinkId, Link> links_;
+  std::map<uint64_t, Copying> copies_;
+  uint64_t last_id_ = 0;
+  bool ticking_ = false;
+  node::Timer tick_;
+};
+
+// The ticket of a link, with a secret that nobody can guess.
+std::string MakeTicket(LinkId link, env::Executor& executor);
+
+}  // namespace cairn::mount

@@ -1,0 +1,69 @@
+#include "src/services/mount/gateway/reads.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::mount {
+namespace {
+
+// Being read, or waiting for the socket.
+constexpr size_t kReadWindowBytes = 8 << 20;
+// A try waits for 10 s if no copy answers, and a mount leaves its gateway after 30 s.
+constexpr int kReadTries = 4;
+constexpr env::Duration kLastReadTry = env::seconds(12);
+
+}  // namespace
+
+bool Reads::Add(const wire::Read& read) {
+  if (waiting_.size() >= wire::kMaxOpenReads) return false;
+  waiting_.push_back(read);
+  BeginMore();
+  return true;
+}
+
+void Reads::BeginMore() {
+  for (; !waiting_.empty() && open_bytes_ + channel_.unsent_bytes() < kReadWindowBytes &&
+         open_.size() < wire::kMaxOpenReads;
+       waiting_.pop_front()) {
+    open_[++last_number_] = {waiting_.front(), port_.writer.env.executor.Now()};
+    open_bytes_ += waiting_.front().length;
+    Locate(last_number_);
+  }
+}
+
+void Reads::Locate(uint64_t number) {
+  const Open& open = open_.at(number);
+  wire::Read read = open.read;
+  read.call = number;
+  port_.desk.Call(&DeskSide::Locate, link_, read, open.failures > 0);
+}
+
+void Reads::Fetch(uint64_t call, Result<std::vector<Source>> sources) {
+  if (!sources.ok()) return OnRead(call, sources.status());
+  open_.at(call).transfer = std::make_unique<SourceRead>(
+      port_.writer, *std::move(sources),
+      [this, call](const Result<std::vector<SharedBytes>>& pieces) { OnRead(call, pieces); });
+}
+
+// After a failure it asks again where the bytes are, because the cleaner may have moved them.
+void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& pieces) {
+  Open& open = open_.at(number);
+  if (pieces.ok()) {
+    channel_.Send(wire::Data{open.read.call}, *pieces);
+  } else if (++open.failures < kReadTries &&
+             port_.writer.env.executor.Now() - open.began < kLastReadTry) {
+    return Locate(number);
+  } else {
+    log::Warn("bytes of a file cannot be read; see `cairn fs fsck`",
+              {{"inode", open.read.ino.value}, {"error", pieces.status()}});
+    channel_.Send(wire::Data{open.read.call, true});
+  }
+  open_bytes_ -= open.read.length;
+  open_.erase(number);
+  // The channel reports that it has drained only if the socket was full.
+  if (!waiting_.empty()) channel_.Flush();
+  BeginMore();
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,47 @@
+// Reads: answers the reads of one link, on the data loop. The desk says where their bytes are.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "src/services/mount/gateway/intake.h"
+#include "src/services/mount/wire/channel.h"
+
+namespace cairn::mount {
+
+class Reads {
+ public:
+  // `channel` outlives it.
+  Reads(PortCommons& port, LinkId link, wire::Channel& channel)
+      : port_(port), link_(link), channel_(channel) {}
+
+  // False: it is one too many.
+  bool Add(const wire::Read& read);
+  void Fetch(uint64_t call, Result<std::vector<Source>> sources);
+  // Call this when the channel has drained.
+  void BeginMore();
+
+ private:
+  struct Open {
+    wire::Read read{};
+    env::Time began{};
+    int failures = 0;
+    std::unique_ptr<SourceRead> transfer{};
+  };
+
+  void Locate(uint64_t number);
+  void OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& pieces);
+
+  PortCommons& port_;
+  const LinkId link_;
+  wire::Channel& channel_;
+  std::deque<wire::Read> waiting_;
+  std::map<uint64_t, Open> open_;  // by a number of our own, because a mount's may repeat
+  uint64_t last_number_ = 0;
+  size_t open_bytes_ = 0;
+};
+
+}  // namespace cairn::mount

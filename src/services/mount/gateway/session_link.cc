@@ -1,0 +1,294 @@
+#include "src/services/mount/gateway/session_link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/replication/replica/replica.h"
+#include "src/store/lease/query.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr size_t kMaxStepsInFlight = 4;
+// A step takes ops up to this weight, which is some milliseconds of work. A lock weighs as much as an
+// item.
+constexpr size_t kStepWeight = 96 << 10;
+// A mount's own limits keep it well below this: its journal, and a release of all its locks.
+constexpr size_t kMaxQueuedWeight = 8 * wire::kMaxUnconfirmedBytes;
+constexpr env::Duration kRepeatStepsAfter = env::milliseconds(20);
+
+using Cause = wire::Farewell::Cause;
+
+}  // namespace
+
+SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
+    : parts_(parts),
+      id_(id),
+      session_(session),
+      link_(parts.machine.sessions().at(session).link),
+      confirmed_(parts.machine.sessions().at(session).applied),
+      propose_(parts.executor, [this] { ProposeSteps(); }),
+      repeat_(parts.executor) {
+  if (Status s = RepeatRevocations(); !s.ok()) Fail(s);
+}
+
+Status SessionLink::RepeatRevocations() {
+  if (parts_.machine.head().counts.queues == 0 || MUTATION("mount-revocation-not-resent")) {
+    return OkStatus();
+  }
+  std::vector<LockId> queues;
+  const auto read =
+      ReadPage(parts_.store, KeyOf(Table::kQueues), EndOf(Table::kQueues), SIZE_MAX - 1,
+               [&](const mvcc::KeyValue& kv) { queues.push_back(LockIn(kv.key)); });
+  for (const LockId id : queues) {
+    Node node;
+    const Result<bool> found = ReadRecord(parts_.store, KeyOf(Table::kNodes, id.ino.value), &node);
+    if (!found.ok()) return found.status();
+    const LockState& lock = node.lock(id.part);
+    if (lock.waiters.empty()) return DamagedRecord();
+    for (const Holder& holder : lock.holders) {
+      if (holder.session != session_ || !StandsInWay(holder, lock.waiters.front())) continue;
+      Revoke(id, holder.grant, ModeBeside(lock.waiters.front()));
+    }
+  }
+  return read.status();
+}
+
+void SessionLink::Send(wire::Frame frame) {
+  if (!ended_) parts_.port.Call(&PortSide::Send, id_, std::move(frame));
+}
+
+void SessionLink::End(Cause cause, std::string message) {
+  if (std::exchange(ended_, true)) return;
+  parts_.port.Call(&PortSide::End, id_, wire::Farewell{cause, std::move(message)});
+}
+
+void SessionLink::Serve(const wire::Frame& request, bool stuck) {
+  // The mount must not release a lock before its items are applied, so this delay is not its fault.
+  if (stuck) {
+    for (auto& [id, revocation] : revocations_) revocation.since = parts_.executor.Now();
+  }
+  const auto serve = [this]<class T>(const T& frame) {
+    if constexpr (std::is_same_v<T, wire::KeepAlive> || std::is_same_v<T, wire::Want> ||
+                  std::is_same_v<T, wire::Release> || std::is_same_v<T, wire::List> ||
+                  std::is_same_v<T, wire::Probe> || std::is_same_v<T, wire::Goodbye> ||
+                  std::is_same_v<T, wire::Confirmed>) {
+      Do(frame);
+    }
+  };
+  if (!ended_) std::visit(serve, request);
+}
+
+void SessionLink::Do(const wire::KeepAlive& keep_alive) {
+  const lease::Query query{command::QueryKind::kKeepAlive, static_cast<int64_t>(session_.value)};
+  parts_.replica.AskLeader(lease::Encode(query), Deadline(),
+                           lifetime_.Guard([this, keep_alive](const Result<std::string>& answer) {
+                             if (!answer.ok()) return Fail(answer.status());
+                             if (lease::DecodeKeepAliveAnswer(*answer).value_or(0) > 0) {
+                               return Send(wire::Alive{keep_alive.call, parts_.space});
+                             }
+                             Queue(op::Renew(), [this, keep_alive] { Do(keep_alive); });
+                           }));
+}
+
+void SessionLink::Do(const wire::Want& want) {
+  for (const wire::Want::Lock& lock : want.locks) Queue(op::Want{lock.id, lock.mode});
+}
+
+void SessionLink::Do(const wire::Release& release) {
+  for (const wire::Release::Lock& lock : release.locks) {
+    const auto asked = revocations_.find(lock.id);
+    if (asked != revocations_.end() && asked->second.grant == lock.grant &&
+        lock.keep <= asked->second.keep) {
+      revocations_.erase(asked);
+    }
+    Queue(op::Release{lock.id, lock.grant, lock.keep});
+  }
+  const wire::Released released{release.call};
+  if (release.locks.empty()) return Send(released);
+  control_.back().applied = [this, released] { Send(released); };
+}
+
+void SessionLink::Do(const wire::List& list) {
+  wire::Listed listed{list.call};
+  bool whole = true;
+  const std::string end = EntryKey(list.directory, std::string(kMaxNameBytes + 1, '\xff'));
+  const auto rest = ReadPage(parts_.store, EntryKey(list.directory, list.from), end, list.limit,
+                             [&](const mvcc::KeyValue& kv) {
+                               auto& entry = listed.entries.emplace_back(NameIn(kv.key), Entry());
+                               whole = DecodeRecord(kv.value, &entry.second) && whole;
+                             });
+  if (!rest.ok() || !whole) return Fail(rest.ok() ? DamagedRecord() : rest.status());
+  listed.more = rest->has_value();
+  Send(std::move(listed));
+}
+
+void SessionLink::Do(const wire::Probe& probe) {
+  const auto answer = [this, probe] {
+    // A session that this copy does not know yet has not ended.
+    const bool ended = probe.session.value <= parts_.machine.head().last_session &&
+                       !parts_.machine.sessions().contains(probe.session);
+    Send(wire::Probed{probe.call, ended});
+  };
+  const auto other = parts_.machine.sessions().find(probe.session);
+  if (other == parts_.machine.sessions().end() || !other->second.lapsed) return answer();
+  Queue(op::Probe{probe.session}, answer);
+}
+
+void SessionLink::Do(const wire::Goodbye&) { Queue(batches_, {op::Goodbye()}); }
+
+// No mount can send this, but a planted bug of the intake does.
+void SessionLink::Do(const wire::Confirmed& confirmed) {
+  confirmed_ = std::max(confirmed_, confirmed.number);
+  Send(confirmed);
+}
+
+void SessionLink::Submit(op::Batch batch, size_t weight) {
+  parts_.stats.items += batch.items.size();
+  parts_.stats.stashed_bytes += batch.stash.size();
+  for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);
+  Queue(batches_, {std::move(batch), weight});
+}
+
+void SessionLink::Locate(const wire::Read& read, bool fresh) {
+  if (ended_) return;
+  if (fresh) {
+    return parts_.replica.ReadIndex(Deadline(), lifetime_.Guard([this, read](const Status& status) {
+      status.ok() ? Locate(read, false) : Fail(status);
+    }));
+  }
+  parts_.stats.read_bytes += read.length;
+  parts_.port.Call(&PortSide::Fetch, id_, read.call,
+                   FindSources(parts_.store, read.ino, read.offset, read.length));
+}
+
+void SessionLink::Queue(Op op, env::Task applied) {
+  Queue(control_, {std::move(op), wire::kItemOverheadBytes, std::move(applied)});
+}
+
+void SessionLink::Queue(std::deque<Queued>& queue, Queued queued) {
+  queued_weight_ += queued.weight;
+  queue.push_back(std::move(queued));
+  if (queued_weight_ > kMaxQueuedWeight) End(Cause::kElsewhere, "the mount has asked for too much");
+  propose_.Request();
+}
+
+void SessionLink::ProposeSteps() {
+  while (!ended_ && sent_.size() < kMaxStepsInFlight && !(control_.empty() && batches_.empty())) {
+    cmd::Step step{session_, link_, ++last_step_};
+    SentStep sent{step.number, parts_.executor.Now()};
+    // Each queue gets a share, so neither starves.
+    for (std::deque<Queued>* queue : {&control_, &batches_}) {
+      for (size_t weight = 0; !queue->empty() && weight < kStepWeight; queue->pop_front()) {
+        Queued& next = queue->front();
+        weight += next.weight;
+        queued_weight_ -= next.weight;
+        step.ops.push_back(std::move(next.op));
+        if (next.applied) sent.applied.push_back(std::move(next.applied));
+      }
+    }
+    sent.command = EncodeCommand(std::move(step));
+    Propose(sent_.emplace_back(std::move(sent)));
+  }
+}
+
+// Success shows as an event, in order with those of other sessions' entries.
+void SessionLink::Propose(const SentStep& step) {
+  parts_.replica.Propose(
+      step.command, Deadline(), lifetime_.Guard([this](const Result<std::string>& reply) {
+        if (reply.ok() || ended_) return;
+        const Status why = reply.status();
+        const bool passes = why.code() == StatusCode::kOutOfRange || why.outcome_unknown() ||
+                            why.reason() == Reason::kTooManyRequests ||
+                            why.reason() == Reason::kLeaderChanged;
+        if (!passes) return Fail(why);
+        if (std::exchange(repeating_, true)) return;
+        repeat_.After(kRepeatStepsAfter, [this] {
+          repeating_ = false;
+          for (const SentStep& unapplied : sent_) {
+            if (!ended_) Propose(unapplied);
+          }
+        });
+      }));
+}
+
+void SessionLink::OnEvent(const Event& event) {
+  if (ended_) return;
+  switch (event.kind) {
+    case Event::Kind::kStep:
+      return OnStep();
+    case Event::Kind::kGranted:
+      return Grant(event);
+    case Event::Kind::kGone:
+      return Send(wire::Granted{.id = event.lock, .gone = true});
+    case Event::Kind::kRevoke:
+      return Revoke(event.lock, event.grant, event.mode);
+    case Event::Kind::kSuperseded:
+      return End(Cause::kElsewhere, "the session has a newer link");
+    case Event::Kind::kTooLate:
+      return End(Cause::kElsewhere, "written bytes have waited too long, and must be sent again");
+    case Event::Kind::kEnded:
+      return End(Cause::kSessionEnded, "the session has ended, or was evicted");
+  }
+}
+
+void SessionLink::OnStep() {
+  const auto session = parts_.machine.sessions().find(session_);
+  if (session == parts_.machine.sessions().end()) return;
+  if (session->second.applied > confirmed_) {
+    confirmed_ = session->second.applied;
+    Send(wire::Confirmed{confirmed_});
+  }
+  for (; !sent_.empty() && sent_.front().number <= session->second.step; sent_.pop_front()) {
+    ++parts_.stats.steps;
+    parts_.stats.step_time += parts_.executor.Now() - sent_.front().since;
+    for (env::Task& applied : sent_.front().applied) applied();
+  }
+  if (!control_.empty() || !batches_.empty()) propose_.Request();
+}
+
+void SessionLink::Grant(const Event& event) {
+  const uint64_t ino = event.lock.ino.value;
+  Node node;
+  Result<bool> found = ReadRecord(parts_.store, KeyOf(Table::kNodes, ino), &node);
+  if (!found.ok()) return Fail(found.status());
+  wire::Granted granted{
+      .id = event.lock, .mode = event.mode, .grant = event.grant, .gone = !*found};
+  if (event.lock.part == LockPart::kFileLocks) {
+    found = ReadRecord(parts_.store, KeyOf(Table::kFileLocks, ino), &granted.file_locks);
+    std::erase_if(granted.file_locks, [this](const FileLock& lock) {
+      return !parts_.machine.sessions().contains(lock.session);
+    });
+  } else {
+    if (node.inode.xattr_bytes > 0) {
+      found = ReadRecord(parts_.store, KeyOf(Table::kXattrs, ino), &granted.xattrs);
+    }
+    granted.inode = std::move(node.inode);
+  }
+  if (!found.ok()) return Fail(found.status());
+  ++parts_.stats.grants;
+  revocations_.erase(event.lock);
+  Send(std::move(granted));
+}
+
+void SessionLink::Revoke(LockId id, uint64_t grant, LockMode keep) {
+  const auto [at, added] = revocations_.try_emplace(id);
+  if (!added && at->second.grant == grant && at->second.keep <= keep) return;
+  at->second = {grant, keep, parts_.executor.Now()};
+  ++parts_.stats.revocations;
+  Send(wire::Revoke{id, grant, keep});
+}
+
+void SessionLink::Tick() {
+  const auto is_ignored = [this](const auto& each) {
+    return parts_.executor.Now() - each.second.since >= parts_.options.revoke_limit;
+  };
+  if (ended_ || !batches_.empty() || std::ranges::none_of(revocations_, is_ignored)) return;
+  log::Warn("a mount does not give a lock back, and is evicted", {{"session", session_.value}});
+  parts_.replica.Propose(EncodeCommand(cmd::Evict{session_}), Deadline(),
+                         [](const Result<std::string>&) {});
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,110 @@
+// SessionLink: one link of a session, on the main loop. It proposes the mount's requests as numbered
+// steps, repeats them until they are applied, and tells the mount what the entries have done.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/library/node/timer.h"
+#include "src/services/mount/gateway/options.h"
+#include "src/services/mount/gateway/sides.h"
+#include "src/services/mount/machine/machine.h"
+
+namespace cairn::replica {
+class Replica;
+}
+
+namespace cairn::mount {
+
+class SessionLink {
+ public:
+  // All outlive the link.
+  struct Parts {
+    env::Executor& executor;
+    replica::Replica& replica;
+    mvcc::Store& store;
+    const Machine& machine;
+    const GatewayOptions& options;
+    GatewayStats& stats;
+    Bridge<PortSide>& port;
+    const wire::Space& space;
+  };
+
+  // Make it right after the entry of its Attach, when the Welcome has left.
+  SessionLink(const Parts& parts, LinkId id, SessionId session);
+
+  SessionId session() const { return session_; }
+  // It has sent its Farewell, and waits for the port's Close.
+  bool ended() const { return ended_; }
+
+  void Serve(const wire::Frame& request, bool stuck);
+  void Submit(op::Batch batch, size_t weight);
+  void Locate(const wire::Read& read, bool fresh);
+  void OnEvent(const Event& event);
+  void Send(wire::Frame frame);
+  void End(wire::Farewell::Cause cause, std::string message);
+  // Call it about once a second.
+  void Tick();
+
+ private:
+  struct Queued {
+    Op op;
+    size_t weight = 0;
+    env::Task applied = nullptr;
+  };
+  struct SentStep {
+    uint64_t number = 0;
+    env::Time since{};
+    std::string command{};
+    std::vector<env::Task> applied{};
+  };
+  struct Revocation {
+    uint64_t grant = 0;
+    LockMode keep = LockMode::kPin;
+    env::Time since{};
+  };
+
+  void Do(const wire::KeepAlive& keep_alive);
+  void Do(const wire::Want& want);
+  void Do(const wire::Release& release);
+  void Do(const wire::List& list);
+  void Do(const wire::Probe& probe);
+  void Do(const wire::Goodbye& goodbye);
+  void Do(const wire::Confirmed& confirmed);
+
+  void Queue(Op op, env::Task applied = nullptr);
+  void Queue(std::deque<Queued>& queue, Queued queued);
+  void ProposeSteps();
+  void Propose(const SentStep& step);
+  void OnStep();
+  void Grant(const Event& event);
+  void Revoke(LockId id, uint64_t grant, LockMode keep);
+  Status RepeatRevocations();
+  void Fail(const Status& why) { End(wire::Farewell::Cause::kElsewhere, why.message()); }
+  env::Time Deadline() const { return parts_.executor.Now() + parts_.options.request_timeout; }
+
+  const Parts parts_;
+  const LinkId id_;
+  const SessionId session_;
+  const uint64_t link_;  // as the session's record counts them
+  uint64_t confirmed_;
+  uint64_t last_step_ = 0;
+  // Locks do not wait behind a long journal.
+  std::deque<Queued> control_, batches_;
+  size_t queued_weight_ = 0;
+  std::deque<SentStep> sent_;
+  std::map<LockId, Revocation> revocations_;  // that the mount has not answered
+  bool repeating_ = false;
+  bool ended_ = false;
+  env::TurnTask propose_;
+  node::Timer repeat_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,4 @@
+# The state machine of a file system: what its commands do, as a function of the log alone.
+cairn_library(mount_machine
+  SOURCES books.cc chunk.cc commands.cc contents.cc locks.cc machine.cc nodes.cc sources.cc step_work.cc stored.cc
+  DEPS cairn_mount_tree cairn_apply cairn_lease cairn_mvcc)

@@ -1,0 +1,140 @@
+// The commands in a file system's log (docs/reference/formats/mount.md). Each may arrive late or
+// twice.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "src/objects/extent.h"
+#include "src/services/mount/machine/chunk.h"
+#include "src/services/mount/tree/item.h"
+#include "src/store/command/command.h"
+
+namespace cairn::mount {
+
+// No store can have this name, so the kind reserves none.
+inline constexpr std::string_view kStoreKind = "file_system";
+inline constexpr command::Kind kMountCommand{128};
+
+// A segment that the file system has claimed in the store `files`.
+struct NewSegment {
+  uint64_t number = 0;
+  objects::Slice slice{};
+};
+
+// The parts of a Step.
+namespace op {
+
+// Items of the journal. The bytes of their writes follow each other in the segments, or in `stash`.
+// It is skipped unless `first` is the session's next number.
+struct Batch {
+  uint64_t first = 0;
+  std::vector<Item> items{};
+  std::vector<NewSegment> segments{};
+  std::string stash{};
+};
+struct Want {
+  LockId id{};
+  LockMode mode = LockMode::kShared;
+};
+struct Release {
+  LockId id{};
+  uint64_t grant = 0;
+  LockMode keep = LockMode::kNone;
+};
+// Ends that other session if it has lapsed.
+struct Probe {
+  SessionId session{};
+};
+// Gives the session a lease again if it has lapsed.
+struct Renew {};
+struct Goodbye {};
+
+}  // namespace op
+
+using Op = std::variant<op::Batch, op::Want, op::Release, op::Probe, op::Renew, op::Goodbye>;
+
+namespace cmd {
+
+// Makes the root if there is none, ends all sessions, and serves in this cluster from now on. It does
+// nothing if the file system serves there already.
+struct Open {
+  uint64_t cluster = 0;
+  uint64_t life = 0;
+  Timestamp time = 0;
+};
+// For `cairn recover`: it must open again.
+struct Suspend {};
+struct Announce {
+  uint64_t member = 0;
+  std::string urls{};  // with commas; empty: it has no gateway
+};
+// Begins a link. The reply is the session's number, as a varint. Unavailable: the file system is not
+// open. NotFound: it has another life. Aborted: the session has ended or is evicted.
+// PermissionDenied: it is another user's.
+struct Attach {
+  uint64_t cluster = 0;
+  uint64_t life = 0;    // 0: any
+  SessionId session{};  // 0: a new one
+  std::string user{};
+  std::string host{};
+  uint32_t lease_seconds = 0;
+  bool read_only = false;
+};
+// A link numbers its steps from 1, and each is applied once. OutOfRange: an earlier one is missing.
+// Aborted: the link is not the session's last, or the session is over.
+struct Step {
+  SessionId session{};
+  uint64_t link = 0;
+  uint64_t number = 0;
+  std::vector<Op> ops{};
+};
+// NotFound: there is no such session.
+struct Evict {
+  SessionId session{};
+};
+
+// ---- The cleaner's
+
+// Raises these two numbers of the Head.
+struct Sweep {
+  uint64_t floor = 0;
+  uint64_t swept = 0;
+};
+// These dead segments have been given back.
+struct Forget {
+  std::vector<uint64_t> segments{};
+};
+// Deletes those of the orphans that have no holder, and some chunks of deleted inodes.
+struct Reap {
+  std::vector<Ino> orphans{};
+  std::vector<Ino> remains{};
+};
+// The segments have copies of these pieces, in order. Only parts that still name the old place
+// change. Aborted: the segments come too late.
+struct Relocate {
+  struct Moves {
+    Ino ino{};
+    uint64_t chunk = 0;
+    Chunk pieces{};
+  };
+  std::vector<Moves> moves{};
+  std::vector<NewSegment> segments{};
+};
+
+}  // namespace cmd
+
+// A command's number in the log is its place here, and so is an Op's. New ones go to the end.
+using Command = std::variant<cmd::Open, cmd::Suspend, cmd::Announce, cmd::Attach, cmd::Step,
+                             cmd::Evict, cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate>;
+
+// For Replica::Propose.
+std::string EncodeCommand(const Command& command);
+// Nothing: the body is malformed, or its parts do not fit together.
+std::optional<Command> DecodeCommand(std::string_view body);
+
+}  // namespace cairn::mount

@@ -1,0 +1,233 @@
+#include "src/services/mount/machine/contents.h"
+
+#include <algorithm>
+#include <string>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+namespace {
+
+// So many are looked up one by one, which is cheaper than a scan.
+constexpr uint64_t kFewChunks = 8;
+// Up to this size a stash grows with its file, so that a log of short lines has few pieces.
+constexpr size_t kGrowingStashBytes = 4096;
+constexpr size_t kMaxUnsavedSegments = 1024;
+
+}  // namespace
+
+// Each segment counts one byte more until EndPayload, so it does not pass for dead before its turn.
+bool Contents::BeginPayload(std::span<const NewSegment> segments, std::string_view stash) {
+  if (!segments.empty() && segments.front().number <= books_.head().floor &&
+      !MUTATION("mount-floor-ignored")) {
+    return false;
+  }
+  payload_ = segments;
+  payload_at_ = 0;
+  payload_offset_ = 0;
+  stash_ = stash;
+  for (const NewSegment& segment : segments) {
+    const auto [at, added] = segments_.try_emplace(segment.number);
+    if (added && !books_.Get(KeyOf(Table::kSegments, segment.number), &at->second)) {
+      at->second.slice = segment.slice;
+      books_.counts().segment_bytes += segment.slice.length;
+    }
+    ++at->second.live;
+  }
+  return true;
+}
+
+void Contents::EndPayload() {
+  for (const NewSegment& segment : std::exchange(payload_, {}))
+    --ChangeSegment(segment.number).live;
+}
+
+Piece Contents::TakeFromSegments(uint32_t start, uint32_t max) {
+  const NewSegment& segment = payload_[payload_at_];
+  const Piece piece{start, std::min(max, segment.slice.length - payload_offset_), false,
+                    segment.number, payload_offset_};
+  payload_offset_ += piece.length;
+  if (payload_offset_ == segment.slice.length) {
+    ++payload_at_;
+    payload_offset_ = 0;
+  }
+  return piece;
+}
+
+Piece Contents::TakeIntoStash(const Draft& draft, uint32_t start, uint32_t length) {
+  const std::string_view bytes = stash_.substr(0, length);
+  stash_.remove_prefix(length);
+  const auto key_of = [&](uint64_t number) {
+    return KeyOf(Table::kStashes, draft.ino.value, draft.index, number);
+  };
+  if (start > 0 && length < kGrowingStashBytes) {
+    const Chunk before = PiecesWithin(draft.pieces, start - 1, start);
+    std::string stash;
+    if (!before.empty() && before[0].stashed && before[0].offset + length < kGrowingStashBytes &&
+        books_.Get(key_of(before[0].source), &stash) && stash.size() == before[0].offset + 1) {
+      books_.Put(key_of(before[0].source), stash.append(bytes));
+      return {start, length, true, before[0].source, before[0].offset + 1};
+    }
+  }
+  const uint64_t number = ++books_.head().last_number;
+  books_.Put(key_of(number), bytes, /*fresh=*/true);
+  return {start, length, true, number, 0};
+}
+
+void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {
+  while (length > 0) {
+    const auto start = static_cast<uint32_t>(offset % kChunkBytes);
+    const uint32_t end = std::min(start + length, kChunkBytes);
+    Edit(ino, offset / kChunkBytes, [&](Draft& draft) {
+      Cut(draft, start, end);
+      for (uint32_t at = start; at < end;) {
+        const Piece piece =
+            payload_.empty() ? TakeIntoStash(draft, at, end - at) : TakeFromSegments(at, end - at);
+        Place(draft, piece);
+        at = piece.end();
+      }
+    });
+    offset += end - start;
+    length -= end - start;
+  }
+}
+
+void Contents::Move(const cmd::Relocate::Moves& moves) {
+  Edit(moves.ino, moves.chunk, [&](Draft& draft) {
+    for (const Piece& old : moves.pieces) {
+      for (uint32_t at = old.start; at < old.end();) {
+        const Piece copy = TakeFromSegments(at, old.end() - at);
+        for (const Piece& now : PiecesWithin(draft.pieces, copy.start, copy.end())) {
+          if (!now.IsAlignedWith(old) && !MUTATION("mount-blind-relocate")) continue;
+          Cut(draft, now.start, now.end());
+          Place(draft, copy.Within(now.start, now.end()));
+        }
+        at = copy.end();
+      }
+    }
+  });
+}
+
+Erasure Contents::Erase(Ino ino, uint64_t offset, uint64_t length) {
+  const uint64_t first = offset / kChunkBytes, last = (offset + length - 1) / kChunkBytes;
+  const auto erase = [&](uint64_t index) {
+    const uint64_t base = index * kChunkBytes;
+    const auto from = static_cast<uint32_t>(std::max(offset, base) - base);
+    const auto to = static_cast<uint32_t>(std::min<uint64_t>(offset + length - base, kChunkBytes));
+    Edit(ino, index, [&](Draft& draft) { Cut(draft, from, to); });
+  };
+  if (last - first < kFewChunks) {
+    for (uint64_t index = first; index <= last; ++index) erase(index);
+    return {};
+  }
+  erase(first);
+  erase(last);
+  for (const auto& [owner, index] : made_) {
+    if (owner == ino && index > first && index < last) erase(index);
+  }
+  return {ino, first + 1, last};
+}
+
+size_t Contents::Continue(Erasure& erasure, size_t max) {
+  std::vector<uint64_t> found;
+  const Result<std::optional<std::string>> rest =
+      ReadPage(books_.store(), KeyOf(Table::kChunks, erasure.ino.value, erasure.next),
+               KeyOf(Table::kChunks, erasure.ino.value, erasure.end), max,
+               [&](const mvcc::KeyValue& kv) { found.push_back(NumberIn(kv.key, 1)); });
+  books_.Note(rest.status());
+  erasure.next = rest.ok() && *rest ? NumberIn(**rest, 1) : erasure.end;
+  for (const uint64_t index : found) {
+    Edit(erasure.ino, index, [&](Draft& draft) { Cut(draft, 0, kChunkBytes); });
+    if (segments_.size() > kMaxUnsavedSegments) SaveSegments();
+  }
+  return found.size();
+}
+
+void Contents::Edit(Ino ino, uint64_t index, absl::FunctionRef<void(Draft&)> edit) {
+  const std::string key = KeyOf(Table::kChunks, ino.value, index);
+  Draft draft{ino, index};
+  const bool existed = books_.Get(key, &draft.pieces);
+  const size_t seams = CountSeams(draft.pieces);
+  edit(draft);
+  if (!draft.changed) return;
+  if (draft.pieces.empty()) {
+    books_.Erase(key);
+  } else {
+    books_.Put(key, draft.pieces, /*fresh=*/!existed);
+    if (!existed) made_.emplace_back(ino, index);
+  }
+  for (const uint64_t number : draft.cut_stashes) {
+    const auto names_it = [&](const Piece& piece) {
+      return piece.stashed && piece.source == number;
+    };
+    if (std::ranges::any_of(draft.pieces, names_it)) continue;
+    books_.Erase(KeyOf(Table::kStashes, ino.value, index, number));
+  }
+  Reindex(draft, seams);
+}
+
+void Contents::Reindex(const Draft& draft, size_t old_seams) {
+  const size_t seams = CountSeams(draft.pieces);
+  const auto mark = [&](Table table, size_t limit, uint64_t& size) {
+    if ((seams > limit) == (old_seams > limit)) return;
+    books_.Mark(KeyOf(table, draft.ino.value, draft.index), seams > limit, size);
+  };
+  mark(Table::kUntidy, kUntidySeams, books_.counts().untidy);
+  mark(Table::kShredded, kShreddedSeams, books_.counts().shredded);
+}
+
+void Contents::Cut(Draft& draft, uint32_t from, uint32_t to) {
+  for (const Piece& piece : CutOut(draft.pieces, from, to)) {
+    draft.changed = true;
+    if (piece.stashed) {
+      books_.counts().stashed_bytes -= piece.length;
+      draft.cut_stashes.push_back(piece.source);
+    } else {
+      books_.counts().live_bytes -= piece.length;
+      ChangeSegment(piece.source).live -= piece.length;
+    }
+  }
+}
+
+void Contents::Place(Draft& draft, const Piece& piece) {
+  Insert(draft.pieces, piece);
+  draft.changed = true;
+  if (piece.stashed) {
+    books_.counts().stashed_bytes += piece.length;
+  } else {
+    books_.counts().live_bytes += piece.length;
+    ChangeSegment(piece.source).live += piece.length;
+  }
+}
+
+Segment& Contents::ChangeSegment(uint64_t number) {
+  const auto [at, added] = segments_.try_emplace(number);
+  if (added && !books_.Get(KeyOf(Table::kSegments, number), &at->second)) {
+    books_.Note(DamagedRecord());
+  }
+  return at->second;
+}
+
+// Only one payload names a segment, so one that is dead stays dead.
+void Contents::SaveSegments() {
+  Counts& counts = books_.counts();
+  for (const auto& [number, segment] : segments_) {
+    const std::string key = KeyOf(Table::kSegments, number);
+    if (segment.live > 0) {
+      books_.Put(key, segment);
+      continue;
+    }
+    counts.segment_bytes -= segment.slice.length;
+    // A command that comes twice has marked it already.
+    if (!books_.Erase(key)) books_.Mark(KeyOf(Table::kDead, number), false, counts.dead);
+    books_.Mark(KeyOf(Table::kDead, number), true, counts.dead);
+  }
+  segments_.clear();
+}
+
+void Contents::Save() {
+  SaveSegments();
+  made_.clear();
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,76 @@
+// Contents: the chunks of files, their stashes, and the counts of the segments that they name.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "src/services/mount/machine/books.h"
+#include "src/services/mount/machine/commands.h"
+
+namespace cairn::mount {
+
+// The chunks [next, end) of a file are still to be deleted.
+struct Erasure {
+  Ino ino{};
+  uint64_t next = 0;
+  uint64_t end = 0;
+
+  bool done() const { return next >= end; }
+};
+
+class Contents {
+ public:
+  explicit Contents(Books& books) : books_(books) {}
+
+  // Write and Move take their bytes from these, in order, until EndPayload. False: a segment is not
+  // above the floor, so it may have been given back. Nothing has begun then.
+  bool BeginPayload(std::span<const NewSegment> segments, std::string_view stash);
+  void EndPayload();
+  void Write(Ino ino, uint64_t offset, uint32_t length);
+  void Move(const cmd::Relocate::Moves& moves);
+
+  // Makes a hole. If that covers more than a few chunks, those are left for Continue.
+  Erasure Erase(Ino ino, uint64_t offset, uint64_t length);
+  // Deletes up to `max` chunks, and returns how many.
+  size_t Continue(Erasure& erasure, size_t max);
+
+  // At the end of an entry, before Books::End.
+  void Save();
+
+ private:
+  // The chunk that is being changed.
+  struct Draft {
+    Ino ino{};
+    uint64_t index = 0;
+    Chunk pieces{};
+    std::vector<uint64_t> cut_stashes{};
+    bool changed = false;
+  };
+
+  void Edit(Ino ino, uint64_t index, absl::FunctionRef<void(Draft&)> edit);
+  void Reindex(const Draft& draft, size_t old_seams);
+  void Cut(Draft& draft, uint32_t from, uint32_t to);
+  void Place(Draft& draft, const Piece& piece);
+  // The next bytes of the payload, for the place `start`.
+  Piece TakeFromSegments(uint32_t start, uint32_t max);
+  Piece TakeIntoStash(const Draft& draft, uint32_t start, uint32_t length);
+  Segment& ChangeSegment(uint64_t number);
+  void SaveSegments();
+
+  Books& books_;
+  std::span<const NewSegment> payload_;
+  size_t payload_at_ = 0;
+  uint32_t payload_offset_ = 0;
+  std::string_view stash_;
+  std::map<uint64_t, Segment> segments_;        // changed, and not written yet
+  std::vector<std::pair<Ino, uint64_t>> made_;  // chunks of this entry, which no scan shows
+};
+
+}  // namespace cairn::mount

@@ -1,0 +1,66 @@
+// The keys of a file system's store (docs/reference/formats/mount.md). Each is the letter of a
+// table, and then numbers of 8 bytes that sort as numbers do.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "src/services/mount/tree/records.h"
+
+namespace cairn::mount {
+
+enum class Table : char {
+  kXattrs = 'a',     // inode
+  kStashes = 'b',    // inode, chunk, number
+  kChunks = 'c',     // inode, chunk
+  kEntries = 'd',    // directory, and then the name
+  kFileLocks = 'f',  // inode
+  kGateways = 'g',   // member
+  kHead = 'h',
+  kNodes = 'i',     // inode
+  kOrphans = 'o',   // inode: it has no name, but a holder
+  kRemains = 'r',   // inode: it is deleted, but not all of its chunks are
+  kSessions = 's',  // session
+  kUntidy = 'u',    // inode, chunk: it has more than kUntidySeams
+  kShredded = 'v',  // inode, chunk: it has more than kShreddedSeams
+  kQueues = 'w',    // inode, part: somebody waits for the lock
+  kSegments = 'x',  // segment
+  kDead = 'z',      // segment: no chunk names it any more
+};
+
+template <class... Numbers>
+std::string KeyOf(Table table, Numbers... numbers) {
+  std::string key(1, static_cast<char>(table));
+  [[maybe_unused]] const auto add = [&key](uint64_t number) {
+    for (int shift = 56; shift >= 0; shift -= 8) key.push_back(static_cast<char>(number >> shift));
+  };
+  (add(numbers), ...);
+  return key;
+}
+
+// The first key behind the table.
+inline std::string EndOf(Table table) { return {static_cast<char>(static_cast<char>(table) + 1)}; }
+
+inline std::string EntryKey(Ino directory, std::string_view name) {
+  return KeyOf(Table::kEntries, directory.value).append(name);
+}
+inline std::string_view NameIn(std::string_view entry_key) { return entry_key.substr(9); }
+
+// Counts from 0. The key must have that many numbers.
+inline uint64_t NumberIn(std::string_view key, size_t place) {
+  uint64_t number = 0;
+  for (const char byte : key.substr(1 + 8 * place, 8)) {
+    number = number << 8 | static_cast<uint8_t>(byte);
+  }
+  return number;
+}
+
+inline std::string QueueKey(LockId id) {
+  return KeyOf(Table::kQueues, id.ino.value, static_cast<uint64_t>(id.part));
+}
+inline LockId LockIn(std::string_view queue_key) {
+  return {Ino(NumberIn(queue_key, 0)), static_cast<LockPart>(NumberIn(queue_key, 1))};
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,200 @@
+#include "src/services/mount/machine/machine.h"
+
+#include <algorithm>
+#include <optional>
+#include <type_traits>
+#include <utility>
+
+#include "src/base/mutation.h"
+#include "src/store/lease/entries.h"
+#include "src/store/lease/lessor.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr size_t kChunksPerReap = 256;
+
+Status Refusal(StatusCode code, const char* why) { return {code, Reason::kOther, why}; }
+
+Status NotOpen() { return Refusal(StatusCode::kUnavailable, "the file system is not open yet"); }
+
+}  // namespace
+
+class Machine::LongStep final : public apply::LongWork {
+ public:
+  LongStep(MachineTables& tables, cmd::Step step)
+      : tables_(tables), work_(tables, std::move(step)) {}
+
+  replica::StateMachine::Reply Go(apply::Context& context) override {
+    if (!work_.Go()) return std::nullopt;
+    context.store_failure = tables_.End();
+    return std::string();
+  }
+
+ private:
+  MachineTables& tables_;
+  StepWork work_;
+};
+
+Result<std::unique_ptr<apply::KindApplier>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
+                                                          alarm::Alarms& alarms) {
+  std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
+  if (Status s = machine->tables_.books.Load(); !s.ok()) return s;
+  store.ExpectReadsBeforeWrites();
+  return std::unique_ptr<apply::KindApplier>(std::move(machine));
+}
+
+Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
+                                   std::string_view body) {
+  const bool expires = kind == command::Kind::kLeaseExpire;
+  if (kind != kMountCommand && !expires) return common_.Apply(context, kind, body);
+  std::optional<Command> command = expires ? std::nullopt : DecodeCommand(body);
+  if (!expires && !command) return command::Malformed();
+  // A recovery is likely under this alarm.
+  if (alarms_.IsRaised(alarm::Type::kCorrupt) &&
+      !(command && std::holds_alternative<cmd::Suspend>(*command))) {
+    return apply::CorruptCluster();
+  }
+  if (auto* step = command ? std::get_if<cmd::Step>(&*command) : nullptr) {
+    return BeginStep(context, std::move(*step));
+  }
+  const auto run = [this]<class T>(const T& short_command) -> Result<std::string> {
+    if constexpr (std::is_same_v<T, cmd::Step>) {
+      return command::Unknown();
+    } else {
+      return Do(short_command);
+    }
+  };
+  tables_.books.Begin(context.txn());
+  Result<std::string> reply =
+      expires ? Expire(context.entry().term, body) : std::visit(run, *command);
+  context.store_failure = tables_.End();
+  return reply;
+}
+
+void Machine::Committed() {
+  std::vector<Event>& events = tables_.books.events();
+  if (!events.empty() && observer_) observer_(events);
+  events.clear();
+}
+
+Result<std::string> Machine::Expire(Term term, std::string_view body) {
+  const std::optional<lease::Expire> expire = lease::DecodeExpire(body);
+  if (!expire) return command::Malformed();
+  if (expire->term != term) return apply::OfAnotherTerm();
+  for (const int64_t id : expire->ids) {
+    if (lessor_.IsAbsent(id, expire->decided_at)) continue;
+    tables_.locks.Lapse(SessionId(static_cast<uint64_t>(id)));
+  }
+  return std::string();
+}
+
+Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) {
+  Books& books = tables_.books;
+  if (MUTATION("mount-session-unchecked") && !books.IsAlive(step.session)) {
+    Session& ghost = books.ChangeSession(step.session);
+    ghost = {.user = {},
+             .host = {},
+             .lease_seconds = 1,
+             .lapsed = true,
+             .link = step.link,
+             .step = step.number - 1,
+             .last_ino = {}};
+    for (auto op = step.ops.rbegin(); op != step.ops.rend(); ++op) {
+      if (const auto* batch = std::get_if<op::Batch>(&*op)) ghost.applied = batch->first - 1;
+    }
+  }
+  const auto session = sessions().find(step.session);
+  if (head().cluster == 0 || session == sessions().end() || session->second.evicted ||
+      session->second.link != step.link) {
+    return Refusal(StatusCode::kAborted, "the link has ended");
+  }
+  const uint64_t last = session->second.step;
+  if (step.number <= last && !MUTATION("mount-item-applied-twice")) return std::string();
+  if (step.number > last + 1) return Refusal(StatusCode::kOutOfRange, "an earlier step is missing");
+  books.Begin(context.txn());
+  books.ChangeSession(step.session).step = std::max(last, step.number);
+  books.events().push_back({Event::Kind::kStep, step.session});
+  return context.Do(std::make_unique<LongStep>(tables_, std::move(step)));
+}
+
+Result<std::string> Machine::Do(const cmd::Open& open) {
+  Head& now = tables_.books.head();
+  if (now.cluster == open.cluster) return std::string();
+  if (now.life == 0) {
+    // As in a new tmpfs, everybody can begin to work.
+    tables_.nodes.Add(kRootIno, {{.mode = ModeOf(FileType::kDirectory, 01777),
+                                  .links = 2,
+                                  .atime = open.time,
+                                  .mtime = open.time,
+                                  .ctime = open.time,
+                                  .parent = kRootIno}});
+  }
+  while (!sessions().empty()) tables_.locks.End(sessions().begin()->first);
+  now.cluster = open.cluster;
+  now.life = open.life;
+  now.swept = 0;  // the store `files` may be older than this one
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Suspend&) {
+  tables_.books.head().cluster = 0;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Announce& announce) {
+  tables_.books.SetGateway(announce.member, announce.urls);
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Attach& attach) {
+  const Result<SessionId> session = tables_.locks.Attach(attach);
+  if (!session.ok()) return session.status();
+  std::string reply;
+  WireWriter(&reply).Varint(session->value);
+  return reply;
+}
+
+Result<std::string> Machine::Do(const cmd::Evict& evict) {
+  if (!tables_.books.IsAlive(evict.session)) {
+    return Refusal(StatusCode::kNotFound, "there is no such session; see `cairn fs status`");
+  }
+  tables_.locks.Evict(evict.session);
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Sweep& sweep) {
+  Head& now = tables_.books.head();
+  if (now.cluster == 0) return NotOpen();
+  now.floor = std::max(now.floor, sweep.floor);
+  now.swept = std::clamp(sweep.swept, now.swept, now.floor);
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Forget& forget) {
+  for (const uint64_t number : forget.segments) {
+    tables_.books.Mark(KeyOf(Table::kDead, number), false, tables_.books.counts().dead);
+  }
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Reap& reap) {
+  for (const Ino ino : reap.orphans) tables_.nodes.Change(ino);
+  size_t work = 0;
+  for (const Ino ino : reap.remains) {
+    if (work < kChunksPerReap) work += tables_.nodes.ReapRemains(ino, kChunksPerReap - work);
+  }
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Relocate& relocate) {
+  if (head().cluster == 0) return NotOpen();
+  if (!tables_.contents.BeginPayload(relocate.segments, {})) {
+    return Refusal(StatusCode::kAborted, "the copies come too late");
+  }
+  for (const cmd::Relocate::Moves& moves : relocate.moves) tables_.contents.Move(moves);
+  tables_.contents.EndPayload();
+  return std::string();
+}
+
+}  // namespace cairn::mount

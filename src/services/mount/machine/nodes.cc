@@ -1,0 +1,119 @@
+#include "src/services/mount/machine/nodes.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+
+bool IsHeld(const Node& node, const std::map<SessionId, Session>& sessions) {
+  return std::ranges::any_of(node.content.holders, [&](const Holder& holder) {
+    return sessions.contains(holder.session) &&
+           !(holder.mode == LockMode::kPin && MUTATION("mount-pin-ignored"));
+  });
+}
+
+Nodes::Marks Nodes::MarksOf(const Node& node) {
+  return {node.inode.links == 0, !node.content.waiters.empty(), !node.file_locks.waiters.empty()};
+}
+
+Nodes::Cached* Nodes::Load(Ino ino) {
+  const auto [at, added] = cached_.try_emplace(ino);
+  if (!added) return &at->second;
+  if (!books_.Get(KeyOf(Table::kNodes, ino.value), &at->second.node)) {
+    cached_.erase(at);
+    return nullptr;
+  }
+  at->second.stored = MarksOf(at->second.node);
+  return &at->second;
+}
+
+Node* Nodes::Find(Ino ino) {
+  Cached* cached = Load(ino);
+  return cached != nullptr ? &cached->node : nullptr;
+}
+
+Node* Nodes::Change(Ino ino) {
+  Cached* cached = Load(ino);
+  if (cached == nullptr) return nullptr;
+  cached->changed = true;
+  return &cached->node;
+}
+
+void Nodes::Add(Ino ino, Node node) {
+  cached_[ino] = {.node = std::move(node), .fresh = true, .changed = true};
+  ++books_.counts().inodes;
+}
+
+std::set<LockId> Nodes::Queues() {
+  std::set<LockId> queues;
+  if (books_.counts().queues > 0 && !books_.failed()) {
+    const std::string from = KeyOf(Table::kQueues), to = EndOf(Table::kQueues);
+    const auto add = [&](const mvcc::KeyValue& kv) { queues.insert(LockIn(kv.key)); };
+    books_.Note(books_.txn().Range({.keys = {from, to}}, add).status());
+  }
+  for (const auto& [ino, cached] : cached_) {
+    if (!cached.node.content.waiters.empty()) queues.insert({ino, LockPart::kContent});
+    if (!cached.node.file_locks.waiters.empty()) queues.insert({ino, LockPart::kFileLocks});
+  }
+  return queues;
+}
+
+void Nodes::Save() {
+  for (const auto& [ino, cached] : cached_) {
+    if (!cached.changed) continue;
+    if (cached.node.inode.links == 0 && !IsHeld(cached.node, books_.sessions())) {
+      Reindex(ino, cached.stored, Marks());
+      Destroy(ino, cached.node);
+    } else {
+      Reindex(ino, cached.stored, MarksOf(cached.node));
+      books_.Put(KeyOf(Table::kNodes, ino.value), cached.node, cached.fresh);
+    }
+  }
+  cached_.clear();
+}
+
+void Nodes::Reindex(Ino ino, const Marks& from, const Marks& to) {
+  Counts& counts = books_.counts();
+  if (from.orphan != to.orphan) {
+    books_.Mark(KeyOf(Table::kOrphans, ino.value), to.orphan, counts.orphans);
+  }
+  if (from.content_queue != to.content_queue) {
+    books_.Mark(QueueKey({ino, LockPart::kContent}), to.content_queue, counts.queues);
+  }
+  if (from.file_lock_queue != to.file_lock_queue) {
+    books_.Mark(QueueKey({ino, LockPart::kFileLocks}), to.file_lock_queue, counts.queues);
+  }
+}
+
+void Nodes::Destroy(Ino ino, const Node& node) {
+  --books_.counts().inodes;
+  books_.Erase(KeyOf(Table::kNodes, ino.value));
+  books_.Erase(KeyOf(Table::kFileLocks, ino.value));
+  if (node.inode.xattr_bytes > 0) books_.Erase(KeyOf(Table::kXattrs, ino.value));
+  for (const Holder& waiter : node.file_locks.waiters) {
+    books_.events().push_back({Event::Kind::kGone, waiter.session, {ino, LockPart::kFileLocks}});
+  }
+  if (node.inode.stored == 0) return;
+  const Erasure rest = contents_.Erase(ino, 0, node.inode.size);
+  if (rest.done()) return;
+  books_.Put(KeyOf(Table::kRemains, ino.value), rest.next);
+  ++books_.counts().remains;
+}
+
+size_t Nodes::ReapRemains(Ino ino, size_t max) {
+  const std::string key = KeyOf(Table::kRemains, ino.value);
+  Erasure erasure{ino, 0, UINT64_MAX};
+  if (!books_.Get(key, &erasure.next)) return 0;
+  const size_t deleted = contents_.Continue(erasure, max);
+  if (erasure.done()) {
+    books_.Mark(key, false, books_.counts().remains);
+  } else {
+    books_.Put(key, erasure.next);
+  }
+  return std::max<size_t>(deleted, 1);
+}
+
+}  // namespace cairn::mount

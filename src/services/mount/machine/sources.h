@@ -1,0 +1,27 @@
+// Finds the bytes of files.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <variant>
+#include <vector>
+
+#include "src/base/bytes.h"
+#include "src/services/mount/machine/stored.h"
+
+namespace cairn::mount {
+
+struct Zeros {
+  uint32_t length = 0;
+};
+// Some bytes in a row. It refers to nothing in the file system's store, so any loop can read it.
+using Source = std::variant<Zeros, SharedBytes, objects::Slice>;
+
+// Appends one source for each piece.
+Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const Piece> pieces,
+                  std::vector<Source>* to);
+// Covers the range, except for a hole at its end. The range must end within kMaxFileBytes.
+Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,
+                                        uint32_t length);
+
+}  // namespace cairn::mount

@@ -1,0 +1,168 @@
+#include "src/services/mount/machine/step_work.h"
+
+#include <cerrno>
+#include <string>
+#include <variant>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+
+namespace cairn::mount {
+namespace {
+
+// A millisecond or two.
+constexpr size_t kChunksPerTurn = 256;
+
+}  // namespace
+
+bool StepWork::MayGoOn() const {
+  const auto& sessions = tables_.books.sessions();
+  const auto session = sessions.find(step_.session);
+  return session != sessions.end() && !session->second.evicted && !tables_.books.failed();
+}
+
+bool StepWork::Go() {
+  for (; op_ < step_.ops.size() && (item_ || MayGoOn()); ++op_) {
+    if (!std::visit([this](const auto& op) { return Do(op); }, step_.ops[op_])) return false;
+  }
+  return true;
+}
+
+bool StepWork::Do(const op::Batch& batch) {
+  if (!item_) {
+    const uint64_t applied = tables_.books.sessions().at(step_.session).applied;
+    if (batch.first != applied + 1 && !MUTATION("mount-item-applied-twice")) return true;
+    if (!tables_.contents.BeginPayload(batch.segments, batch.stash)) {
+      tables_.books.events().push_back({Event::Kind::kTooLate, step_.session});
+      return true;
+    }
+    item_ = 0;
+  }
+  while (true) {
+    if (!erasure_.done()) {
+      tables_.contents.Continue(erasure_, kChunksPerTurn);
+      return false;
+    }
+    if (*item_ == batch.items.size() || !MayGoOn()) break;
+    ApplyItem(batch.items[*item_]);
+    if (MayGoOn()) tables_.books.ChangeSession(step_.session).applied = batch.first + *item_;
+    ++*item_;
+  }
+  tables_.contents.EndPayload();
+  item_.reset();
+  return true;
+}
+
+void StepWork::ApplyItem(const Item& item) {
+  const Session& session = tables_.books.sessions().at(step_.session);
+  const auto* make = std::get_if<item::Make>(&item.change);
+  making_ = make != nullptr;
+  if (session.read_only) return Punish("it may only read", EROFS);
+  if (making_ && make->ino <= session.last_ino)
+    return Punish("it reuses an inode's number", EEXIST);
+  // The last pin may go before the unlock that closing the file has sent.
+  const auto* lock = std::get_if<item::SetFileLock>(&item.change);
+  if (lock != nullptr && tables_.nodes.Find(lock->ino) == nullptr) return;
+  const int error = Apply(item, step_.session, *this);
+  if (error != 0) Punish(error == kLacking ? "it lacks a lock" : "its item breaks a rule", error);
+}
+
+void StepWork::Punish(const char* offence, int error) {
+  if (tables_.books.failed()) return;
+  log::Warn("a mount is evicted", {{"session", step_.session.value},
+                                   {"host", tables_.books.sessions().at(step_.session).host},
+                                   {"cause", offence},
+                                   {"errno", error}});
+  tables_.locks.Evict(step_.session);
+}
+
+bool StepWork::Do(const op::Want& want) {
+  if (want.mode == LockMode::kExclusive && tables_.books.sessions().at(step_.session).read_only) {
+    Punish("it may only read", EROFS);
+  } else {
+    tables_.locks.Want(step_.session, want);
+  }
+  return true;
+}
+
+bool StepWork::Do(const op::Release& release) {
+  tables_.locks.Release(step_.session, release);
+  return true;
+}
+
+bool StepWork::Do(const op::Probe& probe) {
+  tables_.locks.Probe(probe.session);
+  return true;
+}
+
+bool StepWork::Do(const op::Renew&) {
+  tables_.locks.Renew(step_.session);
+  return true;
+}
+
+bool StepWork::Do(const op::Goodbye&) {
+  tables_.locks.End(step_.session);
+  return true;
+}
+
+const Inode* StepWork::GetInode(Ino ino, LockMode mode) {
+  const Node* node = tables_.nodes.Find(ino);
+  if (node == nullptr) return nullptr;
+  const bool holds = Locks::Holds(node->content, step_.session, mode);
+  return holds || MUTATION("mount-session-unchecked") ? &node->inode : nullptr;
+}
+
+bool StepWork::GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) {
+  if (!tables_.books.Get(EntryKey(directory, name), &entry->emplace())) entry->reset();
+  return !tables_.books.failed();
+}
+
+const Xattrs* StepWork::GetXattrs(Ino ino) {
+  return tables_.books.Get(KeyOf(Table::kXattrs, ino.value), &xattrs_) ? &xattrs_ : nullptr;
+}
+
+const FileLocks* StepWork::GetFileLocks(Ino ino) {
+  const LockState& lock = tables_.nodes.Find(ino)->file_locks;
+  if (!Locks::Holds(lock, step_.session, LockMode::kExclusive)) return nullptr;
+  if (!tables_.books.Get(KeyOf(Table::kFileLocks, ino.value), &file_locks_)) file_locks_.clear();
+  return &file_locks_;
+}
+
+void StepWork::AddInode(Ino ino, Inode inode) {
+  Node node{std::move(inode)};
+  node.content.holders.push_back({step_.session, LockMode::kExclusive, kBirthGrant});
+  tables_.nodes.Add(ino, std::move(node));
+  tables_.books.ChangeSession(step_.session).last_ino = ino;
+}
+
+void StepWork::PutInode(Ino ino, Inode inode) {
+  tables_.nodes.Change(ino)->inode = std::move(inode);
+}
+
+void StepWork::PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) {
+  const std::string key = EntryKey(directory, name);
+  if (entry) return tables_.books.Put(key, *entry, /*fresh=*/making_);
+  tables_.books.Erase(key);
+}
+
+void StepWork::PutXattrs(Ino ino, Xattrs xattrs) {
+  const std::string key = KeyOf(Table::kXattrs, ino.value);
+  if (!xattrs.empty()) return tables_.books.Put(key, xattrs);
+  tables_.books.Erase(key);
+}
+
+void StepWork::PutFileLocks(Ino ino, FileLocks locks) {
+  const std::string key = KeyOf(Table::kFileLocks, ino.value);
+  if (!locks.empty()) return tables_.books.Put(key, locks);
+  tables_.books.Erase(key);
+}
+
+void StepWork::WriteBytes(Ino ino, uint64_t offset, uint32_t length) {
+  tables_.contents.Write(ino, offset, length);
+}
+
+void StepWork::EraseBytes(Ino ino, uint64_t offset, uint64_t length) {
+  erasure_ = tables_.contents.Erase(ino, offset, length);
+}
+
+}  // namespace cairn::mount

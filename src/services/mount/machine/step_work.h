@@ -1,0 +1,76 @@
+// StepWork: applies one step of a link. It takes several turns only for a large truncation.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <utility>
+
+#include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/contents.h"
+#include "src/services/mount/machine/locks.h"
+#include "src/services/mount/machine/nodes.h"
+#include "src/services/mount/tree/apply.h"
+
+namespace cairn::mount {
+
+struct MachineTables {
+  MachineTables(mvcc::Store& store, lease::Lessor& lessor)
+      : books(store), locks(books, nodes, lessor) {}
+
+  // Writes all that the entry has changed. Its error is a failure of the store.
+  Status End() {
+    locks.SettleAll();
+    nodes.Save();
+    contents.Save();
+    return books.End();
+  }
+
+  Books books;
+  Contents contents{books};
+  Nodes nodes{books, contents};
+  Locks locks;
+};
+
+class StepWork final : private Records {
+ public:
+  // The step is its session's next one.
+  StepWork(MachineTables& tables, cmd::Step step) : tables_(tables), step_(std::move(step)) {}
+
+  // Returns whether the step is done.
+  bool Go();
+
+ private:
+  bool MayGoOn() const;
+  bool Do(const op::Batch& batch);
+  bool Do(const op::Want& want);
+  bool Do(const op::Release& release);
+  bool Do(const op::Probe& probe);
+  bool Do(const op::Renew& renew);
+  bool Do(const op::Goodbye& goodbye);
+  void ApplyItem(const Item& item);
+  void Punish(const char* offence, int error);
+
+  const Inode* GetInode(Ino ino, LockMode mode) override;
+  bool GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) override;
+  const Xattrs* GetXattrs(Ino ino) override;
+  const FileLocks* GetFileLocks(Ino ino) override;
+  bool HasEnded(SessionId session) override { return !tables_.books.IsAlive(session); }
+  void AddInode(Ino ino, Inode inode) override;
+  void PutInode(Ino ino, Inode inode) override;
+  void PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) override;
+  void PutXattrs(Ino ino, Xattrs xattrs) override;
+  void PutFileLocks(Ino ino, FileLocks locks) override;
+  void WriteBytes(Ino ino, uint64_t offset, uint32_t length) override;
+  void EraseBytes(Ino ino, uint64_t offset, uint64_t length) override;
+
+  MachineTables& tables_;
+  const cmd::Step step_;
+  size_t op_ = 0;
+  std::optional<size_t> item_;  // the next one, while a batch is being applied
+  Erasure erasure_;             // of the last item
+  bool making_ = false;         // the item is a Make, so its name is new
+  Xattrs xattrs_;
+  FileLocks file_locks_;
+};
+
+}  // namespace cairn::mount

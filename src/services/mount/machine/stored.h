@@ -1,0 +1,149 @@
+// The records that only members know, and how to read records from a store.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/objects/extent.h"
+#include "src/services/mount/machine/chunk.h"
+#include "src/services/mount/machine/keys.h"
+#include "src/services/mount/tree/record_fields.h"
+#include "src/store/mvcc/store.h"
+
+namespace cairn::mount {
+
+// The state machine keeps these exact, and fsck counts them again.
+struct Counts {
+  uint64_t inodes = 0;
+  uint64_t live_bytes = 0;     // that chunks name in segments
+  uint64_t segment_bytes = 0;  // of all segments that chunks name, with their dead parts
+  uint64_t stashed_bytes = 0;  // that chunks name in stashes
+  // The sizes of tables, so that nobody scans an empty one.
+  uint64_t orphans = 0;
+  uint64_t remains = 0;
+  uint64_t untidy = 0;
+  uint64_t shredded = 0;
+  uint64_t queues = 0;
+  uint64_t dead = 0;
+
+  uint64_t data_bytes() const { return live_bytes + stashed_bytes; }
+  uint64_t dead_bytes() const { return segment_bytes - live_bytes; }
+  friend bool operator==(const Counts&, const Counts&) = default;
+};
+void Fields(auto& io, Is<Counts> auto& v) {
+  io(v.inodes, v.live_bytes, v.segment_bytes, v.stashed_bytes, v.orphans, v.remains, v.untidy,
+     v.shredded, v.queues, v.dead);
+}
+
+struct Head {
+  uint64_t cluster = 0;  // it serves only in this one; 0: in none
+  uint64_t life = 0;     // random, and new whenever it opens; 0: it has never opened
+  uint64_t last_session = 0;
+  uint64_t last_number = kBirthGrant;  // of grants and stashes
+  uint64_t floor = 0;                  // segments up to this one come too late to be named
+  uint64_t swept = 0;  // of those up to this one, all that came too late have been given back
+  Counts counts;
+
+  friend bool operator==(const Head&, const Head&) = default;
+};
+void Fields(auto& io, Is<Head> auto& v) {
+  io(v.cluster, v.life, v.last_session, v.last_number, v.floor, v.swept, v.counts);
+}
+
+// Its number is also that of its lease.
+struct Session {
+  std::string user;
+  std::string host;
+  uint32_t lease_seconds = 0;
+  bool read_only = false;
+  bool lapsed = false;   // it has no lease, and ends when somebody wants one of its locks
+  bool evicted = false;  // it can do nothing more, and ends with its lease
+  uint64_t link = 0;     // counts its links; only the last one's steps are applied
+  uint64_t step = 0;     // the last applied one of that link
+  uint64_t applied = 0;  // its last item
+  Ino last_ino;          // that it has made
+};
+void Fields(auto& io, Is<Session> auto& v) {
+  io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
+     v.last_ino);
+}
+
+struct Holder {
+  SessionId session;
+  LockMode mode = LockMode::kNone;
+  uint64_t grant = 0;  // 0 while it waits
+};
+void Fields(auto& io, Is<Holder> auto& v) { io(v.session, v.mode, v.grant); }
+
+// Sessions that have ended count as absent, and go with the lock's next change.
+struct LockState {
+  std::vector<Holder> holders;
+  std::vector<Holder> waiters;  // in order
+};
+void Fields(auto& io, Is<LockState> auto& v) { io(v.holders, v.waiters); }
+
+inline bool StandsInWay(const Holder& holder, const Holder& waiter) {
+  return holder.session != waiter.session && holder.mode >= LockMode::kShared &&
+         (holder.mode == LockMode::kExclusive || waiter.mode == LockMode::kExclusive);
+}
+// The most that others may keep beside this waiter.
+inline LockMode ModeBeside(const Holder& waiter) {
+  return waiter.mode == LockMode::kShared ? LockMode::kShared : LockMode::kPin;
+}
+
+// An inode with its locks. They share a record, because nearly all entries need both.
+struct Node {
+  Inode inode;
+  LockState content{};
+  LockState file_locks{};
+
+  LockState& lock(LockPart part) { return part == LockPart::kContent ? content : file_locks; }
+};
+void Fields(auto& io, Is<Node> auto& v) { io(v.inode, v.content, v.file_locks); }
+
+void Fields(auto& io, Is<objects::Slice> auto& v) {
+  io(v.extent.number, v.extent.random, v.offset, v.length);
+}
+
+struct Segment {
+  objects::Slice slice;
+  uint32_t live = 0;  // bytes that chunks name; never 0 between entries
+};
+void Fields(auto& io, Is<Segment> auto& v) { io(v.slice, v.live); }
+
+Status DamagedRecord();
+
+template <class T>
+bool DecodeRecord(std::string_view bytes, T* record) {
+  WireReader from(bytes);
+  if constexpr (std::is_same_v<T, Xattrs>) {
+    return Decode(from, record) && from.done();
+  } else {
+    return ReadFields(from, record) && from.done();
+  }
+}
+
+// `from` is the store or its transaction. False: there is no such record.
+template <class From, class T>
+Result<bool> ReadRecord(From& from, std::string_view key, T* record) {
+  bool whole = true;
+  const Result<mvcc::RangeSummary> read =
+      from.Range({.keys = {key, {}}},
+                 [&](const mvcc::KeyValue& kv) { whole = DecodeRecord(kv.value, record); });
+  if (!read.ok()) return read.status();
+  if (!whole) return DamagedRecord();
+  return read->count > 0;
+}
+
+// Visits the first `max` records of [from, to). Returns the key from which the next page goes on, or
+// nothing if it has come to the end. `visit` must not use the store.
+Result<std::optional<std::string>> ReadPage(mvcc::Store& store, std::string_view from,
+                                            std::string_view to, size_t max, mvcc::Visitor visit);
+
+}  // namespace cairn::mount

@@ -1,0 +1,171 @@
+#include "src/services/mount/wiring/hosted_mounts.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/cluster/member/host.h"
+#include "src/objects/node/node.h"
+#include "src/services/mount/cleaner/cleaner.h"
+#include "src/services/mount/cleaner/tenancy.h"
+#include "src/services/mount/gateway/port.h"
+
+namespace cairn::mount {
+namespace {
+
+// Only a member that catches up by an increment needs history.
+constexpr env::Duration kMountHistory = env::seconds(60);
+constexpr size_t kMountEntryCacheBytes = 16 << 20;
+
+class MountsOnHost final : public HostedMounts, private member::GroupObserver {
+ public:
+  MountsOnHost(env::Executor& main, member::Host& host, objects::Node& node,
+               HostedMountsOptions options)
+      : main_(main),
+        host_(host),
+        node_(node),
+        options_(std::move(options)),
+        undertaker_({main, [this] { return LedFiles(); },
+                     [this](GroupId group) { return IsRemoved(group); }},
+                    options_.cleaner),
+        tick_(main) {}
+  ~MountsOnHost() override { host_.RemoveObserver(this); }
+
+  Status Start() {
+    if (Status s = options_.listen.empty() ? OkStatus() : OpenGateway(); !s.ok()) return s;
+    host_.AddObserver(this);
+    Tick();
+    return OkStatus();
+  }
+
+  Desk* desk() override { return desk_ ? &*desk_ : nullptr; }
+  uint64_t copied_bytes() const override { return copied_bytes_; }
+
+  void Shutdown(env::Task done) override {
+    if (!port_) return main_.Post(std::move(done));
+    data_->Post([this, then = lifetime_.Guard(std::move(done))]() mutable {
+      port_->Shut();
+      main_.Post(std::move(then));
+    });
+  }
+
+ private:
+  Status OpenGateway() {
+    const objects::Writer writer = node_.writer();
+    data_ = &writer.env.executor;
+    if (options_.wrap) {
+      auto network = options_.wrap(writer.env);
+      if (!network.ok()) return network.status();
+      network_ = *std::move(network);
+    }
+    to_desk_.emplace(*data_, main_);
+    to_port_.emplace(main_, *data_);
+    desk_.emplace(Desk::Parts{main_, host_, *to_port_, [this] { return node_.store(); }},
+                  options_.gateway);
+    port_.emplace(writer, network_ ? *network_ : writer.env.network, options_.gateway, *to_desk_);
+    to_desk_->Connect(*desk_);
+    to_port_->Connect(*port_);
+    for (const env::Address& address : options_.listen) {
+      const Result<env::Address> bound = port_->Listen(address);
+      if (!bound.ok()) return bound.status();
+      log::Info("serving mounts", {{"address", bound->text}});
+    }
+    return OkStatus();
+  }
+
+  void OnOpened(member::GroupMember& group) override {
+    if (group.kind() != kStoreKind) return;
+    CleanerParts parts{.executor = main_,
+                       .store = group.store(),
+                       .replica = group.replica(),
+                       .machine = Machine::Of(group.kind_applier()),
+                       .cluster = host_.group().cluster().id(),
+                       .group = group.id(),
+                       .self = options_.self,
+                       .options = options_.cleaner,
+                       .files = [this] { return Files(); },
+                       .copy = nullptr,
+                       .copied_bytes = copied_bytes_};
+    if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
+    cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
+  }
+  void OnClosing(member::GroupMember& group) override { cleaners_.erase(group.id()); }
+
+  // Between the two posts, `done` only travels.
+  void Copy(GroupId group, std::vector<Source> sources, uint64_t floor, CleanerParts::Copied done) {
+    auto back = [this, done = std::move(done)](Result<std::vector<NewSegment>> segments) mutable {
+      main_.Post([then = std::move(done), result = std::move(segments)]() mutable {
+        then(std::move(result));
+      });
+    };
+    data_->Post([this, tenant = Tenant{group, floor}, from = std::move(sources),
+                 then = std::move(back)]() mutable {
+      port_->Copy(std::move(from), tenant, std::move(then));
+    });
+  }
+
+  std::optional<FilesCopy> Files() {
+    member::GroupMember* files = node_.store();
+    if (files == nullptr) return std::nullopt;
+    return FilesCopy{files->store(), files->replica()};
+  }
+  std::optional<FilesCopy> LedFiles() {
+    std::optional<FilesCopy> files = Files();
+    if (files && files->replica.leader() == options_.self) return files;
+    return std::nullopt;
+  }
+  bool IsRemoved(GroupId group) const {
+    return group <= host_.stores().last_group() && host_.stores().Find(group) == nullptr;
+  }
+
+  void Tick() {
+    tick_.After(options_.cleaner.tick, [this] { Tick(); });
+    undertaker_.Tick();
+    for (auto& [group, cleaner] : cleaners_) {
+      if (host_.Find(group)->serves()) cleaner.Tick();
+    }
+  }
+
+  env::Executor& main_;
+  member::Host& host_;
+  objects::Node& node_;
+  const HostedMountsOptions options_;
+  uint64_t copied_bytes_ = 0;
+  // The gateway. `network_`, `to_desk_` and `port_` are the data loop's.
+  env::Executor* data_ = nullptr;
+  std::unique_ptr<env::Network> network_;  // null without TLS
+  std::optional<Bridge<DeskSide>> to_desk_;
+  std::optional<Bridge<PortSide>> to_port_;
+  std::optional<Desk> desk_;
+  std::optional<MountPort> port_;
+  std::map<GroupId, Cleaner> cleaners_;
+  Undertaker undertaker_;
+  node::Timer tick_;
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+void AddStoreKind(member::HostOptions& options) {
+  member::StoreKind& kind = options.kinds[std::string(kStoreKind)];
+  kind.make = [](const member::MachineParts& parts) {
+    return Machine::Open(parts.store, parts.lessor, parts.alarms);
+  };
+  kind.adjust = [](member::GroupOptions& group) {
+    group.auto_compaction = {.period = kMountHistory};
+    size_t& entries = group.replica.raft.max_cache_bytes;
+    entries = std::min(entries, kMountEntryCacheBytes);
+  };
+}
+
+Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(env::Executor& main, member::Host& host,
+                                                         objects::Node& node,
+                                                         HostedMountsOptions options) {
+  auto mounts = std::make_unique<MountsOnHost>(main, host, node, std::move(options));
+  if (Status s = mounts->Start(); !s.ok()) return s;
+  return std::unique_ptr<HostedMounts>(std::move(mounts));
+}
+
+}  // namespace cairn::mount
