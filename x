@@ -12,9 +12,10 @@ unset LC_ALL LC_CTYPE LC_MESSAGES
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcli11-dev libcrypt-dev libfmt-dev libgmock-dev libgtest-dev
   libjemalloc-dev libnghttp2-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
-  libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler"
-# Clients for users and for the integration tests. Workers need bubblewrap.
-CLIENT_PACKAGES="etcd-client bubblewrap"
+  libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler
+  libfuse3-dev"
+# Clients for users and for the integration tests. Workers need bubblewrap, and mounts fuse3.
+CLIENT_PACKAGES="etcd-client bubblewrap fuse3"
 # The linker of test programs.
 TEST_PACKAGES="mold"
 # Each integration test says what else it needs: tests/integration/needs.py. Node's client is in npm's registry: see
@@ -53,6 +54,7 @@ usage: ./x COMMAND
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
+  endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
   endurance --primary
                      500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
@@ -436,6 +438,9 @@ cmd_bench() {
   packages $CLIENT_PACKAGES $BENCH_PACKAGES
   case " $* " in *" --zookeeper "* | *" --page"*) packages zookeeper ;; esac
   case " $* " in *" --sqlite "* | *" --page"*) packages sqlite3 postgresql go-dqlite ;; esac
+  case " $* " in
+    *" --mount "* | *" --page"*) packages iproute2 moosefs-master moosefs-chunkserver moosefs-client ;;
+  esac
   case " $* " in *" --jobs "* | *" --page"*) packages bubblewrap curl python3-dask ;; esac
   build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
@@ -466,6 +471,12 @@ cmd_endurance() {
     command -v node >/dev/null 2>&1 || packages nodejs
     build release cairn
     exec python3 -B tests/integration/primary_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --mount ]; then
+    shift
+    packages fio make rsync
+    build release cairn
+    exec python3 -B tests/integration/mount_endurance.py "$@"
   fi
   if [ "${1:-}" = --s3 ]; then
     shift
@@ -502,7 +513,7 @@ cmd_lint() {
   say "lint: format"
   sources | xargs -r clang-format-14 --dry-run -Werror
   say "lint: scripts"
-  shellcheck -s sh x .ci/run packaging/check-mounts packaging/debian/*.post* packaging/debian/*.pre*
+  shellcheck -s sh x .ci/run packaging/check-mounts packaging/*mount.*cairn packaging/debian/*.post* packaging/debian/*.pre*
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
   mypy --no-error-summary bench packaging tools examples/python/cairn_raft.py

@@ -57,6 +57,8 @@ def add_program(deb: Deb, binary: pathlib.Path) -> None:
     for unit in ("cairn.service", "cairn-worker.service"):
         deb.add(f"usr/lib/systemd/system/{unit}", HERE / unit)
     deb.add("usr/libexec/cairn/check-mounts", HERE / "check-mounts", 0o755)
+    for helper in ("mount.cairn", "umount.fuse.cairn"):
+        deb.add(f"usr/sbin/{helper}", HERE / helper, 0o755)
     for file in (HERE / "cairn.yml", HERE / "monitoring/alerts.yml", HERE / "monitoring/grafana.json"):
         deb.add(f"usr/share/cairn/{file.name}", file)
     # Messages of the program name these pages.

@@ -15,7 +15,9 @@ ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
                         "src/services/etcd/migration/", "src/services/jobs/local/",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
-                        "src/services/volumes/sqlite/")
+                        "src/services/mount/fuse/", "src/services/volumes/sqlite/")
+# The second one is the kernel's side of a mount. The simulator has a model in its place.
+SYSTEM_USERS = ("src/env/posix/", "src/services/mount/fuse/")
 
 PURE = "src/raft/"
 # Standard headers that the core must not include, because it could then not be replayed.
@@ -124,7 +126,7 @@ def problem_in_product(path, quote, header):
         return "only code that starts a process chooses an implementation of src/env"
     if path.startswith(PURE) and header in IMPURE_HEADERS:
         return "the core has no clock, thread, randomness or I/O of its own"
-    if quote == "<" and SYSTEM_HEADERS.match(header) and not path.startswith("src/env/posix/"):
+    if quote == "<" and SYSTEM_HEADERS.match(header) and not path.startswith(SYSTEM_USERS):
         if header not in SYSTEM_ALLOWED.get(path, ((), ""))[0]:
             return "the system is reached through src/env alone"
     return None

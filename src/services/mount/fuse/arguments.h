@@ -1,0 +1,31 @@
+// The command line of `cairn mount`, with the options of fstab.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/file.h"
+#include "src/services/common/client/options.h"
+
+namespace cairn::mount {
+
+struct MountArguments {
+  std::string name;
+  std::string folder;
+  client::Options cluster;
+  bool foreground = false;
+  bool read_only = false;
+  bool sync_close = false;
+  std::vector<std::string> kernel_options;  // such as "noexec", in the order given
+};
+
+std::string MountUsage();
+
+// `files` is for --password-file. InvalidArgument: one line that says what to do.
+Result<MountArguments> ReadMountArguments(std::span<const std::string> arguments,
+                                          std::span<const std::string> environment,
+                                          env::FileSystem& files);
+
+}  // namespace cairn::mount

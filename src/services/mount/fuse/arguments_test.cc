@@ -1,0 +1,48 @@
+#include "src/services/mount/fuse/arguments.h"
+
+#include <gmock/gmock.h>
+
+#include "src/env/posix/file.h"
+
+namespace cairn::mount::arguments_test {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+Result<MountArguments> Read(const std::vector<std::string>& arguments) {
+  env::posix::PosixFileSystem files;
+  return ReadMountArguments(arguments, {}, files);
+}
+
+TEST(MountArguments, TakesOptionsAsFstabHasThem) {
+  for (const char* endpoints : {"endpoints=a:1,https://b:2", "endpoints=\"a:1,https://b:2\""}) {
+    const auto read = Read({"home", "/mnt", "-o",
+                            std::string("defaults,_netdev,x-systemd.automount,") + endpoints +
+                                ",noexec,user,user=ann:a=b,ro,sync-close,nofail"});
+    ASSERT_TRUE(read.ok()) << read.status();
+    EXPECT_THAT(TextsOf(read->cluster.endpoints), ElementsAre("http://a:1", "https://b:2"));
+    EXPECT_THAT(read->kernel_options, ElementsAre("noexec"));
+    EXPECT_EQ(read->cluster.password, "a=b");
+    EXPECT_TRUE(read->read_only && read->sync_close && !read->foreground);
+  }
+}
+
+TEST(MountArguments, TheLastSettingCounts) {
+  const auto read = Read({"-f", "-oro", "home", "--options=rw", "/mnt"});
+  ASSERT_TRUE(read.ok()) << read.status();
+  EXPECT_TRUE(read->foreground && !read->read_only);
+  EXPECT_EQ(read->name + read->folder, "home/mnt");
+}
+
+TEST(MountArguments, ErrorsNameTheMistake) {
+  const auto error = [](const std::vector<std::string>& arguments) {
+    return Read(arguments).status().message();
+  };
+  EXPECT_THAT(error({"home"}), HasSubstr("NAME DIR"));
+  EXPECT_THAT(error({"home", "/mnt", "-o"}), HasSubstr("-o needs a value"));
+  EXPECT_THAT(error({"home", "/mnt", "-o", "uid=5"}), HasSubstr("no flag or option \"uid\""));
+  EXPECT_THAT(error({"home", "/mnt", "--read-only=perhaps"}), HasSubstr("true or false"));
+  EXPECT_THAT(error({"home", "/mnt", "--password-file", "/none"}), HasSubstr("--password-file"));
+}
+
+}  // namespace cairn::mount::arguments_test

@@ -1,0 +1,352 @@
+#include "src/services/mount/fuse/fuse_kernel.h"
+
+#include <absl/container/inlined_vector.h>
+#include <absl/strings/str_replace.h>
+#include <fcntl.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <climits>
+#include <fstream>
+#include <utility>
+
+#include "src/base/quoted.h"
+#include "src/services/mount/fuse/signals.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr size_t kRequestBytes = kMaxWriteBytes + 4096;
+// Then the connections to the gateway get their turn.
+constexpr size_t kRequestsPerTurn = 32;
+constexpr size_t kRequestBytesPerTurn = 1 << 20;
+// The kernel interrupts a request only once, but another signal may follow.
+constexpr env::Duration kSignalPeriod = env::milliseconds(100);
+// Programs choose the size of their buffers by it.
+constexpr blksize_t kPreferredIoBytes = 128 << 10;
+constexpr uint64_t kSpaceUnit = 4096;
+
+timespec ToTimespec(Timestamp time) {
+  constexpr int64_t kSecond = 1'000'000'000;
+  const bool borrows = time % kSecond < 0;
+  return {.tv_sec = time / kSecond - (borrows ? 1 : 0),
+          .tv_nsec = time % kSecond + (borrows ? kSecond : 0)};
+}
+
+double ToSeconds(env::Duration time) { return std::chrono::duration<double>(time).count(); }
+
+struct stat ToStat(const Attributes& attributes) {
+  struct stat result = {};
+  if (attributes.inode == nullptr) return result;
+  const Inode& inode = *attributes.inode;
+  result.st_ino = attributes.ino.value;
+  result.st_mode = inode.mode;
+  result.st_nlink = inode.links;
+  result.st_uid = inode.uid;
+  result.st_gid = inode.gid;
+  result.st_rdev = inode.device;
+  result.st_size = static_cast<off_t>(inode.size);
+  result.st_blksize = kPreferredIoBytes;
+  result.st_blocks = static_cast<blkcnt_t>((inode.stored + 511) / 512);
+  result.st_atim = ToTimespec(inode.atime);
+  result.st_mtim = ToTimespec(inode.mtime);
+  result.st_ctim = ToTimespec(inode.ctime);
+  return result;
+}
+
+fuse_entry_param ToEntry(const Named& named) {
+  fuse_entry_param entry = {};
+  entry.ino = named.attributes.ino.value;
+  entry.attr = ToStat(named.attributes);
+  entry.attr_timeout = ToSeconds(named.attributes.timeout);
+  entry.entry_timeout = ToSeconds(named.name_timeout);
+  return entry;
+}
+
+// The later bits of this struct have other places in some versions of libfuse.
+fuse_file_info ToFileInfo(const Opened& opened) {
+  fuse_file_info file = {};
+  file.fh = opened.handle.value;
+  file.direct_io = opened.direct_io;
+  file.keep_cache = opened.keep_cache;
+  return file;
+}
+
+}  // namespace
+
+FuseKernel::FuseKernel(env::posix::Loop& loop, const Libfuse& libfuse)
+    : loop_(loop),
+      libfuse_(libfuse),
+      buffer_(kRequestBytes / sizeof(uint64_t)),
+      header_(reinterpret_cast<const fuse_in_header*>(buffer_.data())),
+      attributes_worker_(loop.NewWorker("drop-attributes", env::Priority::kOrdinary)),
+      names_worker_(loop.NewWorker("drop-names", env::Priority::kOrdinary)),
+      pages_worker_(loop.NewWorker("drop-pages", env::Priority::kOrdinary)) {
+  instance_ = this;
+}
+
+Status FuseKernel::Mount(Client& client, const std::string& path,
+                         const std::vector<std::string>& options, env::Task unmounted) {
+  client_ = &client;
+  path_ = path;
+  unmounted_ = std::move(unmounted);
+  std::string list = "-osubtype=cairn,default_permissions,noatime";
+  for (const std::string& option : options)
+    list += "," + absl::StrReplaceAll(option, {{"\\", "\\\\"}, {",", "\\,"}});
+  std::array<const char*, 2> words = {"cairn", list.c_str()};
+  fuse_args arguments = FUSE_ARGS_INIT(2, const_cast<char**>(words.data()));
+  const fuse_lowlevel_ops operations = FuseOperations();
+  session_ = libfuse_.session_new(&arguments, &operations, sizeof operations, nullptr);
+  libfuse_.opt_free_args(&arguments);
+  // libfuse has printed the cause.
+  if (session_ == nullptr || libfuse_.session_mount(session_, path.c_str()) != 0) {
+    return {StatusCode::kPermissionDenied,
+            "the system refuses to mount on " + Quoted(path) +
+                "; a user needs the package fuse3, and a container needs CAP_SYS_ADMIN"};
+  }
+  device_ = CairnMountAt(path);
+  if (!device_) return {StatusCode::kAborted, Quoted(path) + " was unmounted at once"};
+  if (!guard_.emplace(path, *device_).runs())
+    return {StatusCode::kResourceExhausted, "cannot start a process; see `ulimit -u`"};
+  const int fd = libfuse_.session_fd(session_);
+  ::fcntl(fd, F_SETFL, O_NONBLOCK);
+  watch_.emplace(loop_, fd, EPOLLIN, [this] { ReadRequests(); });
+  return OkStatus();
+}
+
+void FuseKernel::Unmount() {
+  if (session_ == nullptr) return;
+  closing_ = true;
+  // A drop may wait for a request that has not been read yet.
+  while (drops_ > 0) loop_.RunTurn(env::Duration::max());
+  while (!unanswered_.empty()) Reply(unanswered_.begin()->first, ENOTCONN);
+  loop_.Cancel(signal_timer_);
+  watch_.reset();
+  // After `umount --lazy`, the folder may have another mount by now.
+  if (device_ && CairnMountAt(path_) == device_) libfuse_.session_unmount(session_);
+  libfuse_.session_destroy(std::exchange(session_, nullptr));
+  guard_.reset();
+}
+
+void FuseKernel::ReadRequests() {
+  const int fd = libfuse_.session_fd(session_);
+  for (size_t count = 0, bytes = 0; count < kRequestsPerTurn && bytes < kRequestBytesPerTurn;
+       ++count) {
+    const ssize_t size = ::read(fd, buffer_.data(), kRequestBytes);
+    if (size > 0) {
+      Process(static_cast<size_t>(size));
+      bytes += static_cast<size_t>(size);
+    } else if (errno == EAGAIN || errno == EINTR || errno == ENOENT) {
+      return;
+    } else {
+      loop_.Post(std::move(unmounted_));
+      return watch_.reset();
+    }
+  }
+}
+
+void FuseKernel::Process(size_t bytes) {
+  // libfuse would hold a lock of the request, so the client could not reply.
+  if (header_->opcode == FUSE_INTERRUPT)
+    return OnInterrupt(Request(reinterpret_cast<const fuse_interrupt_in*>(header_ + 1)->unique));
+  fuse_buf request = {};
+  request.size = bytes;
+  request.mem = buffer_.data();
+  libfuse_.session_process_buf(session_, &request);
+  if (header_->opcode == FUSE_INIT) WidenReadAhead();
+}
+
+// INIT can only lower the kernel's 128 KiB. Only root may write this file.
+void FuseKernel::WidenReadAhead() const {
+  std::ofstream("/sys/class/bdi/0:" + std::to_string(minor(*device_)) + "/read_ahead_kb")
+      << (kMaxWriteBytes >> 10);
+}
+
+void FuseKernel::OnInterrupt(Request request) {
+  const auto found = unanswered_.find(request);
+  if (found == unanswered_.end()) return;
+  if (found->second.is_for_file_lock) client_->Interrupt(request);
+  interrupted_.push_back(request);
+  if (interrupted_.size() == 1)
+    signal_timer_ = loop_.Schedule(loop_.Now() + kSignalPeriod, [this] { CheckSignals(); });
+}
+
+void FuseKernel::CheckSignals() {
+  std::erase_if(interrupted_, [this](Request request) {
+    const auto found = unanswered_.find(request);
+    if (found == unanswered_.end()) return true;
+    const PendingSignal signal = PendingSignalOf(found->second.thread);
+    if (signal != PendingSignal::kRoutine)
+      client_->Interrupt(request, signal == PendingSignal::kFatal);
+    return false;
+  });
+  if (!interrupted_.empty())
+    signal_timer_ = loop_.Schedule(loop_.Now() + kSignalPeriod, [this] { CheckSignals(); });
+}
+
+Request FuseKernel::Accept(fuse_req_t request, size_t reply_bytes) {
+  const Request number(header_->unique);
+  unanswered_[number] = {request, reply_bytes, header_->pid, header_->opcode == FUSE_SETLKW};
+  return number;
+}
+
+FuseKernel::Unanswered FuseKernel::Take(Request request) {
+  const auto node = unanswered_.extract(request);
+  CHECK(!node.empty(), "a request has got two replies");
+  return node.mapped();
+}
+
+void FuseKernel::Reply(Request request, int error) {
+  libfuse_.reply_err(Take(request).request, error);
+}
+
+void FuseKernel::ReplyAttributes(Request request, const Attributes& attributes) {
+  const struct stat result = ToStat(attributes);
+  libfuse_.reply_attr(Take(request).request, &result, ToSeconds(attributes.timeout));
+}
+
+bool FuseKernel::ReplyNamed(Request request, const Named& named) {
+  const fuse_entry_param entry = ToEntry(named);
+  return libfuse_.reply_entry(Take(request).request, &entry) == 0;
+}
+
+bool FuseKernel::ReplyOpened(Request request, const Opened& opened) {
+  const fuse_file_info file = ToFileInfo(opened);
+  return libfuse_.reply_open(Take(request).request, &file) == 0;
+}
+
+bool FuseKernel::ReplyCreated(Request request, const Named& named, const Opened& opened) {
+  const fuse_entry_param entry = ToEntry(named);
+  const fuse_file_info file = ToFileInfo(opened);
+  return libfuse_.reply_create(Take(request).request, &entry, &file) == 0;
+}
+
+void FuseKernel::ReplyBytes(Request request, std::span<const std::string_view> pieces) {
+  std::string joined;
+  std::string_view whole;
+  // The reply's header takes one place.
+  if (pieces.size() >= IOV_MAX) {
+    for (const std::string_view piece : pieces) joined += piece;
+    whole = joined;
+    pieces = {&whole, 1};
+  }
+  absl::InlinedVector<iovec, 8> vector;
+  for (const std::string_view piece : pieces)
+    vector.push_back({const_cast<char*>(piece.data()), piece.size()});
+  libfuse_.reply_iov(Take(request).request, vector.data(), static_cast<int>(vector.size()));
+}
+
+void FuseKernel::ReplyWritten(Request request, size_t bytes) {
+  libfuse_.reply_write(Take(request).request, bytes);
+}
+
+void FuseKernel::ReplyEntries(Request request, std::span<const DirectoryEntry> entries) {
+  const Unanswered call = Take(request);
+  const auto reply = std::make_unique_for_overwrite<char[]>(call.reply_bytes);
+  size_t used = 0;
+  std::string name;
+  struct stat about = {};
+  for (const DirectoryEntry& entry : entries) {
+    name = entry.name;
+    about.st_ino = entry.entry.ino.value;
+    about.st_mode = ModeOf(entry.entry.type, 0);
+    const size_t room = call.reply_bytes - used;
+    const size_t size = libfuse_.add_direntry(call.request, reply.get() + used, room, name.c_str(),
+                                              &about, static_cast<off_t>(entry.next_offset));
+    if (size > room) break;
+    used += size;
+  }
+  libfuse_.reply_buf(call.request, reply.get(), used);
+}
+
+void FuseKernel::ReplySize(Request request, size_t bytes) {
+  libfuse_.reply_xattr(Take(request).request, bytes);
+}
+
+void FuseKernel::ReplyFileLock(Request request, const FileLock* conflict) {
+  struct flock lock = {};
+  lock.l_type = F_UNLCK;
+  if (conflict != nullptr) {
+    lock.l_type = conflict->exclusive ? F_WRLCK : F_RDLCK;
+    lock.l_start = static_cast<off_t>(conflict->first);
+    if (conflict->last < kMaxFileBytes)
+      lock.l_len = static_cast<off_t>(conflict->last - conflict->first + 1);
+    lock.l_pid = static_cast<pid_t>(conflict->pid);
+  }
+  libfuse_.reply_lock(Take(request).request, &lock);
+}
+
+void FuseKernel::ReplySpace(Request request, const wire::Space& space) {
+  struct statvfs result = {};
+  result.f_bsize = result.f_frsize = kSpaceUnit;
+  result.f_blocks = space.total_bytes / kSpaceUnit;
+  result.f_bfree = result.f_bavail = space.free_bytes / kSpaceUnit;
+  // Inodes have no limit, but some programs refuse to work if none is free.
+  result.f_ffree = result.f_favail = INT32_MAX;
+  result.f_files = space.inodes + result.f_ffree;
+  result.f_namemax = kMaxNameBytes;
+  libfuse_.reply_statfs(Take(request).request, &result);
+}
+
+bool FuseKernel::IsInGroup(Request request, uint32_t gid) {
+  fuse_req_t call = unanswered_.at(request).request;
+  std::vector<gid_t> groups(NGROUPS_MAX);
+  const int count = libfuse_.req_getgroups(call, NGROUPS_MAX, groups.data());
+  groups.resize(static_cast<size_t>(std::clamp(count, 0, NGROUPS_MAX)));
+  return std::ranges::count(groups, gid) > 0;
+}
+
+void FuseKernel::Drop(env::Worker& worker, env::Task work, env::Task done) {
+  if (closing_) return;
+  ++drops_;
+  worker.Run(std::move(work), [this, done = std::move(done)]() mutable {
+    --drops_;
+    done();
+  });
+}
+
+void FuseKernel::DropAttributes(Ino ino, absl::AnyInvocable<void(bool known)> done) {
+  const auto known = std::make_shared<bool>();
+  Drop(
+      *attributes_worker_,
+      [this, ino, known] {
+        *known = libfuse_.lowlevel_notify_inval_inode(session_, ino.value, -1, 0) != -ENOENT;
+      },
+      [known, done = std::move(done)]() mutable { done(*known); });
+}
+
+void FuseKernel::DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) {
+  Drop(
+      *names_worker_,
+      [this, directory, name = std::move(name)] {
+        libfuse_.lowlevel_notify_inval_entry(session_, directory.value, name.c_str(), name.size());
+      },
+      std::move(done));
+}
+
+void FuseKernel::DropPages(Ino ino, absl::AnyInvocable<void()> done) {
+  Drop(
+      *pages_worker_,
+      [this, ino] { libfuse_.lowlevel_notify_inval_inode(session_, ino.value, 0, 0); },
+      std::move(done));
+}
+
+void FuseKernel::StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) {
+  Drop(
+      *pages_worker_,
+      [this, ino, offset, byte]() mutable {
+        fuse_bufvec bytes = {};
+        bytes.count = 1;
+        bytes.buf[0].size = 1;
+        bytes.buf[0].mem = &byte;
+        libfuse_.lowlevel_notify_store(session_, ino.value, static_cast<off_t>(offset), &bytes,
+                                       FUSE_BUF_NO_SPLICE);
+      },
+      std::move(done));
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,202 @@
+#include "src/services/mount/fuse/mount_command.h"
+
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/env/posix/guard/names.h"
+#include "src/env/posix/real_env.h"
+#include "src/env/posix/signals.h"
+#include "src/env/posix/supervisor.h"
+#include "src/net/tls/network.h"
+#include "src/services/mount/fuse/arguments.h"
+#include "src/services/mount/fuse/background.h"
+#include "src/services/mount/fuse/fuse_kernel.h"
+#include "src/services/mount/fuse/gateway_finder.h"
+
+namespace cairn::mount {
+namespace {
+
+// As long as the cluster keeps a lapsed session. A second signal ends the wait.
+constexpr env::Duration kDrainPatience = std::chrono::hours(24);
+constexpr env::Duration kSearchPeriod = env::seconds(5);
+
+class MountProcess {
+ public:
+  MountProcess(MountArguments arguments, const Libfuse& libfuse, Background& background)
+      : arguments_(std::move(arguments)), background_(background), kernel_(loop(), libfuse) {}
+  MountProcess(const MountProcess&) = delete;
+  MountProcess& operator=(const MountProcess&) = delete;
+  ~MountProcess() { kernel_.Unmount(); }
+
+  int Run() {
+    if (Status s = OpenNetworks(); !s.ok())
+      return frontend::Complain(s.message(), frontend::kBadCommandLine);
+    finder_.emplace(*dialer_, arguments_.name);
+    finder_->Find([this](Result<std::vector<env::Address>> gateways) {
+      if (!gateways.ok()) return GiveUp(gateways.status());
+      Connect(*std::move(gateways));
+    });
+    loop().Run();
+    return status_;
+  }
+
+ private:
+  env::posix::Loop& loop() { return real_.loop(); }
+
+  Status OpenNetworks() {
+    const client::Options& cluster = arguments_.cluster;
+    auto dialer = client::Dialer::Create(real_.env(), cluster);
+    if (!dialer.ok()) return dialer.status();
+    dialer_ = *std::move(dialer);
+    tls::Settings settings;
+    settings.ca_file = cluster.ca_file;
+    settings.client_cert_file = cluster.cert_file;
+    settings.client_key_file = cluster.key_file;
+    settings.self_signed = !cluster.verify_server;
+    settings.protocols = {"cairn-mount"};
+    auto network = tls::Wrap(real_.env(), settings);
+    if (!network.ok()) return frontend::WithClientFlags(network.status());
+    network_ = *std::move(network);
+    return OkStatus();
+  }
+
+  void Connect(std::vector<env::Address> gateways) {
+    ClientOptions options;
+    options.name = arguments_.name;
+    options.gateways = std::move(gateways);
+    options.user = arguments_.cluster.user;
+    options.password = arguments_.cluster.password;
+    options.host = env::posix::ProcessName();
+    options.read_only = arguments_.read_only;
+    options.sync_close = arguments_.sync_close;
+    options.start_timeout = std::max(options.start_timeout, arguments_.cluster.command_timeout);
+    client_.emplace(loop(), *network_, kernel_, std::move(options));
+    client_->Start([this](const Status& status) { status.ok() ? Mount() : GiveUp(status); },
+                   [this](const Status& why) {
+                     log::Error("the mount cannot go on; unmount it", {{"reason", why}});
+                     status_ = frontend::kFailed;
+                   });
+  }
+
+  void Mount() {
+    started_ = true;
+    std::vector<std::string> options = arguments_.kernel_options;
+    options.push_back("fsname=" + arguments_.name);
+    if (client_->read_only()) options.emplace_back("ro");
+    if (::geteuid() == 0) options.emplace_back("allow_other");
+    const Status mounted = kernel_.Mount(*client_, arguments_.folder, options, [this] { Stop(); });
+    if (!mounted.ok()) return GiveUp(mounted);
+    if (client_->read_only() && !arguments_.read_only)
+      frontend::Complain("mounted read-only, because the user may only read", 0);
+    background_.TellReady();
+    env::posix::TellSupervisorReady();
+    log::Info("mounted", {{"name", arguments_.name}, {"folder", arguments_.folder}});
+    FollowGateways();
+  }
+
+  // Members come and go while a mount lives.
+  void FollowGateways() {
+    loop().Schedule(loop().Now() + kSearchPeriod, [this] {
+      if (client_->connected()) return FollowGateways();
+      finder_->Find([this](Result<std::vector<env::Address>> gateways) {
+        if (gateways.ok()) client_->SetGateways(*std::move(gateways));
+        FollowGateways();
+      });
+    });
+  }
+
+  void GiveUp(const Status& why) {
+    status_ = frontend::Complain("cannot mount " + Quoted(arguments_.name) + ": " + why.message(),
+                                 frontend::kFailed);
+    started_ ? Stop() : loop().Stop();
+  }
+
+  void Stop() {
+    if (std::exchange(stopping_, true)) return;
+    client_->Stop(kDrainPatience, [this](const Status& status) {
+      if (status.ok()) {
+        log::Info("stopped; all changes are durable");
+      } else {
+        log::Error("stopped; changes are lost", {{"reason", status}});
+        status_ = frontend::kFailed;
+      }
+      loop().Stop();
+    });
+  }
+
+  // A service manager sends one signal after `umount`, and that must not end the drain.
+  void OnSignal(int signal) {
+    if (!started_) return GiveUp({StatusCode::kCancelled, "a signal has come"});
+    if (!std::exchange(signalled_, true)) {
+      log::Info("received signal; saving the changes. Another one gives them up",
+                {{"signal", signal}});
+      return Stop();
+    }
+    log::Error("stopped; the latest changes may be lost");
+    status_ = frontend::kFailed;
+    loop().Stop();
+  }
+
+  const MountArguments arguments_;
+  Background& background_;
+  env::posix::RealEnv real_;
+  env::posix::SignalWatcher signals_{
+      loop(), {SIGTERM, SIGINT, SIGHUP}, [this](int signal) { OnSignal(signal); }};
+  std::unique_ptr<client::Dialer> dialer_;
+  std::unique_ptr<env::Network> network_;
+  std::optional<GatewayFinder> finder_;
+  FuseKernel kernel_;
+  std::optional<Client> client_;
+  bool started_ = false;
+  bool stopping_ = false;
+  bool signalled_ = false;
+  int status_ = 0;
+};
+
+// A daemon must not keep its first folder busy. Certificates are read again when they change.
+void LeaveWorkingFolder(client::Options& cluster) {
+  std::error_code ignored;
+  for (std::string* file : {&cluster.ca_file, &cluster.cert_file, &cluster.key_file}) {
+    if (!file->empty()) *file = std::filesystem::absolute(*file, ignored);
+  }
+  std::filesystem::current_path("/", ignored);
+}
+
+int RunMount(const frontend::Invocation& invocation) {
+  env::posix::PosixFileSystem files;
+  auto arguments = ReadMountArguments(invocation.arguments, invocation.environment, files);
+  if (!arguments.ok())
+    return frontend::Complain(arguments.status().message(), frontend::kBadCommandLine);
+  const Result<Libfuse> libfuse = LoadLibfuse();
+  if (!libfuse.ok()) return frontend::Complain(libfuse.status().message(), frontend::kFailed);
+  Result<std::string> path = PrepareMountPoint(arguments->folder);
+  if (!path.ok()) return frontend::Complain(path.status().message(), frontend::kFailed);
+  arguments->folder = *std::move(path);
+  std::signal(SIGPIPE, SIG_IGN);
+  Background background;
+  if (arguments->foreground) {
+    LogToStderr();
+  } else if (const std::optional<int> status = background.Fork()) {
+    return *status;
+  }
+  LeaveWorkingFolder(arguments->cluster);
+  return MountProcess(*std::move(arguments), *libfuse, background).Run();
+}
+
+}  // namespace
+
+frontend::Command MountCommand() {
+  return {.name = "mount",
+          .summary = "  mount NAME DIR   mount a shared file system on this machine\n",
+          .usage = MountUsage,
+          .run = RunMount};
+}
+
+}  // namespace cairn::mount

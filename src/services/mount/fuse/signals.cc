@@ -1,0 +1,48 @@
+#include "src/services/mount/fuse/signals.h"
+
+#include <signal.h>
+
+#include <charconv>
+#include <fstream>
+#include <optional>
+#include <string>
+
+namespace cairn::mount {
+namespace {
+
+constexpr uint64_t SignalBit(int signal) { return uint64_t{1} << (signal - 1); }
+
+// Runtimes and profilers use the real-time signals, from 32 on.
+constexpr uint64_t kRoutineSignals = SignalBit(SIGCHLD) | SignalBit(SIGURG) | SignalBit(SIGWINCH) |
+                                     SignalBit(SIGPROF) | SignalBit(SIGVTALRM) | SignalBit(SIGIO) |
+                                     SignalBit(SIGCONT) | SignalBit(SIGSTOP) | SignalBit(SIGTSTP) |
+                                     SignalBit(SIGTTIN) | SignalBit(SIGTTOU) | ~(SignalBit(32) - 1);
+
+std::optional<uint64_t> SignalSet(std::string_view status, std::string_view label) {
+  const size_t at = status.find(label);
+  if (at == std::string_view::npos) return std::nullopt;
+  uint64_t set = 0;
+  std::from_chars(status.data() + at + label.size(), status.data() + status.size(), set, 16);
+  return set;
+}
+
+}  // namespace
+
+PendingSignal PendingSignalIn(std::string_view status) {
+  const std::optional<uint64_t> own = SignalSet(status, "\nSigPnd:\t");
+  if (!own) return PendingSignal::kUrgent;
+  const uint64_t pending = (*own | SignalSet(status, "\nShdPnd:\t").value_or(0)) &
+                           ~SignalSet(status, "\nSigBlk:\t").value_or(0) & ~kRoutineSignals;
+  if (pending == 0) return PendingSignal::kRoutine;
+  const uint64_t caught = SignalSet(status, "\nSigCgt:\t").value_or(0);
+  return (pending & ~caught) != 0 ? PendingSignal::kFatal : PendingSignal::kUrgent;
+}
+
+PendingSignal PendingSignalOf(uint32_t thread) {
+  std::ifstream file("/proc/" + std::to_string(thread) + "/status");
+  std::string status;
+  std::getline(file, status, '\0');
+  return PendingSignalIn(status);
+}
+
+}  // namespace cairn::mount

@@ -1,0 +1,19 @@
+// The kernel interrupts a request for any signal, and does not name it. /proc does.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace cairn::mount {
+
+enum class PendingSignal : uint8_t {
+  kRoutine,  // such as SIGCHLD: the program does not expect that it ends a call on a file
+  kUrgent,   // such as SIGINT with a handler
+  kFatal,
+};
+
+// `status` is the text of /proc/THREAD/status. If it lacks the signals, the result is kUrgent.
+PendingSignal PendingSignalIn(std::string_view status);
+PendingSignal PendingSignalOf(uint32_t thread);
+
+}  // namespace cairn::mount

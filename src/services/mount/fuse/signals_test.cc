@@ -1,0 +1,27 @@
+#include "src/services/mount/fuse/signals.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace cairn::mount::signals_test {
+
+PendingSignal With(const std::string& own, const std::string& shared, const std::string& blocked,
+                   const std::string& caught) {
+  return PendingSignalIn("Name:\tmake\nSigPnd:\t" + own + "\nShdPnd:\t" + shared + "\nSigBlk:\t" +
+                         blocked + "\nSigIgn:\t0\nSigCgt:\t" + caught + "\n");
+}
+
+TEST(PendingSignal, DependsOnTheSignalAndItsHandler) {
+  EXPECT_EQ(With("0", "10000", "0", "10000"), PendingSignal::kRoutine);  // SIGCHLD
+  EXPECT_EQ(With("0", "2", "2", "0"), PendingSignal::kRoutine);          // SIGINT, blocked
+  EXPECT_EQ(With("0", "10002", "0", "10002"), PendingSignal::kUrgent);
+  EXPECT_EQ(With("0", "4", "0", "2"), PendingSignal::kFatal);    // SIGQUIT
+  EXPECT_EQ(With("100", "2", "0", "2"), PendingSignal::kFatal);  // SIGKILL
+}
+
+TEST(PendingSignal, OfAnUnknownThreadIsUrgent) {
+  EXPECT_EQ(PendingSignalOf(0), PendingSignal::kUrgent);
+}
+
+}  // namespace cairn::mount::signals_test
