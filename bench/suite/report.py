@@ -32,7 +32,7 @@ FIGURES = [
     ("sending_rate_over_alone", "send: rate / alone", True), ("sending_p99_us_over_alone", "send: p99 / alone", False),
     ("copy_s", "copy s", False), ("finish_s", "finish s", False),
     ("logins_rate", "logins /s", True), ("mb_per_s", "MB/s", True), ("disk_per_byte", "disk B/B", False),
-    ("list_s", "list s", False), ("cpu_s", "CPU s", False), ("wall_s", "time s", False),
+    ("list_s", "list s", False), ("cpu_s", "CPU s", False), ("wall_s", "time s", False), ("stale", "stale", False),
 ]
 
 
