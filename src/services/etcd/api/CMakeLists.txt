@@ -15,5 +15,5 @@ target_compile_definitions(cairn_etcd_api PUBLIC CAIRN_VERSION="${PROJECT_VERSIO
 
 cairn_test(etcd_api_test
   SOURCES auth_service_test.cc election_service_test.cc errors_test.cc fence_test.cc freshness_test.cc lease_service_test.cc lock_service_test.cc
-    maintenance_test.cc probes_test.cc range_job_test.cc services_test.cc backup_service_test.cc validate_test.cc watch_service_test.cc
+    maintenance_test.cc probes_test.cc range_job_test.cc request_id_test.cc services_test.cc backup_service_test.cc validate_test.cc watch_service_test.cc
   DEPS cairn_etcd_api cairn_etcd_json cairn_leader cairn_env_sim cairn_env_posix)

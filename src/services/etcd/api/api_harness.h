@@ -205,7 +205,7 @@ struct ServerLife {
     lessor = std::make_unique<lease::Lessor>(*store);
     ASSERT_TRUE(lessor->Load().ok());
     versions = std::make_unique<version::Versions>(
-        *store, version::Range{version::kFirst, version::kGuardedCommands});
+        *store, version::Range{version::kFirst, version::kObjects});
     login = std::move(auth::Login::Make(process.env(), *directory, {.bcrypt_cost = 4})).value();
     machine = std::make_unique<Machine>(*store, *cluster, *alarms, *directory, *lessor, *versions);
     applier = std::make_unique<apply::Applier>(*store, *cluster, *machine, kSelf);
@@ -299,9 +299,8 @@ class ApiHarness : public http::UnaryReceiver {
     });
   }
   // All members of the cluster support this program's formats.
-  void AgreeOnFormats() {
-    Apply(
-        [this](mvcc::WriteTxn& txn) { server_->versions->Agree(txn, version::kGuardedCommands); });
+  void AgreeOnFormats(version::Version version = version::kGuardedCommands) {
+    Apply([&](mvcc::WriteTxn& txn) { server_->versions->Agree(txn, version); });
   }
   EtcdApi& api() { return *server_->api; }
   apply::Applier& applier() { return *server_->applier; }

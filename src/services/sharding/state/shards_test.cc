@@ -1,0 +1,52 @@
+#include "src/services/sharding/state/shards.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "src/services/sharding/state/footprint.h"
+
+namespace cairn::sharding::shards_test {
+namespace {
+
+const std::string kZero(1, '\0');
+const ShardList kList{7,
+                      {{GroupId(2), {"", "b"}}, {GroupId(3), {"b", "d"}}, {GroupId(4), {"d", ""}}}};
+
+TEST(Shards, ThePiecesOfARangeHaveExactlyItsKeys) {
+  const std::vector<std::string> keys = {kZero, "a", "b", "b" + kZero, "c", "d", "e"};
+  std::vector<std::string> ends = keys;
+  ends.emplace_back();
+  for (const std::string& key : keys) {
+    for (const std::string& end : ends) {
+      const mvcc::KeyRange range{key, end};
+      const std::span<const Shard> owners = kList.Owners(range);
+      for (const Shard& shard : kList.shards) {
+        const std::optional<mvcc::KeyRange> piece = shard.bounds.Clip(range);
+        EXPECT_EQ(piece.has_value(), std::ranges::count(owners, shard) == 1) << key << " " << end;
+        EXPECT_EQ(shard.bounds.HasAll(range), piece.has_value() && owners.size() == 1);
+        for (const std::string& each : keys) {
+          EXPECT_EQ(piece.has_value() && Contains(*piece, each),
+                    Contains(range, each) && shard.bounds.Has(each));
+        }
+      }
+    }
+  }
+}
+
+TEST(Shards, AListHasNoGapNoEmptyShardAndNoGroupTwice) {
+  EXPECT_EQ(DecodeShardList(Encode(kList)), kList);
+  const GroupId a(2), b(3);
+  for (const std::vector<Shard>& bad : {std::vector<Shard>{{a, {"", "b"}}},
+                                        {{a, {"", "b"}}, {b, {"c", ""}}},
+                                        {{a, {"", "b"}}, {a, {"b", ""}}},
+                                        {{a, {"", ""}}, {b, {"", ""}}},
+                                        {{a, {"", kZero}}, {b, {kZero, ""}}}}) {
+    EXPECT_EQ(DecodeShardList(Encode(ShardList{1, bad})), std::nullopt);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::sharding::shards_test
