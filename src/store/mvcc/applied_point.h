@@ -57,9 +57,9 @@ class AppliedPoint {
   }
 
   // Returns the errors of WriteTxn::Compact.
-  Status CheckCompaction(int64_t revision) const {
+  Status CheckCompaction(int64_t revision, int64_t current) const {
     if (revision <= point_.compacted_revision) return RevisionIsCompacted();
-    if (revision > point_.revision) return FutureRevision();
+    if (revision > current) return FutureRevision();
     return OkStatus();
   }
   void Compact(int64_t revision) { point_.compacted_revision = revision; }

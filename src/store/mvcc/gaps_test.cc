@@ -22,6 +22,16 @@ std::vector<std::string> ChangesFrom(Store& store, int64_t revision) {
   return changes;
 }
 
+TEST(Gaps, AnEntryCanCompactWhatItHasSkipped) {
+  StoreHarness h(1);
+  WriteTxn& txn = h.store().Begin(h.next());
+  txn.SkipTo(10);
+  EXPECT_EQ(txn.Compact(11).reason(), Reason::kFutureRevision);
+  EXPECT_TRUE(txn.Compact(9).ok());
+  txn.Commit();
+  EXPECT_EQ(h.store().compacted_revision(), 9);
+}
+
 TEST(Gaps, ARevisionInAGapShowsTheStateBeforeIt) {
   StoreHarness h(1);
   h.Put("a", "1");

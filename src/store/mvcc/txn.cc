@@ -314,7 +314,7 @@ void Txn::EraseRecord(std::string_view key) {
 
 Status Txn::Compact(int64_t revision) {
   CheckOpen();
-  if (Status s = store_.applied.CheckCompaction(revision); !s.ok()) return s;
+  if (Status s = store_.applied.CheckCompaction(revision, this->revision()); !s.ok()) return s;
   store_.observers.compaction.Notify();
   store_.applied.Compact(revision);
   store_.sealer.FlushCompactionSoon();
