@@ -1,0 +1,95 @@
+// Driver: changes the shards of one store, while this member leads its root. It begins a replacement
+// for a wish or by the rules of Shape, has a Copier end it, and removes the groups that are left
+// over. A store has one replacement at a time.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/services/sharding/order/order.h"
+#include "src/services/sharding/reshard/copier.h"
+#include "src/services/sharding/reshard/shape.h"
+
+namespace cairn::sharding::reshard {
+
+// Since the process has started.
+struct DriverStats {
+  uint64_t begun = 0, given_up = 0;
+};
+
+class Driver {
+ public:
+  // All outlive it.
+  Driver(member::Host& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
+         DriverStats& stats);
+  Driver(const Driver&) = delete;
+  Driver& operator=(const Driver&) = delete;
+  ~Driver();
+
+  RootCopy& root() const { return root_; }
+  bool Leads() const;
+  // Why this shard is not split. Empty: it needs no split, or this member does not lead.
+  std::string NoteOn(GroupId shard) const;
+
+ private:
+  // Shards that are adjacent, and the keys at which their successors begin, except for the first.
+  struct Plan {
+    std::vector<Shard> from;
+    std::vector<std::string> keys = {};
+  };
+
+  void Follow();
+  void Tick();
+  void OpenRestored();
+  void RemoveUnused();
+
+  void OnWish(const Wish& wish, env::Time deadline, Reply reply);
+  // True: nothing is left to do.
+  Result<bool> Pursue(const Wish& wish);
+  // Empty: nothing is left to do.
+  Result<Plan> PlanFor(const Wish& wish) const;
+  void SplitInTheMiddle(const Shard& shard);
+  void Begin(const Plan& plan);
+  void CreateNext(Replacement record, size_t next);
+  void OnFailure(const std::string& why);
+
+  void Sample();
+  void OnSamples();
+  std::string Obstacle() const;
+
+  bool IsBusy() const;
+  env::Time Deadline() const { return executor_.Now() + 5 * election_timeout_; }
+
+  member::Host& host_;
+  RootCopy& root_;
+  Calls& calls_;
+  const ReshardOptions& options_;
+  DriverStats& stats_;
+  env::Executor& executor_;
+  const env::Duration election_timeout_;
+  env::TurnTask follow_;
+
+  // All that belongs to one term as leader.
+  struct Leading {
+    Leading(Term in, const ReshardOptions& options) : term(in), shape(options) {}
+    const Term term;
+    std::optional<Copier> copier;
+    bool beginning = false;  // a replacement that the root does not have yet
+    uint64_t failures = 0;
+    std::string why;
+    std::map<GroupId, env::Time> unused_since;
+    int ticks = 0;
+    Shape shape;
+    std::vector<Shape::Seen> samples;
+    size_t samples_awaited = 0;
+    Lifetime lifetime;
+  };
+  std::optional<Leading> leading_;
+};
+
+}  // namespace cairn::sharding::reshard

@@ -1,0 +1,64 @@
+#include "src/services/sharding/reshard/load_meter.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/cluster/member/host.h"
+
+namespace cairn::sharding::reshard {
+namespace {
+
+constexpr env::Duration kMeasureEvery = env::seconds(1);
+constexpr double kNewestCounts = 0.3;
+// A loop that is busy with something else must not make a quiet group look hot.
+constexpr double kMostSecondsForAnEntry = 250e-6;
+
+}  // namespace
+
+LoadMeter::LoadMeter(env::Executor& executor, member::Host& host,
+                     std::function<double()> busy_seconds)
+    : executor_(executor), host_(host), busy_seconds_(std::move(busy_seconds)) {
+  Tick();
+}
+
+double LoadMeter::LoadOf(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? 0 : found->second.load;
+}
+
+void LoadMeter::Tick() {
+  executor_.Schedule(executor_.Now() + kMeasureEvery, lifetime_.Guard([this] {
+    const auto counts = [](const auto& s) { return s.second.balanced || s.second.is_shard(); };
+    std::ranges::any_of(host_.stores().all(), counts) ? Measure() : groups_.clear();
+    Tick();
+  }));
+}
+
+void LoadMeter::Measure() {
+  std::map<GroupId, Use> now;
+  std::map<GroupId, double> entries;
+  double all = 0;
+  for (member::GroupMember* group : host_.OpenGroups()) {
+    const uint64_t applied = group->store().applied().index.value;
+    const auto before = groups_.find(group->id());
+    now[group->id()] = {applied, LoadOf(group->id())};
+    if (before == groups_.end() || applied < before->second.applied) continue;
+    const bool leads = group->replica().leader() == host_.options().self;
+    all += entries[group->id()] =
+        static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1);
+  }
+  double each = kMostSecondsForAnEntry;
+  if (busy_seconds_) {
+    const double before = std::exchange(busy_, busy_seconds_());
+    each = std::min(each, (busy_ - before) / std::max(all, 1.0));
+  }
+  const std::chrono::duration<double> span =
+      executor_.Now() - std::exchange(measured_, executor_.Now());
+  for (const auto& [group, count] : entries) {
+    double& load = now[group].load;
+    load += kNewestCounts * (std::clamp(count * each / span.count(), 0.0, 1.0) - load);
+  }
+  groups_ = std::move(now);
+}
+
+}  // namespace cairn::sharding::reshard

@@ -1,0 +1,47 @@
+// LoadMeter: the share of this member's main loop that each of its groups takes.
+//
+// Timing each group would slow every request down. So the loop's busy time is divided by the groups'
+// entries, and a leader's count twice. Reads do not count.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+
+#include "src/base/lifetime.h"
+#include "src/base/types.h"
+#include "src/env/executor.h"
+
+namespace cairn::member {
+class Host;
+}
+
+namespace cairn::sharding::reshard {
+
+class LoadMeter {
+ public:
+  // The references outlive it. `busy_seconds` is as in ReshardOptions.
+  LoadMeter(env::Executor& executor, member::Host& host, std::function<double()> busy_seconds);
+
+  struct Use {
+    uint64_t applied = 0;
+    double load = 0;  // from 0 to 1, over the last few seconds
+  };
+  // Empty while the cluster has neither a sharded store nor a balanced one.
+  const std::map<GroupId, Use>& groups() const { return groups_; }
+  double LoadOf(GroupId group) const;
+
+ private:
+  void Tick();
+  void Measure();
+
+  env::Executor& executor_;
+  member::Host& host_;
+  const std::function<double()> busy_seconds_;
+  std::map<GroupId, Use> groups_;
+  env::Time measured_;
+  double busy_ = 0;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::sharding::reshard

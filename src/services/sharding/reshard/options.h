@@ -1,0 +1,34 @@
+// The limits of replacing shards, and the rules by which a store does that by itself.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+
+namespace cairn::sharding {
+
+struct ReshardOptions {
+  // Versions travel in pieces of about this size. All members must have the same value.
+  size_t piece_bytes = 256 << 10;
+  // The versions of a shard with more files than this are read off the loop.
+  uint64_t bulk_bytes = 16 << 20;
+
+  // A load is the share of its leader's main loop that a shard takes.
+  uint64_t split_bytes = uint64_t{2} << 30;
+  double split_load = 0.25;
+  // Both of these are for two shards together.
+  uint64_t merge_bytes = 256 << 20;
+  double merge_load = 0.02;
+
+  // In election timeouts.
+  int look_every = 10;
+  int merge_after = 600;
+  int remove_after = 5;  // reads that have begun at a replaced shard end meanwhile
+  // Without progress for this long, the work is given up. Clients wait while shards are sealed.
+  int patience = 30, patience_when_sealed = 3;
+
+  // As frontend::ReadBusySeconds. Empty: loads follow from the numbers of entries alone.
+  std::function<double()> busy_seconds = {};
+};
+
+}  // namespace cairn::sharding

@@ -1,0 +1,167 @@
+#include "src/services/sharding/reshard/resharder.h"
+
+#include <absl/strings/escaping.h>
+
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "proto/cairn/stores.pb.h"
+#include "src/base/invalid.h"
+#include "src/base/quoted.h"
+#include "src/cluster/member/host.h"
+#include "src/services/common/metrics_text.h"
+#include "src/services/sharding/reshard/driver.h"
+#include "src/services/sharding/reshard/exporter.h"
+#include "src/services/sharding/reshard/gatherer.h"
+#include "src/services/sharding/reshard/load_meter.h"
+#include "src/services/sharding/reshard/sampler.h"
+#include "src/services/sharding/state/root_machine.h"
+
+namespace cairn::sharding::reshard {
+namespace {
+
+using Range = cairnpb::Store::Range;
+
+// Members send these to each other every second.
+constexpr size_t kShownKeyBytes = 64;
+
+void AddRange(const Shard& shard, Range::Role role, std::string note, cairnpb::Vitals::Shards* to) {
+  cairnpb::Vitals::Shards::Shard& told = *to->add_shards();
+  told.set_group(shard.group.value);
+  const std::string& key = shard.bounds.begin;
+  told.mutable_range()->set_first_key(absl::CEscape(key.substr(0, kShownKeyBytes)) +
+                                      (key.size() > kShownKeyBytes ? "..." : ""));
+  told.mutable_range()->set_role(role);
+  told.mutable_range()->set_note(std::move(note));
+}
+
+void DescribeShards(const Driver& driver, cairnpb::Vitals::Shards* to) {
+  RootCopy& root = driver.root();
+  to->set_root(root.group().id().value);
+  to->set_leads(driver.Leads());
+  to->set_revision(root.sequencer().revision());
+  const std::vector<Replacement>& replacements = root.machine().replacements();
+  for (const Shard& shard : root.machine().list().shards) {
+    const auto its = std::ranges::find_if(replacements, [&](const Replacement& each) {
+      return std::ranges::count(each.from, shard) > 0;
+    });
+    if (its == replacements.end()) {
+      AddRange(shard, Range::SERVING, driver.NoteOn(shard.group), to);
+      continue;
+    }
+    AddRange(shard, Range::REPLACED, {}, to);
+    if (shard != its->from.back()) continue;
+    for (const Shard& successor : its->to) AddRange(successor, Range::NEW, {}, to);
+  }
+}
+
+class MemberResharder final : public Resharder {
+ public:
+  MemberResharder(env::Executor& executor, member::Host& host, Order& order, ReshardOptions options)
+      : host_(host),
+        calls_(order.calls()),
+        options_(std::move(options)),
+        meter_(executor, host, options_.busy_seconds) {
+    order.ExtendShards([this](ShardCopy& shard) {
+      shard.Keep(std::make_shared<Exporter>(shard, calls_, options_));
+      shard.Keep(std::make_shared<Sampler>(shard, calls_, meter_, options_));
+    });
+    order.ExtendRoots([this](RootCopy& root) { Extend(root); });
+  }
+
+  void Ask(GroupId root, Wish wish, env::Time deadline,
+           absl::AnyInvocable<void(const Result<Wish::Answer>&)> done) override {
+    Call(calls_, root, Place::kLeader, std::move(wish), deadline, std::move(done));
+  }
+
+  void Describe(cairnpb::Vitals* vitals) const override {
+    for (const auto& [group, use] : meter_.groups())
+      (*vitals->mutable_loads())[group.value] = static_cast<float>(use.load);
+    for (const auto& [root, each] : drivers_) {
+      if (const auto driver = each.lock()) DescribeShards(*driver, vitals->add_shards());
+    }
+  }
+
+  void AddMetrics(frontend::MetricsText* page) const override {
+    for (const auto& [root, each] : drivers_) {
+      const auto driver = each.lock();
+      if (driver == nullptr) continue;
+      page->Gauge("cairn_store_shards", "Shards that serve, at each copy of the store's root",
+                  static_cast<double>(driver->root().machine().list().shards.size()),
+                  {{"store", driver->root().group().name()}});
+    }
+    for (const auto& [group, use] : meter_.groups()) {
+      const placement::StoreRecord* const store = host_.stores().Find(group);
+      if (store == nullptr) continue;
+      page->Gauge("cairn_copy_load", "The share of the main loop that this copy's writes take",
+                  use.load, {{"store", store->name}});
+    }
+    page->Counter("cairn_reshards_total", "Splits and merges that this member has begun",
+                  static_cast<double>(stats_.begun));
+    page->Counter("cairn_reshards_given_up_total", "Splits and merges that it has given up",
+                  static_cast<double>(stats_.given_up));
+  }
+
+  std::vector<frontend::RootCall> RootCalls() override {
+    return {{"/cairnpb.Stores/Split", std::bind_front(&MemberResharder::OnCall, this, false)},
+            {"/cairnpb.Stores/Merge", std::bind_front(&MemberResharder::OnCall, this, true)}};
+  }
+
+ private:
+  void Extend(RootCopy& root) {
+    auto driver = std::make_shared<Driver>(host_, root, calls_, options_, stats_);
+    std::erase_if(drivers_, [](const auto& each) { return each.second.expired(); });
+    drivers_[root.group().id()] = driver;
+    root.Keep(std::move(driver));
+    root.group().gather() = [this, &root](const std::string& folder,
+                                          std::function<void(const Status&)> done) {
+      return std::make_unique<Gatherer>(root, calls_, options_, folder, std::move(done));
+    };
+  }
+
+  void OnCall(bool merge, std::string_view message, env::Time deadline,
+              const frontend::RootCall::Answer& answer) {
+    cairnpb::StoreRequest request;
+    if (!request.ParseFromArray(message.data(), static_cast<int>(message.size())))
+      return answer(Invalid("the request is malformed"));
+    const placement::StoreRecord* const store = host_.stores().Find(request.name());
+    if (store == nullptr)
+      return answer(Status(StatusCode::kNotFound, "there is no store " + Quoted(request.name())));
+    if (!store->is_shard() && store->kind != placement::kShardedKind)
+      return answer(
+          Invalid(Quoted(store->name) + " is not sharded; see docs/operating/sharding.md"));
+    if (store->is_shard() != request.keys().empty())
+      return answer(Invalid("give a store and keys, or a shard without keys"));
+    Wish wish{merge, {request.keys().begin(), request.keys().end()}};
+    if (store->is_shard()) wish.shard = store->group.value;
+    Ask(store->is_shard() ? store->owner : store->group, std::move(wish), deadline,
+        [answer](const Result<Wish::Answer>& progress) {
+          if (!progress.ok()) return answer(progress.status());
+          cairnpb::Resharding reply;
+          reply.set_done(progress->done);
+          reply.set_failures(progress->failures);
+          reply.set_why(progress->why);
+          answer(reply.SerializeAsString());
+        });
+  }
+
+  member::Host& host_;
+  Calls& calls_;
+  const ReshardOptions options_;
+  LoadMeter meter_;
+  DriverStats stats_;
+  std::map<GroupId, std::weak_ptr<Driver>> drivers_;
+};
+
+}  // namespace
+}  // namespace cairn::sharding::reshard
+
+namespace cairn::sharding {
+
+std::unique_ptr<Resharder> Resharder::Make(env::Executor& executor, member::Host& host,
+                                           Order& order, ReshardOptions options) {
+  return std::make_unique<reshard::MemberResharder>(executor, host, order, std::move(options));
+}
+
+}  // namespace cairn::sharding

@@ -1,0 +1,38 @@
+// Resharder: one member's part in splitting and merging shards, and in the backups of sharded stores.
+// docs/internals/resharding.md explains both. A backup begins with GroupMember::gather of a root.
+//
+// Use on the executor's thread only.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <memory>
+#include <vector>
+
+#include "src/services/common/service.h"
+#include "src/services/sharding/order/order.h"
+#include "src/services/sharding/reshard/messages.h"
+#include "src/services/sharding/reshard/options.h"
+
+namespace cairn::sharding {
+
+class Resharder {
+ public:
+  using Wish = reshard::Wish;
+
+  // `host` and `order` outlive the result. Destroy all three in one turn.
+  static std::unique_ptr<Resharder> Make(env::Executor& executor, member::Host& host, Order& order,
+                                         ReshardOptions options = {});
+  virtual ~Resharder() = default;
+
+  // Answers at once. Repeat it until it is done: that also tries again what was given up.
+  virtual void Ask(GroupId root, Wish wish, env::Time deadline,
+                   absl::AnyInvocable<void(const Result<Wish::Answer>&)> done) = 0;
+
+  // As in frontend::Running.
+  virtual void Describe(cairnpb::Vitals* vitals) const = 0;
+  virtual void AddMetrics(frontend::MetricsText* page) const = 0;
+  virtual std::vector<frontend::RootCall> RootCalls() = 0;
+};
+
+}  // namespace cairn::sharding

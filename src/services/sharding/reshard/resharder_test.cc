@@ -1,0 +1,294 @@
+// Four members. Pieces are tiny, so that each copy takes many of them.
+#include "src/services/sharding/reshard/resharder.h"
+
+#include <gmock/gmock.h>
+
+#include <map>
+
+#include "src/services/etcd/state/guard.h"
+#include "src/services/sharding/order/cluster_harness.h"
+#include "src/store/command/compaction.h"
+
+namespace cairn::sharding::resharder_test {
+
+using command::Kind;
+using env::milliseconds;
+using testing::ElementsAre;
+using Wish = Resharder::Wish;
+
+class ReshardTest : public ::testing::Test, public ClusterHarness {
+ protected:
+  static constexpr size_t kGateway = 3;  // it never fails
+
+  ReshardTest() : ClusterHarness(4), resharders_(4) {
+    make_above_ = [this](size_t i, env::sim::Process& process) {
+      std::shared_ptr<Resharder> made =
+          Resharder::Make(process, *processes_[i], *orders_[i], options_);
+      resharders_[i] = made.get();
+      return made;
+    };
+  }
+  ~ReshardTest() override { End(); }
+
+  void Create(const std::vector<std::string>& split_at = {}) {
+    StartAll();
+    root_ = CreateStore("s", split_at, Among({0, 1, 2}));
+    ASSERT_TRUE(NowAt(kGateway, root_).ok());
+  }
+  ShardedStore& store() { return *orders_[kGateway]->FindStore(root_); }
+  RootMachine& root() { return orders_[LeaderOf(root_)]->FindRoot(root_)->machine(); }
+  member::GroupMember& CopyOf(GroupId group) { return *processes_[LeaderOf(group)]->Find(group); }
+  std::vector<std::string> Bounds() {
+    std::vector<std::string> keys;
+    for (const Shard& shard : root().list().shards) keys.push_back(shard.bounds.begin);
+    return keys;
+  }
+  Result<std::string> Commit(const std::string& command) {
+    return Await<std::string>(kGateway,
+                              [&](env::Time by, auto done) { store().Commit(command, by, done); });
+  }
+
+  // As a gateway does it. With an id, it can also repeat a write whose outcome is unknown.
+  int64_t Write(const std::string& key, Kind kind, const google::protobuf::Message& request,
+                int id = 0) {
+    const std::string name = std::to_string(1'000'000'000'000'000 + (id != 0 ? id : ++last_id_));
+    std::string command;
+    etcd::EncodeCommand({.request_id = name}, kind, request.SerializeAsString(), &command);
+    const env::Time began = world_.now();
+    while (world_.now() < began + env::seconds(60)) {
+      const auto reply = Await<std::string>(kGateway, [&](env::Time by, auto done) {
+        store().Write(store().list()->Owner(key).group, command, by, done);
+      });
+      etcdserverpb::PutResponse answer;
+      if (reply.ok() && answer.ParseFromString(*reply)) {
+        longest_write_ = std::max(longest_write_, world_.now() - began);
+        return answer.header().revision();
+      }
+      world_.RunFor(milliseconds(2));
+      static_cast<void>(NowAt(kGateway, root_));
+    }
+    ADD_FAILURE() << "no shard takes " << key;
+    return 0;
+  }
+  int64_t Put(const std::string& key, int64_t lease = 0, int id = 0) {
+    etcdserverpb::PutRequest put = PutOf(key, "value of " + key);
+    put.set_lease(lease);
+    const int64_t revision = Write(key, Kind::kPut, put, id);
+    history_[revision][key] = put.value();
+    return revision;
+  }
+  void PutSome(int count) {
+    for (; count > 0; --count) Put({static_cast<char>('a' + ++puts_ * 7 % 26)});
+  }
+  void Delete(const std::string& key, const std::string& end) {
+    etcdserverpb::DeleteRangeRequest request;
+    request.set_key(key);
+    request.set_range_end(end);
+    const int64_t revision = Write(key, Kind::kDeleteRange, request);
+    for (const auto& [each, value] : ExpectedAt(revision)) {
+      if (each >= key && each < end) history_[revision][each] = "";
+    }
+  }
+  void Compact(int64_t revision) {
+    ASSERT_TRUE(Commit(command::CompactionCommand(revision)).ok());
+    history_[compacted_ = revision];
+  }
+
+  Wish::Answer Ask(const Wish& wish) {
+    const auto answer = Await<Wish::Answer>(kGateway, [&](env::Time by, auto done) {
+      resharders_[kGateway]->Ask(root_, wish, by, done);
+    });
+    return answer.ok() ? *answer : Wish::Answer();
+  }
+  void Fulfil(const Wish& wish) {
+    for (int round = 0; !Ask(wish).done; ++round) {
+      ASSERT_LT(round, 5000);
+      PutSome(1);
+    }
+  }
+
+  using Contents = std::map<std::string, std::string>;
+  Contents ExpectedAt(int64_t revision) const {
+    Contents contents;
+    for (const auto& [at, changes] : history_) {
+      for (const auto& [key, value] : at <= revision ? changes : Contents()) contents[key] = value;
+    }
+    std::erase_if(contents, [](const auto& each) { return each.second.empty(); });
+    return contents;
+  }
+  // The stores together have the keys of the compacted revision, and all changes up to `last`.
+  void ExpectHistoryIn(const std::vector<mvcc::Store*>& stores, int64_t last = INT64_MAX) {
+    Contents base;
+    std::map<int64_t, Contents> changes, expected;
+    for (mvcc::Store* each : stores) {
+      EXPECT_EQ(each->compacted_revision(), compacted_);
+      const mvcc::RangeSpec all{sharding::Bounds().range(), std::max<int64_t>(compacted_, 1)};
+      EXPECT_TRUE(each->Range(all, [&](auto& kv) { base[std::string(kv.key)] = kv.value; }).ok());
+      EXPECT_TRUE(each->Changes({all.revision, 0}, last, SIZE_MAX,
+                                [&](const mvcc::Change& c) {
+                                  changes[c.revision.main][std::string(c.kv.key)] = c.kv.value;
+                                })
+                      .ok());
+    }
+    for (const auto& [at, some] : history_) {
+      if (at >= compacted_ && at <= last && !some.empty()) expected[at] = some;
+    }
+    EXPECT_EQ(base, ExpectedAt(compacted_));
+    EXPECT_EQ(changes, expected);
+  }
+  void ExpectHistory() {
+    const Now now = *NowAt(kGateway, root_);
+    for (const Shard& shard : now.list->shards) {
+      EXPECT_TRUE(Await<LogIndex>(kGateway, [&](env::Time by, auto done) {
+                    store().Close(shard.group, now.ItemOf(shard.group), by, done);
+                  }).ok());
+    }
+    std::vector<mvcc::Store*> stores;
+    for (const Shard& shard : now.list->shards) stores.push_back(&CopyOf(shard.group).store());
+    ExpectHistoryIn(stores);
+  }
+  void ExpectNoUnusedGroups() {
+    const size_t needed = 1 + root().list().shards.size();
+    EXPECT_TRUE(Until([&] { return processes_[kGateway]->stores().all().size() == needed; }));
+  }
+
+  ReshardOptions options_{.piece_bytes = 60};
+  std::vector<Resharder*> resharders_;
+  GroupId root_;
+  std::map<int64_t, Contents> history_;  // an empty value is a deletion
+  int64_t compacted_ = 0;
+  int puts_ = 0, last_id_ = 100;
+  env::Duration longest_write_{0};
+};
+
+TEST_F(ReshardTest, SplitsAndMergesKeepHistoryLeasesAndRequestIds) {
+  Create();
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(7);
+  grant.set_ttl(600);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseGrant, grant)).ok());
+  Put("b-leased", 7);
+  Put("x-leased", 7);
+  const int64_t once = Put("once", 0, /*id=*/1);
+  PutSome(30);
+  Delete("c", "w");
+  longest_write_ = {};
+
+  Fulfil({.keys = {"h", "p"}});
+  EXPECT_THAT(Bounds(), ElementsAre("", "h", "p"));
+  ExpectHistory();
+  Fulfil({.merge = true, .keys = {"h"}});
+  Fulfil({.shard = root().list().shards.back().group.value});
+  EXPECT_EQ(Bounds().size(), 3u);
+  EXPECT_LT(longest_write_, milliseconds(300));
+  EXPECT_EQ(Put("once", 0, /*id=*/1), once);
+
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(7);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseRevoke, revoke)).ok());
+  history_[CopyOf(root_).store().revision()] = {{"b-leased", ""}, {"x-leased", ""}};
+  ExpectHistory();
+  ExpectNoUnusedGroups();
+}
+
+TEST_F(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
+  Create({"m"});
+  PutSome(30);
+  Delete("a", "k");
+  Compact(history_.rbegin()->first);
+  for (int round = 0; round < 6; ++round) {
+    const Wish wish{.merge = round % 2 == 0, .keys = {"m"}};
+    while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+    const Replacement plan = root().replacements().front();
+    RootMachine& machine = root();
+    const size_t victim = LeaderOf(round % 3 == 2 ? plan.from.back().group : root_);
+    mvcc::Store& copy = CopyOf(plan.id()).store();
+    ASSERT_TRUE(Until([&] {
+      return round < 3 ? copy.revision() > 1 : machine.replacements().front().sealed != 0;
+    }));
+    if (victim != kGateway) Kill(victim, env::sim::CrashKind::kPower);
+    PutSome(3);
+    if (victim != kGateway) ClusterHarness::Run(victim);
+    Fulfil(wish);
+    ExpectHistory();
+  }
+  ExpectNoUnusedGroups();
+}
+
+TEST_F(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) {
+  Create();
+  Put("a-gone");
+  PutSome(150);
+  for (const bool lost : {false, true}) {
+    const Wish wish{.merge = lost, .keys = {"m"}};
+    while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+    const Replacement plan = root().replacements().front();
+    mvcc::Store& copy = CopyOf(plan.id()).store();
+    ASSERT_TRUE(Until([&] { return copy.revision() > 1; }));
+    if (lost) Delete("a-", "a.");
+    Compact(Put("a"));
+    ExpectHistory();
+    for (size_t i = 0; i < 4 && lost; ++i)
+      On(i, [&] { processes_[i]->Reopen(plan.from[0].group); });
+    Fulfil(wish);
+    EXPECT_EQ(Ask(wish).why, lost ? "a compaction has overtaken the copy" : "");
+    ExpectHistory();
+  }
+}
+
+TEST_F(ReshardTest, SealedShardsServeAgainIfANewOneIsLost) {
+  Create();
+  PutSome(60);
+  while (root().replacements().empty()) ASSERT_FALSE(Ask({.keys = {"m"}}).done);
+  const GroupId id = root().replacements().front().id();
+  ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, auto done) {
+                processes_[0]->admin().Remove(id, by, done);
+              }).ok());
+  ASSERT_TRUE(Commit(StepCommand(id, Replacement::Step::kSealed)).ok());
+  Compact(history_.rbegin()->first);
+  PutSome(3);
+  EXPECT_THAT(Bounds(), ElementsAre(""));
+  EXPECT_TRUE(root().replacements().empty());
+  ExpectHistory();
+  ExpectNoUnusedGroups();
+}
+
+TEST_F(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
+  options_.bulk_bytes = 0;
+  Create({"f", "m"});
+  PutSome(30);
+  Delete("n", "t");
+  Compact(Put("z"));
+  PutSome(20);
+  const Wish wish{.merge = true, .keys = {"m"}};
+  while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+  member::GroupMember& group = *processes_[0]->Find(root_);
+  const int64_t acknowledged = Put("a");
+  std::unique_ptr<member::Gathering> gathering;
+  std::optional<Status> made;
+  On(0, [&] { gathering = group.gather()("/data/backup", [&](const Status& s) { made = s; }); });
+  Fulfil(wish);
+  ASSERT_TRUE(Until([&] { return made.has_value(); }));
+  On(0, [&] {
+    gathering.reset();
+    ASSERT_TRUE(made->ok()) << made->ToString();
+    const auto whole = mvcc::Store::Open(
+        group.env().executor, *group.files_kind().open(group.env().files, "/data/backup"), {});
+    EXPECT_GE((*whole)->revision(), acknowledged);
+    ExpectHistoryIn({whole->get()}, (*whole)->revision());
+  });
+}
+
+TEST_F(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {
+  options_ = {.split_load = 0.01, .merge_load = 0.002, .look_every = 1, .merge_after = 3};
+  Create();
+  while (root().list().shards.size() < 2) {
+    ASSERT_LT(puts_, 3000);
+    PutSome(10);
+  }
+  RootMachine& machine = root();
+  EXPECT_TRUE(Until([&] { return machine.list().shards.size() == 1; }));
+  ExpectHistory();
+}
+
+}  // namespace cairn::sharding::resharder_test
