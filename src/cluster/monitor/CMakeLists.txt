@@ -10,7 +10,7 @@ add_custom_command(
 # The report of the cluster, for `cairn status` and the status page.
 cairn_library(monitor
   SOURCES contacts.cc diagnosis.cc history.cc journal.cc json.cc monitor.cc objects.cc risk_log.cc risks.cc
-    screen.cc service_rows.cc stores.cc survey.cc words.cc
+    screen.cc service_rows.cc shards.cc stores.cc survey.cc words.cc
   DEPS cairn_base cairn_proto absl::strings)
 target_sources(cairn_monitor PRIVATE ${embedded})
 

@@ -296,6 +296,38 @@ std::string Problems(const Report& report, bool colour) {
   return out.empty() ? out : "\n" + out;
 }
 
+std::string MembersOf(const cairnpb::Store& store) {
+  std::vector<std::string> members;
+  for (const cairnpb::Store::Copy& copy : store.copies()) members.push_back(copy.member());
+  return Join(members, ",");
+}
+
+std::string ShardsTable(const cairnpb::Store& store) {
+  using Range = cairnpb::Store::Range;
+  std::vector<std::vector<std::string>> rows = {
+      {"SHARD", "FIRST KEY", "STATE", "LEADER", "MEMBERS", "KEYS", "DATA", "LOAD"}};
+  std::string notes;
+  for (const cairnpb::Store& shard : store.shards()) {
+    const Range& range = shard.range();
+    const bool serves = range.role() == Range::SERVING || range.role() == Range::UNKNOWN;
+    float load = 0;
+    for (const cairnpb::Store::Copy& copy : shard.copies()) {
+      load = std::max(load, copy.load());
+      if (copy.reason().empty()) continue;
+      notes += Paragraph("Failed", shard.name() + " on " + copy.member() + ": " + copy.reason());
+    }
+    rows.push_back(
+        {shard.name(), range.has_first_key() ? '"' + range.first_key() + '"' : "-",
+         Word(serves ? cairnpb::Store::State_Name(shard.state()) : Range::Role_Name(range.role())),
+         shard.has_leader() ? shard.leader() : "-", MembersOf(shard),
+         shard.has_keys() ? Grouped(shard.keys()) : "-",
+         shard.has_data_bytes() ? Size(shard.data_bytes()) : "-",
+         Grouped(static_cast<uint64_t>(load * 100)) + "%"});
+    if (!range.note().empty()) notes += Paragraph("Not split", shard.name() + ": " + range.note());
+  }
+  return Table(rows) + (notes.empty() ? "" : "\n" + notes);
+}
+
 }  // namespace
 
 std::string Table(const std::vector<std::vector<std::string>>& rows) {
@@ -328,10 +360,8 @@ std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store
   std::vector<std::vector<std::string>> rows = {
       {"STORE", "KIND", "STATE", "LEADER", "MEMBERS", "KEYS", "DATA"}};
   for (const cairnpb::Store& store : stores) {
-    std::vector<std::string> members;
-    for (const cairnpb::Store::Copy& copy : store.copies()) members.push_back(copy.member());
     rows.push_back({store.name(), store.kind(), Word(cairnpb::Store::State_Name(store.state())),
-                    store.has_leader() ? store.leader() : "-", Join(members, ","),
+                    store.has_leader() ? store.leader() : "-", MembersOf(store),
                     store.has_keys() ? Grouped(store.keys()) : "-",
                     store.has_data_bytes() ? Size(store.data_bytes()) : "-"});
   }
@@ -352,6 +382,8 @@ std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms) {
                                    : Join({store.alarms().begin(), store.alarms().end()}, ", "));
   }
   if (store.has_users()) out += Paragraph("Users", store.users() ? "on" : "off");
+  if (store.balanced() || !store.shards().empty())
+    out += Paragraph("Balance", store.balanced() ? "on" : "off");
   if (store.has_backup_ms()) out += Paragraph("Backup", Ago(store.backup_ms(), now_ms));
   std::vector<std::vector<std::string>> rows = {
       {"MEMBER", "STATE", "APPLIED", "DATA", "ADDRESSES"}};
@@ -363,7 +395,7 @@ std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms) {
                     urls.empty() ? "-" : Join({urls.begin(), urls.end()}, ",")});
     if (!copy.reason().empty()) out += Paragraph("Failed", copy.member() + ": " + copy.reason());
   }
-  return out + "\n" + Table(rows);
+  return out + "\n" + Table(rows) + (store.shards().empty() ? "" : "\n" + ShardsTable(store));
 }
 
 std::string Screen(const Report& report, bool colour) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/log.h"
+#include "src/cluster/monitor/shards.h"
 
 namespace cairn::monitor {
 namespace {
@@ -20,6 +21,7 @@ class StoreSurvey {
     to_.set_kind(record_.kind);
     to_.set_id(record_.group.value);
     to_.set_moving(record_.moving);
+    to_.set_balanced(record_.balanced);
     for (const NodeId id : record_.wanted) AddCopy(id, Store::Copy::FOLLOWER);
     for (const NodeId id : record_.leaving) AddCopy(id, Store::Copy::LEAVING);
     if (record_.witness != kNobody) AddCopy(record_.witness, Store::Copy::WITNESS);
@@ -62,6 +64,7 @@ class StoreSurvey {
     copy.set_state(stays && !told->ready() ? Store::Copy::JOINING : role);
     copy.set_applied_index(told->applied_index());
     copy.set_data_bytes(told->data_bytes());
+    if (vitals->loads().contains(told->group())) copy.set_load(vitals->loads().at(told->group()));
     *copy.mutable_client_urls() = told->client_urls();
     if (newest_ == nullptr || told->applied_index() > newest_->applied_index()) newest_ = told;
     if (told->has_users() && told->ready() && told->applied_index() >= users_index_) {
@@ -126,12 +129,19 @@ int64_t BackupMsOf(const Observation& seen, GroupId group) {
 
 void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& members,
                     cairnpb::Report* report) {
-  report->set_store_count(static_cast<uint32_t>(seen.stores.size()));
+  std::map<GroupId, std::vector<Store>> shards;
   for (const Observation::Store& store : seen.stores) {
+    if (store.owner != GroupId())
+      StoreSurvey(store, members, &shards[store.owner].emplace_back()).Describe();
+  }
+  for (const Observation::Store& store : seen.stores) {
+    if (store.owner != GroupId()) continue;
     Store* const to = report->add_stores();
     StoreSurvey(store, members, to).Describe();
+    if (shards.contains(store.group)) AddShards(std::move(shards[store.group]), members, to);
     if (const int64_t time = BackupMsOf(seen, store.group)) to->set_backup_ms(time);
   }
+  report->set_store_count(static_cast<uint32_t>(report->stores_size()));
   std::sort(report->mutable_stores()->pointer_begin(), report->mutable_stores()->pointer_end(),
             [](const Store* a, const Store* b) {
               return a->state() != b->state() ? a->state() > b->state() : a->name() < b->name();
@@ -148,6 +158,11 @@ std::vector<std::string> MembersHoldingUp(const Store& store) {
     const bool needed = !store.has_leader() || !copy.leaves();
     if (needed && (state == Store::Copy::DOWN || state == Store::Copy::FAILED))
       broken.push_back(copy.member());
+  }
+  for (const Store& shard : store.shards()) {
+    for (std::string& member : MembersHoldingUp(shard)) {
+      if (std::ranges::count(broken, member) == 0) broken.push_back(std::move(member));
+    }
   }
   return broken;
 }

@@ -12,6 +12,7 @@
 #include "src/cluster/monitor/json.h"
 #include "src/cluster/monitor/monitor.h"
 #include "src/cluster/monitor/page_files.h"
+#include "src/cluster/monitor/shards.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/net/transport/notice.h"
 #include "src/program/admin/status_access.h"
@@ -156,6 +157,7 @@ class FrontEnd final : public StatusService {
     constexpr int kMostStores = 20;
     cairnpb::Report report = monitor_.Look();
     while (report.stores_size() > kMostStores) report.mutable_stores()->RemoveLast();
+    monitor::HideKeysOfShards(&report);
     return report;
   }
 

@@ -75,6 +75,8 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
                             {},
                             record.wanted.witness,
                             record.moving()});
+    seen->stores.back().balanced = record.balanced;
+    seen->stores.back().owner = record.owner;
     for (const NodeId holder : record.holders) {
       if (!record.wanted.Has(holder)) seen->stores.back().leaving.push_back(holder);
     }
@@ -84,9 +86,12 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     cairnpb::Vitals::Copy* const copy = seen->vitals.add_copies();
     copy->set_group(id.value);
     copy->set_failure(monitor::Printable(failure.message()));
-    copy->set_quota_bytes(std::max<int64_t>(source.carrier.front_end().QuotaOf(id), 0));
+    // The flag limits each shard, but not their sum.
+    const bool sharded = record.kind == placement::kShardedKind;
+    copy->set_quota_bytes(std::max<int64_t>(
+        sharded ? record.quota_bytes : source.carrier.front_end().QuotaOf(id), 0));
     if (group != nullptr) DescribeCopy(source, *group, copy);
-    if (!placement::HasEtcdApi(record.kind)) continue;
+    if (record.is_shard() || (!sharded && !placement::HasEtcdApi(record.kind))) continue;
     if (group != nullptr) copy->set_users(group->directory().enabled());
     for (const std::string& url : source.carrier.ClientUrlsOf(record.name))
       copy->add_client_urls(monitor::Printable(url));

@@ -7,7 +7,7 @@ import { clock, counted, millis, number, size, span, word } from "./format.js";
 const TONES = {
   good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded"],
   bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm", "failed"],
-  plain: ["note", "started", "leader", "membership", "moving", "running"],
+  plain: ["note", "started", "leader", "membership", "moving", "running", "replaced", "new", "unused"],
 };
 export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
 
@@ -105,14 +105,29 @@ const machineColumns = (now) => ({
   Certificates: (m) => firstEnd(m, now),
 });
 
+const copies = (store) =>
+  store.copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", ");
+
 const storeColumns = (now) => ({
   Store: (s) => [html("strong", {}, s.name), small(s.kind, s.users === false && ", without users")],
   State: (s) => [badge(s.state), small(s.alarms.join(", "))],
   Keys: (s) => [number(s.keys), s.revision !== null && small(`revision ${number(s.revision)}`)],
   Data: COLUMNS.Data,
   Backup: (s) => backup(s.backup_ms, now),
-  Copies: (s) => s.copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", "),
+  Copies: copies,
 });
+
+const SHARD_COLUMNS = {
+  Shard: (s) => [html("strong", {}, s.name), s.range.first_key && small("from ", html("code", {}, s.range.first_key))],
+  State: (s) => [
+    badge(["serving", "unknown"].includes(s.range.role) ? s.state : s.range.role),
+    s.range.note && small(`Not split: ${s.range.note}`),
+  ],
+  Keys: (s) => number(s.keys),
+  Data: (s) => size(s.data_bytes),
+  Load: (s) => `${Math.round(100 * Math.max(0, ...s.copies.map((c) => c.load ?? 0)))}%`,
+  Copies: copies,
+};
 
 const DISK_COLUMNS = {
   Disk: (d) => [html("strong", {}, d.member), small(html("code", {}, d.path))],
@@ -203,5 +218,8 @@ export function showReport(report) {
   show(byId("stores"), report.store_count > 0 && table(storeColumns(report.time_ms), report.stores));
   const more = report.store_count - report.stores.length;
   show(byId("more-stores"), more > 0 && [html("code", {}, "cairn store ls"), ` shows ${number(more)} more.`]);
+  const shards = report.stores.flatMap((store) => store.shards);
+  byId("sharded").hidden = shards.length === 0;
+  show(byId("shards"), shards.length > 0 && table(SHARD_COLUMNS, shards));
   show(byId("events"), report.events.map((each) => event(each, report.time_ms)));
 }
