@@ -116,7 +116,8 @@ etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const 
   return {.files = &group.env().files,
           .folder = group.ScratchFolder("archive"),
           .open = group.files_kind().open_to_read,
-          .content = content};
+          .content = content,
+          .gather = &group.gather()};
 }
 
 void BackupReadings::Prepare(uint64_t id) {
@@ -150,8 +151,9 @@ void BackupReadings::Give(uint64_t id) {
 // The answers tell clients that this member lives.
 void BackupReadings::Tick() {
   for (auto& [id, reading] : readings_) {
-    if (reading.waiting)
-      std::exchange(reading.waiting, nullptr)(BackupPieceOf(BackupPiece::PENDING));
+    if (!reading.waiting) continue;
+    const std::string progress = std::to_string(reading.backup.lock()->gathered_bytes());
+    std::exchange(reading.waiting, nullptr)(BackupPieceOf(BackupPiece::PENDING, progress));
   }
   DropSilent(kLongestSilence, std::nullopt);
   if (!readings_.empty())

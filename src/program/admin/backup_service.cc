@@ -78,7 +78,9 @@ class ClusterBackups final : public BackupService {
     }
     first.wanted.members = first.holders;
     Describe(first, plan.add_sources());
-    for (const auto& [group, store] : host_.stores().all()) Describe(store, plan.add_sources());
+    for (const auto& [group, store] : host_.stores().all()) {
+      if (!store.is_shard()) Describe(store, plan.add_sources());
+    }
     return plan;
   }
 

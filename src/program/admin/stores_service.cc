@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -9,8 +10,10 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/program/admin/balancer.h"
 #include "src/services/etcd/api/message.h"
 #include "src/services/etcd/restore/seeder.h"
+#include "src/services/sharding/order/sequencer.h"
 
 namespace cairn::admin {
 namespace {
@@ -32,15 +35,18 @@ class Service final : public StoresService {
         etcd_(etcd),
         status_(status),
         options_(options),
-        seeder_(env, options.groups_folder, options.files) {
+        seeder_(env, options.groups_folder, options.files),
+        balancer_(env.executor, host, status) {
     etcd.ExtendFirst([this](etcd::StoreApi& api) {
       Handle(api, "List", &Service::List, /*reads=*/true);
       Handle(api, "Create", &Service::Create);
       Handle(api, "CreateClosed", &Service::CreateClosed);
       Handle(api, "CreateVolume", &Service::CreateVolume);
+      Handle(api, "CreateSharded", &Service::CreateSharded);
       Handle(api, "Remove", &Service::Remove);
       Handle(api, "Move", &Service::Move);
       Handle(api, "SetQuota", &Service::SetQuota);
+      Handle(api, "SetBalanced", &Service::SetBalanced);
       Handle(api, "Upload", &Service::Upload);
     });
   }
@@ -68,6 +74,9 @@ class Service final : public StoresService {
     cairnpb::StoreList list;
     list.set_outdated(!fresh.ok());
     for (cairnpb::Store& store : *report.mutable_stores()) {
+      for (const cairnpb::Store& shard : store.shards()) {
+        if (shard.name() == name) *list.add_stores() = shard;
+      }
       if (name.empty() || store.name() == name) list.add_stores()->Swap(&store);
     }
     if (!name.empty() && list.stores().empty())
@@ -95,11 +104,17 @@ class Service final : public StoresService {
     CreateOfKind(placement::kVolumeKind, request, deadline, call);
   }
 
+  void CreateSharded(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    CreateOfKind(placement::kShardedKind, request, deadline, call);
+  }
+
   void CreateOfKind(std::string_view kind, const StoreRequest& request, env::Time deadline,
                     UnaryCall call) {
     const bool volume = kind == placement::kVolumeKind;
+    const bool sharded = kind == placement::kShardedKind;
     // The members of a new cluster need a moment to agree on their version.
-    if (!host_.group().versions().Allows(volume ? version::kObjects : version::kManyGroups) &&
+    if (!host_.group().versions().Allows(volume || sharded ? version::kObjects
+                                                           : version::kManyGroups) &&
         Postpone(deadline, call, [=, this] { CreateOfKind(kind, request, deadline, call); })) {
       return;
     }
@@ -113,22 +128,38 @@ class Service final : public StoresService {
                                  .where = *where,
                                  .quota_bytes = request.quota_bytes()};
     const uint64_t upload = request.upload();
-    const Seeder::Options options{
-        !request.skip_hash_check(), volume ? 0 : request.bump_revision(), {}, store.kind};
+    const Seeder::Options options{!request.skip_hash_check(),
+                                  volume ? 0 : request.bump_revision(),
+                                  {},
+                                  std::string(sharded ? placement::kEtcdKind : kind),
+                                  sharded};
     if (request.root_password().empty()) {
       if (upload != 0) return BuildSeed(store, upload, options, deadline, call);
+      if (sharded) return CreateWithShards(store, request, deadline, call);
       return host_.admin().Create(store, deadline, AnswerToCreate(call, /*users=*/false));
     }
     // Root is part of the store's first state, so no crash and no race leaves the store open.
-    etcd_.first()->login().HashPassword(
-        request.root_password(), [=, this](const Result<std::string>& hash) mutable {
-          if (!hash.ok()) {
-            seeder_.Drop(upload);
-            return call.Fail(hash.status());
-          }
-          BuildSeed(store, upload, {options.check_hash, options.bump_revision, *hash, options.kind},
-                    deadline, call);
-        });
+    etcd_.first()->login().HashPassword(request.root_password(),
+                                        [=, this](const Result<std::string>& hash) mutable {
+                                          if (!hash.ok()) {
+                                            seeder_.Drop(upload);
+                                            return call.Fail(hash.status());
+                                          }
+                                          Seeder::Options closed = options;
+                                          closed.root_hash = *hash;
+                                          BuildSeed(store, upload, closed, deadline, call);
+                                        });
+  }
+
+  void CreateWithShards(member::NewStore store, const StoreRequest& request, env::Time deadline,
+                        UnaryCall call) {
+    const std::set<std::string> keys(request.keys().begin(), request.keys().end());
+    if (!keys.empty() && *keys.begin() <= std::string(1, '\0'))
+      return call.Fail(
+          Invalid("the first shard always begins at the lowest key; give a higher one"));
+    store.origin = sharding::OriginOf(std::vector(keys.begin(), keys.end()));
+    store.shards = static_cast<uint32_t>(keys.size() + 1);
+    host_.admin().Create(std::move(store), deadline, AnswerToCreate(call, /*users=*/false));
   }
 
   void CreateClosed(const StoreRequest& request, env::Time deadline, UnaryCall call) {
@@ -147,40 +178,97 @@ class Service final : public StoresService {
     });
   }
 
-  // The store begins on this member alone, and then moves to its place.
+  // A sharded store gets one shard, which has all the keys.
   void CreateFromSeed(member::NewStore store, Seeder::Seed seed, UnaryCall call) {
-    if (call.cancelled()) return seeder_.Remove(seed.number);
-    const member::Where where = store.where;
-    store.seed = seed.number;
-    host_.admin().Create(std::move(store), Deadline(),
-                         [this, seed, where, call](const Result<StoreRecord>& made) mutable {
-                           if (!made.ok()) {
-                             if (!made.status().outcome_unknown()) seeder_.Remove(seed.number);
-                             return Refuse(call, made.status());
-                           }
-                           host_.admin().Move(
-                               made->name, where, Deadline(),
-                               [this, seed, call](const Result<StoreRecord>& moved) mutable {
-                                 if (moved.ok()) return AnswerToCreate(call, seed.users)(moved);
-                                 call.Fail({StatusCode::kAborted,
-                                            "the store is created, but may not be on the members "
-                                            "that you asked for; run `cairn store move`: " +
-                                                moved.status().message()});
-                               });
-                         });
+    store.seed = seed.root != 0 ? seed.root : seed.number;
+    if (call.cancelled()) {
+      seeder_.Remove(seed.root);
+      return seeder_.Remove(seed.number);
+    }
+    Plant(store, [=, this](const Result<StoreRecord>& root) {
+      if (seed.root == 0) return AnswerToCreate(call, seed.users)(root);
+      if (!root.ok()) {
+        seeder_.Remove(seed.number);
+        return Refuse(call, root.status());
+      }
+      Plant({.name = placement::ShardName(root->name, 1),
+             .kind = std::string(placement::kShardKind),
+             .where = store.where,
+             .seed = seed.number,
+             .owner = root->group},
+            [=, this](const Result<StoreRecord>& shard) {
+              if (shard.ok()) return AnswerToCreate(call, seed.users)(root);
+              Refuse(call, {StatusCode::kAborted,
+                            "the store may lack its shard; remove it, and "
+                            "create it again: " +
+                                shard.status().message()});
+            });
+    });
+  }
+
+  // The group begins on this member alone, and then moves to its place.
+  void Plant(const member::NewStore& store,
+             const std::function<void(const Result<StoreRecord>&)>& done) {
+    host_.admin().Create(store, Deadline(), [=, this](const Result<StoreRecord>& made) {
+      if (!made.ok()) {
+        if (!made.status().outcome_unknown()) seeder_.Remove(store.seed);
+        return done(made);
+      }
+      host_.admin().Move(made->name, store.where, Deadline(), [done](const auto& moved) {
+        if (moved.ok()) return done(moved);
+        done(Status(StatusCode::kAborted,
+                    "the store is created, but may not be on the members that you asked for; run "
+                    "`cairn store move`: " +
+                        moved.status().message()));
+      });
+    });
+  }
+
+  // No name of a store has a dot.
+  static bool RefusesShard(const StoreRequest& request, UnaryCall call) {
+    if (request.name().find('.') == std::string::npos) return false;
+    call.Fail(Invalid("this is for a whole store, not for a shard"));
+    return true;
   }
 
   void Remove(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (RefusesShard(request, call)) return;
     host_.admin().Remove(request.name(), deadline, AnswerTo(call, "a store is removed"));
   }
 
   void Move(const StoreRequest& request, env::Time deadline, UnaryCall call) {
     const Result<member::Where> where = WhereOf(request);
     if (!where.ok()) return call.Fail(where.status());
-    host_.admin().Move(request.name(), *where, deadline, AnswerTo(call, "a store begins to move"));
+    host_.admin().Move(
+        request.name(), *where, deadline, [=, this](const Result<StoreRecord>& store) {
+          store.ok() ? MoveShards(*store, *where, GroupId(), call) : Refuse(call, store.status());
+        });
+  }
+
+  // Those above the group `after`, one by one. A shard may be removed meanwhile.
+  void MoveShards(const StoreRecord& store, const member::Where& where, GroupId after,
+                  UnaryCall call) {
+    for (const auto& [group, shard] : host_.stores().all()) {
+      if (shard.owner != store.group || group <= after) continue;
+      return host_.admin().Move(shard.name, where, Deadline(),
+                                [=, this, id = group](const auto& moved) {
+                                  if (moved.ok() || moved.status().code() == StatusCode::kNotFound)
+                                    return MoveShards(store, where, id, call);
+                                  Refuse(call, moved.status());
+                                });
+    }
+    AnswerTo(call, "a store begins to move")(store);
+  }
+
+  void SetBalanced(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (RefusesShard(request, call)) return;
+    host_.admin().SetBalanced(request.name(), request.balanced(), deadline,
+                              AnswerTo(call, request.balanced() ? "a store is balanced from now on"
+                                                                : "a store is no longer balanced"));
   }
 
   void SetQuota(const StoreRequest& request, env::Time deadline, UnaryCall call) {
+    if (RefusesShard(request, call)) return;
     host_.admin().SetQuota(request.name(), request.quota_bytes(), deadline,
                            AnswerTo(call, "a store has a new quota"));
   }
@@ -227,7 +315,12 @@ class Service final : public StoresService {
       log::Info(event, {{"store", store->name}, {"group", store->group.value}});
       cairnpb::StoreChanged answer;
       answer.set_open(open);
-      for (const NodeId id : store->wanted.members) {
+      std::set<NodeId> members(store->wanted.members.begin(), store->wanted.members.end());
+      for (const auto& [group, shard] : host_.stores().all()) {
+        if (shard.owner == store->group)
+          members.insert(shard.wanted.members.begin(), shard.wanted.members.end());
+      }
+      for (const NodeId id : members) {
         const auto member = host_.group().cluster().Find(id);
         answer.add_members(member && !member->name.empty() ? member->name : log::Hex(id.value));
       }
@@ -243,6 +336,7 @@ class Service final : public StoresService {
   StatusService& status_;
   const Options options_;
   Seeder seeder_;
+  Balancer balancer_;
 };
 
 }  // namespace

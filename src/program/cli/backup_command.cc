@@ -125,11 +125,14 @@ class BackupCommand {
   // Asks until the piece is ready. A holder that has begun may be unreachable for a moment.
   Result<BackupPiece> Fetch(const cairnpb::BackupReadRequest& request) {
     const env::Duration timeout = cluster_.options().command_timeout;
-    const env::Time began = Now();
+    env::Time began = Now();
+    std::string progress;  // of a store that is being gathered
     while (true) {
       Result<BackupPiece> piece = Ask<BackupPiece>("Read", request);
       if (!piece.ok()) return piece;
       if (piece->outcome() == BackupPiece::PENDING) {
+        if (!piece->data().empty() && std::exchange(progress, piece->data()) != piece->data())
+          began = Now();
         if (Now() - began < kPiecePatience * timeout) continue;
         piece->set_data("it makes no progress; its disk may be stuck");
       }

@@ -47,7 +47,7 @@ Status SendFromArchive(const std::string& path, env::File& file, const std::stri
     if (!*next) return archive::NoSuchStore(path, name, {});
     const cairnpb::BackupStore& store = **next;
     if (store.name() != name) continue;
-    if (!placement::HasEtcdApi(store.kind())) {
+    if (!placement::HasEtcdApi(store.kind()) && store.kind() != placement::kShardedKind) {
       return Invalid("the store " + Quoted(name) + " is for clients of " + store.kind() +
                      "; `cairn restore --store=" + name + "` makes a new cluster with it");
     }

@@ -32,6 +32,7 @@ using cairnpb::StoreList;
 constexpr size_t kUploadBytes = 500 << 10;
 constexpr env::Duration kBetweenLooks = env::milliseconds(100);
 constexpr env::Duration kBetweenReports = env::seconds(10);
+constexpr uint64_t kMostReshardFailures = 3;
 constexpr size_t kPasswordBytes = 16;
 
 void Show(const std::string& text) {
@@ -48,7 +49,9 @@ bool IsStarting(const Store& store) {
   const auto broken = [](const Store::Copy& copy) {
     return copy.state() == Store::Copy::DOWN || copy.state() == Store::Copy::FAILED;
   };
-  return !IsWell(store) && store.alarms().empty() && std::ranges::none_of(store.copies(), broken);
+  const auto is_broken = [&](const Store& s) { return std::ranges::any_of(s.copies(), broken); };
+  return !IsWell(store) && store.alarms().empty() && !is_broken(store) &&
+         std::ranges::none_of(store.shards(), is_broken);
 }
 
 // What keeps the first store of the list from ending its move. Empty: nothing is known to.
@@ -60,6 +63,16 @@ std::string ObstacleTo(const StoreList& list) {
   }
   if (list.outdated()) return "the cluster has no leader; see `cairn status`";
   return list.stores(0).has_leader() ? "" : "the store has no leader; see docs/operating/stores.md";
+}
+
+// It may be a shard. Null: there is none.
+const Store* FindStore(const StoreList& list, const std::string& name) {
+  for (const Store& store : list.stores()) {
+    if (store.name() == name) return &store;
+    const auto shard = std::ranges::find(store.shards(), name, &Store::name);
+    if (shard != store.shards().end()) return &*shard;
+  }
+  return nullptr;
 }
 
 // Whether a change with this answer may have been made.
@@ -99,8 +112,8 @@ class StoreCommand {
     // A mistake in one name changes nothing.
     StoreList named;
     for (const std::string& name : flags_.names) {
-      const auto store = std::ranges::find(list->stores(), name, &Store::name);
-      const bool exists = store != list->stores().end();
+      const Store* const store = FindStore(*list, name);
+      const bool exists = store != nullptr;
       if (exists && flags_.verb == "create")
         return Status(
             StatusCode::kAlreadyExists,
@@ -142,7 +155,18 @@ class StoreCommand {
     cairnpb::StoreRequest request = flags_.request;
     request.set_name(name);
     if (verb == "create") return Create(std::move(request));
-    const char* const method = verb == "move" ? "Move" : verb == "rm" ? "Remove" : "SetQuota";
+    if (verb == "split" || verb == "merge") {
+      if (Status s = Reshard(verb == "split" ? "Split" : "Merge", request); !s.ok()) return s;
+      Show((!flags_.wait      ? "began to " + verb
+            : verb == "split" ? verb
+                              : "merged") +
+           " " + name + "\n");
+      return OkStatus();
+    }
+    const char* const method = verb == "move"      ? "Move"
+                               : verb == "rm"      ? "Remove"
+                               : verb == "balance" ? "SetBalanced"
+                                                   : "SetQuota";
     const auto changed = Call<StoreChanged>(method, request);
     if (!changed.ok()) return changed.status();
     if (flags_.wait && verb == "move") {
@@ -152,11 +176,43 @@ class StoreCommand {
       Show((flags_.wait ? "moved " : "moving ") + name + " to " + Place(*changed));
     if (verb == "rm") Show("removed " + name + "\n");
     if (verb == "quota") Show("set the quota of " + name + "\n");
+    if (verb == "balance")
+      Show("balancing of " + name + (request.balanced() ? " is on\n" : " is off\n"));
     return OkStatus();
+  }
+
+  // The calls may be repeated, so they go to another member if one fails.
+  Status Reshard(const std::string& method, const cairnpb::StoreRequest& request) {
+    env::Time heard = loop_.Now(), report = heard + kBetweenReports;
+    std::optional<uint64_t> failures;  // before this command
+    for (;; Pause()) {
+      const auto state = client_ ? Call<cairnpb::Resharding>(method, request)
+                                 : Status(StatusCode::kUnavailable, "no member answers");
+      if (!state.ok()) {
+        if (!MayBeDone(state.status()) ||
+            loop_.Now() - heard > 2 * dialer_.options().command_timeout)
+          return state.status();
+        static_cast<void>(List(""));
+        continue;
+      }
+      if (state->done() && !failures && method == "Merge" && !request.keys().empty())
+        std::fputs("cairn: no shard begins at any of these keys\n", stderr);
+      if (state->done() || !flags_.wait) return OkStatus();
+      heard = loop_.Now();
+      failures = std::min(failures.value_or(UINT64_MAX), state->failures());
+      if (state->failures() - *failures >= kMostReshardFailures)
+        return {StatusCode::kAborted, "the shards stay as they are: " + state->why()};
+      if (heard < report) continue;
+      report = heard + kBetweenReports;
+      std::fputs("The copy goes on, also if you end this command; see `cairn store status`.\n",
+                 stderr);
+    }
   }
 
   Status Create(cairnpb::StoreRequest request) {
     const std::string& name = request.name();
+    if (!flags_.wait && !request.keys().empty() && (flags_.closed || !flags_.backup.empty()))
+      return Invalid("such a store is split after it has opened, so leave out --no-wait");
     if (flags_.closed) {
       const Result<std::string> password = RootPassword();
       if (!password.ok()) return password.status();
@@ -168,13 +224,16 @@ class StoreCommand {
     }
     // Such a store begins on one member, and then moves to its place.
     const bool seeded = flags_.closed || !flags_.backup.empty();
-    const char* const method = flags_.volume   ? "CreateVolume"
-                               : flags_.closed ? "CreateClosed"
-                                               : "Create";
+    const char* const method = flags_.volume    ? "CreateVolume"
+                               : flags_.sharded ? "CreateSharded"
+                               : flags_.closed  ? "CreateClosed"
+                                                : "Create";
     const auto made = Call<StoreChanged>(method, request, seeded);
     if (made.status().code() == StatusCode::kUnimplemented) {
       return {StatusCode::kUnimplemented, std::string("this member is too old for ") +
-                                              (flags_.volume ? "volumes" : "--closed") +
+                                              (flags_.volume    ? "volumes"
+                                               : flags_.sharded ? "--sharded"
+                                                                : "--closed") +
                                               "; ask an upgraded one"};
     }
     if (flags_.closed && flags_.password_file.empty() && MayBeDone(made.status()))
@@ -193,6 +252,10 @@ class StoreCommand {
     }
     if (Status s = flags_.wait && seeded ? AwaitMove(name) : OkStatus(); !s.ok()) return s;
     Show("created " + name + " on " + Place(*made));
+    if (seeded && !request.keys().empty()) {
+      request.clear_root_password();
+      if (Status s = Reshard("Split", request); !s.ok()) return s;
+    }
     return created_ ? created_(request) : OkStatus();
   }
 
@@ -372,16 +435,26 @@ std::string StoreUsage() {
          "       cairn store status NAME... [flags]\n"
          "       cairn store move NAME... [flags]\n"
          "       cairn store quota NAME SIZE [flags]\n"
+         "       cairn store split|merge NAME [--] KEY... [flags]\n"
+         "       cairn store split|merge SHARD [flags]\n"
+         "       cairn store balance NAME on|off [flags]\n"
          "       cairn store rm NAME... --yes [flags]\n"
          "\n"
          "A named store is a separate etcd in the same cluster, with its own keys, users,\n"
          "leases and quota. Clients go on while it moves to other members. With users on,\n"
          "these commands need the role root of the default store. See docs/operating/stores.md.\n"
          "\n"
+         "A sharded store has its keys in several groups. `split` makes shards begin at the\n"
+         "keys, and `merge` undoes that. A shard such as shop.3 is split in the middle, or\n"
+         "merged with the next one. With `balance` on, the cluster moves a store, and splits\n"
+         "and merges its shards. See docs/operating/sharding.md.\n"
+         "\n"
          "  --members NAMES    create, move: the members that keep a copy, with commas\n"
          "  --copies N         create, move: let the cluster choose N members, or all;\n"
          "                     default for create: 3\n"
-         "  --no-wait          create, move: do not wait until all copies work\n"
+         "  --no-wait          create, move, split, merge: only begin it\n"
+         "  --sharded          create: a sharded store, with balancing on\n"
+         "  --split-at KEYS    create: further shards begin at these keys, with commas\n"
          "  --quota SIZE       create: room for data, such as 500MB or 8GiB; also none,\n"
          "                     and default for the members' --quota-backend-bytes\n"
          "  --closed           create: begin with users on, and print a password for root;\n"

@@ -23,12 +23,14 @@ struct StoreFlag {
 constexpr StoreFlag kStoreFlags[] = {
     {"members", true, "create move"},
     {"copies", true, "create move"},
-    {"no-wait", false, "create move"},
+    {"no-wait", false, "create move split merge"},
     {"quota", true, "create"},
     {"from", true, "create"},
     {"from-store", true, "create"},
     {"skip-hash-check", false, "create"},
     {"bump-revision", true, "create"},
+    {"sharded", false, "create"},
+    {"split-at", true, "create"},
     {"closed", false, "create"},
     {"root-password-file", true, "create"},
     {"json", false, "ls status"},
@@ -37,6 +39,11 @@ constexpr StoreFlag kStoreFlags[] = {
 
 bool IsAmong(std::string_view word, std::string_view words) {
   return std::ranges::count(Split(words, ' '), word) > 0;
+}
+
+bool IsShardName(std::string_view name) {
+  const size_t dot = name.find('.');
+  return dot != std::string_view::npos && config::ParseInteger(name.substr(dot + 1)).has_value();
 }
 
 Status SeeHelp(const StoreFlags& flags, const std::string& what) {
@@ -67,6 +74,8 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
     to->password_file = value;
   } else if (name == "from-store") {
     to->backup_store = value;
+  } else if (name == "split-at") {
+    for (const std::string_view key : Split(value, ',')) request.add_keys(std::string(key));
   } else if (name == "members") {
     for (const std::string_view member : SplitList(value)) request.add_members(std::string(member));
     if (request.members().empty() || !IsUtf8(value))
@@ -82,6 +91,7 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
     const std::optional<bool> on = config::ParseBool(value);
     if (!on) return Invalid("--" + name + " is true or false");
     if (name == "json") to->json = *on;
+    if (name == "sharded") to->sharded = *on;
     if (name == "closed") to->closed = *on;
     if (name == "yes") to->yes = *on;
     if (name == "no-wait") to->wait = !*on;
@@ -90,14 +100,36 @@ Status TakeFlag(const std::string& name, const std::string& value, StoreFlags* t
   return OkStatus();
 }
 
+// Takes the words that follow the name, for the verbs that have some.
+Status TakeOperands(const std::string& command, StoreFlags* flags) {
+  std::vector<std::string>& words = flags->names;
+  if (flags->verb == "quota") {
+    if (words.size() != 2) return SeeHelp(*flags, command + " needs a name and a size");
+    if (Status s = ReadQuota(words.back(), &flags->request); !s.ok()) return s;
+  } else if (flags->verb == "balance") {
+    if (words.size() != 2 || !IsAmong(words.back(), "on off"))
+      return SeeHelp(*flags, command + " needs a name, and on or off");
+    flags->request.set_balanced(words.back() == "on");
+  } else if (IsAmong(flags->verb, "split merge")) {
+    if (words.empty() || (words.size() == 1) != IsShardName(words.front()))
+      return SeeHelp(*flags, command + " needs a store and keys, or a shard such as shop.3");
+    for (size_t i = 1; i < words.size(); ++i) flags->request.add_keys(words[i]);
+  } else {
+    return OkStatus();
+  }
+  words.resize(1);
+  return OkStatus();
+}
+
 Status CheckTogether(StoreFlags* flags) {
   const cairnpb::StoreRequest& request = flags->request;
   const std::string command = "`cairn " + flags->noun() + " " + flags->verb + "`";
-  if (flags->verb == "quota") {
-    if (flags->names.size() != 2) return SeeHelp(*flags, command + " needs a name and a size");
-    if (Status s = ReadQuota(flags->names.back(), &flags->request); !s.ok()) return s;
-    flags->names.pop_back();
-  }
+  if (Status s = TakeOperands(command, flags); !s.ok()) return s;
+  if (flags->volume && flags->sharded) return Invalid("a volume cannot be sharded");
+  if (flags->verb == "create" && !flags->sharded && !request.keys().empty())
+    return Invalid("--split-at needs --sharded");
+  if (std::ranges::any_of(request.keys(), &std::string::empty))
+    return Invalid("a shard cannot begin at an empty key");
   if (flags->verb == "ls")
     return flags->names.empty() ? OkStatus() : SeeHelp(*flags, command + " takes no name");
   if (flags->names.empty())
@@ -116,6 +148,7 @@ Status CheckTogether(StoreFlags* flags) {
   for (const std::string& name : flags->names) {
     if (name == placement::kDefaultStore)
       return Invalid("the default store is always there, on all members; `cairn status` shows it");
+    if (IsShardName(name) && IsAmong(flags->verb, "status move split merge")) continue;
     if (Status s = placement::CheckName(name); !s.ok()) return s;
   }
   return OkStatus();
@@ -129,11 +162,16 @@ Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments, bool v
   flags.verb = arguments.empty() ? "" : arguments.front();
   if (flags.verb == "list") flags.verb = "ls";
   if (flags.verb == "remove" || flags.verb == "delete") flags.verb = "rm";
-  if (!IsAmong(flags.verb, "create ls status move quota rm"))
+  if (!IsAmong(flags.verb, "create ls status move quota balance rm") &&
+      (volume || !IsAmong(flags.verb, "split merge")))
     return SeeHelp(flags, "`cairn " + flags.noun() + "` needs create, " +
-                              (volume ? "link, keep, " : "") +
-                              "ls, status, move, quota or rm first");
+                              (volume ? "link, keep, " : "split, merge, ") +
+                              "balance, ls, status, move, quota or rm first");
   for (size_t i = 1; i < arguments.size(); ++i) {
+    if (arguments[i] == "--" && IsAmong(flags.verb, "split merge")) {
+      flags.names.insert(flags.names.end(), arguments.begin() + i + 1, arguments.end());
+      break;
+    }
     if (!arguments[i].starts_with('-')) {
       flags.names.push_back(arguments[i]);
       continue;

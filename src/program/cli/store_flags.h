@@ -17,6 +17,7 @@ struct StoreFlags {
   cairnpb::StoreRequest request;  // without a name
   std::string backup;             // a path, or empty
   std::string backup_store;       // --from-store
+  bool sharded = false;
   bool closed = false;
   std::string password_file;  // empty: each closed store gets a random password
   bool json = false;

@@ -13,9 +13,15 @@ bool Holds(const raft::LogShape& log, raft::EntryId id) {
   return id.index >= log.base.index && id.index <= log.last && EntryAt(log, id.index) == id;
 }
 
+// The groups of such a store would go back by different amounts, and then disagree.
+bool IsOfShardedStore(const placement::StoreRecord& store) {
+  return store.is_shard() || store.kind == placement::kShardedKind;
+}
+
 // A copy that has received nothing must not pass for an empty store.
 bool IsUsable(const CopyInspection& copy, const placement::StoreRecord& store) {
-  return (copy.store.ok() || (copy.log_holds_all() && store.seed == 0)) &&
+  return !IsOfShardedStore(store) &&
+         (copy.store.ok() || (copy.log_holds_all() && store.seed == 0)) &&
          copy.usable() > LogIndex();
 }
 
@@ -89,6 +95,11 @@ std::string Describe(const StoresPlan& plan, const Inspection& found) {
   for (const auto& [group, store] : plan.catalog.map.all()) {
     const auto copy = found.copies.find(group);
     const auto log = plan.kept.find(group);
+    if (IsOfShardedStore(store)) {
+      if (!store.is_shard())
+        lost += "  " + store.name + ": it is sharded; remove it, and create it from a backup\n";
+      continue;
+    }
     if (log == plan.kept.end()) {
       lost += "  " + store.name +
               (copy == found.copies.end() ? ": this member has no copy\n"

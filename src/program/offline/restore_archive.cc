@@ -13,6 +13,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/version/versions.h"
+#include "src/services/etcd/restore/without_keys.h"
 #include "src/store/mvcc/files/files_home.h"
 
 namespace cairn::offline {
@@ -122,13 +123,26 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
                 .quota_bytes = store.quota_bytes(),
                 .copies = store.copies(),
                 .wanted = place,
-                .holders = place.members});
+                .holders = place.members,
+                .balanced = store.kind() == placement::kShardedKind});
     }
+    if (store.kind() == placement::kShardedKind) AddShard(*map_.Find(GroupId(store.group())));
     if (!place.Has(options_.identity.self)) return OkStatus();
     const auto state = first ? archive::LoadState(*reader_, member_.files(), options_.bump_revision)
                              : WriteCopy(store);
     if (state.ok()) result.state = *state;
     return state.status();
+  }
+
+  // One shard gets all keys. It takes the group of the store's first shard, which no other store has.
+  void AddShard(placement::StoreRecord shard) {
+    shard.owner = std::exchange(shard.group, GroupId(shard.group.value + 1));
+    shard.name = placement::ShardName(shard.name, 1);
+    shard.kind = placement::kShardKind;
+    shard.quota_bytes = 0;
+    shard.balanced = false;
+    for (const NodeId id : shard.holders) ++copies_.at(id);
+    map_.Add(std::move(shard));
   }
 
   // Prefers the store's old members, then other old members, then those with few copies. A member
@@ -157,12 +171,25 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     // A bump compacts, but a volume needs its past to undo an open upload. Its programs notice a
     // restore by the ids of commits.
     const uint64_t bump = store.kind() == placement::kVolumeKind ? 0 : options_.bump_revision;
+    const bool sharded = store.kind() == placement::kShardedKind;
+    return WriteGroup(GroupId(group.value + (sharded ? 1 : 0)), [&](mvcc::SortedFiles& files) {
+      auto state = archive::LoadState(*reader_, files, bump);
+      if (!state.ok() || !sharded) return state;
+      return WriteGroup(group, [&](mvcc::SortedFiles& root) {
+        const Status copied = etcd::restore::CopyWithoutKeys(files, root);
+        return copied.ok() ? state : copied;
+      });
+    });
+  }
+
+  Result<archive::LoadedState> WriteGroup(
+      GroupId group, absl::FunctionRef<Result<archive::LoadedState>(mvcc::SortedFiles&)> fill) {
     const std::string folder = StoreFolder(options_.folder, group);
     const auto home = mvcc::FilesHome::Open(env_.files, folder);
     if (!home.ok()) return home.status();
     auto files = options_.folder.files.open(env_.files, home->current());
     if (!files.ok()) return files.status();
-    auto state = archive::LoadState(*reader_, **files, bump);
+    auto state = fill(**files);
     if (!state.ok()) return state;
     files->reset();
     for (const std::string& path : {home->current(), folder}) {
@@ -216,7 +243,7 @@ std::string StoreLine(const RestoredArchive::Store& store) {
   if (store.state) {
     const archive::LoadedState& state = *store.state;
     line += "revision " + std::to_string(state.point.revision) + ", ";
-    if (store.kind == placement::kEtcdKind) {
+    if (store.kind == placement::kEtcdKind || store.kind == placement::kShardedKind) {
       line += monitor::Counted(static_cast<uint64_t>(state.point.keys), "key", "keys") + ", " +
               monitor::Counted(state.users, "user", "users") + ", ";
     }

@@ -13,6 +13,7 @@
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/backup_history.h"
 #include "src/services/etcd/restore/freezer.h"
+#include "src/services/etcd/restore/without_keys.h"
 #include "src/store/mvcc/files/files_home.h"
 
 namespace cairn::etcd::restore {
@@ -72,7 +73,10 @@ struct Seeder::Job {
     if (!reader.ok()) return reader.status();
     const auto first = reader->NextStore();
     if (!first.ok()) return first.status();
-    if (!*first || (*first)->kind() != options.kind) return NotOneStore();
+    // The backup of a sharded store is that of a plain one.
+    const bool was_sharded = *first && (*first)->kind() == placement::kShardedKind;
+    if (!*first || (was_sharded ? placement::kEtcdKind : (*first)->kind()) != options.kind)
+      return NotOneStore();
     if (Status s = OpenFiles(system, kind); !s.ok()) return s;
     const auto state = archive::LoadState(*reader, *files, options.bump_revision);
     if (!state.ok()) return state.status();
@@ -110,7 +114,18 @@ struct Seeder::Job {
     return env::SyncFoldersAbove(system, folder);
   }
 
-  uint64_t upload = 0, seed = 0, size = 0;
+  // This job is done and in place. `other` gets its state, without the keys.
+  Status FillRoot(env::FileSystem& system, const member::FilesKind& kind, raft::EntryId last,
+                  Job& other) {
+    const auto whole = kind.open_to_read(system, home->current());
+    if (!whole.ok()) return whole.status();
+    if (Status s = other.OpenFiles(system, kind); !s.ok()) return s;
+    if (Status s = CopyWithoutKeys(**whole, *other.files); !s.ok()) return s;
+    other.files.reset();
+    return other.PutInPlace(system, last);
+  }
+
+  uint64_t upload = 0, seed = 0, root_seed = 0, size = 0;
   std::string folder;
   bool busy = false;
   Built done;
@@ -169,6 +184,7 @@ void Seeder::Build(uint64_t upload, const Options& options, Built done) {
   if (!Awaits(upload)) return done(UnknownUpload());
   job_->busy = true;
   job_->done = std::move(done);
+  if (options.sharded) job_->root_seed = env_.executor.random().Next() | 1;
   env_.executor.Cancel(timer_);
   Run([this, options] { return job_->WriteKeys(env_.files, kind_, options); },
       [this, root_hash = options.root_hash](const Status& status) {
@@ -194,22 +210,30 @@ void Seeder::WriteRest() {
     timer_ = env_.executor.Schedule(env_.executor.Now(), [this, flushed, last] {
       job_->store.reset();
       if (!flushed.ok()) return Finish(flushed);
-      Run([this, last] { return job_->PutInPlace(env_.files, last); },
+      Run([this, last] { return PutInPlace(last); },
           [this](const Status& status) { Finish(status); });
     });
   });
   job_->store->Flush();
 }
 
+Status Seeder::PutInPlace(raft::EntryId last) {
+  if (Status s = job_->PutInPlace(env_.files, last); !s.ok() || job_->root_seed == 0) return s;
+  Job root;
+  root.folder = member::SeedFolder(groups_folder_, job_->root_seed);
+  return job_->FillRoot(env_.files, kind_, last, root);
+}
+
 void Seeder::Finish(const Status& status) {
   Built done = std::move(job_->done);
-  const Seed seed{job_->seed, job_->records.auth.enabled};
+  const Seed seed{job_->seed, job_->records.auth.enabled, job_->root_seed};
   // The user knows the file by another name.
   const std::string why =
       absl::StrReplaceAll(status.message(), {{Quoted(job_->BackupPath()), "the file"}});
   job_.reset();
   if (status.ok()) return done(seed);
   Remove(seed.number);
+  Remove(seed.root);
   done(Status(status.code(), why));
 }
 
@@ -220,6 +244,7 @@ void Seeder::Drop(uint64_t upload) {
 }
 
 void Seeder::Remove(uint64_t seed) {
+  if (seed == 0) return;
   Run([this,
        seed] { return env::RemoveTree(env_.files, member::SeedFolder(groups_folder_, seed)); },
       [](const Status& status) {

@@ -26,10 +26,12 @@ class Seeder {
     // Not empty: users are switched on, and root has the password with this hash.
     std::string root_hash = {};
     std::string kind = std::string(placement::kEtcdKind);  // that the backup must have
+    bool sharded = false;
   };
   struct Seed {
     uint64_t number;
-    bool users;  // are switched on in it
+    bool users;         // are switched on in it
+    uint64_t root = 0;  // with Options::sharded: a second seed, without the keys
   };
   // These may run inside the call that takes them. Errors are meant for users.
   using Written = absl::AnyInvocable<void(const Status&)>;
@@ -58,6 +60,7 @@ class Seeder {
   bool Awaits(uint64_t upload) const;
   void Run(absl::AnyInvocable<Status()> step, Written then);
   void WriteRest();
+  Status PutInPlace(raft::EntryId last);
   void Finish(const Status& status);
 
   const env::Env env_;

@@ -14,7 +14,7 @@ std::string OtherStores(const member::Host& host, GroupId own) {
   std::vector<std::string> names;
   if (own != kFirstGroup) names.emplace_back(placement::kDefaultStore);
   for (const auto& [group, store] : host.stores().all()) {
-    if (group == own) continue;
+    if (group == own || store.is_shard()) continue;
     if (names.size() == kMostNames) return Join(names, ", ") + " and more";
     names.push_back(store.name);
   }
@@ -27,10 +27,11 @@ backup::Source BackupSourceOf(const member::Host& host, member::GroupMember& gro
                         .folder = group.ScratchFolder("backup"),
                         .check_store = [&group] { group.CheckStore(); },
                         .sent = std::move(sent),
-                        .left_out = [&host, &group] { return OtherStores(host, group.id()); }};
+                        .left_out = [&host, &group] { return OtherStores(host, group.id()); },
+                        .gather = &group.gather()};
   if (group.damage().ok()) source.open = group.files_kind().open_to_read;
   // etcd's file has no place for the kind, so nothing could make such a store of it again.
-  if (group.kind() != placement::kEtcdKind) {
+  if (group.kind() != placement::kEtcdKind && group.kind() != placement::kShardedKind) {
     source.open = [](env::FileSystem&, const std::string&) {
       return Status(StatusCode::kFailedPrecondition,
                     "cairn: only `cairn backup` can save this kind of store");

@@ -4,7 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/common/process_stats.h"
 #include "src/services/sharding/order/order.h"
+#include "src/services/sharding/reshard/resharder.h"
 
 namespace cairn::sharding {
 namespace {
@@ -12,16 +14,21 @@ namespace {
 class RunningShards final : public frontend::Running {
  public:
   explicit RunningShards(const frontend::Process& process)
-      : executor_(process.env.executor), order_(Order::Make(executor_, process.host)) {}
+      : executor_(process.env.executor),
+        order_(Order::Make(executor_, process.host)),
+        resharder_(Resharder::Make(executor_, process.host, *order_,
+                                   {.busy_seconds = frontend::ReadBusySeconds})) {}
 
   // Gates work until the member has handed its groups over.
   void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
-  void Describe(cairnpb::Vitals*) const override {}
-  void AddMetrics(frontend::MetricsText*) const override {}
+  void Describe(cairnpb::Vitals* vitals) const override { resharder_->Describe(vitals); }
+  void AddMetrics(frontend::MetricsText* page) const override { resharder_->AddMetrics(page); }
+  std::vector<frontend::RootCall> RootCalls() override { return resharder_->RootCalls(); }
 
  private:
   env::Executor& executor_;
   const std::unique_ptr<Order> order_;
+  const std::unique_ptr<Resharder> resharder_;
 };
 
 class ShardingSetup final : public frontend::Setup {

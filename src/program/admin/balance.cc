@@ -1,0 +1,102 @@
+#include "src/program/admin/balance.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+#include <vector>
+
+namespace cairn::admin {
+namespace {
+
+// An empty, idle copy weighs 1. Each of these adds as much.
+constexpr double kBytesOfAUnit = 256 << 20, kLoadOfAUnit = 1.0 / 32;
+constexpr double kTolerance = 0.2;  // around the mean
+
+class Scales {
+ public:
+  // False: nothing may begin now.
+  bool Weigh(const cairnpb::Report& report) {
+    for (const cairnpb::Member& member : report.members()) {
+      if (member.state() != cairnpb::Member::OK) return false;
+      if (member.role() == cairnpb::Member::LEADER || member.role() == cairnpb::Member::FOLLOWER)
+        members_[member.name()];
+    }
+    for (const cairnpb::Store& store : report.stores()) {
+      const bool in_trouble = store.state() != cairnpb::Store::OK && store.alarms().empty();
+      if (store.moving() || in_trouble) return false;
+      Add(store, store.balanced());
+      for (const cairnpb::Store& shard : store.shards()) {
+        if (shard.range().role() != cairnpb::Store::Range::SERVING) return false;
+        Add(shard, store.balanced());
+      }
+    }
+    for (const auto& [name, member] : members_)
+      mean_ += member.weight / static_cast<double>(members_.size());
+    return true;
+  }
+
+  std::optional<BalanceStep> Best() {
+    for (const cairnpb::Store* group : movable_) {
+      for (const cairnpb::Store::Copy& copy : group->copies()) {
+        if (!members_.contains(copy.member())) continue;
+        for (const auto& [to, member] : members_) Consider(*group, copy, to);
+      }
+    }
+    return best_;
+  }
+
+ private:
+  struct Burden {
+    double weight = 0;
+    int leads = 0;
+  };
+
+  static double WeightOf(const cairnpb::Store::Copy& copy) {
+    return 1 + static_cast<double>(copy.data_bytes()) / kBytesOfAUnit + copy.load() / kLoadOfAUnit;
+  }
+
+  void Add(const cairnpb::Store& group, bool movable) {
+    if (movable) movable_.push_back(&group);
+    for (const cairnpb::Store::Copy& copy : group.copies()) {
+      const auto member = members_.find(copy.member());
+      if (member == members_.end()) continue;
+      member->second.weight += WeightOf(copy);
+      member->second.leads += copy.member() == group.leader() ? 1 : 0;
+    }
+  }
+
+  void Consider(const cairnpb::Store& group, const cairnpb::Store::Copy& copy,
+                const std::string& to) {
+    const Burden &giver = members_.at(copy.member()), &taker = members_.at(to);
+    const bool uneven = giver.weight > (1 + kTolerance) * mean_ ||
+                        (giver.weight > mean_ && taker.weight < (1 - kTolerance) * mean_);
+    if (!uneven) return;
+    const auto there = std::ranges::find(group.copies(), to, &cairnpb::Store::Copy::member);
+    const bool leader = there != group.copies().end();
+    const double moved = leader ? (copy.load() - there->load()) / kLoadOfAUnit : WeightOf(copy);
+    // Leaders also spread by their numbers, and that must not bring this one back.
+    if (leader && (copy.member() != group.leader() || taker.leads >= giver.leads || moved < 1))
+      return;
+    const double gap = giver.weight - taker.weight;
+    if (gap < 1.5 * moved) return;  // with a margin, because loads waver
+    const std::tuple rank(giver.weight, leader, std::min(moved, gap - moved), gap);
+    if (best_ && rank <= rank_) return;
+    best_ = {GroupId(group.id()), copy.member(), to, leader};
+    rank_ = rank;
+  }
+
+  std::map<std::string, Burden> members_;
+  double mean_ = 0;
+  std::vector<const cairnpb::Store*> movable_;
+  std::optional<BalanceStep> best_;
+  std::tuple<double, bool, double, double> rank_;
+};
+
+}  // namespace
+
+std::optional<BalanceStep> NextBalanceStep(const cairnpb::Report& report) {
+  Scales scales;
+  return scales.Weigh(report) ? scales.Best() : std::nullopt;
+}
+
+}  // namespace cairn::admin

@@ -1,0 +1,13 @@
+// The first state of a group that keeps only the leases, users and alarms of a store.
+#pragma once
+
+#include "src/base/status.h"
+#include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/files/sorted_files.h"
+
+namespace cairn::etcd::restore {
+
+// Fills the empty `to`. It gets the revisions and the last entry of `from`. The call blocks.
+Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to);
+
+}  // namespace cairn::etcd::restore
