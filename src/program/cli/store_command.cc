@@ -447,7 +447,7 @@ std::string StoreUsage() {
          "A sharded store has its keys in several groups. `split` makes shards begin at the\n"
          "keys, and `merge` undoes that. A shard such as shop.3 is split in the middle, or\n"
          "merged with the next one. With `balance` on, the cluster moves a store, and splits\n"
-         "and merges its shards. See docs/operating/sharding.md.\n"
+         "and merges its shards. See docs/operating/shards.md.\n"
          "\n"
          "  --members NAMES    create, move: the members that keep a copy, with commas\n"
          "  --copies N         create, move: let the cluster choose N members, or all;\n"

@@ -129,8 +129,7 @@ class MemberResharder final : public Resharder {
     if (store == nullptr)
       return answer(Status(StatusCode::kNotFound, "there is no store " + Quoted(request.name())));
     if (!store->is_shard() && store->kind != placement::kShardedKind)
-      return answer(
-          Invalid(Quoted(store->name) + " is not sharded; see docs/operating/sharding.md"));
+      return answer(Invalid(Quoted(store->name) + " is not sharded; see docs/operating/shards.md"));
     if (store->is_shard() != request.keys().empty())
       return answer(Invalid("give a store and keys, or a shard without keys"));
     Wish wish{merge, {request.keys().begin(), request.keys().end()}};
