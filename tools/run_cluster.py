@@ -30,6 +30,7 @@ CLIENT_PORTS = [2379, 22379, 32379]
 PEER_PORTS = [2380, 22380, 32380]
 ZOOKEEPER_PORTS = [2181, 22181, 32181]
 S3_PORTS = [9000, 9001, 9002]
+MOUNT_PORTS = [9400, 9401, 9402]
 NAMES = ["m1", "m2", "m3"]
 DEFAULT_DATA = pathlib.Path("data")
 HTTP_TIMEOUT_S = 1.0
@@ -95,6 +96,10 @@ class Member:
         self.s3 = f"http://127.0.0.1:{S3_PORTS[self.index]}"
         self.ports.append(S3_PORTS[self.index])
         self.command.append(f"--listen-s3-urls={self.s3}")
+
+    def open_mounts(self) -> None:
+        self.ports.append(MOUNT_PORTS[self.index])
+        self.command.append(f"--listen-mount-urls=http://127.0.0.1:{MOUNT_PORTS[self.index]}")
 
     def start(self) -> None:
         try:
@@ -443,13 +448,16 @@ def open_services(members: list[Member], screen: Screen) -> None:
         return not busy
     zookeeper = not members[0].zookeeper and can_open("ZooKeeper", ZOOKEEPER_PORTS)
     s3 = can_open("S3", S3_PORTS)
+    mounts = can_open("Mount", MOUNT_PORTS)
     for member in members:
         if zookeeper:
             member.open_zookeeper()
         if s3:
             member.open_s3()
+        if mounts:
+            member.open_mounts()
         # Without the disks of an earlier run, the cluster would miss their copies.
-        if s3 or member.disk.exists():
+        if s3 or mounts or member.disk.exists():
             member.command.append(f"--disk={member.disk.resolve()}")
 
 

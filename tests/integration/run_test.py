@@ -32,7 +32,7 @@ STATUS = r"m1 \w+  m2 \w+  m3 \w+  [\d,]+ writes/s  term [1-9]\d*  commit \d+  l
 class Run(unittest.TestCase):
     def setUp(self):
         require_binaries()
-        for port in (2379, 2380, 22379, 22380, 32379, 32380, 2181, 22181, 32181, 9000, 9001, 9002):
+        for port in (2379, 2380, 22379, 22380, 32379, 32380, 2181, 22181, 32181, 9000, 9001, 9002, 9400, 9401, 9402):
             with socket.socket() as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 try:

@@ -6,6 +6,7 @@
 
 #include "src/base/log.h"
 #include "src/base/wire.h"
+#include "src/objects/node/store_kind.h"
 #include "src/program/admin/backup_readings.h"
 #include "src/services/etcd/api/message.h"
 
@@ -78,9 +79,12 @@ class ClusterBackups final : public BackupService {
     }
     first.wanted.members = first.holders;
     Describe(first, plan.add_sources());
+    // File systems name bytes that `files` must know, so it is saved after them.
+    const placement::StoreRecord* files = host_.stores().Find(objects::kStoreName);
     for (const auto& [group, store] : host_.stores().all()) {
-      if (!store.is_shard()) Describe(store, plan.add_sources());
+      if (&store != files && !store.is_shard()) Describe(store, plan.add_sources());
     }
+    if (files != nullptr) Describe(*files, plan.add_sources());
     return plan;
   }
 

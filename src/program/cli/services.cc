@@ -8,6 +8,7 @@
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
+#include "src/services/mount/wiring/service.h"
 #include "src/services/primary/wiring/service.h"
 #include "src/services/s3/wiring/service.h"
 #include "src/services/sharding/wiring/service.h"
@@ -17,11 +18,13 @@
 namespace cairn::cli {
 namespace {
 
-frontend::Service S3WithJobs() {
+frontend::Service S3WithJobsAndMounts() {
   frontend::Service service = s3::AsService();
   service.configure = [](const config::FlagValues& values, config::TextOfFile,
-                         config::Common* member) {
-    return s3::Configure(values, member, {jobs::ApiPath({})});
+                         config::Common* member) -> Result<std::unique_ptr<frontend::Setup>> {
+    const auto mounts = mount::Configure(values, member);
+    if (!mounts.ok()) return mounts.status();
+    return s3::Configure(values, member, {jobs::ApiPath({})}, *mounts);
   };
   return service;
 }
@@ -30,9 +33,13 @@ frontend::Service S3WithJobs() {
 
 std::span<const frontend::Service> AllServices() {
   static const std::vector<frontend::Service> kServices = {
-      etcd::AsService(),     zookeeper::AsService(),
-      S3WithJobs(),          volumes::AsService(VolumeCommand()),
-      jobs::AsService(),     primary::AsService(),
+      etcd::AsService(),
+      zookeeper::AsService(),
+      S3WithJobsAndMounts(),
+      mount::AsService(),
+      volumes::AsService(VolumeCommand()),
+      jobs::AsService(),
+      primary::AsService(),
       sharding::AsService(),
   };
   return kServices;

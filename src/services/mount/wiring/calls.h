@@ -1,0 +1,42 @@
+// The call behind `cairn fs`. It needs the role root. The member writes the text that is printed.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/services/mount/tree/fields.h"
+
+namespace cairn::mount {
+
+inline constexpr char kOperatorCall[] = "/cairnpb.Mount/Operate";
+
+struct OperatorRequest {
+  // Their numbers never change.
+  enum class Verb : uint8_t {
+    kList,
+    kCreate,
+    kAwait,
+    kStatus,
+    kQuota,
+    kEvict,
+    kFsck,
+    kDisarm,
+    kRemove
+  };
+
+  Verb verb = Verb::kList;
+  std::string name{};
+  // A quota (0: none), a session, the id of a check (0: a new one), or 1 for --force.
+  uint64_t number = 0;
+};
+void Fields(auto& io, Is<OperatorRequest> auto& v) { io(v.verb, v.name, v.number); }
+
+// An error of the call itself means that another member should be asked.
+struct OperatorAnswer {
+  std::string output{};
+  std::string refusal{};  // not empty: the command fails with this
+  uint64_t pending = 0;   // not 0: ask this member again, with this number
+};
+void Fields(auto& io, Is<OperatorAnswer> auto& v) { io(v.output, v.refusal, v.pending); }
+
+}  // namespace cairn::mount
