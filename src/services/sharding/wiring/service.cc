@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "src/services/common/process_stats.h"
+#include "src/services/etcd/wiring/carrier.h"
+#include "src/services/sharding/gateway/gateways.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/resharder.h"
 
@@ -15,10 +17,14 @@ class RunningShards final : public frontend::Running {
  public:
   explicit RunningShards(const frontend::Process& process)
       : executor_(process.env.executor),
-        order_(Order::Make(executor_, process.host)),
+        host_(process.host),
+        order_(Order::Make(executor_, host_)),
         resharder_(Resharder::Make(executor_, process.host, *order_,
                                    {.busy_seconds = frontend::ReadBusySeconds})) {}
 
+  void OnCarrierStarted(Running& carrier) override {
+    gateways_ = Gateways::Make(executor_, host_, *order_, etcd::Carrier::Of(carrier).front_end());
+  }
   // Gates work until the member has handed its groups over.
   void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
   void Describe(cairnpb::Vitals* vitals) const override { resharder_->Describe(vitals); }
@@ -27,8 +33,10 @@ class RunningShards final : public frontend::Running {
 
  private:
   env::Executor& executor_;
+  member::Host& host_;
   const std::unique_ptr<Order> order_;
   const std::unique_ptr<Resharder> resharder_;
+  std::unique_ptr<Gateways> gateways_;
 };
 
 class ShardingSetup final : public frontend::Setup {

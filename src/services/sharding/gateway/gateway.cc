@@ -1,0 +1,123 @@
+#include "src/services/sharding/gateway/gateway.h"
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/services/sharding/gateway/job.h"
+#include "src/services/sharding/gateway/kv_calls.h"
+#include "src/services/sharding/gateway/root_calls.h"
+#include "src/services/sharding/gateway/watch_call.h"
+
+namespace cairn::sharding {
+
+Gateway::Gateway(env::Executor& executor, etcd::EtcdFrontEnd& front_end, Calls& calls,
+                 ShardedStore& store, const etcd::HeaderBase& header)
+    : router_(front_end.router()),
+      name_(store.name()),
+      clients_(router_.sites(), name_),
+      root_(router_.sites(), name_),
+      identities_(executor, root_),
+      context_{.executor = executor,
+               .store = store,
+               .calls = calls,
+               .limits = front_end.limits(),
+               .budgets = *front_end.budgets(),
+               .header = header,
+               .clients = clients_,
+               .root = root_,
+               .identities = identities_,
+               .slices = std::make_shared<frontend::SliceQueue>(executor)} {
+  ServeKeys();
+  ServeRoot();
+  clients_.HandleHttp("/", std::bind_front(&etcd::StoreRouter::ServeHttp, &router_));
+  // Large requests wait outside while many are on their way to the shards.
+  clients_.SetGatekeeper([this](std::string_view, size_t bytes) {
+    const etcd::IndexBudget& held = *context_.budgets.held;
+    return held.used == 0 || held.used + bytes <= held.limit / 4
+               ? OkStatus()
+               : etcd::EtcdError(Reason::kTooManyRequests);
+  });
+  clients_.SetServing(true);
+}
+
+Gateway::~Gateway() {
+  clients_.Close(etcd::NoSuchStore(name_));
+  while (!context_.jobs.empty()) std::shared_ptr(context_.jobs.back())->Over();
+  context_.slices->Close();
+}
+
+void Gateway::EndStreams() {
+  for (const std::shared_ptr<Job>& job : std::vector(context_.jobs)) job->Stop();
+}
+
+void Gateway::ServeKeys() {
+  const auto context = std::ref(context_);
+  clients_.HandleUnary("/etcdserverpb.KV/Range", std::bind_front(TakeRange, context));
+  clients_.HandleStream("/etcdserverpb.KV/RangeStream", std::bind_front(TakeRangeStream, context));
+  clients_.HandleUnary("/etcdserverpb.KV/Put",
+                       std::bind_front(TakeWrite, context, command::Kind::kPut));
+  clients_.HandleUnary("/etcdserverpb.KV/DeleteRange",
+                       std::bind_front(TakeWrite, context, command::Kind::kDeleteRange));
+  clients_.HandleUnary("/etcdserverpb.KV/Txn",
+                       std::bind_front(TakeWrite, context, command::Kind::kTxn));
+  clients_.HandleStream("/etcdserverpb.Watch/Watch", std::bind_front(TakeWatch, context));
+  for (const char* path : {"/etcdserverpb.Maintenance/Hash", "/etcdserverpb.Maintenance/HashKV"}) {
+    clients_.HandleUnary(path, [](const http::CallInfo&, std::string_view, http::UnaryCall call) {
+      call.Fail(
+          {StatusCode::kFailedPrecondition,
+           "cairn: a sharded store has no hash, because no member needs to have all of its keys; "
+           "the copies of each shard compare theirs by themselves"});
+    });
+  }
+}
+
+void Gateway::ServeRoot() {
+  for (const std::string_view path : RootMethods()) {
+    clients_.HandleUnary(std::string(path), std::bind_front(TakeForRoot, std::ref(context_)));
+    PassUnary(root_, path);
+  }
+  clients_.HandleStream(std::string(kKeepAlivePath),
+                        std::bind_front(TakeKeepAlive, std::ref(context_)));
+  PassStream(root_, kKeepAlivePath);
+  PassUnary(root_, Identities::kPath);
+  for (const char* path :
+       {"/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock", "/v3electionpb.Election/Campaign",
+        "/v3electionpb.Election/Proclaim", "/v3electionpb.Election/Leader",
+        "/v3electionpb.Election/Resign", "/etcdserverpb.Cluster/MemberAdd",
+        "/etcdserverpb.Cluster/MemberRemove", "/etcdserverpb.Cluster/MemberUpdate",
+        "/etcdserverpb.Cluster/MemberPromote", "/grpc.health.v1.Health/Check"}) {
+    PassUnary(clients_, path);
+  }
+  for (const char* path : {"/v3electionpb.Election/Observe", "/etcdserverpb.Maintenance/Snapshot",
+                           "/grpc.health.v1.Health/Watch"}) {
+    PassStream(clients_, path);
+  }
+}
+
+// A lock's own calls know their user, and have no token.
+http::CallInfo Gateway::ForRoot(const http::CallInfo& info, std::string* state) const {
+  http::CallInfo passed = info;
+  passed.site = name_;
+  if (info.known != nullptr)
+    passed.resumed = *state = etcd::BeginState(static_cast<const auth::Caller*>(info.known.get()));
+  return passed;
+}
+
+void Gateway::PassUnary(http::Site& site, std::string_view path) {
+  site.HandleUnary(std::string(path), [this](const http::CallInfo& info, std::string_view message,
+                                             http::UnaryCall call) {
+    std::string state;
+    router_.to_copies().Unary(ForRoot(info, &state), message, call);
+  });
+}
+
+void Gateway::PassStream(http::Site& site, std::string_view path) {
+  site.HandleStream(std::string(path), [this](const http::CallInfo& info, http::StreamCall call) {
+    std::string state;
+    return router_.to_copies().Stream(ForRoot(info, &state), call);
+  });
+}
+
+}  // namespace cairn::sharding

@@ -1,0 +1,139 @@
+#include "src/services/sharding/gateway/gateways.h"
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "src/base/lifetime.h"
+#include "src/services/sharding/gateway/gateway.h"
+#include "src/services/sharding/gateway/shard_reads.h"
+#include "src/services/sharding/gateway/shard_watches.h"
+#include "src/services/sharding/gateway/shard_writes.h"
+#include "src/services/sharding/gateway/turn_wait.h"
+
+namespace cairn::sharding {
+namespace {
+
+// All that one copy of a shard does for gateways.
+struct ShardServices {
+  ShardServices(ShardCopy& shard, Calls& calls, etcd::EtcdFrontEnd& front_end, NodeId self,
+                frontend::Proposer::OtherWay to_root)
+      : root(shard.store().root()),
+        parts(shard, front_end.limits(), *front_end.budgets()),
+        reads(parts, calls),
+        writes(parts, calls, self, std::move(to_root)),
+        watches(parts, calls, self) {}
+
+  const GroupId root;
+  ShardParts parts;
+  ShardReads reads;
+  ShardWrites writes;
+  ShardWatches watches;
+};
+
+// Order owns the objects of stores and copies, and may outlive this one by a moment. So it only gets
+// handles, which remove them from these maps.
+class AllGateways final : public Gateways, private member::GroupObserver {
+ public:
+  AllGateways(env::Executor& executor, member::Host& host, Order& order,
+              etcd::EtcdFrontEnd& front_end)
+      : executor_(executor),
+        host_(host),
+        order_(order),
+        front_end_(front_end),
+        self_(host.options().self),
+        cluster_(host.group().cluster().id()) {
+    order.ExtendStores(lifetime_.Guard([this](ShardedStore& store) { Add(store); }));
+    order.ExtendShards(lifetime_.Guard([this](ShardCopy& shard) { Add(shard); }));
+    front_end.AddFrontedKind(std::string(placement::kShardedKind),
+                             {.elsewhere =
+                                  [this](member::GroupMember& root) {
+                                    return etcd::KeysElsewhere{.propose = WayToRoot(root.id()),
+                                                               .await_turn = AwaitTurnThrough(
+                                                                   executor_, front_end_.http())};
+                                  },
+                              .extend = Identities::Serve,
+                              .end_streams =
+                                  [this] {
+                                    for (const auto& [root, gateway] : gateways_)
+                                      gateway->EndStreams();
+                                  }});
+    host.AddObserver(this);
+  }
+  ~AllGateways() override {
+    host_.RemoveObserver(this);
+    front_end_.RemoveFrontedKind(std::string(placement::kShardedKind));
+  }
+
+ private:
+  template <class Map>
+  std::shared_ptr<void> HandleOf(Map& map, GroupId group) {
+    return {nullptr, lifetime_.Guard([&map, group](void*) { map.erase(group); })};
+  }
+  void Add(ShardedStore& store) {
+    const GroupId root = store.root();
+    // The same id as in the answers of the root's own services.
+    const etcd::HeaderBase header{ClusterId(cluster_.value + root.value - kFirstGroup.value), self_,
+                                  Term(1)};
+    gateways_[root] =
+        std::make_unique<Gateway>(executor_, front_end_, order_.calls(), store, header);
+    store.Keep(HandleOf(gateways_, root));
+  }
+  void Add(ShardCopy& shard) {
+    const GroupId group = shard.group().id(), root = shard.store().root();
+    auto& services = shards_[group];
+    services =
+        std::make_unique<ShardServices>(shard, order_.calls(), front_end_, self_, WayToRoot(root));
+    services->writes.SetQuota(front_end_.QuotaOf(root));
+    shard.Keep(HandleOf(shards_, group));
+  }
+
+  // No `done` runs once all copies of the result are gone.
+  frontend::Proposer::OtherWay WayToRoot(GroupId root) {
+    return [this, root, lifetime = std::make_shared<Lifetime>()](
+               std::string_view command, env::Time deadline, frontend::Proposer::Done done) {
+      auto answer =
+          lifetime->Guard([done = std::move(done)](const Result<std::string_view>& reply) mutable {
+            done(reply.ok() ? Result(std::string(*reply)) : reply.status());
+          });
+      const std::optional<etcd::GuardedCommand> parsed = etcd::DecodeCommand(command);
+      const bool fenced = parsed && !parsed->guard.fence_key.empty();
+      ShardedStore* const store = order_.FindStore(root);
+      if (store != nullptr && !fenced) return store->Commit(command, deadline, std::move(answer));
+      const Status why =
+          fenced ? Status(StatusCode::kInvalidArgument,
+                          "cairn: in a sharded store, only Put, DeleteRange and Txn can have "
+                          "a cairn-fence, because the root does not have the lock's key")
+                 : GroupGone();
+      executor_.AtTurnEnd([answer = std::move(answer), why]() mutable { answer(why); });
+    };
+  }
+
+  void OnOpened(member::GroupMember&) override {}
+  void OnClosing(member::GroupMember&) override {}
+  void OnStoresChanged() override {
+    for (const auto& [group, services] : shards_) {
+      services->writes.SetQuota(front_end_.QuotaOf(services->root));
+      services->watches.Review();
+    }
+  }
+
+  env::Executor& executor_;
+  member::Host& host_;
+  Order& order_;
+  etcd::EtcdFrontEnd& front_end_;
+  const NodeId self_;
+  const ClusterId cluster_;
+  std::map<GroupId, std::unique_ptr<Gateway>> gateways_;  // by root
+  std::map<GroupId, std::unique_ptr<ShardServices>> shards_;
+  Lifetime lifetime_;
+};
+
+}  // namespace
+
+std::unique_ptr<Gateways> Gateways::Make(env::Executor& executor, member::Host& host, Order& order,
+                                         etcd::EtcdFrontEnd& front_end) {
+  return std::make_unique<AllGateways>(executor, host, order, front_end);
+}
+
+}  // namespace cairn::sharding

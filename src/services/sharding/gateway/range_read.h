@@ -1,0 +1,93 @@
+// RangeRead: one try to read a range whose keys lie in several places. It asks all of them at once,
+// and gives the keys in the order of the request, up to its limit.
+//
+// In key order, keys pass through as they come. With a limit, only the first place sends keys at once.
+// The others count theirs, and are asked again while keys are missing. In any other order, each place
+// sends its first keys, and they are merged in memory.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/services/etcd/state/requests.h"
+#include "src/services/sharding/gateway/job.h"
+
+namespace cairn::sharding {
+
+// Some adjacent keys of a range.
+struct Segment {
+  std::string key, range_end;  // as in mvcc::KeyRange
+  GroupId shard = {};
+  int64_t item = 0;  // as in ReadHead
+  // Instead of a shard: the one key, which a transaction has just put. It must outlive the read.
+  const mvcc::KeyValue* put = nullptr;
+};
+// Appends one for each owner of `keys`.
+void AppendSegments(const Now& now, mvcc::KeyRange keys, std::vector<Segment>* to);
+
+class RangeRead final : public Work {
+ public:
+  struct Spec {
+    etcd::RangeRequest request;     // its keys are not used
+    std::vector<Segment> segments;  // in key order; there may be none
+    etcd::CallerPtr caller;
+    bool judged = false;  // as in ReadHead
+    env::Time deadline;   // for reaching a shard
+  };
+  struct Totals {
+    int64_t revision = 0;  // the newest one of the shards
+    bool more = false;
+    int64_t count = 0;
+
+    void AppendTo(std::string* response) const;
+  };
+  // Gets some keys, as fields of a RangeResponse. False pauses the read until Resume.
+  using Sink = absl::AnyInvocable<Result<bool>(std::string_view fields)>;
+  using Done = absl::AnyInvocable<void(const Result<Totals>&)>;
+
+  // Neither callback runs within this call.
+  static std::shared_ptr<RangeRead> Start(Context& context, Spec spec, Sink sink, Done done);
+  RangeRead(Context& context, Spec spec, Sink sink, Done done);
+  ~RangeRead() override;
+
+  void Resume();
+
+ private:
+  class Source;
+
+  void Ask(Source& source, int64_t limit, bool count_only);
+  void OnResponse(Source& source, std::string_view response);
+  void Advance();
+  // These return false if the read must wait, or has ended.
+  bool Drain(Source& source);
+  bool Settle(Source& source);
+  bool Give(std::string_view fields);
+  bool Before(const mvcc::KeyValue& a, const mvcc::KeyValue& b) const;
+  void Index(std::string fields);
+  void GiveSorted();
+  void End(const Status& status);
+
+  Spec spec_;
+  Sink sink_;
+  Done done_;                 // null: it has ended
+  etcd::RangeRequest asked_;  // the request for the shards
+  bool sorts_ = false;
+  int64_t cut_ = 0;  // keys to take from the sources in their order; 0: all
+  std::vector<std::unique_ptr<Source>> sources_;
+  size_t head_ = 0;    // the source whose keys are next
+  int64_t taken_ = 0;  // keys
+  bool paused_ = false;
+  Totals totals_;
+  etcd::BudgetShare share_;
+  std::deque<std::string> kept_;      // the bytes of heap_
+  std::vector<mvcc::KeyValue> heap_;  // keys that are still to be given
+  int64_t given_ = 0;                 // of those
+};
+
+}  // namespace cairn::sharding
