@@ -1,5 +1,5 @@
 # Included by ../CMakeLists.txt.
-list(APPEND targets sharding/commands.cc sharding/questions.cc)
+list(APPEND targets sharding/commands.cc sharding/questions.cc sharding/resharding.cc)
 list(APPEND whole_libraries cairn_sharding_order)
 
 cairn_fuzzed_files(shard_questions services/sharding/order/questions.cc)
