@@ -185,7 +185,8 @@ class StoreCommand {
   Status Reshard(const std::string& method, const cairnpb::StoreRequest& request) {
     env::Time heard = loop_.Now(), report = heard + kBetweenReports;
     std::optional<uint64_t> failures;  // before this command
-    for (;; Pause()) {
+    const std::optional<std::vector<uint64_t>> before = SettledShards(request.name());
+    for (bool first = true;; first = false, Pause()) {
       const auto state = client_ ? Call<cairnpb::Resharding>(method, request)
                                  : Status(StatusCode::kUnavailable, "no member answers");
       if (!state.ok()) {
@@ -195,8 +196,10 @@ class StoreCommand {
         static_cast<void>(List(""));
         continue;
       }
-      if (state->done() && !failures && method == "Merge" && !request.keys().empty())
-        std::fputs("cairn: no shard begins at any of these keys\n", stderr);
+      if (state->done() && first && request.keys().empty())
+        return Invalid(request.name() + " does not serve; see `cairn store status`");
+      if (state->done() && first) std::fputs("cairn: the shards were like that already\n", stderr);
+      if (state->done() && failures) AwaitShards(request.name(), before);
       if (state->done() || !flags_.wait) return OkStatus();
       heard = loop_.Now();
       failures = std::min(failures.value_or(UINT64_MAX), state->failures());
@@ -206,6 +209,27 @@ class StoreCommand {
       report = heard + kBetweenReports;
       std::fputs("The copy goes on, also if you end this command; see `cairn store status`.\n",
                  stderr);
+    }
+  }
+
+  // The shards of a store, or of the shard's store. Nothing: they are changing, or unknown.
+  std::optional<std::vector<uint64_t>> SettledShards(const std::string& name) {
+    const Result<StoreList> list = List(name.substr(0, name.find('.')));
+    if (!list.ok() || list->stores().empty()) return std::nullopt;
+    std::vector<uint64_t> shards;
+    for (const Store& shard : list->stores(0).shards()) {
+      if (shard.range().role() == Store::Range::UNUSED) continue;
+      if (shard.range().role() != Store::Range::SERVING || IsStarting(shard)) return std::nullopt;
+      shards.push_back(shard.id());
+    }
+    return shards;
+  }
+
+  // So that a following `status` shows the change: see AwaitReports.
+  void AwaitShards(const std::string& name, const std::optional<std::vector<uint64_t>>& before) {
+    for (const env::Time until = loop_.Now() + env::seconds(2); loop_.Now() < until; Pause()) {
+      const auto shards = SettledShards(name);
+      if (shards && shards != before) return;
     }
   }
 

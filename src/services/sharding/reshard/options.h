@@ -1,6 +1,7 @@
 // The limits of replacing shards, and the rules by which a store does that by itself.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -14,10 +15,10 @@ struct ReshardOptions {
   uint64_t bulk_bytes = 16 << 20;
 
   // A load is the share of its leader's main loop that a shard takes.
-  uint64_t split_bytes = uint64_t{2} << 30;
+  uint64_t split_bytes = 1 << 30;
   double split_load = 0.25;
   // Both of these are for two shards together.
-  uint64_t merge_bytes = 256 << 20;
+  uint64_t merge_bytes = 128 << 20;
   double merge_load = 0.02;
 
   // In election timeouts.
@@ -29,6 +30,13 @@ struct ReshardOptions {
 
   // As frontend::ReadBusySeconds. Empty: loads follow from the numbers of entries alone.
   std::function<double()> busy_seconds = {};
+
+  // A shard must be split well before it is full. `quota` is --quota-backend-bytes.
+  ReshardOptions& FitInto(int64_t quota) {
+    if (quota > 0) split_bytes = std::min(split_bytes, static_cast<uint64_t>(quota) / 2);
+    merge_bytes = split_bytes / 8;
+    return *this;
+  }
 };
 
 }  // namespace cairn::sharding

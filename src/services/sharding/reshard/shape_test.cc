@@ -46,8 +46,8 @@ TEST(Shape, TheHottestShardIsSplitWhileThatCanHelp) {
 TEST(Shape, ShardsAreMergedAfterALongQuietTime) {
   const ReshardOptions options{.merge_after = 20};
   Shape shape(options);
-  const std::vector quiet = {ShardWith(1, 0, 255), ShardWith(2, 9), ShardWith(3, 9)};
-  const std::vector busy = {ShardWith(1, 0, 255), ShardWith(2, 9), ShardWith(3, 12)};
+  const std::vector quiet = {ShardWith(1, 0, 127), ShardWith(2, 9), ShardWith(3, 9)};
+  const std::vector busy = {ShardWith(1, 0, 127), ShardWith(2, 9), ShardWith(3, 12)};
   for (const auto& shards : {quiet, quiet, busy, quiet, quiet})
     EXPECT_FALSE(shape.Look(shards, {3, 3}));
   const std::optional<Wish> wish = shape.Look(quiet, {3, 3});

@@ -19,8 +19,10 @@ class RunningShards final : public frontend::Running {
       : executor_(process.env.executor),
         host_(process.host),
         order_(Order::Make(executor_, host_)),
-        resharder_(Resharder::Make(executor_, process.host, *order_,
-                                   {.busy_seconds = frontend::ReadBusySeconds})) {}
+        resharder_(
+            Resharder::Make(executor_, process.host, *order_,
+                            ReshardOptions{.busy_seconds = frontend::ReadBusySeconds}.FitInto(
+                                process.config.quota_backend_bytes))) {}
 
   void OnCarrierStarted(Running& carrier) override {
     gateways_ = Gateways::Make(executor_, host_, *order_, etcd::Carrier::Of(carrier).front_end());
