@@ -52,6 +52,7 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
+  endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
@@ -460,6 +461,11 @@ cmd_endurance() {
     packages sqlite3
     build release cairn cairn-sqlite
     exec /usr/bin/python3 -B tests/integration/volumes_faults.py "$@"
+  fi
+  if [ "${1:-}" = --bank ]; then
+    shift
+    build release cairn
+    exec python3 -B tests/integration/sharding_bank.py "$@"
   fi
   if [ "${1:-}" = --jobs ]; then
     shift
