@@ -135,6 +135,7 @@ int Cache::Change(Call& call, Item item, const SharedBytes& data) {
   if (!journal_.HasRoom(call, data.size())) return kLacking;
   Editor editor(*this, call);
   if (const int error = Apply(item, link_.session(), editor)) return error;
+  if (context_.options.on_change) context_.options.on_change(call.request, item);
   const uint64_t number = journal_.Add(std::move(item), data, std::move(editor.changed));
   locks_.NoteItem(call, number);
   if (const auto& range = editor.range) {

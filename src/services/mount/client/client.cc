@@ -42,6 +42,8 @@ void Client::Stop(env::Duration patience, Done stopped) {
 
 bool Client::read_only() const { return parts_->link.read_only(); }
 const ClientStats& Client::stats() const { return parts_->context.stats; }
+SessionId Client::session() const { return parts_->link.session(); }
+const env::Address& Client::gateway() const { return parts_->link.address(); }
 bool Client::connected() const { return parts_->link.linked(); }
 
 void Client::SetGateways(std::vector<env::Address> gateways) {

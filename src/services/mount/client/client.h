@@ -66,6 +66,10 @@ class Client {
   bool read_only() const;
   const ClientStats& stats() const;
   bool connected() const;
+  // The one in use, or the last one that was tried.
+  const env::Address& gateway() const;
+  // 0 while it has none.
+  SessionId session() const;
   // For the next connections. The list must not be empty.
   void SetGateways(std::vector<env::Address> gateways);
 

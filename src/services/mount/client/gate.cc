@@ -215,8 +215,8 @@ int Gate::PassDirectory(Call& call, Ino ino) {
   }
   if (names.suspect.empty()) return 0;
   // The caller may be the one that blocks the drop: `mkdir` asks while it holds the directory.
-  if (!MUTATION("mount-no-deadline"))
-    context_.After(deadline - now, [this, id = call.id] { calls_.Wake(id); });
+
+  context_.After(deadline - now, [this, id = call.id] { calls_.Wake(id); });
   return call.Await(names.waiters);
 }
 

@@ -51,6 +51,7 @@ class GatewayLink {
   void SetGateways(std::vector<env::Address> gateways);
 
   bool linked() const { return data_ != nullptr; }
+  const env::Address& address() const { return address_; }
   SessionId session() const { return session_; }
   bool read_only() const { return read_only_; }
   const wire::Space& space() const { return space_; }

@@ -3,23 +3,25 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "src/env/network.h"
 #include "src/env/time.h"
+#include "src/services/mount/client/kernel.h"
 #include "src/services/mount/wire/frames.h"
 
 namespace cairn::mount {
 
 struct ClientOptions {
-  std::string name;  // of the file system
+  std::string name{};  // of the file system
   // Mount ports, tried in this order. For TLS they have tls::kPrefix, and the network comes from
   // tls::Wrap.
-  std::vector<env::Address> gateways;
-  std::string user;  // empty: no login, or the name in the certificate
-  std::string password;
-  std::string host;  // how `cairn fs status` names this mount
+  std::vector<env::Address> gateways{};
+  std::string user{};  // empty: no login, or the name in the certificate
+  std::string password{};
+  std::string host{};  // how `cairn fs status` names this mount
   bool read_only = false;
   bool sync_close = false;  // `close` waits for the handle's writes
 
@@ -43,8 +45,11 @@ struct ClientOptions {
   size_t first_ask_ahead = 64;  // locks; it doubles
   size_t max_ask_ahead = 1024;
   uint32_t list_page = wire::kMaxListed;
-  uint32_t read_block_bytes = 1 << 20;  // a power of two
+  uint32_t read_block_bytes = 1 << 20;
   size_t read_ahead_blocks = 8;
+
+  // For checkers: the request has made this change in the cache. Its reply may come later.
+  std::function<void(Request, const Item&)> on_change{};
 };
 
 struct ClientStats {

@@ -1,0 +1,319 @@
+// The client against a scripted gateway: what it sends, and when. sim/mount checks its results.
+#include "src/services/mount/client/client.h"
+
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include <cerrno>
+#include <list>
+#include <map>
+
+#include "src/env/sim/process.h"
+#include "src/services/mount/client/flags.h"
+#include "src/services/mount/wire/channel.h"
+
+namespace cairn::mount::client_test {
+
+using env::milliseconds;
+using env::seconds;
+
+constexpr uint64_t kFirstFile = 100;
+
+std::string NameOf(uint64_t file) { return "file-" + std::to_string(1'000'000 + file); }
+
+// It grants all that is wanted. Its root has `files` files of 1 MiB, and never changes.
+struct ScriptedGateway final : wire::Channel::Handler {
+  void OnFrame(wire::Frame&& frame, SharedBytes /*data*/) override {
+    ++frames[frame.index()];
+    if (!silent) std::visit([this](const auto& held) { this->Answer(held); }, frame);
+  }
+  void OnEnd(const Status& /*why*/) override {}
+
+  void Send(const wire::Frame& frame) { control->Send(frame); }
+  void Answer(const auto& /*frame*/) {}
+  void Answer(const wire::Hello& hello) {
+    control = &channels.back();
+    if (refusal) return Send(*refusal);
+    if (hello.session == SessionId()) ++session.value, applied = 0;
+    Send(wire::Welcome{{1, 1}, session, applied, 10'000});
+  }
+  void Answer(const wire::KeepAlive& ask) { Send(wire::Alive{ask.call, {.full = full}}); }
+  void Answer(const wire::Release& release) { Send(wire::Released{release.call}); }
+  void Answer(const wire::Goodbye&) { Send(wire::Farewell{wire::Farewell::Cause::kSessionEnded}); }
+  void Answer(const wire::Read& read) { channels.back().Send(wire::Data{read.call}); }
+  void Answer(const wire::Change& change) {
+    if (confirms) Send(wire::Confirmed{applied = change.number});
+  }
+  void Answer(const wire::Want& want) {
+    for (const wire::Want::Lock& lock : want.locks) {
+      Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1, .size = 1 << 20};
+      if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
+      Send(wire::Granted{lock.id, lock.mode, ++grant, false, inode});
+    }
+  }
+  void Answer(const wire::List& list) {
+    wire::Listed listed{list.call};
+    for (uint64_t i = 0; i < files && !listed.more; ++i) {
+      if (NameOf(i) >= list.from)
+        listed.entries.emplace_back(NameOf(i), Entry{Ino(kFirstFile + i)});
+      listed.more = listed.entries.size() == list.limit;
+    }
+    Send(listed);
+  }
+  template <class Frame>
+  size_t Count() {
+    return frames[wire::Frame(Frame()).index()];
+  }
+
+  uint64_t files = 0;
+  bool silent = false, confirms = true, full = false;
+  std::optional<wire::Farewell> refusal;
+
+  std::unique_ptr<env::Listener> listener;
+  std::list<wire::Channel> channels;
+  wire::Channel* control = nullptr;
+  SessionId session;
+  uint64_t applied = 0, grant = kBirthGrant;
+  std::map<size_t, size_t> frames;
+};
+
+// It keeps the last reply.
+struct NotingKernel final : Kernel {
+  void Reply(Request, int code) override { error = code; }
+  void ReplyAttributes(Request, const Attributes&) override { error = 0; }
+  bool ReplyNamed(Request r, const Named& named) override { return ReplyCreated(r, named, opened); }
+  bool ReplyOpened(Request r, const Opened& to) override { return ReplyCreated(r, {}, to); }
+  bool ReplyCreated(Request, const Named&, const Opened& to) override {
+    opened = to;
+    error = 0;
+    return true;
+  }
+  void ReplyBytes(Request, std::span<const std::string_view>) override { error = 0; }
+  void ReplyWritten(Request, size_t) override { error = 0; }
+  void ReplyEntries(Request, std::span<const DirectoryEntry> entries) override {
+    names.clear();
+    for (const DirectoryEntry& entry : entries) names.emplace_back(entry.name);
+    error = 0;
+  }
+  void ReplySize(Request, size_t) override { error = 0; }
+  void ReplyFileLock(Request, const FileLock*) override { error = 0; }
+  void ReplySpace(Request, const wire::Space&) override { error = 0; }
+  bool IsInGroup(Request, uint32_t) override { return in_group; }
+  void DropAttributes(Ino, absl::AnyInvocable<void(bool)> done) override {
+    loop->Post([then = std::move(done)]() mutable { then(true); });
+  }
+  void DropName(Ino, std::string, env::Task done) override { loop->Post(std::move(done)); }
+  void DropPages(Ino, env::Task done) override { loop->Post(std::move(done)); }
+  void StoreByte(Ino, uint64_t, char, env::Task done) override { loop->Post(std::move(done)); }
+
+  env::Executor* loop = nullptr;
+  bool in_group = false;
+  std::optional<int> error;
+  Opened opened;
+  std::vector<std::string> names;
+};
+
+class Mount : public testing::Test {
+ protected:
+  static constexpr Request kRequest{1};
+  static constexpr int kWaits = -1;
+
+  ~Mount() override { world_.hosts()[0]->Kill(env::sim::CrashKind::kProcess); }
+
+  Status Start() {
+    std::optional<Status> started;
+    process_ = &world_.AddHost("a").Start([&](env::sim::Process& process) {
+      env::Network& network = process.env().network;
+      gateway_->listener = *network.Listen({"a:1"}, [this](std::unique_ptr<env::Stream> stream) {
+        gateway_->channels.emplace_back(*process_, std::move(stream), *gateway_);
+      });
+      kernel_.loop = &process;
+      client_.emplace(process, network, kernel_, options_);
+      client_->Start([&](const Status& s) { started = s; }, [this](const Status& s) { end_ = s; });
+      process.OnDeath([this] {
+        client_.reset();
+        gateway_.reset();
+      });
+    });
+    world_.RunUntil(env::Time::Never(), [&] { return started.has_value(); });
+    return *started;
+  }
+
+  // These return the errno, or kWaits.
+  int Await(env::Duration patience) {
+    world_.RunUntil(world_.now() + patience, [this] { return kernel_.error.has_value(); });
+    return kernel_.error.value_or(kWaits);
+  }
+  int Do(env::Task request, env::Duration patience = seconds(1)) {
+    kernel_.error.reset();
+    process_->Post(std::move(request));
+    return Await(patience);
+  }
+  int Create(const std::string& name, int flags = kOpenReadWrite, uint32_t uid = 0) {
+    return Do([&] { client_->Create(kRequest, kRootIno, name, {0644, uid, uid}, flags); });
+  }
+  int Write(uint64_t offset) {
+    return Do([&] { client_->Write(kRequest, handle(), offset, "0123456789", {}); });
+  }
+  int Sync() {
+    return Do([&] { client_->Sync(kRequest, handle()); });
+  }
+  std::vector<std::string> ListFrom(uint64_t offset, size_t most) {
+    EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), offset, most); }), 0);
+    return kernel_.names;
+  }
+  void EndSession(wire::Farewell::Cause cause) {
+    process_->Post([this, cause] { gateway_->Send(wire::Farewell{cause, "it is over"}); });
+    world_.RunFor(seconds(1));
+  }
+  HandleId handle() const { return kernel_.opened.handle; }
+
+  env::sim::World world_{1};
+  env::sim::Process* process_ = nullptr;
+  ClientOptions options_{.name = "home", .gateways = {{"a:2"}, {"a:1"}}};
+  std::optional<ScriptedGateway> gateway_{std::in_place};
+  NotingKernel kernel_;
+  std::optional<Client> client_;
+  std::optional<Status> end_;
+};
+
+TEST_F(Mount, SaysWhatToDoIfNoMemberAnswers) {
+  options_.gateways = {{"a:2"}};
+  const Status status = Start();
+  EXPECT_NE(status.message().find("a:2"), std::string::npos) << status;
+  EXPECT_NE(status.message().find("--listen-mount-urls"), std::string::npos) << status;
+}
+
+TEST_F(Mount, PassesARefusalOn) {
+  gateway_->refusal = {wire::Farewell::Cause::kDenied, "wrong password"};
+  EXPECT_EQ(Start(), Status(StatusCode::kPermissionDenied, "wrong password"));
+}
+
+TEST_F(Mount, MergesAdjacentWritesAndSyncsThem) {
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create("new"), 0);
+  for (uint64_t i = 0; i < 20; ++i) ASSERT_EQ(Write(10 * i), 0);
+  EXPECT_EQ(Sync(), 0);
+  EXPECT_EQ(gateway_->applied, 2u);
+  EXPECT_EQ(gateway_->Count<wire::Want>(), 1u);
+}
+
+TEST_F(Mount, ReportsALossUntilTheHandleIsClosed) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->files = 1;
+  gateway_->confirms = false;
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  ASSERT_EQ(Write(0), 0);
+  EndSession(wire::Farewell::Cause::kSessionEnded);
+  EXPECT_EQ(Write(0), EIO);
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  EXPECT_EQ(Sync(), EIO) << "the inode has lost an item";
+  EXPECT_EQ(Sync(), 0);
+}
+
+TEST_F(Mount, FailsOnceTheFileSystemIsGone) {
+  ASSERT_TRUE(Start().ok());
+  EndSession(wire::Farewell::Cause::kNotFound);
+  EXPECT_EQ(end_, Status(StatusCode::kNotFound, "it is over"));
+  EXPECT_EQ(Create("new"), EIO);
+}
+
+TEST_F(Mount, ASignalEndsOnlyALongWait) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->silent = true;
+  ASSERT_EQ(Create("new"), kWaits);
+  EXPECT_EQ(Do([&] { client_->Interrupt(kRequest); }), kWaits);
+  EXPECT_EQ(Await(options_.interrupt_after), EINTR);
+  ASSERT_EQ(Create("new"), kWaits);
+  EXPECT_EQ(Do([&] { client_->Interrupt(kRequest, true); }), EINTR);
+}
+
+TEST_F(Mount, StopCountsWhatIsUnconfirmed) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->confirms = false;
+  ASSERT_EQ(Create("new"), 0);
+  ASSERT_EQ(Sync(), kWaits);
+  EXPECT_EQ(Do([&] { client_->Stop(seconds(1), [&](const Status& s) { end_ = s; }); }), ENOTCONN);
+  world_.RunFor(seconds(2));
+  EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(gateway_->Count<wire::Goodbye>(), 0u);
+}
+
+TEST_F(Mount, AFullFileSystemStillDeletes) {
+  gateway_->full = true;
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(Create("new"), ENOSPC);
+  ASSERT_EQ(Create(NameOf(0), kOpenReadWrite | kOpenTruncate), 0);
+  EXPECT_EQ(Write(0), ENOSPC);
+  EXPECT_EQ(Do([&] { client_->Unlink(kRequest, kRootIno, NameOf(0)); }), 0);
+}
+
+TEST_F(Mount, CreateChecksTheModeOfAFileThatExistsByNow) {
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(Create(NameOf(0), kOpenReadWrite | kOpenExclusive), EEXIST);
+  EXPECT_EQ(Create(NameOf(0), kOpenReadWrite, 1), 0);
+  EXPECT_EQ(Create(NameOf(0), kOpenReadOnly, 2), EACCES);
+  kernel_.in_group = true;
+  EXPECT_EQ(Create(NameOf(0), kOpenReadOnly, 2), 0);
+  EXPECT_EQ(Create(NameOf(0), kOpenReadOnly | kOpenTruncate, 2), EACCES);
+}
+
+TEST_F(Mount, AListingSeeksBothWays) {
+  gateway_->files = 9;
+  options_.list_page = 3;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Do([&] { client_->OpenDirectory(kRequest, kRootIno); }), 0);
+  EXPECT_EQ(ListFrom(0, 3), (std::vector<std::string>{".", "..", NameOf(0)}));
+  EXPECT_EQ(ListFrom(9, 1), std::vector{NameOf(7)});
+  EXPECT_EQ(ListFrom(4, 2), (std::vector{NameOf(2), NameOf(3)}));
+  EXPECT_TRUE(ListFrom(11, 1).empty());
+  EXPECT_TRUE(ListFrom(500, 1).empty());
+}
+
+TEST_F(Mount, AsksAheadInAListing) {
+  gateway_->files = 400;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Do([&] { client_->OpenDirectory(kRequest, kRootIno); }), 0);
+  ListFrom(0, 500);
+  ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(300)); }), 0);
+  EXPECT_EQ(client_->stats().wants, 2u) << "one file in the middle";
+  for (uint64_t i = 0; i < gateway_->files; ++i)
+    ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(i)); }), 0);
+  EXPECT_EQ(gateway_->Count<wire::Want>(), 5u);
+}
+
+TEST_F(Mount, ReadsAheadOnlyInOrder) {
+  gateway_->files = 1;
+  options_.read_block_bytes = 128 << 10;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create(NameOf(0)), 0);
+  const auto read = [&](uint64_t block) {
+    ASSERT_EQ(Do([&] { client_->Read(kRequest, handle(), block << 14, 1 << 14); }), 0);
+  };
+  for (const uint64_t block : {9u, 3u, 30u}) read(block);
+  EXPECT_EQ(gateway_->Count<wire::Read>(), 3u);
+  for (uint64_t block = 0; block < 64; ++block) read(block);
+  EXPECT_EQ(gateway_->Count<wire::Read>(), 3u + 2 + 8);
+}
+
+// A sixty-fourth of a million files, with the limit on locks in proportion. The kernel forgets none.
+TEST_F(Mount, AMillionFilesFitIn512MiB) {
+  constexpr size_t kScale = 64;
+  options_.max_locks /= kScale;
+  ASSERT_TRUE(Start().ok());
+  const auto heap = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  const size_t before = heap();
+  for (uint64_t i = 0; i < 1'000'000 / kScale; i += 125) {
+    Do([&] {
+      for (uint64_t j = i; j < i + 125; ++j)
+        client_->Make(kRequest, kRootIno, NameOf(j), {0100644});
+    });
+    world_.RunFor(milliseconds(100));
+  }
+  EXPECT_EQ(gateway_->applied, 1'000'000 / kScale);
+  EXPECT_LT(heap() - before, (384u << 20) / kScale) << "the rest is for the journal and for reads";
+}
+
+}  // namespace cairn::mount::client_test

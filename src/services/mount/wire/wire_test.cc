@@ -1,0 +1,135 @@
+#include <gtest/gtest.h>
+
+#include "src/env/sim/process.h"
+#include "src/services/mount/wire/channel.h"
+#include "src/services/mount/wire/samples.h"
+
+namespace cairn::mount::wire::wire_test {
+
+std::string Bytes(const Frame& frame, size_t data_bytes = 0) {
+  std::string bytes;
+  Encode(frame, data_bytes, &bytes);
+  return bytes;
+}
+
+bool Decodes(const Frame& frame, size_t data_bytes = 0) {
+  return Decode(Bytes(frame).substr(kHeadBytes), data_bytes).has_value();
+}
+
+TEST(Frames, EachComesBackAndNoPartOfItDoes) {
+  for (const Frame& frame : SampleFrames()) {
+    const size_t data_bytes = SampleDataBytes(frame);
+    const std::string fields = Bytes(frame).substr(kHeadBytes);
+    const std::optional<Frame> again = Decode(fields, data_bytes);
+    ASSERT_TRUE(again) << frame.index();
+    EXPECT_EQ(Bytes(*again), Bytes(frame));
+    EXPECT_FALSE(Decode(fields + '\0', data_bytes));
+    for (size_t size = 0; size < fields.size(); ++size)
+      EXPECT_FALSE(Decode(fields.substr(0, size), data_bytes)) << frame.index();
+  }
+}
+
+TEST(Frames, TheBytesStayTheSame) {
+  using std::string_literals::operator""s;
+  EXPECT_EQ(Bytes(Read{7, Ino(8), 300, 2}), "\6\0\0\0\0\0\0\0\x09\7\x08\xac\2\2"s);
+  EXPECT_EQ(Bytes(Data{7, false}, 2), "\3\0\0\0\2\0\0\0\x13\7\0"s);
+}
+
+TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
+  const std::optional<Frame> hello = Decode(Bytes(Hello{2}).substr(kHeadBytes) + "future", 0);
+  ASSERT_TRUE(hello);
+  EXPECT_EQ(std::get<Hello>(*hello).version, 2u);
+}
+
+TEST(Frames, LimitsAreChecked) {
+  EXPECT_FALSE(Decodes(Want{{{{Ino(1)}, LockMode::kPin}}}));
+  EXPECT_FALSE(Decodes(Want{{{{Ino(1), LockPart{2}}, LockMode::kShared}}}));
+  EXPECT_FALSE(Decodes(Want{std::vector<Want::Lock>(kMaxLocksPerFrame + 1)}));
+  EXPECT_FALSE(Decodes(List{.limit = kMaxListed + 1}));
+  EXPECT_FALSE(Decodes(Read{.length = kMaxDataBytes + 1}));
+  EXPECT_FALSE(Decodes(Read{.offset = kMaxFileBytes}));
+  EXPECT_FALSE(Decodes(Change{1, {0, item::Write{Ino(1), 0, 3}}}, 2));
+  EXPECT_FALSE(Decodes(KeepAlive{}, 1));
+  EXPECT_FALSE(Decodes(Listed{1, {{"b", {}}, {"a", {}}}}));
+  EXPECT_FALSE(Decodes(Listed{1, {{"a/b", {}}}}));
+  EXPECT_FALSE(Decodes(Listed{.more = true}));
+}
+
+class Channels : public testing::Test, protected Channel::Handler {
+ protected:
+  Channels() {
+    world_.AddHost("a").Start([this](env::sim::Process& process) {
+      listener_ = *process.env().network.Listen({"a:1"}, [&](std::unique_ptr<env::Stream> stream) {
+        gateway_.emplace(process, std::move(stream), static_cast<Handler&>(*this));
+      });
+      mount_.emplace(process, process.env().network, env::Address{"a:1"},
+                     static_cast<Handler&>(*this));
+      process.OnDeath([this] {
+        mount_.reset();
+        gateway_.reset();
+        listener_.reset();
+      });
+    });
+    world_.RunFor(env::seconds(1));
+  }
+  ~Channels() override { world_.hosts()[0]->Kill(env::sim::CrashKind::kProcess); }
+
+  void Run(env::Task task) {
+    world_.hosts()[0]->process()->Post(std::move(task));
+    world_.RunFor(env::seconds(5));
+  }
+  void OnFrame(Frame&& frame, SharedBytes data) override {
+    received_ += Bytes(frame, data.size()).append(data.view());
+    if (std::holds_alternative<Goodbye>(frame) && leaves_) gateway_.reset();
+  }
+  void OnEnd(const Status& why) override { ends_.push_back(why.code()); }
+
+  env::sim::World world_{1, {.disk = {}, .network = {.split_chance = 0.9, .buffer_bytes = 10'000}}};
+  std::unique_ptr<env::Listener> listener_;
+  std::optional<Channel> mount_, gateway_;
+  bool leaves_ = false;
+  std::string received_;
+  std::vector<StatusCode> ends_;
+};
+
+TEST_F(Channels, FramesAndDataArriveWhole) {
+  std::string sent;
+  Run([&] {
+    for (const Frame& frame : SampleFrames()) {
+      const SharedBytes data = SharedBytes::Copy(std::string(SampleDataBytes(frame), 'w'));
+      mount_->Send(frame, {&data, 1});
+      sent += Bytes(frame, data.size()).append(data.view());
+    }
+    const SharedBytes pieces[] = {SharedBytes::Copy(std::string(50'000, 'a')),
+                                  SharedBytes::Static("b"),
+                                  SharedBytes::Copy(std::string(2000, 'c'))};
+    mount_->Send(Data{1}, pieces);
+    sent += Bytes(Data{1}, 52'001);
+    for (const SharedBytes& piece : pieces) sent += piece.view();
+  });
+  EXPECT_EQ(received_, sent);
+  EXPECT_EQ(mount_->unsent_bytes(), 0u);
+}
+
+TEST_F(Channels, AStrangerGetsNoMemory) {
+  Run([&] { mount_->Send(Hello{.name = std::string(kMaxGreetingBytes, 'n')}); });
+  EXPECT_EQ(received_, "");
+  EXPECT_EQ(ends_, std::vector{StatusCode::kInvalidArgument});
+}
+
+TEST_F(Channels, TheFirstFrameIsAGreeting) {
+  Run([&] { mount_->Send(KeepAlive{}); });
+  EXPECT_EQ(ends_, std::vector{StatusCode::kInvalidArgument});
+}
+
+TEST_F(Channels, AHandlerMayDestroyItsChannel) {
+  leaves_ = true;
+  Run([&] {
+    for (const Frame& frame : {Frame(Join{}), Frame(Goodbye{}), Frame(KeepAlive{})})
+      mount_->Send(frame);
+  });
+  EXPECT_EQ(received_, Bytes(Join{}) + Bytes(Goodbye{}));
+  EXPECT_EQ(ends_, std::vector{StatusCode::kUnavailable});
+}
+
+}  // namespace cairn::mount::wire::wire_test
