@@ -1,0 +1,200 @@
+#include "sim/mount/device.h"
+
+#include <iterator>
+#include <utility>
+
+#include "src/base/log.h"
+
+namespace cairn::sim::fs {
+
+// The process's executor, but its wall clock is the tree's counter.
+class Device::Clock final : public env::Executor {
+ public:
+  Clock(env::Executor& real, PlainTree& tree) : real_(real), tree_(tree) {}
+
+  int64_t UnixNanos() const override { return tree_.Tick(); }
+
+  env::Time Now() const override { return real_.Now(); }
+  env::Time NowExact() const override { return real_.NowExact(); }
+  env::Time BootTime() const override { return real_.BootTime(); }
+  void Post(env::Task task) override { real_.Post(std::move(task)); }
+  void AtTurnEnd(env::Task task) override { real_.AtTurnEnd(std::move(task)); }
+  env::TimerId Schedule(env::Time at, env::Task task) override {
+    return real_.Schedule(at, std::move(task));
+  }
+  bool Cancel(env::TimerId id) override { return real_.Cancel(id); }
+  std::unique_ptr<env::Worker> NewWorker(std::string_view name, env::Priority priority) override {
+    return real_.NewWorker(name, priority);
+  }
+  Random& random() override { return real_.random(); }
+
+ private:
+  env::Executor& real_;
+  PlainTree& tree_;
+};
+
+Device::Device(env::sim::Process& process, mount::ClientOptions options, PlainTree& tree)
+    : process_(process),
+      world_(process.world()),
+      tree_(tree),
+      random_(process.random().Fork()),
+      clock_(std::make_unique<Clock>(process, tree)) {
+  options.on_change = [this](mount::Request request, const mount::Item& item) {
+    if (!process_.alive()) return;
+    const auto it = waiting_.find(request);
+    Syscall* call = it != waiting_.end() ? it->second.call : nullptr;
+    log::Debug("change", {{"request", request.value}, {"stamp", item.time}});
+    tree_.OnChange(call, client_->session(), item);
+  };
+  mount::Kernel& kernel = *this;
+  client_ =
+      std::make_unique<mount::Client>(*clock_, process.env().network, kernel, std::move(options));
+}
+
+Device::~Device() = default;
+
+// ---- Waiting ----
+
+void Device::At(env::Time time, absl::AnyInvocable<void()> task) {
+  if (plug_) world_.At(time, plug_->Guard(std::move(task)));
+}
+
+Routine Device::Sleep(env::Duration time) {
+  std::coroutine_handle<> self;
+  At(now() + time, [&self] { self.resume(); });
+  co_await Park(&self);
+  co_return 0;
+}
+
+env::Duration Device::Jitter() {
+  const bool late = random_.Chance(0.05);
+  return env::sim::Upto(random_, late ? env::milliseconds(8) : env::microseconds(30));
+}
+
+Routine Device::Wait() {
+  co_await Park(&parked_.emplace_back());
+  co_return 0;
+}
+
+void Device::Notify() {
+  if (parked_.empty()) return;
+  At(now(), [parked = std::exchange(parked_, {})] {
+    for (const std::coroutine_handle<> routine : parked) routine.resume();
+  });
+}
+
+// ---- Requests ----
+
+void Device::Tell(absl::AnyInvocable<void(mount::Client&)> message) {
+  if (!plug_ || !process_.alive()) return;
+  process_.Post([this, message = std::move(message)]() mutable { message(*client_); });
+}
+
+Routine Device::Ask(Syscall& call, Send send, Answer* answer) {
+  const mount::Request request(++last_request_);
+  *answer = {};
+  Waiting& waiting = waiting_[request] = {&call, answer, {}};
+  log::Debug("request", {{"kernel", call.kernel}, {"request", request.value}, {"call", call.name}});
+  Tell([&send, request](mount::Client& client) { send(client, request); });
+  co_await Park(&waiting.caller);
+  call.intent.reset();
+  co_return answer->error;
+}
+
+void Device::InterruptAny() {
+  if (waiting_.empty()) return;
+  const auto index = static_cast<ptrdiff_t>(random_.Below(waiting_.size()));
+  Tell([request = std::next(waiting_.begin(), index)->first](mount::Client& client) {
+    client.Interrupt(request);
+  });
+}
+
+std::string Device::Describe() const {
+  std::string text;
+  for (const auto& [request, waiting] : waiting_) text += waiting.call->name + "; ";
+  return text;
+}
+
+// ---- Replies ----
+
+Answer& Device::End(mount::Request request) {
+  const auto waiting = waiting_.extract(request);
+  CHECK(!waiting.empty(), "a request is answered twice");
+  At(process_.Moment() + Jitter(), [caller = waiting.mapped().caller] { caller.resume(); });
+  log::Debug("reply", {{"request", request.value}});
+  waiting.mapped().answer->session = client_->session();
+  return *waiting.mapped().answer;
+}
+
+void Device::Fill(Answer& answer, const mount::Attributes& attributes) {
+  answer.ino = attributes.ino;
+  answer.attribute_timeout = attributes.timeout;
+  if (attributes.inode == nullptr) return;
+  answer.inode = *attributes.inode;
+  tree_.OnSeen(answer.inode.ctime, answer.session);
+}
+
+void Device::Reply(mount::Request request, int error) {
+  if (error != 0) tree_.OnRefused(*waiting_.at(request).call, error);
+  End(request).error = error;
+}
+
+void Device::ReplyAttributes(mount::Request request, const mount::Attributes& attributes) {
+  Fill(End(request), attributes);
+}
+
+bool Device::ReplyNamed(mount::Request request, const mount::Named& named) {
+  return ReplyCreated(request, named, {});
+}
+
+bool Device::ReplyOpened(mount::Request request, const mount::Opened& opened) {
+  return ReplyCreated(request, {}, opened);
+}
+
+bool Device::ReplyCreated(mount::Request request, const mount::Named& named,
+                          const mount::Opened& opened) {
+  Answer& answer = End(request);
+  Fill(answer, named.attributes);
+  answer.name_timeout = named.name_timeout;
+  answer.opened = opened;
+  return true;
+}
+
+void Device::ReplyBytes(mount::Request request, std::span<const std::string_view> pieces) {
+  Answer& answer = End(request);
+  for (const std::string_view piece : pieces) answer.bytes += piece;
+}
+
+void Device::ReplyEntries(mount::Request request, std::span<const mount::DirectoryEntry> entries) {
+  Answer& answer = End(request);
+  for (const mount::DirectoryEntry& entry : entries)
+    answer.entries.push_back({std::string(entry.name), entry.entry.ino, entry.next_offset});
+}
+
+// ---- Drops ----
+
+void Device::Push(Queue queue, Drop drop) {
+  log::Debug("drop",
+             {{"queue", size_t{queue}}, {"inode", log::Hex(drop.ino.value)}, {"name", drop.name}});
+  drops_[queue].push_back(std::move(drop));
+  Notify();
+}
+
+void Device::DropAttributes(Ino ino, absl::AnyInvocable<void(bool)> done) {
+  Push(kAttributes, {.ino = ino, .done = std::move(done)});
+}
+
+void Device::DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) {
+  Push(kNames,
+       {directory, std::move(name), {}, [done = std::move(done)](bool) mutable { done(); }});
+}
+
+void Device::DropPages(Ino ino, absl::AnyInvocable<void()> done) {
+  Push(kPages, {ino, {}, {}, [done = std::move(done)](bool) mutable { done(); }});
+}
+
+void Device::StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) {
+  Push(kPages, {ino, {byte}, offset, [done = std::move(done)](bool) mutable { done(); }});
+}
+
+}  // namespace cairn::sim::fs

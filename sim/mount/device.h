@@ -1,0 +1,136 @@
+// Device: a mount's process as the model kernel sees it, through /dev/fuse. The kernel runs outside
+// that process, so it goes on while the process is paused.
+#pragma once
+
+#include <absl/functional/any_invocable.h>
+
+#include <coroutine>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/mount/plain_tree.h"
+#include "sim/mount/routine.h"
+#include "src/base/lifetime.h"
+#include "src/env/sim/process.h"
+#include "src/services/mount/client/client.h"
+
+namespace cairn::sim::fs {
+
+struct Answer {
+  int error = 0;
+  SessionId session{};  // the client's, when it replied
+  Ino ino{};
+  mount::Inode inode{};
+  env::Duration attribute_timeout{0};
+  env::Duration name_timeout{0};
+  mount::Opened opened{};
+  std::string bytes{};
+  struct Listed {
+    std::string name;
+    Ino ino;
+    uint64_t next_offset;
+  };
+  std::vector<Listed> entries{};
+};
+
+// A notification from the client.
+struct Drop {
+  Ino ino{};
+  std::string name{};
+  std::optional<uint64_t> store_at{};
+  absl::AnyInvocable<void(bool known)> done{};
+};
+
+class Device final : private mount::Kernel {
+ public:
+  using Send = absl::AnyInvocable<void(mount::Client&, mount::Request)>;
+  enum Queue : size_t { kAttributes, kNames, kPages, kQueues };
+
+  // Call this in the process. It makes the client.
+  Device(env::sim::Process& process, mount::ClientOptions options, PlainTree& tree);
+  ~Device();
+
+  mount::Client& client() { return *client_; }
+  env::Time now() const { return world_.now(); }
+  Random& random() { return random_; }
+
+  // Sends a request, and waits for the reply. The caller sometimes wakes up late.
+  Routine Ask(Syscall& call, Send send, Answer* answer);
+  // Runs in the process, in order with the requests.
+  void Tell(absl::AnyInvocable<void(mount::Client&)> message);
+  // Sends a signal to some caller that waits.
+  void InterruptAny();
+  // The calls that wait for a reply.
+  std::string Describe() const;
+
+  Routine Sleep(env::Duration time);
+  // A short time, and now and then a long one.
+  env::Duration Jitter();
+  // Waits for the next Notify.
+  Routine Wait();
+  void Notify();
+
+  std::deque<Drop>& drops(Queue queue) { return drops_[queue]; }
+  // No routine is resumed and nothing is sent after this.
+  void Unplug() { plug_.reset(); }
+
+ private:
+  class Clock;
+  struct Waiting {
+    Syscall* call;
+    Answer* answer;
+    std::coroutine_handle<> caller;
+  };
+  struct Park : std::suspend_always {
+    explicit Park(std::coroutine_handle<>* to) : place(to) {}
+    void await_suspend(std::coroutine_handle<> handle) const { *place = handle; }
+    std::coroutine_handle<>* place;
+  };
+
+  void At(env::Time time, absl::AnyInvocable<void()> task);
+  // Ends the request. The caller sees the answer in a later event.
+  Answer& End(mount::Request request);
+  void Fill(Answer& answer, const mount::Attributes& attributes);
+  void Push(Queue queue, Drop drop);
+
+  void Reply(mount::Request request, int error) override;
+  void ReplyAttributes(mount::Request request, const mount::Attributes& attributes) override;
+  bool ReplyNamed(mount::Request request, const mount::Named& named) override;
+  bool ReplyOpened(mount::Request request, const mount::Opened& opened) override;
+  bool ReplyCreated(mount::Request request, const mount::Named& named,
+                    const mount::Opened& opened) override;
+  void ReplyBytes(mount::Request request, std::span<const std::string_view> pieces) override;
+  void ReplyWritten(mount::Request request, size_t /*bytes*/) override { End(request); }
+  void ReplyEntries(mount::Request request,
+                    std::span<const mount::DirectoryEntry> entries) override;
+  void ReplySize(mount::Request request, size_t /*bytes*/) override { End(request); }
+  void ReplyFileLock(mount::Request request, const mount::FileLock* /*conflict*/) override {
+    End(request);
+  }
+  void ReplySpace(mount::Request request, const mount::wire::Space& /*space*/) override {
+    End(request);
+  }
+  bool IsInGroup(mount::Request /*request*/, uint32_t /*gid*/) override { return false; }
+  void DropAttributes(Ino ino, absl::AnyInvocable<void(bool)> done) override;
+  void DropName(Ino directory, std::string name, absl::AnyInvocable<void()> done) override;
+  void DropPages(Ino ino, absl::AnyInvocable<void()> done) override;
+  void StoreByte(Ino ino, uint64_t offset, char byte, absl::AnyInvocable<void()> done) override;
+
+  env::sim::Process& process_;
+  env::sim::World& world_;
+  PlainTree& tree_;
+  Random random_;
+  std::unique_ptr<Clock> clock_;
+  std::unique_ptr<mount::Client> client_;
+  std::optional<Lifetime> plug_{std::in_place};
+  uint64_t last_request_ = 0;
+  std::map<mount::Request, Waiting> waiting_;
+  std::deque<std::coroutine_handle<>> parked_;
+  std::deque<Drop> drops_[kQueues];
+};
+
+}  // namespace cairn::sim::fs

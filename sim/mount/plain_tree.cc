@@ -1,0 +1,316 @@
+#include "sim/mount/plain_tree.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <set>
+
+namespace cairn::sim::fs {
+
+namespace item = mount::item;
+
+// Works out the nodes after a change. Its functions return whether the rules allow that.
+class PlainTree::Planner {
+ public:
+  Planner(const PlainTree& tree, std::string_view bytes) : tree_(tree), bytes_(bytes) {}
+
+  bool operator()(const item::Make& make) {
+    Node& node = Edit(make.ino);
+    if (node.mode != 0) return false;
+    node = {.mode = make.mode, .bytes = make.target};
+    node.links = node.is_directory() ? 1 : 0;
+    return Enter(make.parent, make.name, make.ino);
+  }
+  bool operator()(const item::Link& link) {
+    const Node& node = Edit(link.ino);
+    return node.links > 0 && !node.is_directory() && Enter(link.parent, link.name, link.ino);
+  }
+  bool operator()(const item::Unlink& unlink) {
+    return Destroy(Leave(unlink.parent, unlink.name), unlink.directory);
+  }
+  bool operator()(const item::Rename& rename) {
+    const Ino moved = Leave(rename.from_parent, rename.from_name);
+    const Ino other = Leave(rename.to_parent, rename.to_name);
+    if (moved == Ino() || !Enter(rename.to_parent, rename.to_name, moved)) return false;
+    if (rename.how == item::Rename::How::kExchange) {
+      return other != Ino() && Enter(rename.from_parent, rename.from_name, other) &&
+             HasRoot(moved) && HasRoot(other);
+    }
+    if (other == Ino()) return HasRoot(moved);
+    return rename.how == item::Rename::How::kReplace &&
+           Destroy(other, Edit(moved).is_directory()) && HasRoot(moved);
+  }
+  bool operator()(const item::Write& write) {
+    std::string& bytes = Edit(write.ino).bytes;
+    bytes.resize(std::max<size_t>(bytes.size(), write.offset + write.length));
+    bytes.replace(write.offset, write.length, bytes_);
+    return write.length == bytes_.size();
+  }
+  bool operator()(const item::Punch& punch) {
+    std::string& bytes = Edit(punch.ino).bytes;
+    for (uint64_t at = punch.offset; at < punch.offset + punch.length && at < bytes.size(); ++at)
+      bytes[at] = '\0';
+    return true;
+  }
+  bool operator()(const item::SetAttributes& set) {
+    Node& node = Edit(set.ino);
+    if (set.mode) node.mode = (node.mode & ~07777u) | (*set.mode & 07777);
+    if (set.size) node.bytes.resize(*set.size);
+    return node.mode != 0;
+  }
+  bool operator()(const item::SetXattr& set) {
+    Edit(set.ino).xattr = set.value;
+    return true;
+  }
+  bool operator()(const item::SetFileLock& /*set*/) { return true; }
+
+  Nodes after;
+
+ private:
+  Node& Edit(Ino ino) { return after.try_emplace(ino, tree_.Current(ino)).first->second; }
+
+  bool Enter(Ino parent, const std::string& name, Ino ino) {
+    Node& directory = Edit(parent);
+    Node& node = Edit(ino);
+    ++node.links;
+    if (node.is_directory()) {
+      node.parent = parent;
+      ++directory.links;
+    }
+    return directory.is_directory() && tree_.Current(parent).links > 0 &&
+           directory.entries.emplace(name, ino).second;
+  }
+  Ino Leave(Ino parent, const std::string& name) {
+    Node& directory = Edit(parent);
+    const Ino ino = directory.Find(name);
+    if (directory.entries.erase(name) == 0) return ino;
+    --Edit(ino).links;
+    if (Edit(ino).is_directory()) --directory.links;
+    return ino;
+  }
+  bool Destroy(Ino ino, bool directory) {
+    if (ino == Ino() || Edit(ino).is_directory() != directory) return false;
+    if (directory) Edit(ino).links = 0;
+    return tree_.Current(ino).entries.empty();
+  }
+  bool HasRoot(Ino ino) const {
+    for (std::set<Ino> seen; ino != mount::kRootIno && seen.insert(ino).second;) {
+      const Node& node = after.contains(ino) ? after.at(ino) : tree_.Current(ino);
+      if (!node.is_directory()) return true;
+      ino = node.parent;
+    }
+    return ino == mount::kRootIno;
+  }
+
+  const PlainTree& tree_;
+  std::string_view bytes_;
+};
+
+Ino PlainTree::Node::Find(const std::string& name) const {
+  const auto it = entries.find(name);
+  return it == entries.end() ? Ino() : it->second;
+}
+
+PlainTree::PlainTree(Violations& violations, Counts& counts)
+    : violations_(violations), counts_(counts) {
+  const Node root{.mode = mount::ModeOf(mount::FileType::kDirectory, 01777), .links = 2};
+  versions_[mount::kRootIno].push_back({root, 0});
+}
+
+const PlainTree::Node& PlainTree::Current(Ino ino) const {
+  static const Node absent;
+  const auto it = versions_.find(ino);
+  return it == versions_.end() ? absent : it->second.back().node;
+}
+
+size_t PlainTree::CountNamed() const {
+  return static_cast<size_t>(std::ranges::count_if(
+      versions_, [](const auto& inode) { return inode.second.back().node.links > 0; }));
+}
+
+// ---- Changes ----
+
+void PlainTree::OnChange(Syscall* call, SessionId session, const mount::Item& item) {
+  const std::string name = call != nullptr ? call->name : "a release";
+  if (sessions_[session].ended)
+    return violations_.Report(
+        "lease", fmt::format("{} in session {}, which has ended", name, session.value));
+  if (const auto* set = std::get_if<item::SetFileLock>(&item.change)) return OnFileLock(*set);
+  if (call->locked_in != SessionId() && call->locked_in != session)
+    return violations_.Report("file locks", name + " succeeds although its file lock is lost");
+  const auto* write = std::get_if<item::Write>(&item.change);
+  if (write != nullptr && call->append && write->offset != Current(write->ino).size())
+    return violations_.Report("tree", name + " does not land at the end");
+  Planner planner(*this, call->bytes);
+  if (!std::visit(planner, item.change))
+    return violations_.Report("tree", name + " succeeds, but a plain tree refuses it");
+
+  Change& change = changes_[item.time] = {call->kernel, session};
+  for (auto& [ino, node] : planner.after) {
+    const Node& before = change.before[ino] = Current(ino);
+    if (const auto it = changes_.find(before.stamp); it != changes_.end())
+      it->second.built_on = it->second.built_on || it->second.session != session;
+    node.stamp = item.time;
+    versions_[ino].push_back({std::move(node), item.time});
+  }
+  sessions_[session].changes.push_back(item.time);
+  call->changes.push_back(item.time);
+  ++counts_["changes"];
+}
+
+void PlainTree::OnRefused(const Syscall& call, int error) {
+  if (!call.intent || error == EIO || error == EINTR || error == ESTALE || error == ENOSPC) return;
+  Planner planner(*this, call.bytes);
+  if (std::visit(planner, call.intent->change))
+    violations_.Report("tree", fmt::format("{} gets errno {} without a reason", call.name, error));
+}
+
+void PlainTree::OnReturn(const Syscall& call) {
+  for (const Stamp stamp : call.changes) changes_.at(stamp).returned = Tick();
+}
+
+void PlainTree::OnFileLock(const item::SetFileLock& set) {
+  const mount::FileLock& lock = set.lock;
+  const std::pair owner(lock.session, lock.owner);
+  for (uint64_t byte = lock.first; byte <= lock.last && byte < kLockedBytes; ++byte) {
+    auto& holders = locked_[{set.ino, lock.flock, byte}];
+    holders.erase(owner);
+    if (set.unlock) continue;
+    for (const auto& [other, exclusive] : holders) {
+      if (sessions_.at(other.first).ended || !(exclusive || lock.exclusive)) continue;
+      violations_.Report("file locks",
+                         fmt::format("sessions {} and {} both lock inode {:x}", other.first.value,
+                                     lock.session.value, set.ino.value));
+    }
+    holders[owner] = lock.exclusive;
+  }
+}
+
+// ---- Losses ----
+
+void PlainTree::OnSeen(Stamp stamp, SessionId by) {
+  const auto it = changes_.find(stamp);
+  if (it != changes_.end() && it->second.session != by) Promise(stamp);
+}
+
+void PlainTree::Promise(Stamp stamp) {
+  if (stamp == 0) return;
+  Change& change = changes_.at(stamp);
+  change.promised = true;
+  if (change.lost)
+    violations_.Report("prefix", fmt::format("change {} is synced or seen, but was lost", stamp));
+}
+
+Stamp PlainTree::LastOf(SessionId session) const {
+  const auto it = sessions_.find(session);
+  return it == sessions_.end() || it->second.changes.empty() ? 0 : it->second.changes.back();
+}
+
+void PlainTree::OnSessionEnded(SessionId session,
+                               absl::FunctionRef<std::optional<Stamp>(Ino)> stored) {
+  sessions_[session].ended = true;
+  const auto is_own = [&](Stamp stamp) {
+    return changes_.contains(stamp) && changes_.at(stamp).session == session;
+  };
+  std::set<Ino> touched;
+  Stamp kept = 0;
+  for (const Stamp stamp : sessions_[session].changes) {
+    if (changes_.at(stamp).built_on) kept = stamp;
+    for (const auto& [ino, before] : changes_.at(stamp).before) touched.insert(ino);
+  }
+  for (const Ino ino : touched)
+    if (const Stamp stamp = stored(ino).value_or(0); is_own(stamp)) kept = std::max(kept, stamp);
+  const std::vector<Stamp>& changes = sessions_[session].changes;
+  for (auto it = changes.rbegin(); it != changes.rend() && *it > kept; ++it) TakeBack(*it, stored);
+  for (const Ino ino : touched) {
+    const Node& node = Current(ino);
+    const std::optional<Stamp> stamp = stored(ino);
+    if (!is_own(node.stamp) || (stamp ? *stamp == node.stamp : node.links == 0)) continue;
+    violations_.Report("prefix",
+                       fmt::format("session {} leaves change {}, but not {} of inode {:x}",
+                                   session.value, kept, node.stamp, ino.value));
+  }
+}
+
+void PlainTree::TakeBack(Stamp stamp, absl::FunctionRef<std::optional<Stamp>(Ino)> stored) {
+  Change& change = changes_.at(stamp);
+  // An inode without a name may be deleted by now. Nobody can tell what became of its changes.
+  change.lost = std::ranges::any_of(change.before, [&](const auto& before) {
+    return before.second.links > 0 || stored(before.first).has_value();
+  });
+  if (change.promised) Promise(stamp);
+  for (const auto& [ino, before] : change.before) versions_[ino].push_back({before, Tick()});
+  ++counts_["lost changes"];
+}
+
+// ---- Results ----
+
+template <class Aspect>
+bool PlainTree::Fits(const Syscall& call, Ino ino, Aspect aspect,
+                     absl::FunctionRef<bool(const Node&)> fits) const {
+  const auto found = versions_.find(ino);
+  if (found == versions_.end()) return false;
+  const std::vector<Version>& versions = found->second;
+  for (size_t i = versions.size(); i-- > 0;) {
+    if (fits(versions[i].node)) return true;
+    // The kernel that makes a change may show the old state until that call returns.
+    const auto change = changes_.find(versions[i].from);
+    const bool own = change != changes_.end() && change->second.kernel == call.kernel;
+    const Stamp visible = own ? change->second.returned : versions[i].from;
+    if (i > 0 && visible < call.began && aspect(versions[i].node) != aspect(versions[i - 1].node))
+      break;
+  }
+  return false;
+}
+
+void PlainTree::ReportStale(const Syscall& call, Ino ino, const std::string& what) {
+  const Node& node = Current(ino);
+  violations_.Report(
+      "stale",
+      fmt::format("{} in kernel {}, begun at {}, sees {}; inode {:x} has change {}, size {}",
+                  call.name, call.kernel, call.began, what, ino.value, node.stamp, node.size()));
+}
+
+void PlainTree::CheckName(const Syscall& call, Ino directory, const std::string& name, Ino found) {
+  const auto entry = [&](const Node& node) { return node.Find(name); };
+  if (!Fits(call, directory, entry, [&](const Node& node) { return entry(node) == found; }))
+    ReportStale(call, directory, fmt::format("{} as inode {:x}", name, found.value));
+}
+
+void PlainTree::CheckAttributes(const Syscall& call, Ino ino, const mount::Inode& seen) {
+  const auto fits = [&](const Node& node) {
+    return (node.stamp == 0 ? seen.ctime > clock_ : node.stamp == seen.ctime) &&
+           node.mode == seen.mode && node.links == seen.links && node.size() == seen.size;
+  };
+  if (Fits(
+          call, ino, [](const Node& node) { return node.stamp; }, fits))
+    return;
+  ReportStale(call, ino,
+              fmt::format("change {}, mode {:o}, {} links, size {}", seen.ctime, seen.mode,
+                          seen.links, seen.size));
+}
+
+void PlainTree::CheckXattr(const Syscall& call, Ino ino, const std::string& seen) {
+  const auto xattr = [](const Node& node) { return node.xattr; };
+  if (!Fits(call, ino, xattr, [&](const Node& node) { return node.xattr == seen; }))
+    ReportStale(call, ino, "the xattr " + seen);
+}
+
+void PlainTree::CheckBytes(const Syscall& call, Ino ino, uint64_t offset, size_t asked,
+                           std::string_view seen) {
+  for (size_t i = 0; i < seen.size(); ++i) {
+    // A read that races with a truncation may return zeros.
+    const auto byte = [at = offset + i](const Node& node) {
+      return at < node.bytes.size() ? node.bytes[at] : '\0';
+    };
+    if (Fits(call, ino, byte, [&](const Node& node) { return byte(node) == seen[i]; })) continue;
+    return ReportStale(call, ino, fmt::format("byte {} as {}", offset + i, int{seen[i]}));
+  }
+  const uint64_t end = offset + seen.size();
+  const auto ends = [end](const Node& node) { return node.size() <= end; };
+  if (seen.size() < asked && !Fits(call, ino, ends, ends))
+    ReportStale(call, ino, fmt::format("the end at {}", end));
+}
+
+}  // namespace cairn::sim::fs

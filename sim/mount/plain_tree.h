@@ -1,0 +1,123 @@
+// PlainTree: the file system as one machine would have it, with its whole history. It shares no code
+// with the product. It takes each change when a mount makes it, and takes back those that a session
+// loses. Every result must fit one of its states during the call.
+//
+// The mounts' clocks count changes, so an inode's ctime names its last one.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "sim/checkers/violations.h"
+#include "sim/counts.h"
+#include "src/services/mount/tree/item.h"
+
+namespace cairn::sim::fs {
+
+using mount::Ino;
+using mount::SessionId;
+using Stamp = mount::Timestamp;
+
+// A call of a program, as the checkers know it.
+struct Syscall {
+  size_t kernel = 0;  // each life of a mount has its own
+  Stamp began = 0;
+  std::string name{};
+  std::optional<mount::Item> intent{};  // of the request in progress, if a rule may refuse it
+  std::string bytes{};                  // of a write
+  bool append = false;
+  SessionId locked_in{};  // the session in which the program took the file lock that it has
+  std::vector<Stamp> changes{};
+};
+
+class PlainTree {
+ public:
+  struct Node {
+    uint64_t size() const { return is_directory() ? entries.size() : bytes.size(); }
+    bool is_directory() const { return mount::TypeOf(mode) == mount::FileType::kDirectory; }
+    Ino Find(const std::string& name) const;
+
+    Stamp stamp = 0;
+    uint32_t mode = 0;  // 0: it does not exist
+    uint32_t links = 0;
+    Ino parent{};
+    std::string bytes{};  // or a symlink's target
+    std::string xattr{};
+    std::map<std::string, Ino> entries{};
+  };
+
+  PlainTree(Violations& violations, Counts& counts);
+
+  Stamp Tick() { return ++clock_; }
+  const Node& Current(Ino ino) const;
+  size_t CountNamed() const;
+
+  // `call` is null for the client's own work.
+  void OnChange(Syscall* call, SessionId session, const mount::Item& item);
+  void OnRefused(const Syscall& call, int error);
+  void OnReturn(const Syscall& call);
+  // A mount of another session has seen the change, or an `fsync` has covered it.
+  void OnSeen(Stamp stamp, SessionId by);
+  void Promise(Stamp stamp);
+  // The session's last change so far, or 0.
+  Stamp LastOf(SessionId session) const;
+  // `stored` gives an inode's ctime in the store, right after the session's end.
+  void OnSessionEnded(SessionId session, absl::FunctionRef<std::optional<Stamp>(Ino)> stored);
+
+  void CheckName(const Syscall& call, Ino directory, const std::string& name, Ino found);
+  void CheckAttributes(const Syscall& call, Ino ino, const mount::Inode& seen);
+  void CheckXattr(const Syscall& call, Ino ino, const std::string& seen);
+  void CheckBytes(const Syscall& call, Ino ino, uint64_t offset, size_t asked,
+                  std::string_view seen);
+
+ private:
+  using Nodes = std::map<Ino, Node>;
+  struct Version {
+    Node node;
+    Stamp from;  // a change, or the moment of a loss
+  };
+  struct Change {
+    size_t kernel = 0;
+    SessionId session{};
+    Nodes before{};
+    Stamp returned = INT64_MAX;
+    bool promised = false;
+    bool built_on = false;  // by another session
+    bool lost = false;
+  };
+  struct Session {
+    std::vector<Stamp> changes;
+    bool ended = false;
+  };
+  class Planner;
+
+  // Whether `fits` holds for a state that the call may see. A change that leaves `aspect` as it is
+  // does not end the state before it.
+  template <class Aspect>
+  bool Fits(const Syscall& call, Ino ino, Aspect aspect,
+            absl::FunctionRef<bool(const Node&)> fits) const;
+  void ReportStale(const Syscall& call, Ino ino, const std::string& what);
+  void OnFileLock(const mount::item::SetFileLock& set);
+  void TakeBack(Stamp stamp, absl::FunctionRef<std::optional<Stamp>(Ino)> stored);
+
+  Violations& violations_;
+  Counts& counts_;
+  Stamp clock_ = 0;
+  std::map<Ino, std::vector<Version>> versions_;
+  std::map<Stamp, Change> changes_;
+  std::map<SessionId, Session> sessions_;
+  // By inode, family and byte: the holders, and whether each has it exclusively.
+  std::map<std::tuple<Ino, bool, uint64_t>, std::map<std::pair<SessionId, uint64_t>, bool>> locked_;
+};
+
+// Programs lock no range that begins beyond these bytes.
+inline constexpr uint64_t kLockedBytes = 3;
+
+}  // namespace cairn::sim::fs

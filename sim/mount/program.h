@@ -1,0 +1,79 @@
+// Program: a process on a mount. It makes random calls on a few names, so that mounts collide.
+#pragma once
+
+#include <array>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "sim/mount/model_kernel.h"
+
+namespace cairn::sim::fs {
+
+// The choices of a seed.
+struct Habits {
+  size_t files = 3;  // names in each directory
+  size_t directories = 2;
+  double changing = 0.5;  // the share of calls that may change something
+  double deeper = 0.3;    // the chance that a path goes on
+  uint64_t locking = 1;   // the percentage of calls that take a file lock
+  env::Duration think_time_max{0};
+};
+
+class Program {
+ public:
+  struct Place {
+    size_t kernel_number;
+    Device& device;
+    ModelKernel& kernel;
+    PlainTree& tree;
+    Violations& violations;
+    Counts& counts;
+  };
+
+  Program(const Place& place, const Habits& habits, uint64_t owner);
+
+  // Works until Stop, and then closes its files.
+  void Work() { main_.emplace(Loop()).Start(); }
+  void Stop() { stopping_ = true; }
+  // Reads the whole tree once. Any error is a violation.
+  void Survey() { main_.emplace(Visit(place_.kernel.root())).Start(); }
+  bool done() const { return main_->done(); }
+
+ private:
+  using InodePtr = ModelKernel::InodePtr;
+  using File = ModelKernel::File;
+
+  Routine Loop();
+  Routine Visit(InodePtr directory);
+  Syscall Begin(const std::string& name);
+  void End(const Syscall& call, int error);
+
+  std::string AnyName(bool directory);
+  std::set<std::string> AllNames() const;
+  // Walks to some directory.
+  Routine Walk(Syscall& call, InodePtr* directory);
+  // Walks to some inode.
+  Routine Find(Syscall& call, InodePtr* inode);
+
+  Routine Look(Syscall& call);
+  Routine ChangeNames(Syscall& call);
+  Routine ChangeAttributes(Syscall& call);
+  Routine Open(Syscall& call, File& file);
+  Routine Use(Syscall& call, File& file);
+  Routine Write(Syscall& call, File& file);
+  Routine LockOrUnlock(Syscall& call);
+
+  const Place place_;
+  const Habits habits_;
+  const uint64_t owner_;
+  Random random_;
+  bool stopping_ = false;
+  std::array<File, 2> files_;
+  File locked_file_;
+  mount::FileLock lock_;
+  SessionId locked_in_;
+  std::optional<Routine> main_;
+};
+
+}  // namespace cairn::sim::fs

@@ -1,0 +1,357 @@
+#include "sim/mount/run.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <set>
+
+#include "sim/mount/computer.h"
+#include "src/env/sim/loops.h"
+#include "src/services/mount/cleaner/fsck.h"
+#include "src/services/mount/cleaner/tenancy.h"
+#include "src/services/mount/wiring/hosted_mounts.h"
+
+namespace cairn::sim::fs {
+namespace {
+
+using env::milliseconds;
+using env::sim::CrashKind;
+
+constexpr std::string_view kFileSystem = "home";
+
+env::Address MountPortOf(size_t member) { return {fmt::format("m{}:2391", member)}; }
+
+struct MemberParts {
+  ~MemberParts() { node->Stop(); }
+  std::unique_ptr<objects::Node> node;
+  std::unique_ptr<mount::HostedMounts> mounts;
+};
+
+// While it exists, a member's files can be read from outside its process.
+class Inspection {
+ public:
+  explicit Inspection(env::sim::Host& host) : process_(*host.observed()) {
+    process_.SetInspecting(true);
+  }
+  ~Inspection() { process_.SetInspecting(false); }
+
+ private:
+  env::sim::Process& process_;
+};
+
+class MountRun : public bucket::StoreRun {
+ public:
+  MountRun(const RunOptions& options, const Settings& settings)
+      : StoreRun(options, settings.store,
+                 {"blocked drops", "cached attributes", "cached names", "cached pages", "calls",
+                  "calls on unlinked files", "changes", "copied bytes", "discarded replies",
+                  "dropped names", "file locks", "interrupted calls", "lost changes",
+                  "lost sessions", "reported losses", "revocations", "stored sizes", "syncs"}),
+        settings_(settings),
+        watched_(options.members) {
+    Extend([](size_t, member::MemberOptions& member) { mount::AddStoreKind(member); },
+           std::bind_front(&MountRun::Serve, this));
+  }
+  ~MountRun() { EndGuests(); }
+
+  RunResult Go() {
+    if (Start() && Create() && FaultsPhase() && ProgressPhase() && SurveyPhase()) RestPhase();
+    EndGuests();
+    return Report();
+  }
+
+ private:
+  std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
+    if (!process.alive()) return nullptr;
+    env::sim::SimLoops loops(process);
+    objects::NodeOptions node = NodeOptionsOf(i);
+    node.writes = true;
+    auto parts = std::make_shared<MemberParts>();
+    parts->node = *objects::Node::Make(loops, host, node);
+    parts->mounts = *mount::HostedMounts::Make(process, host, *parts->node,
+                                               {.self = cluster_.id(i),
+                                                .listen = {MountPortOf(i)},
+                                                .urls = "http://" + MountPortOf(i).text,
+                                                .gateway = settings_.gateway,
+                                                .cleaner = settings_.cleaner});
+    parts->node->Start();
+    parts_[i] = parts;
+    return parts;
+  }
+
+  // ---- Watching the file system
+
+  member::GroupMember* Copy(size_t i) {
+    member::GroupMember* copy = home_ == GroupId() ? nullptr : cluster_.member(i, home_);
+    return copy != nullptr && cluster_.host(i).process() != nullptr ? copy : nullptr;
+  }
+  const mount::Machine& MachineOf(size_t i) { return mount::Machine::Of(Copy(i)->kind_applier()); }
+
+  // The first member that ends a session still shows what that session has left.
+  void Watch() {
+    for (size_t i = 0; i < options_.members; ++i) {
+      member::GroupMember* copy = Copy(i);
+      if (copy == nullptr) continue;
+      const LogIndex applied = copy->store().applied().index;
+      const mount::Machine& machine = MachineOf(i);
+      const std::pair now(applied, machine.sessions().size());
+      if (std::exchange(watched_[i], now) == now) continue;
+      const auto stored = [&](Ino ino) -> std::optional<Stamp> {
+        const Inspection inspection(cluster_.host(i));
+        mount::Node node;
+        const auto key = mount::KeyOf(mount::Table::kNodes, ino.value);
+        if (!*mount::ReadRecord(copy->store(), key, &node)) return std::nullopt;
+        return node.inode.ctime;
+      };
+      for (SessionId id(1); id.value <= machine.head().last_session; ++id.value) {
+        if (!machine.sessions().contains(id) && ended_.insert(id).second)
+          tree_.OnSessionEnded(id, stored);
+      }
+    }
+  }
+
+  // Calls `done` only now and then.
+  bool RunUntil(env::Duration bound, absl::FunctionRef<bool()> done) {
+    for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
+      if (done()) return violations_.empty();
+      world_.RunUntil(world_.now() + milliseconds(100), [this] {
+        Watch();
+        return !violations_.empty();
+      });
+    }
+    return false;
+  }
+
+  // A member that has applied all committed entries of both stores.
+  std::optional<size_t> UpToDate() {
+    for (size_t i = 0; i < options_.members; ++i) {
+      const auto has_all = [&](GroupId group) {
+        member::GroupMember* copy = cluster_.member(i, group);
+        return copy != nullptr && copy->serves() &&
+               copy->store().applied().index.value ==
+                   cluster_.checks(group).committed().entries().size();
+      };
+      if (Copy(i) != nullptr && has_all(home_) && has_all(group_)) return i;
+    }
+    return std::nullopt;
+  }
+
+  // Returns the counts, or nothing if no member is up to date.
+  std::optional<mount::Counts> Fsck() {
+    const std::optional<size_t> i = UpToDate();
+    if (!i) return std::nullopt;
+    current_ = *i;
+    const Inspection inspection(cluster_.host(*i));
+    const mount::FsckReport report =
+        *mount::Fsck::Run(Copy(*i)->store(), [&](const mount::NewSegment& segment) {
+          return mount::IsKept(store().store(), home_, segment);
+        });
+    if (report.problems > 0) violations_.Report("fsck", report.lines.front());
+    if (const auto parts = parts_[*i].lock(); parts != nullptr) {
+      counts_["copied bytes"] = std::max(counts_["copied bytes"], parts->mounts->copied_bytes());
+    }
+    return report.counts;
+  }
+
+  void Evict(size_t i, SessionId session) {
+    env::sim::Process& process = *cluster_.host(i).process();
+    process.Post([this, &process, i, session] {
+      if (Copy(i) == nullptr) return;
+      Copy(i)->replica().Propose(mount::EncodeCommand(mount::cmd::Evict{session}),
+                                 process.Now() + env::seconds(2),
+                                 [](const Result<std::string>&) {});
+    });
+  }
+
+  // ---- The phases
+
+  bool Create() {
+    const auto serves = [this] {
+      member::Host* host = cluster_.process(0);
+      if (host == nullptr) return false;
+      for (const auto& [group, record] : host->stores().all())
+        if (record.name == kFileSystem) home_ = record.group;
+      if (home_ != GroupId()) return Copy(0) != nullptr && MachineOf(0).head().life != 0;
+      env::sim::Process& process = *cluster_.host(0).process();
+      process.Post([&process, host] {
+        host->admin().Create({std::string(kFileSystem),
+                              std::string(mount::kStoreKind),
+                              {.copies = placement::kEverywhere},
+                              -1},
+                             process.Now() + env::seconds(2), [](const auto&) {});
+      });
+      return false;
+    };
+    return RunUntil(Patience(), serves) || Stalls("liveness", "the file system does not open");
+  }
+
+  Computer& AddComputer(size_t programs) {
+    const std::string name = fmt::format("c{}", computers_.size());
+    mount::ClientOptions options = settings_.client;
+    options.name = kFileSystem;
+    options.host = name;
+    for (size_t i = 0; i < options_.members; ++i)
+      options.gateways.push_back(MountPortOf((computers_.size() + i) % options_.members));
+    return computers_.emplace_back(
+        world_.AddHost(name),
+        Computer::Setting{tree_, violations_, counts_, options, settings_.habits, programs});
+  }
+
+  bool FaultsPhase() {
+    for (size_t n = 0; n < options_.clients; ++n) AddComputer(settings_.programs).Start();
+    RunUntil(options_.safety_phase / 8, [] { return false; });
+    nemesis_.Start();
+    env::Time next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
+    RunUntil(options_.safety_phase, [&] {
+      for (Computer& computer : computers_)
+        if (random_.Chance(0.3)) computer.Start();
+      if (random_.Chance(0.2)) Fsck();
+      if (!options_.AnyFault() || world_.now() < next_fault) return false;
+      next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
+      Strike(computers_[random_.Below(computers_.size())]);
+      return false;
+    });
+    return violations_.empty();
+  }
+
+  // A fault of a mount. Half of the pauses and cuts outlast its lease.
+  void Strike(Computer& computer) {
+    env::sim::Host& host = computer.host();
+    if (host.process() == nullptr) return;
+    const env::Duration lease = settings_.gateway.lease;
+    const env::Duration length = env::sim::Upto(random_, lease / 2) + lease * random_.Chance(0.5);
+    const size_t member = random_.Below(options_.members);
+    const uint64_t kind = random_.Below(12);
+    log::Info("a fault of a mount", {{"host", host.name()}, {"kind", kind}});
+    if (kind < 1) {
+      host.Kill(random_.Chance(0.5) ? CrashKind::kProcess : CrashKind::kPower);
+    } else if (kind < 3 && !host.process()->paused()) {
+      host.process()->Pause();
+      world_.After(length, [&host] {
+        if (host.process() != nullptr && host.process()->paused()) host.process()->Resume();
+      });
+    } else if (kind < 7) {
+      for (size_t i = 0; i < options_.members; ++i)
+        if (kind < 5 || i == member) Cut(host, cluster_.host(i), length);
+    } else if (kind < 9) {
+      for (size_t i = 0; i < options_.members; ++i)
+        world_.network().ResetBetween(host, cluster_.host(i));
+    } else if (kind < 11) {
+      Strand(computer, GatewayOf(computer).value_or(member));
+    } else if (Copy(member) != nullptr) {
+      Evict(member, computer.session());
+    }
+    for (Computer& any : computers_) any.Interrupt();
+  }
+
+  std::optional<size_t> GatewayOf(const Computer& computer) const {
+    for (size_t i = 0; i < options_.members; ++i)
+      if (computer.gateway() == MountPortOf(i)) return i;
+    return std::nullopt;
+  }
+
+  // Leaves a member alone with the mount's last items, until the session may have ended.
+  void Strand(Computer& computer, size_t member) {
+    const env::Duration length = settings_.gateway.lease + milliseconds(random_.Between(600, 1500));
+    for (size_t i = 0; i < options_.members; ++i) {
+      if (i != member) Cut(cluster_.host(member), cluster_.host(i), length);
+      world_.After(milliseconds(150), [this, &computer, i, length] {
+        Cut(computer.host(), cluster_.host(i), length);
+      });
+    }
+  }
+
+  void Cut(env::sim::Host& a, env::sim::Host& b, env::Duration length) {
+    const uint64_t ways = random_.Below(4);
+    if (ways != 0) world_.network().Block(a, b);
+    if (ways != 1) world_.network().Block(b, a);
+    world_.After(length, [this, &a, &b] {
+      world_.network().Unblock(a, b);
+      world_.network().Unblock(b, a);
+    });
+  }
+
+  bool AllIdle() {
+    for (Computer& computer : computers_) computer.Start();
+    return std::ranges::all_of(computers_, &Computer::idle);
+  }
+  bool ReportWaiting() {
+    std::string text = "without faults, ";
+    for (const Computer& computer : computers_) text += computer.Describe();
+    return Stalls("liveness", text);
+  }
+
+  // A deadlock would end with a fault. So the programs go on for a while without any.
+  bool ProgressPhase() {
+    nemesis_.Heal();
+    RunUntil(options_.safety_phase / 3, [this] { return AllIdle(); });
+    for (Computer& computer : computers_) computer.StopPrograms();
+    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+  }
+
+  bool SurveyPhase() {
+    if (random_.Chance(0.5)) {
+      computers_.front().Unmount();
+      if (!RunUntil(Patience(), [this] { return !computers_.front().running(); }))
+        return Stalls("liveness", "an unmount does not end");
+    }
+    AddComputer(0);
+    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+  }
+
+  // Space comes back, while the mounts stay. Only dead ones would keep their pins for a day.
+  void RestPhase() {
+    std::string unfinished = "no member has all records";
+    const auto rests = [&] {
+      const std::optional<mount::Counts> counts = Fsck();
+      if (!counts) return false;
+      unfinished = Unfinished(*counts);
+      return unfinished.empty();
+    };
+    if (!RunUntil(Patience() / 2, rests)) Stalls("rest", unfinished);
+    // This compares the records of `files` with the disks.
+    Until(Patience(), [](const bucket::Records&) { return true; });
+  }
+
+  std::string Unfinished(const mount::Counts& counts) {
+    std::string why;
+    for (const auto& [id, session] : MachineOf(current_).sessions()) {
+      if (std::ranges::count(computers_, id, &Computer::session) > 0) continue;
+      Evict(current_, id);
+      why = "a session outlives its mount";
+    }
+    if (!why.empty()) return why;
+    if (counts.inodes != tree_.CountNamed())
+      return fmt::format("{} inodes are left for {} with names", counts.inodes, tree_.CountNamed());
+    if (counts.remains + counts.dead + counts.queues > 0) return "the cleaner has work left";
+    const Inspection inspection(cluster_.host(current_));
+    const mount::FilesCopy files{store().store(), store().replica()};
+    const std::vector<uint64_t> claimed =
+        *mount::ListSegments(files, home_, 0, mount::LastSegmentNumber(files));
+    for (const uint64_t number : claimed) {
+      mount::Segment segment;
+      const auto key = mount::KeyOf(mount::Table::kSegments, number);
+      if (!*mount::ReadRecord(Copy(current_)->store(), key, &segment))
+        return fmt::format("segment {} is claimed, but not used", number);
+    }
+    return "";
+  }
+
+  const Settings settings_;
+  PlainTree tree_{violations_, counts_};
+  GroupId home_;
+  std::map<size_t, std::weak_ptr<MemberParts>> parts_;
+  std::vector<std::pair<LogIndex, size_t>> watched_;  // by member: its entries and sessions
+  std::set<SessionId> ended_;
+  std::deque<Computer> computers_;
+};
+
+}  // namespace
+
+RunResult RunMounts(const RunOptions& options, const Settings& settings, bool log) {
+  return RunWithLog<MountRun>(options, log, settings);
+}
+
+}  // namespace cairn::sim::fs

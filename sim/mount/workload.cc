@@ -1,0 +1,117 @@
+// The file system's part of the simulator: `./x sim --mount`.
+#include "sim/workload.h"
+
+#include <fmt/format.h>
+
+#include "sim/mount/run.h"
+
+namespace cairn::sim::fs {
+namespace {
+
+constexpr base::MutationInfo kMutations[] = {
+    {"mount-ancestors-unlocked", "a directory moves without a look at its target's ancestors"},
+    {"mount-blind-relocate", "the cleaner's copy replaces bytes that were written meanwhile"},
+    {"mount-early-release", "a lock is released before the items that used it are applied"},
+    {"mount-floor-ignored", "an item names a segment that the cleaner has given back"},
+    {"mount-gate-open-early", "the kernel gets attributes before stale names and pages are gone"},
+    {"mount-item-applied-twice", "a repeated item is applied again"},
+    {"mount-item-before-bytes", "an item is proposed before its bytes are stored"},
+    {"mount-lease-ignored", "a mount answers from its cache after its lease"},
+    {"mount-locks-out-of-order", "a call keeps higher locks while it waits for a lower one"},
+    {"mount-loss-not-reported", "fsync succeeds although a write was lost"},
+    {"mount-old-release-accepted", "a release ends a later grant of the lock"},
+    {"mount-pin-ignored", "an unlinked file is deleted while it is open elsewhere"},
+    {"mount-revocation-not-resent", "a revocation is lost with its connection"},
+    {"mount-revocation-waits-for-drop", "a release waits for the kernel to drop pages"},
+    {"mount-session-unchecked", "items of a session that has ended are applied"},
+    {"mount-size-not-stored", "the kernel keeps the old size of a file that has grown"},
+    {"mount-write-after-lost-file-lock", "a program goes on writing under a lock that it has lost"},
+};
+
+Settings SettingsOf(const RunOptions& options) {
+  using env::milliseconds;
+  Random random(options.seed ^ 0x6673);
+  Settings s{.store = bucket::StoreSettings::Draw(random)};
+  s.gateway.lease = env::seconds(2);
+  s.gateway.revoke_limit = env::seconds(OneOf(random, {3, 60, 60, 60}));
+  s.gateway.request_timeout = std::max<env::Duration>(2 * options.election, milliseconds(500));
+  s.gateway.batch_items = OneOf<size_t>(random, {2, 256});
+  s.gateway.stash_bytes = OneOf<size_t>(random, {0, 40, 32 << 10});
+
+  s.cleaner.tick = milliseconds(OneOf(random, {20, 100}));
+  s.cleaner.request_timeout = env::seconds(2);
+  s.cleaner.sweep_delay = milliseconds(OneOf(random, {20, 500}));
+  s.cleaner.quiet = milliseconds(OneOf(random, {100, 1000}));
+  s.cleaner.least_dead_bytes = 1;
+
+  mount::ClientOptions& client = s.client;
+  client.silence = milliseconds(OneOf(random, {200, 600}));
+  client.interrupt_after = milliseconds(100);
+  client.journal_delay = milliseconds(OneOf(random, {5, 100}));
+  client.journal_bytes = OneOf<size_t>(random, {1000, 1 << 20});
+  client.hold_gap = env::microseconds(OneOf(random, {0, 300, 3000}));
+  client.exclusive_idle = milliseconds(OneOf(random, {100, 1000}));
+  client.pin = milliseconds(OneOf(random, {100, 1000}));
+  client.max_locks = OneOf<size_t>(random, {5, 1000, 1000});
+  client.first_ask_ahead = 1;
+  client.list_page = OneOf<uint32_t>(random, {2, 100});
+  client.read_block_bytes = 100;
+  client.read_ahead_blocks = 2;
+  client.sync_close = random.Chance(0.1);
+
+  s.habits = {.files = random.Between(1, 4),
+              .directories = random.Between(1, 3),
+              .changing = OneOf(random, {0.1, 0.3, 0.6}),
+              .deeper = OneOf(random, {0.1, 0.5}),
+              .locking = OneOf<uint64_t>(random, {0, 0, 2}),
+              .think_time_max = options.think_time_max};
+  s.programs = random.Between(1, 3);
+  s.fault_gap_max = milliseconds(OneOf(random, {1500, 4000}));
+  return s;
+}
+
+void Adapt(RunOptions* o) {
+  Random random(o->seed ^ 0x667361);
+  o->clients = random.Between(2, 3);
+  bucket::AdaptToStore(o, random);
+  if (random.Chance(0.7)) o->members = 3;
+  // Each handover of a lock takes two commits. Races need thousands, so most worlds are quick.
+  if (random.Chance(0.9)) {
+    o->world.network.latency_min = env::microseconds(10);
+    o->world.network.latency_max = env::microseconds(OneOf(random, {60, 300}));
+    o->world.network.spike_chance /= 10;
+    o->world.disk.sync_min = env::microseconds(50);
+    o->world.disk.sync_max = env::microseconds(OneOf(random, {100, 500}));
+    o->link.lose = o->link.delay = 0;
+  }
+  o->safety_phase = env::seconds(8);
+  o->think_time_max = env::milliseconds(OneOf(random, {30, 100}));
+  // Most of the time must be left for work.
+  o->fault_gap_max = std::max<env::Duration>(o->fault_gap_max, env::seconds(OneOf(random, {2, 8})));
+  // The checkers read the stores' files.
+  o->fault_on[static_cast<int>(Fault::kDamageStore)] = false;
+  o->fault_on[static_cast<int>(Fault::kDamageLog)] = false;
+}
+
+std::string Describe(const RunOptions& options) {
+  const Settings s = SettingsOf(options);
+  return fmt::format("{} programs a mount, {} files, {}% changes, {} locks, stashes of {} bytes",
+                     s.programs, s.habits.files, 100 * s.habits.changing, s.client.max_locks,
+                     s.gateway.stash_bytes);
+}
+
+RunResult RunSeed(const RunOptions& options, bool log) {
+  return RunMounts(options, SettingsOf(options), log);
+}
+
+constexpr Workload kWorkload{.name = "mount",
+                             .help = "mounts of a file system, each under a model of the kernel",
+                             .adapt = Adapt,
+                             .describe = Describe,
+                             .run = RunSeed,
+                             .runs_for_coverage = 10,
+                             .mutations = kMutations};
+const bool kAdded = AddWorkload(kWorkload);
+
+}  // namespace
+}  // namespace cairn::sim::fs
