@@ -15,7 +15,7 @@ LAYERS = {
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",
     "src/cluster": "membership < version monitor < placement < apply archive leader witness < member < datadir",
-    "src/objects": ". < disk ledger < chain catalog < client manager < remote < node",
+    "src/objects": ". < disk ledger < chain catalog < client manager < check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",

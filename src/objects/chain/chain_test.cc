@@ -815,7 +815,33 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
                                 [](const Status&) {});
   };
   EXPECT_EQ(Call<Status>(0, pull_and_delete).code(), StatusCode::kAborted);
+  EXPECT_EQ(Call<Status>(0, [&](auto done) { pull(4, done); }).code(), StatusCode::kAborted);
   EXPECT_EQ(List(3, {extent, 3}).size(), 1u) << "only the client's extent";
+}
+
+TEST_F(ChainTest, AVerificationNamesEachBadBlockAndLeavesTimeForClients) {
+  Begin(1);
+  const ExtentId extent = Write(0, Bytes(2000 * kBlockDataBytes))[0].extent;
+  for (const uint32_t block : {3, 15, 255, 256}) Flip(0, extent, block);
+  using Bad = Result<std::vector<BlockRange>>;
+  const auto verify = [&](uint32_t generation, const std::vector<BlockRange>& live) {
+    return *Call<Bad>(gateway_, [&](auto done) {
+      members_[gateway_]->client->Verify(extent, {DiskOf(0), generation, records_.disks[0].address},
+                                         live, done);
+    });
+  };
+  EXPECT_EQ(verify(1, {{0, 10}, {20, 2005}}),
+            (std::vector<BlockRange>{{3, 4}, {255, 257}, {2000, 2005}}));
+  EXPECT_EQ(verify(2, {{7, 300}}), (std::vector<BlockRange>{{7, 300}}));
+  const auto duration = [&] {
+    const env::Time began = world_->now();
+    for (int i = 0; i < 4; ++i) verify(1, {{300, 2000}});
+    return world_->now() - began;
+  };
+  world_->RunFor(seconds(2));
+  const env::Duration alone = duration();
+  (void)Write(0, "a client");
+  EXPECT_GT(duration(), alone * 3 / 2);
 }
 
 TEST_F(ChainTest, TwoDisksPullFromEachOtherInLittleMemory) {

@@ -96,6 +96,7 @@ void Put(WireWriter& out, const DiskReport& value) {
   out.U64(value.free_bytes);
   Put(out, value.stalled);
   Put(out, value.damaged);
+  out.U64(value.errors);
 }
 
 bool Get(WireReader& in, bool* value) {
@@ -147,7 +148,7 @@ bool Get(WireReader& in, Status* value) {
 
 bool Get(WireReader& in, DiskReport* value) {
   return Get(in, &value->disk) && Get(in, &value->total_bytes) && Get(in, &value->free_bytes) &&
-         Get(in, &value->stalled) && Get(in, &value->damaged);
+         Get(in, &value->stalled) && Get(in, &value->damaged) && Get(in, &value->errors);
 }
 
 }  // namespace field

@@ -43,6 +43,7 @@ enum class FrameType : uint16_t {
   kDelete = 15,
   kPull = 16,
   kMore = 17,
+  kVerify = 18,
   // From here on, calls are for DataNode::Serve. These are the store's (src/objects/remote).
   kVisit = 32,
   kCatalogRead = 33,

@@ -43,6 +43,13 @@ class PortNodeClient final : public NodeClient {
           std::move(done));
   }
 
+  void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
+              Answer<std::vector<BlockRange>> done) override {
+    Ask<BlockRange>(place.address, FrameType::kVerify,
+                    EncodeFields(place.disk, CopyId{extent, place.generation}, live),
+                    std::move(done));
+  }
+
  private:
   template <class T>
   void Ask(const env::Address& node, FrameType type, std::string_view fields,

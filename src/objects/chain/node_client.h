@@ -27,6 +27,7 @@ struct DiskReport {
   bool stalled = false;      // it has work, and has finished none for seconds
   // A sync of these has failed. They are listed until they are deleted.
   std::vector<CopyId> damaged;
+  uint64_t errors = 0;  // see Disk::errors
 };
 
 struct NodeReport {
@@ -63,6 +64,10 @@ class NodeClient {
   // It takes as long as it needs. A disk runs one pull at a time, and queues the others.
   virtual void Pull(ExtentId extent, const Place& to, std::vector<Place> from,
                     std::vector<BlockRange> live, bool partial, Confirm done) = 0;
+  // Reads the blocks `live` (in order, without overlap) past the page cache, and gives those that
+  // are wrong, unreadable or absent. A disk verifies one copy at a time, and queues the others.
+  virtual void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
+                      Answer<std::vector<BlockRange>> done) = 0;
 };
 
 // `port` is that of the caller's loop.

@@ -34,8 +34,8 @@ struct PortOptions {
   env::Duration seal_after = env::seconds(300);
   // An upload that has no chain for so long fails, and so does a read that no copy answers.
   env::Duration give_up_after = env::seconds(10);
-  // The share of a disk's time that a pull takes while clients use that disk too.
-  double pull_share = 0.4;
+  // The share of a disk's time that repairs, moves and scrubs take while clients use it too.
+  double background_share = 0.4;
 };
 
 // They only rise, except for the last.
@@ -50,6 +50,7 @@ struct PortCounters {
   uint64_t second_reads = 0;         // the first copy was slow, bad or away
   uint64_t damaged_reads = 0;        // a copy lacked a block, or had a wrong one
   uint64_t pulled_bytes = 0;         // to this node's disks
+  uint64_t verified_bytes = 0;       // on them, by scrubs and checks
   uint64_t refused_connections = 0;  // for a wrong key, a bad frame, or a limit
   uint64_t buffered_bytes = 0;       // of memory_bytes, now
 };

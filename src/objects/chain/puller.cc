@@ -10,13 +10,17 @@ namespace cairn::objects {
 namespace {
 
 constexpr size_t kMaxPulls = 256;
+constexpr size_t kDeletesRemembered = 1024;
 // On an idle disk, one step is fetched while the one before is written.
 constexpr size_t kPullSteps = 2;
+
+Status CopyWasDeleted() { return {StatusCode::kAborted, "the copy was deleted"}; }
 
 }  // namespace
 
 void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
                   Disk::OnStatus done) {
+  if (std::ranges::count(deleted_, copy) > 0) return done(CopyWasDeleted());
   auto sources = std::make_shared<const Chain>(Chain{copy.extent, std::move(from)});
   if (const auto same = std::ranges::find(orders_, copy, &Order::copy); same != orders_.end()) {
     // Dead blocks never come back to life, so the earlier order covers this one.
@@ -33,11 +37,12 @@ void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> 
 }
 
 void Puller::Abort(CopyId copy) {
+  if (deleted_.size() == kDeletesRemembered) deleted_.pop_front();
+  deleted_.push_back(copy);
   const auto order = std::ranges::find(orders_, copy, &Order::copy);
   if (order == orders_.end()) return;
-  const Status deleted(StatusCode::kAborted, "the copy was deleted");
-  if (order == orders_.begin()) return End(deleted);
-  order->done(deleted);
+  if (order == orders_.begin()) return End(CopyWasDeleted());
+  order->done(CopyWasDeleted());
   orders_.erase(order);
 }
 
@@ -64,7 +69,7 @@ void Puller::Advance() {
     run_.publishing = true;
     return run_.writer->Publish();
   }
-  if (run_.unwritten.size() >= (disk_.in_demand() ? 1 : kPullSteps)) return;
+  if (run_.unwritten.size() >= (disk_.pacer().in_demand() ? 1 : kPullSteps)) return;
   BlockRange& rest = order.missing.front();
   const BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
   rest.begin = blocks.end;
@@ -105,12 +110,11 @@ void Puller::OnWritten(const Result<uint32_t>& end) {
   if (*end == CopyWriter::kPublished) return End(OkStatus());
   Watch();
   while (!run_.unwritten.empty() && run_.unwritten.front() <= *end) run_.unwritten.pop_front();
-  if (!disk_.in_demand()) return Advance();
-  const env::Duration step = port_.executor.Now() - run_.step_began;
-  const auto rest =
-      std::chrono::duration_cast<env::Duration>(step * (1 / port_.options.pull_share - 1));
+  disk_.pacer().Charge(run_.step_began);
+  const env::Duration rest = disk_.pacer().Pause();
+  if (rest == env::Duration(0)) return Advance();
   run_.pausing = true;
-  pause_.After(std::min<env::Duration>(rest, env::seconds(10)), [this] {
+  pause_.After(rest, [this] {
     run_.pausing = false;
     Advance();
   });

@@ -58,6 +58,8 @@ class Puller {
   ServedDisk& disk_;
   Fetcher& fetcher_;
   std::deque<Order> orders_;
+  // A former leader's order may come after its successor's Delete, and would leave a stray file.
+  std::deque<CopyId> deleted_;
   Run run_;
   node::Timer pause_;
   node::Timer hung_;

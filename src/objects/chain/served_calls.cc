@@ -44,6 +44,8 @@ bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
       return OnDelete(head.call, fields);
     case FrameType::kPull:
       return OnPull(head.call, fields);
+    case FrameType::kVerify:
+      return OnVerify(head.call, fields);
     default:
       if (head.type < FrameType::kVisit) return false;
       HandOn(head, fields);
@@ -204,6 +206,22 @@ bool ServedCalls::OnPull(uint32_t call, std::string_view fields) {
   } else if (ServedDisk* disk = Admit(call, id)) {
     pullers_.at(&disk->disk())
         ->Pull(copy, std::move(from), std::move(live), partial, Settler(call));
+  }
+  return true;
+}
+
+bool ServedCalls::OnVerify(uint32_t call, std::string_view fields) {
+  DiskId id;
+  CopyId copy;
+  std::vector<BlockRange> live;
+  if (!DecodeFields(fields, &id, &copy, &live)) return false;
+  if (!AreInOrder(live)) {
+    Answer(call, {StatusCode::kInvalidArgument, "the ranges are not in order"});
+  } else if (ServedDisk* disk = Admit(call, id)) {
+    disk->Verify(copy, live,
+                 lifetime_.Guard([this, call](const Result<std::vector<BlockRange>>& bad) {
+                   Settle(call, bad.status(), bad.ok() ? EncodeFields(*bad) : "");
+                 }));
   }
   return true;
 }

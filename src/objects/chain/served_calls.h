@@ -47,6 +47,7 @@ class ServedCalls {
   bool OnPunch(uint32_t call, std::string_view fields);
   bool OnDelete(uint32_t call, std::string_view fields);
   bool OnPull(uint32_t call, std::string_view fields);
+  bool OnVerify(uint32_t call, std::string_view fields);
   void HandOn(const FrameHead& head, std::string_view fields);
   void BeginFirstRead(ServedDisk& disk, Budget::Loan loan);
   // If the result is null, the call has been answered. Otherwise Settle must answer it.

@@ -6,12 +6,16 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/objects/block_ranges.h"
 
 namespace cairn::objects {
 namespace {
 
 constexpr env::Duration kHangsAfter = env::seconds(3);
-constexpr env::Duration kDemandLasts = env::seconds(1);
+// For any one job, whatever the others do. Deleting a large file may take seconds.
+constexpr env::Duration kJobHangsAfter = env::seconds(30);
+constexpr size_t kMaxVerifying = 256;
+constexpr uint32_t kVerifiedAtOnce = 256;  // blocks
 constexpr size_t kMaxReportedDamage = 1024;
 
 }  // namespace
@@ -53,11 +57,11 @@ DiskReport ServedDisk::Report() const {
   return {.disk = disk_.id(),
           .total_bytes = room.total_bytes,
           .free_bytes = room.room_bytes,
-          .stalled = writes_.Hangs(now) || reads_.Hangs(now),
-          .damaged = {damaged.begin(), std::next(damaged.begin(), listed)}};
+          .stalled =
+              writes_.Hangs(now) || reads_.Hangs(now) || disk_.busy_since() <= now - kJobHangsAfter,
+          .damaged = {damaged.begin(), std::next(damaged.begin(), listed)},
+          .errors = disk_.errors()};
 }
-
-bool ServedDisk::in_demand() const { return port_.executor.Now() < in_demand_until_; }
 
 void ServedDisk::SetMemory(size_t bytes) {
   for (auto& memory : append_memory_) memory->SetLimit(bytes / 2 / kMaxChainLength);
@@ -88,7 +92,7 @@ Status ServedDisk::Begin(CopyId copy, Appender& appender) {
 
 void ServedDisk::Append(CopyId copy, uint32_t first, SharedBytes blocks) {
   const env::Time now = port_.executor.Now();
-  in_demand_until_ = now + kDemandLasts;
+  pacer_.NoteClient();
   const uint32_t count = BlocksIn(blocks.size());
   writes_.Add(count, now);
   Writing& writing = writing_.at(copy);
@@ -118,17 +122,80 @@ void ServedDisk::OnProgress(CopyId copy, const Result<uint32_t>& end) {
 Status ServedDisk::Read(CopyId copy, BlockRange blocks, bool for_repair,
                         absl::AnyInvocable<void(Result<SharedBytes>)> done) {
   if (Status status = MayGrow(reads_); !status.ok()) return status;
-  const env::Time now = port_.executor.Now();
-  if (!for_repair) in_demand_until_ = now + kDemandLasts;
-  const uint32_t count = blocks.end - blocks.begin;
-  reads_.Add(count, now);
-  disk_.Read(
-      copy, blocks,
-      lifetime_.Guard([this, count, done = std::move(done)](Result<SharedBytes> bytes) mutable {
-        reads_.Finish(count, port_.executor.Now());
-        done(std::move(bytes));
-      }));
+  if (for_repair) {
+    AfterPause([this, copy, blocks, done = std::move(done)]() mutable {
+      BeginRead(copy, blocks, /*for_repair=*/true, std::move(done));
+    });
+  } else {
+    pacer_.NoteClient();
+    BeginRead(copy, blocks, /*for_repair=*/false, std::move(done));
+  }
   return OkStatus();
+}
+
+void ServedDisk::AfterPause(env::Task step) {
+  const env::Duration pause = pacer_.Pause();
+  if (pause == env::Duration(0)) return step();
+  port_.executor.Schedule(port_.executor.Now() + pause, lifetime_.Guard(std::move(step)));
+}
+
+void ServedDisk::BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
+                           absl::AnyInvocable<void(Result<SharedBytes>)> done) {
+  const env::Time began = port_.executor.Now();
+  const uint32_t count = blocks.end - blocks.begin;
+  reads_.Add(count, began);
+  auto finish = [this, count, began, for_repair,
+                 done = std::move(done)](Result<SharedBytes> bytes) mutable {
+    reads_.Finish(count, port_.executor.Now());
+    if (for_repair) pacer_.Charge(began);
+    done(std::move(bytes));
+  };
+  disk_.Read(copy, blocks, lifetime_.Guard(std::move(finish)));
+}
+
+void ServedDisk::Verify(CopyId copy, const std::vector<BlockRange>& live,
+                        NodeClient::Answer<std::vector<BlockRange>> done) {
+  if (Status status = MayGrow(reads_); !status.ok()) return done(std::move(status));
+  if (verifying_.size() >= kMaxVerifying) {
+    return done(Status(StatusCode::kUnavailable, "too many copies wait to be verified"));
+  }
+  verifying_.push_back({copy, {live.begin(), live.end()}, {}, std::move(done)});
+  if (verifying_.size() == 1) AfterPause([this] { VerifySome(); });
+}
+
+void ServedDisk::VerifySome() {
+  Verifying& first = verifying_.front();
+  std::vector<BlockRange> step;
+  uint32_t count = 0;
+  while (count < kVerifiedAtOnce && !first.unread.empty()) {
+    BlockRange& rest = first.unread.front();
+    const uint32_t taken = std::min(rest.end - rest.begin, kVerifiedAtOnce - count);
+    AppendRange({rest.begin, rest.begin + taken}, &step);
+    count += taken;
+    rest.begin += taken;
+    if (rest.begin == rest.end) first.unread.pop_front();
+  }
+  const env::Time began = port_.executor.Now();
+  reads_.Add(count, began);
+  disk_.Verify(first.copy, std::move(step),
+               lifetime_.Guard([this, count, began](const Result<std::vector<BlockRange>>& bad) {
+                 reads_.Finish(count, port_.executor.Now());
+                 pacer_.Charge(began);
+                 port_.counters.verified_bytes += BytesOf(count);
+                 OnVerified(bad);
+               }));
+}
+
+void ServedDisk::OnVerified(const Result<std::vector<BlockRange>>& bad) {
+  Verifying& first = verifying_.front();
+  if (bad.ok()) {
+    for (const BlockRange range : *bad) AppendRange(range, &first.bad);
+  }
+  if (!bad.ok() || first.unread.empty()) {
+    bad.ok() ? first.done(std::move(first.bad)) : first.done(bad);
+    verifying_.pop_front();
+  }
+  if (!verifying_.empty()) AfterPause([this] { VerifySome(); });
 }
 
 ServedDisk& ServedDisks::Add(Disk& disk) {

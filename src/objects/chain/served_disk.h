@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "src/base/lifetime.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/frames.h"
+#include "src/objects/chain/pacer.h"
 #include "src/objects/chain/port.h"
 #include "src/objects/disk/disk.h"
 
@@ -39,8 +41,7 @@ class ServedDisk {
   DiskReport Report() const;
   // Rises whenever some append is done.
   uint64_t syncs() const { return syncs_; }
-  // Whether a client has used it in the last second.
-  bool in_demand() const;
+  Pacer& pacer() { return pacer_; }
 
   void SetMemory(size_t bytes);
   // `followers`: how many disks come after this one in the chain.
@@ -59,6 +60,9 @@ class ServedDisk {
   // If the result is not Ok, `done` is dropped. So it is when this object is destroyed.
   Status Read(CopyId copy, BlockRange blocks, bool for_repair,
               absl::AnyInvocable<void(Result<SharedBytes>)> done);
+  // See NodeClient::Verify. `done` may run inside this call, and is dropped with this object.
+  void Verify(CopyId copy, const std::vector<BlockRange>& live,
+              NodeClient::Answer<std::vector<BlockRange>> done);
 
  private:
   // The reads or the writes that the disk has not finished.
@@ -78,6 +82,19 @@ class ServedDisk {
     uint32_t synced = 0;
   };
 
+  struct Verifying {
+    CopyId copy;
+    std::deque<BlockRange> unread;
+    std::vector<BlockRange> bad;
+    NodeClient::Answer<std::vector<BlockRange>> done;
+  };
+
+  // Runs `step` once background work may go on, perhaps at once.
+  void AfterPause(env::Task step);
+  void BeginRead(CopyId copy, BlockRange blocks, bool for_repair,
+                 absl::AnyInvocable<void(Result<SharedBytes>)> done);
+  void VerifySome();
+  void OnVerified(const Result<std::vector<BlockRange>>& bad);
   void OnProgress(CopyId copy, const Result<uint32_t>& end);
   Status MayGrow(const Backlog& backlog) const;
 
@@ -90,7 +107,8 @@ class ServedDisk {
   Backlog writes_;
   Backlog reads_;
   uint64_t syncs_ = 0;
-  env::Time in_demand_until_;
+  std::deque<Verifying> verifying_;
+  Pacer pacer_{port_};
   Lifetime lifetime_;
 };
 

@@ -37,10 +37,11 @@ Result<std::string> ReviewExtents(mvcc::Store& store, const std::vector<ExtentId
   return verdicts;
 }
 
-std::string ListPorts(const mvcc::Store& store) {
+std::string ListPorts(const mvcc::Store& store, bool standalone) {
   std::string ports;
   WireWriter out(&ports);
   for (const pb::NodeRecord& node : ReadNodes(store)) {
+    if (node.standalone() != standalone) continue;
     out.String(node.name());
     out.String(node.address());
   }
@@ -69,7 +70,8 @@ Result<std::string> AnswerInspection(mvcc::Store& store, std::string_view questi
   if (!in.done()) return command::Malformed();
   if (kind == Inspection::kLocate && extents.size() == 1) return LookUpExtent(store, extents[0]);
   if (kind == Inspection::kReview) return ReviewExtents(store, extents);
-  if (kind == Inspection::kPorts) return ListPorts(store);
+  if (kind == Inspection::kPorts) return ListPorts(store, /*standalone=*/false);
+  if (kind == Inspection::kDataNodes) return ListPorts(store, /*standalone=*/true);
   return command::Malformed();
 }
 

@@ -19,7 +19,8 @@ namespace cairn::objects {
 enum class Inspection : uint8_t {
   kLocate = 1,  // one extent; a pb::LedgerReply with its chain. NotFound: it was freed
   kReview = 2,  // one byte for each extent, which is 1 if it should be sealed
-  kPorts = 3,   // no extent; two strings for each node: its name, and the address of its data port
+  kPorts = 3,   // no extent; for each member with disks, its name and the address of its data port
+  kDataNodes = 4,  // the same for the other nodes
 };
 
 std::string EncodeInspection(Inspection kind, std::span<const ExtentId> extents = {});

@@ -81,7 +81,9 @@ void CopyFile::RemovePart() {
 }
 
 Status CopyFile::Punch(std::span<const BlockRange> dead) {
-  if (Status s = Open(folder_.PathOf(copy_), env::OpenMode::kReadWrite); !s.ok()) return s;
+  auto file = folder_.OpenCopy(copy_, env::OpenMode::kReadWrite, env::Caching::kDirect);
+  if (!file.ok()) return file.status();
+  file_ = std::move(*file);
   for (const BlockRange& range : dead) {
     const uint64_t begin = range.begin;
     const uint64_t end = std::min(range.end, kExtentBlocks);

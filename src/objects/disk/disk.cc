@@ -1,6 +1,7 @@
 #include "src/objects/disk/disk.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -22,6 +23,9 @@ constexpr env::Duration kMeasureInterval = env::seconds(1);
 // Others may fill the file system too, so a busy disk looks more often.
 constexpr uint64_t kMeasureAfterBytes = uint64_t{32} << 20;
 constexpr size_t kWriteLanes = 16;
+// Beside the log, no large write begins while this much is being written.
+constexpr uint64_t kBytesBesideLog = uint64_t{8} << 20;
+constexpr uint64_t kLargeWriteBytes = uint64_t{128} << 10;
 
 uint64_t LessOrZero(uint64_t a, uint64_t b) { return a > b ? a - b : 0; }
 
@@ -35,6 +39,12 @@ struct CopyInProgress {
   CopyInProgress(const DiskFolder& folder, CopyId id, bool for_repair, CopyWriter::OnProgress tell)
       : copy(id), repair(for_repair), progress(std::move(tell)), file(folder, id) {}
 
+  uint64_t WaitingBytes() const {
+    uint64_t bytes = 0;
+    for (const CopyFile::Run& run : waiting) bytes += run.blocks.size();
+    return bytes;
+  }
+
   const CopyId copy;
   const bool repair;
   CopyWriter::OnProgress progress;
@@ -42,8 +52,9 @@ struct CopyInProgress {
   uint32_t end = 0;  // of the last Append
   bool created = false;
   bool publish = false;
-  bool due = false;   // for the end of this turn
-  bool busy = false;  // a worker has `file`
+  bool due = false;        // for the end of this turn
+  bool busy = false;       // a worker has `file`
+  bool held_back = false;  // until the disk has less to write
   bool abandoned = false;
   // The last call of `progress`. Once it is known, nothing more is written.
   std::optional<Result<uint32_t>> outcome;
@@ -69,6 +80,11 @@ class FolderDisk final : public Disk {
   DiskId id() const override { return claim_.id; }
   DiskRoom room() const override;
   Status health() const override { return health_; }
+  env::Time busy_since() const override {
+    return std::min(
+        {reader_.busy_since(), writes_.busy_since(), orders_.busy_since(), looks_.busy_since()});
+  }
+  uint64_t errors() const override { return errors_; }
   const std::set<CopyId>& damaged() const override { return damaged_; }
 
   std::unique_ptr<CopyWriter> Create(CopyId copy, CopyWriter::OnProgress progress) override {
@@ -79,6 +95,10 @@ class FolderDisk final : public Disk {
   }
   void Read(CopyId copy, BlockRange blocks, DiskReader::OnBlocks done) override {
     reader_.Read(copy, blocks, std::move(done));
+  }
+  void Verify(CopyId copy, std::vector<BlockRange> blocks,
+              absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done) override {
+    reader_.Verify(copy, std::move(blocks), std::move(done));
   }
   void Punch(CopyId copy, std::vector<BlockRange> dead, OnStatus done) override;
   void Delete(CopyId copy, OnStatus done) override;
@@ -93,7 +113,9 @@ class FolderDisk final : public Disk {
   void AdvanceAll();
   void Advance(const CopyInProgressPtr& writing);
   void WriteWaiting(const CopyInProgressPtr& writing);
+  void WriteHeldBack();
   void Retire(const CopyInProgressPtr& writing);
+  void CountError(const Status& status);
   void AfterWriter(CopyId copy, env::Task order);
   void NoteDamage(CopyId copy, const Status& why);
   void Measure();
@@ -121,7 +143,9 @@ class FolderDisk final : public Disk {
 
   std::map<CopyId, CopyInProgressPtr> writing_;
   std::vector<CopyInProgressPtr> due_;
+  std::deque<CopyInProgressPtr> held_back_;
   std::set<CopyId> damaged_;
+  uint64_t errors_ = 0;
   env::TurnTask advance_;
 
   // Last, so that their jobs end before the rest is destroyed.
@@ -228,6 +252,11 @@ void FolderDisk::NoteDamage(CopyId copy, const Status& why) {
             {{"file", folder_.PathOf(copy)}, {"error", why}});
 }
 
+void FolderDisk::CountError(const Status& status) {
+  const StatusCode code = status.code();
+  if (code == StatusCode::kInternal || code == StatusCode::kPermissionDenied) ++errors_;
+}
+
 // ---- Writing ----
 
 std::unique_ptr<CopyWriter> FolderDisk::Begin(CopyId copy, bool repair,
@@ -267,13 +296,25 @@ void FolderDisk::Advance(const CopyInProgressPtr& writing) {
   CopyInProgress& w = *writing;
   if (w.busy) return;
   if (w.outcome) return Retire(writing);
-  if (!w.created || !w.waiting.empty() || w.publish) WriteWaiting(writing);
+  if (w.held_back || (w.created && w.waiting.empty() && !w.publish)) return;
+  if (!claim_.beside_log || w.WaitingBytes() < kLargeWriteBytes) return WriteWaiting(writing);
+  w.held_back = true;
+  held_back_.push_back(writing);
+  WriteHeldBack();
+}
+
+void FolderDisk::WriteHeldBack() {
+  while (!held_back_.empty() && begun_bytes_ - ended_bytes_ < kBytesBesideLog) {
+    const CopyInProgressPtr writing = std::move(held_back_.front());
+    held_back_.pop_front();
+    writing->held_back = false;
+    if (!writing->outcome) WriteWaiting(writing);
+  }
 }
 
 void FolderDisk::WriteWaiting(const CopyInProgressPtr& writing) {
   CopyInProgress& w = *writing;
-  uint64_t bytes = 0;
-  for (const CopyFile::Run& run : w.waiting) bytes += run.blocks.size();
+  const uint64_t bytes = w.WaitingBytes();
   if (bytes > room().room_bytes) {
     return End(writing, Status(StatusCode::kResourceExhausted, "the disk " + path() + " is full"));
   }
@@ -293,6 +334,8 @@ void FolderDisk::WriteWaiting(const CopyInProgressPtr& writing) {
     ended_bytes_ += bytes;
     if (ended_bytes_ - measured_bytes_ >= kMeasureAfterBytes) Measure();
     Wake(writing);
+    WriteHeldBack();
+    CountError(status);
     if (writing->file.sync_failed()) NoteDamage(writing->copy, status);
     if (!status.ok()) return End(writing, status);
     if (publish) {
@@ -343,6 +386,7 @@ void FolderDisk::Punch(CopyId copy, std::vector<BlockRange> dead, OnStatus done)
     return std::pair(std::move(status), file.sync_failed());
   };
   auto finish = [this, copy, then = std::move(done)](const std::pair<Status, bool>& end) mutable {
+    CountError(end.first);
     if (end.second) NoteDamage(copy, end.first);
     then(end.first);
   };
@@ -360,6 +404,7 @@ void FolderDisk::Delete(CopyId copy, OnStatus done) {
     };
     Offload(orders_, std::move(work), [this, copy, then = std::move(tell)](Status status) mutable {
       reader_.Forget(copy);
+      CountError(status);
       if (status.ok()) damaged_.erase(copy);
       then(std::move(status));
     });

@@ -29,7 +29,8 @@ struct DiskOptions {
   // A folder of the node, outside all disks. It remembers where each was mounted. Empty: nothing is
   // remembered, so no disk is ever missing.
   std::string mounts_folder;
-  // Where the member's log is. A disk on the same file system keeps at least 1 GiB free.
+  // Where the member's log is. A disk on the same file system keeps at least 1 GiB free, and
+  // writes only a few MiB at a time, because a sync of the log waits behind them.
   std::string log_path;
   // Files that stay open for reading. Each CopyWriter and each busy worker has one more.
   size_t open_files = 64;
@@ -89,6 +90,10 @@ class Disk {
   // Not Ok: it is not open, or its folder was emptied, replaced or cannot be read. It then takes no
   // new copy. To use what the folder is now, make a new Disk.
   virtual Status health() const = 0;
+  // When its oldest running job began. Never: it has none, so its destructor does not wait.
+  virtual env::Time busy_since() const = 0;
+  // How many writes, syncs and orders the system has failed since Open.
+  virtual uint64_t errors() const = 0;
   // A sync of these has failed since Open. They can be read, until they are deleted or replaced.
   virtual const std::set<CopyId>& damaged() const = 0;
 
@@ -104,6 +109,11 @@ class Disk {
   // DataLoss: it is too short, or the disk cannot read it. Other errors say nothing about the copy.
   virtual void Read(CopyId copy, BlockRange blocks,
                     absl::AnyInvocable<void(Result<SharedBytes>)> done) = 0;
+
+  // Reads the blocks past the page cache, and gives those that are wrong, unreadable or absent. The
+  // ranges are in order, with a few hundred blocks in all. An error says nothing about the copy.
+  virtual void Verify(CopyId copy, std::vector<BlockRange> blocks,
+                      absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done) = 0;
 
   // These two end the copy's writer, may be repeated, and are durable when `done` gets Ok.
   // Ranges may reach beyond the file. NotFound: no such copy.

@@ -396,5 +396,40 @@ TEST_F(DiskTest, AnotherDiskAtItsPathIsNotTakenForIt) {
   EXPECT_TRUE(other->health().ok());
 }
 
+TEST(Disk, VerifyFindsASingleBadSectorAndBlamesNoDiskThatIsGone) {
+  Rig rig;
+  ASSERT_EQ(rig.Restart(), StatusCode::kOk);
+  rig.Write(kCopy, 9);
+  const auto verify = [&] {
+    return rig.Await<Result<std::vector<BlockRange>>>([&](auto done) {
+      rig.disk->Verify(kCopy, {{0, 9}}, done);
+    });
+  };
+  ASSERT_TRUE(rig.host.disk().BreakBlock(kFile, 5 * kBlockBytes));
+  EXPECT_EQ(*verify(), (std::vector<BlockRange>{{5, 6}}));
+  ASSERT_TRUE(rig.host.disk().Lose("/mnt/d"));
+  EXPECT_EQ(verify().status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(rig.Read(kCopy, {0, 1}).status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(rig.Punch(kCopy, {{0, 1}}), StatusCode::kUnavailable);
+}
+
+TEST(Disk, BesideTheLogOnlyAFewLargeWritesRunAtOnce) {
+  Rig rig;
+  rig.options.log_path = "/node/log";
+  ASSERT_EQ(rig.Restart(), StatusCode::kOk);
+  for (uint64_t i = 0; i < 5; ++i) rig.Begin({{i + 1, 1}, 1});
+  rig.Settle();
+  const uint64_t before = rig.host.disk().used_bytes();
+  rig.host.disk().faults().hangs_until = rig.world.now() + seconds(1);
+  for (uint64_t i = 0; i < 5; ++i) {
+    rig.writers[i].handle->Append(0, Blocks({{i + 1, 1}, 1}, 0, i < 4 ? 1024 : 1));
+  }
+  rig.Settle();
+  EXPECT_EQ(rig.host.disk().used_bytes() - before, 2049 * kBlockBytes) << "a small one may pass";
+  EXPECT_NE(rig.disk->busy_since(), env::Time::Never());
+  rig.world.RunFor(seconds(2));
+  for (const Rig::Writer& writer : rig.writers) EXPECT_EQ(writer.progress.size(), 1u);
+}
+
 }  // namespace
 }  // namespace cairn::objects::disk_test

@@ -205,6 +205,14 @@ Result<env::DiskSpace> DiskFolder::Measure(DiskId id) const {
   return Status(StatusCode::kNotFound, options_.path + " has lost its identity, or has another");
 }
 
+Result<std::unique_ptr<env::BulkFile>> DiskFolder::OpenCopy(CopyId copy, env::OpenMode mode,
+                                                            env::Caching caching) const {
+  auto file = bulk_.OpenBulk(PathOf(copy), mode, caching);
+  // A disk that was just unmounted has lost nothing.
+  if (file.status().code() != StatusCode::kNotFound || files_.Exists(extents_)) return file;
+  return Status(StatusCode::kUnavailable, extents_ + " is gone, or cannot be read");
+}
+
 // The names have a fixed width, so their order is that of the ids.
 Result<std::vector<CopyId>> DiskFolder::List() const {
   const Result<std::vector<std::string>> names = files_.List(extents_);

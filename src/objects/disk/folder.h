@@ -37,6 +37,9 @@ class DiskFolder {
   // Fails if the folder was emptied, or is no longer the disk `id`.
   Result<env::DiskSpace> Measure(DiskId id) const;
   Result<std::vector<CopyId>> List() const;
+  // Opens the file of a copy. NotFound: the folder is there, and lacks it.
+  Result<std::unique_ptr<env::BulkFile>> OpenCopy(CopyId copy, env::OpenMode mode,
+                                                  env::Caching caching) const;
   // Makes the names of the copies durable.
   Status SyncNames() const { return files_.SyncDirectory(extents_); }
 

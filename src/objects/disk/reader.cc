@@ -1,5 +1,7 @@
 #include "src/objects/disk/reader.h"
 
+#include "src/base/mutation.h"
+#include "src/objects/block_ranges.h"
 #include "src/objects/disk/blocks.h"
 
 namespace cairn::objects {
@@ -8,6 +10,44 @@ namespace {
 constexpr size_t kReadLanes = 16;
 // Up to here, a copy from the page cache costs the loop less than the way to a worker and back.
 constexpr uint32_t kBlocksReadOnLoop = 32;
+
+// Adds the bad ones of `blocks` to `bad`.
+Status FindBadBlocks(env::BulkFile& file, ExtentId extent, BlockRange blocks,
+                     std::vector<BlockRange>* bad) {
+  const uint32_t count = blocks.end - blocks.begin;
+  const BlockBuffer buffer = AllocateBlocks(count);
+  const Result<size_t> read = file.ReadAt(uint64_t{blocks.begin} * kBlockBytes, buffer.memory);
+  const StatusCode code = read.status().code();
+  if (!read.ok() && code != StatusCode::kInternal && code != StatusCode::kDataLoss) {
+    return read.status();
+  }
+  for (uint32_t i = 0; i < count; ++i) {
+    const BlockRange one{blocks.begin + i, blocks.begin + i + 1};
+    const size_t at = size_t{i} * kBlockBytes;
+    if (!read.ok() && count > 1) {
+      // One bad sector fails a whole read.
+      if (Status s = FindBadBlocks(file, extent, one, bad); !s.ok()) return s;
+    } else if (!read.ok() || *read < at + kBlockBytes ||
+               !(VerifyBlocks(extent, one.begin, buffer.bytes.view().substr(at, kBlockBytes)) ||
+                 MUTATION("objects-scrub-only-reads"))) {
+      AppendRange(one, bad);
+    }
+  }
+  return OkStatus();
+}
+
+Result<std::vector<BlockRange>> FindBadBlocks(const DiskFolder& folder, CopyId copy,
+                                              const std::vector<BlockRange>& blocks) {
+  const auto file = folder.OpenCopy(copy, env::OpenMode::kRead, env::Caching::kDirect);
+  const StatusCode code = file.status().code();
+  if (code == StatusCode::kNotFound || code == StatusCode::kInternal) return blocks;
+  if (!file.ok()) return file.status();
+  std::vector<BlockRange> bad;
+  for (const BlockRange range : blocks) {
+    if (Status s = FindBadBlocks(**file, copy.extent, range, &bad); !s.ok()) return s;
+  }
+  return bad;
+}
 
 }  // namespace
 
@@ -50,14 +90,20 @@ void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
 
 Status DiskReader::ReadOnWorker(Job& job) const {
   if (job.file == nullptr) {
-    auto file = folder_.bulk().OpenBulk(folder_.PathOf(job.copy), env::OpenMode::kRead,
-                                        env::Caching::kCached);
+    auto file = folder_.OpenCopy(job.copy, env::OpenMode::kRead, env::Caching::kCached);
     if (!file.ok()) return file.status();
     job.file = std::move(*file);
   }
   const Result<size_t> read = job.file->ReadAt(job.offset, job.buffer.memory);
   if (!read.ok() || *read == job.buffer.memory.size()) return read.status();
   return {StatusCode::kDataLoss, folder_.PathOf(job.copy) + " is too short"};
+}
+
+void DiskReader::Verify(CopyId copy, std::vector<BlockRange> blocks,
+                        absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done) {
+  auto found = std::make_shared<Result<std::vector<BlockRange>>>(std::move(blocks));
+  lanes_.Run([this, copy, found] { *found = FindBadBlocks(folder_, copy, **found); },
+             [found, then = std::move(done)]() mutable { then(std::move(*found)); });
 }
 
 void DiskReader::AnswerSoon(OnBlocks done, Result<SharedBytes> result) {

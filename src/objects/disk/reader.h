@@ -1,5 +1,5 @@
 // DiskReader: the reads of a Disk, and the files that stay open for them. Reads go through the page
-// cache. Use it on one loop.
+// cache, but Verify does not. Use it on one loop.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -22,8 +22,11 @@ class DiskReader {
 
   DiskReader(env::Executor& executor, const DiskFolder& folder, std::string_view threads);
 
-  // See Disk::Read.
+  // These three are as Disk's.
   void Read(CopyId copy, BlockRange blocks, OnBlocks done);
+  void Verify(CopyId copy, std::vector<BlockRange> blocks,
+              absl::AnyInvocable<void(Result<std::vector<BlockRange>>)> done);
+  env::Time busy_since() const { return lanes_.busy_since(); }
   // Later reads open the file anew. Returns the open one, if any, so that a worker can close it.
   std::shared_ptr<env::BulkFile> Forget(CopyId copy);
 

@@ -17,6 +17,17 @@ pb::Copy* FindCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation)
   return nullptr;
 }
 
+pb::Copy* FindGoodCopy(pb::ExtentRecord* record, uint64_t disk) {
+  for (pb::Copy& copy : *record->mutable_copies()) {
+    if (copy.disk() == disk && copy.state() == pb::Copy::GOOD) return &copy;
+  }
+  return nullptr;
+}
+
+Status CopyNotNeeded() {
+  return {StatusCode::kFailedPrecondition, Reason::kOther, "the copy is not needed now"};
+}
+
 void AddCopy(pb::ExtentRecord* record, uint64_t disk, uint32_t generation, pb::Copy::State state) {
   pb::Copy* copy = record->add_copies();
   copy->set_disk(disk);
@@ -43,10 +54,14 @@ void Admit(const pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* c
   copy->set_state(surplus ? pb::Copy::DAMAGED : pb::Copy::GOOD);
 }
 
-void MarkDamaged(pb::Copy* copy) {
-  if (copy != nullptr && (copy->state() == pb::Copy::GOOD || copy->state() == pb::Copy::AWAY)) {
-    copy->set_state(pb::Copy::DAMAGED);
-  }
+bool IsKept(const pb::Copy& copy) {
+  return copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::AWAY;
+}
+
+bool MaybeMarkDamaged(pb::Copy* copy) {
+  if (copy == nullptr || !IsKept(*copy)) return false;
+  copy->set_state(pb::Copy::DAMAGED);
+  return true;
 }
 
 }  // namespace
@@ -55,9 +70,20 @@ ExtentTable::Indexed ExtentTable::IndexOf(const pb::ExtentRecord& record) {
   Indexed indexed;
   if (!IsDead(record)) indexed.good = std::min(GoodCopies(record), kMaxCopies);
   indexed.disks.reserve(record.copies_size());
-  for (const pb::Copy& copy : record.copies()) indexed.disks.push_back(copy.disk());
+  for (const pb::Copy& copy : record.copies()) {
+    indexed.disks.push_back(copy.disk());
+    indexed.moving |= IsMove(copy);
+    if (IsKept(copy) && record.live_blocks() > 0) indexed.keepers.push_back(copy.disk());
+  }
+  indexed.blocks = record.live_blocks();
   absl::c_sort(indexed.disks);
   indexed.disks.erase(std::unique(indexed.disks.begin(), indexed.disks.end()), indexed.disks.end());
+  for (const uint64_t disk : indexed.disks) {
+    const auto needs_it = [disk](const pb::Copy& copy) {
+      return copy.disk() == disk && copy.state() != pb::Copy::DROPPED;
+    };
+    if (absl::c_none_of(record.copies(), needs_it)) indexed.dropped.push_back(disk);
+  }
   indexed.waiting = record.waiting();
   return indexed;
 }
@@ -113,6 +139,7 @@ void ExtentTable::Seal(const Command::Seal& seal) {
   pb::ExtentRecord& record = Change(seal.extent())->record;
   record.set_sealed(true);
   record.set_blocks(std::min(seal.blocks(), kExtentBlocks));
+  record.set_live_blocks(record.blocks());
 }
 
 void ExtentTable::Release(uint64_t extent) {
@@ -140,7 +167,11 @@ void ExtentTable::Damage(const Command::Damage& damage) {
   const pb::ExtentRecord* found = Find(damage.extent());
   if (found == nullptr || found->random() != damage.random()) return;
   Entry* entry = Change(damage.extent());
-  MarkDamaged(FindCopy(&entry->record, damage.disk(), damage.generation()));
+  pb::Copy* copy = FindCopy(&entry->record, damage.disk(), damage.generation());
+  if (!MaybeMarkDamaged(copy)) return;
+  nodes_.AddFault(damage.disk());
+  txn_.ChangeState().set_bad_blocks(txn_.state().bad_blocks() + damage.blocks());
+  entry->collect = GoodCopies(entry->record) >= WantedCopies(nodes_.all());
 }
 
 void ExtentTable::Survey(const Command::Survey& survey) {
@@ -166,7 +197,9 @@ void ExtentTable::Survey(const Command::Survey& survey) {
 
 void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry) {
   pb::ExtentRecord& record = entry->record;
-  for (const uint32_t generation : item.absent()) MarkDamaged(FindCopy(&record, disk, generation));
+  for (const uint32_t generation : item.absent()) {
+    MaybeMarkDamaged(FindCopy(&record, disk, generation));
+  }
   for (const uint32_t generation : item.present()) {
     pb::Copy* copy = FindCopy(&record, disk, generation);
     if (copy == nullptr) {
@@ -180,6 +213,7 @@ void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, 
 }
 
 Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
+  if (begin.replaces() != 0) return BeginMove(begin);
   const pb::ExtentRecord* found = Find(begin.extent());
   const auto is_good_there = [&](const pb::Copy& copy) {
     return copy.disk() == begin.disk() && copy.state() == pb::Copy::GOOD;
@@ -188,11 +222,12 @@ Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
       !FindDisk(nodes_.all(), begin.disk()).surveyed() ||
       GoodCopies(*found) >= WantedCopies(nodes_.all()) ||
       absl::c_any_of(found->copies(), is_good_there)) {
-    return Status(StatusCode::kFailedPrecondition, Reason::kOther, "the copy is not needed now");
+    return CopyNotNeeded();
   }
   Entry* entry = Change(begin.extent());
   for (pb::Copy& copy : *entry->record.mutable_copies()) {
     if (copy.state() != pb::Copy::PENDING) continue;  // there is at most one
+    copy.set_replaces(0);
     if (copy.disk() == begin.disk()) return copy.generation();
     copy.set_state(pb::Copy::DROPPED);
     entry->collect = true;
@@ -201,16 +236,59 @@ Result<uint32_t> ExtentTable::BeginCopy(const Command::BeginCopy& begin) {
   return entry->record.generation();
 }
 
+// A move never makes a copy count less: the old one is given up only when the new one is good.
+Result<uint32_t> ExtentTable::BeginMove(const Command::BeginCopy& begin) {
+  Entry* entry = Load(begin.extent());
+  if (entry == nullptr || entry->record.session() != 0) return CopyNotNeeded();
+  pb::ExtentRecord& record = entry->record;
+  pb::Copy* old = FindGoodCopy(&record, begin.replaces());
+  if (old == nullptr) return CopyNotNeeded();
+  if (begin.disk() == 0) {
+    if (!CanSpare(record, nodes_.all(), begin.replaces())) return CopyNotNeeded();
+    old->set_state(pb::Copy::DAMAGED);
+    entry->changed = entry->collect = true;
+    return uint32_t{0};
+  }
+  const FoundDisk to = FindDisk(nodes_.all(), begin.disk());
+  const auto is_pending = [](const pb::Copy& copy) { return copy.state() == pb::Copy::PENDING; };
+  if (!to.surveyed() || to.disk->drain() != pb::DiskRecord::NONE ||
+      FindGoodCopy(&record, begin.disk()) != nullptr ||
+      GoodCopies(record) < WantedCopies(nodes_.all()) ||
+      absl::c_any_of(record.copies(), is_pending)) {
+    return CopyNotNeeded();
+  }
+  entry->changed = true;
+  if (MUTATION("objects-move-drops-first")) old->set_state(pb::Copy::DROPPED);
+  AddCopy(&record, begin.disk(), record.generation() + 1, pb::Copy::PENDING);
+  record.mutable_copies()->rbegin()->set_replaces(begin.replaces());
+  return record.generation();
+}
+
 void ExtentTable::EndCopy(const Command::EndCopy& end) {
   Entry* entry = Load(end.extent());
   pb::Copy* copy = entry ? FindCopy(&entry->record, end.disk(), end.generation()) : nullptr;
   if (copy == nullptr || copy->state() != pb::Copy::PENDING) return;
+  if (end.cancels() && !IsMove(*copy)) return;  // a repair has taken it over
   entry->changed = true;
   if (end.lacks_blocks()) return copy->set_partial(true);
   entry->collect = true;
+  const uint64_t replaced = copy->replaces();
+  copy->set_replaces(0);
+  if (end.cancels()) return copy->set_state(pb::Copy::DROPPED);
   if (copy->partial()) return copy->set_state(pb::Copy::DAMAGED);
+  pb::LedgerState& state = txn_.ChangeState();
+  replaced != 0 ? state.set_moved_copies(state.moved_copies() + 1)
+                : state.set_repaired_copies(state.repaired_copies() + 1);
   copy->set_state(pb::Copy::AWAY);
-  if (FindDisk(nodes_.all(), end.disk()).up()) Admit(entry->record, nodes_.all(), copy);
+  if (!FindDisk(nodes_.all(), end.disk()).up()) return;
+  pb::ExtentRecord& record = entry->record;
+  pb::Copy* old = FindGoodCopy(&record, replaced);
+  if (old != nullptr) old->set_state(pb::Copy::DAMAGED);
+  Admit(record, nodes_.all(), copy);
+  // Another copy may have gone meanwhile.
+  if (old != nullptr && GoodCopies(record) < WantedCopies(nodes_.all())) {
+    Admit(record, nodes_.all(), old);
+  }
 }
 
 void ExtentTable::Collected(const Command::Collected::Item& item) {
@@ -228,19 +306,24 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
     return copy.state() == pb::Copy::DROPPED && confirmed(copy);
   });
   if (record.queued() != item.queued()) return;
+  record.set_live_blocks(std::min(item.live_blocks(), kExtentBlocks));
 
-  bool owed = false, vouched = true;
+  bool owed = false, again = false, vouched = true;
   for (const pb::Copy& copy : record.copies()) {
     if (copy.state() == pb::Copy::PENDING) continue;
     const FoundDisk disk = FindDisk(nodes_.all(), copy.disk());
-    if (!confirmed(copy) && disk.up()) return;
+    if (!confirmed(copy) && disk.up()) {
+      // A drain must end even if its disk fails every order.
+      if (disk.disk->drain() == pb::DiskRecord::NONE) return;
+      again = true;
+    }
     owed |= !confirmed(copy);
     if (copy.state() == pb::Copy::GOOD) vouched &= confirmed(copy) && disk.surveyed();
   }
   // Copies are given up only for others that have just answered, on disks whose files are known.
   pb::ExtentRecord smaller = record;
   if (!DropSurplus(&smaller)) {
-    record.set_waiting(false);
+    record.set_waiting(again);
     record.set_owed(owed);
   } else if (vouched) {
     record = std::move(smaller);
@@ -253,6 +336,7 @@ bool ExtentTable::DropSurplus(pb::ExtentRecord* record) {
   bool dropped = false;
   for (pb::Copy& copy : *record->mutable_copies()) {
     if (copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::DROPPED) continue;
+    if (IsMove(copy)) continue;
     const bool replaced = absl::c_any_of(record->copies(), [&](const pb::Copy& other) {
       return other.disk() == copy.disk() && other.state() == pb::Copy::GOOD;
     });
@@ -298,6 +382,19 @@ void ExtentTable::Reindex(uint64_t extent, const Indexed& from, const Indexed& t
     if (side.waiting && !other.waiting) {
       txn_.ChangeState().set_queued_extents(moved(txn_.state().queued_extents()));
       txn_.Mark(LedgerKey::Queued(extent), adding);
+    }
+    if (side.moving && !other.moving) {
+      txn_.ChangeState().set_moving_copies(moved(txn_.state().moving_copies()));
+    }
+    for (const uint64_t id : side.keepers) {
+      if (side.blocks == other.blocks && side.keepers == other.keepers) break;
+      if (pb::DiskRecord* disk = nodes_.Change(id)) {
+        disk->set_blocks(adding ? disk->blocks() + side.blocks : disk->blocks() - side.blocks);
+      }
+    }
+    for (const uint64_t id : side.dropped) {
+      if (absl::c_linear_search(other.dropped, id)) continue;
+      if (pb::DiskRecord* disk = nodes_.Change(id)) disk->set_dropped(moved(disk->dropped()));
     }
     for (const uint64_t id : side.disks) {
       if (absl::c_linear_search(other.disks, id)) continue;

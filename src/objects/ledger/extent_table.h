@@ -29,7 +29,7 @@ class ExtentTable {
 
   void Damage(const Command::Damage& damage);
   void Survey(const Command::Survey& survey);
-  // Returns the generation of the pending copy.
+  // Returns the generation of the pending copy, or 0 if a move needs none.
   Result<uint32_t> BeginCopy(const Command::BeginCopy& begin);
   void EndCopy(const Command::EndCopy& end);
   void Collected(const Command::Collected::Item& item);
@@ -41,9 +41,13 @@ class ExtentTable {
   // What the indexes and counters say of an extent.
   struct Indexed {
     static constexpr uint32_t kDead = UINT32_MAX;
-    uint32_t good = kDead;        // at most kMaxCopies
-    std::vector<uint64_t> disks;  // sorted, each once
+    uint32_t good = kDead;          // at most kMaxCopies
+    std::vector<uint64_t> disks;    // sorted, each once
+    std::vector<uint64_t> dropped;  // those of them that have only dropped copies
     bool waiting = false;
+    bool moving = false;
+    std::vector<uint64_t> keepers;  // the disks of the copies that count
+    uint32_t blocks = 0;
   };
   struct Entry {
     pb::ExtentRecord record;
@@ -58,6 +62,7 @@ class ExtentTable {
   // For an extent that another record names.
   Entry* ChangeNamed(uint64_t extent);
   void SurveyFiles(uint64_t disk, const Command::Survey::Item& item, Entry* entry);
+  Result<uint32_t> BeginMove(const Command::BeginCopy& begin);
   bool DropSurplus(pb::ExtentRecord* record);
   void Reindex(uint64_t extent, const Indexed& from, const Indexed& to);
 

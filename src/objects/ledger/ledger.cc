@@ -80,6 +80,15 @@ struct Ledger::Parts {
     return OkStatus();
   }
 
+  void Scrubbed(const pb::ScrubRecord& now) {
+    const pb::ScrubRecord& known = txn.state().scrub();
+    const bool goes_on = now.pass() == known.pass() && known.next() != 0 &&
+                         (now.next() == 0 || now.next() > known.next());
+    if (now.pass() <= known.pass() && !goes_on) return;
+    *txn.ChangeState().mutable_scrub() = now;
+    if (now.next() == 0) nodes.HalveFaults();
+  }
+
   // The commands that may be refused.
   Status Do(const LedgerCommand& command, pb::LedgerReply* reply) {
     if (command.has_start()) return Start(command.start());
@@ -119,6 +128,10 @@ struct Ledger::Parts {
       extents.Damage(command.damage());
     } else if (command.has_update_disks()) {
       nodes.Update(command.update_disks());
+    } else if (command.has_drain()) {
+      nodes.Drain(command.drain());
+    } else if (command.has_scrubbed()) {
+      Scrubbed(command.scrubbed());
     } else if (command.has_survey()) {
       extents.Survey(command.survey());
     } else if (command.has_end_copy()) {

@@ -222,7 +222,8 @@ class LedgerHarness {
 
   // Compares all indexes and counters with the records that they stand for.
   void CheckBooks() {
-    std::map<uint64_t, uint64_t> references, copies;
+    std::map<uint64_t, uint64_t> references, copies, blocks;
+    uint64_t moving = 0;
     const std::set<uint64_t> copied = CopiedLists();
     uint64_t named = 0;
     for (const auto& [key, value] : Table('r')) {
@@ -248,13 +249,18 @@ class LedgerHarness {
       if (extent.waiting()) index(LedgerKey::Queued(number));
       for (const pb::Copy& copy : extent.copies()) {
         copies[copy.disk()] += index(LedgerKey::OnDisk(copy.disk(), number));
+        const bool kept = copy.state() == pb::Copy::GOOD || copy.state() == pb::Copy::AWAY;
+        blocks[copy.disk()] += kept ? extent.live_blocks() : 0;
+        moving += IsMove(copy);
       }
     }
     EXPECT_TRUE(references.empty());
     for (const char letter : {'w', 'q', 'd'})
       EXPECT_TRUE(Table(letter) == indexes[letter]) << letter;
     for (const auto& [disk, count] : copies) EXPECT_EQ(Disk(disk).copies(), count);
+    for (const auto& [disk, count] : blocks) EXPECT_EQ(Disk(disk).blocks(), count);
     const pb::LedgerState now = state();
+    EXPECT_EQ(now.moving_copies(), moving);
     EXPECT_EQ(now.named_bytes(), named);
     EXPECT_EQ(now.queued_extents(), indexes['q'].size());
     EXPECT_TRUE(std::equal(extents.begin(), extents.end(), now.extents().begin()));

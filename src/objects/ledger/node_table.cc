@@ -13,6 +13,21 @@ void SetSpace(const pb::DiskRecord& from, pb::DiskRecord* disk) {
   disk->set_free_bytes(from.free_bytes());
 }
 
+// Whether `started` is another machine than the one that works under its name. Members' names are
+// unique already.
+bool IsNamesake(const pb::NodeRecord& known, const pb::NodeRecord& started) {
+  if (!known.standalone() && !started.standalone()) return false;
+  bool works = false;
+  for (const pb::DiskRecord& disk : known.disks()) {
+    const auto same = [&](const pb::DiskRecord& other) { return other.id() == disk.id(); };
+    if (absl::c_any_of(started.disks(), same)) return false;
+    works |= disk.state() == pb::DiskRecord::UP;
+  }
+  // A member must be able to start, and keeps its name while it is away.
+  return started.standalone() &&
+         (!known.standalone() || (works && known.address() != started.address()));
+}
+
 }  // namespace
 
 pb::DiskRecord* NodeTable::Change(uint64_t disk) {
@@ -56,10 +71,17 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
             "a node needs a name and an address, and each of its disks an id"};
   }
   auto node = absl::c_find_if(nodes_, [&](const auto& n) { return n.name() >= started.name(); });
-  if (node == nodes_.end() || node->name() != started.name()) node = nodes_.emplace(node);
+  if (node == nodes_.end() || node->name() != started.name()) {
+    node = nodes_.emplace(node);
+  } else if (IsNamesake(*node, started)) {
+    return {StatusCode::kAlreadyExists, Reason::kOther,
+            "the machine at " + node->address() + " has the name " + node->name()};
+  }
   node->set_name(started.name());
   node->set_zone(started.zone().empty() ? started.name() : started.zone());
   node->set_address(started.address());
+  node->set_standalone(started.standalone());
+  *node->mutable_unusable() = started.unusable();
   changed_.insert(started.name());
 
   for (pb::DiskRecord& old : *node->mutable_disks()) {
@@ -90,6 +112,33 @@ void NodeTable::Update(const pb::LedgerCommand::UpdateDisks& update) {
     pb::DiskRecord* disk = Change(now.id());
     SetState(now.state(), disk);
     SetSpace(now, disk);
+  }
+  for (const uint64_t disk : update.faulty()) AddFault(disk);
+}
+
+void NodeTable::Drain(const pb::LedgerCommand::Drain& drain) {
+  if (!pb::DiskRecord::Drain_IsValid(drain.drain())) return;
+  for (const uint64_t id : drain.disks()) {
+    pb::DiskRecord* disk = Change(id);
+    if (disk == nullptr) continue;
+    if (drain.drain() == pb::DiskRecord::NONE) disk->set_faults(0);
+    if (drain.drain() != pb::DiskRecord::FAILING || disk->drain() == pb::DiskRecord::NONE) {
+      disk->set_drain(drain.drain());
+    }
+  }
+}
+
+void NodeTable::AddFault(uint64_t disk) {
+  if (pb::DiskRecord* record = Change(disk)) record->set_faults(record->faults() + 1);
+}
+
+void NodeTable::HalveFaults() {
+  for (pb::NodeRecord& node : nodes_) {
+    for (pb::DiskRecord& disk : *node.mutable_disks()) {
+      if (disk.faults() == 0 || disk.drain() != pb::DiskRecord::NONE) continue;
+      disk.set_faults(disk.faults() / 2);
+      changed_.insert(node.name());
+    }
   }
 }
 

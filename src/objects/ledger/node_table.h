@@ -22,6 +22,9 @@ class NodeTable {
 
   Status Register(const pb::NodeRecord& started);
   void Update(const pb::LedgerCommand::UpdateDisks& update);
+  void Drain(const pb::LedgerCommand::Drain& drain);
+  void AddFault(uint64_t disk);
+  void HalveFaults();
   // At the end of an entry. Forgets the removed disks that no extent names.
   void Save();
 

@@ -2,6 +2,7 @@
 
 #include <absl/algorithm/container.h>
 #include <absl/functional/function_ref.h>
+#include <absl/numeric/int128.h>
 
 #include <algorithm>
 #include <string_view>
@@ -13,6 +14,12 @@ namespace cairn::objects {
 namespace {
 
 using DiskFilter = absl::FunctionRef<bool(FoundDisk)>;
+
+// A gateway's machine may be this far above its share, and still comes first in its chains.
+constexpr uint64_t kOwnSlackBlocks = (uint64_t{1} << 30) / kBlockBytes;
+
+bool IsOrderedOut(const pb::DiskRecord& disk) { return disk.drain() == pb::DiskRecord::ORDERED; }
+bool IsSound(FoundDisk found) { return found.disk->drain() == pb::DiskRecord::NONE; }
 
 bool HasNode(const std::vector<FoundDisk>& disks, const pb::NodeRecord* node) {
   return absl::c_any_of(disks, [&](FoundDisk disk) { return disk.node == node; });
@@ -32,6 +39,7 @@ bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, Random& random,
     for (const pb::DiskRecord& disk : node.disks()) {
       const FoundDisk found{&node, &disk};
       if (!found.up() || disk.full() || !allowed(found) || (best_is_apart && !apart)) continue;
+      if (IsOrderedOut(disk)) continue;
       if (std::exchange(best_is_apart, apart) != apart) weights = 0;
       const uint64_t weight = 1 + (disk.free_bytes() >> 20);
       weights += weight;
@@ -45,11 +53,28 @@ bool AddDisk(const NodeRecords& nodes, DiskFilter allowed, Random& random,
 bool IsFull(const pb::NodeRecord& node) {
   bool up = false;
   for (const pb::DiskRecord& disk : node.disks()) {
-    if (disk.state() != pb::DiskRecord::UP) continue;
+    if (disk.state() != pb::DiskRecord::UP || IsOrderedOut(disk)) continue;
     if (!disk.full()) return false;
     up = true;
   }
   return up;
+}
+
+// Among many machines, the few with gateways would otherwise get a copy of everything.
+bool IsAboveShare(std::string_view name, const NodeRecords& nodes) {
+  uint64_t own_blocks = 0, own_capacity = 0, blocks = 0, capacity = 1;
+  for (const pb::NodeRecord& node : nodes) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.state() != pb::DiskRecord::UP || IsOrderedOut(disk)) continue;
+      blocks += disk.blocks();
+      capacity += CapacityOf(disk);
+      if (node.name() != name) continue;
+      own_blocks += disk.blocks();
+      own_capacity += CapacityOf(disk);
+    }
+  }
+  const auto share = static_cast<uint64_t>(absl::uint128(blocks) * own_capacity / capacity);
+  return own_blocks > share + kOwnSlackBlocks;
 }
 
 // The disks of the good copies, and of those that are expected back.
@@ -58,7 +83,8 @@ std::vector<FoundDisk> CountingDisks(const pb::ExtentRecord& extent, const NodeR
   for (const pb::Copy& copy : extent.copies()) {
     const FoundDisk found = FindDisk(nodes, copy.disk());
     if (found.disk == nullptr) continue;
-    const bool expected = found.up() || found.disk->state() == pb::DiskRecord::AWAY;
+    const bool expected =
+        found.up() || (found.disk->state() == pb::DiskRecord::AWAY && IsSound(found));
     if (copy.state() == pb::Copy::GOOD || (copy.state() == pb::Copy::AWAY && expected)) {
       disks.push_back(found);
     }
@@ -86,9 +112,11 @@ std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeR
              return copy.state() == pb::Copy::PENDING && copy.disk() == found.disk->id();
            });
   };
+  const auto sound = [](FoundDisk found) { return found.surveyed() && IsSound(found); };
   const auto any = [](FoundDisk found) { return found.surveyed(); };
   Random random(extent.random());
-  if (!AddDisk(nodes, begun, random, &taken) && !AddDisk(nodes, any, random, &taken)) {
+  if (!AddDisk(nodes, begun, random, &taken) && !AddDisk(nodes, sound, random, &taken) &&
+      !AddDisk(nodes, any, random, &taken)) {
     return std::nullopt;
   }
   return taken.back().disk->id();
@@ -114,7 +142,7 @@ Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes) {
 uint32_t WantedCopies(const NodeRecords& nodes) {
   const auto machines = absl::c_count_if(nodes, [](const pb::NodeRecord& node) {
     return absl::c_any_of(node.disks(), [](const pb::DiskRecord& disk) {
-      return disk.state() != pb::DiskRecord::REMOVED;
+      return disk.state() != pb::DiskRecord::REMOVED && !IsOrderedOut(disk);
     });
   });
   return std::clamp(static_cast<uint32_t>(machines), 1u, kMaxCopies);
@@ -123,6 +151,15 @@ uint32_t WantedCopies(const NodeRecords& nodes) {
 uint32_t GoodCopies(const pb::ExtentRecord& extent) {
   return static_cast<uint32_t>(absl::c_count_if(
       extent.copies(), [](const pb::Copy& copy) { return copy.state() == pb::Copy::GOOD; }));
+}
+
+bool CanSpare(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk) {
+  const auto others = absl::c_count_if(extent.copies(), [&](const pb::Copy& copy) {
+    const FoundDisk found = FindDisk(nodes, copy.disk());
+    return copy.state() == pb::Copy::GOOD && copy.disk() != disk && found.up() &&
+           !IsOrderedOut(*found.disk);
+  });
+  return static_cast<uint32_t>(others) >= WantedCopies(nodes);
 }
 
 uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes) {
@@ -164,11 +201,15 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
     const auto allowed = [&](FoundDisk found) {
       return !avoiding || !absl::c_linear_search(request.avoid(), found.disk->id());
     };
+    const auto sound = [&](FoundDisk found) { return allowed(found) && IsSound(found); };
     const auto own = [&](FoundDisk found) {
-      return found.node->name() == request.node() && allowed(found);
+      return found.node->name() == request.node() && sound(found);
     };
-    if (chain.empty()) AddDisk(nodes, own, random, &chain);
-    while (chain.size() < length && AddDisk(nodes, allowed, random, &chain)) {
+    if (chain.empty() && (nodes.size() <= wanted || !IsAboveShare(request.node(), nodes))) {
+      AddDisk(nodes, own, random, &chain);
+    }
+    while (chain.size() < length &&
+           (AddDisk(nodes, sound, random, &chain) || AddDisk(nodes, allowed, random, &chain))) {
     }
   };
   fill(wanted, /*avoiding=*/true);
@@ -213,8 +254,12 @@ bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, 
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   const uint32_t good = GoodCopies(extent);
   if (good < static_cast<uint32_t>(extent.copies_size())) return true;
-  return good < WantedCopies(nodes) &&
-         ChooseTarget(extent, nodes, CountingDisks(extent, nodes)).has_value();
+  std::vector<FoundDisk> sound = CountingDisks(extent, nodes);
+  if (absl::c_any_of(sound, [](FoundDisk found) { return IsOrderedOut(*found.disk); })) return true;
+  std::erase_if(sound, [](FoundDisk found) { return !IsSound(found); });
+  if (sound.size() >= WantedCopies(nodes)) return false;
+  const std::optional<uint64_t> further = ChooseTarget(extent, nodes, std::move(sound));
+  return further.has_value() && IsSound(FindDisk(nodes, *further));
 }
 
 }  // namespace cairn::objects

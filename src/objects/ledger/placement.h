@@ -27,13 +27,27 @@ struct FoundDisk {
 FoundDisk FindDisk(const NodeRecords& nodes, uint64_t disk);
 Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes);
 
-// One for each machine with a disk, within [1, kMaxCopies].
+// It may be taken out: no copy is left, but for those that it may be too broken to delete.
+inline bool IsDrained(const pb::DiskRecord& disk) {
+  return disk.drain() != pb::DiskRecord::NONE && disk.copies() == disk.dropped();
+}
+// How many blocks it could hold. Other data on its file system makes that less.
+inline uint64_t CapacityOf(const pb::DiskRecord& disk) {
+  return 1 + disk.blocks() + disk.free_bytes() / kBlockBytes;
+}
+
+// One for each machine with a disk that no operator drains, within [1, kMaxCopies].
 uint32_t WantedCopies(const NodeRecords& nodes);
 uint32_t GoodCopies(const pb::ExtentRecord& extent);
 uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes);
 inline bool IsDead(const pb::ExtentRecord& extent) {
   return extent.session() == 0 && extent.references() == 0;
 }
+inline bool IsMove(const pb::Copy& copy) {
+  return copy.state() == pb::Copy::PENDING && copy.replaces() != 0;
+}
+// Whether it has enough good copies without that of `disk`, and those that operators drain.
+bool CanSpare(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
 // The copies that may have blocks, the most promising first.
 std::vector<pb::Copy> ReadableCopies(const pb::ExtentRecord& extent);
 // Sets `chain` to their places.
@@ -48,7 +62,7 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 // Whether that disk should keep the rest, if some blocks are in no copy.
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
-// Whether its writer should seal an open extent, because a new one would have more good copies.
+// Whether its writer should seal an open extent, because a new one would have better copies.
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 
 }  // namespace cairn::objects

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
 
 namespace cairn::objects {
@@ -79,12 +80,15 @@ void Collector::Order(uint64_t number, const pb::ExtentRecord& extent,
   const size_t job = jobs_.size();
   jobs_.emplace_back().item.set_extent(number);
   jobs_[job].item.set_queued(extent.queued());
+  jobs_[job].item.set_live_blocks(CountBlocks(live));
   for (const pb::Copy& copy : extent.copies()) {
     if (copy.state() == pb::Copy::PENDING || !FindDisk(desk_.nodes(), copy.disk()).up()) continue;
     ++open_parts_;
-    auto confirm = lifetime_.Guard([this, job, copy](const Status& status) {
+    const bool sound = FindDisk(desk_.nodes(), copy.disk()).disk->drain() == pb::DiskRecord::NONE;
+    auto confirm = lifetime_.Guard([this, job, copy, sound](const Status& status) {
       if (status.ok()) *jobs_[job].item.add_confirmed() = copy;
-      jobs_[job].failed |= !status.ok();
+      failed_ |= !status.ok();
+      jobs_[job].failed |= !status.ok() && sound;
       OnPartDone();
     });
     if (IsDropped(copy)) {
@@ -99,7 +103,6 @@ void Collector::OnPartDone() {
   if (--open_parts_ > 0) return;
   pb::LedgerCommand command;
   for (Job& job : std::exchange(jobs_, {})) {
-    failed_ |= job.failed;
     if (job.failed && absl::c_none_of(job.item.confirmed(), IsDropped)) continue;
     *command.mutable_collected()->add_items() = std::move(job.item);
   }

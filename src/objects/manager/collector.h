@@ -19,7 +19,7 @@ class Collector {
  private:
   struct Job {
     pb::LedgerCommand::Collected::Item item;
-    bool failed = false;
+    bool failed = false;  // on a disk that is not drained
   };
 
   void BeginBatch(uint64_t from);

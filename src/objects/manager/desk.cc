@@ -46,6 +46,12 @@ void ManagerDesk::Observe() {
 
 bool ManagerDesk::frozen() const { return IsFrozen(state_, parts.cluster); }
 
+size_t ManagerDesk::Width() const {
+  size_t disks = 0;
+  for (const pb::NodeRecord& node : nodes_) disks += static_cast<size_t>(node.disks_size());
+  return std::clamp<size_t>(disks / 2, 4, 64);
+}
+
 env::Time ManagerDesk::TurnBegan(const pb::DiskRecord& disk) const {
   const auto seen = turns_.find(disk.id());
   return seen != turns_.end() && seen->second.number == disk.turn() ? seen->second.at : now();
@@ -68,9 +74,8 @@ void ManagerDesk::Propose(const pb::LedgerCommand& command,
       }));
 }
 
-void LedgerScanner::Read(const LedgerKey& from, const LedgerKey& to, Visit visit, End end) {
-  Result<std::unique_ptr<mvcc::RangeScan>> scan =
-      desk_.parts.store.Scan({.keys = {from.view(), to.view()}});
+void LedgerScanner::Read(std::string_view from, std::string_view to, Visit visit, End end) {
+  Result<std::unique_ptr<mvcc::RangeScan>> scan = desk_.parts.store.Scan({.keys = {from, to}});
   const Status status = scan.status();
   if (scan.ok()) scan_ = *std::move(scan);
   desk_.parts.executor.Post(
@@ -99,7 +104,7 @@ void LedgerScanner::ReadKeys(const LedgerKey& from, const LedgerKey& to, size_t 
                              Then<std::string> done) {
   const auto keys = std::make_shared<std::vector<std::string>>();
   Read(
-      from, to,
+      from.view(), to.view(),
       [keys, max](const mvcc::KeyValue& kv) {
         keys->emplace_back(kv.key);
         return keys->size() < max;
@@ -127,8 +132,8 @@ void LedgerScanner::ReadLiveBlocks(uint64_t extent, Then<BlockRange> done) {
     end = std::max(end, static_cast<uint32_t>(last + 1));
     return true;
   };
-  Read(LedgerKey::Reference(extent, 0, 0), LedgerKey::Reference(extent + 1, 0, 0), visit,
-       [found, done = std::move(done)](const Status& status) mutable {
+  Read(LedgerKey::Reference(extent, 0, 0).view(), LedgerKey::Reference(extent + 1, 0, 0).view(),
+       visit, [found, done = std::move(done)](const Status& status) mutable {
          if (!status.ok() || found->damaged) return done(status.ok() ? DamagedLedger() : status);
          std::vector<BlockRange> live;
          for (uint32_t block = 0; block < kExtentBlocks; ++block) {

@@ -35,6 +35,9 @@ class ManagerDesk {
   const pb::LedgerState& state() const { return state_; }
   const NodeRecords& nodes() const { return nodes_; }
   bool frozen() const;
+  // How many extents a task should work on at once, to keep the disks busy.
+  size_t Width() const;
+  int64_t unix_ms() const { return parts.executor.UnixNanos() / 1'000'000; }
   // The lists before this position have been in the trash for long enough.
   uint64_t ripe_trash_end() const { return ripe_trash_end_; }
   // When this member first saw the disk's current turn.
@@ -70,17 +73,18 @@ class LedgerScanner {
   template <class T>
   using Then = absl::AnyInvocable<void(Result<std::vector<T>>)>;
 
+  using Visit = absl::AnyInvocable<bool(const mvcc::KeyValue&)>;  // false: it has enough
+  using End = absl::AnyInvocable<void(const Status&)>;
+
   explicit LedgerScanner(const ManagerDesk& desk) : desk_(desk) {}
 
+  void Read(std::string_view from, std::string_view to, Visit visit, End end);
   // The first `max` keys of [from, to).
   void ReadKeys(const LedgerKey& from, const LedgerKey& to, size_t max, Then<std::string> done);
   // The blocks that references touch.
   void ReadLiveBlocks(uint64_t extent, Then<BlockRange> done);
 
  private:
-  using Visit = absl::AnyInvocable<bool(const mvcc::KeyValue&)>;  // false: it has enough
-  using End = absl::AnyInvocable<void(const Status&)>;
-  void Read(const LedgerKey& from, const LedgerKey& to, Visit visit, End end);
   void Step(Visit visit, End end);
 
   const ManagerDesk& desk_;

@@ -27,6 +27,11 @@ Figures ReadFigures(const mvcc::Store& store, ClusterId cluster) {
     figures.backup_until_ms = std::max(figures.backup_until_ms, hold.until_ms());
   }
   figures.queued_extents = state.queued_extents();
+  figures.moving_copies = state.moving_copies();
+  figures.moved_copies = state.moved_copies();
+  figures.repaired_copies = state.repaired_copies();
+  figures.bad_blocks = state.bad_blocks();
+  figures.scrub = state.scrub();
   figures.frozen = state.store_id() != 0 && IsFrozen(state, cluster);
   return figures;
 }

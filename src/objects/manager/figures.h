@@ -23,7 +23,9 @@ struct Figures {
   uint64_t backup_bytes = 0;  // the part of the trash that backups hold
   int64_t backup_until_ms = 0;
   uint64_t queued_extents = 0;  // that wait for the collector
-  bool frozen = false;          // nothing is freed until `cairn objects resume`
+  uint64_t moving_copies = 0, moved_copies = 0, repaired_copies = 0, bad_blocks = 0;
+  pb::ScrubRecord scrub;
+  bool frozen = false;  // nothing is freed until `cairn objects resume`
 };
 
 Figures ReadFigures(const mvcc::Store& store, ClusterId cluster);

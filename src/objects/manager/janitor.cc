@@ -28,7 +28,7 @@ void Janitor::Purge() {
     command.mutable_purge()->set_trash_end(end);
   }
   for (const pb::BackupHold& hold : state.holds()) {
-    if (hold.until_ms() > desk_.parts.executor.UnixNanos() / 1'000'000) continue;
+    if (hold.until_ms() > desk_.unix_ms()) continue;
     command.mutable_hold()->set_id(hold.id());
   }
   purging_ = command.what_case() != pb::LedgerCommand::WHAT_NOT_SET;

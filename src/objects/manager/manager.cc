@@ -8,7 +8,9 @@
 #include "src/objects/manager/collector.h"
 #include "src/objects/manager/desk.h"
 #include "src/objects/manager/janitor.h"
+#include "src/objects/manager/mover.h"
 #include "src/objects/manager/repairer.h"
+#include "src/objects/manager/scrubber.h"
 #include "src/objects/manager/surveyor.h"
 #include "src/objects/manager/watcher.h"
 #include "src/store/alarm/alarms.h"
@@ -19,8 +21,7 @@ namespace {
 // The tasks of one leadership. They keep nothing that the next leader would miss.
 class LeaderTasks {
  public:
-  explicit LeaderTasks(ManagerDesk& desk)
-      : desk_(desk), watcher_(desk), janitor_(desk), collector_(desk), repairer_(desk) {}
+  explicit LeaderTasks(ManagerDesk& desk) : desk_(desk) {}
 
   void Tick() {
     watcher_.Tick();
@@ -28,6 +29,8 @@ class LeaderTasks {
     janitor_.Tick();
     collector_.Tick();
     repairer_.Tick();
+    mover_.Tick();
+    scrubber_.Tick();
   }
 
  private:
@@ -47,11 +50,13 @@ class LeaderTasks {
   }
 
   ManagerDesk& desk_;
-  DiskWatcher watcher_;
+  DiskWatcher watcher_{desk_};
   std::map<uint64_t, DiskSurveyor> surveyors_;  // by turn, which no two disks share
-  Janitor janitor_;
-  Collector collector_;
-  Repairer repairer_;
+  Janitor janitor_{desk_};
+  Collector collector_{desk_};
+  Repairer repairer_{desk_};
+  Mover mover_{desk_, repairer_};
+  Scrubber scrubber_{desk_};
 };
 
 }  // namespace

@@ -1,10 +1,12 @@
-// Manager: watches the nodes, frees garbage and repairs copies. Every member with a copy of `files`
+// Manager: watches the nodes, frees garbage, and repairs, moves and scrubs copies. Every member with a copy of `files`
 // has one on its main loop, once the ledger has started. Only the leader's acts. Its steps follow
 // from the records and the nodes' reports, and each may run twice. So the next leader simply goes on.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
+#include <chrono>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -27,6 +29,8 @@ struct ManagerOptions {
   env::Duration repair_after = env::seconds(600);  // --repair-after
   env::Duration away_after = env::seconds(5);      // a silent node gets no new extents
   env::Duration tick = env::milliseconds(500);
+  env::Duration scrub_interval = std::chrono::hours(14 * 24);  // --scrub-interval; 0: never
+  uint32_t failing_faults = 10;                                // a disk with so many is drained
 };
 
 class Manager {
@@ -41,7 +45,10 @@ class Manager {
     std::function<bool()> leads;
     // As Replica::Propose, with a deadline of some seconds. `done` runs once, in a later turn.
     std::function<void(std::string command, Applied done)> propose;
-    // Whether the cluster has a member with a node's name. The lost disks of others are removed.
+    // As Replica::ReadIndex, likewise.
+    std::function<void(absl::AnyInvocable<void(Status)> done)> catch_up;
+    // Whether the cluster has a member with a node's name. The lost disks of former members
+    // are removed.
     std::function<bool(std::string_view node)> is_member;
   };
 

@@ -3,17 +3,17 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
-#include <vector>
 
+#include "src/objects/manager/copier.h"
 #include "src/objects/manager/desk.h"
 
 namespace cairn::objects {
 
 class Repairer {
  public:
-  explicit Repairer(ManagerDesk& desk) : desk_(desk), scanner_(desk), timer_(desk) {}
+  explicit Repairer(ManagerDesk& desk);
   void Tick();
+  bool busy() const { return copier_.running() > 0; }
 
  private:
   // How many extents have fewer good copies than those at which the pass is.
@@ -22,8 +22,6 @@ class Repairer {
   void GoOn();
   void ReadMore();
   void Begin(uint64_t number);
-  void FindLive(uint64_t number, const pb::Copy& copy);
-  void Pull(uint64_t number, const pb::Copy& copy, std::vector<BlockRange> live);
   void End(uint64_t number, const Status& status);
 
   ManagerDesk& desk_;
@@ -33,10 +31,9 @@ class Repairer {
   uint64_t weaker_ = 0;  // CountWeaker when it came there
   bool reading_ = false, repaired_ = false, failed_ = false;
   std::deque<uint64_t> left_;
-  std::map<uint64_t, LedgerScanner> running_;  // by extent
+  Copier copier_;
   LedgerScanner scanner_;
   PassTimer timer_;
-  Lifetime lifetime_;
 };
 
 }  // namespace cairn::objects

@@ -13,6 +13,8 @@ namespace {
 
 constexpr size_t kDamageLookedAt = 256, kDamageProposed = 16;  // for each disk and report
 
+constexpr size_t kDisksForEachFailing = 10;
+
 // Returns whether the change is worth an entry in the log.
 bool TakeSpace(const DiskReport& report, pb::DiskRecord* disk) {
   // A disk takes no new extents shortly before it refuses appends, and only well after that again.
@@ -41,8 +43,9 @@ void LogDisk(const pb::NodeRecord& node, const pb::DiskRecord& disk) {
 }  // namespace
 
 void DiskWatcher::Tick() {
-  std::erase_if(heard_,
-                [&](const auto& heard) { return !FindDisk(desk_.nodes(), heard.first).up(); });
+  const auto is_away = [&](const auto& disk) { return !FindDisk(desk_.nodes(), disk.first).up(); };
+  std::erase_if(heard_, is_away);
+  std::erase_if(errors_, is_away);
   for (const pb::NodeRecord& node : desk_.nodes()) {
     if (!busy_.insert(node.name()).second) continue;
     desk_.parts.nodes.Report(
@@ -58,6 +61,37 @@ void DiskWatcher::Tick() {
     command.set_end_awaiting(true);
     ProposeAll("", {command});
   }
+  if (const uint64_t disk = FindFailing(); disk != 0 && busy_.insert("").second) {
+    const FoundDisk found = FindDisk(desk_.nodes(), disk);
+    log::Warn("a disk for objects keeps failing, so it is drained",
+              {{"node", found.node->name()}, {"path", found.disk->path()}});
+    pb::LedgerCommand command;
+    command.mutable_drain()->add_disks(disk);
+    command.mutable_drain()->set_drain(pb::DiskRecord::FAILING);
+    ProposeAll("", {command});
+  }
+}
+
+// If many disks fail at once, the cause is elsewhere, and the others could not take their copies.
+uint64_t DiskWatcher::FindFailing() const {
+  const pb::DiskRecord* worst = nullptr;
+  size_t disks = 0, failing = 0;
+  for (const pb::NodeRecord& node : desk_.nodes()) {
+    for (const pb::DiskRecord& disk : node.disks()) {
+      if (disk.state() != pb::DiskRecord::UP && disk.state() != pb::DiskRecord::AWAY) continue;
+      ++disks;
+      failing += disk.drain() == pb::DiskRecord::FAILING ? 1 : 0;
+      if (disk.drain() != pb::DiskRecord::NONE) continue;
+      if (worst == nullptr || disk.faults() > worst->faults()) worst = &disk;
+    }
+  }
+  const bool fails = worst != nullptr && worst->faults() >= desk_.options.failing_faults;
+  return fails && failing * kDisksForEachFailing < disks ? worst->id() : 0;
+}
+
+bool DiskWatcher::HasNewErrors(const DiskReport& report) {
+  uint64_t& known = errors_.try_emplace(report.disk.value, report.errors).first->second;
+  return std::exchange(known, report.errors) < report.errors;
 }
 
 // A disk is judged only when a question has ended, so a pause of this member is nobody's silence.
@@ -67,12 +101,17 @@ void DiskWatcher::OnReport(const std::string& name, const NodeReport& report) {
   for (const pb::NodeRecord& node : desk_.nodes()) {
     if (node.name() != name) continue;
     for (const pb::DiskRecord& known : node.disks()) {
-      const auto found = absl::c_find_if(report.disks, [&](const DiskReport& disk) {
-        return disk.disk.value == known.id() && !disk.stalled;
-      });
-      const DiskReport* working = found != report.disks.end() ? &*found : nullptr;
+      const auto found = absl::c_find_if(
+          report.disks, [&](const DiskReport& disk) { return disk.disk.value == known.id(); });
+      const bool served = found != report.disks.end();
+      const DiskReport* working = served && !found->stalled ? &*found : nullptr;
       pb::DiskRecord disk = known;
       disk.set_state(Judge(node, known, working));
+      const bool hangs =
+          known.state() == pb::DiskRecord::UP && disk.state() == pb::DiskRecord::AWAY;
+      if (served && (HasNewErrors(*found) || hangs)) {
+        update.mutable_update_disks()->add_faulty(known.id());
+      }
       const bool moved = working != nullptr && TakeSpace(*working, &disk);
       if (working != nullptr) NoteDamage(*working, &commands);
       if (disk.state() != known.state() || disk.full() != known.full()) LogDisk(node, disk);
@@ -100,13 +139,14 @@ pb::DiskRecord::State DiskWatcher::Judge(const pb::NodeRecord& node, const pb::D
   if (state == pb::DiskRecord::AWAY) {
     return desk_.now() - since >= desk_.options.repair_after ? pb::DiskRecord::LOST : state;
   }
-  // A member's last disk stays, or the store would be content with fewer copies.
+  // A machine's last disk stays, or the store would be content with fewer copies.
   const bool has_another = absl::c_any_of(node.disks(), [](const pb::DiskRecord& other) {
-    return other.state() == pb::DiskRecord::UP;
+    return other.state() == pb::DiskRecord::UP && other.drain() != pb::DiskRecord::ORDERED;
   });
   const bool replaced = has_another && disk.surveyed() == disk.turn() &&
                         MissingCopies(desk_.state(), desk_.nodes()) == 0;
-  return replaced || !desk_.parts.is_member(node.name()) ? pb::DiskRecord::REMOVED : state;
+  const bool departed = !node.standalone() && !desk_.parts.is_member(node.name());
+  return replaced || departed ? pb::DiskRecord::REMOVED : state;
 }
 
 void DiskWatcher::NoteDamage(const DiskReport& report,

@@ -10,6 +10,7 @@
 #include "src/cluster/membership/url.h"
 #include "src/net/tls/network.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/check/checks.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/node/data_loop.h"
 #include "src/objects/node/store_kind.h"
@@ -43,6 +44,7 @@ class HostedNode final : public Node {
     if (data_) data_->Stop();
   }
   member::GroupMember* store() override { return ready_ ? &serving_->group : nullptr; }
+  Checks* checks() override { return ready_ && serving_->checks ? &*serving_->checks : nullptr; }
   const std::vector<std::string>& unusable_disks() const override { return disks_.unusable; }
   const PortCounters& counters() const override { return counters_; }
 
@@ -53,9 +55,10 @@ class HostedNode final : public Node {
 
     member::GroupMember& group;
     bool proposing = false;
-    std::optional<Port> port;  // these three once the ledger has started
+    std::optional<Port> port;  // these four once the ledger has started
     std::unique_ptr<NodeClient> nodes;
     std::optional<Manager> manager;
+    std::optional<Checks> checks;
     Lifetime lifetime;
   };
 
@@ -196,15 +199,21 @@ Status HostedNode::StartManager() {
   Port& port = serving_->port.emplace(
       Port{env_.executor, network_ ? *network_ : env_.network, options_.port, key_});
   serving_->nodes = NewNodeClient(port);
-  serving_->manager.emplace(
-      Manager::Parts{.executor = env_.executor,
-                     .store = group.store(),
-                     .nodes = *serving_->nodes,
-                     .cluster = cluster_,
-                     .leads = [this, &group] { return group.replica().leader() == options_.self; },
-                     .propose = std::bind_front(&HostedNode::Propose, this),
-                     .is_member = std::bind_front(&HostedNode::IsMember, this)},
-      options_.manager);
+  const auto catch_up = [this, &group](absl::AnyInvocable<void(Status)> done) {
+    group.replica().ReadIndex(env_.executor.Now() + kProposalPatience,
+                              serving_->lifetime.Guard(std::move(done)));
+  };
+  const Manager::Parts parts{
+      .executor = env_.executor,
+      .store = group.store(),
+      .nodes = *serving_->nodes,
+      .cluster = cluster_,
+      .leads = [this, &group] { return group.replica().leader() == options_.self; },
+      .propose = std::bind_front(&HostedNode::Propose, this),
+      .catch_up = catch_up,
+      .is_member = std::bind_front(&HostedNode::IsMember, this)};
+  serving_->manager.emplace(parts, options_.manager);
+  serving_->checks.emplace(parts);
   return OkStatus();
 }
 
@@ -230,7 +239,7 @@ void HostedNode::Register() {
   pb::LedgerCommand command;
   pb::NodeRecord& node = *command.mutable_register_node();
   node.set_name(options_.name);
-  node.set_zone(options_.name);
+  node.set_zone(options_.zone);
   node.set_address(address);
   for (const pb::DiskRecord& disk : disks_.open) *node.add_disks() = disk;
   Submit(command, [this, list = disk_lists_] { registered_ = list; });

@@ -30,9 +30,12 @@ class Host;
 
 namespace cairn::objects {
 
+class Checks;
+
 struct NodeOptions {
   NodeId self{};
-  std::string name{};   // the member's; also its zone
+  std::string name{};   // the member's
+  std::string zone{};   // empty: its name
   bool writes = false;  // it has clients, who need a Writer
 
   std::vector<std::string> disks{};
@@ -73,6 +76,8 @@ class Node {
   // Null unless this member's copy serves, the ledger has started, and it knows this member's disks.
   // Valid in this turn.
   virtual member::GroupMember* store() = 0;
+  // For `cairn objects check`. It may be null, and is valid in this turn.
+  virtual Checks* checks() = 0;
   // "PATH: REASON" for each.
   virtual const std::vector<std::string>& unusable_disks() const = 0;
   // Of the data loop; about a second old.

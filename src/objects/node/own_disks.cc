@@ -33,14 +33,16 @@ void OwnDisks::Check() {
     if (slot.served && !slot.disk->health().ok()) {
       log::Error("a disk for objects has failed",
                  {{"path", slot.options.path}, {"error", slot.disk->health()}});
-      Close(slot);
+      Withdraw(slot);
       changed_ = true;
     }
+    // Closing it would stop this loop for as long as one of its jobs hangs.
+    if (slot.withdrawn && slot.disk->busy_since() == env::Time::Never()) Close(slot);
   }
   // Also while a disk hangs in Open, so that it does not hold up the others.
   TellIfChanged();
   for (Slot& slot : slots_) {
-    if (!slot.served && !slot.opening) Open(slot);
+    if (!slot.served && !slot.opening && !slot.withdrawn) Open(slot);
   }
 }
 
@@ -65,10 +67,15 @@ void OwnDisks::OnOpened(Slot& slot, const Status& opened) {
   if (std::ranges::none_of(slots_, &Slot::opening)) TellIfChanged();
 }
 
-void OwnDisks::Close(Slot& slot) {
+void OwnDisks::Withdraw(Slot& slot) {
   if (std::exchange(slot.served, false)) node_.RemoveDisk(*slot.disk);
+  slot.withdrawn = true;
+}
+
+void OwnDisks::Close(Slot& slot) {
+  Withdraw(slot);
   slot.disk.reset();
-  slot.opening = false;
+  slot.opening = slot.withdrawn = false;
 }
 
 void OwnDisks::TellIfChanged() {

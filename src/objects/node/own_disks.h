@@ -1,5 +1,5 @@
-// OwnDisks: keeps this member's disks open and served. It tries again those that fail, so a disk may
-// be mounted late, or emptied, while the member runs. Use it on the data loop.
+// OwnDisks: keeps this machine's disks open and served. It tries again those that fail, so a disk may
+// be mounted late, or emptied, while the process runs. Use it on the data loop.
 #pragma once
 
 #include <cstdint>
@@ -41,11 +41,13 @@ class OwnDisks {
     DiskOptions options;
     std::unique_ptr<Disk> disk = nullptr;
     bool opening = false, served = false;
-    Status failure = {};  // of the last attempt
+    bool withdrawn = false;  // it has failed, and waits for its jobs
+    Status failure = {};     // of the last attempt
   };
 
   void Open(Slot& slot);
   void OnOpened(Slot& slot, const Status& opened);
+  void Withdraw(Slot& slot);
   void Close(Slot& slot);
   void TellIfChanged();
 

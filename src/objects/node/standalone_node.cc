@@ -1,0 +1,126 @@
+#include "src/objects/node/standalone_node.h"
+
+#include <optional>
+#include <utility>
+
+#include "src/objects/client/inspections.h"
+#include "src/objects/node/own_disks.h"
+#include "src/objects/remote/member_link.h"
+
+namespace cairn::objects {
+namespace {
+
+constexpr env::Duration kBetweenDiskChecks = env::seconds(1);
+
+class LinkedStandaloneNode final : public StandaloneNode {
+ public:
+  LinkedStandaloneNode(const env::Env& env, StandaloneOptions options)
+      : env_(env),
+        options_(std::move(options)),
+        port_{env.executor, env.network, options_.port, options_.token.key},
+        link_(port_, options_.token, ClientOptions().timeout,
+              [this](Contact now) { OnVisit(std::move(now)); }),
+        server_(port_),
+        timer_(env.executor) {}
+
+  DataNode& server() override { return server_; }
+  bool joined() const override { return registered_ > 0; }
+  Status status() const override { return link_.has_member() ? refusal_ : link_.status(); }
+
+  void Begin(env::Address address) override {
+    address_ = std::move(address);
+    std::vector<DiskOptions> disks;
+    disks.reserve(options_.disks.size());
+    for (const std::string& path : options_.disks) {
+      disks.push_back({.path = path,
+                       .mounts_folder = options_.mounts_folder,
+                       .log_path = "",
+                       .open_files = options_.open_files});
+    }
+    disks_.emplace(env_, server_, std::move(disks), [this](DiskList list) {
+      list_ = std::move(list);
+      ++lists_;
+      Look();
+    });
+    disks_->SetStore(port_.key.store);
+    Tick();
+  }
+
+ private:
+  void OnVisit(Contact now) {
+    if (now == contact_) return;
+    contact_ = std::move(now);
+    if (options_.on_contact) options_.on_contact(contact_);
+  }
+
+  void Tick() {
+    timer_.After(kBetweenDiskChecks, [this] {
+      disks_->Check();
+      Look();
+      Tick();
+    });
+  }
+
+  // The record may also be wrong because a command of an earlier start was applied late, or because
+  // the node was removed while it was cut off.
+  void Look() {
+    if (lists_ == 0 || !link_.has_member() || std::exchange(calling_, true)) return;
+    if (registered_ != lists_) return Register();
+    link_.Call(FrameType::kInspect, EncodeInspection(Inspection::kDataNodes),
+               [this](const Result<std::string>& ports) {
+                 if (ports.ok() && !list_.open.empty() && !IsAmong(*ports)) return Register();
+                 calling_ = false;
+               });
+  }
+
+  bool IsAmong(std::string_view ports) const {
+    for (WireReader in(ports); in.ok() && !in.rest().empty();) {
+      const std::string_view name = in.String();
+      if (in.String() == address_.text && name == options_.token.name) return true;
+    }
+    return false;
+  }
+
+  void Register() {
+    pb::LedgerCommand command;
+    pb::NodeRecord& node = *command.mutable_register_node();
+    node.set_name(options_.token.name);
+    node.set_zone(options_.zone);
+    node.set_address(address_.text);
+    node.set_standalone(true);
+    for (const pb::DiskRecord& disk : list_.open) *node.add_disks() = disk;
+    for (const std::string& disk : list_.unusable) node.add_unusable(disk);
+    link_.Call(FrameType::kPropose, EncodeCommand(command),
+               [this, list = lists_](const Result<std::string>& applied) {
+                 calling_ = false;
+                 if (applied.ok()) registered_ = list;
+                 const bool refused = applied.status().code() == StatusCode::kAlreadyExists;
+                 refusal_ = refused ? applied.status() : OkStatus();
+               });
+  }
+
+  const env::Env env_;
+  const StandaloneOptions options_;
+  Contact contact_;
+  env::Address address_;
+  DiskList list_;
+  uint64_t lists_ = 0;       // how many have come
+  uint64_t registered_ = 0;  // the last of them that the store knows
+  bool calling_ = false;
+  Status refusal_;
+  // Each uses only those above it.
+  Port port_;
+  MemberLink link_;
+  DataNode server_;
+  std::optional<OwnDisks> disks_;
+  node::Timer timer_;
+};
+
+}  // namespace
+
+std::unique_ptr<StandaloneNode> StandaloneNode::Make(const env::Env& env,
+                                                     StandaloneOptions options) {
+  return std::make_unique<LinkedStandaloneNode>(env, std::move(options));
+}
+
+}  // namespace cairn::objects
