@@ -6,6 +6,7 @@ from help_text import Command, Item, Paragraph
 
 FILES = [
     Item("/etc/cairn.yml", "the settings of the systemd service"),
+    Item("/etc/cairn/data-node.token", "the token of the service cairn-data-node"),
     Item("/etc/cairn/worker.token", "the token of the service cairn-worker"),
     Item("/var/lib/cairn", "the data; it stays when the package is removed or purged"),
     Item("/usr/share/cairn", "example settings, alert rules for Prometheus, and a board for Grafana"),

@@ -54,7 +54,7 @@ def check_portable(binary: pathlib.Path) -> None:
 
 def add_program(deb: Deb, binary: pathlib.Path) -> None:
     deb.add("usr/bin/cairn", binary, 0o755)
-    for unit in ("cairn.service", "cairn-worker.service"):
+    for unit in ("cairn.service", "cairn-data-node.service", "cairn-worker.service"):
         deb.add(f"usr/lib/systemd/system/{unit}", HERE / unit)
     deb.add("usr/libexec/cairn/check-mounts", HERE / "check-mounts", 0o755)
     for helper in ("mount.cairn", "umount.fuse.cairn"):

@@ -68,6 +68,7 @@ SYSTEM_ALLOWED = {
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
+    "src/services/s3/wiring/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/jobs/local/run_job.cc":
         ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),
     "src/services/jobs/local/local_files.cc":

@@ -152,7 +152,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The objects of {{ $labels.job }} still lack copies."
-          description: Run cairn disk ls, and bring back or replace a disk; see docs/operating/objects.md.
+          description: Run cairn disk ls, and bring back or replace a disk; see docs/operating/disks.md.
 
       - alert: CairnObjectsDiskLow
         expr: |

@@ -99,6 +99,10 @@ class Contents(unittest.TestCase):
         self.assertEqual(output(f"{UNPACKED}{program}", *arguments, "--check", "--isolation=none"),
                          "the flags are valid\n")
 
+    def test_the_data_node_accepts_the_command_of_its_service(self):
+        _, *arguments = [word for word in of_unit("ExecStart", name="cairn-data-node") if word != "$FLAGS"]
+        self.assertIn("--disk is missing", run_cairn(*arguments).stderr)
+
     def test_linked_libraries_have_their_notices(self):
         for file in (OUT / "copyright", SHARE / "doc/cairn/copyright"):
             named = set(re.findall(r"^(\S+) \(= ", file.read_text(encoding="utf-8"), re.MULTILINE))

@@ -12,35 +12,12 @@ import subprocess
 import unittest
 
 from cluster import wait_for
+from data_nodes import BLOCK, BLOCK_DATA, blocks_on, flip, names_of
 from s3_client import MIB
 from s3_cluster import S3Cluster
 
-# docs/reference/formats/extents.md
-BLOCK, BLOCK_DATA = 4096, 4088
 FLIPS = 10_000
 SMALL_DISK = 16 * MIB
-
-
-def names_of(objects):
-    """Random bytes are known by their beginning. These are the beginnings of the blocks of the objects."""
-    return {data[at:at + 16] for data in objects.values() for at in range(0, len(data), BLOCK_DATA)}
-
-
-def blocks_on(member):
-    """The name, file, offset and bytes of each block on a member's disk. After a stall, some are there twice."""
-    for path in member.disk.glob("extents/*"):
-        with contextlib.suppress(FileNotFoundError):
-            data = b"" if path.suffix else path.read_bytes()
-            yield from ((data[at:at + 16], path, at, data[at:at + BLOCK]) for at in range(0, len(data), BLOCK))
-
-
-def flip(path, bits):
-    with open(path, "r+b") as file:
-        data = bytearray(file.read())
-        for bit in bits:
-            data[bit // 8] ^= 1 << bit % 8
-        file.seek(0)
-        file.write(data)
 
 
 class Disks(unittest.TestCase):

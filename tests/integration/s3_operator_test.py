@@ -93,7 +93,7 @@ class Operator(unittest.TestCase):
 
             (other / "photos").rmdir()
             self.wait_problems("keys_open", "objects_disk_lost")
-            self.assertIn("no lost disk", self.cairn("disk", "rm", last.name, other, status=1))
+            self.assertIn("still answers", self.cairn("disk", "rm", last.name, other, status=1))
             self.cairn("disk", "rm", last.name, last.disk)
             self.wait_problems("keys_open")
             self.assertEqual(self.cluster.client(last).read("bucket/a"), BODY)

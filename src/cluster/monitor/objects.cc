@@ -11,9 +11,10 @@ namespace {
 
 using cairnpb::Objects;
 
-void WarnOfObjects(const char* code, std::string what, std::string advice, Findings& found) {
-  found.push_back({cairnpb::Problem::WARNING, code, std::move(what), std::move(advice),
-                   "docs/operating/objects.md#status"});
+void WarnOfObjects(const char* code, std::string what, std::string advice, Findings& found,
+                   cairnpb::Problem::Severity severity = cairnpb::Problem::WARNING) {
+  found.push_back(
+      {severity, code, std::move(what), std::move(advice), "docs/operating/objects.md#status"});
 }
 
 void CheckDisksOfObjects(const Objects& objects, Findings& found) {
@@ -25,15 +26,22 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
     }
     if (disks.empty()) return;
     const bool one = disks.size() == 1;
+    const bool planned = state == Objects::Disk::DRAINING || state == Objects::Disk::DRAINED;
     WarnOfObjects(
         code, (one ? "The disk " : "The disks ") + Listed(disks) + (one ? " is " : " are ") + what,
-        advice, found);
+        advice, found, planned ? cairnpb::Problem::NOTE : cairnpb::Problem::WARNING);
   };
   warn(Objects::Disk::AWAY, "objects_disk_away", "away.",
-       "Start its member, or mount it. Check that the other members reach the data port.");
+       "Start its machine, or mount it. Check that the members reach its data port.");
   warn(Objects::Disk::LOST, "objects_disk_lost", "lost, after a long time away.",
        "Bring it back, or put an empty one in its place.");
   warn(Objects::Disk::FULL, "objects_disk_full", "full.", "Delete objects, or add a disk.");
+  warn(Objects::Disk::FAILING, "objects_disk_failing", "failing.",
+       "Its copies move away, if other disks can take them. Add one, or replace it.");
+  warn(Objects::Disk::DRAINING, "objects_disk_draining", "being drained.",
+       "`cairn disk ls` shows how many copies are left.");
+  warn(Objects::Disk::DRAINED, "objects_disk_drained", "drained, and may be taken out.",
+       "Afterwards, put an empty one in its place, or run `cairn disk rm`.");
   if (objects.disks().empty()) {
     WarnOfObjects("objects_no_disk", "No disk for objects is known, so uploads fail.",
                   "If this lasts, start a member with --disk, and read its log.", found);
@@ -42,16 +50,18 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
 
 void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
   if (objects.extents_without_good_copy() > 0) {
-    WarnOfObjects("objects_unreadable",
-                  Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
-                      " no good copy. Reads of some objects may fail.",
-                  "Bring back the disks that are away.", found);
+    WarnOfObjects(
+        "objects_unreadable",
+        Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
+            " no good copy. Reads of some objects may fail.",
+        "Bring back the disks that are away. `cairn objects check --quick` names the objects.",
+        found);
   }
   if (objects.missing_copies() > 0) {
     WarnOfObjects("objects_lack_copies",
                   "The bytes of objects lack " +
                       Counted(objects.missing_copies(), "copy", "copies") + " of extents.",
-                  "They are made again by themselves, if enough members have a disk with room.",
+                  "They are made again by themselves, if enough machines have a disk with room.",
                   found);
   } else if (objects.counting() && objects.extents() > 0) {
     WarnOfObjects("objects_counting", "A disk has come or gone, and its copies are being counted.",
@@ -62,12 +72,14 @@ void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
 }  // namespace
 
 void CheckObjects(const cairnpb::Report& report, Findings& found) {
-  for (const cairnpb::Member& member : report.members()) {
-    for (const std::string& disk : member.unusable_disks()) {
-      WarnOfObjects("objects_disk_unusable", member.name() + " cannot use its disk " + disk + ".",
-                    "The member tries again by itself, once the cause is gone.", found);
+  const auto check = [&](const auto& machine) {
+    for (const std::string& disk : machine.unusable_disks()) {
+      WarnOfObjects("objects_disk_unusable", machine.name() + " cannot use its disk " + disk + ".",
+                    "It tries again by itself, once the cause is gone.", found);
     }
-  }
+  };
+  for (const cairnpb::Member& member : report.members()) check(member);
+  for (const Objects::Node& node : report.objects().nodes()) check(node);
   if (!report.has_objects()) return;
   CheckDisksOfObjects(report.objects(), found);
   CheckCopiesOfObjects(report.objects(), found);

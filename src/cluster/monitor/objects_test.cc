@@ -34,4 +34,18 @@ TEST(Objects, TheyAreWellOnlyIfNoCopyIsKnownOrFearedToBeMissing) {
   EXPECT_EQ(WarningsOf(report), "objects_disk_away objects_unreadable objects_lack_copies");
 }
 
+TEST(Objects, ADrainIsOnlyANoteButAFailingDiskIsAWarning) {
+  cairnpb::Report report;
+  cairnpb::Objects& objects = *report.mutable_objects();
+  objects.add_disks()->set_state(cairnpb::Objects::Disk::DRAINING);
+  objects.add_disks()->set_state(cairnpb::Objects::Disk::DRAINED);
+  objects.add_disks()->set_state(cairnpb::Objects::Disk::FAILING);
+  objects.add_nodes()->add_unusable_disks("/disk: it is missing");
+  Findings found;
+  CheckObjects(report, found);
+  std::erase_if(found, [](const auto& one) { return one.severity == cairnpb::Problem::NOTE; });
+  ASSERT_EQ(found.size(), 2u);
+  EXPECT_EQ(found[0].code + " " + found[1].code, "objects_disk_unusable objects_disk_failing");
+}
+
 }  // namespace cairn::monitor::objects_test

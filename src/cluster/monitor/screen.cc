@@ -181,7 +181,7 @@ std::string Services(const Report& report) {
   return out;
 }
 
-std::string ObjectsLine(const cairnpb::Objects& objects) {
+std::string ObjectsLine(const cairnpb::Objects& objects, int64_t now_ms) {
   using Reported = cairnpb::Objects::Disk;
   uint64_t working = 0, free = 0, total = 0;
   for (const Reported& disk : objects.disks()) {
@@ -192,11 +192,19 @@ std::string ObjectsLine(const cairnpb::Objects& objects) {
   }
   const std::string held =
       objects.backup_bytes() > 0 ? " (" + Size(objects.backup_bytes()) + " for backups)" : "";
+  const std::string moving =
+      objects.moving_copies() > 0 ? ", " + Grouped(objects.moving_copies()) + " moving" : "";
+  std::string scrub = "not scrubbed yet";
+  if (objects.has_scrub_ended_ms()) scrub = "scrubbed " + Ago(objects.scrub_ended_ms(), now_ms);
+  if (objects.has_scrub_progress())
+    scrub =
+        "a scrub is at " + std::to_string(static_cast<int>(100 * objects.scrub_progress())) + "%";
   return Paragraph("Objects",
                    Size(objects.bytes()) + ", trash " + Size(objects.trash_bytes()) + held + "; " +
-                       Counted(objects.missing_copies(), "copy", "copies") + " missing") +
+                       Counted(objects.missing_copies(), "copy", "copies") + " missing" + moving) +
          Paragraph("", Grouped(working) + " of " + Counted(objects.disks_size(), "disk", "disks") +
-                           " in use, with " + Size(free) + " free of " + Size(total));
+                           " in use, with " + Size(free) + " free of " + Size(total) + "; " +
+                           scrub);
 }
 
 std::string JobsLine(const cairnpb::Jobs& jobs) {
@@ -263,7 +271,7 @@ std::string Facts(const Report& report) {
                                         " beside the default one; see `cairn store ls`")
               : "") +
          (report.has_load() ? Paragraph("Load", Load(report.load())) : "") + Services(report) +
-         (report.has_objects() ? ObjectsLine(report.objects()) : "") +
+         (report.has_objects() ? ObjectsLine(report.objects(), report.time_ms()) : "") +
          (report.has_jobs() ? JobsLine(report.jobs()) : "") +
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
          // An older member tells nothing of these. In an outage, the problems need the room.
@@ -347,11 +355,12 @@ std::string Table(const std::vector<std::vector<std::string>>& rows) {
 
 std::string DisksScreen(const cairnpb::Objects& objects) {
   std::vector<std::vector<std::string>> rows = {
-      {"MEMBER", "PATH", "STATE", "FREE", "SIZE", "COPIES"}};
+      {"NODE", "PATH", "STATE", "USED", "FREE", "SIZE", "COPIES", "FAULTS", "ZONE"}};
   for (const cairnpb::Objects::Disk& disk : objects.disks()) {
     rows.push_back({disk.member(), disk.path(),
-                    Word(cairnpb::Objects::Disk::State_Name(disk.state())), Size(disk.free_bytes()),
-                    Size(disk.total_bytes()), Grouped(disk.copies())});
+                    Word(cairnpb::Objects::Disk::State_Name(disk.state())), Size(disk.used_bytes()),
+                    Size(disk.free_bytes()), Size(disk.total_bytes()), Grouped(disk.copies()),
+                    Grouped(disk.faults()), disk.zone()});
   }
   return Table(rows);
 }

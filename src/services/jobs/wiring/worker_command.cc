@@ -9,13 +9,11 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/env/log_limit.h"
 #include "src/env/posix/limits.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/library/node/timer.h"
-#include "src/net/tls/network.h"
 #include "src/objects/remote/remote.h"
 #include "src/services/jobs/programs/shipping.h"
 #include "src/services/jobs/wiring/sandboxed_programs.h"
@@ -24,26 +22,9 @@
 namespace cairn::jobs {
 namespace {
 
-// In the scratch folder.
-constexpr char kLockName[] = "worker.lock";
-constexpr char kMembersName[] = "/members";  // the last known data ports, for the next start
-
-constexpr uint64_t kMaxTokenBytes = 64 << 10;
+constexpr char kLockName[] = "worker.lock";  // in the scratch folder
 // The cluster may be gone already.
 constexpr env::Duration kPatienceToLeave = env::seconds(2);
-
-Result<objects::Token> ReadToken(env::FileSystem& files, const std::string& path) {
-  const auto file = files.Open(path, env::OpenMode::kRead);
-  if (!file.ok()) return Invalid("--token: " + file.status().message());
-  std::string text(kMaxTokenBytes, '\0');
-  const Result<size_t> size = (*file)->ReadAt(0, text);
-  if (!size.ok()) return Invalid("--token: " + size.status().message());
-  text.resize(*size);
-  Result<objects::Token> token = objects::ParseToken(text);
-  if (token.ok()) return token;
-  return Invalid("--token=" + Quoted(path) + ": " + token.status().message() +
-                 "; `cairn node add NAME` makes one");
-}
 
 // The worker deletes files there, so it takes no folder that is in other use.
 Result<std::unique_ptr<env::FileLock>> TakeScratch(env::FileSystem& files,
@@ -61,7 +42,7 @@ Result<std::unique_ptr<env::FileLock>> TakeScratch(env::FileSystem& files,
 
 Result<std::unique_ptr<Sandbox>> MakeSandbox(const WorkerFlags& flags) {
   SandboxOptions options = flags.sandbox;
-  options.secrets = {flags.token, flags.scratch, flags.tls.key_file, "/etc/cairn"};
+  options.secrets = {flags.token, flags.scratch, flags.port.tls.key_file, "/etc/cairn"};
   std::erase(options.secrets, "");
   auto sandbox = Sandbox::Make(std::move(options));
   if (sandbox.ok()) return sandbox;
@@ -70,22 +51,17 @@ Result<std::unique_ptr<Sandbox>> MakeSandbox(const WorkerFlags& flags) {
                     ". See docs/operating/workers.md, also for --isolation=none");
 }
 
-bool HasTls(const env::Address& address) { return address.text.starts_with(tls::kPrefix); }
-
 class WorkerProcess {
  public:
   WorkerProcess(WorkerFlags flags, objects::Token token, const Sandbox& sandbox)
-      : flags_(std::move(flags)),
-        token_(std::move(token)),
-        secure_(HasTls(token_.members.front())),
-        sandbox_(sandbox) {}
+      : flags_(std::move(flags)), token_(std::move(token)), sandbox_(sandbox) {}
 
   // Until a signal comes, or the start fails.
   Status Run() {
     // This must come before any thread starts. A lost terminal ends it in order too.
     const env::posix::SignalWatcher signals(real_.loop(), {SIGTERM, SIGINT, SIGHUP},
                                             [this](int signal) { Stop(signal); });
-    if (Status s = OpenNetwork(); !s.ok()) return s;
+    if (Status s = outsider_.Open(); !s.ok()) return s;
     Connect();
     Watch();
     real_.loop().Run();
@@ -95,62 +71,27 @@ class WorkerProcess {
  private:
   env::FileSystem& files() { return real_.env().files; }
 
-  Status OpenNetwork() {
-    tls::Settings settings = flags_.tls;
-    if (settings.self_signed) {
-      settings.cert_file = flags_.scratch + "/tls/cert.pem";
-      settings.key_file = flags_.scratch + "/tls/key.pem";
-      settings.own_hosts = {"localhost"};
-      settings.own_validity = std::chrono::hours(24 * 365);
-    }
-    if (secure_ && !settings.CanListen()) {
-      return Invalid(
-          "the members use TLS; give --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, "
-          "or --peer-auto-tls");
-    }
-    for (const auto& url : {flags_.listen, flags_.advertise}) {
-      if (!url || url->tls() == secure_) continue;
-      return Invalid(Quoted(url->text) + " must begin as the members' data URLs do, with " +
-                     (secure_ ? "https://" : "http://"));
-    }
-    auto network = tls::Wrap(real_.env(), settings);
-    if (!network.ok()) return network.status();
-    network_ = *std::move(network);
-    return OkStatus();
-  }
-
   void Connect() {
-    objects::RemoteOptions options{.token = token_};
-    const Result<std::string> known = env::ReadWholeFile(files(), flags_.scratch + kMembersName);
-    if (known.ok()) members_ = Trim(*known);
-    for (const std::string_view address : SplitList(members_))
-      options.token.members.push_back({std::string(address)});
+    objects::RemoteOptions options{.token = outsider_.token()};
     options.session.ttl = flags_.lost_after;
     options.session.keep_alive = env::Duration(flags_.lost_after) / 10;
     options.on_contact = [this](const objects::Contact& contact) {
       failure_ = OnContact(contact);
       if (!failure_.ok()) real_.loop().Stop();
     };
-    remote_ = objects::Remote::Make({real_.loop(), files(), *network_}, std::move(options));
+    remote_ = objects::Remote::Make(outsider_.env(), std::move(options));
   }
 
-  // Says why it has no member. At the start, a token that all members refuse is final.
   void Watch() {
-    watch_.After(env::milliseconds(500), [this] {
+    watch_.After(s3::Outsider::kWatchInterval, [this] {
       Watch();
-      const Status status = remote_->status();
-      if (status.code() == StatusCode::kUnauthenticated && worker_ == nullptr) {
-        failure_ = {status.code(), status.message() + ". Make a new token with `cairn node add`"};
-        return real_.loop().Stop();
-      }
-      const bool lasts = !std::exchange(had_member_, status.ok()) && !status.ok();
-      if (lasts && waiting_.Allow(real_.loop().Now()))
-        log::Warn("waiting for the cluster", {{"error", status.message()}});
+      if (failure_.ok()) failure_ = outsider_.Judge(remote_->status(), worker_ != nullptr);
+      if (!failure_.ok()) real_.loop().Stop();
     });
   }
 
   Status OnContact(const objects::Contact& contact) {
-    NoteMembers(contact.members);
+    outsider_.NoteMembers(contact.members);
     const bool first = worker_ == nullptr;
     if (Status s = first ? Begin(contact) : OkStatus(); !s.ok()) return s;
     worker_->SetPlace(advertised_, contact.near);
@@ -163,34 +104,11 @@ class WorkerProcess {
     return OkStatus();
   }
 
-  void NoteMembers(const std::vector<env::Address>& addresses) {
-    std::vector<std::string> texts;
-    texts.reserve(addresses.size());
-    for (const env::Address& address : addresses) texts.push_back(address.text);
-    const std::string before = std::exchange(members_, Join(texts, ","));
-    if (members_ == before) return;
-    const Status noted = env::ReplaceFile(files(), flags_.scratch + kMembersName, members_ + "\n");
-    if (!noted.ok()) log::Warn("cannot note the members for the next start", {{"error", noted}});
-  }
-
-  Status Listen(const std::string& own_host) {
-    const std::string own = std::string(secure_ ? tls::kPrefix : "") +
-                            (own_host.empty() ? "127.0.0.1" : own_host) + ":";
-    server_.emplace(remote_->port());
-    const Result<env::Address> bound =
-        server_->Listen(flags_.listen ? flags_.listen->ToAddress() : env::Address{own + "0"});
-    if (!bound.ok())
-      return {bound.status().code(), bound.status().message() + "; see --listen-url"};
-    advertised_ = flags_.advertise ? flags_.advertise->ToAddress() : *bound;
-    const bool everywhere =
-        flags_.listen && (flags_.listen->host == "0.0.0.0" || flags_.listen->host == "::");
-    if (everywhere && !flags_.advertise)
-      advertised_ = {own + bound->text.substr(bound->text.rfind(':') + 1)};
-    return OkStatus();
-  }
-
   Status Begin(const objects::Contact& contact) {
-    if (Status s = Listen(contact.own_host); !s.ok()) return s;
+    const Result<env::Address> address =
+        outsider_.Listen(server_.emplace(remote_->port()), contact.own_host);
+    if (!address.ok()) return address.status();
+    advertised_ = *address;
     WorkerOptions options{.name = token_.name,
                           .folder = flags_.scratch + "/tasks",
                           .slots = flags_.slots,
@@ -221,17 +139,13 @@ class WorkerProcess {
 
   const WorkerFlags flags_;
   const objects::Token token_;
-  const bool secure_;
   const Sandbox& sandbox_;
-  std::string members_;  // as their file has them
   env::Address advertised_;
   Status failure_;
-  bool had_member_ = true;  // at the last look
   bool stopping_ = false;
-  env::LogLimit waiting_;
   // Each uses only those above it.
   env::posix::RealEnv real_;
-  std::unique_ptr<env::Network> network_;
+  s3::Outsider outsider_{real_.env(), flags_.port, token_, flags_.scratch};
   std::unique_ptr<objects::Remote> remote_;
   std::optional<objects::DataNode> server_;
   std::unique_ptr<Worker> worker_;
@@ -240,7 +154,7 @@ class WorkerProcess {
 
 Status RunWorker(WorkerFlags flags) {
   env::posix::PosixFileSystem files;
-  Result<objects::Token> token = ReadToken(files, flags.token);
+  Result<objects::Token> token = s3::ReadToken(files, flags.token);
   if (!token.ok()) return token.status();
   flags.scratch =
       env::posix::RealPath(flags.scratch.empty() ? token->name + ".worker" : flags.scratch);

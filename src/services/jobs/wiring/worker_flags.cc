@@ -39,34 +39,6 @@ uint64_t ReadSizeFlag(config::Reader& reader, std::string_view flag) {
   return static_cast<uint64_t>(bytes.value_or(0));
 }
 
-void ReadWorkerUrls(config::Reader& reader, WorkerFlags& flags) {
-  const config::Urls listen = reader.ReadOptionalUrls("listen-url");
-  const config::Urls advertise = reader.ReadOptionalUrls("advertise-url");
-  config::CheckListenUrls("listen-url", listen, &reader);
-  if (listen.size() > 1 || advertise.size() > 1)
-    reader.Fail("--listen-url and --advertise-url each take one URL");
-  if (!listen.empty()) flags.listen = listen.front();
-  if (advertise.empty()) return;
-  flags.advertise = advertise.front();
-  if (listen.empty() || listen.front().port == "0")
-    reader.Refuse("advertise-url", " needs --listen-url with a port");
-  if (flags.advertise->host == "0.0.0.0" || flags.advertise->host == "::")
-    reader.RefuseValue("advertise-url", ": give a URL that other workers can reach");
-}
-
-void ReadWorkerTls(config::Reader& reader, tls::Settings& settings) {
-  settings.peers = true;
-  settings.protocols = {"cairn-data"};
-  settings.cert_file = reader.Text("peer-cert-file");
-  settings.key_file = reader.Text("peer-key-file");
-  settings.ca_file = reader.Text("peer-trusted-ca-file");
-  settings.self_signed = reader.Bool("peer-auto-tls") && settings.cert_file.empty();
-  if (settings.cert_file.empty() != settings.key_file.empty())
-    reader.Fail("--peer-cert-file and --peer-key-file go together");
-  if (settings.self_signed && !settings.ca_file.empty())
-    reader.Fail("with --peer-auto-tls nobody can check certificates; drop --peer-trusted-ca-file");
-}
-
 }  // namespace
 
 std::string WorkerUsage() {
@@ -124,8 +96,7 @@ Result<WorkerFlags> ReadWorkerFlags(std::span<const std::string> arguments) {
   flags.lost_after = std::chrono::ceil<env::seconds>(reader.NotNegative("lost-after"));
   if (flags.lost_after < env::seconds(2) || flags.lost_after > env::seconds(3600))
     reader.RefuseValue("lost-after", " is out of range; give a time from 2s to 1h");
-  ReadWorkerUrls(reader, flags);
-  ReadWorkerTls(reader, flags.tls);
+  flags.port = s3::ReadOutsiderFlags(reader, "listen-url", "advertise-url");
 
   const std::string isolation = reader.Word("isolation");
   if (isolation != "bubblewrap" && isolation != "none")

@@ -2,15 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 
 #include "src/base/status.h"
-#include "src/cluster/membership/url.h"
 #include "src/env/time.h"
-#include "src/net/tls/settings.h"
 #include "src/services/jobs/sandbox/sandbox.h"
+#include "src/services/s3/wiring/outsider.h"
 
 namespace cairn::jobs {
 
@@ -22,9 +20,7 @@ struct WorkerFlags {
   uint32_t slots = 0;
   uint64_t max_disk = 0;
   env::seconds lost_after{0};
-  std::optional<membership::Url> listen;
-  std::optional<membership::Url> advertise;
-  tls::Settings tls;  // if it is self-signed, its files have no names yet
+  s3::OutsiderFlags port;
   SandboxOptions sandbox;
 };
 

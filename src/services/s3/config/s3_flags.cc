@@ -34,6 +34,11 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
     {"s3-lifecycle-day", kDuration, "24h", kOwn,
      "for tests only: how long a day of lifecycle rules lasts"},
     {"s3-region", kText, "", kOwn, "the only region that signatures may name (default: any)"},
+    {"scrub-interval", kDuration, "336h", kOwn,
+     "how often all bytes of objects are read and checked; 0: never"},
+    {"zone", kText, "", kOwn,
+     "machines that may fail together, such as a rack; copies go to different zones (default: the "
+     "member's name)"},
 });
 
 static_assert(std::ranges::is_sorted(kS3Flags, {}, &FlagSpec::name));
@@ -104,10 +109,8 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
 
 void ReadDisks(const FlagValues& values, bool needs_disk, Common* member, Reader* reader,
                S3Config* s3) {
-  for (const std::string& given : values.GetList("disk")) {
-    std::string disk = env::NormalPath(given);
-    if (std::ranges::count(s3->disks, disk) == 0) s3->disks.push_back(std::move(disk));
-  }
+  s3->disks = ReadDiskPaths(values);
+  s3->zone = ReadZone(reader);
   if (s3->disks.empty() && needs_disk) {
     s3->disks = {member->data_dir + ".objects"};
     member->warnings.push_back("--disk is not given, using " + Quoted(s3->disks.front()));
@@ -171,6 +174,23 @@ void ReadDataPort(const FlagValues& values, Common* member, Reader* reader, S3Co
 
 FlagSet S3Flags() { return {kS3Flags, "S3 and the disks for its objects:"}; }
 
+std::vector<std::string> ReadDiskPaths(const FlagValues& values) {
+  std::vector<std::string> disks;
+  for (const std::string& given : values.GetList("disk")) {
+    std::string disk = env::NormalPath(given);
+    if (std::ranges::count(disks, disk) == 0) disks.push_back(std::move(disk));
+  }
+  return disks;
+}
+
+std::string ReadZone(Reader* reader) {
+  const std::string zone = reader->Text("zone");
+  const auto is_control = [](unsigned char c) { return absl::ascii_iscntrl(c); };
+  if (zone.size() > 63 || std::ranges::any_of(zone, is_control))
+    reader->RefuseValue("zone", ": give a name of up to 63 bytes, such as rack-1");
+  return zone;
+}
+
 Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_disk) {
   Reader reader(values, &member->warnings);
   S3Config s3;
@@ -184,6 +204,7 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member, bool needs_dis
     return Invalid("--s3-lifecycle-day must be from 100ms to 24h");
   }
   s3.repair_after = reader.NotNegative("repair-after");
+  s3.scrub_interval = reader.NotNegative("scrub-interval");
   if (!reader.status().ok()) return reader.status();
   return s3;
 }

@@ -19,14 +19,20 @@ struct S3Config {
   env::Duration lifecycle_day{0};
 
   std::vector<std::string> disks;              // not empty if there is a gateway
+  std::string zone;                            // empty: the member's name
   std::vector<env::Address> listen_data;       // not empty if there are disks
   std::optional<env::Address> advertise_data;  // not set: the host of the peer URL
   tls::Settings data_tls;                      // also for the manager, on every member
 
-  env::Duration trash_time{0}, repair_after{0};
+  env::Duration trash_time{0}, repair_after{0}, scrub_interval{0};
 };
 
+class Reader;
+
 FlagSet S3Flags();
+// These two are also for `cairn data-node`. The disks are in their normal form, and each is there once.
+std::vector<std::string> ReadDiskPaths(const FlagValues& values);
+std::string ReadZone(Reader* reader);
 
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
 // With `needs_disk`, the member gets the default disk even without a gateway.

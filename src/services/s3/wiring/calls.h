@@ -6,16 +6,17 @@ namespace cairn::s3::calls {
 // A catalogpb::Read or Write about keys or buckets, as the operator. The answer is its reply.
 inline constexpr char kRead[] = "/cairnpb.Objects/Read";
 inline constexpr char kWrite[] = "/cairnpb.Objects/Write";
-// These answer with a cairnpb::Objects, from before their change. Only RemoveDisk has a request: a
-// cairnpb::Objects::Disk with the member and the path.
+// These answer with a cairnpb::Objects, from before their change.
 inline constexpr char kFigures[] = "/cairnpb.Objects/Figures";
 inline constexpr char kResume[] = "/cairnpb.Objects/Resume";
-inline constexpr char kRemoveDisk[] = "/cairnpb.Objects/RemoveDisk";
+// These two take a diskspb::Choice, and their answer has only the chosen disks.
+inline constexpr char kDrain[] = "/cairnpb.Objects/Drain";
+inline constexpr char kRemoveDisks[] = "/cairnpb.Objects/RemoveDisks";
+// A diskspb::CheckRequest. The answer is a diskspb::CheckReport.
+inline constexpr char kCheck[] = "/cairnpb.Objects/Check";
 // Ends the alarms of the store `files`. It may be repeated. The answer is empty.
 inline constexpr char kDisarm[] = "/cairnpb.Objects/Disarm";
 // The request is a node's name, and the answer the text of its token.
 inline constexpr char kToken[] = "/cairnpb.Objects/Token";
-// The answer is that of objects::Inspection::kPorts.
-inline constexpr char kPorts[] = "/cairnpb.Objects/Ports";
 
 }  // namespace cairn::s3::calls

@@ -11,54 +11,18 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/base/wire.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/catalog/limits.h"
-#include "src/objects/remote/token.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/s3/link/append_command.h"
-#include "src/services/s3/wiring/calls.h"
+#include "src/services/s3/wiring/data_node_command.h"
+#include "src/services/s3/wiring/disk_command.h"
 
 namespace cairn::s3 {
 namespace {
-
-using frontend::RootClient;
-using Rows = std::vector<std::vector<std::string>>;
-
-// What follows a command's verb.
-struct Arguments {
-  std::vector<std::string> names;
-  std::map<std::string, std::string, std::less<>> flags;
-
-  std::string Flag(std::string_view name) const {
-    const auto found = flags.find(name);
-    return found == flags.end() ? "" : found->second;
-  }
-};
-
-// The text for stdout. InvalidArgument: the command line is wrong.
-using Printed = Result<std::string>;
-
-template <class Reply>
-Result<Reply> ParsedReply(const Result<std::string>& bytes) {
-  if (!bytes.ok()) return bytes.status();
-  Reply reply;
-  if (reply.ParseFromString(*bytes)) return reply;
-  return Status(StatusCode::kInternal, "the member's answer is malformed");
-}
-
-// Sends a change once, to a member that has just answered a read.
-template <class Reply>
-Result<Reply> Change(RootClient& cluster, const char* path, const std::string& request) {
-  if (const auto found = cluster.Ask(calls::kFigures, ""); !found.ok()) return found.status();
-  Result<Reply> reply = ParsedReply<Reply>(cluster.Tell(path, request));
-  const StatusCode code = reply.status().code();
-  if (code != StatusCode::kUnavailable && code != StatusCode::kDeadlineExceeded) return reply;
-  return Status(code, reply.status().message() + "; the change may still be made");
-}
 
 // `refusals` explain the outcomes that the write can have.
 Status WriteAsOperator(RootClient& cluster, const catalogpb::Write& write,
@@ -198,21 +162,6 @@ Printed SetBucketQuota(RootClient& cluster, const Arguments& given) {
   return "set the quota of " + bucket + "\n";
 }
 
-Printed ListDisks(RootClient& cluster, const Arguments&) {
-  const auto figures = ParsedReply<cairnpb::Objects>(cluster.Ask(calls::kFigures, ""));
-  if (!figures.ok()) return figures.status();
-  return monitor::DisksScreen(*figures);
-}
-
-Printed RemoveDisk(RootClient& cluster, const Arguments& given) {
-  cairnpb::Objects::Disk disk;
-  disk.set_member(monitor::Printable(given.names[0]));
-  disk.set_path(monitor::Printable(given.names[1]));
-  const auto done = Change<cairnpb::Objects>(cluster, calls::kRemoveDisk, disk.SerializeAsString());
-  if (!done.ok()) return done.status();
-  return "removed the disk " + disk.path() + " of " + disk.member() + "\n";
-}
-
 Printed ResumeFreeing(RootClient& cluster, const Arguments&) {
   const auto before = Change<cairnpb::Objects>(cluster, calls::kResume, "");
   if (!before.ok()) return before.status();
@@ -225,42 +174,10 @@ Printed DisarmFiles(RootClient& cluster, const Arguments&) {
   return std::string("the store `files` has no alarm now\n");
 }
 
-Printed AddNode(RootClient& cluster, const Arguments& given) {
-  const std::string& name = given.names[0];
-  if (Status s = objects::CheckNodeName(name); !s.ok()) return s;
-  const std::string path = given.flags.contains("token") ? given.Flag("token") : name + ".token";
-  if (path.empty()) return Invalid("--token needs the name of a file");
-  const Result<std::string> token = cluster.Ask(calls::kToken, name);
-  if (!token.ok()) return token;
-  env::posix::PosixFileSystem files;
-  const auto file = files.Open(path, env::OpenMode::kCreateNew);
-  if (!file.ok()) {
-    return Status(StatusCode::kFailedPrecondition,
-                  file.status().message() + "; name a new file with --token");
-  }
-  Status written = (*file)->WriteAt(0, *token);
-  if (written.ok()) written = (*file)->Sync();
-  if (!written.ok()) {
-    (void)files.Remove(path);
-    return written;
-  }
-  return "wrote " + path + " for `cairn worker --token`\n" +
-         "Keep it secret. It opens all objects and access keys, and cannot be revoked.\n";
-}
-
-Printed ListNodes(RootClient& cluster, const Arguments&) {
-  const Result<std::string> ports = cluster.Ask(calls::kPorts, "");
-  if (!ports.ok()) return ports;
-  Rows rows = {{"MEMBER", "DATA PORT"}};
-  for (WireReader in(*ports); !in.rest().empty();)
-    rows.push_back({monitor::Printable(in.String()), monitor::Printable(in.String())});
-  return monitor::Table(rows);
-}
-
 struct Verb {
   std::string_view command, name;
   Printed (*run)(RootClient&, const Arguments&);
-  std::string_view names = {};  // that follow it, with blanks between
+  std::string_view names = {};  // that follow it, with blanks between; the last may be [OPTIONAL]
   std::string_view flags = {};  // likewise; one that takes a value ends with '='
 };
 
@@ -271,9 +188,12 @@ constexpr Verb kVerbs[] = {
     {"bucket", "ls", ListBuckets},
     {"bucket", "quota", SetBucketQuota, "NAME SIZE"},
     {"disk", "ls", ListDisks},
-    {"disk", "rm", RemoveDisk, "MEMBER PATH"},
+    {"disk", "drain", DrainDisks, "NODE [PATH]", "cancel fewer-copies no-wait"},
+    {"disk", "rm", RemoveDisks, "NODE PATH"},
     {"node", "add", AddNode, "NAME", "token="},
     {"node", "ls", ListNodes},
+    {"node", "rm", RemoveDisks, "NAME"},
+    {"objects", "check", CheckObjects, "", "quick delete-orphans"},
     {"objects", "resume", ResumeFreeing},
     {"objects", "disarm", DisarmFiles},
 };
@@ -300,7 +220,9 @@ Result<Arguments> ReadArguments(const Verb& verb, std::span<const std::string> w
     if (!given.flags.emplace(name, value.value_or("")).second)
       return Invalid("--" + name + " is given twice");
   }
-  if (given.names.size() == (verb.names.empty() ? 0 : Split(verb.names, ' ').size())) return given;
+  const size_t most = verb.names.empty() ? 0 : Split(verb.names, ' ').size();
+  const size_t least = most - (verb.names.ends_with(']') ? 1 : 0);
+  if (given.names.size() >= least && given.names.size() <= most) return given;
   return Invalid(command +
                  (verb.names.empty() ? " takes no name" : " needs " + std::string(verb.names)));
 }
@@ -342,16 +264,21 @@ std::string ObjectsUsage() {
          "       cairn bucket ls [flags]\n"
          "       cairn bucket quota NAME SIZE [flags]\n"
          "       cairn disk ls [flags]\n"
-         "       cairn disk rm MEMBER PATH [flags]\n"
+         "       cairn disk drain NODE [PATH] [flags]\n"
+         "       cairn disk rm NODE PATH [flags]\n"
+         "       cairn objects check [flags]\n"
          "       cairn objects append s3://BUCKET/KEY [--endpoint-url URLS]\n"
          "       cairn objects resume [flags]\n"
          "       cairn objects disarm [flags]\n"
          "\n"
          "These manage the S3 store. `key add` prints the two lines that AWS's clients need.\n"
-         "A SIZE is like 500MB or 8GiB, or none. `disk rm` forgets a disk that is lost.\n"
+         "A SIZE is like 500MB or 8GiB, or none. `disk drain` moves the copies of a disk, or of\n"
+         "all disks of a machine, to others. It waits until they may be taken out. `disk rm`\n"
+         "forgets a disk that does not answer. `objects check` reads all copies, names each\n"
+         "object that has lost bytes, and fails if there is one.\n"
          "`objects resume` lets bytes be freed again after a restore or a recovery.\n"
          "`objects disarm` ends the alarms of the store `files`. With users on, all need the\n"
-         "role root of the default store. See docs/operating/objects.md.\n"
+         "role root of the default store. See docs/operating/objects.md and disks.md.\n"
          "\n"
          "`objects append` is a client of S3, and needs the variables that `key add` prints. It\n"
          "appends each line of stdin exactly once, through any of the gateways in --endpoint-url\n"
@@ -362,6 +289,11 @@ std::string ObjectsUsage() {
          "  --jobs             key add: it may run jobs, and so programs on the workers\n"
          "  --buckets NAMES    key add: only these buckets, with commas\n"
          "  --prefixes LIST    key add: only objects that begin so, in each of those buckets\n"
+         "  --no-wait          disk drain: only begin it\n"
+         "  --cancel           disk drain: use the disks again, and forget their faults\n"
+         "  --fewer-copies     disk drain: even if too few machines stay for all copies\n"
+         "  --quick            objects check: read only the end of copies that count as good\n"
+         "  --delete-orphans   objects check: delete the files that no record names\n"
          "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
          std::string(client::kOptionsHelp) +
          "\n"
@@ -371,10 +303,13 @@ std::string ObjectsUsage() {
 std::string NodeUsage() {
   return "usage: cairn node add NAME [flags]\n"
          "       cairn node ls [flags]\n"
+         "       cairn node rm NAME [flags]\n"
          "\n"
-         "`node add` writes a token, with which `cairn worker` joins the cluster. `node ls` lists\n"
-         "the data ports, which a worker must reach. With users on, both need the role root of\n"
-         "the default store. See docs/operating/workers.md.\n"
+         "`node add` writes a token, with which `cairn data-node` or `cairn worker` joins the\n"
+         "cluster. `node ls` lists the machines with disks, and their data ports. `node rm` "
+         "forgets\n"
+         "all disks of one that has stopped. With users on, all need the role root of the default\n"
+         "store. See docs/operating/disks.md and workers.md.\n"
          "\n"
          "All tokens of a cluster have the same secret. It opens all objects and access keys.\n"
          "The cluster keeps no list of tokens, and cannot revoke one.\n"
@@ -390,17 +325,19 @@ std::string NodeUsage() {
 
 std::vector<frontend::Command> ObjectsCommands() {
   using Call = const frontend::Invocation&;
-  return {{"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
-           [](Call call) { return RunCommand("key", call); }},
-          {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
-           [](Call call) { return RunCommand("bucket", call); }},
-          {"disk", "  disk VERB        list the disks for S3's objects, and forget lost ones\n",
-           ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
-          {"node", "  node VERB        make tokens for workers, and list the data ports\n",
-           NodeUsage, [](Call call) { return RunCommand("node", call); }},
-          {"objects",
-           "  objects VERB     let S3's store go on after a restore, a recovery or an alarm\n",
-           ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
+  return {
+      {"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
+       [](Call call) { return RunCommand("key", call); }},
+      {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
+       [](Call call) { return RunCommand("bucket", call); }},
+      {"disk", "  disk VERB        list, drain and remove the disks for S3's objects\n",
+       ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
+      DataNodeCommand(),
+      {"node", "  node VERB        make tokens for data nodes and workers; list and remove nodes\n",
+       NodeUsage, [](Call call) { return RunCommand("node", call); }},
+      {"objects",
+       "  objects VERB     check S3's objects; go on after a restore, a recovery or an alarm\n",
+       ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
 }
 
 }  // namespace cairn::s3

@@ -1,17 +1,19 @@
 #include "src/services/s3/wiring/operator_calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/invalid.h"
-#include "src/base/quoted.h"
+#include "src/base/log.h"
 #include "src/cluster/member/host.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
-#include "src/objects/client/inspections.h"
+#include "src/objects/check/checks.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/store_kind.h"
 #include "src/objects/remote/token.h"
 #include "src/services/s3/wiring/calls.h"
+#include "src/services/s3/wiring/disk_orders.h"
 #include "src/services/s3/wiring/report.h"
 
 namespace cairn::s3 {
@@ -42,10 +44,11 @@ std::vector<frontend::RootCall> OperatorCalls::All() {
           call(calls::kWrite, &OperatorCalls::Write),
           call(calls::kFigures, &OperatorCalls::Figures),
           call(calls::kResume, &OperatorCalls::Resume),
-          call(calls::kRemoveDisk, &OperatorCalls::RemoveDisk),
+          call(calls::kDrain, &OperatorCalls::Drain),
+          call(calls::kRemoveDisks, &OperatorCalls::RemoveDisks),
+          call(calls::kCheck, &OperatorCalls::Check),
           call(calls::kDisarm, &OperatorCalls::Disarm),
-          call(calls::kToken, &OperatorCalls::MakeToken),
-          call(calls::kPorts, &OperatorCalls::Ports)};
+          call(calls::kToken, &OperatorCalls::MakeToken)};
 }
 
 // A node that starts under an alarm cannot record its disks, so it does not get ready.
@@ -65,6 +68,8 @@ void OperatorCalls::Begin(Handler handler, const Call& call) {
                    : "its copy of the store `files` does not serve; see `cairn status`"));
   };
   if (FilesFor(handler) == nullptr) return refuse(call);
+  // A long check must outlast an election, and catches up by itself.
+  if (handler == &OperatorCalls::Check) return Check(*FilesFor(handler), call);
   const auto on_fresh = [this, handler, call, refuse](const Status& fresh) {
     if (!fresh.ok() || FilesFor(handler) == nullptr) return refuse(call);
     (this->*handler)(*FilesFor(handler), call);
@@ -104,33 +109,41 @@ void OperatorCalls::Figures(member::GroupMember& files, const Call& call) {
 }
 
 void OperatorCalls::Resume(member::GroupMember& files, const Call& call) {
-  ProposeToLedger(files, objects::ResumeCommand(cluster_), call);
+  ProposeToLedger(files, objects::ResumeCommand(cluster_), ReportOf(files.store(), cluster_), call);
 }
 
-void OperatorCalls::RemoveDisk(member::GroupMember& files, const Call& call) {
-  using objects::pb::DiskRecord;
-  cairnpb::Objects::Disk named;
-  if (!named.ParseFromString(call.request)) return call.answer(MalformedCall());
+void OperatorCalls::Drain(member::GroupMember& files, const Call& call) {
+  Order(files, call, /*removes=*/false);
+}
+
+void OperatorCalls::RemoveDisks(member::GroupMember& files, const Call& call) {
+  Order(files, call, /*removes=*/true);
+}
+
+void OperatorCalls::Order(member::GroupMember& files, const Call& call, bool removes) {
+  diskspb::Choice choice;
+  if (!choice.ParseFromString(call.request)) return call.answer(MalformedCall());
   const objects::Figures figures = objects::ReadFigures(files.store(), cluster_);
-  objects::pb::LedgerCommand command;
-  for (const objects::pb::NodeRecord& node : figures.nodes) {
-    for (DiskRecord disk : node.disks()) {
-      if (node.name() != named.member() || disk.path() != named.path()) continue;
-      if (disk.state() != DiskRecord::LOST) continue;
-      disk.set_state(DiskRecord::REMOVED);
-      *command.mutable_update_disks()->add_disks() = std::move(disk);
-    }
+  const Result<DiskOrder> order =
+      removes ? OrderRemoval(figures, choice) : OrderDrain(figures, choice);
+  if (!order.ok()) return call.answer(order.status());
+  const cairnpb::Objects all = ReportOf(files.store(), cluster_);
+  cairnpb::Objects chosen;
+  for (const uint64_t id : order->disks) {
+    *chosen.add_disks() =
+        *std::ranges::find(all.disks(), log::Hex(id), &cairnpb::Objects::Disk::id);
   }
-  if (!command.has_update_disks()) {
-    return call.answer(Status(StatusCode::kNotFound, Quoted(named.member()) + " has no lost disk " +
-                                                         Quoted(named.path()) +
-                                                         "; see `cairn disk ls`"));
+  ProposeToLedger(files, objects::EncodeCommand(order->command), chosen, call);
+}
+
+void OperatorCalls::Check(member::GroupMember&, const Call& call) {
+  diskspb::CheckRequest request;
+  if (!request.ParseFromString(call.request)) return call.answer(MalformedCall());
+  if (node_.checks() == nullptr) {
+    return call.answer(Status(StatusCode::kUnavailable, "it cannot reach disks; see its log"));
   }
-  if (figures.counting || figures.extents_without_good_copy > 0) {
-    return call.answer(Status(StatusCode::kFailedPrecondition,
-                              "it may have the last copy of some bytes; see `cairn status`"));
-  }
-  ProposeToLedger(files, objects::EncodeCommand(command), call);
+  const Result<diskspb::CheckReport> report = node_.checks()->Poll(request);
+  call.answer(report.ok() ? Result<std::string>(report->SerializeAsString()) : report.status());
 }
 
 void OperatorCalls::Disarm(member::GroupMember& files, const Call& call) {
@@ -147,8 +160,9 @@ void OperatorCalls::MakeToken(member::GroupMember& files, const Call& call) {
   if (Status s = objects::CheckNodeName(call.request); !s.ok()) return call.answer(s);
   const objects::pb::LedgerState state = objects::ReadLedgerState(files.store());
   objects::Token token{call.request, {cluster_, state.store_id(), state.secret()}, {}};
-  for (const objects::pb::NodeRecord& node : objects::ReadNodes(files.store()))
-    token.members.push_back({node.address()});
+  for (const objects::pb::NodeRecord& node : objects::ReadNodes(files.store())) {
+    if (!node.standalone()) token.members.push_back({node.address()});
+  }
   if (token.members.empty()) {
     return call.answer(
         Status(StatusCode::kUnavailable, "no member has a disk for objects; see `cairn disk ls`"));
@@ -156,15 +170,9 @@ void OperatorCalls::MakeToken(member::GroupMember& files, const Call& call) {
   call.answer(objects::FormatToken(token));
 }
 
-void OperatorCalls::Ports(member::GroupMember& files, const Call& call) {
-  call.answer(objects::AnswerInspection(files.store(),
-                                        objects::EncodeInspection(objects::Inspection::kPorts)));
-}
-
 void OperatorCalls::ProposeToLedger(member::GroupMember& files, const std::string& command,
-                                    const Call& call) {
-  const auto done = [answer = call.answer, before = ReportOf(files.store(), cluster_)](
-                        const Result<std::string>& applied) {
+                                    const cairnpb::Objects& before, const Call& call) {
+  const auto done = [answer = call.answer, before](const Result<std::string>& applied) {
     answer(applied.ok() ? Result<std::string>(before.SerializeAsString()) : applied);
   };
   files.replica().Propose(command, call.deadline, lifetime_.Guard(done));

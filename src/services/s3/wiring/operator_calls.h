@@ -10,6 +10,10 @@
 #include "src/objects/node/node.h"
 #include "src/services/common/service.h"
 
+namespace cairnpb {
+class Objects;
+}
+
 namespace cairn::s3 {
 
 class OperatorCalls {
@@ -34,11 +38,14 @@ class OperatorCalls {
   void Write(member::GroupMember& files, const Call& call);
   void Figures(member::GroupMember& files, const Call& call);
   void Resume(member::GroupMember& files, const Call& call);
-  void RemoveDisk(member::GroupMember& files, const Call& call);
+  void Drain(member::GroupMember& files, const Call& call);
+  void RemoveDisks(member::GroupMember& files, const Call& call);
+  void Order(member::GroupMember& files, const Call& call, bool removes);
+  void Check(member::GroupMember& files, const Call& call);
   void Disarm(member::GroupMember& files, const Call& call);
   void MakeToken(member::GroupMember& files, const Call& call);
-  void Ports(member::GroupMember& files, const Call& call);
-  void ProposeToLedger(member::GroupMember& files, const std::string& command, const Call& call);
+  void ProposeToLedger(member::GroupMember& files, const std::string& command,
+                       const cairnpb::Objects& before, const Call& call);
 
   env::Executor& executor_;
   member::Host& host_;

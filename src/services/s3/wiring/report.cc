@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
+#include "src/objects/ledger/placement.h"
 #include "src/objects/manager/figures.h"
 #include "src/store/mvcc/store.h"
 
@@ -17,8 +18,12 @@ namespace {
 using ReportedDisk = cairnpb::Objects::Disk;
 
 ReportedDisk::State StateOf(const objects::pb::DiskRecord& disk) {
+  if (objects::IsDrained(disk) && disk.state() != objects::pb::DiskRecord::REMOVED)
+    return ReportedDisk::DRAINED;
   switch (disk.state()) {
     case objects::pb::DiskRecord::UP:
+      if (disk.drain() == objects::pb::DiskRecord::ORDERED) return ReportedDisk::DRAINING;
+      if (disk.drain() == objects::pb::DiskRecord::FAILING) return ReportedDisk::FAILING;
       return disk.full() ? ReportedDisk::FULL : ReportedDisk::OK;
     case objects::pb::DiskRecord::AWAY:
       return ReportedDisk::AWAY;
@@ -38,15 +43,25 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   cairnpb::Objects report;
   report.set_applied_index(files.applied().index.value);
   for (const objects::pb::NodeRecord& node : figures.nodes) {
+    cairnpb::Objects::Node& machine = *report.add_nodes();
+    machine.set_name(monitor::Printable(node.name()));
+    machine.set_zone(monitor::Printable(node.zone()));
+    machine.set_address(monitor::Printable(node.address()));
+    machine.set_member(!node.standalone());
+    for (const std::string& disk : node.unusable())
+      machine.add_unusable_disks(monitor::Printable(disk));
     for (const objects::pb::DiskRecord& disk : node.disks()) {
       ReportedDisk& to = *report.add_disks();
       to.set_id(log::Hex(disk.id()));
-      to.set_member(monitor::Printable(node.name()));
+      to.set_member(machine.name());
+      to.set_zone(machine.zone());
       to.set_path(monitor::Printable(disk.path()));
       to.set_state(StateOf(disk));
       to.set_free_bytes(disk.free_bytes());
       to.set_total_bytes(disk.total_bytes());
       to.set_copies(disk.copies());
+      to.set_used_bytes(disk.blocks() * objects::kBlockBytes);
+      to.set_faults(disk.faults());
     }
   }
   // A long list leaves the first page by page, and the second at its end.
@@ -60,6 +75,16 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
   report.set_backup_bytes(figures.backup_bytes);
   if (figures.backup_until_ms > 0) report.set_backup_until_ms(figures.backup_until_ms);
   report.set_frozen(figures.frozen);
+  report.set_moving_copies(figures.moving_copies);
+  report.set_moved_copies(figures.moved_copies);
+  report.set_repaired_copies(figures.repaired_copies);
+  report.set_bad_blocks(figures.bad_blocks);
+  if (figures.scrub.ended_ms() > 0) report.set_scrub_ended_ms(figures.scrub.ended_ms());
+  if (figures.scrub.next() != 0) {
+    const uint64_t read = figures.scrub.extents();
+    report.set_scrub_progress(
+        static_cast<float>(AsMetric(read) / AsMetric(std::max(read + 1, figures.extents))));
+  }
   return report;
 }
 
@@ -124,6 +149,7 @@ void AddPortMetrics(const objects::PortCounters& port, frontend::MetricsText* pa
   count("second_reads", "Reads whose first copy was slow, bad or away", port.second_reads);
   count("damaged_reads", "Reads that found a copy damaged", port.damaged_reads);
   count("repaired_bytes", "Bytes copied to this member's disks", port.pulled_bytes);
+  count("scrubbed_bytes", "Bytes that scrubs and checks have read there", port.verified_bytes);
   count("refused_connections", "Connections that the data port refused", port.refused_connections);
   page->Gauge("cairn_objects_buffered_bytes", "Memory for bytes on their way",
               AsMetric(port.buffered_bytes));
@@ -142,6 +168,15 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
   gauge("trash_bytes", "Bytes of deleted objects that are not freed yet", objects.trash_bytes());
   gauge("backup_bytes", "The part of the trash that backups hold", objects.backup_bytes());
   gauge("frozen", "1: nothing is freed until `cairn objects resume`", objects.frozen());
+  gauge("moving_copies", "Copies on their way to another disk", objects.moving_copies());
+  page->Counter("cairn_objects_moved_copies_total", "Copies moved for drains, zones and balance",
+                AsMetric(objects.moved_copies()));
+  page->Counter("cairn_objects_repaired_copies_total", "Missing copies that were made again",
+                AsMetric(objects.repaired_copies()));
+  page->Counter("cairn_objects_bad_blocks_total", "Blocks that scrubs and checks have found bad",
+                AsMetric(objects.bad_blocks()));
+  gauge("scrub_ended_timestamp_seconds", "When the last scrub ended; 0: never",
+        static_cast<uint64_t>(objects.scrub_ended_ms() / 1000));
   const auto of_disks = [&](const std::string& name, const char* help, auto value) {
     for (const ReportedDisk& disk : objects.disks()) {
       // Its successor has the same labels.
@@ -150,9 +185,16 @@ void AddLedgerMetrics(const cairnpb::Objects& objects, frontend::MetricsText* pa
                   {{"member", disk.member()}, {"path", disk.path()}});
     }
   };
-  of_disks("up", "1: the disk answers", [](const ReportedDisk& disk) {
-    return disk.state() == ReportedDisk::OK || disk.state() == ReportedDisk::FULL;
+  of_disks("up", "0: the disk is needed, and does not answer", [](const ReportedDisk& disk) {
+    return disk.state() != ReportedDisk::AWAY && disk.state() != ReportedDisk::LOST;
   });
+  of_disks("draining", "1: its copies move away, or have all gone", [](const ReportedDisk& disk) {
+    return disk.state() == ReportedDisk::DRAINING || disk.state() == ReportedDisk::FAILING ||
+           disk.state() == ReportedDisk::DRAINED;
+  });
+  of_disks("faults", "Damaged copies, errors and hangs; each scrub halves it",
+           std::mem_fn(&ReportedDisk::faults));
+  of_disks("used_bytes", "Its copies of sealed extents", std::mem_fn(&ReportedDisk::used_bytes));
   of_disks("free_bytes", "Roughly what may still be written",
            std::mem_fn(&ReportedDisk::free_bytes));
   of_disks("total_bytes", "The size of its file system", std::mem_fn(&ReportedDisk::total_bytes));

@@ -38,6 +38,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
   const frontend::Budget& budget = process.budget;
   objects::NodeOptions node{.self = process.self,
                             .name = process.name,
+                            .zone = s3.zone,
                             .disks = s3.disks,
                             .mounts_folder = process.config.data_dir + "/member/disks",
                             .log_path = process.config.wal_dir,
@@ -48,6 +49,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
   };
   node.manager.trash_time = s3.trash_time;
   node.manager.repair_after = s3.repair_after;
+  node.manager.scrub_interval = s3.scrub_interval;
   if (s3.disks.empty()) return node;
   node.open_files = std::clamp<size_t>(budget.connections / 8 / s3.disks.size(), 4, 256);
   node.port.memory_bytes = budget.buffer_bytes / 5 * (s3.listen.empty() ? 5 : 3);

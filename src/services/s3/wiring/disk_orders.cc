@@ -1,0 +1,108 @@
+#include "src/services/s3/wiring/disk_orders.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "src/base/quoted.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/file.h"
+#include "src/objects/ledger/placement.h"
+
+namespace cairn::s3 {
+namespace {
+
+using objects::pb::DiskRecord;
+
+Status NotNow(std::string why) { return {StatusCode::kFailedPrecondition, std::move(why)}; }
+
+Result<std::vector<uint64_t>> ChosenDisks(const objects::NodeRecords& nodes,
+                                          const diskspb::Choice& choice) {
+  const auto node = std::ranges::find(nodes, choice.node(), &objects::pb::NodeRecord::name);
+  if (node == nodes.end()) {
+    return Status(StatusCode::kNotFound,
+                  "no machine " + Quoted(choice.node()) + " has disks; see `cairn node ls`");
+  }
+  std::vector<uint64_t> disks;
+  for (const DiskRecord& disk : node->disks()) {
+    const bool named = choice.path().empty() || disk.path() == env::NormalPath(choice.path());
+    if (named && disk.state() != DiskRecord::REMOVED) disks.push_back(disk.id());
+  }
+  if (!disks.empty()) return disks;
+  return Status(StatusCode::kNotFound, Quoted(choice.node()) + " has no disk " +
+                                           Quoted(choice.path()) + "; see `cairn disk ls`");
+}
+
+// It refuses what certainly cannot work. Zones and uneven machines may still hold a drain up.
+Status MayDrain(const objects::Figures& figures, const std::vector<uint64_t>& chosen,
+                bool fewer_copies) {
+  if (figures.frozen) return NotNow("no copy moves until `cairn objects resume`");
+  objects::NodeRecords after = figures.nodes;
+  uint64_t leaving = 0, room = 0;
+  bool changes = false, stays = false;
+  for (objects::pb::NodeRecord& node : after) {
+    for (DiskRecord& disk : *node.mutable_disks()) {
+      if (std::ranges::count(chosen, disk.id()) > 0) {
+        changes |= disk.drain() != DiskRecord::ORDERED;
+        disk.set_drain(DiskRecord::ORDERED);
+      }
+      if (disk.drain() == DiskRecord::ORDERED) {
+        leaving += disk.blocks() * objects::kBlockBytes;
+      } else if (disk.state() == DiskRecord::UP) {
+        stays = true;
+        room += disk.free_bytes();
+      }
+    }
+  }
+  if (!changes) return OkStatus();
+  if (!stays) return NotNow("no other disk is up; add one first");
+  const uint32_t wanted = objects::WantedCopies(after);
+  if (wanted < figures.wanted_copies) {
+    if (fewer_copies) return OkStatus();
+    return NotNow("each byte would then have " + monitor::Counted(wanted, "copy", "copies") +
+                  " instead of " + std::to_string(figures.wanted_copies) +
+                  "; add a disk or a machine first, or give --fewer-copies");
+  }
+  if (leaving <= room) return OkStatus();
+  return NotNow(monitor::Size(leaving) + " would have to move, but the other disks have " +
+                monitor::Size(room) + " free; add a disk first");
+}
+
+}  // namespace
+
+Result<DiskOrder> OrderDrain(const objects::Figures& figures, const diskspb::Choice& choice) {
+  Result<std::vector<uint64_t>> disks = ChosenDisks(figures.nodes, choice);
+  if (!disks.ok()) return disks.status();
+  if (!choice.cancel()) {
+    if (Status s = MayDrain(figures, *disks, choice.fewer_copies()); !s.ok()) return s;
+  }
+  DiskOrder order{*std::move(disks), {}};
+  order.command.mutable_drain()->set_drain(choice.cancel() ? DiskRecord::NONE
+                                                           : DiskRecord::ORDERED);
+  for (const uint64_t disk : order.disks) order.command.mutable_drain()->add_disks(disk);
+  return order;
+}
+
+// The command names each disk's turn, so it does nothing to one that returns meanwhile.
+Result<DiskOrder> OrderRemoval(const objects::Figures& figures, const diskspb::Choice& choice) {
+  Result<std::vector<uint64_t>> disks = ChosenDisks(figures.nodes, choice);
+  if (!disks.ok()) return disks.status();
+  DiskOrder order{*std::move(disks), {}};
+  for (const uint64_t id : order.disks) {
+    DiskRecord disk = *objects::FindDisk(figures.nodes, id).disk;
+    if (disk.state() == DiskRecord::UP) {
+      return NotNow("the disk " + Quoted(disk.path()) + " still answers; " +
+                    (objects::IsDrained(disk) ? "take it out, or stop its machine, and wait 5 s"
+                                              : "empty it first with `cairn disk drain`"));
+    }
+    if (disk.copies() > disk.dropped() &&
+        (figures.counting || figures.extents_without_good_copy > 0)) {
+      return NotNow("it may have the last copy of some bytes; see `cairn objects check --quick`");
+    }
+    disk.set_state(DiskRecord::REMOVED);
+    *order.command.mutable_update_disks()->add_disks() = std::move(disk);
+  }
+  return order;
+}
+
+}  // namespace cairn::s3
