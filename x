@@ -53,6 +53,7 @@ usage: ./x COMMAND
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
+  endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
@@ -466,6 +467,12 @@ cmd_endurance() {
     shift
     build release cairn
     exec python3 -B tests/integration/sharding_bank.py "$@"
+  fi
+  if [ "${1:-}" = --disks ]; then
+    shift
+    packages e2fsprogs mount
+    build release cairn objects_manager_test
+    exec python3 -B tests/integration/s3_disks_endurance.py "$@"
   fi
   if [ "${1:-}" = --jobs ]; then
     shift

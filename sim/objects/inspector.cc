@@ -122,6 +122,23 @@ std::string Inspector::Unfinished(const Records& records) {
   return StrayFile(records);
 }
 
+std::string Inspector::Unrepaired(const Records& records) {
+  for (const auto& [extent, live] : records.LiveBlocks()) {
+    const pb::ExtentRecord& record = records.extents.at(extent);
+    for (const pb::Copy& copy : record.copies()) {
+      const std::string_view file =
+          MediumOf(records, copy.disk()).Peek(FileOf(records, extent, copy));
+      const auto has = [&, id = objects::ExtentId{extent, record.random()}](uint32_t block) {
+        const std::string_view bytes = BlockIn(file, block);
+        return !bytes.empty() && objects::VerifyBlocks(id, block, bytes);
+      };
+      if (!CountsAsGood(copy) || std::ranges::all_of(live, has)) continue;
+      return Where(records, extent, copy) + " is damaged, and counts as good";
+    }
+  }
+  return "";
+}
+
 std::string Inspector::UnfinishedCopies(const Records& records, uint64_t extent,
                                         const std::set<uint32_t>& live) {
   const pb::ExtentRecord& record = records.extents.at(extent);

@@ -24,6 +24,8 @@ class Inspector {
   void Check(const Records& records);
   // Why garbage collection and repair are not finished. Empty if they are.
   std::string Unfinished(const Records& records);
+  // Which good copy still lacks a named block. Empty: none.
+  std::string Unrepaired(const Records& records);
 
   // These two leave an intact copy of each extent. They do nothing if they cannot.
   void DamageBlock(const Records& records, Random& random);

@@ -1,0 +1,45 @@
+#include "sim/disks/machines.h"
+
+#include <utility>
+
+namespace cairn::sim::fleet {
+
+void Machines::Add(env::sim::Host& host, objects::StandaloneOptions options) {
+  options.token.name = host.name();
+  Start(machines_.emplace_back(Machine{host, std::move(options)}));
+}
+
+void Machines::Start(Machine& machine) {
+  if (machine.host.observed() != nullptr) return;
+  machine.host
+      .Start([this, &machine](env::sim::Process& process) {
+        machine.node = objects::StandaloneNode::Make(process.env(), machine.options);
+        const env::Address address{machine.host.name() + ":2390"};
+        if (machine.node->server().Listen(address).ok()) machine.node->Begin(address);
+      })
+      .OnDeath([this, &machine] {
+        machine.node.reset();
+        world_.After(env::sim::Upto(world_.random(), down_max_),
+                     [this, &machine] { Start(machine); });
+      });
+}
+
+void Machines::Crash(Random& random) {
+  env::sim::Host& host = machines_[random.Below(machines_.size())].host;
+  if (host.process() == nullptr) return;
+  const auto kind =
+      random.Chance(0.5) ? env::sim::CrashKind::kPower : env::sim::CrashKind::kProcess;
+  if (random.Chance(0.2)) return host.Kill(kind);
+  host.process()->CrashAtFileOperation(random.Between(1, 25), kind);
+}
+
+void Machines::Heal() {
+  for (Machine& machine : machines_) {
+    if (machine.host.process() != nullptr) {
+      machine.host.process()->CrashAtFileOperation(UINT64_MAX, env::sim::CrashKind::kProcess);
+    }
+    Start(machine);
+  }
+}
+
+}  // namespace cairn::sim::fleet

@@ -1,0 +1,281 @@
+// The simulator's runs with disks that come, go and rot: `./x sim --disks` (docs/internals/testing.md).
+#include "sim/workload.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <set>
+
+#include "sim/disks/keeper.h"
+#include "sim/disks/layout.h"
+#include "sim/disks/machines.h"
+#include "sim/objects/store_run.h"
+#include "src/env/sim/loops.h"
+#include "src/objects/check/checks.h"
+#include "src/objects/ledger/placement.h"
+#include "src/services/s3/wiring/hosted_gateway.h"
+
+namespace cairn::sim::fleet {
+namespace {
+
+using bucket::Records;
+using objects::pb::DiskRecord;
+
+constexpr base::MutationInfo kMutations[] = {
+    {"objects-balance-ignores-zones", "the balance moves a copy into the zone of another"},
+    {"objects-balance-overshoots", "the balance makes the target the fuller disk"},
+    {"objects-failed-move-counts", "a moved copy counts although its pull has failed"},
+    {"objects-move-drops-first", "a move gives up the old copy before the new one is there"},
+    {"objects-scrub-only-reads", "the scrub reads the blocks, but does not check them"},
+};
+
+constexpr size_t kDataNodes = 3;
+// Two of them may have a failing disk, and three must still take copies.
+constexpr size_t kLeastMachines = 5;
+
+struct Settings {
+  bucket::StoreSettings store;
+  size_t zones;  // 0: each machine is one
+  bool emptied_disk;
+};
+
+Settings SettingsOf(const RunOptions& options) {
+  Random random(options.seed ^ 0x6469736b);
+  Settings settings{.store = bucket::StoreSettings::Draw(random),
+                    .zones = OneOf<size_t>(random, {0, 2, 3}),
+                    .emptied_disk = random.Chance(0.5)};
+  settings.store.seal_after = env::milliseconds(700);  // only released extents move
+  return settings;
+}
+
+class DisksRun : public bucket::StoreRun {
+ public:
+  DisksRun(const RunOptions& options, const Settings& settings)
+      : StoreRun(options, settings.store,
+                 {"cancelled drains", "checks", "damaged copies", "disks taken out",
+                  "emptied disks", "failing disks", "moved copies", "objects", "scrubs"}),
+        settings_(settings),
+        machines_(world_, 2 * settings.store.repair_after) {
+    Extend({}, std::bind_front(&DisksRun::Serve, this));
+  }
+  ~DisksRun() { EndGuests(); }
+
+  RunResult Go() {
+    if (Start() && FaultsPhase() && RestPhase()) ReadPhase();
+    return Report();
+  }
+
+ private:
+  std::string ZoneOf(size_t host) const {
+    return settings_.zones == 0 ? "" : "z" + std::to_string(host % settings_.zones);
+  }
+
+  std::shared_ptr<void> Serve(size_t i, env::sim::Process& process, member::Host& host) {
+    if (!process.alive()) return nullptr;
+    env::sim::SimLoops loops(process);
+    s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}};
+    options.node.zone = ZoneOf(i);
+    options.node.manager.scrub_interval = env::seconds(3);
+    options.node.manager.failing_faults = 3;
+    options.gateway.pin_after = settings_.store.trash_time / 2;
+    std::shared_ptr<s3::HostedGateway> gateway =
+        *s3::HostedGateway::Make(loops, host, std::move(options));
+    process.Post([this, &process, weak = std::weak_ptr(gateway)] { Check(process, weak, {}); });
+    return gateway;
+  }
+
+  // Each member runs one `cairn objects check --delete-orphans` after another.
+  void Check(env::sim::Process& process, const std::weak_ptr<s3::HostedGateway>& gateway,
+             diskspb::CheckRequest request) {
+    if (gateway.expired()) return;
+    request.set_begins(request.id() == 0);
+    if (request.begins()) {
+      request.set_id(process.random().Next() | 1);
+      request.set_quick(process.random().Chance(0.5));
+      request.set_delete_orphans(true);
+    }
+    objects::Checks* checks = gateway.lock()->node().checks();
+    const auto report =
+        checks != nullptr ? checks->Poll(request) : Status(StatusCode::kAborted, "");
+    if (report.ok()) Judge(*report);
+    const bool ended = !report.ok() || report->ended();
+    process.Schedule(process.Now() + (ended ? env::seconds(7) : env::milliseconds(300)),
+                     [this, &process, gateway, next = ended ? diskspb::CheckRequest() : request] {
+                       Check(process, gateway, next);
+                     });
+  }
+
+  void Judge(const diskspb::CheckReport& report) {
+    counts_["checks"] += report.ended() ? 1 : 0;
+    for (const diskspb::CheckReport::Object& object : report.harmed()) {
+      if (object.harm() == object.UNREACHABLE) continue;
+      if (object.harm() == object.LOST && reads_have_failed_) continue;
+      violations_.Report("check", "it names a sound object: " + object.ShortDebugString());
+    }
+  }
+
+  void AddMachine(const Records& records) {
+    const size_t number = world_.hosts().size();
+    objects::StandaloneOptions options{.zone = ZoneOf(number),
+                                       .disks = {"/a", "/b"},
+                                       .mounts_folder = "/data/mounts",
+                                       .open_files = 4,
+                                       .port = NodeOptionsOf(0).port};
+    options.token.key = {cluster_id_, records.state.store_id(), records.state.secret()};
+    for (size_t i = 0; i < options_.members; ++i) {
+      options.token.members.push_back(NodeOptionsOf(i).listen.front());
+    }
+    machines_.Add(world_.AddHost("m" + std::to_string(number)), std::move(options));
+  }
+
+  bool FaultsPhase() {
+    for (size_t n = 0; n < options_.clients; ++n) {
+      std::optional<Keeper>& keeper = keepers_.emplace_back();
+      world_.AddHost("c" + std::to_string(n)).Start([this, &keeper](env::sim::Process& process) {
+        process.OnDeath([&keeper] { keeper.reset(); });
+        keeper.emplace(process, options_, violations_);
+      });
+    }
+    nemesis_.Start();
+    Until(options_.safety_phase, [this](const Records& records) {
+      Look(records);
+      Operate(records);
+      if (options_.AnyFault()) Disturb(records);
+      return false;
+    });
+    return violations_.empty();
+  }
+
+  void Look(const Records& records) {
+    if (const std::string why = EarlyDrop(records); !why.empty()) violations_.Report("moves", why);
+    counts_["moved copies"] = records.state.moved_copies();
+    counts_["scrubs"] = records.state.scrub().pass();
+    for (size_t i = 0; i < options_.members; ++i) {
+      reads_have_failed_ |= cluster_.disk_trouble(i);
+    }
+    for (const objects::pb::NodeRecord& node : records.figures.nodes) {
+      for (const DiskRecord& disk : node.disks()) {
+        if (disk.drain() == DiskRecord::FAILING) counts_["failing disks"] = 1;
+        if (!objects::IsDrained(disk) || disk.drain() != DiskRecord::ORDERED) continue;
+        if (leaving_.erase(disk.id()) == 0) continue;
+        // An empty disk takes its place.
+        world_.hosts()[records.disks.at(disk.id()).member]->disk().Lose(disk.path());
+        ++counts_["disks taken out"];
+      }
+    }
+  }
+
+  void Operate(const Records& records) {
+    if (machines_.size() < kDataNodes && (machines_.size() == 0 || random_.Chance(0.15))) {
+      AddMachine(records);
+    }
+    if (!random_.Chance(0.15)) return;
+    const uint64_t id =
+        std::next(records.disks.begin(), static_cast<int>(random_.Below(records.disks.size())))
+            ->first;
+    if (!regretted_.empty()) {
+      ++counts_["cancelled drains"];
+      return Drain(regretted_.extract(regretted_.begin()).value(), DiskRecord::NONE);
+    }
+    if (ordered_.contains(id)) return;
+    // A command may be applied late, so a disk that was ordered out once never counts again.
+    std::set<size_t> staying;
+    for (const auto& [other, disk] : records.disks) {
+      if (other != id && !ordered_.contains(other)) staying.insert(disk.member);
+    }
+    if (staying.size() < kLeastMachines) return;
+    ordered_.insert(id);
+    (random_.Chance(0.6) ? leaving_ : regretted_).insert(id);
+    Drain(id, DiskRecord::ORDERED);
+  }
+
+  void Drain(uint64_t disk, DiskRecord::Drain drain) {
+    objects::pb::LedgerCommand command;
+    command.mutable_drain()->add_disks(disk);
+    command.mutable_drain()->set_drain(drain);
+    Propose(objects::EncodeCommand(command));
+  }
+
+  void Disturb(const Records& records) {
+    if (random_.Chance(0.3)) inspector_.DamageBlock(records, random_);
+    if (random_.Chance(0.1)) machines_.Crash(random_);
+    if (settings_.emptied_disk && random_.Chance(0.05)) inspector_.EmptyDisk(records, random_);
+  }
+
+  bool AwaitKeepers() {
+    const auto idle = [this](const Records&) {
+      return std::ranges::all_of(keepers_, [](const auto& keeper) { return keeper->idle(); });
+    };
+    return Until(Patience(), idle) || Stalls("liveness", "without faults, a client does not end");
+  }
+
+  // No client reads now, so the scrub and the checks must find all damage.
+  bool RestPhase() {
+    nemesis_.Heal();
+    machines_.Heal();
+    for (std::optional<Keeper>& keeper : keepers_) keeper->Stop();
+    if (!AwaitKeepers()) return false;
+    std::string why = "no member has all records";
+    uint64_t moved = 0;
+    env::Time last_move = world_.now();
+    const auto rests = [&](const Records& records) {
+      Look(records);
+      if (std::exchange(moved, records.state.moved_copies()) != moved) last_move = world_.now();
+      why = inspector_.Unfinished(records);
+      if (why.empty()) why = inspector_.Unrepaired(records);
+      if (why.empty()) why = Misplaced(records);
+      if (why.empty() && world_.now() - last_move < env::seconds(1)) why = "copies keep moving";
+      return why.empty();
+    };
+    return Until(Patience(), rests) || Stalls("rest", why);
+  }
+
+  void ReadPhase() {
+    for (size_t n = 0; n < keepers_.size(); ++n) {
+      Keeper& keeper = *keepers_[n];
+      counts_["objects"] += keeper.kept();
+      world_.hosts()[cluster_.size() + n]->process()->Post([&keeper] { keeper.ReadAll(); });
+    }
+    AwaitKeepers();
+  }
+
+  const Settings settings_;
+  Machines machines_;
+  std::deque<std::optional<Keeper>> keepers_;
+  // Disks that were ordered to drain. Each is then either taken out, or may be used again.
+  std::set<uint64_t> ordered_, leaving_, regretted_;
+  bool reads_have_failed_ = false;  // so a block may seem to be lost
+};
+
+void Adapt(RunOptions* o) {
+  Random random(o->seed ^ 0x6469736b73);
+  o->clients = 3;
+  bucket::AdaptToStore(o, random);
+  // The data nodes have faults of their own, and a move needs a few calm moments.
+  o->fault_gap_max *= 2;
+}
+
+std::string Describe(const RunOptions& options) {
+  const Settings s = SettingsOf(options);
+  return fmt::format("{} zones, repair after {} ms{}", s.zones,
+                     s.store.repair_after / env::milliseconds(1),
+                     s.emptied_disk ? ", an emptied disk" : "");
+}
+
+RunResult RunSeed(const RunOptions& options, bool log) {
+  return RunWithLog<DisksRun>(options, log, SettingsOf(options));
+}
+
+constexpr Workload kWorkload{.name = "disks",
+                             .help = "data nodes, drains, balance, zones, scrubs and checks",
+                             .adapt = Adapt,
+                             .describe = Describe,
+                             .run = RunSeed,
+                             .runs_for_coverage = 20,
+                             .mutations = kMutations};
+const bool kAdded = AddWorkload(kWorkload);
+
+}  // namespace
+}  // namespace cairn::sim::fleet
