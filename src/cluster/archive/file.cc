@@ -144,9 +144,10 @@ Result<std::optional<cairnpb::BackupStore>> Reader::NextStore() {
 
 // Whether a map of stores can have this one beside those before.
 bool Reader::Admit(const cairnpb::BackupStore& store) {
-  const bool rises = std::exchange(group_, store.group()) < store.group();
+  group_ = store.group();
   const bool first = GroupId(group_) == kFirstGroup;
-  return rises && group_ <= head_.last_group() && placement::CheckName(store.name()).ok() &&
+  return group_ != 0 && (!first || groups_.empty()) && groups_.insert(group_).second &&
+         group_ <= head_.last_group() && placement::CheckName(store.name()).ok() &&
          names_.insert(store.name()).second &&
          first == (store.name() == placement::kDefaultStore) &&
          (first ? store.kind() == placement::kEtcdKind : !store.kind().empty());

@@ -72,6 +72,7 @@ class Reader {
   uint8_t kind_ = 0;  // of the block in `body_`; 0: that block has been used
   std::string body_;
   uint64_t group_ = 0;  // of the current store
+  std::set<uint64_t> groups_;
   std::set<std::string> names_;
 };
 
