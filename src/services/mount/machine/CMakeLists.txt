@@ -2,3 +2,5 @@
 cairn_library(mount_machine
   SOURCES books.cc chunk.cc commands.cc contents.cc locks.cc machine.cc nodes.cc sources.cc step_work.cc stored.cc
   DEPS cairn_mount_tree cairn_apply cairn_lease cairn_mvcc)
+
+cairn_test(mount_machine_test SOURCES machine_test.cc DEPS cairn_mount_cleaner cairn_env_sim)

@@ -1,0 +1,412 @@
+#include "src/services/mount/machine/machine.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "src/base/random.h"
+#include "src/services/mount/cleaner/fsck.h"
+#include "src/services/mount/machine/sources.h"
+#include "src/store/lease/entries.h"
+#include "src/store/lease/lessor.h"
+#include "src/store/mvcc/store_harness.h"
+
+namespace cairn::mount::machine_test {
+
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using enum LockMode;
+using Change = decltype(Item::change);
+
+constexpr LockId kRoot{kRootIno};
+constexpr uint64_t kCluster = 7;
+
+// A machine on a simulated store, without Raft. A map stands in for the object store.
+class MachineTest : public testing::Test {
+ protected:
+  struct Mount {
+    SessionId session;
+    uint64_t link = 0, step = 0, items = 0, inodes = 0;
+  };
+
+  MachineTest() {
+    files_.OnDeath([this] {
+      applier_.reset();
+      alarms_.reset();
+      lessor_.reset();
+    });
+    Load();
+    EXPECT_TRUE(Run(cmd::Open{kCluster, 1}).ok());
+  }
+  void TearDown() override {
+    if (!damaged_) {
+      EXPECT_THAT(Check(), IsEmpty());
+    }
+  }
+
+  void Load() {
+    lessor_ = std::make_unique<lease::Lessor>(store());
+    EXPECT_EQ(lessor_->Load(), OkStatus());
+    alarms_ = std::make_unique<alarm::Alarms>(store());
+    applier_ = *Machine::Open(store(), *lessor_, *alarms_);
+    machine().SetObserver([this](std::span<const Event> events) {
+      for (const Event& event : events) Hear(event);
+    });
+  }
+  void Hear(const Event& event) {
+    const char* const kinds[] = {"", "granted", "gone", "revoke", "", "too late", "ended"};
+    const char* const modes[] = {"", " pin", " shared", " exclusive"};
+    const std::string kind = kinds[static_cast<size_t>(event.kind)];
+    if (event.kind == Event::Kind::kGranted) grants_[event.session] = event.grant;
+    if (kind.empty()) return;
+    heard_.push_back(std::to_string(event.session.value) + " " + kind +
+                     modes[static_cast<size_t>(event.mode)]);
+  }
+  std::vector<std::string> Heard() { return std::exchange(heard_, {}); }
+  mvcc::Store& store() { return files_.store(); }
+  Machine& machine() { return Machine::Of(*applier_); }
+  const Counts& counts() { return machine().head().counts; }
+  std::vector<std::string> Check(Fsck::IsKept is_kept = nullptr) {
+    return Fsck::Run(store(), std::move(is_kept))->lines;
+  }
+
+  Result<std::string> ApplyBytes(std::string_view command) {
+    apply::Context context(store(), files_.next(), ClusterId(kCluster), NodeId(1), true, 1000,
+                           1 << 20, stats_);
+    Result<std::string> reply = machine().Apply(
+        context, command::Kind{static_cast<uint8_t>(command[0])}, command.substr(1));
+    while (context.rest != nullptr) {
+      if (between_turns_) between_turns_();
+      if (context.rest->Go(context)) context.rest.reset();
+    }
+    EXPECT_EQ(context.store_failure, OkStatus());
+    context.txn().Commit();
+    machine().Committed();
+    return reply;
+  }
+  Status Run(const Command& command) { return ApplyBytes(EncodeCommand(command)).status(); }
+  Status Resume(Mount& mount, const std::string& user = "") {
+    const auto reply =
+        ApplyBytes(EncodeCommand(cmd::Attach{kCluster, 0, mount.session, user, "host", 10}));
+    if (!reply.ok()) return reply.status();
+    mount.session = SessionId(WireReader(*reply).Varint());
+    ++mount.link;
+    mount.step = 0;
+    return OkStatus();
+  }
+  Mount Attach() {
+    Mount mount;
+    EXPECT_EQ(Resume(mount), OkStatus());
+    return mount;
+  }
+  Status Step(Mount& mount, std::vector<Op> ops) {
+    return Run(cmd::Step{mount.session, mount.link, ++mount.step, std::move(ops)});
+  }
+  void Want(Mount& mount, LockId id, LockMode mode) {
+    EXPECT_EQ(Step(mount, {op::Want{id, mode}}), OkStatus());
+  }
+  void Release(Mount& mount, LockId id, uint64_t grant, LockMode keep) {
+    EXPECT_EQ(Step(mount, {op::Release{id, grant, keep}}), OkStatus());
+  }
+  void Expire(const Mount& mount) {
+    const lease::Expire expire{Term(1), store().applied().index, {int64_t(mount.session.value)}};
+    std::string command;
+    command::Encode(command::Kind::kLeaseExpire, lease::Encode(expire), &command);
+    EXPECT_EQ(ApplyBytes(command).status(), OkStatus());
+  }
+
+  // In two segments if there is more than one byte.
+  std::vector<NewSegment> Upload(const std::string& bytes) {
+    std::vector<NewSegment> segments;
+    for (const std::string& part :
+         {bytes.substr(0, bytes.size() / 3), bytes.substr(bytes.size() / 3)}) {
+      if (part.empty()) continue;
+      const uint64_t number = extents_.size() + 1;
+      extents_[number] = "padding" + part;
+      segments.push_back({number, {{number, 9}, 7, static_cast<uint32_t>(part.size())}});
+    }
+    return segments;
+  }
+  op::Batch Batch(Mount& mount, std::vector<Change> changes, const std::string& bytes = "",
+                  bool stash = false) {
+    op::Batch batch{.first = mount.items + 1, .stash = stash ? bytes : ""};
+    for (Change& change : changes) batch.items.push_back({1, std::move(change)});
+    if (!stash) batch.segments = Upload(bytes);
+    mount.items += changes.size();
+    return batch;
+  }
+  void Journal(Mount& mount, std::vector<Change> changes, const std::string& bytes = "",
+               bool stash = false) {
+    EXPECT_EQ(Step(mount, {Batch(mount, std::move(changes), bytes, stash)}), OkStatus());
+  }
+  static item::Make NewFile(Mount& mount, const std::string& name) {
+    return {kRootIno, name, MakeIno(mount.session, ++mount.inodes),
+            ModeOf(FileType::kRegular, 0644)};
+  }
+  Ino MakeFile(Mount& mount, const std::string& name) {
+    Want(mount, kRoot, kExclusive);
+    const item::Make make = NewFile(mount, name);
+    Journal(mount, {make});
+    Heard();
+    return make.ino;
+  }
+  std::string BytesOf(const std::vector<Source>& sources) {
+    std::string bytes;
+    for (const Source& source : sources) {
+      if (const auto* zeros = std::get_if<Zeros>(&source)) bytes.append(zeros->length, '\0');
+      if (const auto* stashed = std::get_if<SharedBytes>(&source)) bytes += stashed->view();
+      if (const auto* slice = std::get_if<objects::Slice>(&source)) {
+        bytes.append(extents_.at(slice->extent.number), slice->offset, slice->length);
+      }
+    }
+    return bytes;
+  }
+  std::string Read(Ino ino, uint64_t offset, uint32_t length) {
+    std::string bytes = BytesOf(*FindSources(store(), ino, offset, length));
+    bytes.resize(length);
+    return bytes;
+  }
+  Chunk ChunkOf(Ino ino, uint64_t index) {
+    Chunk chunk;
+    EXPECT_TRUE(ReadRecord(store(), KeyOf(Table::kChunks, ino.value, index), &chunk).ok());
+    return chunk;
+  }
+  // As the cleaner would, now.
+  cmd::Relocate CopyOf(Ino ino, uint64_t index) {
+    const Chunk pieces = ChunkOf(ino, index);
+    std::vector<Source> sources;
+    EXPECT_EQ(AddSources(store(), ino, index, pieces, &sources), OkStatus());
+    return {{{ino, index, pieces}}, Upload(BytesOf(sources))};
+  }
+
+  // These end with the simulated process, so they are declared before it.
+  std::unique_ptr<lease::Lessor> lessor_;
+  std::unique_ptr<alarm::Alarms> alarms_;
+  std::unique_ptr<apply::KindApplier> applier_;
+  mvcc::StoreHarness files_{1};
+  apply::Stats stats_;
+  std::map<uint64_t, std::string> extents_;
+  std::vector<std::string> heard_;
+  std::map<SessionId, uint64_t> grants_;  // the last of each
+  std::function<void()> between_turns_;
+  bool damaged_ = false;
+};
+
+TEST_F(MachineTest, WaitersAreServedInOrderAndOnlyTheLastGrantCanBeReleased) {
+  Mount a = Attach(), b = Attach(), c = Attach();
+  Want(a, kRoot, kShared);
+  const uint64_t old_grant = grants_[a.session];
+  Want(a, kRoot, kShared);
+  Want(b, kRoot, kExclusive);
+  EXPECT_THAT(Heard(), ElementsAre("1 granted shared", "1 granted shared", "1 revoke pin"));
+  Want(c, kRoot, kShared);
+  Release(a, kRoot, old_grant, kNone);
+  EXPECT_THAT(Heard(), ElementsAre("1 revoke pin"));
+  Release(a, kRoot, grants_[a.session], kPin);
+  EXPECT_THAT(Heard(), ElementsAre("2 granted exclusive", "2 revoke shared"));
+  Release(b, kRoot, grants_[b.session], kShared);
+  Want(c, {Ino(99)}, kShared);
+  EXPECT_THAT(Heard(), ElementsAre("3 granted shared", "3 gone"));
+  EXPECT_EQ(counts().queues, 0u);
+}
+
+TEST_F(MachineTest, ALapsedSessionKeepsItsLocksUntilSomebodyWantsOne) {
+  Mount a = Attach(), b = Attach();
+  MakeFile(a, "f");
+  Expire(a);
+  EXPECT_EQ(Step(a, {op::Renew()}), OkStatus());
+  Want(b, kRoot, kShared);
+  EXPECT_THAT(Heard(), ElementsAre("1 revoke shared"));
+  Expire(a);
+  EXPECT_THAT(Heard(), ElementsAre("1 ended", "2 granted shared"));
+  EXPECT_EQ(Step(a, {Batch(a, {NewFile(a, "late")})}).code(), StatusCode::kAborted);
+  EXPECT_EQ(Resume(a).code(), StatusCode::kAborted);
+  EXPECT_EQ(counts().inodes, 2u);
+}
+
+TEST_F(MachineTest, AStepCountsOnceInOrderAndOnlyOnTheLastLink) {
+  Mount a;
+  EXPECT_EQ(Resume(a, "ann"), OkStatus());
+  Want(a, kRoot, kExclusive);
+  const cmd::Step second{a.session, 1, 2, {Batch(a, {NewFile(a, "f")})}};
+  const cmd::Step third{a.session, 1, 3, {Batch(a, {NewFile(a, "g")})}};
+  EXPECT_EQ(Run(third).code(), StatusCode::kOutOfRange);
+  EXPECT_EQ(Run(second), OkStatus());
+  EXPECT_EQ(Run(second), OkStatus());
+  EXPECT_EQ(Resume(a, "bob").code(), StatusCode::kPermissionDenied);
+  EXPECT_EQ(Resume(a, "ann"), OkStatus());
+  EXPECT_EQ(Run(third).code(), StatusCode::kAborted);
+  EXPECT_EQ(machine().sessions().at(a.session).applied, 1u);
+  EXPECT_THAT(Heard(), ElementsAre("1 granted exclusive"));
+}
+
+TEST_F(MachineTest, AFailedItemEvictsButTheLocksLastAsLongAsTheLease) {
+  Mount a = Attach(), b = Attach();
+  const Ino file = MakeFile(a, "f");
+  Release(a, {file}, kBirthGrant, kShared);
+  Journal(a, {NewFile(a, "kept"), item::Write{file, 0, 5}, NewFile(a, "lost")}, "hello");
+  EXPECT_EQ(counts().inodes, 3u);
+  EXPECT_EQ(counts().dead, 2u);
+  Want(b, kRoot, kShared);
+  EXPECT_THAT(Heard(), ElementsAre("1 ended", "1 revoke shared"));
+  Expire(a);
+  EXPECT_THAT(Heard(), Contains("2 granted shared"));
+}
+
+TEST_F(MachineTest, AnUnlinkedFileStaysWhileItIsPinned) {
+  Mount a = Attach(), b = Attach();
+  const Ino file = MakeFile(a, "f");
+  for (uint64_t i = 0; i < 300; ++i)
+    Journal(a, {item::Write{file, i * kChunkBytes, 1}}, "x", i % 2 == 0);
+  Release(a, {file}, kBirthGrant, kNone);
+  Want(b, {file}, kShared);
+  Release(b, {file}, grants_[b.session], kPin);
+  Want(a, {file}, kExclusive);
+  Journal(a, {item::Unlink{kRootIno, "f"}});
+  Release(a, {file}, grants_[a.session], kNone);
+  EXPECT_EQ(Run(cmd::Reap{{file}}), OkStatus());
+  EXPECT_EQ(Read(file, 0, 1), "x");
+
+  EXPECT_EQ(Step(b, {op::Goodbye()}), OkStatus());
+  EXPECT_EQ(Run(cmd::Reap{{file}}), OkStatus());
+  EXPECT_EQ(Run(cmd::Reap{{}, {file}}), OkStatus());
+  EXPECT_EQ(counts().remains, 1u);
+  EXPECT_THAT(Check(), IsEmpty());
+  EXPECT_EQ(Run(cmd::Reap{{}, {file}}), OkStatus());
+  EXPECT_EQ(counts(), (Counts{.inodes = 1, .dead = 150}));
+}
+
+TEST_F(MachineTest, ALargeTruncationShowsAtOnceAndCoversWritesOfItsOwnEntry) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  std::vector<Change> writes;
+  for (uint64_t i = 0; i < 600; ++i) writes.emplace_back(item::Write{file, i << 40, 1});
+  Journal(a, writes, std::string(600, 'x'));
+  int turns = 0;
+  between_turns_ = [&] { turns += Read(file, uint64_t{1} << 40, 1) == "x" ? 1 : -100; };
+  Journal(a,
+          {item::Write{file, 1 << 30, 1}, item::SetAttributes{.ino = file, .size = 1},
+           item::Write{file, uint64_t{5} << 40, 1}},
+          "yz");
+  EXPECT_GE(turns, 3);
+  EXPECT_EQ(Read(file, 0, 1) + Read(file, uint64_t{5} << 40, 1), "xz");
+  EXPECT_EQ(counts().data_bytes(), 2u);
+}
+
+TEST_F(MachineTest, SegmentsBelowTheFloorAreRefused) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  Journal(a, {item::Write{file, 0, 3}}, "old");
+  const cmd::Relocate copy = CopyOf(file, 0);
+  const op::Batch late = Batch(a, {item::Write{file, 0, 3}}, "new");
+  EXPECT_EQ(Run(cmd::Sweep{.floor = late.segments.front().number}), OkStatus());
+  EXPECT_EQ(Run(copy).code(), StatusCode::kAborted);
+  EXPECT_EQ(Step(a, {late, Batch(a, {item::Unlink{kRootIno, "f"}})}), OkStatus());
+  EXPECT_THAT(Heard(), ElementsAre("1 too late"));
+  EXPECT_EQ(Read(file, 0, 3), "old");
+  EXPECT_EQ(counts().orphans, 0u);
+}
+
+TEST_F(MachineTest, ALogOfShortLinesHasFewPieces) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "log");
+  for (uint64_t i = 0; i < 100; ++i)
+    Journal(a, {item::Write{file, 100 * i, 100}}, std::string(100, 'l'), true);
+  EXPECT_EQ(ChunkOf(file, 0).size(), 3u);
+  EXPECT_EQ(Read(file, 0, 10000), std::string(10000, 'l'));
+}
+
+// The changes lie around the end of a chunk. Copies come late, and twice.
+TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
+  constexpr uint32_t kBase = kChunkBytes - 1000, kSpan = 2000;
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  Random random(1);
+  std::string model(kSpan, '\0');
+  std::vector<cmd::Relocate> copies;
+  uint64_t most_untidy = 0;
+  for (int round = 0; round < 1200; ++round) {
+    const auto at = static_cast<uint32_t>(random.Below(kSpan - 30));
+    const auto length = static_cast<uint32_t>(1 + random.Below(30));
+    const uint64_t choice = random.Below(200);
+    if (choice == 0) {
+      Journal(a, {item::SetAttributes{.ino = file, .size = kBase + at}});
+      model.replace(at, kSpan - at, kSpan - at, '\0');
+    } else if (choice < 3) {
+      copies.push_back(CopyOf(file, random.Below(2)));
+    } else if (choice < 8 && !copies.empty()) {
+      EXPECT_EQ(Run(copies[random.Below(copies.size())]), OkStatus());
+    } else if (choice < 20) {
+      Journal(a, {item::Punch{file, kBase + at, length}});
+      model.replace(at, length, length, '\0');
+    } else {
+      std::string bytes(length, '\0');
+      for (char& byte : bytes) byte = static_cast<char>(random.Next());
+      Journal(a, {item::Write{file, kBase + at, length}}, bytes, choice % 2 == 0);
+      model.replace(at, length, bytes);
+    }
+    most_untidy = std::max(most_untidy, counts().untidy);
+    if (round % 100 != 99) continue;
+    ASSERT_EQ(Read(file, kBase, kSpan), model);
+    ASSERT_THAT(Check(), IsEmpty());
+    files_.FlushAll();
+    files_.Restart();
+    Load();
+  }
+  EXPECT_GT(most_untidy, 0u);
+  Journal(a, {item::SetAttributes{.ino = file, .size = 0}});
+  EXPECT_EQ(counts(), (Counts{.inodes = 2, .dead = counts().dead}));
+}
+
+TEST_F(MachineTest, AfterARecoveryItEndsAllSessionsAndHasAnotherLife) {
+  Mount a = Attach(), b = Attach();
+  MakeFile(a, "f");
+  Want(b, kRoot, kShared);
+  EXPECT_EQ(Run(cmd::Open{kCluster, 2}), OkStatus());
+  EXPECT_EQ(machine().sessions().size(), 2u);
+  EXPECT_EQ(Run(cmd::Suspend()), OkStatus());
+  EXPECT_EQ(Step(a, {op::Renew()}).code(), StatusCode::kAborted);
+  EXPECT_EQ(Resume(a).code(), StatusCode::kUnavailable);
+  EXPECT_EQ(Run(cmd::Open{kCluster, 3}), OkStatus());
+  EXPECT_EQ(Run(cmd::Attach{kCluster, 1, {}, "", "", 10}).code(), StatusCode::kNotFound);
+  EXPECT_EQ(lessor_->count(), 0u);
+  EXPECT_EQ(counts(), (Counts{.inodes = 2}));
+}
+
+TEST_F(MachineTest, CommandsWhosePartsDoNotFitAreRefused) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  for (const Op& op : std::vector<Op>{Batch(a, {item::Write{file, 0, 4}}, "abc"),
+                                      Batch(a, {item::Write{file, 0, 2}}, "abc", true),
+                                      op::Want{kRoot, kPin}, op::Want{{kRootIno, LockPart{2}}}}) {
+    EXPECT_EQ(Run(cmd::Step{a.session, a.link, a.step + 1, {op}}), command::Malformed());
+  }
+}
+
+TEST_F(MachineTest, FsckNamesLostBytesAndDamagedRecords) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  Journal(a, {item::Write{file, 0, 9}}, "123456789");
+  EXPECT_THAT(Check([](const NewSegment& segment) { return segment.number != 1; }),
+              ElementsAre("/f: 3 bytes have no good copy"));
+
+  damaged_ = true;
+  const auto erase = [this](const std::string& key) {
+    mvcc::WriteTxn& txn = store().Begin(files_.next());
+    EXPECT_EQ(*txn.DeleteRange({key, {}}), 1);
+    txn.Commit();
+  };
+  erase(KeyOf(Table::kChunks, file.value, uint64_t{0}));
+  EXPECT_THAT(Check(), Contains(HasSubstr("wrong count of live bytes")));
+  erase(EntryKey(kRootIno, "f"));
+  EXPECT_THAT(Check(), Contains("/: its number of entries is wrong"));
+  EXPECT_THAT(Check(), Contains(HasSubstr("its number of links is wrong")));
+}
+
+}  // namespace cairn::mount::machine_test
