@@ -214,7 +214,7 @@ def groups_led_by(member):
 
 
 def kill_one(bank, of_root):
-    """The next kill follows as soon as the victim is back and a transfer has gone through."""
+    """Returns as soon as the victim listens again, which may be before its groups have new leaders."""
     for victim in random.sample(bank.cluster.members, len(bank.cluster.members)):
         led = groups_led_by(victim)
         if bank.store in led if of_root else led:
@@ -224,7 +224,6 @@ def kill_one(bank, of_root):
     victim.start()
     bank.done.update({"kills": 1, "of the root's leader": bank.store in led,
                       "of a shard's leader": bool(set(led) - {bank.store})})
-    bank.wait_for_more("transfers")
     bank.wait_until(lambda: victim.status("/version") == 200 or not victim.running(), f"{victim.name} is back")
     assert victim.running(), f"{victim.name} does not start"
 
@@ -239,7 +238,9 @@ def run(cluster, kills, say=lambda text: None):
             bank.repeat(lambda _, key: reshard(bank, key, bounds), account)
         for kill in range(1, kills + 1):
             kill_one(bank, of_root=kill % 3 == 1)
-            # The kills must not be so quick that they only ever hit the beginning of a replacement.
+            # The kills must not be so quick that they hit a store that does nothing.
+            if kill % 4 == 0:
+                bank.wait_for_more("transfers")
             bank.wait_until(lambda: bank.done["splits"] + bank.done["merges"] >= bank.done["kills"] // 10, "a split")
             if kill % 100 == 0:
                 say(dict(bank.done))

@@ -76,9 +76,13 @@ class Operator(unittest.TestCase):
     def test_a_shard_is_split_before_it_is_full(self):
         with Cluster(1, ["--quota-backend-bytes=4000000"], election_ms=100) as cluster:
             store(cluster, "create", "shop", "--sharded", "--no-wait")
+            store(cluster, "balance", "shop", "off")
             shop = self.client(cluster, "shop")
             for key in "abcdef":
                 shop.call("kv/put", key=encoded(key), value=encoded(random.randbytes(200_000).hex()))
+            wait_for(lambda: "Not split shop.1: balancing is off" in cluster.cairn("store", "status", "shop").stdout,
+                     "the status says why")
+            store(cluster, "balance", "shop", "on")
             wait_for(lambda: cluster.members[0].metric('cairn_store_shards{store="shop"}') > 1, "it is split")
             self.assertEqual(shop.call("kv/range", **EVERYTHING, count_only=True)["count"], "6")
 

@@ -63,6 +63,21 @@ class Page(unittest.TestCase):
         })()""", mail)
         self.assertEqual(shown.split(), ["Mail", "12.5", "boxes:", "1,234", "m1,", "m2"])
 
+    def check_shards(self):
+        self.assertEqual(self.browser.text("#shards"), "")
+        shard = {"name": "shop.3", "state": "ok", "keys": 12, "data_bytes": 2048,
+                 "range": {"role": "serving", "first_key": MARKUP, "note": "one key"},
+                 "copies": [{"member": "m1", "state": "leader", "load": 0.31}]}
+        shop = {**shard, "name": "shop", "kind": "sharded", "alarms": [], "revision": 5, "quota_bytes": None,
+                "backup_ms": None, "shards": [shard]}
+        shown = self.browser.run("""return (async () => {
+            const { showReport } = await import("/status/report.js");
+            showReport({ ...await (await fetch("/status/report")).json(), store_count: 1, stores: [arguments[0]] });
+            return document.querySelector("#shards tbody").innerText;
+        })()""", shop)
+        self.assertEqual(" ".join(shown.split()),
+                         f"shop.3 from {MARKUP} OK Not split: one key 12 2 KiB 31% m1 (leader)")
+
     def test_follows_a_cluster_that_falls_apart(self):
         cluster, browser = Cluster(), self.browser
         m1, m2, m3 = cluster.members
@@ -82,6 +97,7 @@ class Page(unittest.TestCase):
             browser.wait_for_text("#backups", "whole cluster: none is known")
             self.check_charts()
             self.check_services()
+            self.check_shards()
             cluster.create_store("shop")
             browser.wait_for_text("#stores", "(leader)")
 
