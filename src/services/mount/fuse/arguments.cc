@@ -114,7 +114,9 @@ Status ReadOwnFlags(std::span<const std::string> arguments, MountArguments* to) 
   }
   if (words.size() != 2 || words[0].empty() || words[1].empty())
     return Invalid("write: cairn mount NAME DIR [flags]");
-  to->name = words[0];
+  // mount(8) takes a bare name for a path if there is such a file, so "home" may come as "/home".
+  to->name = words[0].substr(words[0].find_last_of(":/") + 1);
+  to->source = words[0].starts_with("cairn:") ? words[0] : to->name;
   to->folder = words[1];
   return OkStatus();
 }

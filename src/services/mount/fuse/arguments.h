@@ -13,6 +13,7 @@ namespace cairn::mount {
 
 struct MountArguments {
   std::string name;
+  std::string source;  // for the table of mounts, which `mount --all` compares with fstab
   std::string folder;
   client::Options cluster;
   bool foreground = false;

@@ -34,6 +34,12 @@ TEST(MountArguments, TheLastSettingCounts) {
   EXPECT_EQ(read->name + read->folder, "home/mnt");
 }
 
+TEST(MountArguments, TakesTheNameAsMountPassesIt) {
+  EXPECT_EQ(Read({"/home", "/mnt"})->name, "home");
+  EXPECT_EQ(Read({"cairn:home", "/mnt"})->name, "home");
+  EXPECT_EQ(Read({"cairn:home", "/mnt"})->source, "cairn:home");
+}
+
 TEST(MountArguments, ErrorsNameTheMistake) {
   const auto error = [](const std::vector<std::string>& arguments) {
     return Read(arguments).status().message();

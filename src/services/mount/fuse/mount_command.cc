@@ -88,7 +88,7 @@ class MountProcess {
   void Mount() {
     started_ = true;
     std::vector<std::string> options = arguments_.kernel_options;
-    options.push_back("fsname=" + arguments_.name);
+    options.push_back("fsname=" + arguments_.source);
     if (client_->read_only()) options.emplace_back("ro");
     if (::geteuid() == 0) options.emplace_back("allow_other");
     const Status mounted = kernel_.Mount(*client_, arguments_.folder, options, [this] { Stop(); });
