@@ -1,0 +1,317 @@
+#!/usr/bin/env python3
+"""`cairn mount` on the real kernel, as docs/using/mount.md describes it."""
+
+import concurrent.futures
+import contextlib
+import ctypes
+import errno
+import fcntl
+import mmap
+import os
+import pathlib
+import shutil
+import signal
+import stat
+import struct
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import mount_work
+import mounts
+import needs
+from certificates import Authority
+from cluster import BINARY, PATIENCE_S, ROOT, free_ports, run_cairn, wait_for
+from mounts import MountCluster, is_mounted, shell
+from secure import switch_users_on
+
+needs.program("fuse3", "fusermount3")
+needs.program("fio", "fio")
+needs.program("make", "make")
+needs.program("rsync", "rsync")
+
+HINDRANCE = mounts.isolate()
+needs_mounts = unittest.skipIf(HINDRANCE, HINDRANCE)
+NOBODY = 65534
+AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
+RENAME_NOREPLACE, RENAME_EXCHANGE, AT_FDCWD, PUNCH_HOLE = 1, 2, -100, 3
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def libc(name, *arguments):
+    if getattr(LIBC, name)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), name)
+
+
+@contextlib.contextmanager
+def mounted_over(path, *source):
+    """Only this test's namespace sees it."""
+    subprocess.run(["mount", *source, path], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
+def waits_in_fuse(process):
+    return any(word in pathlib.Path(f"/proc/{process.pid}/wchan").read_text() for word in ("fuse", "request_wait"))
+
+
+class Case(unittest.TestCase):
+    def refused(self, *arguments, status=1):
+        done = run_cairn("mount", *arguments)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stderr
+
+    def fails(self, number, function, *arguments):
+        with self.assertRaises(OSError) as caught:
+            function(*arguments)
+        self.assertEqual(errno.errorcode[caught.exception.errno], errno.errorcode[number])
+
+
+class WithoutCluster(Case):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.nowhere = [f"--endpoints=127.0.0.1:{free_ports(1)[0]}", "--command-timeout=1ms"]
+
+    def test_mistakes_are_named(self):
+        self.assertIn("NAME DIR", self.refused("home", status=2))
+        self.assertIn("make the folder first", self.refused("home", f"{self.folder}/none", *self.nowhere))
+        self.assertIn("Not a directory", self.refused("home", __file__, *self.nowhere))
+
+    @needs_mounts
+    def test_what_the_machine_lacks_is_named(self):
+        self.assertIn("--endpoints", self.refused("home", self.folder, *self.nowhere))
+        with mounted_over("/dev", "-t", "tmpfs", "none"):
+            os.mknod("/dev/null", stat.S_IFCHR | 0o666, os.makedev(1, 3))
+            self.assertIn("modprobe fuse", self.refused("home", self.folder, *self.nowhere))
+        with mounted_over(next(pathlib.Path("/usr/lib").glob("*/libfuse3.so.?")).resolve(), "--bind", "/dev/null"):
+            self.assertEqual(run_cairn("config").returncode, 0)
+            self.assertIn("install the package fuse3", self.refused("home", self.folder, *self.nowhere))
+
+
+@needs_mounts
+class TwoMounts(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(MountCluster())
+        cls.cluster.fs("create", "home")
+        cls.mounts = cls.cluster.mount("home", 0), cls.cluster.mount("home", 1)
+
+    @classmethod
+    def tearDownClass(cls):
+        assert [mount.unmount() for mount in cls.mounts] == [0, 0], cls.cluster.logs()
+        cls.cluster.fs("fsck", "home")
+
+    def setUp(self):
+        self.a, self.b = (mount / self._testMethodName for mount in self.mounts)
+        self.a.mkdir()
+
+    def test_no_result_is_stale(self):
+        mount_work.check_coherence(self.a, self.b, changes=300, lanes=3)
+
+    def test_appends_land_once_and_whole(self):
+        mount_work.check_appends(self.a, self.b, records=100)
+
+    def test_programs_work_while_a_member_is_killed(self):
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            work = pool.submit(mount_work.check_programs, *self.mounts, "programs", ROOT / "packaging", 4, 1)
+            wait_for(lambda: (self.mounts[0] / "programs/copied").exists() or work.done(), "the work has begun")
+            self.cluster.restart(self.cluster.members[0])
+            work.result()
+
+    def test_names_and_attributes(self):
+        shell("echo one >f; ln f hard; ln -s f soft; mkfifo fifo; mknod null c 1 3; chown 5:6 f; chmod 2751 f; "
+              "touch -d '1960-01-01 0:00:00.25 UTC' f; echo two >g", self.a)
+        seen = os.stat(self.b / "soft")
+        self.assertEqual((seen.st_nlink, seen.st_uid, seen.st_gid, seen.st_mode, seen.st_mtime),
+                         (2, 5, 6, 0o102751, -315619199.75))
+        self.assertEqual(os.stat(self.b / "null").st_rdev, os.makedev(1, 3))
+        swap = ["renameat2", AT_FDCWD, bytes(self.b / "f"), AT_FDCWD, bytes(self.b / "g")]
+        self.fails(errno.EEXIST, libc, *swap, RENAME_NOREPLACE)
+        libc(*swap, RENAME_EXCHANGE)
+        self.assertEqual(shell("cat f g; ls -F", self.a).split(), "two one f fifo| g* hard* null soft@".split())
+        self.fails(errno.ENAMETOOLONG, os.mkdir, self.a / ("x" * 256))
+        self.fails(errno.ENOTEMPTY, os.rmdir, self.b)
+        self.fails(errno.EOPNOTSUPP, os.open, self.a, os.O_TMPFILE | os.O_RDWR)
+        self.fails(errno.EOPNOTSUPP, os.getxattr, self.a, "system.posix_acl_access")
+        self.assertGreater(shutil.disk_usage(self.a).free, 0)
+
+    def test_a_long_listing_has_each_name_once(self):
+        names = sorted(f"{count:0{1 + count % 200}}" for count in range(1100))
+        for name in names:
+            os.mknod(self.a / name)
+        self.assertEqual(sorted(os.listdir(self.b)), names)
+
+    def test_holes_mappings_and_unlinked_files(self):
+        with open(self.a / "f", "w+b", buffering=0) as ours, open(self.b / "f", "rb", buffering=0) as theirs:
+            os.pwrite(ours.fileno(), b"far", 1 << 40)
+            with mmap.mmap(ours.fileno(), 8192) as mapped:
+                mapped[4090:4100] = b"0123456789"
+                mapped.flush()
+            libc("fallocate", ours.fileno(), PUNCH_HOLE, ctypes.c_long(4092), ctypes.c_long(6))
+            self.assertLess(os.fstat(theirs.fileno()).st_blocks, 100)
+            os.unlink(self.a / "f")
+            ours.close()
+            self.assertEqual(os.pread(theirs.fileno(), 10, 4090), b"01" + bytes(6) + b"89")
+            self.assertEqual(os.pread(theirs.fileno(), 10, (1 << 40) - 1), b"\0far")
+
+    def test_modes_hold_for_other_users(self):
+        shell("echo secret >closed; chmod 600 closed; touch setuid; chmod 4777 setuid", self.a)
+        self.assertIn("Permission denied", shell(f"! {' '.join(AS_NOBODY)} cat closed 2>&1", self.b))
+        subprocess.run([*AS_NOBODY, "sh", "-c", "echo more >>setuid"], cwd=self.b, check=True)
+        self.assertEqual(stat.S_IMODE(os.stat(self.a / "setuid").st_mode), 0o777)
+
+    def test_file_locks_hold_between_mounts(self):
+        with open(self.a / "f", "w") as ours, open(self.b / "f", "w") as theirs:
+            fcntl.lockf(ours, fcntl.LOCK_EX, 10, 5)
+            fcntl.flock(ours, fcntl.LOCK_EX)
+            fcntl.lockf(theirs, fcntl.LOCK_EX | fcntl.LOCK_NB, 5, 0)
+            self.fails(errno.EAGAIN, fcntl.lockf, theirs, fcntl.LOCK_EX | fcntl.LOCK_NB, 6, 0)
+            found = fcntl.fcntl(theirs, fcntl.F_GETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))
+            self.assertEqual(struct.unpack("hhqqi4x", found)[:4], (fcntl.F_WRLCK, 0, 5, 10))
+            self.assertEqual(subprocess.run(["flock", "--wait=0.1", self.b / "f", "true"], check=False).returncode, 1)
+            with concurrent.futures.ThreadPoolExecutor(2) as pool:
+                waits = [pool.submit(lock, theirs, fcntl.LOCK_EX) for lock in (fcntl.lockf, fcntl.flock)]
+                ours.close()
+            self.assertEqual([wait.result() for wait in waits], [None, None])
+
+    def test_umount_and_sigterm_save_the_changes(self):
+        for name in ("umount", "sigterm"):
+            mount, data = self.cluster.mount("home"), os.urandom(3 << 20)
+            (mount / self.a.name / name).write_bytes(data)
+            if name == "umount":
+                mount.unmount()
+            else:
+                mount.process.terminate()
+            self.assertEqual(mount.process.wait(PATIENCE_S), 0, mount.log_text())
+            self.assertFalse(is_mounted(mount.path))
+            self.assertEqual((self.b / name).read_bytes(), data)
+
+    def test_fstab(self):
+        folder, tools = self.cluster.folder / "from fstab", self.cluster.folder / "sbin"
+        folder.mkdir()
+        shutil.copytree(ROOT / "packaging", tools)
+        (tools / "cairn").symlink_to(BINARY.resolve())
+        escaped = str(folder).replace(" ", r"\040")
+        (tools / "fstab").write_text(f"cairn:home {escaped} cairn endpoints={self.cluster.endpoints()},noexec\n")
+        with mounted_over(os.path.realpath("/sbin"), "--bind", tools):
+            shell(f"for twice in 1 2; do mount --all --fstab {tools}/fstab; done", "/")
+            self.assertIn("noexec", shell(f"findmnt '{folder}'", "/"))
+            self.assertIn("mounted already", self.refused("home", folder, f"--endpoints={self.cluster.endpoints()}"))
+            (folder / self.a.name / "f").write_text("saved")
+            shell(f"umount '{folder}'", "/")
+        self.assertFalse(is_mounted(folder))
+        self.assertEqual((self.b / "f").read_text(), "saved")
+
+    def test_a_user_mounts(self):
+        folder, device = self.cluster.folder / "own", self.cluster.folder / "device"
+        folder.mkdir()
+        device.mkdir()
+        os.chown(folder, NOBODY, NOBODY)
+        self.a.chmod(0o777)
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(mounted_over(device, "-t", "tmpfs", "none"))
+            os.mknod(device / "fuse", stat.S_IFCHR, os.stat("/dev/fuse").st_rdev)
+            (device / "fuse").chmod(0o666)
+            (device / "cairn").touch()
+            stack.enter_context(mounted_over("/dev/fuse", "--bind", device / "fuse"))
+            stack.enter_context(mounted_over(device / "cairn", "--bind", BINARY))
+            subprocess.run([*AS_NOBODY, "sh", "-ec", f"{device}/cairn mount home own --endpoints=$0; "
+                            f"echo mine >own/{self.a.name}/f; fusermount3 -u own", self.cluster.endpoints()],
+                           cwd=self.cluster.folder, check=True, timeout=PATIENCE_S)
+        self.assertEqual(os.stat(self.b / "f").st_uid, NOBODY)
+
+    def test_a_missing_file_system_is_named(self):
+        self.assertIn("cairn fs ls", self.refused("none", self.a, f"--endpoints={self.cluster.endpoints()}"))
+
+
+@needs_mounts
+class Faults(Case):
+    def setUp(self):
+        self.cluster = self.enterContext(MountCluster(size=1))
+        self.cluster.fs("create", "home")
+        self.member, self.a = self.cluster.members[0], self.cluster.mount("home")
+
+    def start(self, *command):
+        process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        self.addCleanup(process.kill)
+        wait_for(lambda: process.poll() is not None or waits_in_fuse(process), f"{command} waits")
+        self.assertIsNone(process.poll(), command)
+        return process
+
+    def test_calls_wait_for_the_cluster_and_can_be_interrupted(self):
+        shell("touch patient killed appender handled", self.a.path)
+        self.member.kill()
+        dd = ["dd", "if=/dev/zero", "count=1"]
+        patient, killed = (self.start(*dd, f"of={self.a / name}", "conv=fsync") for name in ("patient", "killed"))
+        appender = self.start(*dd, f"of={self.a / 'appender'}", "oflag=append,dsync")
+        handled = self.start(sys.executable, "-c", f"import os; os.fsync(os.open('{self.a / 'handled'}', os.O_TRUNC))")
+        killed.terminate()
+        handled.send_signal(signal.SIGINT)
+        self.assertEqual([killed.wait(PATIENCE_S), handled.wait(PATIENCE_S)], [-signal.SIGTERM, -signal.SIGINT])
+        self.assertEqual([patient.poll(), appender.poll()], [None, None])
+        self.member.start()
+        self.assertEqual([patient.wait(PATIENCE_S), appender.wait(PATIENCE_S)], [0, 0])
+        self.assertEqual(shell("stat -c %s patient appender", self.cluster.mount("home").path), "512\n512\n")
+
+    def test_killing_everything_loses_no_synced_file(self):
+        (self.a / "files").mkdir()
+        writer = mount_work.SyncingWriter(self.a / "files")
+        wait_for(lambda: writer.synced >= 30 or writer.error, "files are synced")
+        self.member.kill()
+        self.a.kill()
+        writer.join(PATIENCE_S)
+        self.assertIn(writer.error.errno, (errno.ENOTCONN, errno.ECONNABORTED))
+        self.fails(errno.ENOTCONN, open, self.a / "not on the local disk", "w")
+        self.member.start()
+        self.a.start()
+        writer.check(self.a)
+
+    def test_a_paused_mount_is_fenced(self):
+        b = self.cluster.mount("home")
+        with open(self.a / "f", "wb", buffering=0) as file:
+            fcntl.flock(file, fcntl.LOCK_EX)
+            file.write(b"old")
+            os.fsync(file.fileno())
+            # It starts first, because a new process closes our file, and would wait for the paused mount.
+            successor = self.start("flock", b / "f", "sh", "-c", f"printf new >{b / 'f'}")
+            with self.a.paused():
+                self.assertEqual(successor.wait(PATIENCE_S), 0)
+            self.fails(errno.EIO, file.write, b"late")
+            with contextlib.suppress(OSError):
+                file.close()
+        self.assertEqual([(mount / "f").read_text() for mount in (self.a, b)], ["new", "new"])
+
+
+@needs_mounts
+class Secure(Case):
+    def test_tls_and_roles(self):
+        cluster = MountCluster(size=1)
+        authority, member = Authority(cluster.folder / "certificates"), cluster.members[0]
+        for name in ("member", "root", "ann"):
+            authority.sign(name)
+        authority.sign("client", subject="/O=clients")
+        member.client_scheme, member.ssl_context = "https", authority.ssl_context("root")
+        member.extra += authority.server_flags("member")
+        cluster.etcdctl_flags = authority.etcdctl_flags("root")
+        with cluster:
+            switch_users_on(cluster.etcdctl, "ann", "/cairn/fs/home")
+            cluster.etcdctl("role", "grant-permission", "ann", "read", "/cairn/fs/docs")
+            for name in ("home", "docs", "secret"):
+                cluster.fs("create", name)
+            by_name, nameless = authority.etcdctl_flags("ann"), authority.etcdctl_flags("client")
+            (cluster.folder / "password").write_text("ann\n")
+            (cluster.mount("home", 0, *by_name) / "f").write_text("hello")
+            login = f"user=ann,password-file={cluster.folder}/password"
+            self.assertEqual((cluster.mount("home", 0, *nameless, "-o", login) / "f").read_text(), "hello")
+            self.fails(errno.EROFS, os.mkdir, cluster.mount("docs", 0, *by_name) / "new")
+            place = [cluster.folder / "certificates", f"--endpoints={cluster.endpoints()}"]
+            self.assertIn("/cairn/fs/secret", self.refused("secret", *place, *by_name))
+            self.assertIn("--user", self.refused("home", *place, *nameless))
+            self.assertIn("password", self.refused("home", *place, *nameless, "--user=ann:wrong"))
+
+
+if __name__ == "__main__":
+    unittest.main()
