@@ -55,6 +55,8 @@ usage: ./x COMMAND
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
+  endurance --kubernetes
+                     kube-apiserver on a sharded store during splits; needs micromamba; 2 minutes
   endurance --library  the ready node saves and sends a state of 1 GiB while commands go on
   endurance --mount  two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root
   endurance --s3     the same for S3: many large uploads at once, and ten times the objects
@@ -473,6 +475,12 @@ cmd_endurance() {
     packages e2fsprogs mount
     build release cairn objects_manager_test
     exec python3 -B tests/integration/s3_disks_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --kubernetes ]; then
+    shift
+    packages openssl
+    build release cairn
+    exec python3 -B tests/integration/sharding_kubernetes.py "$@"
   fi
   if [ "${1:-}" = --jobs ]; then
     shift

@@ -295,6 +295,15 @@ class Beside:
     SIZE = 1
     ELECTION_MS = ELECTION_MS
     SECURE = False  # whether both have TLS and users
+    HASHES = True  # whether our store has them
+
+    @classmethod
+    def make_cluster(cls):
+        return (SecureCluster if cls.SECURE else Cluster)(size=cls.SIZE, election_ms=cls.ELECTION_MS)
+
+    @classmethod
+    def connect(cls, member, credentials=None):
+        return Server(member.client, cls.m, credentials)
 
     @classmethod
     def setUpClass(cls):
@@ -303,7 +312,7 @@ class Beside:
         cls.cluster = None
         try:
             cls.m = load_messages(cls.folder)
-            cls.cluster = (SecureCluster if cls.SECURE else Cluster)(size=cls.SIZE, election_ms=cls.ELECTION_MS)
+            cls.cluster = cls.make_cluster()
             etcd = cls.etcd_member = Member("e", *free_ports(2), cls.folder)
             etcd.initial_cluster = f"e={etcd.peer_url()}"
             # The same times as our member's, because the minimum TTL of a lease depends on them.
@@ -319,7 +328,7 @@ class Beside:
                                             env={"PATH": os.environ["PATH"]})
             cls.cluster.__enter__()
             cls.theirs = Server(etcd.client, cls.m, credentials)
-            cls.ours = Server(cls.cluster.members[0].client, cls.m, credentials)
+            cls.ours = cls.connect(cls.cluster.members[0], credentials)
             wait_for(lambda: cls.theirs.call("/etcdserverpb.KV/Range", cls.m.RangeRequest(key=b"k"),
                                              cls.m.RangeResponse)[0] == "ok", "etcd serves")
             if cls.SECURE:
@@ -440,8 +449,9 @@ class Differential(Beside, unittest.TestCase):
             ("/etcdserverpb.KV/DeleteRange", m.DeleteRangeRequest(range_end=b"x"), m.DeleteRangeResponse),
             ("/etcdserverpb.KV/Compact", m.CompactionRequest(revision=revision + 1), m.CompactionResponse),
             ("/etcdserverpb.KV/Compact", m.CompactionRequest(revision=-1), m.CompactionResponse),
-            ("/etcdserverpb.Maintenance/HashKV", m.HashKVRequest(revision=revision + 1), m.HashKVResponse),
         ]
+        if self.HASHES:
+            cases.append(("/etcdserverpb.Maintenance/HashKV", m.HashKVRequest(revision=revision + 1), m.HashKVResponse))
         too_many = m.TxnRequest()
         too_many.compare.extend(m.Compare(key=b"k") for _ in range(MAX_TXN_OPS + 1))
         nested = m.TxnRequest()
@@ -497,7 +507,7 @@ class Differential(Beside, unittest.TestCase):
 
     def test_messages_that_are_none(self):
         for method in ("KV/Range", "KV/Put", "KV/DeleteRange", "KV/Txn", "KV/Compact", "Maintenance/Alarm",
-                       "Maintenance/HashKV"):
+                       *["Maintenance/HashKV"] * self.HASHES):
             # A truncated message, a tag without a type, a length beyond the end, and the same inside an operation.
             for broken in (b"\x0a", b"\x0f", b"\x0a\x05ab", b"\x12\x02\x0a\x09"):
                 # etcd's Go code rejects a field with the wrong type. Other implementations, including ours, skip it.
@@ -568,7 +578,7 @@ class AnyMember(Beside, unittest.TestCase):
 
     def test_random_requests(self):
         self.rng = random.Random(SEED)
-        self.servers = [Server(member.client, self.m) for member in self.cluster.members]
+        self.servers = [self.connect(member) for member in self.cluster.members]
         self.ask_randomly(Requests(self.rng, self.m), REQUESTS // 3)
 
 
@@ -679,12 +689,13 @@ class Secure(Beside, unittest.TestCase):
             # etcd 3.4 lets everybody do some of the others.
             if not path.startswith("/etcdserverpb.KV/") or path.endswith("Compact"):
                 continue
+            self.choose_member(request)
             code, _, response = self.same(path, request, response_type, f"seed {SEED}, request {number}: ")
             outcomes[code] = outcomes.get(code, 0) + 1
             if response is not None:
                 requests.revision = max(requests.revision, response.header.revision)
-        self.assertGreater(outcomes["ok"], 50, outcomes)
-        self.assertGreater(outcomes["PERMISSION_DENIED"], 50, outcomes)
+        self.assertGreater(outcomes["ok"], REQUESTS // 60, outcomes)
+        self.assertGreater(outcomes["PERMISSION_DENIED"], REQUESTS // 60, outcomes)
 
 
 if __name__ == "__main__":

@@ -50,6 +50,10 @@ class Client:
     def __init__(self, address):
         self.connection = http.client.HTTPConnection(address, timeout=30)
 
+    def for_etcd(self, answer):
+        """The answer with the revisions that etcd would have."""
+        return answer
+
     def ask(self, path, body, method="POST", headers=None):
         """(status, content type, answer). JSON answers are parsed; several lines become a list."""
         self.connection.request(method, path, body=body, headers=headers or {})
@@ -63,8 +67,14 @@ class Client:
 
 
 class GatewayDifferential(base.Beside, unittest.TestCase):
+    CHANGES_OF_MEMBERS = [("cluster/member/remove", '{"ID":5}'), ("cluster/member/promote", '{"ID":"5"}'),
+                          ("cluster/member/update", '{"ID":5,"peerURLs":["http://127.0.0.1:5"]}')]
+
+    def client_of(self, server):
+        return Client(server.address)
+
     def setUp(self):
-        self.clients = [Client(server.address) for server in (self.theirs, self.ours)]
+        self.clients = [self.client_of(server) for server in (self.theirs, self.ours)]
         for client in self.clients:
             self.addCleanup(client.connection.close)
 
@@ -80,6 +90,7 @@ class GatewayDifferential(base.Beside, unittest.TestCase):
         statuses = {}
         for number in range(base.REQUESTS // 2):
             path, request, _ = requests.any()
+            self.choose_member(request)
             body = json_format.MessageToDict(request, preserving_proto_field_name=rng.random() < 0.7,
                                              use_integers_for_enums=rng.random() < 0.3,
                                              including_default_value_fields=rng.random() < 0.2)
@@ -164,8 +175,7 @@ class GatewayDifferential(base.Beside, unittest.TestCase):
                 ("lease/keepalive", '{"ID":1234}'), ("lease/keepalive", ""),
                 ("lease/revoke", '{"ID":77}'), ("lease/revoke", '{"ID":77}'), ("kv/lease/revoke", '{"ID":1234}'),
                 ("cluster/member/add", "{}"), ("cluster/member/add", '{"peerURLs":["none"]}'),
-                ("cluster/member/remove", '{"ID":5}'), ("cluster/member/promote", '{"ID":"5"}'),
-                ("cluster/member/update", '{"ID":5,"peerURLs":["http://127.0.0.1:5"]}'),
+                *self.CHANGES_OF_MEMBERS,
                 ("maintenance/transfer-leadership", '{"targetID":5}'), ("maintenance/defragment", "{}"),
                 ("auth/authenticate", '{"name":"root","password":"x"}'),
                 ("nothing", "{}"), ("kv", "{}"), ("kv/range/", "{}"), ("", "{}")):
@@ -190,8 +200,8 @@ class GatewayDifferential(base.Beside, unittest.TestCase):
 
         def come(count):
             """Reads `count` lines from each server. Lines of different watches may come in any order."""
-            lines = [sorted((comparable(json.loads(stream.readline())) for _ in range(count)), key=str)
-                     for stream in streams]
+            lines = [sorted((client.for_etcd(comparable(json.loads(stream.readline()))) for _ in range(count)), key=str)
+                     for client, stream in zip(self.clients, streams)]
             self.assertEqual(*lines)
             return lines[0]
 

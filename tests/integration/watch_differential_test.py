@@ -171,15 +171,14 @@ class Watched:
         return inside and event.type not in self.request.filters and event.kv.mod_revision >= self.start
 
 
-def events(responses):
-    return [event for response in responses for event in response.events]
-
-
 class RandomWatches(BothStreams, unittest.TestCase):
     """Watches start and end while keys change. One additional watch gets every change. So it is known what each other
     watch must get before the next step, and the servers' timing does not matter."""
 
     ALL = 1000  # the id of the additional watch
+
+    def events(self, responses):
+        return [event for response in responses for event in response.events]
 
     def start_revision(self):
         """A past, present or future revision, but not the compacted one: there, etcd 3.4 no longer knows what was
@@ -224,19 +223,19 @@ class RandomWatches(BothStreams, unittest.TestCase):
     def compare(self, number, watch):
         theirs, ours = self.told(number)
         note = f"seed {base.SEED}, watch {number}: {watch.request}"
-        self.assertEqual(events(theirs), events(ours), note)
+        self.assertEqual(self.events(theirs), self.events(ours), note)
         self.assertEqual(*([r for r in told if not r.events] for told in (theirs, ours)), note)
 
     def settle(self):
         """Waits until every watch has all events and etcd knows that. Before that, a compaction would end a watch."""
         revision = self.requests.revision
         self.wait_for(lambda stream: any(event.kv.mod_revision >= revision
-                                         for event in events(stream.responses[self.ALL][-1:])),
+                                         for event in self.events(stream.responses[self.ALL][-1:])),
                       f"the events of revision {revision}")
-        changes = events(self.streams[0].responses[self.ALL])
+        changes = self.events(self.streams[0].responses[self.ALL])
         for number, watch in self.watches.items():
             count = sum(watch.wants(change) for change in changes)
-            self.wait_for(lambda stream, n=number, c=count: len(events(stream.responses[n])) >= c,
+            self.wait_for(lambda stream, n=number, c=count: len(self.events(stream.responses[n])) >= c,
                           f"{count} events of watch {number}, {watch.request}")
             self.compare(number, watch)
         wait_for(lambda: re.search("^etcd_debugging_mvcc_slow_watcher_total 0$", self.metrics(), re.M),
@@ -272,6 +271,7 @@ class RandomWatches(BothStreams, unittest.TestCase):
                         self.end(watch_id)
             else:
                 path, request, response_type = requests.any()
+                self.choose_member(request)
                 if path.endswith("Compact"):
                     self.settle()
                 answer = self.same(path, request, response_type, f"seed {base.SEED}, request {number}: ")[2]

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <list>
+#include <map>
 #include <utility>
 
 #include "src/base/proto.h"
@@ -213,18 +214,24 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
 
   void OnRequest(std::string_view message) override {
     constexpr size_t kMostWaiting = 65536;
-    if (waiting_.size() >= kMostWaiting) return End(etcd::EtcdError(Reason::kTooManyRequests));
+    if (waiting_.size() + revisions_.size() >= kMostWaiting)
+      return End(etcd::EtcdError(Reason::kTooManyRequests));
     const auto request = waiting_.insert(waiting_.end(), {std::string(message), nullptr});
     Identify([this, request](const Result<Identity>& identity) {
-      // The root refuses a token that is not valid.
-      if (!identity.ok() || !identity->limited) return Forward(request);
-      // A shard that is down must not end the leases of all keys.
+      // An election, or a shard that is down, must not end the leases of all keys.
       const env::Time soon = Time() + context().limits.election_timeout / 2;
+      // The root refuses a token that is not valid.
+      if (!identity.ok() || !identity->limited) {
+        return context().store.AskNow(soon, Guard([this, request](const Result<Now>& now) {
+                                        Forward(request, now.ok() ? now->revision : 0);
+                                      }));
+      }
       request->round = Round::Start(
           context(),
           Round::MayWriteKeysOf({NumberField(request->message, 1)}, identity->caller, soon),
           Guard([this, request](const Result<Round::Answers>& judged) {
-            judged.ok() || MayPass(judged.status()) ? Forward(request) : End(judged.status());
+            if (!judged.ok() && !MayPass(judged.status())) return End(judged.status());
+            Forward(request, judged.ok() ? judged->now.revision : 0);
           }));
     });
   }
@@ -243,21 +250,26 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
     std::shared_ptr<Round> round;
   };
 
-  void Forward(std::list<Waiting>::iterator request) {
+  void Forward(std::list<Waiting>::iterator request, int64_t revision) {
     if (over() || ended_) return;
     if (inner_ == nullptr) {
       auto started = context().root.StartLocal(origin().InfoFor(kKeepAlivePath), this);
       if (!started.ok()) return End(started.status());
       inner_ = *std::move(started);
     }
+    revisions_.emplace(NumberField(request->message, 1), revision);
     inner_->Send(request->message);
     waiting_.erase(request);
     if (half_closed_) OnHalfClose();
   }
 
-  // The root's revision is that of its last entry. If the lease ends, it does so at a later one.
+  // The revision is from before the request. So if the lease ends, it does so at a later one.
   size_t OnMessage(std::string message) override {
-    const Headed answer = SplitHeader(message);
+    Headed answer = SplitHeader(message);
+    const int64_t lease = NumberField(answer.rest, 2);
+    if (const auto asked = revisions_.lower_bound(lease);
+        asked != revisions_.end() && asked->first == lease)
+      answer.revision = std::max(answer.revision, revisions_.extract(asked).mapped());
     return call().Send(context().Answer(answer.revision, answer.rest));
   }
   void OnBegin(uint64_t) override {}
@@ -270,6 +282,7 @@ class KeepAliveCall final : public StreamJob, private http::LocalReceiver {
   }
 
   std::list<Waiting> waiting_;
+  std::multimap<int64_t, int64_t> revisions_;  // by lease, for the requests at the root
   bool half_closed_ = false, ended_ = false;
   std::unique_ptr<http::LocalCall> inner_;
 };

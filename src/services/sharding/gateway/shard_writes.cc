@@ -94,6 +94,13 @@ bool ShardWrites::Count(std::string_view command, env::Time deadline, Reply& rep
 }
 
 void ShardWrites::Submit(std::string_view command, env::Time deadline, Reply reply) {
+  // A plain put is never answered late, and this callback needs no allocation.
+  if (command.starts_with(static_cast<char>(command::Kind::kPut))) {
+    return parts_.copy.gate().Submit(
+        command, deadline, [waiting = std::move(reply)](const Result<std::string>& answer) mutable {
+          Answer(waiting, answer);
+        });
+  }
   parts_.copy.gate().Submit(
       command, deadline,
       [this, waiting = std::move(reply)](const Result<std::string>& answer) mutable {
