@@ -370,7 +370,10 @@ void WatchHub::OnCompaction() {
   if (!live_.gathering()) SkipIfNoOneIsSynced();
   const bool on_its_way = live_.gathering() || !live_.empty();
   const int64_t given = on_its_way ? live_.from() - 1 : position_;
-  Hold(given < store_.revision() ? store_.HoldChanges(given) : nullptr);
+  // The entry may have skipped revisions, which the store shows only after its commit.
+  const bool needed = given < store_.revision() || watches_.size() > behind_;
+  Hold(needed ? store_.HoldChanges(given) : nullptr);
+  if (needed) turn_.Request();
 }
 
 void WatchHub::Hold(std::unique_ptr<ChangesHold> hold) {

@@ -394,6 +394,17 @@ TEST_F(WatchHubTest, ACompactionInTheSameTurnTakesNothingFromTheSynced) {
                                    "was 4, put a=6 @6 was 5, put a=7 @7 was 6 | 7"));
 }
 
+TEST_F(WatchHubTest, ACompactionWithinAGapTakesNothingFromTheSynced) {
+  Watch({.keys = {"a", ""}});
+  EXPECT_THAT(Given(), ElementsAre());
+  WriteTxn& txn = harness_.store().Begin(harness_.h().next());
+  txn.SkipTo(9);
+  ASSERT_TRUE(txn.Compact(7).ok());
+  txn.Commit();
+  Put("a", "1");
+  EXPECT_THAT(Given(), ElementsAre("0: put a=1 @10 | 10"));
+}
+
 // This hub gives out little in each turn.
 class SlowHubTest : public WatchHubTest {
  protected:
