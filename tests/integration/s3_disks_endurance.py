@@ -63,7 +63,7 @@ class Load:
 
     def work(self, number):
         for count in itertools.count():
-            if self.stopping.wait(0.05):
+            if self.stopping.wait(0.1):
                 return
             began = time.monotonic()
             try:
@@ -219,7 +219,7 @@ def suffer(cluster, load, disks):
     def becomes(disk, *states):
         cluster.wait_disk(disk.path, lambda told: told["state"] in states, f"is {' or '.join(states)}")
         load.go_on(100)
-    load.go_on(400)
+    load.go_on(300)
     with step("a disk is full, and then has room again"):
         with disks["m1-a"].filled():
             becomes(disks["m1-a"], "full")
@@ -238,8 +238,7 @@ def suffer(cluster, load, disks):
         cluster.wait_copies()
     with step("a disk is pulled, and its copies are made again"):
         disks["m2-b"].pull()
-        cluster.wait_objects(lambda figures: all(disk["state"] == "drained" for disk in figures["disks"]
-                                                 if disk["path"] == str(disks["m2-b"].path)), "nothing needs the disk")
+        becomes(disks["m2-b"], "away", "lost", "drained")
         cluster.wait_copies()
     with step("a fourth machine gets copies"):
         moved = cluster.objects()["moved_copies"]

@@ -22,6 +22,8 @@ constexpr uint64_t kLogReserveBytes = uint64_t{1} << 30;
 constexpr env::Duration kMeasureInterval = env::seconds(1);
 // Others may fill the file system too, so a busy disk looks more often.
 constexpr uint64_t kMeasureAfterBytes = uint64_t{32} << 20;
+// A disk that was pulled keeps its folders in the kernel's cache, but no read succeeds.
+constexpr int kUnreadableMeasures = 3;
 constexpr size_t kWriteLanes = 16;
 // Beside the log, no large write begins while this much is being written.
 constexpr uint64_t kBytesBesideLog = uint64_t{8} << 20;
@@ -139,6 +141,7 @@ class FolderDisk final : public Disk {
   uint64_t ended_bytes_ = 0;
   uint64_t measured_bytes_ = 0;
   bool measuring_ = false;
+  int unreadable_measures_ = 0;  // in a row
   env::TimerId measure_timer_;
 
   std::map<CopyId, CopyInProgressPtr> writing_;
@@ -231,6 +234,9 @@ void FolderDisk::Measure() {
       looks_, [this, disk = id()] { return folder_.Measure(disk); },
       [this, ended = ended_bytes_](const Result<env::DiskSpace>& space) {
         measuring_ = false;
+        const bool unreadable = space.status().code() == StatusCode::kInternal;
+        unreadable_measures_ = unreadable ? unreadable_measures_ + 1 : 0;
+        if (unreadable && unreadable_measures_ < kUnreadableMeasures) return;
         health_ = space.status();
         if (space.ok()) {
           claim_.space = *space;

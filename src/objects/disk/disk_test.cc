@@ -413,6 +413,16 @@ TEST(Disk, VerifyFindsASingleBadSectorAndBlamesNoDiskThatIsGone) {
   EXPECT_EQ(rig.Punch(kCopy, {{0, 1}}), StatusCode::kUnavailable);
 }
 
+TEST(Disk, OneThatFailsAllReadsForSecondsHasFailed) {
+  Rig rig;
+  ASSERT_EQ(rig.Restart(), StatusCode::kOk);
+  rig.host.disk().faults().read_error = 1;
+  rig.world.RunFor(env::milliseconds(2500));
+  EXPECT_EQ(rig.disk->health(), OkStatus());
+  rig.world.RunFor(seconds(1));
+  EXPECT_EQ(rig.disk->health().code(), StatusCode::kInternal);
+}
+
 TEST(Disk, BesideTheLogOnlyAFewLargeWritesRunAtOnce) {
   Rig rig;
   rig.options.log_path = "/node/log";

@@ -194,15 +194,18 @@ Result<env::DiskSpace> DiskFolder::Measure(DiskId id) const {
   if (!files_.Exists(extents_)) {
     return Status(StatusCode::kNotFound, extents_ + " is gone, or cannot be read");
   }
-  // A file that cannot be read now proves nothing.
-  const auto may_be_own = [&](const char* name) {
+  Status failure(StatusCode::kNotFound, options_.path + " has lost its identity, or has another");
+  for (const char* name : kIdentityFiles) {
     const Result<DiskId> read = ReadDiskIdentity(files_, options_.path + name, options_.store_id);
-    if (read.ok()) return *read == id;
+    if (read.ok() && *read == id) return files_.Space(extents_);
     const StatusCode code = read.status().code();
-    return code != StatusCode::kNotFound && code != StatusCode::kFailedPrecondition;
-  };
-  if (std::ranges::any_of(kIdentityFiles, may_be_own)) return files_.Space(extents_);
-  return Status(StatusCode::kNotFound, options_.path + " has lost its identity, or has another");
+    if (read.ok() || code == StatusCode::kNotFound || code == StatusCode::kFailedPrecondition)
+      continue;
+    // A damaged file, or a lack of descriptors, says nothing about the disk.
+    failure = env::ReadWholeFile(files_, options_.path + name).status();
+    if (failure.code() != StatusCode::kInternal) return files_.Space(extents_);
+  }
+  return failure;
 }
 
 Result<std::unique_ptr<env::BulkFile>> DiskFolder::OpenCopy(CopyId copy, env::OpenMode mode,

@@ -34,7 +34,7 @@ class DiskFolder {
 
   // The errors are those of Disk::Open. A new disk gets `fresh`.
   Result<Claim> Open(DiskId fresh) const;
-  // Fails if the folder was emptied, or is no longer the disk `id`.
+  // Fails if the folder was emptied, or is no longer the disk `id`. Internal: it cannot be read.
   Result<env::DiskSpace> Measure(DiskId id) const;
   Result<std::vector<CopyId>> List() const;
   // Opens the file of a copy. NotFound: the folder is there, and lacks it.
