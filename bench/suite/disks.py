@@ -14,17 +14,18 @@ import time
 from typing import Any, Iterator, Sequence
 
 from . import report, shapes, steady
+from .cgroups import Groups
 from .context import Context, Outcomes
-from .errors import ShapeFailed, Skipped
+from .errors import ShapeFailed
 from .goals import Verdict
-from .limited import entrance
 from .loading import Figures
 from .mode import Mode, Prepared, Runs
 from .page import MS, OURS, Row, Table, rounded
 from .processes import START_TIMEOUT_S, Member, System
 from .s3 import LARGE, SMALL, Store
 
-CPU_SHARE, CPU_PERIOD_US = 0.2, 10_000
+# A fifth of a core, in both versions of cgroups.
+CPU_LIMITS = {"cpu.cfs_period_us": "10000", "cpu.cfs_quota_us": "2000", "cpu.max": "2000 10000"}
 DISKS_EACH = 5
 SIZES = {"group-small": (4, 0.1), "group-large": (20, 1.0)}  # machines, and the share of --keys
 SPACE_AIM_S = 600
@@ -152,32 +153,14 @@ def repair(context: Context) -> Figures:
                 "loaded_over_cp": figures["loaded_repair_s"] / figures["cp_s"]}
 
 
-@contextlib.contextmanager
-def capped(members: Sequence[Member]) -> Iterator[None]:
-    """Each member gets a control group with a share of one core."""
-    first = pathlib.Path("/sys/fs/cgroup/cpu")
-    quota = int(CPU_SHARE * CPU_PERIOD_US)
-    root, files = ((first, {"cpu.cfs_period_us": str(CPU_PERIOD_US), "cpu.cfs_quota_us": str(quota)}) if first.exists()
-                   else (first.parent, {"cpu.max": f"{quota} {CPU_PERIOD_US}"}))
-    with contextlib.ExitStack() as groups:
-        for member in members:
-            group = root / f"cairn-bench-{os.getpid()}-{member.name}"
-            try:
-                group.mkdir()
-                groups.callback(group.rmdir)
-                for name, text in files.items():
-                    (group / name).write_text(text, encoding="utf-8")
-            except OSError as error:
-                raise Skipped(f"no CPU cgroup can be made under {root}") from error
-            member.enter = entrance(group)
-        yield
-
-
 def reads(context: Context) -> Figures:
     figures = {}
     for copies, store in ((1, OneMachine), (3, Disks)):
-        cluster = store(context)
-        with capped(cluster.members), cluster:
+        with contextlib.ExitStack() as stack:
+            groups, cluster = stack.enter_context(Groups("cpu", copies, list(CPU_LIMITS))), store(context)
+            groups.write(CPU_LIMITS)
+            groups.hold(cluster.members)
+            stack.enter_context(cluster)
             for name, size, count, connections in (("small", SMALL, 2000, 96), ("large", LARGE, 16, 6)):
                 fill(context, cluster, size, count)
                 arguments = workload("s3-get", size, count, connections)
