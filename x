@@ -54,6 +54,7 @@ usage: ./x COMMAND
   endurance          clients that want more memory than a member has (./x endurance --help); as root
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
+  endurance --append 16 producers append a million lines to one object, while members are killed
   endurance --jobs   1,000 random local jobs with real programs, each compared with a plain reference
   endurance --kubernetes
                      kube-apiserver on a sharded store during splits; needs micromamba; 2 minutes
@@ -498,6 +499,11 @@ cmd_endurance() {
     packages fio make rsync
     build release cairn
     exec python3 -B tests/integration/mount_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --append ]; then
+    shift
+    build release cairn
+    exec python3 -B tests/integration/s3_producers.py "$@"
   fi
   if [ "${1:-}" = --s3 ]; then
     shift

@@ -26,3 +26,14 @@ export function show(parent, ...children) {
   });
   while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
 }
+
+// `cells` has a function for each column.
+export function table(cells, items) {
+  const columns = Object.entries(cells);
+  const row = (item, i) =>
+    html("tr", {}, columns.map(([name, cell]) => html("td", { "data-name": name }, cell(item, i))));
+  return [
+    html("thead", {}, html("tr", {}, columns.map(([name]) => html("th", { scope: "col", "data-name": name }, name)))),
+    html("tbody", {}, items.map(row)),
+  ];
+}

@@ -1,13 +1,14 @@
 // Shows a report. The member has made the diagnosis; nothing is judged here.
 
-import { byId, html, show, svg } from "./dom.js";
+import { byId, html, show, svg, table } from "./dom.js";
 import { clock, counted, millis, number, size, span, word } from "./format.js";
 
 // For healths, severities, states and kinds of events.
 const TONES = {
   good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded"],
   bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm", "failed"],
-  plain: ["note", "started", "leader", "membership", "moving", "running", "replaced", "new", "unused"],
+  plain: ["note", "started", "leader", "membership", "moving", "running", "replaced", "new", "unused", "draining",
+    "drained"],
 };
 export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
 
@@ -33,9 +34,10 @@ function problem({ severity, what, advice, command, page }) {
       page && small("See ", html("code", {}, page))));
 }
 
+const fact = (name, value, detail, bad = false) =>
+  html("div", { class: bad ? "bad" : "" }, html("dt", {}, name), html("dd", {}, html("b", {}, value), small(detail)));
+
 function facts(report) {
-  const fact = (name, value, detail, bad = false) =>
-    html("div", { class: bad ? "bad" : "" }, html("dt", {}, name), html("dd", {}, html("b", {}, value), small(detail)));
   const calls = (name, rate, failed, ms) =>
     fact(name, number(rate), failed ? `${number(failed)} failures a second` : rate ? `${millis(ms)} on average` : "");
   const alarms = (field) => [...new Set(report.alarms.map((alarm) => alarm[field]))].join(", ");
@@ -131,19 +133,50 @@ const SHARD_COLUMNS = {
 
 const DISK_COLUMNS = {
   Disk: (d) => [html("strong", {}, d.member), small(html("code", {}, d.path))],
-  State: (d) => badge(d.state),
-  Free: (d) => [size(d.free_bytes), small(`of ${size(d.total_bytes)}`)],
-  Copies: (d) => number(d.copies),
+  State: (d) => [
+    badge(d.state),
+    small(d.state === "drained" ? "may be taken out" : d.faults > 0 && counted(d.faults, "fault")),
+  ],
+  Zone: (d) => d.zone,
+  Copies: (d) => [number(d.copies), small(size(d.used_bytes))],
+  Space: (d) => [
+    bar(1 - d.free_bytes / d.total_bytes || 0),
+    small(`${size(d.free_bytes)} of ${size(d.total_bytes)} free`),
+  ],
 };
 
-function showObjects(objects) {
+function scrub({ scrub_progress, scrub_ended_ms }, now) {
+  if (scrub_progress !== null) return `${Math.floor(100 * scrub_progress)}%`;
+  return scrub_ended_ms === null ? "None yet" : `${span((now - scrub_ended_ms) / 1000)} ago`;
+}
+
+function objectFacts(objects, now) {
+  const free = objects.disks.filter((d) => d.state === "ok").reduce((sum, d) => sum + d.free_bytes, 0);
+  return [
+    fact("Objects", size(objects.bytes), `in ${counted(objects.extents, "extent")}`),
+    fact("Free on the disks", size(free), `copies of each byte: ${number(objects.wanted_copies)}`),
+    fact("Trash", size(objects.trash_bytes), `backups hold ${size(objects.backup_bytes)}`),
+    fact("Missing copies", number(objects.missing_copies), `${number(objects.repaired_copies)} repaired so far`,
+      objects.missing_copies > 0),
+    fact("Moving copies", number(objects.moving_copies), `${number(objects.moved_copies)} moved so far`),
+    fact("Scrub", scrub(objects, now), `${counted(objects.bad_blocks, "bad block")} so far`),
+  ];
+}
+
+// The buckets have a page of their own, at a gateway. So no stored page ever has the origin of this one.
+function bucketsLink({ members, seen_from }) {
+  const serving = members.filter((m) => m.s3_url && m.state === "ok");
+  const address = (serving.find((m) => m.name === seen_from) ?? serving[0])?.s3_url;
+  const url = address?.replace(/\/\/(0\.0\.0\.0|\[::\]):/, `//${location.hostname}:`);
+  return /^https?:\/\//.test(url) && html("a", { href: `${url}/_cairn/`, rel: "noreferrer" }, "Browse the buckets");
+}
+
+function showObjects(report) {
+  const { objects } = report;
   byId("objects").hidden = !objects;
+  show(byId("browse"), bucketsLink(report));
+  show(byId("extents"), objects && objectFacts(objects, report.time_ms));
   show(byId("disks"), objects && table(DISK_COLUMNS, objects.disks));
-  show(byId("extents"), objects && [
-    `${size(objects.bytes)} in ${counted(objects.extents, "extent")}. `,
-    `Missing copies: ${number(objects.missing_copies)}. `,
-    `Trash: ${size(objects.trash_bytes)}, of which backups hold ${size(objects.backup_bytes)}.`,
-  ]);
 }
 
 const bar = (value) => html("progress", { value, "aria-label": `${Math.floor(100 * value)}%` });
@@ -181,16 +214,6 @@ function showJobs(report, now) {
   show(byId("tasks"), jobs.map(tasksOf));
 }
 
-function table(cells, items) {
-  const columns = Object.entries(cells);
-  const row = (item, i) =>
-    html("tr", {}, columns.map(([name, cell]) => html("td", { "data-name": name }, cell(item, i))));
-  return [
-    html("thead", {}, html("tr", {}, columns.map(([name]) => html("th", { scope: "col", "data-name": name }, name)))),
-    html("tbody", {}, items.map(row)),
-  ];
-}
-
 function event({ time_ms, kind, text }, now) {
   return html("li", {},
     html("time", { title: new Date(time_ms).toString() }, clock(time_ms)),
@@ -212,7 +235,7 @@ export function showReport(report) {
   show(byId("machines"), table(machineColumns(report.time_ms), report.members));
   show(byId("backups"), `Last backup of the whole cluster: ${backup(report.cluster_backup_ms, report.time_ms)}. `,
     `Of the default store: ${backup(report.default_backup_ms, report.time_ms)}.`);
-  showObjects(report.objects);
+  showObjects(report);
   showJobs(report.jobs, report.time_ms);
   byId("named").hidden = report.store_count === 0;
   show(byId("stores"), report.store_count > 0 && table(storeColumns(report.time_ms), report.stores));

@@ -92,6 +92,7 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
   const Urls urls = reader->ReadOptionalUrls("listen-s3-urls");
   CheckListenUrls("listen-s3-urls", urls, reader);
   s3->listen = ToAddresses(urls);
+  if (!urls.empty()) s3->url = urls.front().text;
   s3->domain = absl::AsciiStrToLower(ReadName("s3-domain", "s3.example.com", reader));
   s3->region = ReadName("s3-region", "us-east-1", reader);
   ReadGatewayTls(urls, *member, reader, s3);

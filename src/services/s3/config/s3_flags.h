@@ -14,6 +14,7 @@ namespace cairn::config {
 
 struct S3Config {
   std::vector<env::Address> listen;  // empty: no gateway
+  std::string url;                   // of the first address
   tls::Settings tls;                 // of the gateway
   std::string domain, region;
   env::Duration lifecycle_day{0};

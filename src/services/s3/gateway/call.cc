@@ -38,7 +38,7 @@ Call::~Call() {
 
 void Call::Start(const http::RawRequest& raw) {
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
-  if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerHealth();
+  if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerUnsigned();
   if (raw.method != "OPTIONS" && !request_.Header("origin")) return Begin();
   ApplyCors(*this, [this](NamedValues fields) {
     cors_fields_ = std::move(fields);
@@ -87,7 +87,8 @@ const OwnPath* Call::FindOwnPath() const {
   return nullptr;
 }
 
-void Call::AnswerHealth() {
+void Call::AnswerUnsigned() {
+  if (ServePage(*this)) return;
   if (request_.key != "health") {
     return Fail(ErrorCode::kNoSuchKey, "there is no such path below /_cairn/; try /_cairn/health");
   }

@@ -139,7 +139,7 @@ class Call final : public http::AnswerMaker {
   }
 
   const OwnPath* FindOwnPath() const;
-  void AnswerHealth();
+  void AnswerUnsigned();
   void Begin();
   void Authenticate(env::Task then);
   void FetchSecret(env::Task then);

@@ -68,22 +68,6 @@ NamedValues FieldsOfRule(const catalogpb::CorsRule& rule, const Request& request
   return fields;
 }
 
-// Our web page has another origin than the objects, so that a stored page cannot reach it. It marks
-// its requests. The mark is signed, so nobody can add it to another's request or link.
-bool IsOfOurPage(const Request& request) {
-  return request.Query("x-cairn-page") &&
-         (request.raw.method == "OPTIONS" || request.Header("authorization"));
-}
-
-catalogpb::CorsRule RuleOfOurPage() {
-  catalogpb::CorsRule rule;
-  rule.add_origins("*");
-  rule.add_headers("*");
-  rule.add_exposed("ETag");
-  for (const std::string_view method : kCorsMethods) rule.add_methods(std::string(method));
-  return rule;
-}
-
 MaybeError ReadCorsElement(const XmlElement& element, catalogpb::CorsRule* rule) {
   const std::string text(Trim(element.text));
   if (element.name == "AllowedOrigin" || element.name == "AllowedHeader") {
@@ -118,7 +102,6 @@ void ApplyCors(Call& call, absl::AnyInvocable<void(NamedValues)> then) {
     return call.Fail(ErrorCode::kInvalidRequest,
                      "OPTIONS needs Origin and Access-Control-Request-Method");
   }
-  if (IsOfOurPage(request)) return then(FieldsOfRule(RuleOfOurPage(), request));
   catalogpb::Read read;
   read.set_bucket(request.bucket);
   read.set_get_cors(true);

@@ -46,6 +46,7 @@ struct GatewayOptions {
   env::Duration pin_after = env::seconds(60);
   env::Duration lifecycle_day = env::seconds(24 * 3600);
   std::vector<OwnPath> own_paths;
+  std::string_view (*page_file)(std::string_view name) = nullptr;  // empty if it is unknown
 };
 
 // A plain value, so it may be posted to another loop.

@@ -29,6 +29,16 @@ constexpr std::array<ContentHeader, 6> kContentHeaders = {{
     {"expires", "Expires", "response-expires"},
 }};
 
+// The page of the buckets has this origin too, so a browser must give a stored page another one. It
+// shows no PDF in a sandbox, but a PDF has no access to the origin.
+void AddSandbox(std::string_view content_type, http::AnswerFields& fields) {
+  if (content_type == "application/pdf") {
+    fields.Add("X-Content-Type-Options", "nosniff");
+  } else {
+    fields.Add("Content-Security-Policy", "sandbox allow-scripts allow-downloads");
+  }
+}
+
 void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
                       http::AnswerFields& fields) {
   for (const ContentHeader& known : kContentHeaders) {
@@ -38,6 +48,7 @@ void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
     }
     if (!value && known.stored == "content-type") value = "binary/octet-stream";
     if (value) fields.Add(known.spelled, *value);
+    if (known.stored == "content-type") AddSandbox(*value, fields);
   }
   for (const catalogpb::Header& header : stored) {
     if (header.name().starts_with("x-amz-meta-")) fields.Add(header.name(), header.value());

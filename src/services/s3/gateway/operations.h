@@ -65,6 +65,9 @@ using OnStored = absl::AnyInvocable<void(const catalogpb::Object&, http::AnswerF
 std::unique_ptr<Progress> StoreContent(Call& call, catalogpb::Write write, BodyPlan plan,
                                        env::Task on_ready, OnStored on_stored);
 
+// page.cc. False: the request is not for the page, and has no answer yet.
+bool ServePage(Call& call);
+
 // post.cc
 bool IsForm(const Request& request);
 void PostObject(Call& call);  // before the signature is checked

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "src/cluster/member/host.h"
+#include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/words.h"
 #include "src/net/tls/network.h"
 #include "src/services/s3/config/s3_flags.h"
@@ -75,6 +76,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
   GatewayOptions& gateway = options.gateway;
   gateway.region = s3.region;
   gateway.domain = s3.domain;
+  gateway.page_file = monitor::PageFile;
   gateway.lifecycle_day = s3.lifecycle_day;
   gateway.max_connections = ConnectionsOfEach(process.budget);
   gateway.memory_bytes = process.budget.buffer_bytes / 5 * 2;
@@ -84,10 +86,11 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
 
 class RunningS3 final : public frontend::Running {
  public:
-  RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted, bool has_disks,
-            std::unique_ptr<Guest::Running> guest)
+  RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted,
+            const S3Config& s3, std::unique_ptr<Guest::Running> guest)
       : cluster_(process.host.group().cluster().id()),
-        has_disks_(has_disks),
+        has_disks_(!s3.disks.empty()),
+        url_(s3.url),
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
         guest_(std::move(guest)) {}
@@ -104,6 +107,7 @@ class RunningS3 final : public frontend::Running {
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     if (guest_) guest_->Describe(vitals);
+    vitals->set_s3_url(url_);
     if (hosted_->has_gateway()) AddGatewayRow(hosted_->stats(), vitals);
     if (member::GroupMember* files = hosted_->node().store())
       *vitals->mutable_objects() = ReportOf(files->store(), cluster_);
@@ -133,6 +137,7 @@ class RunningS3 final : public frontend::Running {
  private:
   const ClusterId cluster_;
   const bool has_disks_;
+  const std::string url_;
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
   const std::unique_ptr<Guest::Running> guest_;  // may be null
@@ -175,8 +180,8 @@ class S3Setup final : public frontend::Setup {
     }
     auto hosted = HostedGateway::Make(process.loops, process.host, std::move(options));
     if (!hosted.ok()) return hosted.status();
-    return std::unique_ptr<frontend::Running>(std::make_unique<RunningS3>(
-        process, *std::move(hosted), !config_.disks.empty(), std::move(guest)));
+    return std::unique_ptr<frontend::Running>(
+        std::make_unique<RunningS3>(process, *std::move(hosted), config_, std::move(guest)));
   }
 
  private:
