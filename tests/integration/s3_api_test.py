@@ -47,7 +47,7 @@ class Buckets(S3Case):
         self.expect("404 NoSuchUpload", self.s3.put_part(self.path("open"), upload, 1, b"v"))
 
     def test_names(self):
-        for name in ("ab", "a" * 64, "Upper", "-abc", "abc.", "a..b", "a_b", "127.0.0.1", "xn--abc"):
+        for name in ("ab", "a" * 64, "Upper", "-abc", "abc.", "a..b", "a.-b", "a_b", "127.0.0.1", "xn--abc"):
             self.expect("400 InvalidBucketName", self.s3.put(name), name)
         for name in ("a.1", "a" * 63):
             self.expect("200", self.s3.put(name), name)
@@ -272,8 +272,7 @@ class BadUploads(S3Case):
         link.method = "DELETE"
         self.expect("403 SignatureDoesNotMatch", self.s3.send(link))
         self.expect("403 AccessDenied", self.s3.send(self.s3.presign("PUT", self.object, b"new", 60, skew_s=-120)))
-        self.expect("400 AuthorizationQueryParametersError",
-                    self.s3.send(self.s3.presign("PUT", self.object, b"new", 604_801)))
+        self.expect("403 AccessDenied", self.s3.send(self.s3.presign("PUT", self.object, b"new", 604_801)))
         # Its age may exceed the 15 minutes that a clock may be wrong.
         self.expect("200", self.s3.send(self.s3.presign("GET", self.object, expires_s=7200, skew_s=-3600)))
 

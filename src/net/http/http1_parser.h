@@ -143,11 +143,11 @@ class Http1Parser final : public beast::http::basic_parser<true> {
         origin = View(value);
         break;
       case beast::http::field::expect:
-        if (!absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()),
-                                    "100-continue")) {
+        if (absl::EqualsIgnoreCase(absl::string_view(value.data(), value.size()), "100-continue")) {
+          expects_continue = true;
+        } else if (raw_head_ == nullptr) {
           Refuse(417, error);
         }
-        expects_continue = true;
         break;
       case beast::http::field::transfer_encoding:
         // If we cannot find the end of the body, the rest of it would be read as the next request.

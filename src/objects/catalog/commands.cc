@@ -75,7 +75,10 @@ bool IsExpire(const catalogpb::Expire& expire) {
 }
 
 bool IsComplete(const catalogpb::Complete& complete) {
-  return !complete.sizes().empty() && static_cast<uint32_t>(complete.sizes_size()) <= kMaxParts &&
+  const auto& checksums = complete.part_checksums().values();
+  return (checksums.empty() || checksums.size() == complete.sizes_size()) &&
+         std::ranges::all_of(checksums, IsName) && !complete.sizes().empty() &&
+         static_cast<uint32_t>(complete.sizes_size()) <= kMaxParts &&
          std::ranges::all_of(complete.sizes(), [](uint64_t n) { return n <= kMaxObjectBytes; }) &&
          IsBody(complete.body(), 0) && HasShortHashes(complete) && IsName(complete.digest());
 }

@@ -77,6 +77,14 @@ bool Judge::FindVersion(std::string_view key, std::optional<uint64_t> version) {
   return exists;
 }
 
+bool Judge::FindMarker(std::string_view key) {
+  catalogpb::History history;
+  exists = bucket.versioning() != catalogpb::UNVERSIONED &&
+           records_.Find(catalog_keys::History(bucket.id(), key), &history) &&
+           records_.Find(catalog_keys::Version(bucket.id(), key, history.newest()), &object);
+  return exists;
+}
+
 bool Judge::FindUpload(std::string_view key, uint64_t id) {
   return records_.Find(catalog_keys::Upload(bucket.id(), key, id), &upload);
 }

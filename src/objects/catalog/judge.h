@@ -40,6 +40,7 @@ class Judge {
   bool FindObject(std::string_view key);
   // Also an older version or a delete marker. Without a `version`, the same as FindObject.
   bool FindVersion(std::string_view key, std::optional<uint64_t> version);
+  bool FindMarker(std::string_view key);  // the latest, for a key that has no object
   bool FindUpload(std::string_view key, uint64_t id);
 
   // Each of these begins with Enter. `size` is that of the body.

@@ -70,6 +70,12 @@ std::string Completion(uint64_t bucket, uint64_t upload) {
   return record;
 }
 
+std::string PartChecksums(uint64_t bucket, uint64_t object) {
+  std::string record = InBucket(bucket, 'k', 8);
+  AppendNumber(object, 8, &record);
+  return record;
+}
+
 std::string Versions(uint64_t bucket, std::string_view prefix) {
   return Escaped(bucket, 'v', prefix);
 }

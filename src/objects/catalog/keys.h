@@ -21,6 +21,7 @@ std::string Upload(uint64_t bucket, std::string_view key, uint64_t upload);
 std::string Parts(uint64_t bucket, uint64_t upload);
 std::string Part(uint64_t bucket, uint64_t upload, uint32_t number);
 std::string Completion(uint64_t bucket, uint64_t upload);
+std::string PartChecksums(uint64_t bucket, uint64_t object);
 
 // The prefix of all older versions and delete markers whose keys begin with `prefix`.
 std::string Versions(uint64_t bucket, std::string_view prefix);

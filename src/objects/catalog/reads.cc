@@ -149,15 +149,19 @@ class CatalogRead {
 
   Outcome NotFound(const catalogpb::Get& get) {
     if (get.has_version()) return catalogpb::NO_SUCH_VERSION;
-    const uint64_t bucket = judge_.bucket.id();
-    catalogpb::History history;
-    if (reply_->versioned() &&
-        records_.Find(catalog_keys::History(bucket, read_.key()), &history) &&
-        records_.Find(catalog_keys::Version(bucket, read_.key(), history.newest()),
-                      &judge_.object)) {
+    if (judge_.FindMarker(read_.key()))
       reply_->set_allocated_marker(judge_.object.release_object());
-    }
     return catalogpb::NO_SUCH_OBJECT;
+  }
+
+  void AddPartChecksums(const catalogpb::Get& get, uint64_t object) {
+    catalogpb::PartChecksums all;
+    if (get.part() == 0 && !get.part_sizes()) return;
+    if (!records_.Find(catalog_keys::PartChecksums(judge_.bucket.id(), object), &all)) return;
+    const int part = static_cast<int>(get.part());
+    if (part == 0) return reply_->mutable_part_checksums()->Swap(&all);
+    if (part <= all.values_size())
+      reply_->mutable_part_checksums()->add_values(all.values(part - 1));
   }
 
   Outcome Get(const catalogpb::Get& get) {
@@ -172,6 +176,7 @@ class CatalogRead {
       *reply_->mutable_expiry() = *std::move(expiry);
     }
     const std::optional<ListRange> wanted = WantedBytes(get, record);
+    if (wanted && record.object().parts() > 0) AddPartChecksums(get, record.object().id());
     if (get.part_sizes()) reply_->mutable_part_sizes()->Swap(record.mutable_part_sizes());
     reply_->mutable_tags()->Swap(record.mutable_tags());
     reply_->set_allocated_object(record.release_object());

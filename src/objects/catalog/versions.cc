@@ -91,6 +91,9 @@ void KeyVersions::Promote() {
 
 void KeyVersions::Free(const catalogpb::ObjectRecord& record) {
   if (record.list().count() > 0) ledger_.Drop(record.list());
+  if (record.object().parts() > 0) {
+    records_.Delete(catalog_keys::PartChecksums(bucket_.id(), record.object().id()));
+  }
   bucket_.set_bytes(bucket_.bytes() - record.object().size());
 }
 

@@ -287,7 +287,8 @@ catalogpb::Outcome CatalogWrites::DeleteOne(Judge& judge, const catalogpb::Delet
     const Outcome outcome = judge.Replace(target.conditions(), std::nullopt);
     if (outcome != catalogpb::OK) return outcome;
   } else if (target.has_version() || target.conditions().ByteSizeLong() > 0) {
-    return catalogpb::OK;
+    const bool hidden = !target.has_version() && judge.FindMarker(target.key());
+    return hidden ? judge.Replace(target.conditions(), std::nullopt) : catalogpb::OK;
   }
   if (target.has_version()) {
     *version = judge.object.object();
@@ -425,6 +426,11 @@ catalogpb::Outcome CatalogWrites::Complete(Judge& judge, Write& write, Reply* re
 
   record.mutable_object()->set_id(records_.NewId());
   record.mutable_headers()->Swap(judge.upload.mutable_headers());
+  if (complete.has_part_checksums()) {
+    // They may be long, and few reads need them.
+    records_.Put(catalog_keys::PartChecksums(judge.bucket.id(), record.object().id()),
+                 complete.part_checksums());
+  }
   record.mutable_tags()->Swap(judge.upload.mutable_tags());
   record.mutable_part_sizes()->Swap(complete.mutable_sizes());
   MoveHashes(complete, record.mutable_object());

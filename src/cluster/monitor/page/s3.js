@@ -19,7 +19,7 @@ function send(method, url, { body, headers = {}, onProgress } = {}) {
     if (onProgress) request.upload.onprogress = ({ loaded, total }) => onProgress(loaded / total);
     request.onerror = () => reject(new Error("the gateway does not answer"));
     request.onload = () => {
-      const answer = request.responseXML;
+      const answer = request.responseText.startsWith("<?xml") ? request.responseXML : null;
       clockErrorMs = Date.parse(request.getResponseHeader("date")) - Date.now() || 0;
       key.region = (request.status === 400 && text(answer, "Region")) || key.region;
       if (request.status < 300) return resolve(answer);

@@ -83,8 +83,13 @@ http::AnswerFields& FieldsOfFound(Call& call, const catalogpb::ReadReply& found,
   if (object.parts() > 0 && request.Query("partNumber")) {
     fields.Add("x-amz-mp-parts-count", uint64_t{object.parts()});
   }
-  if (!partial && request.Header("x-amz-checksum-mode") == "ENABLED") {
+  if (request.Header("x-amz-checksum-mode") != "ENABLED") return fields;
+  const auto algorithm = AlgorithmOf(object.checksum());
+  if (!partial) {
     AddChecksumFields(object, fields);
+  } else if (algorithm && !found.part_checksums().values().empty()) {
+    fields.Add(KindOf(*algorithm).header, Base64(found.part_checksums().values(0)));
+    fields.Add("x-amz-checksum-type", ChecksumType(object.checksum()));
   }
   return fields;
 }
@@ -171,7 +176,6 @@ void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t pa
   });
 }
 
-// The store does not keep the checksums of parts.
 void AddObjectParts(const catalogpb::ReadReply& found, uint64_t after, uint64_t limit,
                     XmlWriter& xml) {
   const auto count = static_cast<uint64_t>(found.part_sizes_size());
@@ -182,7 +186,12 @@ void AddObjectParts(const catalogpb::ReadReply& found, uint64_t after, uint64_t 
       .Bool("IsTruncated", end < count);
   for (uint64_t i = after; i < end; ++i) {
     xml.Open("Part").Number("PartNumber", i + 1);
-    xml.Number("Size", found.part_sizes(static_cast<int>(i))).Close();
+    const int position = static_cast<int>(i);
+    const auto algorithm = AlgorithmOf(found.object().checksum());
+    if (algorithm && position < found.part_checksums().values_size()) {
+      xml.Text(KindOf(*algorithm).element, Base64(found.part_checksums().values(position)));
+    }
+    xml.Number("Size", found.part_sizes(position)).Close();
   }
   xml.Close();
 }
@@ -219,9 +228,12 @@ void AnswerAttributes(Call& call, const catalogpb::ReadReply& found) {
 }  // namespace
 
 void FailToFind(Call& call, const catalogpb::ReadReply& reply) {
-  if (!reply.has_marker()) return call.Fail(reply.outcome());
+  if (!reply.has_marker() && reply.outcome() != catalogpb::NO_SUCH_OBJECT) {
+    return call.Fail(reply.outcome());
+  }
   http::AnswerFields& fields = call.Fields();
-  AddVersionFields(reply.marker(), true, fields);
+  AddVersionFields(reply.marker(), reply.has_marker(), fields);
+  if (!reply.has_marker()) fields.Add("x-amz-delete-marker", "false");
   if (reply.outcome() == catalogpb::IS_DELETE_MARKER) {
     fields.Add("Last-Modified", HttpTime(reply.marker().modified() / 1000)).Add("Allow", "DELETE");
   }

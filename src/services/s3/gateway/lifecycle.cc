@@ -37,7 +37,12 @@ MaybeError CheckNoneTwice(const XmlElement& parent) {
 MaybeError ReadCondition(const XmlElement& element, LifecycleRule* rule) {
   const std::optional<uint64_t> size = ParseNumber(Trim(element.text));
   if (element.name == "Tag") return ReadTag(element, rule->mutable_tags());
-  if (element.name == "Prefix" && !rule->has_prefix() && element.text.size() <= kMaxKeyBytes) {
+  // Of two prefixes both must hold, so one must begin with the other.
+  if (element.name == "Prefix" && rule->has_prefix() && rule->prefix().starts_with(element.text)) {
+    return std::nullopt;
+  }
+  if (element.name == "Prefix" && element.text.starts_with(rule->prefix()) &&
+      element.text.size() <= kMaxKeyBytes) {
     rule->set_prefix(element.text);
   } else if (element.name == "ObjectSizeGreaterThan" && size && !rule->has_larger_than()) {
     rule->set_larger_than(*size);

@@ -43,7 +43,14 @@ class ListPage {
 
   void Head(std::string_view bucket_element, std::string_view limit_element) {
     xml_.Text(bucket_element, call_.request().bucket);
-    Name("Prefix", Query("prefix").value_or(""));
+    // In the first kind of list, some clients decode it and others do not.
+    const std::string_view prefix = Query("prefix").value_or("");
+    if (call_.operation() == Operation::kListObjects && prefix.find_first_of("%+") == prefix.npos &&
+        XmlWriter("Prefix").Content(prefix).exact()) {
+      xml_.Text("Prefix", prefix);
+    } else {
+      Name("Prefix", prefix);
+    }
     if (const auto text = Query("delimiter"); text && !text->empty()) Name("Delimiter", *text);
     xml_.Number(limit_element, limit_).Bool("IsTruncated", truncated());
     if (encoded_) xml_.Text("EncodingType", "url");

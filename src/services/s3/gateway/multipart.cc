@@ -93,12 +93,18 @@ MaybeError ReadNamedPart(const XmlElement& element, NamedPart* part) {
 
 MaybeError ReadCompleting(const Request& request, std::string_view document, Completing* order) {
   XmlElement root;
+  if (document.empty()) return Error{ErrorCode::kMalformedXML, "the list of parts is missing"};
   if (auto error = ParseXml(document, "CompleteMultipartUpload", &root)) return error;
   Hasher digest(Algorithm::kSha256);
   for (const XmlElement& element : root.children) {
     if (element.name != "Part") continue;
     NamedPart part;
     if (auto error = ReadNamedPart(element, &part)) return error;
+    // A client that has replaced a part may name both.
+    if (!order->parts.empty() && part.number == order->parts.back().number &&
+        part.etag != order->parts.back().etag) {
+      order->parts.pop_back();
+    }
     if (!order->parts.empty() && part.number <= order->parts.back().number) {
       return Error{ErrorCode::kInvalidPartOrder, "the numbers must rise, but part " +
                                                      std::to_string(part.number) + " follows " +
@@ -204,6 +210,9 @@ MaybeError JoinParts(const Completing& order, const catalogpb::ReadReply& stored
   for (const catalogpb::Part* part : parts) {
     etag.Update(FromHex(part->etag()).value_or(""));
     complete->add_sizes(part->list().bytes());
+    if (AlgorithmOf(stored.upload().checksum())) {
+      complete->mutable_part_checksums()->add_values(part->checksum().value());
+    }
     if (part->list().bytes() == 0) continue;
     catalogpb::Range& range = *complete->mutable_body()->add_shared();
     *range.mutable_list() = part->list();

@@ -60,6 +60,7 @@ TEST_F(Settings, VersionsComeAndGo) {
   const std::string marker = VersionAfter({"DELETE /box/k"});
   Expect({{{"GET /box/k"}, 404, {"x-amz-delete-marker: true"}},
           {{"GET /box/k?versionId=" + marker}, 405},
+          {{"DELETE /box/k", {{"if-match", "other"}}}, 412},
           {{"GET /box/k?versionId=null"}, 200, {"=1", "x-amz-version-id: null"}},
           {{"GET /box/k?versionId=v00000000000000ff"}, 404, {"NoSuchVersion"}},
           {{"GET /box/k?versionId=7"}, 400},
@@ -126,6 +127,23 @@ TEST_F(Settings, TagsFollowTheirObject) {
           {{"GET /box?tagging"}, 200, {tag}},
           {{"DELETE /box?tagging"}, 204},
           {{"GET /box?tagging"}, 404}});
+}
+
+TEST_F(Settings, PartsKeepTheirChecksums) {
+  XmlElement begun;
+  ASSERT_FALSE(ParseXml(Do({"POST /box/k?uploads", {{"x-amz-checksum-algorithm", "SHA1"}}}).body,
+                        "InitiateMultipartUploadResult", &begun));
+  const std::string upload = "/box/k?uploadId=" + std::string(*begun.TextOf("UploadId"));
+  const std::string sum = SumOf(Algorithm::kSha1, "part");
+  Expect({{{"PUT " + upload + "&partNumber=7", {}, "part"}},
+          {{"POST " + upload,
+            {},
+            "<CompleteMultipartUpload><Part><PartNumber>7</PartNumber><ETag>" + Md5Of("part") +
+                "</ETag></Part></CompleteMultipartUpload>"}},
+          {{"GET /box/k?partNumber=1", {{"x-amz-checksum-mode", "ENABLED"}}}, 206, {sum}},
+          {{"GET /box/k?attributes", {{"x-amz-object-attributes", "ObjectParts"}}},
+           200,
+           {sum, "<Size>4<"}}});
 }
 
 TEST_F(Settings, RulesDeleteOnlyWhatTheyName) {

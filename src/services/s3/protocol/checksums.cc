@@ -23,9 +23,9 @@ MaybeError ParseChecksumAlgorithm(std::string_view name, Algorithm* algorithm) {
 MaybeError ParseChecksum(Algorithm algorithm, std::string_view base64, Digest* value) {
   const std::string bytes = FromBase64(base64).value_or("");
   if (bytes.size() != DigestBytes(algorithm)) {
-    return Error{ErrorCode::kInvalidRequest, std::string(KindOf(algorithm).header) +
-                                                 " must be the base64 of " +
-                                                 std::to_string(DigestBytes(algorithm)) + " bytes"};
+    return Error{bytes.empty() ? ErrorCode::kBadDigest : ErrorCode::kInvalidRequest,
+                 std::string(KindOf(algorithm).header) + " must be the base64 of " +
+                     std::to_string(DigestBytes(algorithm)) + " bytes"};
   }
   *value = Digest(bytes);
   return {};

@@ -104,8 +104,8 @@ MaybeError ReadLink(const Request& request, Credentials* credentials) {
   if (!time) return MalformedCredentials(*credentials, "X-Amz-Date must be like 20260102T030405Z");
   const auto seconds = static_cast<int64_t>(ParseNumber(parameter("X-Amz-Expires")).value_or(0));
   if (seconds < 1 || seconds > kMaxExpiresSeconds) {
-    return MalformedCredentials(*credentials, "X-Amz-Expires must be 1 to " +
-                                                  std::to_string(kMaxExpiresSeconds) + " seconds");
+    return Error{ErrorCode::kAccessDenied,
+                 "X-Amz-Expires must be 1 to " + std::to_string(kMaxExpiresSeconds) + " seconds"};
   }
   credentials->signed_at = *time;
   credentials->expires_at = *time + seconds;

@@ -97,8 +97,6 @@ Error ErrorOfRefusal(int http_status) {
   switch (http_status) {
     case 408:
       return {ErrorCode::kRequestTimeout, "the rest of the body did not come in time"};
-    case 417:
-      return {ErrorCode::kInvalidRequest, "the header Expect can only be 100-continue"};
     case 431:
       return {ErrorCode::kRequestHeaderSectionTooLarge,
               "path and headers have more than " + std::to_string(kMaxHeadBytes) +

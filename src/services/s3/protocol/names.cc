@@ -20,7 +20,9 @@ std::string_view WhatIsWrongWithBucket(std::string_view name) {
   if (name.find_first_not_of(".-") != 0 || name.find_last_not_of(".-") != name.size() - 1) {
     return "must begin and end with a letter or a digit";
   }
-  if (name.find("..") != kNone) return "must not have two dots in a row";
+  if (name.find("..") != kNone || name.find(".-") != kNone || name.find("-.") != kNone) {
+    return "must have a letter or a digit on both sides of each dot";
+  }
   if (name.find_first_not_of("0123456789.") == kNone && std::ranges::count(name, '.') == 3) {
     return "must not look like an IP address";
   }

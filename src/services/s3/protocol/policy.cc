@@ -8,6 +8,7 @@
 
 #include "src/base/quoted.h"
 #include "src/base/text.h"
+#include "src/services/s3/protocol/checksums.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/form.h"
 #include "src/services/s3/protocol/times.h"
@@ -66,7 +67,7 @@ class PolicyConditions {
   MaybeError CheckAllNamed() const {
     for (const auto& [name, value] : fields_) {
       if (named_.contains(name) || name.starts_with("x-ignore-") ||
-          std::ranges::count(kFieldsBesidePolicy, name) > 0) {
+          name.starts_with(kChecksumPrefix) || std::ranges::count(kFieldsBesidePolicy, name) > 0) {
         continue;
       }
       return AgainstPolicy("no condition names the field " + Quoted(name));

@@ -113,7 +113,7 @@ TEST_F(Signatures, InALink) {
   EXPECT_EQ(Check(Get(link + "&x-amz-copy-source=b/k")), "SignatureDoesNotMatch");
   EXPECT_EQ(Check(Get(Replaced(link, "86400", "86401"))), "SignatureDoesNotMatch");
   for (const char* expires : {"0", "604801", "-1"}) {
-    EXPECT_EQ(Check(Get(Replaced(link, "86400", expires))), "AuthorizationQueryParametersError");
+    EXPECT_EQ(Check(Get(Replaced(link, "86400", expires))), "AccessDenied");
   }
 }
 
