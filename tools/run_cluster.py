@@ -515,6 +515,8 @@ def welcome(members: list[Member], endpoints: str, data: pathlib.Path, workers: 
     victim = members[0]
     assert victim.process is not None
     services = s3_commands(members[1], data) + start_workers(members, workers) + sqlite_commands(victim.binary, data)
+    if victim.s3 and MOUNT_PORTS[0] in victim.ports:  # S3's file puts cairn in PATH
+        services += "File system: cairn fs create home; mkdir -p mnt; cairn mount home mnt\n"
     return f"""\
 Three members run: {", ".join(m.name for m in members)}. Their data and logs are in {data}/.
 Ctrl-C stops them. The next ./x run goes on with the same data.
