@@ -12,6 +12,9 @@ namespace {
 // Inodes' numbers have room for so many.
 constexpr uint64_t kMaxSessionNumber = (uint64_t{1} << (64 - kInoCounterBits)) - 1;
 
+// Members keep them in memory.
+constexpr size_t kMaxSessions = 16384;
+
 int64_t LeaseOf(SessionId id) { return static_cast<int64_t>(id.value); }
 
 }  // namespace
@@ -30,8 +33,8 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   }
   SessionId id = attach.session;
   if (id == SessionId()) {
-    if (head.last_session == kMaxSessionNumber) {
-      return refuse(StatusCode::kResourceExhausted, "the file system has had too many sessions");
+    if (head.last_session == kMaxSessionNumber || !MakeRoomForSession()) {
+      return refuse(StatusCode::kResourceExhausted, "the file system has too many sessions");
     }
     id = SessionId(++head.last_session);
     books_.ChangeSession(id).lapsed = true;
@@ -55,6 +58,16 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   Renew(id);
   books_.events().push_back({Event::Kind::kSuperseded, id});
   return id;
+}
+
+bool Locks::MakeRoomForSession() {
+  const auto& sessions = books_.sessions();
+  if (sessions.size() < kMaxSessions) return true;
+  const auto oldest =
+      std::ranges::find_if(sessions, [](const auto& each) { return each.second.lapsed; });
+  if (oldest == sessions.end()) return false;
+  End(oldest->first);
+  return true;
 }
 
 void Locks::Renew(SessionId id) {

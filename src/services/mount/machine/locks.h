@@ -40,6 +40,7 @@ class Locks {
   void SettleAll();
 
  private:
+  bool MakeRoomForSession();
   void Settle(LockId id);
   // Returns whether all holders are out of the waiter's way.
   bool ClearWay(LockId id, LockState& lock, const Holder& waiter);

@@ -89,6 +89,7 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
                        .copy = nullptr,
                        .copied_bytes = copied_bytes_};
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
+    if (cleaners_.empty()) tick_.Soon([this] { Tick(); });
     cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
   }
   void OnClosing(member::GroupMember& group) override { cleaners_.erase(group.id()); }
@@ -121,7 +122,8 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
   }
 
   void Tick() {
-    tick_.After(options_.cleaner.tick, [this] { Tick(); });
+    tick_.After(cleaners_.empty() ? options_.cleaner.sweep_delay : options_.cleaner.tick,
+                [this] { Tick(); });
     undertaker_.Tick();
     for (auto& [group, cleaner] : cleaners_) {
       if (host_.Find(group)->serves()) cleaner.Tick();
