@@ -11,8 +11,8 @@ namespace {
 
 constexpr size_t kMaxPulls = 256;
 constexpr size_t kDeletesRemembered = 1024;
-// On an idle disk, one step is fetched while the one before is written.
-constexpr size_t kPullSteps = 2;
+// On an idle disk, so many are being read, sent or written at once.
+constexpr size_t kPullSteps = 4;
 
 Status CopyWasDeleted() { return {StatusCode::kAborted, "the copy was deleted"}; }
 
@@ -63,41 +63,54 @@ void Puller::Watch() {
 }
 
 void Puller::Advance() {
-  if (run_.fetch != nullptr || run_.pausing || run_.publishing) return;
+  if (run_.pausing || run_.publishing) return;
   Order& order = orders_.front();
-  if (order.missing.empty()) {
+  if (order.missing.empty() && run_.fetching.empty()) {
     run_.publishing = true;
     return run_.writer->Publish();
   }
-  if (run_.unwritten.size() >= (disk_.pacer().in_demand() ? 1 : kPullSteps)) return;
-  BlockRange& rest = order.missing.front();
-  const BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
-  rest.begin = blocks.end;
-  if (rest.begin == rest.end) order.missing.pop_front();
-  run_.step_began = port_.executor.Now();
-  run_.fetch = fetcher_.Start(order.sources, blocks, [this, blocks](Result<SharedBytes> bytes) {
-    OnFetched(blocks, std::move(bytes));
-  });
+  const size_t steps = disk_.pacer().in_demand() ? 1 : kPullSteps;
+  while (!order.missing.empty() && run_.fetching.size() + run_.unwritten.size() < steps) {
+    BlockRange& rest = order.missing.front();
+    const BlockRange blocks{rest.begin, std::min(rest.end, rest.begin + run_.step_blocks)};
+    rest.begin = blocks.end;
+    if (rest.begin == rest.end) order.missing.pop_front();
+    run_.step_began = port_.executor.Now();
+    Step& step = run_.fetching.emplace_back(Step{blocks});
+    step.fetch = fetcher_.Start(order.sources, blocks, [this, &step](Result<SharedBytes> bytes) {
+      step.bytes.emplace(std::move(bytes));
+      AppendFetched();
+    });
+  }
 }
 
-void Puller::OnFetched(BlockRange blocks, Result<SharedBytes> bytes) {
-  run_.fetch.reset();
-  if (!bytes.ok()) {
-    const bool goes_on = orders_.front().partial && bytes.status().code() == StatusCode::kDataLoss;
-    return goes_on ? Narrow(blocks) : End(bytes.status());
+void Puller::AppendFetched() {
+  for (; !run_.fetching.empty() && run_.fetching.front().bytes; run_.fetching.pop_front()) {
+    Step& step = run_.fetching.front();
+    const Status status = step.bytes->status();
+    if (!status.ok()) {
+      const bool goes_on = orders_.front().partial && status.code() == StatusCode::kDataLoss;
+      return goes_on ? Narrow() : End(status);
+    }
+    port_.counters.pulled_bytes += (*step.bytes)->size();
+    run_.unwritten.push_back(step.blocks.end);
+    run_.writer->Append(step.blocks.begin, **std::move(step.bytes));
   }
-  port_.counters.pulled_bytes += bytes->size();
-  run_.unwritten.push_back(blocks.end);
-  run_.writer->Append(blocks.begin, *std::move(bytes));
   Advance();
 }
 
-// Some of the blocks are lost. Halving finds them.
-void Puller::Narrow(BlockRange blocks) {
+// Some blocks of the first step are lost. Halving finds them.
+void Puller::Narrow() {
+  std::deque<BlockRange>& missing = orders_.front().missing;
+  for (; run_.fetching.size() > 1; run_.fetching.pop_back()) {
+    missing.push_front(run_.fetching.back().blocks);
+  }
+  const BlockRange blocks = run_.fetching.front().blocks;
+  run_.fetching.clear();
   const uint32_t middle = std::midpoint(blocks.begin, blocks.end);
   if (middle > blocks.begin) {
-    orders_.front().missing.push_front({middle, blocks.end});
-    orders_.front().missing.push_front({blocks.begin, middle});
+    missing.push_front({middle, blocks.end});
+    missing.push_front({blocks.begin, middle});
   }
   Watch();
   Advance();

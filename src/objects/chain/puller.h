@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "src/library/node/timer.h"
@@ -34,12 +35,17 @@ class Puller {
     bool partial = false;
     Disk::OnStatus done;
   };
+  struct Step {
+    BlockRange blocks;
+    std::shared_ptr<Fetcher::Fetch> fetch = nullptr;
+    std::optional<Result<SharedBytes>> bytes = std::nullopt;
+  };
   // The state of the first order.
   struct Run {
     std::unique_ptr<CopyWriter> writer;
     uint32_t step_blocks = 0;
     Budget::Loan memory;
-    std::shared_ptr<Fetcher::Fetch> fetch;
+    std::deque<Step> fetching;
     std::deque<uint32_t> unwritten;  // the ends of the appends
     env::Time step_began;
     bool pausing = false;
@@ -48,8 +54,8 @@ class Puller {
 
   void Begin();
   void Advance();
-  void OnFetched(BlockRange blocks, Result<SharedBytes> bytes);
-  void Narrow(BlockRange blocks);
+  void AppendFetched();
+  void Narrow();
   void OnWritten(const Result<uint32_t>& end);
   void Watch();
   void End(const Status& outcome);
