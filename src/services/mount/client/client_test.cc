@@ -260,6 +260,16 @@ TEST_F(Mount, CreateChecksTheModeOfAFileThatExistsByNow) {
   EXPECT_EQ(Create(NameOf(0), kOpenReadOnly | kOpenTruncate, 2), EACCES);
 }
 
+TEST_F(Mount, KeepsTheNameOfANewDirectoryAfterARevocation) {
+  ASSERT_TRUE(Start().ok());
+  EXPECT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, "new"); }), 0);
+  process_->Post([this] { gateway_->Send(wire::Revoke{{kRootIno}, gateway_->grant}); });
+  world_.RunFor(milliseconds(100));
+  EXPECT_EQ(Do([&] { client_->Make(kRequest, kRootIno, "new", {040755}); }), 0);
+  EXPECT_EQ(Do([&] { client_->GetAttributes(kRequest, kRootIno, false); }), 0);
+  EXPECT_EQ(client_->stats().names_dropped, 0u);
+}
+
 TEST_F(Mount, AListingSeeksBothWays) {
   gateway_->files = 9;
   options_.list_page = 3;

@@ -132,6 +132,13 @@ bool Gate::IsContended(Ino directory) const {
 env::Duration Gate::GiveName(Ino directory, std::string_view name, Ino ino) {
   Names& names = names_[directory];
   const env::Time now = context_.executor.Now();
+  // The kernel has given its absent name up, or makes it now. A drop would hit the new directory,
+  // and break `getcwd` in it.
+  if (const auto old = names.suspect.find(name); old != names.suspect.end() &&
+                                                 old->second.ino == Ino() && ino != Ino() &&
+                                                 cache_.InodeOf(ino).is_directory()) {
+    names.suspect.erase(old);
+  }
   if (now < names.contended_until || !names.suspect.empty()) return {};
   auto it = names.current.lower_bound(name);
   if (it == names.current.end() || it->first != name)
