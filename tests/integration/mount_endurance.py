@@ -13,6 +13,7 @@ import mounts
 from cluster import ROOT, wait_for
 from mounts import MountCluster, shell
 
+NAME = "endurance"
 FILES_IN_A_FOLDER = 1000
 
 
@@ -123,7 +124,7 @@ def garbage(cluster, a, b, options):
         time.sleep(1)
         return max(int(shell("du -sB1 . 2>/dev/null | cut -f1 || true", member.disk)) for member in cluster.members)
     took = seconds_of(lambda: wait_for(lambda: largest_copy() <= 1.5 * size, "the space is back", timeout_s=600,
-                                       explain=lambda: f"{largest_copy():,} bytes\n{cluster.fs('status', 'garbage')}"))
+                                       explain=lambda: f"{largest_copy():,} bytes\n{cluster.fs('status', NAME)}"))
     copied = sum(float(line.split()[-1]) for member in cluster.members
                  for line in member.get("/metrics")[1].splitlines() if line.startswith("cairn_fs_copied_bytes_total"))
     shell(f"{fio} --rw=read", b.path, timeout_s=3600)
@@ -150,11 +151,11 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     for name in options.checks or list(CHECKS)[:-1]:
         with MountCluster(limit_s=7200) as cluster:
-            cluster.fs("create", name)
-            a, b, began = cluster.mount(name, 0), cluster.mount(name, 1), time.monotonic()
+            cluster.fs("create", NAME)
+            a, b, began = cluster.mount(NAME, 0), cluster.mount(NAME, 1), time.monotonic()
             print(f"{name}: {CHECKS[name](cluster, a, b, options)}; {time.monotonic() - began:.0f} s", flush=True)
             assert (a.unmount(), b.unmount()) == (0, 0), cluster.logs()
-            cluster.fs("fsck", name)
+            cluster.fs("fsck", NAME)
 
 
 if __name__ == "__main__":
