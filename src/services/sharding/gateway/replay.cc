@@ -50,6 +50,8 @@ struct Replay::Step {
   std::unique_ptr<Gathered> found = {};
   std::string previous = {};  // of a put: a field with the version that it replaces
   mvcc::KeyValue kv = {};     // and the one that it makes
+
+  bool Changes() const { return put != nullptr || (erase != nullptr && totals.count > 0); }
 };
 
 Replay::Replay(Context& context, Spec spec, Done done)
@@ -228,7 +230,8 @@ void Replay::TryAgain(const Status& why) {
 
 void Replay::Finish() {
   auto answer = std::make_unique<Gathered>(context());
-  answer->AppendSmall(context().Answer(spec_.past.after, {}));
+  const bool changed = std::ranges::any_of(steps_, &Step::Changes);
+  answer->AppendSmall(context().Answer(changed ? spec_.past.after : spec_.past.before, {}));
   etcd::PathWalk walk(spec_.past.path);
   spec_.bare ? AppendResponse(steps_.front(), answer.get())
              : AppendTxn(spec_.txn, walk, answer.get());
@@ -252,7 +255,7 @@ void Replay::AppendTxn(const etcd::TxnRequest& txn, etcd::PathWalk& walk, Gather
       continue;
     }
     Step& step = steps_[next_++];
-    changed_ = changed_ || step.put != nullptr || (step.erase != nullptr && step.totals.count > 0);
+    changed_ = changed_ || step.Changes();
     etcd::AppendHeader({}, changed_ ? spec_.past.after : spec_.past.before, &bytes);
     response.AppendSmall(bytes);
     AppendResponse(step, &response);

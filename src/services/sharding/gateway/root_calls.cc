@@ -70,6 +70,13 @@ std::string Without(std::string_view message, Drop drop) {
   return rest;
 }
 
+// Whether the root gives the call a revision of its own. A repetition must get the first one again.
+bool GetsRevision(std::string_view path) {
+  if (!path.starts_with("/etcdserverpb.Auth/")) return path == kRevokePath || path == kCompactPath;
+  return !path.ends_with("Get") && !path.ends_with("List") && !path.ends_with("Status") &&
+         !path.ends_with("Authenticate");
+}
+
 class RootCall final : public CallJob {
  public:
   RootCall(Context& context, const http::CallInfo& info, std::string_view message,
@@ -151,8 +158,8 @@ class RootCall final : public CallJob {
     if (!reply.ok()) return Fail(reply.status());
     const Headed headed = SplitHeader(*reply);
     answer_ = std::make_unique<Gathered>(context());
-    if (!reply->empty())
-      answer_->AppendSmall(context().Answer(std::max(revision_, headed.revision), {}));
+    revision_ = GetsRevision(path_) ? headed.revision : std::max(revision_, headed.revision);
+    if (!reply->empty()) answer_->AppendSmall(context().Answer(revision_, {}));
     const Status room =
         path_ == kStatusPath
             ? answer_->Append(
