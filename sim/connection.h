@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "src/env/sim/process.h"
 #include "src/net/http/client.h"
@@ -17,12 +18,15 @@ class Connection final : public http::UnaryReceiver {
  public:
   using Answered = std::function<void(const Status&, std::string_view message)>;
 
-  // An empty token: none.
-  Connection(env::sim::Process& process, size_t member, std::string token)
+  using Metadata = std::vector<std::pair<std::string, std::string>>;
+
+  // An empty token: none. Each call also has the metadata `more`.
+  Connection(env::sim::Process& process, size_t member, std::string token, Metadata more = {})
       : member_(member),
         token_(std::move(token)),
         client_(process.env(), process.env().network.Connect({ClientAddress(member)}),
-                {.authority = "member", .metadata = MetadataOf(token_)}, [](const Status&) {}) {}
+                {.authority = "member", .metadata = MetadataOf(token_, std::move(more))},
+                [](const Status&) {}) {}
 
   static std::string ClientAddress(size_t member) { return "m" + std::to_string(member) + ":2379"; }
 
@@ -36,16 +40,21 @@ class Connection final : public http::UnaryReceiver {
     answered_ = std::move(answered);
     client_.Unary(client_.AddMethod("/etcdserverpb." + method), message, this, 0, timeout);
   }
-  void OpenStream(const std::string& method, const std::string& message,
-                  http::StreamReceiver* receiver) {
-    client_.Send(client_.OpenStream(client_.AddMethod("/etcdserverpb." + method), receiver),
-                 message);
+  http::ClientCallId OpenStream(const std::string& method, const std::string& message,
+                                http::StreamReceiver* receiver) {
+    const http::ClientCallId stream =
+        client_.OpenStream(client_.AddMethod("/etcdserverpb." + method), receiver);
+    Send(stream, message);
+    return stream;
+  }
+  void Send(http::ClientCallId stream, const std::string& message) {
+    client_.Send(stream, message);
   }
 
  private:
-  static std::vector<std::pair<std::string, std::string>> MetadataOf(const std::string& token) {
-    if (token.empty()) return {};
-    return {{"token", token}};
+  static Metadata MetadataOf(const std::string& token, Metadata more) {
+    if (!token.empty()) more.emplace_back("token", token);
+    return more;
   }
   void OnReply(uint64_t, const Status& status, std::string_view message) override {
     std::exchange(answered_, nullptr)(status, message);

@@ -1,6 +1,7 @@
 #include "src/services/etcd/state/model.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace cairn::etcd {
@@ -138,7 +139,7 @@ Result<etcdserverpb::CompactionResponse> Model::Compact(
 }
 
 void Model::EndLeases(const std::set<int64_t>& ids) {
-  State now = states_.at(revision_);
+  State now = StateAt(revision_);
   const bool changed = std::erase_if(now, [&](const auto& entry) {
                          const int64_t lease = entry.second.lease();
                          return lease != 0 && ids.contains(lease) && HasLease(lease);
@@ -150,7 +151,7 @@ void Model::EndLeases(const std::set<int64_t>& ids) {
 etcdserverpb::RangeResponse Model::At(int64_t revision, const std::string& key,
                                       const std::string& range_end) const {
   etcdserverpb::RangeResponse response;
-  for (mvccpb::KeyValue& kv : Find(states_.at(revision), key, range_end)) {
+  for (mvccpb::KeyValue& kv : Find(StateAt(revision), key, range_end)) {
     *response.add_kvs() = std::move(kv);
   }
   return response;
@@ -158,7 +159,7 @@ etcdserverpb::RangeResponse Model::At(int64_t revision, const std::string& key,
 
 Result<etcdserverpb::RangeResponse> Model::Range(const etcdserverpb::RangeRequest& r) const {
   if (Status s = CheckRevision(r.revision()); !s.ok()) return s;
-  auto response = RangeOf(states_.at(r.revision() > 0 ? r.revision() : revision_), r);
+  auto response = RangeOf(StateAt(r.revision() > 0 ? r.revision() : revision_), r);
   response.mutable_header()->set_revision(revision_);
   return response;
 }
@@ -200,12 +201,21 @@ etcdserverpb::DeleteRangeResponse Model::DoDelete(const etcdserverpb::DeleteRang
   return response;
 }
 
+const Model::State& Model::StateAt(int64_t revision) const {
+  return std::prev(states_.upper_bound(revision))->second;
+}
+
+void Model::MoveTo(int64_t revision) {
+  states_.erase(states_.upper_bound(revision), states_.end());
+  revision_ = revision;
+}
+
 void Model::Keep(State now, bool changed) {
   if (changed) states_[++revision_] = std::move(now);
 }
 
 Result<etcdserverpb::PutResponse> Model::Put(const etcdserverpb::PutRequest& request) {
-  State now = states_.at(revision_);
+  State now = StateAt(revision_);
   if (Lacks(request.lease())) return LeaseNotFound();
   if ((request.ignore_value() || request.ignore_lease()) && !now.count(request.key())) {
     return KeyNotFound();
@@ -218,7 +228,7 @@ Result<etcdserverpb::PutResponse> Model::Put(const etcdserverpb::PutRequest& req
 
 etcdserverpb::DeleteRangeResponse Model::DeleteRange(
     const etcdserverpb::DeleteRangeRequest& request) {
-  State now = states_.at(revision_);
+  State now = StateAt(revision_);
   bool changed = false;
   etcdserverpb::DeleteRangeResponse response = DoDelete(request, &now, &changed);
   Keep(std::move(now), changed);
@@ -265,7 +275,7 @@ etcdserverpb::TxnResponse Model::Do(const State& before, const etcdserverpb::Txn
       const auto& range = op.request_range();
       const bool past = range.revision() > 0;
       auto& r = *answer.mutable_response_range();
-      r = RangeOf(past ? states_.at(range.revision()) : *now, range);
+      r = RangeOf(past ? StateAt(range.revision()) : *now, range);
       r.mutable_header()->set_revision(revision_ + (*changed ? 1 : 0));
     } else if (op.has_request_put()) {
       *answer.mutable_response_put() = DoPut(op.request_put(), now, changed);
@@ -290,7 +300,7 @@ Status Model::CheckRevisions(const State& before, const etcdserverpb::TxnRequest
 }
 
 Result<etcdserverpb::TxnResponse> Model::Txn(const etcdserverpb::TxnRequest& request) {
-  const State before = states_.at(revision_);
+  const State before = StateAt(revision_);
   if (Status s = Check(before, request); !s.ok()) return s;
   if (Status s = CheckRevisions(before, request); !s.ok()) return s;
   State now = before;

@@ -27,6 +27,8 @@ class Model {
   bool HasLease(int64_t id) const { return leases_.contains(id); }
   // Ends the leases and deletes their keys, all in one step.
   void EndLeases(const std::set<int64_t>& ids);
+  // Leaves a gap up to this revision, or forgets the changes after it.
+  void MoveTo(int64_t revision);
 
   // All keys of the range at a revision, even a compacted one.
   etcdserverpb::RangeResponse At(int64_t revision, const std::string& key,
@@ -51,6 +53,7 @@ class Model {
                                   bool* changed) const;
   etcdserverpb::DeleteRangeResponse DoDelete(const etcdserverpb::DeleteRangeRequest& request,
                                              State* now, bool* changed) const;
+  const State& StateAt(int64_t revision) const;
   void Keep(State now, bool changed);
   // Checks the revision of a range or a compaction.
   Status CheckRevision(int64_t revision) const;

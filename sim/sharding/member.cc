@@ -1,0 +1,149 @@
+#include "sim/sharding/member.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "proto/etcd/rpc.pb.h"
+#include "src/services/sharding/state/shard_machine.h"
+#include "src/store/mvcc/files/sim_files.h"
+
+namespace cairn::sim::shard {
+namespace {
+
+using Phase = sharding::ShardMachine::Phase;
+
+mvccpb::KeyValue AsMessage(const mvcc::KeyValue& kv) {
+  mvccpb::KeyValue message;
+  message.set_key(std::string(kv.key));
+  message.set_value(std::string(kv.value));
+  message.set_create_revision(kv.create_revision);
+  message.set_mod_revision(kv.mod_revision);
+  message.set_version(kv.version);
+  message.set_lease(kv.lease);
+  return message;
+}
+
+std::string TextOf(const std::map<int64_t, Changes>& revisions, const sharding::Bounds& bounds) {
+  std::string text;
+  for (const auto& [revision, changes] : revisions) {
+    for (const auto& [key, kv] : changes) text += bounds.Has(key) ? kv.SerializeAsString() : "";
+  }
+  return text;
+}
+
+}  // namespace
+
+Member::Member(env::sim::Process& process, member::Host& host, NodeId self, Crowd& crowd,
+               const sharding::ReshardOptions& reshard)
+    : process_(process), host_(host), crowd_(crowd) {
+  http::Options http;
+  http.metadata.assign(etcd::kMetadataNames.begin(), etcd::kMetadataNames.end());
+  http.site_field = etcd::kStoreField;
+  http_ = http::Server::Create(process.env(), http);
+  etcd::EtcdFrontEndOptions options{
+      .self = self,
+      .speaks = {},
+      .login = {.token_life = env::seconds(100'000), .bcrypt_cost = auth::kLeastBcryptCost},
+      .api = {},
+      .json_gateway = false};
+  options.api.limits.election_timeout = crowd.options.election;
+  options.api.limits.request_timeout = etcd::Limits::RequestTimeout(crowd.options.election);
+  front_end_ = *etcd::EtcdFrontEnd::Make(process.env(), host, *http_, options);
+  order_ = sharding::Order::Make(process, host);
+  gateways_ = sharding::Gateways::Make(process, host, *order_, *front_end_);
+  resharder_ = sharding::Resharder::Make(process, host, *order_, reshard);
+  order_->ExtendShards([this](sharding::ShardCopy& shard) { Observe(shard); });
+  CHECK(http_->Listen({Connection::ClientAddress(process.host().index())}).ok());
+  host.AddObserver(this);
+}
+
+Member::~Member() { host_.RemoveObserver(this); }
+
+void Member::OnClosing(member::GroupMember& group) {
+  if (group.kind() == placement::kShardedKind) backup_.reset();
+}
+
+std::optional<std::map<int64_t, Changes>> Member::ChangesFrom(mvcc::Store& store,
+                                                              int64_t revision) {
+  std::map<int64_t, Changes> found;
+  const auto note = [&](const mvcc::Change& change) {
+    found[change.revision.main][std::string(change.kv.key)] = AsMessage(change.kv);
+  };
+  if (!store.Changes({revision, 0}, INT64_MAX, SIZE_MAX, note).ok()) return std::nullopt;
+  return found;
+}
+
+void Member::Observe(sharding::ShardCopy& shard) {
+  mvcc::Store& store = shard.group().store();
+  store.observers().commit.Add(this, [this, &shard, &store, last = store.revision()]() mutable {
+    const int64_t from = std::exchange(last, store.revision()) + 1;
+    if (shard.machine().phase() == Phase::kImporting || !process_.alive()) return;
+    // Only a compaction makes this fail, and that changes no key.
+    for (auto& [revision, changes] :
+         ChangesFrom(store, from).value_or(std::map<int64_t, Changes>())) {
+      const History::Revision first{process_.world().now(), {}};
+      crowd_.history.applied.try_emplace(revision, first).first->second.changes.merge(changes);
+    }
+  });
+}
+
+bool Member::Audit(GroupId group) {
+  sharding::ShardCopy* const shard = order_->FindShard(group);
+  if (shard == nullptr || shard->machine().phase() == Phase::kImporting) return false;
+  mvcc::Store& store = shard->group().store();
+  const int64_t first = std::max<int64_t>(store.compacted_revision(), 1);
+  process_.SetInspecting(true);
+  const std::optional<std::map<int64_t, Changes>> own = ChangesFrom(store, first);
+  process_.SetInspecting(false);
+  if (!own.has_value()) return false;
+  std::map<int64_t, Changes> applied;
+  for (const auto& [revision, each] : crowd_.history.applied) {
+    if (revision >= first && revision <= store.revision()) applied[revision] = each.changes;
+  }
+  if (TextOf(*own, {}) != TextOf(applied, shard->machine().bounds())) {
+    crowd_.violations.Report("imports", fmt::format("{} has another history from revision {} on",
+                                                    shard->group().name(), first));
+  }
+  return true;
+}
+
+void Member::BackUp(GroupId root) {
+  member::GroupMember* const group = host_.Find(root);
+  if (backup_ != nullptr || group == nullptr || !group->serves()) return;
+  const std::string folder = group->ScratchFolder(std::to_string(process_.random().Next()));
+  Call call{Call::Kind::kRange, "a backup", ""};
+  call.invoked = process_.world().now();
+  call.floor = crowd_.history.seen_revision;
+  backup_ = group->gather()(folder, [this, folder, call](const Status& status) {
+    process_.SetInspecting(true);
+    if (status.ok()) ReadBackup(folder, call);
+    process_.SetInspecting(false);
+    backup_.reset();
+  });
+}
+
+void Member::ReadBackup(const std::string& folder, Call call) {
+  auto files = mvcc::SimFiles::Open(process_.env().files, folder);
+  if (!files.ok()) return;
+  const auto store = mvcc::Store::Open(process_, *std::move(files), {});
+  if (!store.ok()) return;
+  etcdserverpb::RangeResponse response;
+  const auto read =
+      (*store)->Range({.keys = {kBankBegin, kKeysEnd}},
+                      [&](const mvcc::KeyValue& kv) { *response.add_kvs() = AsMessage(kv); });
+  if (!read.ok()) return;
+  response.set_count(read->count);
+  etcdserverpb::RangeRequest request;
+  request.set_key(kBankBegin);
+  request.set_range_end(kKeysEnd);
+  call.request = request.SerializeAsString();
+  call.response = response.SerializeAsString();
+  call.revision = (*store)->revision();
+  call.unknown = false;
+  History& history = crowd_.history;
+  history.calls[history.calls.size()] = std::move(call);
+  ++crowd_.counts["backups"];
+}
+
+}  // namespace cairn::sim::shard
