@@ -165,8 +165,8 @@ Result<StoreFlags> ReadStoreFlags(std::span<const std::string> arguments, bool v
   if (!IsAmong(flags.verb, "create ls status move quota balance rm") &&
       (volume || !IsAmong(flags.verb, "split merge")))
     return SeeHelp(flags, "`cairn " + flags.noun() + "` needs create, " +
-                              (volume ? "link, keep, " : "split, merge, ") +
-                              "balance, ls, status, move, quota or rm first");
+                              (volume ? "link, keep, " : "") + "ls, status, move, quota, " +
+                              (volume ? "" : "split, merge, ") + "balance or rm first");
   for (size_t i = 1; i < arguments.size(); ++i) {
     if (arguments[i] == "--" && IsAmong(flags.verb, "split merge")) {
       flags.names.insert(flags.names.end(), arguments.begin() + i + 1, arguments.end());
