@@ -123,6 +123,7 @@ class Operator(unittest.TestCase):
             check("plain")
             check("sharded")
             self.assertIn("saved 4 stores", cluster.cairn("backup", archive).stdout)
+            last_group = max(shard["id"] for shard in shards_of(cluster, "sharded", "c"))
 
             member.kill()
             shutil.rmtree(member.data_dir)
@@ -133,6 +134,7 @@ class Operator(unittest.TestCase):
             member.start()
             cluster.wait_healthy()
             check("shop")
+            self.assertEqual(shards_of(cluster, "shop")[0]["id"], last_group + 1)
 
     def test_recover_does_not_revive_it(self):
         with Cluster(2) as cluster:

@@ -134,9 +134,12 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     return state.status();
   }
 
-  // One shard gets all keys. It takes the group of the store's first shard, which no other store has.
+  // One shard gets all keys. Its group is a new one, and the last of the map.
   void AddShard(placement::StoreRecord shard) {
-    shard.owner = std::exchange(shard.group, GroupId(shard.group.value + 1));
+    placement::StoreMap larger(map_.version(), GroupId(map_.last_group().value + 1));
+    for (const auto& [group, store] : map_.all()) larger.Add(store);
+    map_ = std::move(larger);
+    shard.owner = std::exchange(shard.group, map_.last_group());
     shard.name = placement::ShardName(shard.name, 1);
     shard.kind = placement::kShardKind;
     shard.quota_bytes = 0;
@@ -172,7 +175,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     // restore by the ids of commits.
     const uint64_t bump = store.kind() == placement::kVolumeKind ? 0 : options_.bump_revision;
     const bool sharded = store.kind() == placement::kShardedKind;
-    return WriteGroup(GroupId(group.value + (sharded ? 1 : 0)), [&](mvcc::SortedFiles& files) {
+    return WriteGroup(sharded ? map_.last_group() : group, [&](mvcc::SortedFiles& files) {
       auto state = archive::LoadState(*reader_, files, bump);
       if (!state.ok() || !sharded) return state;
       return WriteGroup(group, [&](mvcc::SortedFiles& root) {
