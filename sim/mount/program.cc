@@ -30,11 +30,15 @@ void Program::End(const Syscall& call, int error) {
   if (error == EIO) ++place_.counts["reported losses"];
 }
 
+env::Duration Program::ThinkTime() {
+  const env::Duration until_storm = habits_.UntilStorm(place_.device.now());
+  if (habits_.period - until_storm < kStorm) return env::sim::Upto(random_, kStorm / 50);
+  return random_.Chance(0.7) ? until_storm : env::sim::Upto(random_, until_storm);
+}
+
 Routine Program::Loop() {
   while (!stopping_) {
-    const bool burst = random_.Chance(0.8);
-    co_await place_.device.Sleep(
-        env::sim::Upto(random_, habits_.think_time_max / (burst ? 50 : 1)));
+    co_await place_.device.Sleep(ThinkTime());
     Syscall call = Begin("");
     File& file = files_[random_.Below(files_.size())];
     const uint64_t choice = random_.Below(100);

@@ -10,14 +10,19 @@
 
 namespace cairn::sim::fs {
 
+// Races need calls at the same time, and timeouts need pauses. So all programs work in short storms.
+inline constexpr env::Duration kStorm = env::milliseconds(25);
+
 // The choices of a seed.
 struct Habits {
+  env::Duration UntilStorm(env::Time now) const { return period - now.since_start % period; }
+
   size_t files = 3;  // names in each directory
   size_t directories = 2;
-  double changing = 0.5;  // the share of calls that may change something
-  double deeper = 0.3;    // the chance that a path goes on
-  uint64_t locking = 1;   // the percentage of calls that take a file lock
-  env::Duration think_time_max{0};
+  double changing = 0.5;    // the share of calls that may change something
+  double deeper = 0.3;      // the chance that a path goes on
+  uint64_t locking = 1;     // the percentage of calls that take a file lock
+  env::Duration period{1};  // of the storms
 };
 
 class Program {
@@ -44,6 +49,7 @@ class Program {
   using InodePtr = ModelKernel::InodePtr;
   using File = ModelKernel::File;
 
+  env::Duration ThinkTime();
   Routine Loop();
   Routine Visit(InodePtr directory);
   Syscall Begin(const std::string& name);

@@ -210,7 +210,8 @@ class MountRun : public bucket::StoreRun {
       if (random_.Chance(0.2)) Fsck();
       if (!options_.AnyFault() || world_.now() < next_fault) return false;
       next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
-      Strike(computers_[random_.Below(computers_.size())]);
+      world_.After(settings_.habits.UntilStorm(world_.now()) + env::sim::Upto(random_, kStorm),
+                   [this] { Strike(computers_[random_.Below(computers_.size())]); });
       return false;
     });
     return violations_.empty();
@@ -285,6 +286,7 @@ class MountRun : public bucket::StoreRun {
 
   // A deadlock would end with a fault. So the programs go on for a while without any.
   bool ProgressPhase() {
+    RunUntil(settings_.habits.period + kStorm, [] { return false; });
     nemesis_.Heal();
     RunUntil(options_.safety_phase / 3, [this] { return AllIdle(); });
     for (Computer& computer : computers_) computer.StopPrograms();

@@ -64,7 +64,7 @@ Settings SettingsOf(const RunOptions& options) {
               .changing = OneOf(random, {0.1, 0.3, 0.6}),
               .deeper = OneOf(random, {0.1, 0.5}),
               .locking = OneOf<uint64_t>(random, {0, 0, 2}),
-              .think_time_max = options.think_time_max};
+              .period = options.think_time_max};
   s.programs = random.Between(1, 3);
   s.fault_gap_max = milliseconds(OneOf(random, {1500, 4000}));
   return s;
@@ -85,7 +85,7 @@ void Adapt(RunOptions* o) {
     o->link.lose = o->link.delay = 0;
   }
   o->safety_phase = env::seconds(8);
-  o->think_time_max = env::milliseconds(OneOf(random, {30, 100}));
+  o->think_time_max = env::milliseconds(OneOf(random, {170, 430}));
   // Most of the time must be left for work.
   o->fault_gap_max = std::max<env::Duration>(o->fault_gap_max, env::seconds(OneOf(random, {2, 8})));
   // The checkers read the stores' files.
