@@ -184,7 +184,7 @@ class Joining(WithWorker):
     def test_a_token_is_private_and_replaces_no_file(self):
         text = self.worker.token.read_text()
         self.assertEqual(self.worker.token.stat().st_mode & 0o777, 0o600)
-        port = re.search(r"^m1 +(\S+)$", self.cluster.cairn("node", "ls").stdout, re.MULTILINE)[1]
+        port = re.search(r"^m1 +(\S+) ", self.cluster.cairn("node", "ls").stdout, re.MULTILINE)[1]
         self.assertIn(f"members: {port}\n", text)
         self.assertEqual(self.cluster.cairn("node", "add", "w9", f"--token={self.worker.token}").returncode, 1)
         self.assertEqual(self.worker.token.read_text(), text)
