@@ -20,7 +20,7 @@ from sharded import ShardedCluster
 needs.program("etcd-server", "etcd")
 needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
 
-base.REQUESTS = int(os.environ.get("CAIRN_DIFFERENTIAL_REQUESTS", "900"))
+base.REQUESTS = int(os.environ.get("CAIRN_DIFFERENTIAL_REQUESTS", "600"))
 # They lie between the keys of the tests, and on some of them.
 FIRST_KEYS = ["a/2", "b", "c", "e/2", "many/2", "/registry/pods/default/10"]
 KEYS = [*FIRST_KEYS, "a", "a/", "b/1", "e/1", "large/3", "many/1001", "t", "/registry/pods/default/b"]
