@@ -104,7 +104,7 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica::Options replica{options_.replica};
   replica.self = host_.options.self;
   replica.group = id();
-  if (replica.neighbours == nullptr) replica.neighbours = &host_.neighbours;
+  replica.neighbours = &host_.neighbours;
   replica.advice.alone = "see `cairn help recover`";
   if (is_first()) replica.refusal = host_.options.refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
