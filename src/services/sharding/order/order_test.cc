@@ -171,6 +171,26 @@ TEST_F(OrderTest, NeitherNewPartsNorADeadGatewayHoldUpAWrite) {
   EXPECT_GT(DecodeVote(*Wait(older))->prepared, RevisionOf(put));
 }
 
+TEST_F(OrderTest, ManyLateCommitsMakeTheRootPatientForAWhile) {
+  const auto life_of_a_part = [&](uint64_t age) {
+    EXPECT_TRUE(Wait(Prepare(age, "a")).ok());
+    const env::Time prepared = world_.now();
+    EXPECT_TRUE(Until([&] { return Leading("a").machine().parts() == 0; }));
+    return world_.now() - prepared;
+  };
+  const env::Duration usual = life_of_a_part(1);
+  const std::string late = CommitCommand({{1, 1, 1}, {}, 1, {}, {GroupOf("a")}});
+  for (int round = 0; round < 7; ++round) {
+    On(kGateway, [&] {
+      for (int i = 0; i < 40; ++i) store().Commit(late, env::Time::Never(), [](const auto&) {});
+    });
+    world_.RunFor(milliseconds(500));
+  }
+  EXPECT_GT(life_of_a_part(2), usual + seconds(1));
+  world_.RunFor(seconds(15));
+  EXPECT_LT(life_of_a_part(3), milliseconds(1500));
+}
+
 TEST_F(OrderTest, TheQuotaIsForAllShardsTogether) {
   ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
                 processes_[0]->admin().SetQuota("s", 390'000, by, done);

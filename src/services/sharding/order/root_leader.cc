@@ -7,6 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/services/sharding/order/gate.h"
 #include "src/services/sharding/order/member_calls.h"
+#include "src/services/sharding/state/parts.h"
 
 namespace cairn::sharding {
 namespace {
@@ -127,6 +128,10 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
         [done = std::move(done)]() mutable { done(Refuse(Refusal::kStale)); });
   }
   if (!RootNeedsStamp(command)) return replica_.Propose(command, deadline, std::move(done));
+  if (command.starts_with(static_cast<char>(kCommit))) {
+    const std::optional<Commit> commit = DecodeCommit(command.substr(1));
+    if (commit) lead_->horizon.NoteCommit(/*late=*/commit->prepared < machine_.horizon());
+  }
   const Term term = lead_->term;
   const int64_t revision = Draw(1);
   EncodeStamped({term, revision}, command, &stamped_);
@@ -301,10 +306,9 @@ void RootLeader::Trim() {
     Propose(TrimCommand(positions), executor_.Now() + election_timeout_, IgnoreReply);
 }
 
-// It moves only for a part that is older than two ticks, so healthy transactions cost no entry.
+// It moves only for a part that is overdue, so healthy transactions cost no entry.
 void RootLeader::MoveHorizon() {
-  const int64_t horizon = lead_->next_at_ticks[0];
-  lead_->next_at_ticks = {lead_->next_at_ticks[1], lead_->next};
+  const int64_t horizon = lead_->horizon.Tick(lead_->next);
   const auto overdue = [&](const auto& each) {
     const int64_t part = each.second.oldest_part;
     return part != 0 && part < horizon && part >= machine_.horizon();

@@ -4,7 +4,6 @@
 // confirmed this leader since then, and all entries with lower revisions are settled.
 #pragma once
 
-#include <array>
 #include <deque>
 #include <map>
 #include <optional>
@@ -13,6 +12,7 @@
 
 #include "src/cluster/member/group_member.h"
 #include "src/services/sharding/order/calls.h"
+#include "src/services/sharding/order/horizon.h"
 #include "src/services/sharding/order/questions.h"
 #include "src/services/sharding/order/sequencer.h"
 #include "src/services/sharding/state/root_machine.h"
@@ -54,7 +54,7 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
     size_t confirmed = 0;  // of these
     std::map<GroupId, Listener> listeners = {};
     std::map<GroupId, ShardReport> reports = {};
-    std::array<int64_t, 2> next_at_ticks = {};  // the last two, the older first
+    Horizon horizon = {};
   };
 
   void ProposeDuty(std::string_view command, env::Time deadline, Done done) override {
