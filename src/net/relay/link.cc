@@ -13,6 +13,12 @@ constexpr size_t kWindowBytes = 8 * kFrameBytes;
 // connected to this one but not the other way round.
 constexpr int kMostRefusedTicks = 3;
 
+std::string EndOfLink(uint64_t id) {
+  std::string frame;
+  WireWriter(&frame).U64(id);
+  return frame;
+}
+
 }  // namespace
 
 Link::Link(env::Executor& executor, uint64_t id, SendFrame send)
@@ -69,7 +75,10 @@ bool Link::Send(std::string_view bytes) {
 }
 
 void Link::OnFrame(std::string_view frame) {
-  if (broken_) return;
+  if (broken_) {
+    if (!frame.empty()) send_(EndOfLink(id_));  // the first one may have been refused
+    return;
+  }
   WireReader reader(frame);
   const uint64_t position = reader.Varint();
   const uint64_t confirmed = reader.Varint();
@@ -111,9 +120,7 @@ void Link::Tick() {
 void Link::Break() {
   if (std::exchange(broken_, true)) return;
   out_.clear();
-  std::string frame;
-  WireWriter(&frame).U64(id_);
-  send_(std::move(frame));
+  send_(EndOfLink(id_));
   OnBroken();
 }
 

@@ -228,6 +228,18 @@ TEST_F(RelayTest, AStreamLosesAndRepeatsNothingWhileItsStoreMoves) {
     ASSERT_EQ(client.answers[i], std::to_string(i) + ":" + std::to_string(i));
 }
 
+TEST_F(RelayTest, TheEndOfALinkIsToldAgainIfThatWasRefused) {
+  MoveTo(1);
+  members_[0].copies = [] { return 0; };
+  const Client& client = Call("/t/Do", "lost", milliseconds(10));
+  members_[0].copies = [] { return 1; };
+  members_[0].down = true;
+  world_.RunFor(milliseconds(300));
+  members_[0].down = false;
+  world_.RunFor(milliseconds(600));
+  EXPECT_EQ(client.end.value().code(), StatusCode::kUnavailable);
+}
+
 TEST_F(RelayTest, LostAndRepeatedFramesRunNoCallTwiceAndLeaveNoneOpen) {
   MoveTo(1);
   Random random(2);

@@ -189,10 +189,12 @@ NodeId Caller::LeaderOf(GroupId group) const {
   return found == routes_.end() ? kNobody : found->second.at[IndexOf(Place::kLeader)];
 }
 
-// This member may have a copy now. It answers first when it is asked.
+// Calls stay with their copy, which may hold something for them. But this member may have a copy now,
+// and that answers first when it is asked.
 void Caller::OnStoresChanged() {
   for (auto& [group, route] : routes_) {
-    route.at[IndexOf(Place::kCopy)] = route.at[IndexOf(Place::kFollower)] = kNobody;
+    const member::GroupMember* const own = host_.Find(group);
+    if (own != nullptr && own->serves()) route.at[IndexOf(Place::kCopy)] = kNobody;
     if (host_.stores().Find(group) == nullptr) SearchSoon(group, route);
   }
 }
