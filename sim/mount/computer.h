@@ -28,6 +28,8 @@ class Computer {
   void Start();
   void Interrupt();
   void StopPrograms();
+  // Only while it is idle.
+  void Touch() { life_->programs.front().Touch(); }
   // Drains the journal, and ends the process.
   void Unmount();
 

@@ -80,10 +80,10 @@ std::set<std::string> Program::AllNames() const {
   return names;
 }
 
-Routine Program::Walk(Syscall& call, InodePtr* directory) {
+Routine Program::Walk(Syscall& call, InodePtr* directory, bool deep) {
   *directory = place_.kernel.root();
   call.name += " ";
-  while (random_.Chance(habits_.deeper)) {
+  while (random_.Chance(deep ? 0.9 : habits_.deeper)) {
     const std::string name = AnyName(true);
     InodePtr next;
     if (const int error = co_await place_.kernel.Step(call, *directory, name, &next))
@@ -124,10 +124,10 @@ Routine Program::Look(Syscall& call) {
 Routine Program::ChangeNames(Syscall& call) {
   ModelKernel& kernel = place_.kernel;
   const uint64_t choice = random_.Below(10);
-  const bool of_directory = choice < 2 || random_.Chance(0.3);
+  const bool of_directory = choice < 2 || random_.Chance(choice < 5 ? 0.2 : 0.5);
   call.name = choice < 2 ? "make" : choice < 3 ? "link" : choice < 5 ? "unlink" : "rename";
   InodePtr directory, other;
-  if (const int error = co_await Walk(call, &directory)) co_return error;
+  if (const int error = co_await Walk(call, &directory, choice < 2)) co_return error;
   const std::string name = AnyName(of_directory);
   call.name += name;
   if (choice < 2) {
@@ -139,7 +139,7 @@ Routine Program::ChangeNames(Syscall& call) {
     co_return co_await kernel.Link(call, other, directory, name);
   }
   if (choice < 5) co_return co_await kernel.Unlink(call, directory, name);
-  if (const int error = co_await Walk(call, &other)) co_return error;
+  if (const int error = co_await Walk(call, &other, of_directory)) co_return error;
   mount::item::Rename rename{directory->ino, name, other->ino, AnyName(of_directory)};
   if (random_.Chance(0.3)) rename.how = static_cast<mount::item::Rename::How>(random_.Below(3));
   call.name += rename.to_name;
@@ -251,6 +251,14 @@ Routine Program::LockOrUnlock(Syscall& call) {
 }
 
 // ---- The survey ----
+
+Routine Program::TouchRoot() {
+  Syscall call = Begin("setxattr of the root");
+  const std::string value = "last";
+  const int error = co_await place_.kernel.SetXattr(call, place_.kernel.root(), value);
+  End(call, error);
+  co_return 0;
+}
 
 Routine Program::Visit(InodePtr directory) {
   ModelKernel& kernel = place_.kernel;

@@ -43,6 +43,8 @@ class Program {
   void Stop() { stopping_ = true; }
   // Reads the whole tree once. Any error is a violation.
   void Survey() { main_.emplace(Visit(place_.kernel.root())).Start(); }
+  // Changes the root once.
+  void Touch() { main_.emplace(TouchRoot()).Start(); }
   bool done() const { return main_->done(); }
 
  private:
@@ -52,13 +54,14 @@ class Program {
   env::Duration ThinkTime();
   Routine Loop();
   Routine Visit(InodePtr directory);
+  Routine TouchRoot();
   Syscall Begin(const std::string& name);
   void End(const Syscall& call, int error);
 
   std::string AnyName(bool directory);
   std::set<std::string> AllNames() const;
-  // Walks to some directory.
-  Routine Walk(Syscall& call, InodePtr* directory);
+  // Walks to some directory. `deep`: as far as it can.
+  Routine Walk(Syscall& call, InodePtr* directory, bool deep = false);
   // Walks to some inode.
   Routine Find(Syscall& call, InodePtr* inode);
 

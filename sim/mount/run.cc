@@ -57,7 +57,9 @@ class MountRun : public bucket::StoreRun {
   ~MountRun() { EndGuests(); }
 
   RunResult Go() {
-    if (Start() && Create() && FaultsPhase() && ProgressPhase() && SurveyPhase()) RestPhase();
+    if (Start() && Create() && FaultsPhase() && ProgressPhase() && SurveyPhase() &&
+        LoseRevocation())
+      RestPhase();
     EndGuests();
     return Report();
   }
@@ -105,6 +107,12 @@ class MountRun : public bucket::StoreRun {
         if (!*mount::ReadRecord(copy->store(), key, &node)) return std::nullopt;
         return node.inode.ctime;
       };
+      // The state machine also evicts a session whose item fails, which is always a bug.
+      for (const auto& [id, session] : machine.sessions()) {
+        if (session.evicted && !evicted_.contains(id) &&
+            settings_.gateway.revoke_limit > world_.now().since_start)
+          violations_.Report("evictions", fmt::format("session {} is evicted", id.value));
+      }
       for (SessionId id(1); id.value <= machine.head().last_session; ++id.value) {
         if (!machine.sessions().contains(id) && ended_.insert(id).second)
           tree_.OnSessionEnded(id, stored);
@@ -156,6 +164,7 @@ class MountRun : public bucket::StoreRun {
   }
 
   void Evict(size_t i, SessionId session) {
+    evicted_.insert(session);
     env::sim::Process& process = *cluster_.host(i).process();
     process.Post([this, &process, i, session] {
       if (Copy(i) == nullptr) return;
@@ -208,13 +217,34 @@ class MountRun : public bucket::StoreRun {
       for (Computer& computer : computers_)
         if (random_.Chance(0.3)) computer.Start();
       if (random_.Chance(0.2)) Fsck();
+      if (options_.AnyFault() && random_.Chance(0.15)) InNextStorm([this] { Shake(); });
       if (!options_.AnyFault() || world_.now() < next_fault) return false;
       next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
-      world_.After(settings_.habits.UntilStorm(world_.now()) + env::sim::Upto(random_, kStorm),
-                   [this] { Strike(computers_[random_.Below(computers_.size())]); });
+      InNextStorm([this] { Strike(computers_[random_.Below(computers_.size())]); });
       return false;
     });
     return violations_.empty();
+  }
+
+  void InNextStorm(env::Task task) {
+    world_.After(settings_.habits.UntilStorm(world_.now()) + env::sim::Upto(random_, kStorm),
+                 std::move(task));
+  }
+
+  // Brief faults, which leave steps and frames with an unknown outcome.
+  void Shake() {
+    const size_t i = random_.Below(options_.members);
+    if (Copy(i) == nullptr) return;
+    if (random_.Chance(0.6)) {
+      for (const auto& other : world_.hosts()) {
+        if (other->index() != i && random_.Chance(0.6))
+          world_.network().ResetBetween(cluster_.host(i), *other);
+      }
+      return;
+    }
+    cluster_.host(i).process()->Post([this, i] {
+      if (Copy(i) != nullptr) Copy(i)->replica().TransferLeadership(kNobody, [](const Status&) {});
+    });
   }
 
   // A fault of a mount. Half of the pauses and cuts outlast its lease.
@@ -303,6 +333,18 @@ class MountRun : public bucket::StoreRun {
     return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
   }
 
+  // During the work, the next want of that lock would hide the loss.
+  bool LoseRevocation() {
+    env::sim::Host& holder = computers_.back().host();
+    for (size_t i = 0; i < options_.members; ++i) world_.network().Block(cluster_.host(i), holder);
+    computers_.front().Touch();
+    RunUntil(milliseconds(100), [] { return false; });
+    for (size_t i = 0; i < options_.members; ++i)
+      world_.network().ResetBetween(cluster_.host(i), holder);
+    world_.network().HealAll();
+    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+  }
+
   // Space comes back, while the mounts stay. Only dead ones would keep their pins for a day.
   void RestPhase() {
     std::string unfinished = "no member has all records";
@@ -347,6 +389,7 @@ class MountRun : public bucket::StoreRun {
   std::map<size_t, std::weak_ptr<MemberParts>> parts_;
   std::vector<std::pair<LogIndex, size_t>> watched_;  // by member: its entries and sessions
   std::set<SessionId> ended_;
+  std::set<SessionId> evicted_;  // on purpose
   std::deque<Computer> computers_;
 };
 

@@ -109,7 +109,7 @@ constexpr Workload kWorkload{.name = "mount",
                              .adapt = Adapt,
                              .describe = Describe,
                              .run = RunSeed,
-                             .runs_for_coverage = 10,
+                             .runs_for_coverage = 20,
                              .mutations = kMutations};
 const bool kAdded = AddWorkload(kWorkload);
 
