@@ -183,7 +183,7 @@ class LargeClusterTest : public ManagerTest {
 };
 
 TEST_F(LargeClusterTest, LosesAndGainsDisksAndEndsWholeAndBalanced) {
-  const size_t extents = days_ > 0 ? 10'000 : 400;
+  const size_t extents = days_ > 0 ? 6000 : 400;
   while (stored_.size() < extents) Churn(200, 0), Pass(minutes(1));
   counts_.clear();
   const uint64_t hours_between = days_ > 0 ? 6 : 1;

@@ -160,7 +160,7 @@ void Mover::EndPass() {
   drains_are_stuck_ = drains && !pass.moved;
   const env::Duration longest =
       drains ? kLongestRestOfDrains : kLongestRestInRepairWaits * desk_.options.repair_after;
-  rest_ = pass.moved ? env::Duration(0) : std::min(2 * rest_ + desk_.options.tick, longest);
+  rest_ = pass.moved ? env::Duration(0) : std::min(4 * rest_ + desk_.options.tick, longest);
   next_pass_ = desk_.now();
   if (!pass.moved) next_pass_ = next_pass_ + rest_ + kRestPerIdlePass * pass.read_time;
 }
