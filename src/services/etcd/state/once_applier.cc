@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "src/base/mutation.h"
 #include "src/base/wire.h"
 #include "src/cluster/apply/after_work.h"
 #include "src/services/etcd/state/answer.h"
@@ -83,9 +82,7 @@ Result<std::string> OnceApplier::Record(apply::Context& context, Result<std::str
     const std::string_view answer = WithoutHeader(*reply);
     if (answer.size() <= RequestRecords::kMostAnswerBytes) record.answer = answer;
   }
-  if (reply_wanted_ || !MUTATION("request-id-kept-by-one-member")) {
-    records_.Add(context.txn(), command_.guard, record);
-  }
+  records_.Add(context.txn(), command_.guard, record);
   if (reply_wanted_) return reply;
   late_.reset();
   return std::string();

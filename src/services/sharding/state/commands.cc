@@ -105,7 +105,7 @@ bool RootNeedsStamp(std::string_view command) {
   if (!inner.has_value()) return false;
   const command::Kind kind = inner->kind;
   return kind != command::Kind::kLeaseGrant && kind != command::Kind::kLeaseCheckpoint &&
-         kind != etcd::kForgetRequests && kind != kReserve && kind != kTrim && kind != kSettings;
+         kind != etcd::kForgetRequests && kind != kReserve && kind != kTrim;
 }
 
 std::string ReserveCommand(Term term, int64_t count) {
@@ -139,10 +139,6 @@ std::string CreateCommand(std::span<const Shard> shards) {
   WireWriter writer(&command);
   Write(writer, shards);
   return command;
-}
-
-std::string SettingsCommand(std::string_view settings) {
-  return coding::Begin(kSettings).append(settings);
 }
 
 std::string ReplaceCommand(std::span<const Shard> from, std::span<const Shard> to) {

@@ -1,4 +1,4 @@
-// The commands in the logs of a root and its shards. Here a
+// The commands in the logs of a root and its shards (docs/reference/formats/sharding.md). Here a
 // *command* always includes its first byte, so it can go to Replica::Propose as it is.
 //
 // A command that needs a revision is *stamped*: the leader puts the revision and its term in front.
@@ -6,7 +6,7 @@
 // clang-format off
 //   group  stamped                                    as they are
 //   root   etcd's revoke, expire, users, alarm and    etcd's lease grant and checkpoint;
-//          compact; commit (parts.h); horizon;        reserve; trim; settings
+//          compact; commit (parts.h); horizon;        reserve; trim
 //          create; retire; all of a replacement
 //   shard  etcd's put, delete and transaction;        items (feed.h); release (parts.h); import.h;
 //          prepare (parts.h)                          an alarm that stops only this shard
@@ -44,8 +44,7 @@ inline constexpr command::Kind kHorizon{74};
 inline constexpr command::Kind kCreate{75};
 inline constexpr command::Kind kReplace{76};
 inline constexpr command::Kind kReplaceStep{77};
-inline constexpr command::Kind kSettings{78};
-inline constexpr command::Kind kRetire{79};
+inline constexpr command::Kind kRetire{78};
 
 // ---- Refusals
 
@@ -120,9 +119,6 @@ std::string HorizonCommand(int64_t revision);
 // For a restore, the groups may begin with a seed. A shard's has its keys and their leases. The
 // root's has all leases and users, the compacted revision, and a revision not below any shard's.
 std::string CreateCommand(std::span<const Shard> shards);
-
-// The root keeps these bytes for the balancer.
-std::string SettingsCommand(std::string_view settings);
 
 // ---- Replacing shards
 

@@ -161,7 +161,7 @@ TEST_F(Machines, AnItemStaysUntilAllItsShardsHaveItAndCountsOnceAndInOrder) {
 }
 
 TEST_F(Machines, APartHoldsWhatItComparesUntilItsCommit) {
-  const Result<Commit> commit = Prepared(kTransfer, {.age = 5});
+  const Result<Commit> commit = Prepared(kTransfer, {.age = 5, .attempt = 1});
   h_.RestartAll();
   EXPECT_EQ(Try(kLow, Put("key: 'a'")), Refusal::kBlocked);
   EXPECT_EQ(
@@ -172,7 +172,7 @@ TEST_F(Machines, APartHoldsWhatItComparesUntilItsCommit) {
   EXPECT_EQ(RefusalOf(Prepared(kTransfer, {.age = 4}).status()), Refusal::kBlocked);
   EXPECT_EQ(RefusalOf(Prepared("compare {key: 'a' range_end: 'b'}", {.age = 6}).status()),
             Refusal::kYield);
-  Release({.age = 5, .attempt = 1});
+  Release({.age = 5});
   const int64_t revision = DecodeCommitted(*h_.AtRoot(CommitCommand(*commit))).value();
   EXPECT_EQ(h_.Keys(), "a=1 b= z=2 ");
   EXPECT_EQ(h_.shard(kHigh).files().Range({.keys = {"z", ""}}).kvs.at(0).mod_revision, revision);

@@ -16,7 +16,6 @@ namespace {
 
 constexpr std::string_view kMarksRecord = "root/marks";
 constexpr std::string_view kShardsRecord = "root/shards";
-constexpr std::string_view kSettingsRecord = "root/settings";
 
 Status CannotReplace(std::string why) {
   return {StatusCode::kFailedPrecondition, Reason::kOther, std::move(why)};
@@ -62,7 +61,6 @@ class RootMachineImpl final : public RootMachine {
   int64_t reserved() const override { return reserved_; }
   int64_t horizon() const override { return horizon_; }
   int64_t users_changed() const override { return users_changed_; }
-  const std::string& settings() const override { return settings_; }
   mvcc::ObserverList<>& observers() override { return observers_; }
 
  private:
@@ -96,7 +94,6 @@ class RootMachineImpl final : public RootMachine {
   std::vector<Replacement> replacements_;
   GroupId last_group_;
   Feeds feeds_;
-  std::string settings_;
   mvcc::ObserverList<> observers_;
   bool news_ = false;  // for the observers
 };
@@ -105,7 +102,6 @@ class RootMachineImpl final : public RootMachine {
 
 Status RootMachineImpl::Load(mvcc::Store& store) {
   if (!loaded().ok()) return loaded();
-  settings_ = store.System(kSettingsRecord).value_or("");
   if (const std::optional<std::string> record = store.System(kMarksRecord)) {
     WireReader reader(*record);
     for (int64_t* mark : {&reserved_, &horizon_, &users_changed_, &lease_ended_}) {
@@ -154,15 +150,10 @@ void RootMachineImpl::SaveShards(mvcc::WriteTxn& txn) const {
 
 Result<std::string> RootMachineImpl::Apply(apply::Context& context, command::Kind kind,
                                            std::string_view body) {
-  news_ = kind == kStamped || kind == kReserve || kind == kTrim || kind == kSettings;
+  news_ = kind == kStamped || kind == kReserve || kind == kTrim;
   if (kind == kStamped) return ApplyStamped(context, body);
   if (kind == kReserve) return Reserve(context, body);
   if (kind == kTrim) return apply::EmptyReply(Trim(context, body));
-  if (kind == kSettings) {
-    settings_ = body;
-    context.txn().SetSystem(kSettingsRecord, settings_);
-    return std::string();
-  }
   const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(kind, body);
   if (!inner.has_value()) return command::Malformed();
   if (RootNeedsStamp(coding::Begin(inner->kind))) return command::Unknown();

@@ -42,7 +42,6 @@ class RootMachine : public etcd::Machine {
   virtual int64_t horizon() const = 0;
   // The revision of the last change of users or roles. 0: none since the store was made.
   virtual int64_t users_changed() const = 0;
-  virtual const std::string& settings() const = 0;
   // They run after each entry that had a stamp or changed any of the above, before its reply.
   virtual mvcc::ObserverList<>& observers() = 0;
 
