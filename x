@@ -426,7 +426,7 @@ cmd_soak() {
 cmd_mutations() {
   build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
     mvcc_files_test replica_test replica_neighbours_test witness_test member_test http_test objects_ledger_test \
-    objects_manager_test
+    sharding_state_test sharding_order_test sharding_reshard_test objects_manager_test
   exec python3 tools/mutations.py "$@"
 }
 

@@ -33,6 +33,10 @@ MOST_IN_ROWS = 160
 
 SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 LEDGER = "src/objects/ledger/objects_ledger_test"
+SHARDS = "src/services/sharding/state/sharding_state_test"
+STAMPS = "Machines.AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys"
+RESHARD = ("src/services/sharding/reshard/sharding_reshard_test",
+           "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost")
 NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 
 
@@ -70,6 +74,16 @@ UNITS = {
     "one-branch-judged": (
         "src/services/etcd/state/etcd_state_test", "GuardApplierTest.ATransactionNeedsWhatBothListsNeed"),
     "removed-leader-stays": script("membership_remove_leader"),
+    "shard-command-passes-lost-item": (SHARDS, STAMPS),
+    "shard-commit-ignores-lease": (SHARDS, "Machines.ALeaseEndsInAllShardsAndStopsTheCommitsThatDependOnIt"),
+    "shard-import-passes-compaction": RESHARD,
+    "shard-item-of-any-term": (SHARDS, "Machines.TheRootHandsOutNoRevisionTwiceAndTakesNoneOfAnotherTerm"),
+    "shard-release-hits-next-try": (SHARDS, "Machines.APartHoldsWhatItComparesUntilItsCommit"),
+    "shard-request-id-not-held": (SHARDS, "Machines.OnlyOneTryWithARequestIdCommits"),
+    "shard-revision-of-any-term": (SHARDS, STAMPS),
+    "shard-root-unconfirmed": (
+        "src/services/sharding/order/sharding_order_test", "OrderTest.ARootThatIsCutOffGivesNoTicketAndNoNow"),
+    "shard-sealed-closes": RESHARD,
     "snapshot-back-in-time": script("snapshot_never_back_cut"),
     "snapshot-over-newer-state": (
         "src/cluster/member/member_test", "SnapshotsSimTest.ASnapshotThatTheLogHasOvertakenIsNotUsed"),
