@@ -215,7 +215,8 @@ class Replay {
           fmt::format("the shards applied {}, but {} explains {}", Shown(changes),
                       writer != nullptr ? Shown(*writer) : "no call; a lease's end", Shown(made)));
     }
-    if (writer == nullptr || !writer->limited ||
+    // The right to revoke is judged before the lease ends.
+    if (writer == nullptr || !writer->limited || !IsWrite(writer->kind) ||
         changes.lower_bound(kGuardedBegin) == changes.end()) {
       return;
     }

@@ -91,9 +91,9 @@ void Client::Start(Call call, Way way, Then then) {
   tried_ = false;
   metadata_ = ForTheStore();
   if (way.with_id) {
-    metadata_.emplace_back("cairn-request-id",
-                           fmt::format("{:016x}{:016x}", random_.Next(), history.calls.size()));
+    call_->request_id = fmt::format("{:016x}{:016x}", random_.Next(), history.calls.size());
   }
+  if (!call_->request_id.empty()) metadata_.emplace_back("cairn-request-id", call_->request_id);
   if (!call_->fence_key.empty()) {
     metadata_.emplace_back("cairn-fence",
                            fmt::format("{}@{}", call_->fence_key, call_->fence_revision));
@@ -121,11 +121,13 @@ void Client::Send() {
 void Client::OnAnswer(const Status& status, std::string_view response) {
   Call& call = *call_;
   const bool answered = status.ok() || IsRefusal(status);
-  if (!answered && began_calm_) {
+  // A late repetition may have lost its answer to a compaction or a change of rights.
+  const bool lost = status.code() == StatusCode::kAlreadyExists;
+  if (!answered && began_calm_ && !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",
                              "without faults, " + call.method + " gets " + status.ToString());
   }
-  if (!answered && way_.with_id && status.code() != StatusCode::kAlreadyExists) {
+  if (!answered && way_.with_id && !lost) {
     tried_ = true;
     process_.Schedule(process_.Now() + milliseconds(random_.Between(1, 50)), [this] { Send(); });
     return;
@@ -154,8 +156,9 @@ std::optional<size_t> Client::gateway() const {
 void Client::Think(std::function<void()> next) {
   idle_ = crowd_.stopping;
   if (idle_) return;
-  process_.Schedule(process_.Now() + env::sim::Upto(random_, crowd_.options.think_time_max),
-                    std::move(next));
+  const bool hurries = process_.world().now() < crowd_.hurry_until;
+  const env::Duration most = hurries ? milliseconds(2) : crowd_.options.think_time_max;
+  process_.Schedule(process_.Now() + env::sim::Upto(random_, most), std::move(next));
 }
 
 void Client::Do(Call call, bool as_root) {
@@ -227,9 +230,9 @@ void Client::ChangeRights(bool allow) {
 // ---- Jobs
 
 void Client::Work() {
-  constexpr void (Client::*kJobs[])() = {&Client::Transfer, &Client::Read, &Client::Put,
-                                         &Client::Delete,   &Client::Txn,  &Client::Lease,
-                                         &Client::Compact};
+  constexpr void (Client::*kJobs[])() = {&Client::Transfer, &Client::Read,  &Client::Put,
+                                         &Client::Delete,   &Client::Txn,   &Client::Lease,
+                                         &Client::Compact,  &Client::Repeat};
   const std::vector<uint64_t>& weights = crowd_.weights;
   uint64_t lot = random_.Below(std::reduce(weights.begin(), weights.end()));
   size_t job = 0;
@@ -358,6 +361,27 @@ void Client::Compact() {
     return Do(CallOf(Call::Kind::kCompact, "KV/Compact", compact), /*as_root=*/true);
   }
   Read();
+}
+
+// Sends an old write again. The checker finds any effect, because no call explains it.
+void Client::Repeat() {
+  const std::map<size_t, Call>& calls = crowd_.history.calls;
+  const auto is_write = [](const auto& each) {
+    const Call& call = each.second;
+    return call.kind == Call::Kind::kPut && !call.request_id.empty() && call.revision != 0;
+  };
+  const auto first = std::find_if(calls.find(random_.Below(calls.size())), calls.end(), is_write);
+  if (first == calls.end()) return Read();
+  Call again = first->second;
+  again.kind = Call::Kind::kOther;
+  Start(std::move(again), {}, [this, revision = first->second.revision](const Call& call) {
+    if (call.status.ok() && call.revision != revision) {
+      crowd_.violations.Report(
+          "request ids", fmt::format("revision {} is repeated as {}", revision, call.revision));
+    }
+    ++crowd_.counts["late repetitions"];
+    Think([this] { Work(); });
+  });
 }
 
 // ---- Watcher

@@ -28,6 +28,7 @@ struct Crowd {
   std::string root_token = {}, user_token = {};  // empty without users
   bool calm = false;  // no fault is left, so every call must get an answer
   bool may_compact = true;
+  env::Time hurry_until = {};  // until then clients hardly think
   bool stopping = false;
 };
 
@@ -67,6 +68,7 @@ class Client {
   void Txn();
   void Lease();
   void Compact();
+  void Repeat();
   std::string NewValue();
   int64_t AnyLease();
   int64_t PastRevision();

@@ -40,6 +40,7 @@ struct Call {
   std::string method, request;
   std::string fence_key = {};
   int64_t fence_revision = 0;
+  std::string request_id = {};
   bool limited = false;  // its user may lack the right to the guarded keys
 
   env::Time invoked = {}, answered = env::Time::Never();

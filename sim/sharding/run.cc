@@ -32,8 +32,9 @@ class ShardedRun {
   ShardedRun(const RunOptions& options, const Settings& settings)
       : options_(options), settings_(settings), world_(options.seed, options.world) {
     for (const std::string_view name :
-         {"aimed faults", "answers", "backups", "changes of rights", "events", "merges", "moves",
-          "refusals", "repeated writes", "splits", "transfers", "unknown outcomes"}) {
+         {"aimed faults", "answers", "backups", "changes of rights", "events", "late repetitions",
+          "merges", "moves", "refusals", "repeated writes", "splits", "transfers",
+          "unknown outcomes"}) {
       counts_[name] = 0;
     }
     const auto adjust = [](size_t, member::MemberOptions& member) {
@@ -213,9 +214,25 @@ class ShardedRun {
                       kind == sharding::kImportRequests || kind == sharding::kHorizon ||
                       (kind == sharding::kItem && sharding::DecodeItem(command.substr(1))->kind ==
                                                       sharding::Item::Kind::kSeal);
+    // The seal follows the import, and should meet transactions.
+    if (kind == sharding::kImport) crowd_.hurry_until = world_.now() + 2 * kLookEvery;
+    if (kind == sharding::kPrepare && random_.Chance(0.1)) HoldBack();
     if (!random_.Chance(rare ? 0.1 : settings_.aim)) return;
     const env::Duration delay = env::sim::Upto(random_, 4 * options_.world.network.latency_max);
     world_.After(random_.Chance(0.5) ? env::Duration(0) : delay, [this, group] { Strike(group); });
+  }
+
+  // Commits, tickets and items come late, but not so late that a leader changes.
+  void HoldBack() {
+    const std::optional<size_t> root = LeaderOf(kRootGroup);
+    if (!root || world_.now() < next_hold_) return;
+    env::sim::Host *from = &cluster_.host(*root), *to = &cluster_.host(AnyMember());
+    if (from == to) return;
+    if (random_.Chance(0.6)) std::swap(from, to);
+    const env::Duration length = env::sim::Upto(random_, options_.election / 2);
+    next_hold_ = world_.now() + 2 * length;
+    world_.network().Block(*from, *to);
+    world_.After(length, [this, from, to] { world_.network().Unblock(*from, *to); });
   }
 
   void Strike(GroupId group) {
@@ -292,6 +309,7 @@ class ShardedRun {
       const size_t shards = list_.shards.size();
       if (!wish_ && random_.Chance(0.05))
         Reshape(shards >= kMostShards || (shards > 2 && random_.Chance(0.5)));
+      if (aims_ && random_.Chance(0.1)) HoldBack();
       if (random_.Chance(0.01)) Move();
       if (random_.Chance(0.01)) BackUp();
       return world_.now() >= end;
@@ -380,7 +398,7 @@ class ShardedRun {
   std::set<GroupId> audited_;
   std::optional<Wish> wish_;
   bool aims_ = false;
-  env::Time next_strike_;
+  env::Time next_strike_, next_hold_;
 };
 
 }  // namespace

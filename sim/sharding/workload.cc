@@ -60,7 +60,7 @@ Settings SettingsOf(const RunOptions& options) {
   return {.split_at = {borders.begin(), borders.end()},
           .users = random.Chance(0.3),
           .weights = {weight(20), 20 + weight(30), 2 + weight(15), weight(4), weight(20), weight(8),
-                      weight(1)},
+                      weight(1), 3},
           .piece_bytes = OneOf<size_t>(random, {200, 2000, 20000}),
           .bulk_bytes = OneOf<uint64_t>(random, {0, 1 << 30}),
           .aim = OneOf(random, {0.002, 0.01})};
