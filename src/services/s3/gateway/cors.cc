@@ -47,11 +47,11 @@ NamedValues FieldsOfRule(const catalogpb::CorsRule& rule, const Request& request
   const std::string_view headers =
       preflight ? request.Header("access-control-request-headers").value_or("") : "";
   const auto allowed = [&](std::string_view name) {
-    return AnyPatternCovers(rule.headers(), name);
+    return Trim(name).empty() || AnyPatternCovers(rule.headers(), Trim(name));
   };
   if (!AnyPatternCovers(rule.origins(), origin) ||
       std::ranges::count(rule.methods(), method) == 0 ||
-      !std::ranges::all_of(SplitList(headers), allowed)) {
+      !std::ranges::all_of(Split(headers, ','), allowed)) {
     return {};
   }
   const bool anybody = std::ranges::count(rule.origins(), "*") > 0;

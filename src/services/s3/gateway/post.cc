@@ -65,7 +65,10 @@ class FormReceiver final : public Progress {
     if (field == fields.end()) {
       return call_.Fail(ErrorCode::kInvalidArgument, "the form needs a field key before its file");
     }
-    absl::StrReplaceAll({{"${filename}", decoder_.file_name()}}, &field->second);
+    // A longer one is refused anyway, and could grow to megabytes.
+    if (field->second.size() <= kMaxKeyBytes) {
+      absl::StrReplaceAll({{"${filename}", decoder_.file_name()}}, &field->second);
+    }
     std::string key = field->second;
     if (auto error = CheckKey(key)) return call_.Fail(*error);
     call_.AcceptForm(std::move(key), std::move(fields), [this] { OnSigned(); });

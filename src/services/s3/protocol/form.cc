@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "src/base/quoted.h"
 #include "src/base/text.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
@@ -48,48 +49,51 @@ std::optional<std::string> BoundaryOf(std::string_view content_type) {
   return boundary;
 }
 
+// No signature has been checked yet, so no byte is searched twice, however small the pieces are.
 MaybeError FormDecoder::FeedFields(std::string_view piece) {
   kept_ += piece;
-  for (bool complete = true; complete && !at_file_;) {
-    if (MaybeError error = ReadPart(&complete)) return error;
+  while (!at_file_) {
+    if (in_head_ && kept_.starts_with("--")) {
+      return Error{ErrorCode::kInvalidArgument, "the form has no field named file"};
+    }
+    const std::string_view mark = in_head_ ? std::string_view("\r\n\r\n") : delimiter_;
+    const size_t found = kept_.find(mark, searched_);
+    const size_t end = found == std::string::npos ? kept_.size() : found + mark.size();
+    if (taken_ + end > kMaxFormBytes || fields_.size() > kMaxParameters) {
+      return BadForm("before its file, a form may have " + std::to_string(kMaxFormBytes) +
+                     " bytes and " + std::to_string(kMaxParameters) + " fields");
+    }
+    if (found == std::string::npos) {
+      searched_ = end - std::min(end, mark.size());
+      break;
+    }
+    const std::string_view text = std::string_view(kept_).substr(0, found);
+    if (in_head_) {
+      if (MaybeError error = ReadPartHead(text)) return error;
+    } else if (!fields_.empty()) {
+      fields_.back().second = text;
+    }
+    in_head_ = !in_head_;
+    kept_.erase(0, end);
+    taken_ += end;
+    searched_ = 0;
   }
-  if (taken_ + (at_file_ ? 0 : kept_.size()) <= kMaxFormBytes && fields_.size() <= kMaxParameters) {
-    return {};
-  }
-  return BadForm("before its file, a form may have " + std::to_string(kMaxFormBytes) +
-                 " bytes and " + std::to_string(kMaxParameters) + " fields");
+  return {};
 }
 
-// Takes a whole field, or the head of the file.
-MaybeError FormDecoder::ReadPart(bool* complete) {
-  *complete = false;
-  const std::string_view text = kept_;
-  const size_t delimiter = text.find(delimiter_);
-  if (delimiter == std::string_view::npos) return {};
-  const size_t head = delimiter + delimiter_.size();
-  if (text.substr(head).starts_with("--")) {
-    return Error{ErrorCode::kInvalidArgument, "the form has no field named file"};
-  }
-  const size_t head_end = text.find("\r\n\r\n", head);
-  if (head_end == std::string_view::npos) return {};
-  const std::string_view disposition = DispositionIn(text.substr(head, head_end - head));
+MaybeError FormDecoder::ReadPartHead(std::string_view head) {
+  const std::string_view disposition = DispositionIn(head);
   const std::string name = InLowerCase(ParameterOf(disposition, "name").value_or(""));
   if (name.empty()) return BadForm("a part of the form has no name");
-  size_t end = head_end + 4;
-  if (name == "file") {
+  // A condition would check one of the two, and the other might be used.
+  if (FindValue(fields_, name)) return BadForm("the form has the field " + Quoted(name) + " twice");
+  at_file_ = name == "file";
+  if (at_file_) {
     const std::string path = ParameterOf(disposition, "filename").value_or("");
     file_name_ = path.substr(path.find_last_of("/\\") + 1);
-    at_file_ = true;
   } else {
-    const size_t value = std::exchange(end, text.find(delimiter_, end));
-    if (end == std::string_view::npos) return {};
-    // A condition would check one of the two, and the other might be used.
-    if (FindValue(fields_, name)) return BadForm("the form has the field " + name + " twice");
-    fields_.emplace_back(name, text.substr(value, end - value));
+    fields_.emplace_back(name, "");
   }
-  kept_.erase(0, end);
-  taken_ += end;
-  *complete = true;
   return {};
 }
 

@@ -32,11 +32,13 @@ class FormDecoder {
   bool FeedFile(std::string_view piece, absl::FunctionRef<void(std::string_view)> content);
 
  private:
-  MaybeError ReadPart(bool* complete);
+  MaybeError ReadPartHead(std::string_view head);
 
   const std::string delimiter_;
   std::string kept_ = "\r\n";  // so that the first delimiter is like the others
   size_t taken_ = 0;           // bytes before kept_
+  size_t searched_ = 0;        // of kept_, in vain
+  bool in_head_ = false;       // of a part; otherwise in a value, or before the first part
   NamedValues fields_;
   std::string file_name_;
   bool at_file_ = false;
