@@ -36,6 +36,9 @@ MaybeError CheckNoneTwice(const XmlElement& parent) {
 
 MaybeError ReadCondition(const XmlElement& element, LifecycleRule* rule) {
   const std::optional<uint64_t> size = ParseNumber(Trim(element.text));
+  if (element.children.size() > (element.name == "Tag" ? 2U : 0U)) {
+    return Misplaced(element.children.back());
+  }
   if (element.name == "Tag") return ReadTag(element, rule->mutable_tags());
   // Of two prefixes both must hold, so one must begin with the other.
   if (element.name == "Prefix" && rule->has_prefix() && rule->prefix().starts_with(element.text)) {
@@ -54,16 +57,16 @@ MaybeError ReadCondition(const XmlElement& element, LifecycleRule* rule) {
   return std::nullopt;
 }
 
+// For a Filter, or its And.
 MaybeError ReadFilter(const XmlElement& filter, LifecycleRule* rule) {
+  if (const std::string_view text = Trim(filter.text); !text.empty()) {
+    return Error{ErrorCode::kMalformedXML, filter.name + " cannot have the text " + Quoted(text) +
+                                               "; put a prefix into the element Prefix"};
+  }
   rule->set_has_filter(true);
   for (const XmlElement& element : filter.children) {
-    if (element.name != "And") {
-      if (auto error = ReadCondition(element, rule)) return error;
-      continue;
-    }
-    for (const XmlElement& condition : element.children) {
-      if (auto error = ReadCondition(condition, rule)) return error;
-    }
+    const bool joins = element.name == "And" && filter.name != "And";
+    if (auto error = joins ? ReadFilter(element, rule) : ReadCondition(element, rule)) return error;
   }
   return std::nullopt;
 }

@@ -135,21 +135,27 @@ TEST_F(Settings, PartsKeepTheirChecksums) {
                         "InitiateMultipartUploadResult", &begun));
   const std::string upload = "/box/k?uploadId=" + std::string(*begun.TextOf("UploadId"));
   const std::string sum = SumOf(Algorithm::kSha1, "part");
-  Expect({{{"PUT " + upload + "&partNumber=7", {}, "part"}},
-          {{"POST " + upload,
-            {},
-            "<CompleteMultipartUpload><Part><PartNumber>7</PartNumber><ETag>" + Md5Of("part") +
-                "</ETag></Part></CompleteMultipartUpload>"}},
-          {{"GET /box/k?partNumber=1", {{"x-amz-checksum-mode", "ENABLED"}}}, 206, {sum}},
-          {{"GET /box/k?attributes", {{"x-amz-object-attributes", "ObjectParts"}}},
-           200,
-           {sum, "<Size>4<"}}});
+  Expect(
+      {{{"PUT " + upload + "&partNumber=7", {}, "part"}},
+       {{"POST " + upload,
+         {},
+         "<CompleteMultipartUpload><Part><PartNumber>7</PartNumber><ETag>" + Md5Of("part") +
+             "</ETag></Part></CompleteMultipartUpload>"}},
+       {{"GET /box/k?partNumber=1", {{"x-amz-checksum-mode", "ENABLED"}}}, 206, {sum}},
+       {{"GET /box/k?attributes",
+         {{"x-amz-object-attributes", "ObjectParts"}, {"x-amz-object-attributes", "ObjectSize"}}},
+        200,
+        {sum, "<Size>4<", "<ObjectSize>4<"}}});
 }
 
 TEST_F(Settings, RulesDeleteOnlyWhatTheyName) {
   const std::string day = "<Expiration><Days>1</Days></Expiration>";
   Expect(
       {{Rules(Rule("<Filter><Prefx>a</Prefx></Filter>" + day)), 400},
+       {Rules(Rule("<Filter>a/</Filter>" + day)), 400},
+       {Rules(Rule("<Filter><And>a/</And></Filter>" + day)), 400},
+       {Rules(Rule("<Prefix><Value>a/</Value></Prefix>" + day)), 400},
+       {Rules(Rule("<Filter>\r\n\t<Prefix>a/</Prefix>\n</Filter>" + day))},
        {Rules(Rule("<Transition><Days>1</Days></Transition>")), 501},
        {Rules(
            Rule("<Prefix>a/</Prefix>" + day) +

@@ -234,7 +234,7 @@ MaybeError CheckServed(std::string_view name, std::string_view value) {
 // Only the first of these would be read. And a signature does not tell "a,b" from "a" and "b".
 MaybeError CheckSingle(const Request& request, std::string_view name, std::string_view value) {
   const bool single = name.starts_with("x-amz-")
-                          ? !name.starts_with(kMetadataPrefix)
+                          ? !name.starts_with(kMetadataPrefix) && name != "x-amz-object-attributes"
                           : name == "content-md5" || name.starts_with("x-cairn-");
   if (!single || request.Header(name) == value) return {};
   return Error{ErrorCode::kInvalidArgument, "the header " + std::string(name) + " has two values"};
