@@ -33,6 +33,7 @@ bool Contents::BeginPayload(std::span<const NewSegment> segments, std::string_vi
       books_.counts().segment_bytes += segment.slice.length;
     }
     ++at->second.live;
+    books_.head().last_segment = std::max(books_.head().last_segment, segment.number);
   }
   return true;
 }
@@ -78,34 +79,32 @@ void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {
   while (length > 0) {
     const auto start = static_cast<uint32_t>(offset % kChunkBytes);
     const uint32_t end = std::min(start + length, kChunkBytes);
-    Edit(ino, offset / kChunkBytes, [&](Draft& draft) {
-      Cut(draft, start, end);
-      for (uint32_t at = start; at < end;) {
-        const Piece piece =
-            payload_.empty() ? TakeIntoStash(draft, at, end - at) : TakeFromSegments(at, end - at);
-        Place(draft, piece);
-        at = piece.end();
-      }
-    });
+    Draft& draft = ChangeChunk(ino, offset / kChunkBytes);
+    Cut(draft, start, end);
+    for (uint32_t at = start; at < end;) {
+      const Piece piece =
+          payload_.empty() ? TakeIntoStash(draft, at, end - at) : TakeFromSegments(at, end - at);
+      Place(draft, piece);
+      at = piece.end();
+    }
     offset += end - start;
     length -= end - start;
   }
 }
 
 void Contents::Move(const cmd::Relocate::Moves& moves) {
-  Edit(moves.ino, moves.chunk, [&](Draft& draft) {
-    for (const Piece& old : moves.pieces) {
-      for (uint32_t at = old.start; at < old.end();) {
-        const Piece copy = TakeFromSegments(at, old.end() - at);
-        for (const Piece& now : PiecesWithin(draft.pieces, copy.start, copy.end())) {
-          if (!now.IsAlignedWith(old) && !MUTATION("mount-blind-relocate")) continue;
-          Cut(draft, now.start, now.end());
-          Place(draft, copy.Within(now.start, now.end()));
-        }
-        at = copy.end();
+  Draft& draft = ChangeChunk(moves.ino, moves.chunk);
+  for (const Piece& old : moves.pieces) {
+    for (uint32_t at = old.start; at < old.end();) {
+      const Piece copy = TakeFromSegments(at, old.end() - at);
+      for (const Piece& now : PiecesWithin(draft.pieces, copy.start, copy.end())) {
+        if (!now.IsAlignedWith(old) && !MUTATION("mount-blind-relocate")) continue;
+        Cut(draft, now.start, now.end());
+        Place(draft, copy.Within(now.start, now.end()));
       }
+      at = copy.end();
     }
-  });
+  }
 }
 
 Erasure Contents::Erase(Ino ino, uint64_t offset, uint64_t length) {
@@ -114,7 +113,7 @@ Erasure Contents::Erase(Ino ino, uint64_t offset, uint64_t length) {
     const uint64_t base = index * kChunkBytes;
     const auto from = static_cast<uint32_t>(std::max(offset, base) - base);
     const auto to = static_cast<uint32_t>(std::min<uint64_t>(offset + length - base, kChunkBytes));
-    Edit(ino, index, [&](Draft& draft) { Cut(draft, from, to); });
+    Cut(ChangeChunk(ino, index), from, to);
   };
   if (last - first < kFewChunks) {
     for (uint64_t index = first; index <= last; ++index) erase(index);
@@ -122,8 +121,9 @@ Erasure Contents::Erase(Ino ino, uint64_t offset, uint64_t length) {
   }
   erase(first);
   erase(last);
-  for (const auto& [owner, index] : made_) {
-    if (owner == ino && index > first && index < last) erase(index);
+  // No scan shows the chunks that this entry has made. The draft of `last` ends the loop.
+  for (auto at = drafts_.upper_bound({ino, first}); at->second.index < last; ++at) {
+    Cut(at->second, 0, kChunkBytes);
   }
   return {ino, first + 1, last};
 }
@@ -137,39 +137,46 @@ size_t Contents::Continue(Erasure& erasure, size_t max) {
   books_.Note(rest.status());
   erasure.next = rest.ok() && *rest ? NumberIn(**rest, 1) : erasure.end;
   for (const uint64_t index : found) {
-    Edit(erasure.ino, index, [&](Draft& draft) { Cut(draft, 0, kChunkBytes); });
+    Draft& draft = ChangeChunk(erasure.ino, index);
+    Cut(draft, 0, kChunkBytes);
+    SaveChunk(draft);
+    drafts_.erase({erasure.ino, index});
     if (segments_.size() > kMaxUnsavedSegments) SaveSegments();
   }
   return found.size();
 }
 
-void Contents::Edit(Ino ino, uint64_t index, absl::FunctionRef<void(Draft&)> edit) {
-  const std::string key = KeyOf(Table::kChunks, ino.value, index);
-  Draft draft{ino, index};
-  const bool existed = books_.Get(key, &draft.pieces);
-  const size_t seams = CountSeams(draft.pieces);
-  edit(draft);
+Contents::Draft& Contents::ChangeChunk(Ino ino, uint64_t index) {
+  const auto [at, added] = drafts_.try_emplace({ino, index}, Draft{ino, index});
+  Draft& draft = at->second;
+  if (added) {
+    draft.stored = books_.Get(KeyOf(Table::kChunks, ino.value, index), &draft.pieces);
+    draft.stored_seams = CountSeams(draft.pieces);
+  }
+  return draft;
+}
+
+void Contents::SaveChunk(Draft& draft) {
   if (!draft.changed) return;
+  const std::string key = KeyOf(Table::kChunks, draft.ino.value, draft.index);
   if (draft.pieces.empty()) {
     books_.Erase(key);
   } else {
-    books_.Put(key, draft.pieces, /*fresh=*/!existed);
-    if (!existed) made_.emplace_back(ino, index);
+    books_.Put(key, draft.pieces, /*fresh=*/!draft.stored);
+  }
+  for (const Piece& piece : draft.pieces) {
+    if (piece.stashed) draft.cut_stashes.erase(piece.source);
   }
   for (const uint64_t number : draft.cut_stashes) {
-    const auto names_it = [&](const Piece& piece) {
-      return piece.stashed && piece.source == number;
-    };
-    if (std::ranges::any_of(draft.pieces, names_it)) continue;
-    books_.Erase(KeyOf(Table::kStashes, ino.value, index, number));
+    books_.Erase(KeyOf(Table::kStashes, draft.ino.value, draft.index, number));
   }
-  Reindex(draft, seams);
+  Reindex(draft);
 }
 
-void Contents::Reindex(const Draft& draft, size_t old_seams) {
+void Contents::Reindex(const Draft& draft) {
   const size_t seams = CountSeams(draft.pieces);
   const auto mark = [&](Table table, size_t limit, uint64_t& size) {
-    if ((seams > limit) == (old_seams > limit)) return;
+    if ((seams > limit) == (draft.stored_seams > limit)) return;
     books_.Mark(KeyOf(table, draft.ino.value, draft.index), seams > limit, size);
   };
   mark(Table::kUntidy, kUntidySeams, books_.counts().untidy);
@@ -181,7 +188,7 @@ void Contents::Cut(Draft& draft, uint32_t from, uint32_t to) {
     draft.changed = true;
     if (piece.stashed) {
       books_.counts().stashed_bytes -= piece.length;
-      draft.cut_stashes.push_back(piece.source);
+      draft.cut_stashes.insert(piece.source);
     } else {
       books_.counts().live_bytes -= piece.length;
       ChangeSegment(piece.source).live -= piece.length;
@@ -226,8 +233,9 @@ void Contents::SaveSegments() {
 }
 
 void Contents::Save() {
+  for (auto& [id, draft] : drafts_) SaveChunk(draft);
+  drafts_.clear();
   SaveSegments();
-  made_.clear();
 }
 
 }  // namespace cairn::mount

@@ -4,13 +4,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "src/services/mount/machine/books.h"
 #include "src/services/mount/machine/commands.h"
 
@@ -45,17 +43,20 @@ class Contents {
   void Save();
 
  private:
-  // The chunk that is being changed.
+  // A chunk that this entry uses. It is written once, because the store keeps each version.
   struct Draft {
     Ino ino{};
     uint64_t index = 0;
     Chunk pieces{};
-    std::vector<uint64_t> cut_stashes{};
+    std::set<uint64_t> cut_stashes{};
+    size_t stored_seams = 0;
+    bool stored = false;
     bool changed = false;
   };
 
-  void Edit(Ino ino, uint64_t index, absl::FunctionRef<void(Draft&)> edit);
-  void Reindex(const Draft& draft, size_t old_seams);
+  Draft& ChangeChunk(Ino ino, uint64_t index);
+  void SaveChunk(Draft& draft);
+  void Reindex(const Draft& draft);
   void Cut(Draft& draft, uint32_t from, uint32_t to);
   void Place(Draft& draft, const Piece& piece);
   // The next bytes of the payload, for the place `start`.
@@ -69,8 +70,8 @@ class Contents {
   size_t payload_at_ = 0;
   uint32_t payload_offset_ = 0;
   std::string_view stash_;
-  std::map<uint64_t, Segment> segments_;        // changed, and not written yet
-  std::vector<std::pair<Ino, uint64_t>> made_;  // chunks of this entry, which no scan shows
+  std::map<uint64_t, Segment> segments_;  // changed, and not written yet
+  std::map<std::pair<Ino, uint64_t>, Draft> drafts_;
 };
 
 }  // namespace cairn::mount

@@ -133,7 +133,10 @@ Result<std::string> Machine::Do(const cmd::Open& open) {
   while (!sessions().empty()) tables_.locks.End(sessions().begin()->first);
   now.cluster = open.cluster;
   now.life = open.life;
-  now.swept = 0;  // the store `files` may be older than this one
+  // The store `files` may be older than this one. It must not give out the number of a dead segment
+  // again, because the cleaner would give the new one back.
+  now.floor = std::max(now.floor, now.last_segment);
+  now.swept = 0;
   return std::string();
 }
 

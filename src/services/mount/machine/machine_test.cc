@@ -322,6 +322,17 @@ TEST_F(MachineTest, ALogOfShortLinesHasFewPieces) {
   EXPECT_EQ(Read(file, 0, 10000), std::string(10000, 'l'));
 }
 
+TEST_F(MachineTest, AnEntryWritesAChunkOnce) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  std::vector<Change> writes;
+  for (uint64_t i = 0; i < 100; ++i) writes.emplace_back(item::Write{file, 2 * (i % 90), 1});
+  Journal(a, writes, std::string(90, 'o') + std::string(10, 'n'), true);
+  EXPECT_EQ(Read(file, 18, 3), std::string("n\0o", 3));
+  const std::string key = KeyOf(Table::kChunks, file.value, uint64_t{0});
+  EXPECT_EQ(files_.Range({.keys = {key, {}}}).kvs.at(0).version, 1);
+}
+
 // The changes lie around the end of a chunk. Copies come late, and twice.
 TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
   constexpr uint32_t kBase = kChunkBytes - 1000, kSpan = 2000;
@@ -377,6 +388,16 @@ TEST_F(MachineTest, AfterARecoveryItEndsAllSessionsAndHasAnotherLife) {
   EXPECT_EQ(Run(cmd::Attach{kCluster, 1, {}, "", "", 10}).code(), StatusCode::kNotFound);
   EXPECT_EQ(lessor_->count(), 0u);
   EXPECT_EQ(counts(), (Counts{.inodes = 2}));
+}
+
+TEST_F(MachineTest, AfterARecoveryNewSegmentsLieAboveTheDeadOnes) {
+  Mount a = Attach();
+  const Ino file = MakeFile(a, "f");
+  Journal(a, {item::Write{file, 0, 3}, item::SetAttributes{.ino = file, .size = 0}}, "old");
+  EXPECT_EQ(counts().dead, 2u);
+  EXPECT_EQ(Run(cmd::Suspend()), OkStatus());
+  EXPECT_EQ(Run(cmd::Open{kCluster, 2}), OkStatus());
+  EXPECT_EQ(machine().head().floor, 2u);
 }
 
 TEST_F(MachineTest, CommandsWhosePartsDoNotFitAreRefused) {

@@ -46,6 +46,7 @@ struct Head {
   uint64_t life = 0;     // random, and new whenever it opens; 0: it has never opened
   uint64_t last_session = 0;
   uint64_t last_number = kBirthGrant;  // of grants and stashes
+  uint64_t last_segment = 0;           // the highest that an entry has named
   uint64_t floor = 0;                  // segments up to this one come too late to be named
   uint64_t swept = 0;  // of those up to this one, all that came too late have been given back
   Counts counts;
@@ -53,7 +54,7 @@ struct Head {
   friend bool operator==(const Head&, const Head&) = default;
 };
 void Fields(auto& io, Is<Head> auto& v) {
-  io(v.cluster, v.life, v.last_session, v.last_number, v.floor, v.swept, v.counts);
+  io(v.cluster, v.life, v.last_session, v.last_number, v.last_segment, v.floor, v.swept, v.counts);
 }
 
 // Its number is also that of its lease.
