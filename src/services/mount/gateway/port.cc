@@ -140,7 +140,9 @@ bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
 bool MountPort::OnData(Link& link, wire::Frame frame, SharedBytes data) {
   if (const auto* read = std::get_if<wire::Read>(&frame)) return link.reads->Add(*read);
   auto* change = std::get_if<wire::Change>(&frame);
-  if (change == nullptr || !link.intake->Add(std::move(*change), std::move(data))) return false;
+  // The state machine would refuse a reader's item too, but only after its bytes are stored.
+  if (change == nullptr || !link.may_write) return false;
+  if (!link.intake->Add(std::move(*change), std::move(data))) return false;
   link.data->SetReading(link.intake->HasRoom());
   return true;
 }
@@ -164,6 +166,7 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant) {
     End(link, {wire::Farewell::Cause::kElsewhere, why.message()});
   };
   found->ticket = welcome.ticket;
+  found->may_write = !welcome.read_only;
   found->intake = std::make_unique<Intake>(commons_, link, tenant, welcome.applied,
                                            Intake::Hooks{progress, failed});
   found->control->channel.Send(std::move(welcome));

@@ -42,6 +42,7 @@ class MountPort final : public PortSide {
     std::string ticket;                // these two from the Welcome on
     std::unique_ptr<Intake> intake;
     std::unique_ptr<Reads> reads;  // with `data`
+    bool may_write = false;
   };
   struct Copying {
     SegmentWrite::Done done;
