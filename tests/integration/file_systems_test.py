@@ -142,6 +142,28 @@ class Space(Case):
             cluster.fs("rm", "home", "--force")
             wait_kept(cluster, 0, 0)
 
+    def test_it_comes_back_while_the_leader_has_no_gateway(self):
+        with MountCluster(extra=QUICK_TRASH) as cluster:
+            cluster.fs("create", "home")
+            gateway = cluster.members[0]
+            gateway.kill()
+            for member in cluster.members[1:]:
+                member.kill()
+                member.extra = [*QUICK_TRASH, f"--disk={member.disk}"]
+                member.start()
+            wait_for(lambda: re.search(r"\nleader +m[23]\n", cluster.cairn("fs", "status", "home").stdout),
+                     "another member leads")
+            gateway.start()
+            cluster.wait_healthy()
+            a = cluster.mount("home")
+            save(a / "small", b"synced")
+            wait_for(lambda: gateway.metric("cairn_fs_copied_bytes_total") and gauge(cluster, "stashed_bytes") == 0,
+                     "the small file has left the store", explain=cluster.logs)
+            self.assertEqual((a / "small").read_bytes(), b"synced")
+            (a / "small").unlink()
+            self.assertEqual(a.unmount(), 0)
+            wait_kept(cluster, 0, 0)
+
     def test_a_quota_and_full_disks_give_enospc_and_lose_nothing(self):
         cluster = MountCluster(size=1, extra=QUICK_TRASH)
         disk = cluster.members[0].disk

@@ -147,6 +147,8 @@ void Collector::Sweep() {
 }
 
 void Collector::EndLapsed() {
+  // While another member led, a session may have returned and lapsed again.
+  if (std::exchange(term_, parts_.replica.term()) != parts_.replica.term()) lapsed_since_.clear();
   const env::Time now = parts_.executor.Now();
   std::map<SessionId, env::Time> lapsed;
   for (const auto& [id, session] : parts_.machine.sessions()) {

@@ -39,6 +39,7 @@ class Collector {
   std::optional<uint64_t> ended_sessions_;  // when it last looked at all orphans
   uint64_t next_floor_ = 0;                 // the last segment's number, a sweep's delay ago
   env::Time next_raise_, next_sweep_;
+  Term term_;  // in which it has watched these:
   std::map<SessionId, env::Time> lapsed_since_;
   Lifetime lifetime_;
 };

@@ -19,7 +19,6 @@ constexpr env::Duration kAfterMoveFailure = env::seconds(1);
 void Mover::Begin(Pass pass) {
   next_key_ = KeyOf(pass.table);
   pass_ = std::move(pass);
-  failures_ = 0;
   Scan();
 }
 
@@ -105,6 +104,7 @@ void Mover::GoOn(const Status& status) {
   failures_ = status.ok() ? 0 : failures_ + 1;
   if (failures_ == kMaxMoveFailures) {
     log::Warn("the cleaner of a file system cannot move bytes", {{"error", status}});
+    failures_ = 0;
     next_key_.reset();
   }
   timer_.After(status.ok() ? parts_.executor.Now() - copy_began_ : kAfterMoveFailure,

@@ -45,7 +45,7 @@ class Mover {
   size_t chosen_bytes_ = 0;
   size_t chosen_pieces_ = 0;
   env::Time copy_began_;
-  int failures_ = 0;  // in a row
+  int failures_ = 0;  // in a row, also of earlier passes
   node::Timer timer_;
   Lifetime lifetime_;
 };

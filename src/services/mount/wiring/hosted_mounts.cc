@@ -117,8 +117,11 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
     if (files && files->replica.leader() == options_.self) return files;
     return std::nullopt;
   }
+  // A restored `files` may know a file system that was made during the backup. Another store then
+  // gets its group.
   bool IsRemoved(GroupId group) const {
-    return group <= host_.stores().last_group() && host_.stores().Find(group) == nullptr;
+    const placement::StoreRecord* record = host_.stores().Find(group);
+    return record != nullptr ? record->kind != kStoreKind : group <= host_.stores().last_group();
   }
 
   void Tick() {
