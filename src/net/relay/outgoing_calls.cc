@@ -3,6 +3,8 @@
 #include <absl/container/inlined_vector.h>
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
 namespace cairn::relay {
 
@@ -28,7 +30,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
       Cancel();
       return receiver_->OnDone(room);
     }
-    link_->kept_bytes_ += Cost(untaken_.emplace_back(link_->requests_.Copy(message)));
+    link_->kept_bytes_ += Cost(kept_.emplace_back(link_->requests_.Copy(message)));
     link_->Write(Record::kRequest, id_, message);
   }
   void HalfClose() override {
@@ -42,9 +44,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
   void OnRecord(Record record, WireReader& body) {
     if (record == Record::kDeclined) return GiveBack({std::move(resumed_), {}});
     if (!resumed_.empty()) std::string().swap(resumed_);
-    const size_t taken = std::min<uint64_t>(body.Varint(), untaken_.size());
-    for (size_t i = 0; i < taken; ++i) link_->kept_bytes_ -= Cost(untaken_[i]);
-    if (taken > 0) untaken_.erase(untaken_.begin(), untaken_.begin() + taken);
+    Forget(body.Varint());
     if (record == Record::kSize) return receiver_->OnBegin(body.Varint());
     if (record == Record::kAnswer || record == Record::kPiece)
       return Pass(record, std::string(body.rest()));
@@ -67,7 +67,7 @@ class OutgoingCalls::Call final : public http::LocalCall {
                                 "lost the connection to the member that has this store"}));
   }
   void Leave() {
-    for (const SharedBytes& message : untaken_) link_->kept_bytes_ -= Cost(message);
+    for (const SharedBytes& message : Untaken()) link_->kept_bytes_ -= Cost(message);
     std::exchange(link_, nullptr)->calls_.erase(id_);
   }
 
@@ -76,6 +76,16 @@ class OutgoingCalls::Call final : public http::LocalCall {
     return message.size() + 2 * sizeof(std::string);
   }
 
+  std::span<const SharedBytes> Untaken() const {
+    return {kept_.data() + taken_, kept_.size() - taken_};
+  }
+  // A stream may have thousands of requests on their way, so not each answer may move them all.
+  void Forget(uint64_t count) {
+    for (; count > 0 && taken_ < kept_.size(); --count)
+      link_->kept_bytes_ -= Cost(std::exchange(kept_[taken_++], {}));
+    if (taken_ == 0 || 2 * taken_ < kept_.size()) return;
+    kept_.erase(kept_.begin(), kept_.begin() + std::exchange(taken_, 0));
+  }
   void Pass(Record record, std::string bytes) {
     if (streaming_ || record == Record::kPiece) unread_ += bytes.size();
     const size_t unsent = record == Record::kPiece ? receiver_->OnPiece(std::move(bytes))
@@ -89,8 +99,9 @@ class OutgoingCalls::Call final : public http::LocalCall {
   }
   void GiveBack(http::Suspended suspended) {
     Leave();
-    for (const SharedBytes& message : untaken_) suspended.messages.emplace_back(message.view());
-    untaken_.clear();
+    for (const SharedBytes& message : Untaken()) suspended.messages.emplace_back(message.view());
+    kept_.clear();
+    taken_ = 0;
     receiver_->OnSuspended(std::move(suspended));
   }
 
@@ -100,7 +111,8 @@ class OutgoingCalls::Call final : public http::LocalCall {
   const bool streaming_;
   http::FollowingReceiver* const receiver_;
   std::string resumed_;  // until the first answer
-  absl::InlinedVector<SharedBytes, 1> untaken_;
+  absl::InlinedVector<SharedBytes, 1> kept_;
+  size_t taken_ = 0;     // at the front of these
   uint64_t unread_ = 0;  // bytes of answers that the other member counts as unsent
 };
 
