@@ -8,6 +8,7 @@
 
 #include "src/cluster/member/host.h"
 #include "src/replication/replica/errors.h"
+#include "src/services/etcd/state/request_expiry.h"
 #include "src/services/sharding/order/member_calls.h"
 #include "src/services/sharding/order/root_leader.h"
 #include "src/services/sharding/order/shard_leader.h"
@@ -46,6 +47,7 @@ class OpenShard final : public ShardCopy {
         executor_(group.env().executor),
         machine_(static_cast<ShardMachine&>(group.kind_applier())),
         leader_(group, machine_, calls, self),
+        request_expiry_(executor_, group.replica(), machine_.requests()),
         look_(executor_, [this] { Look(); }) {
     group.store().observers().commit.Add(this, [this] {
       if (!behind_.empty()) look_.Request();
@@ -102,6 +104,7 @@ class OpenShard final : public ShardCopy {
   env::Executor& executor_;
   ShardMachine& machine_;
   ShardLeader leader_;
+  etcd::RequestExpiry request_expiry_;  // a root gets its own with etcd's API
   std::vector<Behind> behind_;
   env::TurnTask look_;
   env::TimerId timer_;

@@ -1,6 +1,7 @@
 // Tickets, the feed, now and close, with two shards that begin at "" and at "m".
 #include <gtest/gtest.h>
 
+#include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/order/cluster_harness.h"
 #include "src/services/sharding/state/parts.h"
 
@@ -14,7 +15,14 @@ class OrderTest : public ::testing::Test, public ClusterHarness {
  protected:
   static constexpr size_t kGateway = 3;  // it has no copy
 
-  OrderTest() : ClusterHarness(4) {
+  explicit OrderTest(leader::AutoCompaction compaction = {}, env::Duration election = {})
+      : ClusterHarness(4) {
+    adjust_ = [=](member::MemberOptions& options, env::sim::Process&) {
+      options.auto_compaction = compaction;
+      if (election == env::Duration()) return;
+      options.replica.heartbeat_interval = election / 10;
+      options.replica.election_timeout = election;
+    };
     StartAll();
     root_ = CreateStore("s", {"m"}, Among({0, 1, 2}));
     list_ = *NowAt(kGateway, root_)->list;
@@ -202,6 +210,33 @@ TEST_F(OrderTest, TheQuotaIsForAllShardsTogether) {
   }
   ASSERT_TRUE(Until([&] { return Leading("a").group().alarms().IsRaised(alarm::Type::kNoSpace); }));
   EXPECT_EQ(Wait(BeginPut("a")).status().reason(), Reason::kNoSpace);
+}
+
+// Its timers are slow, so that minutes pass quickly.
+class OrderOverMinutesTest : public OrderTest {
+ protected:
+  OrderOverMinutesTest() : OrderTest({.keep_revisions = 5}, seconds(5)) {}
+  const mvcc::Store& shard() { return Leading("a").group().store(); }
+};
+
+TEST_F(OrderOverMinutesTest, HistoryAndRequestIdsEndNeitherTooEarlyNorNever) {
+  const std::string id(etcd::kRequestIdBytes, 'i');
+  std::string once;
+  etcd::EncodeCommand({.request_id = id}, Kind::kPut, PutOf("a").SerializeAsString(), &once);
+  const int64_t before_gap = RevisionOf(Write("a", once));
+  Lead(root_, (LeaderOf(root_) + 1) % 3);
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  world_.RunFor(seconds(310));
+  EXPECT_LT(shard().compacted_revision(), before_gap) << "a gap is no history";
+  EXPECT_EQ(RevisionOf(Write("a", once)), before_gap);
+
+  int64_t last = 0;
+  for (int i = 0; i < 8; ++i) last = RevisionOf(BeginPut("a"));
+  world_.RunFor(seconds(300));
+  EXPECT_EQ(shard().compacted_revision(), last - 5);
+  world_.RunFor(seconds(300));
+  EXPECT_EQ(shard().compacted_revision(), last - 5) << "an idle store rests";
+  EXPECT_EQ(Leading("a").machine().requests().size(), 0u);
 }
 
 }  // namespace cairn::sharding::order_test

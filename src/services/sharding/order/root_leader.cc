@@ -98,6 +98,7 @@ bool RootLeader::CanDraw(int64_t count) const {
 
 int64_t RootLeader::Draw(int64_t count) {
   const int64_t first = std::exchange(lead_->next, lead_->next + count);
+  lead_->used = lead_->next - 1;
   Reserve();
   return first;
 }
@@ -114,6 +115,8 @@ void RootLeader::Reserve() {
     if (block->first != lead_->last + 1) {
       lead_->next =
           MUTATION("shard-root-reuses-numbers") ? group_.store().revision() + 1 : block->first;
+      lead_->since = lead_->next;
+      lead_->used = lead_->next - 1;
     }
     lead_->last = block->last;
     CreateShards();
@@ -267,6 +270,21 @@ void RootLeader::AnswerListeners() {
 }
 
 // ---- Duties
+
+// A compaction takes a revision. If that counted, it would be the reason for the next one.
+void RootLeader::ProposeDuty(std::string_view command, env::Time deadline, Done done) {
+  const int64_t used = lead_ ? lead_->used : 0;
+  Propose(command, deadline, std::move(done));
+  if (lead_ && command.starts_with(static_cast<char>(command::Kind::kCompact))) lead_->used = used;
+}
+
+// The compactor subtracts the revisions to keep. It must not count back into a gap, because all
+// history before the gap would go. So it sees no revision until enough have followed the gap.
+int64_t RootLeader::newest_revision() const {
+  const int64_t keep = group_.options().auto_compaction.keep_revisions;
+  if (!CanDraw(0)) return keep > 0 ? 0 : group_.store().revision();
+  return keep > lead_->used + 1 - lead_->since ? 0 : lead_->used;
+}
 
 void RootLeader::Tick() {
   tick_ = executor_.Schedule(executor_.Now() + election_timeout_ / kTicksInElectionTimeout,

@@ -48,6 +48,8 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
   struct Lead {
     Term term;
     int64_t next = 0, last = -1;  // of the revisions that it may hand out
+    int64_t since = 0;            // the first one after the last gap
+    int64_t used = 0;             // the last one that was not for an automatic compaction
     bool reserving = false, confirming = false, creating = false;
     std::deque<int64_t> unsettled = {};  // the revisions of its entries that are not applied yet
     std::deque<Question> questions = {};
@@ -57,10 +59,8 @@ class RootLeader final : public Sequencer, private leader::DutyLog {
     Horizon horizon = {};
   };
 
-  void ProposeDuty(std::string_view command, env::Time deadline, Done done) override {
-    Propose(command, deadline, std::move(done));
-  }
-  int64_t newest_revision() const override { return revision(); }
+  void ProposeDuty(std::string_view command, env::Time deadline, Done done) override;
+  int64_t newest_revision() const override;
 
   void OnRole();
   bool InTerm(Term term) const;
