@@ -78,6 +78,8 @@ UNITS = {
     "shard-commit-ignores-lease": (SHARDS, "Machines.ALeaseEndsInAllShardsAndStopsTheCommitsThatDependOnIt"),
     "shard-import-passes-compaction": RESHARD,
     "shard-item-of-any-term": (SHARDS, "Machines.TheRootHandsOutNoRevisionTwiceAndTakesNoneOfAnotherTerm"),
+    "shard-read-unconfirmed": (
+        "src/services/sharding/order/sharding_order_test", "OrderTest.AShardThatIsCutOffClosesNothing"),
     "shard-release-hits-next-try": (SHARDS, "Machines.APartHoldsWhatItComparesUntilItsCommit"),
     "shard-request-id-not-held": (SHARDS, "Machines.OnlyOneTryWithARequestIdCommits"),
     "shard-revision-of-any-term": (SHARDS, STAMPS),

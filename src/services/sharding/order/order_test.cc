@@ -119,6 +119,16 @@ TEST_F(OrderTest, ARootThatIsCutOffGivesNoTicketAndNoNow) {
   EXPECT_GT(RevisionOf(put), before + 1'000'000);
 }
 
+TEST_F(OrderTest, AShardThatIsCutOffClosesNothing) {
+  Lead(root_, 0);
+  Lead(GroupOf("a"), 1);
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  const Now now = *NowAt(kGateway, root_);
+  const LogIndex before = *Wait(Close("a", now));
+  for (const size_t i : {0, 2}) world_.network().Block(*hosts_[i], *hosts_[1]);
+  EXPECT_GT(Wait(Close("a", now))->value, before.value) << "it is of a later term";
+}
+
 TEST_F(OrderTest, ACloseWaitsForCommandsThatHaveATicket) {
   ASSERT_TRUE(Wait(BeginPut("a")).ok());
   for (int round = 0; round < 20; ++round) {
