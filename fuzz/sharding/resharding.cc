@@ -26,6 +26,8 @@ std::vector<std::string> Seeds() {
 }
 
 const bool kAdded = fuzz::AddTarget(
-    "shard_copies", {ReadAs<AskVersions, AskRequests, AskRest, AskSample, AskMiddle, Wish>, Seeds});
+    "shard_copies",
+    {ReadAs<AskVersions, AskRequests, AskRest, AskSample, AskMiddle, Wish, AskToKeep, AskToStop>,
+     Seeds});
 
 }  // namespace cairn::sharding::reshard::resharding_target

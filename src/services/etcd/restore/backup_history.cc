@@ -131,17 +131,18 @@ void History::Begin(int64_t compacted_revision) {
 
 Status History::AddOld(const mvcc::Change& change) { return writer_->Add(change); }
 
-Status History::EndOld(int64_t revision) {
+Status History::EndOld(int64_t revision, const std::function<bool()>& go_on) {
   if (Status s = writer_->Flush(); !s.ok()) return s;
   point_.revision = std::max({point_.revision, writer_->last(), revision});
   writer_ = std::make_unique<Writer>(files_, Writer::Options{kLateWindowBytes, seed_},
                                      point_.compacted_revision, point_.revision);
-  return CountKeys();
+  return CountKeys(go_on);
 }
 
-Status History::CountKeys() {
+Status History::CountKeys(const std::function<bool()>& go_on) {
   const auto keys = files_.NewCursor(mvcc::Family::kLatest);
   for (keys->Seek(""); keys->Valid(); keys->Next()) {
+    if (go_on && !go_on()) return {StatusCode::kCancelled, "the backup is no longer wanted"};
     const std::optional<mvcc::LatestMeta> newest = mvcc::DecodeLatest(keys->value());
     if (!newest) return {StatusCode::kDataLoss, "store: an entry of `latest` cannot be decoded"};
     ++point_.keys;

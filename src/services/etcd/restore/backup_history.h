@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
 
@@ -18,8 +19,8 @@
 
 namespace cairn::etcd::restore {
 
-// Call Load (or Begin, AddOld and EndOld), then Add for any later changes, then Finish. DataLoss: the database or a change is
-// damaged. After an error the files are of no use.
+// Call Load (or Begin, AddOld and EndOld), then Add for any later changes, then Finish. DataLoss: the
+// database or a change is damaged. After an error the files are of no use.
 class History {
  public:
   // `files` are empty, and outlive all calls. `memory` is the limit of the process. `seed` is for
@@ -33,7 +34,8 @@ class History {
   // The same for versions from elsewhere, in the order of their revisions and up to `revision`.
   void Begin(int64_t compacted_revision);
   Status AddOld(const mvcc::Change& change);
-  Status EndOld(int64_t revision);
+  // It reads all keys, and asks `go_on` before each. Cancelled: that has said no.
+  Status EndOld(int64_t revision, const std::function<bool()>& go_on = {});
   // Takes the changes that follow the database, without a gap.
   Status Add(const mvcc::Change& change);
   // Completes the files, with a durable point before the first entry. Its time does not depend on
@@ -49,7 +51,7 @@ class History {
 
  private:
   class Writer;
-  Status CountKeys();
+  Status CountKeys(const std::function<bool()>& go_on);
 
   mvcc::SortedFiles& files_;
   const uint64_t memory_;

@@ -35,6 +35,12 @@ Copier::Copier(RootCopy& root, Calls& calls, const ReshardOptions& options, cons
   Tick();
 }
 
+void Copier::Stop(GroupId shard, const std::string& why) {
+  // After the seal, little is left to copy.
+  if (working_ && SealedAt() == 0 && std::ranges::count(plan_.to, shard, &Shard::group) > 0)
+    GiveUp(why);
+}
+
 void Copier::Probe() {
   awaited_ = new_.size();
   for (size_t to = 0; to < new_.size(); ++to) {
@@ -76,7 +82,8 @@ void Copier::Aim(int64_t goal, int64_t base, const std::vector<Position>& shards
       if (shard.imported.through > 1 || shard.imported.kept > 0) base = shard.imported.base;
     }
     tap_.emplace(executor_, calls_,
-                 Tap::Options{base, after, options_.piece_bytes, 5 * election_timeout_});
+                 Tap::Options{base, after, options_.piece_bytes, 5 * election_timeout_,
+                              options_.reader_silence});
   }
   tap_->Aim(goal, shards, /*near=*/rounds_ > 0 || sealed_ != 0);
   if (round_bytes_ == 0) round_began_ = executor_.Now();

@@ -33,6 +33,8 @@ class Copier {
          std::function<void(const std::string& why)> gave_up);
 
   GroupId id() const { return plan_.id(); }
+  // As AskToStop.
+  void Stop(GroupId shard, const std::string& why);
 
  private:
   struct NewShard {

@@ -13,6 +13,7 @@ namespace {
 
 // The search for a middle key reads half of the keys.
 constexpr env::Duration kMiddlePatience = env::seconds(120);
+constexpr int64_t kMostCalmLooks = 64;
 
 bool IsInUse(const RootMachine& root, GroupId group) {
   const auto makes_it = [group](const Replacement& replacement) {
@@ -34,6 +35,7 @@ Driver::Driver(member::Host& host, RootCopy& root, Calls& calls, const ReshardOp
       election_timeout_(root.group().options().replica.election_timeout),
       follow_(executor_, [this] { Follow(); }) {
   Handle(calls, root.group().id(), this, &Driver::OnWish);
+  Handle(calls, root.group().id(), this, &Driver::OnStop);
   root.group().replica_observers().Add(this, [this] { follow_.Request(); });
   root.machine().observers().Add(this, [this] {
     if (!leading_ || leading_->copier || !root_.machine().replacements().empty()) follow_.Request();
@@ -67,6 +69,8 @@ void Driver::Follow() {
   std::optional<Copier>& copier = leading_->copier;
   if (copier && (all.empty() || all.front().id() != copier->id())) {
     if (root_.machine().list().Find(copier->id()) != nullptr) {
+      leading_->calm_until = 0;
+      leading_->calm_looks = 1;
       log::Info("shards are replaced", {{"store", root_.group().name()},
                                         {"shards", root_.machine().list().shards.size()}});
     }
@@ -129,6 +133,11 @@ void Driver::OnWish(const Wish& wish, env::Time deadline, Reply reply) {
     to.Send(Pack(Wish::Answer{*done, leading_->failures, leading_->why}));
   };
   root_.group().replica().ReadIndex(deadline, std::move(then));
+}
+
+void Driver::OnStop(const AskToStop& ask, env::Time, Reply reply) {
+  if (leading_ && leading_->copier) leading_->copier->Stop(GroupId(ask.shard), ask.why);
+  reply.Send({});
 }
 
 bool Driver::IsBusy() const {
@@ -228,6 +237,8 @@ void Driver::OnFailure(const std::string& why) {
   ++leading_->failures;
   ++stats_.given_up;
   leading_->why = why;
+  leading_->calm_looks = std::min(2 * leading_->calm_looks, kMostCalmLooks);
+  leading_->calm_until = leading_->ticks + leading_->calm_looks * options_.look_every;
 }
 
 // ---- By itself
@@ -260,6 +271,7 @@ void Driver::OnSamples() {
 std::string Driver::Obstacle() const {
   if (!root_.group().record().balanced) return "balancing is off";
   if (IsBusy()) return "shards are being replaced";
+  if (leading_->ticks < leading_->calm_until) return "the last try was given up: " + leading_->why;
   for (const transport::PeerStats& peer : host_.transport().stats()) {
     if (!peer.connected && host_.group().cluster().Find(peer.peer))
       return "a member is unreachable";

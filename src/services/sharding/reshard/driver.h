@@ -49,6 +49,7 @@ class Driver {
   void RemoveUnused();
 
   void OnWish(const Wish& wish, env::Time deadline, Reply reply);
+  void OnStop(const AskToStop& ask, env::Time deadline, Reply reply);
   // True: nothing is left to do.
   Result<bool> Pursue(const Wish& wish);
   // Empty: nothing is left to do.
@@ -83,7 +84,9 @@ class Driver {
     uint64_t failures = 0;
     std::string why;
     std::map<GroupId, env::Time> unused_since;
-    int ticks = 0;
+    int64_t ticks = 0;
+    // After a failure, nothing begins by itself before this tick. The pause doubles with each one.
+    int64_t calm_until = 0, calm_looks = 1;
     Shape shape;
     std::vector<Shape::Seen> samples;
     size_t samples_awaited = 0;

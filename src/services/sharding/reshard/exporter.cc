@@ -17,7 +17,6 @@ namespace {
 
 // A reader keeps hidden versions on the disk, and perhaps a thread.
 constexpr size_t kMostReaders = 6;
-constexpr env::Duration kReaderSilence = env::seconds(30);
 constexpr uint64_t kLongestRestMs = 100;
 
 Status CopyLags() { return {StatusCode::kUnavailable, "a copy of the shard has not caught up"}; }
@@ -31,6 +30,7 @@ Exporter::Exporter(ShardCopy& copy, Calls& calls, const ReshardOptions& options)
       options_(options) {
   const GroupId group = copy.group().id();
   Handle(calls, group, this, &Exporter::OnVersions);
+  Handle(calls, group, this, &Exporter::OnKeep);
   Handle(calls, group, this, &Exporter::OnRequests);
   Handle(calls, group, this, &Exporter::OnRest);
 }
@@ -122,6 +122,11 @@ Result<std::string> Exporter::ReadChanges(const AskVersions& ask, const Reader& 
   return Pack(AskVersions::Answer{next->main, next->sub, std::move(versions)});
 }
 
+void Exporter::OnKeep(const AskToKeep& ask, env::Time, Reply reply) {
+  if (readers_.contains(ask.reader)) readers_.at(ask.reader).asked = executor_.Now();
+  reply.Send({});
+}
+
 void Exporter::OnRequests(const AskRequests& ask, env::Time, Reply reply) {
   if (store_.revision() < ask.revision) return reply.Fail(CopyLags());
   const etcd::RequestRecords& records = copy_.machine().requests();
@@ -147,7 +152,8 @@ Exporter::Reader& Exporter::ReaderOf(uint64_t id) {
     Forget(std::ranges::min_element(readers_, {}, asked)->first);
   }
   if (timer_ == env::TimerId())
-    timer_ = executor_.Schedule(executor_.Now() + kReaderSilence, [this] { ForgetSilent(); });
+    timer_ =
+        executor_.Schedule(executor_.Now() + options_.reader_silence, [this] { ForgetSilent(); });
   Reader& reader = readers_[id];
   reader.asked = executor_.Now();
   return reader;
@@ -166,12 +172,12 @@ void Exporter::Forget(uint64_t id) {
 void Exporter::ForgetSilent() {
   std::vector<uint64_t> silent;
   for (const auto& [id, reader] : readers_) {
-    if (executor_.Now() - reader.asked >= kReaderSilence) silent.push_back(id);
+    if (executor_.Now() - reader.asked >= options_.reader_silence) silent.push_back(id);
   }
   for (const uint64_t id : silent) Forget(id);
-  timer_ = readers_.empty()
-               ? env::TimerId()
-               : executor_.Schedule(executor_.Now() + kReaderSilence, [this] { ForgetSilent(); });
+  timer_ = readers_.empty() ? env::TimerId()
+                            : executor_.Schedule(executor_.Now() + options_.reader_silence,
+                                                 [this] { ForgetSilent(); });
 }
 
 }  // namespace cairn::sharding::reshard

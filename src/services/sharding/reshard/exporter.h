@@ -38,6 +38,7 @@ class Exporter {
   };
 
   void OnVersions(const AskVersions& ask, env::Time deadline, Reply reply);
+  void OnKeep(const AskToKeep& ask, env::Time deadline, Reply reply);
   void OnRequests(const AskRequests& ask, env::Time deadline, Reply reply);
   void OnRest(const AskRest& ask, env::Time deadline, Reply reply);
 

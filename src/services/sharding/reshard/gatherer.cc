@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/cluster/member/group_member.h"
+#include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/state/import.h"
 
 namespace cairn::sharding::reshard {
@@ -15,7 +16,7 @@ constexpr env::Duration kGatherRetry = env::milliseconds(20);
 }  // namespace
 
 Gatherer::Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, std::string folder,
-                   std::function<void(const Status&)> done)
+                   std::string self, std::function<void(const Status&)> done)
     : root_(root),
       calls_(calls),
       options_(options),
@@ -24,6 +25,7 @@ Gatherer::Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, 
       election_timeout_(root.group().options().replica.election_timeout),
       open_(root.group().files_kind().open),
       folder_(std::move(folder)),
+      self_(std::move(self)),
       seed_(executor_.random().Next()),
       done_(std::move(done)),
       progressed_(executor_.Now()),
@@ -61,9 +63,9 @@ void Gatherer::ReadRoot(int64_t now) {
       settings_.emplace_back(name, value);
     });
   }
-  tap_.emplace(
-      executor_, calls_,
-      Tap::Options{records_.compacted_revision, 1, options_.piece_bytes, 5 * election_timeout_});
+  tap_.emplace(executor_, calls_,
+               Tap::Options{records_.compacted_revision, 1, options_.piece_bytes,
+                            5 * election_timeout_, options_.reader_silence});
   Aim();
 }
 
@@ -84,7 +86,11 @@ void Gatherer::NextPiece() {
   OnWorker(
       [this] {
         if (Status s = Open(); !s.ok()) return s;
-        if (Status s = history_->EndOld(revision_); !s.ok()) return s;
+        const auto go_on = [this] {
+          ++counted_;
+          return !stop_;
+        };
+        if (Status s = history_->EndOld(revision_, go_on); !s.ok()) return s;
         std::ranges::sort(records_.leases, {},
                           [](const auto& lease) { return static_cast<uint64_t>(lease.id); });
         return history_->Finish(records_).status();
@@ -98,6 +104,8 @@ void Gatherer::OnPiece(Result<Tap::Piece> piece) {
     return Finish({StatusCode::kAborted, "a compaction has overtaken the backup; try again"});
   }
   if (!piece.ok()) return Retry(piece.status(), &Gatherer::Aim);
+  if (const Status room = CheckRoom(system_, env::ParentOf(folder_), self_, options_); !room.ok())
+    return Finish({room.code(), "a backup first gathers all shards, but " + room.message()});
   bytes_ += piece->versions.size();
   OnWorker([this, versions = std::move(piece->versions)] { return Add(versions); },
            &Gatherer::NextPiece);

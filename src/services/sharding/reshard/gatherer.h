@@ -4,6 +4,7 @@
 // It works at a copy of the root. Shards may be replaced meanwhile.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -23,11 +24,15 @@ namespace cairn::sharding::reshard {
 
 class Gatherer final : public member::Gathering {
  public:
-  // As member::Gather. It may be destroyed after the referenced objects, if their group has closed.
+  // As member::Gather. `self` names this member. It may be destroyed after the referenced objects, if their group has closed.
   Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, std::string folder,
-           std::function<void(const Status&)> done);
+           std::string self, std::function<void(const Status&)> done);
+  Gatherer(const Gatherer&) = delete;
+  Gatherer& operator=(const Gatherer&) = delete;
+  // The loop waits here for the worker's job.
+  ~Gatherer() override { stop_ = true; }
 
-  uint64_t bytes() const override { return bytes_ + (tap_ ? tap_->work() : 0); }
+  uint64_t bytes() const override { return bytes_ + counted_ + (tap_ ? tap_->work() : 0); }
 
  private:
   void Begin();
@@ -54,7 +59,7 @@ class Gatherer final : public member::Gathering {
   const std::function<Result<std::unique_ptr<mvcc::SortedFiles>>(env::FileSystem&,
                                                                  const std::string&)>
       open_;
-  const std::string folder_;
+  const std::string folder_, self_;
   const uint64_t seed_;
   const std::function<void(const Status&)> done_;
 
@@ -65,6 +70,8 @@ class Gatherer final : public member::Gathering {
 
   std::optional<Tap> tap_;
   uint64_t bytes_ = 0, seen_bytes_ = 0;
+  std::atomic<uint64_t> counted_ = 0;  // keys, at the end
+  std::atomic<bool> stop_ = false;
   env::Time progressed_;
   std::unique_ptr<mvcc::SortedFiles> files_;  // until the store owns them
   std::unique_ptr<mvcc::Store> store_;

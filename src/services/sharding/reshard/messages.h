@@ -105,6 +105,25 @@ struct Wish {
   };
 };
 
+// To a copy of a shard: a reader of AskVersions still lives, but waits for other shards.
+struct AskToKeep {
+  static constexpr CallKind kKind = 70;
+  uint64_t reader = 0;
+  auto fields() { return std::tie(reader); }
+
+  using Answer = AskRest::Answer;
+};
+
+// To the root's leader: it should give up the replacement that makes this shard, if there is one.
+struct AskToStop {
+  static constexpr CallKind kKind = 71;
+  uint64_t shard = 0;
+  std::string why = {};
+  auto fields() { return std::tie(shard, why); }
+
+  using Answer = AskRest::Answer;
+};
+
 template <class T>
 void WriteField(WireWriter& to, const T& field) {
   if constexpr (std::is_integral_v<T>) {

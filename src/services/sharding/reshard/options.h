@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <functional>
 
+#include "src/env/time.h"
+
 namespace cairn::sharding {
 
 struct ReshardOptions {
@@ -13,6 +15,11 @@ struct ReshardOptions {
   size_t piece_bytes = 256 << 10;
   // The versions of a shard with more files than this are read off the loop.
   uint64_t bulk_bytes = 16 << 20;
+  // A copy keeps its history for a reader until that is silent for this long.
+  env::Duration reader_silence = env::seconds(30);
+  // Copies and backups leave the smaller of these free on a disk.
+  uint64_t spare_bytes = 1 << 30;
+  double spare_share = 0.1;
 
   // A load is the share of its leader's main loop that a shard takes.
   uint64_t split_bytes = 1 << 30;

@@ -15,6 +15,7 @@
 #include "src/services/sharding/reshard/exporter.h"
 #include "src/services/sharding/reshard/gatherer.h"
 #include "src/services/sharding/reshard/load_meter.h"
+#include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/reshard/sampler.h"
 #include "src/services/sharding/state/root_machine.h"
 
@@ -66,6 +67,7 @@ class MemberResharder final : public Resharder {
     order.ExtendShards([this](ShardCopy& shard) {
       shard.Keep(std::make_shared<Exporter>(shard, calls_, options_));
       shard.Keep(std::make_shared<Sampler>(shard, calls_, meter_, options_));
+      GuardRoom(shard, calls_, OwnName(), options_);
     });
     order.ExtendRoots([this](RootCopy& root) { Extend(root); });
   }
@@ -109,6 +111,12 @@ class MemberResharder final : public Resharder {
   }
 
  private:
+  std::string OwnName() const {
+    member::GroupMember* const first = host_.Find(kFirstGroup);
+    const auto self = first != nullptr ? first->cluster().Find(host_.options().self) : std::nullopt;
+    return self && !self->name.empty() ? self->name : "a member";
+  }
+
   void Extend(RootCopy& root) {
     auto driver = std::make_shared<Driver>(host_, root, calls_, options_, stats_);
     std::erase_if(drivers_, [](const auto& each) { return each.second.expired(); });
@@ -116,7 +124,7 @@ class MemberResharder final : public Resharder {
     root.Keep(std::move(driver));
     root.group().gather() = [this, &root](const std::string& folder,
                                           std::function<void(const Status&)> done) {
-      return std::make_unique<Gatherer>(root, calls_, options_, folder, std::move(done));
+      return std::make_unique<Gatherer>(root, calls_, options_, folder, OwnName(), std::move(done));
     };
   }
 

@@ -7,6 +7,7 @@
 
 #include "src/services/etcd/state/guard.h"
 #include "src/services/sharding/order/cluster_harness.h"
+#include "src/services/sharding/reshard/tap.h"
 #include "src/store/command/compaction.h"
 
 namespace cairn::sharding::resharder_test {
@@ -277,6 +278,51 @@ TEST_F(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
     EXPECT_GE((*whole)->revision(), acknowledged);
     ExpectHistoryIn({whole->get()}, (*whole)->revision());
   });
+}
+
+TEST_F(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
+  using reshard::Tap;
+  options_.reader_silence = milliseconds(200);
+  Create();
+  PutSome(30);
+  const Now now = *NowAt(kGateway, root_);
+  const Position shard{now.list->shards.front().group, now.items.front()};
+  std::optional<Tap> tap;
+  On(kGateway, [&] {
+    tap.emplace(*hosts_[kGateway]->process(), orders_[kGateway]->calls(),
+                Tap::Options{now.compacted, 1, options_.piece_bytes, env::seconds(5),
+                             options_.reader_silence});
+    tap->Aim(now.revision, {&shard, 1}, /*near=*/false);
+  });
+  const auto next = [&] {
+    return Await<Tap::Piece>(kGateway, [&](env::Time, auto done) { tap->Next(done); }).status();
+  };
+  ASSERT_TRUE(next().ok());
+  Compact(Put("a"));
+  world_.RunFor(3 * options_.reader_silence);
+  while (!tap->reached()) ASSERT_EQ(next().message(), "");
+}
+
+TEST_F(ReshardTest, CopiesAndBackupsStopBeforeADiskIsFull) {
+  options_ = {.piece_bytes = 60, .spare_bytes = UINT64_MAX, .spare_share = 1, .look_every = 1};
+  Create();
+  PutSome(150);
+  for (env::sim::Host* host : hosts_) host->disk().faults().sync_slowdown = 50;
+  while (root().replacements().empty()) ASSERT_FALSE(Ask({.keys = {"m"}}).done);
+  RootMachine& machine = root();
+  ASSERT_TRUE(Until([&] { return machine.replacements().empty(); }));
+  EXPECT_THAT(Bounds(), ElementsAre(""));
+  EXPECT_THAT(Ask({}).why, testing::HasSubstr("make room"));
+
+  std::unique_ptr<member::Gathering> gathering;
+  std::optional<Status> made;
+  On(0, [&] {
+    gathering =
+        processes_[0]->Find(root_)->gather()("/data/backup", [&](const Status& s) { made = s; });
+  });
+  EXPECT_TRUE(Until([&] { return made.has_value(); }));
+  On(0, [&] { gathering.reset(); });
+  EXPECT_EQ(made.value_or(OkStatus()).code(), StatusCode::kResourceExhausted);
 }
 
 TEST_F(ReshardTest, AHotShardIsSplitAndQuietOnesAreMerged) {

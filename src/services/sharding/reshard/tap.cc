@@ -27,6 +27,18 @@ void Tap::Next(Done done) {
   Deliver();
 }
 
+// A shard whose next versions are recent is not asked until the others have got that far.
+void Tap::KeepLater() {
+  executor_.Schedule(executor_.Now() + options_.silence / 4, lifetime_.Guard([this] {
+    KeepLater();
+    if (reached()) return;
+    for (const auto& [group, source] : sources_) {
+      Call(calls_, group, Place::kCopy, AskToKeep{source.reader},
+           executor_.Now() + options_.timeout, [](const auto&) {});
+    }
+  }));
+}
+
 void Tap::AskAll() {
   for (auto& [group, source] : sources_) {
     const bool has_enough = source.versions.size() - source.taken >= options_.piece_bytes &&

@@ -25,6 +25,7 @@ class Tap {
     int64_t after;  // the reader has all versions up to here
     size_t piece_bytes;
     env::Duration timeout;  // of each call
+    env::Duration silence;  // as ReshardOptions::reader_silence
   };
   struct Piece {
     std::string versions;  // as in Import
@@ -34,7 +35,9 @@ class Tap {
 
   // Both outlive it.
   Tap(env::Executor& executor, Calls& calls, const Options& options)
-      : executor_(executor), calls_(calls), options_(options), through_(options.after) {}
+      : executor_(executor), calls_(calls), options_(options), through_(options.after) {
+    KeepLater();
+  }
 
   // Sets how far it reads. `shards` have their items in a Now that is not below `goal`. They must
   // always own the same keys, but may be others than before. `near` is as in AskVersions.
@@ -60,6 +63,7 @@ class Tap {
     bool asked = false;
   };
 
+  void KeepLater();
   void AskAll();
   void OnAnswer(GroupId group, uint64_t reader, const Result<AskVersions::Answer>& answer);
   void Deliver();
