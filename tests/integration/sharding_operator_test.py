@@ -46,6 +46,7 @@ class Operator(unittest.TestCase):
                 first, last = (shard["name"] for shard in shards_of(cluster, "bank", "account/10"))
                 self.assertIn("is the last shard", store(cluster, "merge", last, status=1))
                 store(cluster, "rm", last, "--yes", status=2)
+                store(cluster, "split", first, "--no-wait", status=2)
                 store(cluster, "split", first)
                 store(cluster, "move", last, "--members=m2,m3,m4")
                 shards_of(cluster, "bank", "account/05", "account/10")

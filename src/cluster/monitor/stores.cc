@@ -138,7 +138,7 @@ void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& mem
     if (store.owner != GroupId()) continue;
     Store* const to = report->add_stores();
     StoreSurvey(store, members, to).Describe();
-    if (shards.contains(store.group)) AddShards(std::move(shards[store.group]), members, to);
+    if (store.kind == "sharded") AddShards(std::move(shards[store.group]), members, to);
     if (const int64_t time = BackupMsOf(seen, store.group)) to->set_backup_ms(time);
   }
   report->set_store_count(static_cast<uint32_t>(report->stores_size()));

@@ -14,9 +14,9 @@ struct Says {
 };
 
 // A store on the members 1 to 3. Those that say nothing are down.
-cairnpb::Store StoreWhere(const std::vector<Says>& says) {
+cairnpb::Store StoreWhere(const std::vector<Says>& says, const std::string& kind = "etcd") {
   Observation seen;
-  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1), NodeId(2), NodeId(3)}});
+  seen.stores.push_back({GroupId(2), "shop", kind, {NodeId(1), NodeId(2), NodeId(3)}});
   std::deque<cairnpb::Vitals> vitals;
   std::map<NodeId, Holder> members;
   for (const Says& each : says) {
@@ -66,6 +66,10 @@ TEST(Stores, AMemberThatHasStoppedOpensNoCopy) {
   cairnpb::Report report;
   DescribeStores(seen, {{NodeId(1), {"m1", true, &vitals}}}, &report);
   EXPECT_EQ(MembersHoldingUp(report.stores(0)), std::vector<std::string>{"m1"});
+}
+
+TEST(Stores, AShardedStoreWithoutShardsIsNotWell) {
+  EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}, {5, 1}}, "sharded").state(), cairnpb::Store::DEGRADED);
 }
 
 }  // namespace cairn::monitor::stores_test

@@ -11,6 +11,17 @@ namespace {
 // An empty, idle copy weighs 1. Each of these adds as much.
 constexpr double kBytesOfAUnit = 256 << 20, kLoadOfAUnit = 1.0 / 32;
 constexpr double kTolerance = 0.2;  // around the mean
+constexpr uint64_t kSpareBytes = 1 << 30;
+
+// The bytes that copies may take on a member's disk. A gibibyte or a tenth of it stays free.
+uint64_t RoomOf(const cairnpb::Member& member) {
+  for (const cairnpb::Disk& disk : member.machine().disks()) {
+    if (disk.use() == "data")
+      return disk.free_bytes() -
+             std::min({disk.free_bytes(), kSpareBytes, disk.total_bytes() / 10});
+  }
+  return UINT64_MAX;
+}
 
 class Scales {
  public:
@@ -19,7 +30,7 @@ class Scales {
     for (const cairnpb::Member& member : report.members()) {
       if (member.state() != cairnpb::Member::OK) return false;
       if (member.role() == cairnpb::Member::LEADER || member.role() == cairnpb::Member::FOLLOWER)
-        members_[member.name()];
+        members_[member.name()].room = RoomOf(member);
     }
     for (const cairnpb::Store& store : report.stores()) {
       const bool in_trouble = store.state() != cairnpb::Store::OK && store.alarms().empty();
@@ -49,6 +60,7 @@ class Scales {
   struct Burden {
     double weight = 0;
     int leads = 0;
+    uint64_t room = 0;
   };
 
   static double WeightOf(const cairnpb::Store::Copy& copy) {
@@ -73,6 +85,8 @@ class Scales {
     if (!uneven) return;
     const auto there = std::ranges::find(group.copies(), to, &cairnpb::Store::Copy::member);
     const bool leader = there != group.copies().end();
+    // Merges of its files need as much again.
+    if (!leader && taker.room / 2 <= static_cast<uint64_t>(copy.data_bytes())) return;
     const double moved = leader ? (copy.load() - there->load()) / kLoadOfAUnit : WeightOf(copy);
     // Leaders also spread by their numbers, and that must not bring this one back.
     if (leader && (copy.member() != group.leader() || taker.leads >= giver.leads || moved < 1))

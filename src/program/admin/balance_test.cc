@@ -83,4 +83,16 @@ TEST_F(BalanceTest, NothingMovesThatWouldNotHelpOrIsNotWanted) {
   EXPECT_FALSE(NextBalanceStep(report_));
 }
 
+TEST_F(BalanceTest, NoCopyMovesToADiskWithoutRoom) {
+  AddMembers("ab");
+  for (int i = 0; i < 2; ++i) AddStore("a").mutable_copies(0)->set_data_bytes(1 << 30);
+  cairnpb::Disk& disk = *report_.mutable_members(1)->mutable_machine()->add_disks();
+  disk.set_use("data");
+  disk.set_total_bytes(uint64_t{100} << 30);
+  disk.set_free_bytes(uint64_t{2} << 30);
+  EXPECT_FALSE(NextBalanceStep(report_));
+  disk.set_free_bytes(uint64_t{4} << 30);
+  EXPECT_TRUE(NextBalanceStep(report_));
+}
+
 }  // namespace cairn::admin::balance_test

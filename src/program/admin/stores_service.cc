@@ -187,9 +187,17 @@ class Service final : public StoresService {
     }
     Plant(store, [=, this](const Result<StoreRecord>& root) {
       if (seed.root == 0) return AnswerToCreate(call, seed.users)(root);
+      const auto half_made = [](const Status& why) {
+        return Status(
+            StatusCode::kAborted,
+            "the store may lack its shard; remove it, and create it again: " + why.message());
+      };
       if (!root.ok()) {
         seeder_.Remove(seed.number);
-        return Refuse(call, root.status());
+        const Status why = root.status();
+        return Refuse(call, why.outcome_unknown() || why.code() == StatusCode::kAborted
+                                ? half_made(why)
+                                : why);
       }
       Plant({.name = placement::ShardName(root->name, 1),
              .kind = std::string(placement::kShardKind),
@@ -198,10 +206,7 @@ class Service final : public StoresService {
              .owner = root->group},
             [=, this](const Result<StoreRecord>& shard) {
               if (shard.ok()) return AnswerToCreate(call, seed.users)(root);
-              Refuse(call, {StatusCode::kAborted,
-                            "the store may lack its shard; remove it, and "
-                            "create it again: " +
-                                shard.status().message()});
+              Refuse(call, half_made(shard.status()));
             });
     });
   }

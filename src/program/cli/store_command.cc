@@ -157,10 +157,7 @@ class StoreCommand {
     if (verb == "create") return Create(std::move(request));
     if (verb == "split" || verb == "merge") {
       if (Status s = Reshard(verb == "split" ? "Split" : "Merge", request); !s.ok()) return s;
-      Show((!flags_.wait      ? "began to " + verb
-            : verb == "split" ? verb
-                              : "merged") +
-           " " + name + "\n");
+      Show((verb == "split" ? "split " : "merged ") + name + "\n");
       return OkStatus();
     }
     const char* const method = verb == "move"      ? "Move"
@@ -200,14 +197,14 @@ class StoreCommand {
         return Invalid(request.name() + " does not serve; see `cairn store status`");
       if (state->done() && first) std::fputs("cairn: the shards were like that already\n", stderr);
       if (state->done() && failures) AwaitShards(request.name(), before);
-      if (state->done() || !flags_.wait) return OkStatus();
+      if (state->done()) return OkStatus();
       heard = loop_.Now();
       failures = std::min(failures.value_or(UINT64_MAX), state->failures());
       if (state->failures() - *failures >= kMostReshardFailures)
         return {StatusCode::kAborted, "the shards stay as they are: " + state->why()};
       if (heard < report) continue;
       report = heard + kBetweenReports;
-      std::fputs("The copy goes on, also if you end this command; see `cairn store status`.\n",
+      std::fputs("Still copying. If you end this command, only the running copy goes on.\n",
                  stderr);
     }
   }
@@ -476,7 +473,7 @@ std::string StoreUsage() {
          "  --members NAMES    create, move: the members that keep a copy, with commas\n"
          "  --copies N         create, move: let the cluster choose N members, or all;\n"
          "                     default for create: 3\n"
-         "  --no-wait          create, move, split, merge: only begin it\n"
+         "  --no-wait          create, move: do not wait until all copies work\n"
          "  --sharded          create: a sharded store, with balancing on\n"
          "  --split-at KEYS    create: further shards begin at these keys, with commas\n"
          "  --quota SIZE       create: room for data, such as 500MB or 8GiB; also none,\n"

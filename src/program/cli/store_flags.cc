@@ -23,7 +23,7 @@ struct StoreFlag {
 constexpr StoreFlag kStoreFlags[] = {
     {"members", true, "create move"},
     {"copies", true, "create move"},
-    {"no-wait", false, "create move split merge"},
+    {"no-wait", false, "create move"},
     {"quota", true, "create"},
     {"from", true, "create"},
     {"from-store", true, "create"},
