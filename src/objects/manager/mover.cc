@@ -122,8 +122,25 @@ bool Mover::Begin(uint64_t number) {
   if (!move) return true;
   if (plan.IsBusy(move->to)) return false;
   running_[number] = *move;
-  copier_.Begin(number, move->to, move->from);
+  if (move->to == 0) {
+    AuditAndDrop(number, move->from);
+  } else {
+    copier_.Begin(number, move->to, move->from);
+  }
   return true;
+}
+
+// No successor pulls the blocks, and the copies that stay may have rotted since the last scrub.
+void Mover::AuditAndDrop(uint64_t number, uint64_t disk) {
+  const auto drop = [this, number, disk](const Result<Audit::Outcome>& outcome) {
+    audits_.erase(number);
+    if (!outcome.ok()) return OnCopied(number, outcome.status());
+    if (outcome->unanswered || outcome->bad_copies > 0) {
+      return OnCopied(number, {StatusCode::kUnavailable, "a copy is damaged, or does not answer"});
+    }
+    copier_.Begin(number, /*disk=*/0, /*replaces=*/disk);
+  };
+  audits_.try_emplace(number, desk_, number, Audit::Depth::kGoodCopies, drop);
 }
 
 bool Mover::MaybeCancel(uint64_t number, const pb::ExtentRecord& extent) {

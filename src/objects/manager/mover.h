@@ -3,9 +3,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <vector>
 
+#include "src/objects/manager/audit.h"
 #include "src/objects/manager/copier.h"
 #include "src/objects/manager/move_plan.h"
 #include "src/objects/manager/repairer.h"
@@ -34,6 +36,7 @@ class Mover {
   void ReadMore();
   // Returns false if the extent must wait for a running move.
   bool Begin(uint64_t number);
+  void AuditAndDrop(uint64_t number, uint64_t disk);
   // Returns whether the extent has a pending move, which it then gives up.
   bool MaybeCancel(uint64_t number, const pb::ExtentRecord& extent);
   void OnCopied(uint64_t number, const Status& status);
@@ -51,6 +54,7 @@ class Mover {
   uint64_t last_turn_ = 0;
   size_t full_disks_ = 0;
   std::vector<uint64_t> draining_;
+  std::map<uint64_t, Audit> audits_;  // by extent
   Copier copier_;
   LedgerScanner scanner_;
   Lifetime lifetime_;

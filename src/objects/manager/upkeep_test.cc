@@ -91,6 +91,18 @@ TEST_F(UpkeepTest, AStoreShrinksToOneMachine) {
   EXPECT_EQ(FilesOn(4), 5u);
 }
 
+TEST_F(UpkeepTest, AStoreThatShrinksFirstMendsTheCopiesThatStay) {
+  StoreMany(3);
+  nodes_.disks[3].files[{extents_[0].id, 1}].erase(2);
+  nodes_.disks[3].files.erase({extents_[1].id, 1});
+  Drain(1);
+  Drain(2);
+  Run(60);
+  EXPECT_EQ(Files(extents_[0]), "3.2:0123");
+  EXPECT_EQ(Files(extents_[1]), "3.2:0123");
+  EXPECT_EQ(Files(extents_[2]), "3.1:0123");
+}
+
 TEST_F(UpkeepTest, AMoveKeepsTheOldCopyIfAnotherGoesMeanwhile) {
   const Made extent = Store(1);
   Run(2);
