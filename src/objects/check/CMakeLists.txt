@@ -2,3 +2,5 @@
 cairn_library(objects_check
   SOURCES checks.cc orphan_check.cc owner_check.cc
   DEPS cairn_objects_catalog cairn_objects_manager cairn_disks_proto)
+
+cairn_test(objects_check_test SOURCES orphan_check_test.cc DEPS cairn_objects_check cairn_env_sim)

@@ -113,8 +113,14 @@ Result<bool> OrphanCheck::IsOrphan(CopyId file) const {
   const auto names_it = [&](const pb::Copy& copy) {
     return copy.disk() == place_.disk.value && copy.generation() == file.generation;
   };
+  // After a restore, only the surveys show which of the recorded copies exist.
+  const NodeRecords& nodes = desk_.nodes();
+  const auto is_certain = [&](const pb::Copy& copy) {
+    return copy.state() == pb::Copy::GOOD && FindDisk(nodes, copy.disk()).surveyed();
+  };
+  const auto certain = static_cast<uint32_t>(absl::c_count_if(extent.copies(), is_certain));
   return absl::c_none_of(extent.copies(), names_it) && file.generation <= extent.generation() &&
-         GoodCopies(extent) >= WantedCopies(desk_.nodes());
+         FindDisk(nodes, place_.disk.value).surveyed() && certain >= WantedCopies(nodes);
 }
 
 }  // namespace cairn::objects
