@@ -45,7 +45,8 @@ TEST(Objects, ADrainIsOnlyANoteButAFailingDiskIsAWarning) {
   CheckObjects(report, found);
   std::erase_if(found, [](const auto& one) { return one.severity == cairnpb::Problem::NOTE; });
   ASSERT_EQ(found.size(), 2u);
-  EXPECT_EQ(found[0].code + " " + found[1].code, "objects_disk_unusable objects_disk_failing");
+  EXPECT_EQ(std::string(found[0].code) + " " + found[1].code,
+            "objects_disk_unusable objects_disk_failing");
 }
 
 }  // namespace cairn::monitor::objects_test
