@@ -24,8 +24,13 @@ void Computer::OnStarted(env::sim::Process& process) {
   for (size_t i = 0; i < setting_.programs; ++i) {
     Program& program = life_->programs.emplace_back(place, setting_.habits, 2 * i + 1);
     if (stopping_) program.Stop();
-    program.Work();
+    if (working_) program.Work();
   }
+}
+
+void Computer::Work() {
+  working_ = true;
+  for (Program& program : life_->programs) program.Work();
 }
 
 void Computer::OnDeath() {

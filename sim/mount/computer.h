@@ -28,7 +28,9 @@ class Computer {
   void Start();
   void Interrupt();
   void StopPrograms();
-  // Only while it is idle.
+  // These three only while it is idle. The programs make no calls of their own before Work.
+  void Work();
+  void Play(Act act, const std::string& name = "") { life_->programs.front().Play(act, name); }
   void Touch() { life_->programs.front().Touch(); }
   // Drains the journal, and ends the process.
   void Unmount();
@@ -59,6 +61,7 @@ class Computer {
 
   env::sim::Host& host_;
   const Setting setting_;
+  bool working_ = false;
   bool stopping_ = false;
   std::unique_ptr<Life> life_;
 };

@@ -10,6 +10,7 @@ namespace cairn::sim::fs {
 namespace {
 
 constexpr uint64_t kLargestOffset = 6 * kPageBytes;
+constexpr uint32_t kDirectoryMode = mount::ModeOf(mount::FileType::kDirectory, 0755);
 
 }  // namespace
 
@@ -248,6 +249,51 @@ Routine Program::LockOrUnlock(Syscall& call) {
   locked_in_ = {};
   co_await kernel.Close(call, locked_file_, owner_);
   co_return error;
+}
+
+// ---- Trials ----
+
+Routine Program::Nest(Syscall& call, std::string name) {
+  ModelKernel& kernel = place_.kernel;
+  const std::string sub = "sub";
+  InodePtr outer;
+  int error = co_await kernel.Make(call, kernel.root(), name, kDirectoryMode);
+  if (error == 0) error = co_await kernel.Step(call, kernel.root(), name, &outer);
+  if (outer != nullptr) error = co_await kernel.Make(call, outer, sub, kDirectoryMode);
+  if (outer != nullptr) error = co_await kernel.Step(call, outer, sub, &nest_);
+  co_return error;
+}
+
+Routine Program::Perform(Act act, std::string name) {
+  ModelKernel& kernel = place_.kernel;
+  Syscall call = Begin(fmt::format("act {} of a trial {}", static_cast<int>(act), name));
+  File& file = files_.front();
+  int error = 0;
+  if (act == Act::kMake) {
+    error = co_await kernel.Make(call, kernel.root(), name, kDirectoryMode);
+  } else if (act == Act::kNest) {
+    error = co_await Nest(call, name);
+  } else if (act == Act::kMoveHere && nest_ != nullptr) {
+    const mount::item::Rename rename{mount::kRootIno, name, nest_->ino, name};
+    error = co_await kernel.Rename(call, kernel.root(), nest_, rename);
+  } else if (act == Act::kLockOrUnlock) {
+    error = co_await LockOrUnlock(call);
+  } else if (act == Act::kOpen && file.inode == nullptr) {
+    error = co_await kernel.Open(call, kernel.root(), name, mount::kOpenReadWrite, true, &file);
+  } else if (file.inode == nullptr) {
+    error = EBADF;
+  } else if (act == Act::kWrite) {
+    call.bytes.assign(kTrialBytes, 't');
+    error = co_await kernel.Write(call, file, 0, false);
+  } else if (act == Act::kPunch) {
+    error = co_await kernel.Punch(call, file, 0, 1);
+  } else if (act == Act::kStat) {
+    error = co_await kernel.Stat(call, file.inode);
+  } else if (act == Act::kSync) {
+    error = co_await kernel.Sync(call, file);
+  }
+  End(call, error);
+  co_return 0;
 }
 
 // ---- The survey ----

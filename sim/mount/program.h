@@ -25,6 +25,21 @@ struct Habits {
   env::Duration period{1};  // of the storms
 };
 
+inline constexpr size_t kTrialBytes = 100;  // of Act::kWrite
+
+// The calls of which a trial is staged. A name lies in the root.
+enum class Act {
+  kMake,      // a directory
+  kNest,      // makes NAME/sub, and stays there
+  kMoveHere,  // moves NAME to where kNest has led
+  kLockOrUnlock,
+  kOpen,  // the file for the acts below
+  kWrite,
+  kPunch,
+  kStat,
+  kSync,
+};
+
 class Program {
  public:
   struct Place {
@@ -45,7 +60,8 @@ class Program {
   void Survey() { main_.emplace(Visit(place_.kernel.root())).Start(); }
   // Changes the root once.
   void Touch() { main_.emplace(TouchRoot()).Start(); }
-  bool done() const { return main_->done(); }
+  void Play(Act act, const std::string& name) { main_.emplace(Perform(act, name)).Start(); }
+  bool done() const { return !main_ || main_->done(); }
 
  private:
   using InodePtr = ModelKernel::InodePtr;
@@ -55,6 +71,8 @@ class Program {
   Routine Loop();
   Routine Visit(InodePtr directory);
   Routine TouchRoot();
+  Routine Perform(Act act, std::string name);
+  Routine Nest(Syscall& call, std::string name);
   Syscall Begin(const std::string& name);
   void End(const Syscall& call, int error);
 
@@ -79,6 +97,7 @@ class Program {
   Random random_;
   bool stopping_ = false;
   std::array<File, 2> files_;
+  InodePtr nest_;
   File locked_file_;
   mount::FileLock lock_;
   SessionId locked_in_;

@@ -57,7 +57,7 @@ class MountRun : public bucket::StoreRun {
   ~MountRun() { EndGuests(); }
 
   RunResult Go() {
-    if (Start() && Create() && FaultsPhase() && ProgressPhase() && SurveyPhase() &&
+    if (Start() && Create() && TrialsPhase() && FaultsPhase() && ProgressPhase() && SurveyPhase() &&
         LoseRevocation())
       RestPhase();
     EndGuests();
@@ -208,8 +208,21 @@ class MountRun : public bucket::StoreRun {
         Computer::Setting{tree_, violations_, counts_, options, settings_.habits, programs});
   }
 
+  // Random faults hardly ever line up as these trials need. The usual checkers judge them.
+  bool TrialsPhase() {
+    for (size_t n = 0; n < options_.clients; ++n) AddComputer(settings_.programs);
+    if (!AwaitIdle() || !CrossMoves()) return false;
+    if (!options_.AnyFault() || options_.members < 3) return true;
+    for (const auto trial : {&MountRun::DelaySegment, &MountRun::RepeatStep, &MountRun::Fence}) {
+      const std::optional<Stage> stage = FindStage();
+      if (!stage || random_.Chance(0.3)) continue;
+      if (!Play(stage->computer, Act::kOpen, "trial") || !(this->*trial)(*stage)) return false;
+    }
+    return true;
+  }
+
   bool FaultsPhase() {
-    for (size_t n = 0; n < options_.clients; ++n) AddComputer(settings_.programs).Start();
+    for (Computer& computer : computers_) computer.Work();
     RunUntil(options_.safety_phase / 8, [] { return false; });
     nemesis_.Start();
     env::Time next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
@@ -381,6 +394,143 @@ class MountRun : public bucket::StoreRun {
         return fmt::format("segment {} is claimed, but not used", number);
     }
     return "";
+  }
+
+  // ---- Trials
+
+  // A mount whose gateway leads neither store, so both go on while it is mute.
+  struct Stage {
+    Computer& computer;
+    size_t gateway;
+    Computer& rival;
+  };
+
+  std::optional<Stage> FindStage() {
+    for (size_t n = 0; n < computers_.size(); ++n) {
+      const std::optional<size_t> i = GatewayOf(computers_[n]);
+      const auto follows = [&](GroupId group) {
+        member::GroupMember* copy = cluster_.member(*i, group);
+        return copy != nullptr && copy->replica().leader() != cluster_.id(*i);
+      };
+      if (i && follows(home_) && follows(group_))
+        return Stage{computers_[n], *i, computers_[n == 0 ? 1 : 0]};
+    }
+    return std::nullopt;
+  }
+
+  // Calls `done` after each event.
+  bool Await(env::Duration bound, absl::FunctionRef<bool()> done) {
+    return world_.RunUntil(world_.now() + bound, [&] {
+      Watch();
+      return !violations_.empty() || done();
+    });
+  }
+  void Wait(env::Duration time) {
+    Await(time, [] { return false; });
+  }
+  bool AwaitIdle() {
+    return RunUntil(Patience(), [this] { return AllIdle(); }) || ReportWaiting();
+  }
+  bool Play(Computer& computer, Act act, const std::string& name = "") {
+    computer.Play(act, name);
+    if (!Await(Patience(), [&] { return computer.idle(); })) return ReportWaiting();
+    return violations_.empty();
+  }
+
+  // Messages wait in their connections.
+  void Mute(size_t member) {
+    for (size_t i = 0; i < options_.members; ++i)
+      if (i != member) world_.network().Block(cluster_.host(member), cluster_.host(i));
+  }
+  // The mount cannot begin a new link, which would end the steps of the old one.
+  void Isolate(Computer& computer) {
+    for (size_t i = 0; i < options_.members; ++i) {
+      world_.network().Block(computer.host(), cluster_.host(i));
+      world_.network().Block(cluster_.host(i), computer.host());
+    }
+  }
+  // The members' delayed messages arrive before the mount returns.
+  bool EndTrial(Computer& computer) {
+    world_.network().HealAll();
+    Isolate(computer);
+    Wait(milliseconds(400));
+    Fsck();
+    world_.network().HealAll();
+    return AwaitIdle();
+  }
+
+  // Two mounts move each other's directory below their own. Together that would be a cycle.
+  bool CrossMoves() {
+    if (!Play(computers_[0], Act::kNest, "a") || !Play(computers_[1], Act::kNest, "b"))
+      return false;
+    computers_[0].Play(Act::kMoveHere, "b");
+    computers_[1].Play(Act::kMoveHere, "a");
+    return AwaitIdle();
+  }
+
+  // A step arrives after the cleaner has given its segment back.
+  bool DelaySegment(const Stage& stage) {
+    if (settings_.gateway.stash_bytes >= kTrialBytes) return true;
+    const auto claimed = [this] {
+      for (size_t i = 0; i < options_.members; ++i) {
+        member::GroupMember* copy = cluster_.member(i, group_);
+        if (copy == nullptr) continue;
+        const Inspection inspection(cluster_.host(i));
+        const mount::FilesCopy files{copy->store(), copy->replica()};
+        if (!mount::ListSegments(files, home_, 0, UINT64_MAX - 1)->empty()) return true;
+      }
+      return false;
+    };
+    if (!Play(stage.computer, Act::kWrite)) return false;
+    Await(env::seconds(1), claimed);
+    Mute(stage.gateway);
+    Isolate(stage.computer);
+    Wait(2 * settings_.cleaner.sweep_delay + 5 * settings_.cleaner.tick);
+    return EndTrial(stage.computer);
+  }
+
+  // The gateway does not hear that a step is applied, and proposes it again.
+  bool RepeatStep(const Stage& stage) {
+    Computer& computer = stage.computer;
+    const auto applied = [&] {
+      uint64_t most = 0;
+      for (size_t i = 0; i < options_.members; ++i) {
+        if (Copy(i) == nullptr) continue;
+        const auto& sessions = MachineOf(i).sessions();
+        const auto it = sessions.find(computer.session());
+        if (it != sessions.end()) most = std::max(most, it->second.applied);
+      }
+      return most;
+    };
+    if (!Play(computer, Act::kMake, "first") || !Play(computer, Act::kSync)) return false;
+    const uint64_t before = applied();
+    for (size_t i = 0; i < options_.members; ++i)
+      if (i != stage.gateway)
+        world_.network().Block(cluster_.host(i), cluster_.host(stage.gateway));
+    computer.Play(Act::kMake, "second");
+    if (Await(milliseconds(50), [&] { return computer.idle(); }) && computer.idle())
+      computer.Play(Act::kSync);
+    Await(milliseconds(50), [&] { return applied() > before; });
+    Isolate(computer);
+    Wait(settings_.gateway.request_timeout + milliseconds(50));
+    return EndTrial(computer);
+  }
+
+  // A mount loses its session, with a file lock and with a change that its gateway sends late.
+  // It reads before it knows, and afterwards it syncs and goes on.
+  bool Fence(const Stage& stage) {
+    Computer& computer = stage.computer;
+    if (!Play(stage.rival, Act::kOpen, "trial")) return false;
+    for (const Act act : {Act::kLockOrUnlock, Act::kPunch, Act::kSync})
+      if (!Play(computer, act)) return false;
+    Mute(stage.gateway);
+    computer.Play(Act::kPunch);
+    Wait(settings_.client.journal_delay + milliseconds(20));
+    Isolate(computer);
+    if (!Play(stage.rival, Act::kPunch)) return false;
+    if (computer.idle()) computer.Play(Act::kStat);
+    return EndTrial(computer) && Play(computer, Act::kSync) && Play(computer, Act::kMake, "late") &&
+           Play(computer, Act::kLockOrUnlock);
   }
 
   const Settings settings_;

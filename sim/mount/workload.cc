@@ -34,7 +34,8 @@ Settings SettingsOf(const RunOptions& options) {
   Settings s{.store = bucket::StoreSettings::Draw(random)};
   s.gateway.lease = env::seconds(2);
   s.gateway.revoke_limit = env::seconds(OneOf(random, {3, 60, 60, 60}));
-  s.gateway.request_timeout = std::max<env::Duration>(2 * options.election, milliseconds(500));
+  s.gateway.request_timeout =
+      std::max<env::Duration>(options.election * OneOf(random, {1, 4}) / 2, milliseconds(500));
   s.gateway.batch_items = OneOf<size_t>(random, {2, 256});
   s.gateway.stash_bytes = OneOf<size_t>(random, {0, 40, 32 << 10});
 
