@@ -71,7 +71,7 @@ class LargeClusterTest : public ManagerTest {
       disk.files.clear();
       sound_.erase(id);
       ++counts_["disks dead"];
-    } else if (kind % 4 == 1) {
+    } else if (kind % 4 == 1 || kind % 16 == 14) {
       Plug(machine);
       StartMachine(machine, ZoneOf(machine));
     } else if (kind % 8 == 2) {
@@ -82,9 +82,6 @@ class LargeClusterTest : public ManagerTest {
         if (MachineOf(nodes_.disks[other]) == machine) BeginDrain(other);
       }
       ++counts_["machines replaced"];
-    } else if (kind % 16 == 14) {
-      Plug(machine);
-      StartMachine(machine, ZoneOf(machine));
     } else {
       Reboot(machine, kind % 8 == 3 ? minutes(6) : minutes(40));
     }

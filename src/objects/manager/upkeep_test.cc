@@ -140,8 +140,8 @@ TEST_F(UpkeepTest, ANewLeaderGivesUpTheMovesOfTheOldOne) {
 
 TEST_F(UpkeepTest, DeletesDoNotAbortAMove) {
   const Made extent = Write(30);
-  std::vector<pb::SliceList> lists;
-  for (uint32_t i = 0; i < 30; ++i) lists.push_back(*Name(session_, {extent.Blocks(i, i + 1)}));
+  std::vector<pb::SliceList> lists(30);
+  for (uint32_t i = 0; i < 30; ++i) lists[i] = *Name(session_, {extent.Blocks(i, i + 1)});
   Release(extent.handle);
   nodes_.read_time = env::seconds(20);
   AddDisk(4, 4);

@@ -174,8 +174,9 @@ class S3Setup final : public frontend::Setup {
       options.node.writes = guest_->writes();
       options.before_start = [&](objects::Node& node) {
         auto started = guest_->Start(process, node, config_.trash_time);
-        if (started.ok()) guest = *std::move(started);
-        return started.status();
+        if (!started.ok()) return started.status();
+        guest = *std::move(started);
+        return OkStatus();
       };
     }
     auto hosted = HostedGateway::Make(process.loops, process.host, std::move(options));
