@@ -45,8 +45,8 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
     return keys;
   }
   Result<std::string> Commit(const std::string& command) {
-    return Await<std::string>(kGateway,
-                              [&](env::Time by, auto done) { store().Commit(command, by, done); });
+    return Await<std::string>(
+        kGateway, [&](env::Time by, const auto& done) { store().Commit(command, by, done); });
   }
 
   // As a gateway does it. With an id, it can also repeat a write whose outcome is unknown.
@@ -57,7 +57,7 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
     etcd::EncodeCommand({.request_id = name}, kind, request.SerializeAsString(), &command);
     const env::Time began = world_.now();
     while (world_.now() < began + env::seconds(60)) {
-      const auto reply = Await<std::string>(kGateway, [&](env::Time by, auto done) {
+      const auto reply = Await<std::string>(kGateway, [&](env::Time by, const auto& done) {
         store().Write(store().list()->Owner(key).group, command, by, done);
       });
       etcdserverpb::PutResponse answer;
@@ -96,7 +96,7 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
   }
 
   Wish::Answer Ask(const Wish& wish) {
-    const auto answer = Await<Wish::Answer>(kGateway, [&](env::Time by, auto done) {
+    const auto answer = Await<Wish::Answer>(kGateway, [&](env::Time by, const auto& done) {
       resharders_[kGateway]->Ask(root_, wish, by, done);
     });
     return answer.ok() ? *answer : Wish::Answer();
@@ -140,7 +140,7 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
   void ExpectHistory() {
     const Now now = *NowAt(kGateway, root_);
     for (const Shard& shard : now.list->shards) {
-      EXPECT_TRUE(Await<LogIndex>(kGateway, [&](env::Time by, auto done) {
+      EXPECT_TRUE(Await<LogIndex>(kGateway, [&](env::Time by, const auto& done) {
                     store().Close(shard.group, now.ItemOf(shard.group), by, done);
                   }).ok());
     }
@@ -242,7 +242,7 @@ TEST_F(ReshardTest, SealedShardsServeAgainIfANewOneIsLost) {
   PutSome(60);
   while (root().replacements().empty()) ASSERT_FALSE(Ask({.keys = {"m"}}).done);
   const GroupId id = root().replacements().front().id();
-  ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, auto done) {
+  ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
                 processes_[0]->admin().Remove(id, by, done);
               }).ok());
   ASSERT_TRUE(Commit(StepCommand(id, Replacement::Step::kSealed)).ok());
@@ -295,7 +295,8 @@ TEST_F(ReshardTest, AShardKeepsItsHistoryWhileItsReaderWaitsForOthers) {
     tap->Aim(now.revision, {&shard, 1}, /*near=*/false);
   });
   const auto next = [&] {
-    return Await<Tap::Piece>(kGateway, [&](env::Time, auto done) { tap->Next(done); }).status();
+    return Await<Tap::Piece>(kGateway, [&](env::Time, const auto& done) { tap->Next(done); })
+        .status();
   };
   ASSERT_TRUE(next().ok());
   Compact(Put("a"));
