@@ -529,8 +529,7 @@ In another terminal, kill {victim.name} and start it again. The cluster goes on 
 {client}Talk to the cluster from another terminal with etcdctl:
   export ETCDCTL_API=3
   export ETCDCTL_ENDPOINTS={endpoints}
-  etcdctl put greeting hello; etcdctl get greeting
-  etcdctl endpoint status -w table"""
+  etcdctl put greeting hello; etcdctl get greeting"""
 
 
 def refuse_if_busy(members: list[Member], folder: ClusterFolder) -> None:

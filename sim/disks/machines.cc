@@ -12,7 +12,7 @@ void Machines::Add(env::sim::Host& host, objects::StandaloneOptions options) {
 void Machines::Start(Machine& machine) {
   if (machine.host.observed() != nullptr) return;
   machine.host
-      .Start([this, &machine](env::sim::Process& process) {
+      .Start([&machine](env::sim::Process& process) {
         machine.node = objects::StandaloneNode::Make(process.env(), machine.options);
         const env::Address address{machine.host.name() + ":2390"};
         if (machine.node->server().Listen(address).ok()) machine.node->Begin(address);

@@ -26,7 +26,7 @@ class Member final : private member::GroupObserver {
   // Does nothing without a copy of the root, or during another backup.
   void BackUp(GroupId root);
   // Compares the history of an open shard with what was applied. False: it cannot be read here now.
-  bool Audit(GroupId shard);
+  bool Audit(GroupId group);
 
  private:
   void OnOpened(member::GroupMember&) override {}
