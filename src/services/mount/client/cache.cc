@@ -160,7 +160,7 @@ Cache::Directory& Cache::DirectoryOf(Ino ino) {
   return *node.directory;
 }
 
-void Cache::Fetch(Call& call, Ino ino, std::string from, uint32_t limit) {
+void Cache::Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit) {
   Directory& directory = DirectoryOf(ino);
   call.AwaitHolding(directory.waiters);
   if (std::exchange(directory.fetching, true)) return;

@@ -76,7 +76,7 @@ class Cache {
 
   Node& Add(Ino ino, Inode inode);
   Directory& DirectoryOf(Ino ino);
-  void Fetch(Call& call, Ino ino, std::string from, uint32_t limit);
+  void Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit);
   void AskAhead(Ino directory, std::string_view name, LockMode mode);
 
   Context& context_;

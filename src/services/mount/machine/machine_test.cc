@@ -286,6 +286,7 @@ TEST_F(MachineTest, ALargeTruncationShowsAtOnceAndCoversWritesOfItsOwnEntry) {
   Mount a = Attach();
   const Ino file = MakeFile(a, "f");
   std::vector<Change> writes;
+  writes.reserve(600);
   for (uint64_t i = 0; i < 600; ++i) writes.emplace_back(item::Write{file, i << 40, 1});
   Journal(a, writes, std::string(600, 'x'));
   int turns = 0;
@@ -326,6 +327,7 @@ TEST_F(MachineTest, AnEntryWritesAChunkOnce) {
   Mount a = Attach();
   const Ino file = MakeFile(a, "f");
   std::vector<Change> writes;
+  writes.reserve(100);
   for (uint64_t i = 0; i < 100; ++i) writes.emplace_back(item::Write{file, 2 * (i % 90), 1});
   Journal(a, writes, std::string(90, 'o') + std::string(10, 'n'), true);
   EXPECT_EQ(Read(file, 18, 3), std::string("n\0o", 3));
