@@ -114,10 +114,11 @@ class Bank(contextlib.ExitStack):
 
     def transfer(self, client, teller):
         keys = [*random.sample(ACCOUNTS, 2), f"teller/{teller}"]
+        acknowledged = self.receipts[teller]  # before the read: at the end, two threads work for one teller
         read = client.call("kv/txn", success=[{"request_range": {"key": encoded(key)}} for key in keys])
         kvs = [each["response_range"].get("kvs", [{"value": encoded("0")}])[0] for each in read["responses"]]
         giver, taker, receipts = map(number, kvs)
-        assert receipts >= self.receipts[teller], f"teller {teller} has lost a transfer"
+        assert receipts >= acknowledged, f"teller {teller} has lost a transfer"
         amount = random.randrange(1, 10)
         answer = client.call(
             "kv/txn",
