@@ -237,7 +237,8 @@ void Client::Work() {
   uint64_t lot = random_.Below(std::reduce(weights.begin(), weights.end()));
   size_t job = 0;
   while (lot >= weights[job]) lot -= weights[job++];
-  (this->*kJobs[job])();
+  const auto work = kJobs[job];  // GCC's sanitizer misreads the index in a call
+  (this->*work)();
 }
 
 std::string Client::NewValue() {

@@ -205,7 +205,7 @@ bool Cache::Walk(Call& call, Ino directory, std::string_view after,
         return visit(name, entry);
       });
   if (visited || !unknown) return true;
-  Fetch(call, directory, std::move(*unknown), wire::kMaxListed);
+  Fetch(call, directory, *unknown, wire::kMaxListed);
   return false;
 }
 
