@@ -77,8 +77,8 @@ class ExchangeHandler {
   // and until the callback returns in which that happens.
   virtual void OnRequest(const RawRequest& request, Exchange exchange) = 0;
   // The server cannot go on with a request, and has destroyed its maker. Reply before returning.
-  // `status` is HTTP's: 400 (malformed), 408 (the body has stalled), 417 (Expect), 431 (the head is
-  // too long), 501 (Transfer-Encoding) or 503 (no memory).
+  // `status` is HTTP's: 400 (malformed), 408 (the body has stalled), 431 (the head is too long),
+  // 501 (Transfer-Encoding) or 503 (no memory).
   virtual void OnRefused(int status, Exchange exchange) = 0;
 
  protected:
