@@ -17,7 +17,7 @@ namespace cairn::sim::shard {
 
 inline constexpr std::string_view kStoreName = "bank";
 
-// What all clients of a run share.
+// The state that all clients of a run share.
 struct Crowd {
   const RunOptions& options;
   History& history;

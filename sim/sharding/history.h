@@ -1,4 +1,4 @@
-// What happened in a run with a sharded store: what the shards applied, and what clients saw.
+// The history of a run with a sharded store: what the shards applied, and what clients saw.
 #pragma once
 
 #include <cstdint>
