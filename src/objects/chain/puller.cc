@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kMaxPulls = 256;
 constexpr size_t kDeletesRemembered = 1024;
-// On an idle disk, so many are being read, sent or written at once.
+// On an idle disk, this many are being read, sent or written at once.
 constexpr size_t kPullSteps = 4;
 
 Status CopyWasDeleted() { return {StatusCode::kAborted, "the copy was deleted"}; }

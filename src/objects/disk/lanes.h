@@ -33,7 +33,7 @@ class DiskLanes {
     });
   }
 
-  // When the oldest job that has not ended began. Never: there is none.
+  // When the oldest job that has not ended began. Never if all have ended.
   env::Time busy_since() const {
     env::Time oldest = env::Time::Never();
     for (const Lane& lane : lanes_) {

@@ -30,7 +30,7 @@ struct ManagerOptions {
   env::Duration away_after = env::seconds(5);      // a silent node gets no new extents
   env::Duration tick = env::milliseconds(500);
   env::Duration scrub_interval = std::chrono::hours(14 * 24);  // --scrub-interval; 0: never
-  uint32_t failing_faults = 10;                                // a disk with so many is drained
+  uint32_t failing_faults = 10;                                // this many get a disk drained
 };
 
 class Manager {
