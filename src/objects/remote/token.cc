@@ -7,6 +7,7 @@
 #include <charconv>
 #include <map>
 
+#include "src/base/hex.h"
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
@@ -71,11 +72,8 @@ Result<Token> ParseToken(std::string_view text) {
   if (token.members.empty()) return BadTokenField("members");
   if (!ParseHexId(fields["cluster"], &token.key.cluster.value)) return BadTokenField("cluster");
   if (!ParseHexId(fields["store"], &token.key.store)) return BadTokenField("store");
-  const std::string secret(fields[kLastTokenField]);
-  const auto is_digit = [](char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); };
-  if (secret.size() != kSecretDigits || !std::ranges::all_of(secret, is_digit))
-    return BadTokenField(kLastTokenField);
-  token.key.secret = absl::HexStringToBytes(secret);
+  token.key.secret = FromHex(fields[kLastTokenField]).value_or("");
+  if (2 * token.key.secret.size() != kSecretDigits) return BadTokenField(kLastTokenField);
   return token;
 }
 

@@ -1,10 +1,9 @@
 #include "src/services/etcd/api/request_id.h"
 
-#include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
+#include <optional>
+#include <utility>
 
-#include <algorithm>
-
+#include "src/base/hex.h"
 #include "src/base/quoted.h"
 #include "src/services/etcd/api/metadata.h"
 #include "src/services/etcd/state/request_records.h"
@@ -17,13 +16,13 @@ Result<RequestId> RequestIdOf(const http::CallInfo& info, command::Kind kind,
   if (text.empty()) return RequestId();
   std::string digits = text;
   std::erase(digits, '-');
-  const auto is_digit = [](char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); };
-  if (digits.size() != 2 * kRequestIdBytes || !std::ranges::all_of(digits, is_digit)) {
+  std::optional<std::string> bytes = FromHex(digits);
+  if (!bytes || bytes->size() != kRequestIdBytes) {
     return Status(StatusCode::kInvalidArgument,
                   "cairn: the metadata cairn-request-id is " + Quoted(text) +
                       ", but it must be 32 hexadecimal digits or a UUID");
   }
-  return RequestId{absl::HexStringToBytes(digits), HashOfRequest(kind, message)};
+  return RequestId{*std::move(bytes), HashOfRequest(kind, message)};
 }
 
 }  // namespace cairn::etcd

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "src/base/hex.h"
 #include "src/services/s3/gateway/operations.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/protocol/encoding.h"

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/hex.h"
 #include "src/base/text.h"
 #include "src/services/s3/gateway/conditions.h"
 #include "src/services/s3/gateway/document.h"

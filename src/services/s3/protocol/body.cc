@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "src/base/check.h"
+#include "src/base/hex.h"
 #include "src/base/text.h"
 #include "src/services/s3/protocol/checksums.h"
 #include "src/services/s3/protocol/encoding.h"

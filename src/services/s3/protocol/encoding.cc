@@ -5,21 +5,9 @@
 
 #include <charconv>
 
+#include "src/base/hex.h"
+
 namespace cairn::s3 {
-namespace {
-
-// -1: it is not one.
-int HexDigit(char c) {
-  if (absl::ascii_isdigit(c)) return c - '0';
-  return absl::ascii_isxdigit(c) ? absl::ascii_tolower(c) - 'a' + 10 : -1;
-}
-
-std::optional<char> HexByte(std::string_view two) {
-  if (two.size() != 2 || HexDigit(two[0]) < 0 || HexDigit(two[1]) < 0) return std::nullopt;
-  return static_cast<char>(HexDigit(two[0]) * 16 + HexDigit(two[1]));
-}
-
-}  // namespace
 
 void AppendPercentEncoded(std::string_view bytes, UrlPart part, std::string* out) {
   constexpr std::string_view kDigits = "0123456789ABCDEF";
@@ -72,16 +60,6 @@ std::string Hex(std::string_view bytes) {
   std::string text;
   AppendHex(bytes, &text);
   return text;
-}
-
-std::optional<std::string> FromHex(std::string_view text) {
-  std::string bytes((text.size() + 1) / 2, '\0');
-  for (size_t i = 0; i < bytes.size(); ++i) {
-    const std::optional<char> byte = HexByte(text.substr(2 * i, 2));
-    if (!byte) return std::nullopt;
-    bytes[i] = *byte;
-  }
-  return bytes;
 }
 
 std::string Base64(std::string_view bytes) {

@@ -22,7 +22,6 @@ std::optional<std::string> PercentDecoded(std::string_view text, UrlPart part);
 
 void AppendHex(std::string_view bytes, std::string* out);  // in lower case
 std::string Hex(std::string_view bytes);
-std::optional<std::string> FromHex(std::string_view text);
 
 std::string Base64(std::string_view bytes);
 std::optional<std::string> FromBase64(std::string_view text);  // needs its padding

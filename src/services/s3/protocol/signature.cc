@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 
+#include "src/base/hex.h"
 #include "src/base/quoted.h"
 #include "src/services/s3/protocol/canonical.h"
 #include "src/services/s3/protocol/encoding.h"

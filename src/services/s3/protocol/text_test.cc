@@ -1,6 +1,7 @@
 // Encodings, times, ranges, names, and the reader of answers.
 #include <gtest/gtest.h>
 
+#include "src/base/hex.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/protocol/ranges.h"
 #include "src/services/s3/protocol/test_message.h"
@@ -19,7 +20,7 @@ TEST(Encoding, Percent) {
 
 TEST(Encoding, HexBase64AndNumbers) {
   EXPECT_EQ(FromHex("4aFf"), "J\xff");
-  for (const char* bad : {"4", "4x"}) EXPECT_FALSE(FromHex(bad));
+  for (const char* bad : {"4", "4x", "-1", "+1", " 1", "0x"}) EXPECT_FALSE(FromHex(bad));
   EXPECT_EQ(FromBase64("y/Q5Jg=="), "\xcb\xf4\x39\x26");
   for (const char* bad : {"y/Q5Jg", "y/Q5 Jg==", "y_Q5Jg=="}) EXPECT_FALSE(FromBase64(bad));
   EXPECT_EQ(ParseNumber("9223372036854775807"), uint64_t{INT64_MAX});
