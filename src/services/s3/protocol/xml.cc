@@ -94,6 +94,14 @@ bool AppendEscaped(std::string_view text, std::string& out) {
   return exact;
 }
 
+uint64_t CurrentLine(XML_Parser parser) {
+#if XML_MAJOR_VERSION > 2 || XML_MINOR_VERSION >= 9
+  return XML_GetCurrentLineNumber64(parser);
+#else
+  return XML_GetCurrentLineNumber(parser);
+#endif
+}
+
 }  // namespace
 
 const XmlElement* XmlElement::Child(std::string_view child_name) const {
@@ -127,7 +135,7 @@ MaybeError ParseXml(std::string_view document, std::string_view root_name, XmlEl
   if (!builder.why.empty()) return MalformedXml(builder.why);
   if (status != XML_STATUS_OK) {
     return MalformedXml(std::string(XML_ErrorString(XML_GetErrorCode(parser))) + " in line " +
-                        std::to_string(XML_GetCurrentLineNumber(parser)));
+                        std::to_string(CurrentLine(parser)));
   }
   if (root->name != root_name) return MalformedXml("its root must be " + std::string(root_name));
   return {};
