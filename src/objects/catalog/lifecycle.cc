@@ -1,6 +1,7 @@
 #include "src/objects/catalog/lifecycle.h"
 
 #include <algorithm>
+#include <deque>
 #include <string>
 #include <utility>
 
@@ -35,8 +36,11 @@ class PassPage {
 
   Listing::Verdict operator()(const mvcc::KeyValue& kv, std::string* skip_to) {
     if (++visited_ > kPassPageRecords || page_->targets_size() == kPassPageTargets) {
-      // The versions of a key are counted from its newest. Those that have expired will be gone.
-      page_->set_next(!recount_from_.empty() ? recount_from_ : std::string(kv.key));
+      // The next page counts newer versions from its beginning, so it goes back over enough of
+      // them. But the pass must get further, even if a whole page of markers lies between them.
+      const bool goes_back =
+          !kept_.empty() && (page_->targets_size() > 0 || kept_.front() > page_->from());
+      page_->set_next(goes_back ? kept_.front() : std::string(kv.key));
       return Listing::Verdict::kEnough;
     }
     for (const Encode encode :
@@ -77,11 +81,13 @@ class PassPage {
     }
     if (std::exchange(key_, record.key()) != record.key()) {
       newer_ = 0;
-      recount_from_.clear();
+      kept_.clear();
     }
     if (rules_.EndsVersion(record, newer_, now_)) {
       Add(object.id()).set_newer(newer_);
-      recount_from_ = catalog_keys::Version(bucket_, key_, UINT64_MAX);
+    } else if (!object.delete_marker()) {
+      kept_.emplace_back(kv.key);
+      if (kept_.size() > rules_.most_kept()) kept_.pop_front();
     }
     if (!object.delete_marker()) ++newer_;
     return true;
@@ -101,7 +107,7 @@ class PassPage {
   size_t visited_ = 0;
   std::string key_;  // of the last record
   uint32_t newer_ = 0;
-  std::string recount_from_;
+  std::deque<std::string> kept_;  // the records of the last versions of key_ that stay
 };
 
 }  // namespace
@@ -112,6 +118,7 @@ Lifecycle::Lifecycle(CatalogRecords& records, const catalogpb::Bucket& bucket, i
   auto& rules = *setting_.mutable_lifecycle();
   const auto is_off = [](const catalogpb::LifecycleRule& rule) { return !rule.enabled(); };
   rules.erase(std::remove_if(rules.begin(), rules.end(), is_off), rules.end());
+  for (const auto& rule : rules) most_kept_ = std::max(most_kept_, rule.kept_versions());
 }
 
 int64_t Lifecycle::After(int64_t time, uint32_t days) const {

@@ -27,12 +27,15 @@ class Lifecycle {
   bool Ends(const catalogpb::Upload& upload, int64_t now) const;
   // The first key from `key` on that has the prefix of a rule, if there is one.
   std::optional<std::string_view> FirstRuled(std::string_view key) const;
+  // With this many newer versions, more of them make no difference to any rule.
+  uint32_t most_kept() const { return most_kept_; }
 
  private:
   int64_t After(int64_t time, uint32_t days) const;
 
   catalogpb::Setting setting_;  // only the enabled rules
   int64_t day_;
+  uint32_t most_kept_ = 0;
 };
 
 // For the answer to a client. It reads nothing if the bucket has no rules.

@@ -194,6 +194,19 @@ TEST_F(Settings, RulesThinOutManyVersions) {
   EXPECT_EQ(Versions(), "hidden:x* hidden:0 many:4* many:3 many:2 ");
 }
 
+// A page of the pass has 1,000 records, so the first one ends among the young versions.
+TEST_F(Settings, NewerVersionsAreCountedOverPages) {
+  SetVersioning("Enabled");
+  for (const char* body : {"22", "22", "1"}) Expect({{{"PUT /box/k", {}, body}}});
+  PassDays(7);
+  for (int i = 0; i < 1050; ++i) Expect({{{"PUT /box/k"}}});
+  Expect({{Rules(Rule(
+      "<NoncurrentVersionExpiration><NoncurrentDays>6</NoncurrentDays>"
+      "<NewerNoncurrentVersions>100</NewerNoncurrentVersions></NoncurrentVersionExpiration>"))}});
+  PassDays(2);
+  EXPECT_TRUE(Versions().ends_with("k:0 k:1 "));
+}
+
 TEST_F(Settings, CorsAllowsOnlyWhatARuleDoes) {
   const auto preflight = [](const char* origin, const char* method, const char* headers) {
     return Ask{"OPTIONS /box/k",
