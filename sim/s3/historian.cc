@@ -24,7 +24,7 @@ void Historian::Next() {
   if (stopping_) return Finish("");
   const uint64_t kind = random().Below(100);
   const Then pause = [this] { Pause(); };
-  if (kind < 40) return RaceRule();
+  if (kind < 40) return RaceRule(/*rounds=*/8);
   if (kind < 70 || versions_.empty()) return AddVersion(/*marker=*/kind % 4 == 0);
   if (kind < 80) return List(pause);
   const auto back = random().Chance(0.5) ? 0 : random().Below(versions_.size());
@@ -102,26 +102,37 @@ void Historian::List(const Then& then) {
          });
 }
 
-// The rule may find the first object, but must not delete the second in its place.
-void Historian::RaceRule() {
+// The rule may find an object, but must not delete it once it is replaced or has lost its tag. That
+// takes luck, so one round follows the other at once.
+void Historian::RaceRule(int rounds) {
+  if (rounds == 0) return After(env::milliseconds(50), [this] { CheckSaved(); });
   const std::string path = fmt::format("{}/race{}", kHistory, ++races_);
-  const auto check = [this, path](const s3::ClientAnswer& second) {
-    if (second.status != 200) return Pause();
-    Insist({"GET", path}, "", [this, path](const s3::ClientAnswer& answer) {
-      answer.body == "stays" ? Pause() : Report(path + " has expired without the tag");
-    });
+  const bool untags = random().Chance(0.5);
+  const auto on_saved = [this, path, rounds](const s3::ClientAnswer& second) {
+    const bool saved = second.status / 100 == 2;
+    if (saved) saved_.push_back(path);
+    RaceRule(saved ? rounds - 1 : 0);
   };
-  const auto replace = [this, path, check](const s3::ClientAnswer& found) {
+  const auto save = [this, path, untags, on_saved](const s3::ClientAnswer& found) {
     if (found.status == 404) ++setting_.counts["expired objects"];
-    Try({"PUT", path}, "stays", check);
+    if (untags) return Try({"DELETE", path, {{"tagging", ""}}}, "", on_saved);
+    Try({"PUT", path}, "stays", on_saved);
   };
-  Try({"PUT", path, {}, {{"x-amz-tagging", "expire=yes"}}}, "goes",
-      [this, path, replace](const s3::ClientAnswer& first) {
-        if (first.status != 200) return Pause();
-        After(env::milliseconds(100), [this, path, replace] {
-          random().Chance(0.2) ? Try({"GET", path}, "", replace) : replace({});
-        });
+  Try({"PUT", path, {}, {{"x-amz-tagging", "expire=yes"}}}, untags ? "stays" : "goes",
+      [this, path, save](const s3::ClientAnswer& first) {
+        if (first.status != 200) return RaceRule(0);
+        if (!random().Chance(0.05)) return save({});
+        After(env::milliseconds(300), [this, path, save] { Try({"GET", path}, "", save); });
       });
+}
+
+void Historian::CheckSaved() {
+  if (saved_.empty()) return Pause();
+  Insist({"GET", saved_.back()}, "", [this](const s3::ClientAnswer& answer) {
+    if (answer.body != "stays") return Report(saved_.back() + " has expired without the tag");
+    saved_.pop_back();
+    CheckSaved();
+  });
 }
 
 void Historian::Finish(const std::string& after) {

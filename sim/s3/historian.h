@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "sim/s3/errand.h"
 
@@ -25,7 +26,8 @@ class Historian final : public Errand {
   void Remove(const std::string& version);
   void Read(const std::string& version, const Then& then);
   void List(const Then& then);
-  void RaceRule();
+  void RaceRule(int rounds);
+  void CheckSaved();
   void Finish(const std::string& after);
   void Report(const std::string& what) { setting_.violations.Report("versions", what); }
 
@@ -34,6 +36,7 @@ class Historian final : public Errand {
   std::map<std::string, std::optional<std::string>> versions_;
   std::set<std::string> removed_;
   int races_ = 0;
+  std::vector<std::string> saved_;  // from the rule, and not checked yet
 };
 
 }  // namespace cairn::sim::bucket
