@@ -31,8 +31,8 @@ void Collector::Tick() {
   const uint64_t ended = head.last_session - parts_.machine.sessions().size();
   if (head.counts.orphans == 0) ended_sessions_ = ended;
   if (!visiting_ && ended_sessions_ != ended) ReapOrphans(KeyOf(Table::kOrphans), ended);
-  if (!reaping_) ReapRemains();
-  if (!freeing_) FreeDead();
+  if (!reaping_) ReapRemains(KeyOf(Table::kRemains));
+  if (!freeing_) FreeDead(KeyOf(Table::kDead));
   if (!raising_ && parts_.executor.Now() >= next_raise_) RaiseFloor();
   if (!sweeping_ && parts_.executor.Now() >= next_sweep_) Sweep();
   if (!ending_) EndLapsed();
@@ -67,31 +67,34 @@ void Collector::ReclaimFrom(const std::string& key) {
                [this, next = rest->value_or(EndOf(Table::kSegments))] { ReclaimFrom(next); }));
 }
 
-void Collector::FreeDead() {
+// A page that began at the table's beginning would walk the tombstones of all earlier pages.
+void Collector::FreeDead(const std::string& from) {
   if (parts_.machine.head().counts.dead == 0) return;
   const std::optional<FilesCopy> files = parts_.files();
   if (!files) return;
   cmd::Forget forget;
   const auto rest =
-      ReadPage(parts_.store, KeyOf(Table::kDead), EndOf(Table::kDead), kSegmentsAtOnce,
+      ReadPage(parts_.store, from, EndOf(Table::kDead), kSegmentsAtOnce,
                [&](const mvcc::KeyValue& kv) { forget.segments.push_back(NumberIn(kv.key, 0)); });
   if (!rest.ok() || forget.segments.empty()) return;
   Disclaim(*files, parts_.group, forget.segments, parts_.Deadline(),
-           Then(freeing_, [this, forget, more = rest->has_value()] {
-             parts_.Propose(forget, Then(freeing_, [this, more] {
-                              if (more) FreeDead();
+           Then(freeing_, [this, forget, next = *rest] {
+             parts_.Propose(forget, Then(freeing_, [this, next] {
+                              if (next) FreeDead(*next);
                             }));
            }));
 }
 
-void Collector::ReapRemains() {
+// A large file takes several entries, so the next page begins where this one did.
+void Collector::ReapRemains(const std::string& from) {
   if (parts_.machine.head().counts.remains == 0) return;
   cmd::Reap reap;
   const auto rest =
-      ReadPage(parts_.store, KeyOf(Table::kRemains), EndOf(Table::kRemains), kInodesAtOnce,
+      ReadPage(parts_.store, from, EndOf(Table::kRemains), kInodesAtOnce,
                [&](const mvcc::KeyValue& kv) { reap.remains.emplace_back(NumberIn(kv.key, 0)); });
   if (!rest.ok() || reap.remains.empty()) return;
-  parts_.Propose(reap, Then(reaping_, [this] { ReapRemains(); }));
+  const std::string first = KeyOf(Table::kRemains, reap.remains.front().value);
+  parts_.Propose(reap, Then(reaping_, [this, first] { ReapRemains(first); }));
 }
 
 void Collector::ReapOrphans(const std::string& from, uint64_t ended_sessions) {

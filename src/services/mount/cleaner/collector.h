@@ -26,8 +26,8 @@ class Collector {
 
   void Open();
   void ReclaimFrom(const std::string& key);
-  void FreeDead();
-  void ReapRemains();
+  void FreeDead(const std::string& from);
+  void ReapRemains(const std::string& from);
   void ReapOrphans(const std::string& from, uint64_t ended_sessions);
   void RaiseFloor();
   void Sweep();

@@ -74,25 +74,29 @@ void Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
 
 // It looks again and again, because a gateway's claim may come after the removal.
 void Undertaker::Tick() {
-  if (parts_.executor.Now() >= next_) Look(0);
+  if (parts_.executor.Now() >= next_) Look(0, 0);
 }
 
-void Undertaker::Look(uint64_t first_tenant) {
+void Undertaker::Look(uint64_t first_tenant, uint64_t after) {
   next_ = parts_.executor.Now() + options_.sweep_delay;
   const std::optional<FilesCopy> files = parts_.files();
-  for (uint64_t from = first_tenant; files;) {
+  for (uint64_t from = first_tenant; files; after = 0) {
     GroupId tenant;
     const auto read = ReadPage(
-        files->store, LedgerKey::Segment(from, 0).view(), LedgerKey::Segment(UINT64_MAX, 0).view(),
-        1, [&](const mvcc::KeyValue& kv) { tenant = GroupId(LedgerKey::FirstNumber(kv.key)); });
+        files->store, LedgerKey::Segment(from, after).view(),
+        LedgerKey::Segment(UINT64_MAX, 0).view(), 1,
+        [&](const mvcc::KeyValue& kv) { tenant = GroupId(LedgerKey::FirstNumber(kv.key)); });
     if (!read.ok() || tenant == GroupId()) return;
+    if (tenant.value != from) after = 0;
     from = tenant.value + 1;
     if (!parts_.is_removed(tenant)) continue;
-    const Result<std::vector<uint64_t>> numbers = ListSegments(*files, tenant, 0, UINT64_MAX - 1);
+    const Result<std::vector<uint64_t>> numbers =
+        ListSegments(*files, tenant, after, UINT64_MAX - 1);
     if (!numbers.ok()) return;
+    if (numbers->empty()) continue;
     return Disclaim(*files, tenant, *numbers, parts_.executor.Now() + options_.request_timeout,
-                    lifetime_.Guard([this, tenant](const Status& status) {
-                      if (status.ok()) Look(tenant.value);
+                    lifetime_.Guard([this, tenant, last = numbers->back()](const Status& status) {
+                      if (status.ok()) Look(tenant.value, last);
                     }));
   }
 }

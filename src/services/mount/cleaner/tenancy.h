@@ -42,7 +42,7 @@ class Undertaker {
   void Tick();
 
  private:
-  void Look(uint64_t first_tenant);
+  void Look(uint64_t first_tenant, uint64_t after);  // after this segment of that tenant
 
   const Parts parts_;
   const CleanerOptions options_;
