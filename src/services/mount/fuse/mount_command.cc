@@ -122,7 +122,8 @@ class MountProcess {
     if (std::exchange(stopping_, true)) return;
     client_->Stop(kDrainPatience, [this](const Status& status) {
       if (status.ok()) {
-        log::Info("stopped; all changes are durable");
+        // After a failure nothing is left to save, and yet changes may be lost.
+        log::Info(status_ == frontend::kFailed ? "stopped" : "stopped; all changes are durable");
       } else {
         log::Error("stopped; changes are lost", {{"reason", status}});
         status_ = frontend::kFailed;
