@@ -121,9 +121,11 @@ class Outputs(unittest.TestCase):
 
 class Deaths(unittest.TestCase):
     def leader_of_files(self, cluster):
-        report = json.loads(cluster.members[0].get("/status/report")[1])
-        leader = next(store["leader"] for store in report["stores"] if store["name"] == "files")
-        return next(member for member in cluster.members if member.name == leader)
+        def leader():
+            report = json.loads(cluster.members[0].get("/status/report")[1])
+            name = next(store["leader"] for store in report["stores"] if store["name"] == "files")
+            return next((member for member in cluster.members if member.name == name), None)
+        return wait_for(leader, "the store `files` has a leader", explain=cluster.logs)
 
     def test_a_job_survives_a_worker_and_the_member_with_the_planner(self):
         with JobsCluster(3) as cluster:

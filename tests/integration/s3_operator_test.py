@@ -21,7 +21,8 @@ class Operator(unittest.TestCase):
         return json.loads(self.cluster.running()[0].get("/status/report")[1])
 
     def wait_problems(self, *codes):
-        wait_for(lambda: {problem["code"] for problem in self.report()["problems"]} == set(codes),
+        # The disk of the machine that runs this test may be low.
+        wait_for(lambda: {problem["code"] for problem in self.report()["problems"]} - {"disk_low"} == set(codes),
                  f"the problems are {codes}", explain=lambda: str(self.report()["problems"]))
 
     def test_one_member_with_keys_quotas_and_users(self):

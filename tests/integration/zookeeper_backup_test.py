@@ -211,8 +211,16 @@ class Backup(unittest.TestCase):
                     client.create(f"/{method}/last")
                     before, last_zxid = tree(client), client.last_zxid
 
+        def zxid_of(file):
+            return int(file.name.split(".")[1], 16)
+
         def oldest_first(files):
-            return sorted(files, key=lambda file: int(file.name.split(".")[1], 16))
+            return sorted(files, key=zxid_of)
+
+        # ZooKeeper chooses its moments at random. A snapshot at the very end would leave no digest to check.
+        for snapshot in list(data.glob("version-2/snapshot.*")):
+            if zxid_of(snapshot) >= last_zxid:
+                snapshot.unlink()
 
         def assert_restores(path):
             said = self.restore_from(path, 0, "has the digest that ZooKeeper logged", f"--data-log-dir={logs}")
