@@ -21,6 +21,8 @@ class BulkFile : public File {
   // Fills `into` if the page cache has all of it. It does not wait for the disk, so a loop may call
   // it. False says nothing about the file: use ReadAt.
   virtual bool ReadCached(uint64_t offset, std::span<char> into) = 0;
+  // Begins to write the range to the disk, so that a later Sync causes no burst. It promises nothing.
+  virtual void StartWriteback(uint64_t /*offset*/, uint64_t /*bytes*/) {}
   // Frees the range, which then reads as zeros. The size stays. It is durable after Sync.
   // Unimplemented: this file system has no holes.
   virtual Status Punch(uint64_t offset, uint64_t bytes) = 0;
@@ -45,6 +47,8 @@ class BulkFiles {
   virtual ~BulkFiles() = default;
   virtual Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
                                                      Caching caching) = 0;
+  // Gives a file a second name. Unimplemented: this file system has no hard links.
+  virtual Status Link(const std::string& from, const std::string& to) = 0;
   // The file system that has `path`, or would have it if it were created.
   virtual Result<Mount> MountOf(const std::string& path) = 0;
 };

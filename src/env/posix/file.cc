@@ -176,6 +176,11 @@ class PosixFile final : public BulkFile {
            static_cast<ssize_t>(into.size());
   }
 
+  void StartWriteback(uint64_t offset, uint64_t bytes) override {
+    (void)::sync_file_range(fd_.get(), static_cast<off_t>(offset), static_cast<off_t>(bytes),
+                            SYNC_FILE_RANGE_WRITE);
+  }
+
   Status Punch(uint64_t offset, uint64_t bytes) override {
     const int result = Retry([&] {
       return ::fallocate(fd_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
@@ -310,6 +315,14 @@ bool PosixFileSystem::Exists(const std::string& path) {
 Status PosixFileSystem::Rename(const std::string& from, const std::string& to) {
   if (::rename(from.c_str(), to.c_str()) == 0) return OkStatus();
   return FileError("rename", from + " to " + to, errno);
+}
+
+Status PosixFileSystem::Link(const std::string& from, const std::string& to) {
+  if (::link(from.c_str(), to.c_str()) == 0) return OkStatus();
+  if (errno == EPERM || errno == EOPNOTSUPP || errno == ENOSYS || errno == EXDEV) {
+    return Status(StatusCode::kUnimplemented, "no hard link leads from " + from + " to " + to);
+  }
+  return FileError("link", from + " to " + to, errno);
 }
 
 Status PosixFileSystem::Remove(const std::string& path) {

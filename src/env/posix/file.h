@@ -26,6 +26,7 @@ class PosixFileSystem final : public FileSystem, public BulkFiles {
 
   Result<std::unique_ptr<BulkFile>> OpenBulk(const std::string& path, OpenMode mode,
                                              Caching caching) override;
+  Status Link(const std::string& from, const std::string& to) override;
   // A bind mount within one file system is not seen.
   Result<Mount> MountOf(const std::string& path) override;
 };

@@ -115,6 +115,18 @@ Status Disk::Rename(const std::string& from, const std::string& to) {
   return OkStatus();
 }
 
+Status Disk::Link(const std::string& from, const std::string& to) {
+  const InodePtr file = Lookup(from);
+  if (file == nullptr) return NotFound(from);
+  const Place target = Find(to);
+  if (target.parent == nullptr || target.name.empty()) return NotFound(to);
+  if (!target.parent->entries.emplace(target.name, file).second) {
+    return Status(StatusCode::kAlreadyExists, to + ": exists");
+  }
+  changes_.push_back({target.parent, target.name, file, nullptr, ""});
+  return OkStatus();
+}
+
 Status Disk::Remove(const std::string& path) {
   const Place place = Find(path);
   if (place.parent == nullptr) return NotFound(path);
@@ -185,8 +197,10 @@ Status Disk::SyncDirectory(const std::string& path) {
 
 uint64_t Disk::used_bytes() const {
   uint64_t sum = 0;
+  std::set<const Inode*> counted;
   for (const std::string& path : Paths()) {
     const InodePtr file = Lookup(path);
+    if (!counted.insert(file.get()).second) continue;
     sum += file->data.size() - file->holes.size() * kBlockBytes;
   }
   return sum;

@@ -95,7 +95,7 @@ class Disk {
   // The contents of all files, for tests that compare them.
   std::map<std::string, std::string> Contents() const;
 
-  // Holes take no room.
+  // Holes and second names take no room.
   uint64_t used_bytes() const;
 
  private:
@@ -143,6 +143,7 @@ class Disk {
   Result<InodePtr> OpenFile(const std::string& path, OpenMode mode);
   Status CreateDirectories(const std::string& path);
   Status Rename(const std::string& from, const std::string& to);
+  Status Link(const std::string& from, const std::string& to);
   Status Remove(const std::string& path);
   Status SyncDirectory(const std::string& path);
   Status WriteAt(Inode& file, uint64_t offset, std::span<const std::string_view> pieces);

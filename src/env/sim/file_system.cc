@@ -9,7 +9,9 @@
 namespace cairn::env::sim {
 namespace {
 
-Status Dead() { return Status(StatusCode::kInternal, "the simulated process is dead"); }
+Status Dead() {
+  return Status(StatusCode::kInternal, "the simulated process is dead, or its disk has failed");
+}
 
 }  // namespace
 
@@ -142,6 +144,10 @@ class SimFileSystem final : public FileSystem, public BulkFiles {
 
   Status Rename(const std::string& from, const std::string& to) override {
     return Begin("rename", to) ? disk_.Rename(from, to) : Dead();
+  }
+
+  Status Link(const std::string& from, const std::string& to) override {
+    return Begin("link", to) ? disk_.Link(from, to) : Dead();
   }
 
   Status Remove(const std::string& path) override {

@@ -318,6 +318,11 @@ void Process::CrashAtFileOperation(uint64_t n, CrashKind kind) {
   file_crash_kind_ = kind;
 }
 
+void Process::FailFileOperation(uint64_t n) {
+  crash_at_file_operation_ = n;
+  file_crash_kind_.reset();
+}
+
 void Process::CrashAtTask(uint64_t n, CrashKind kind) {
   crash_at_task_ = n;
   task_crash_kind_ = kind;
@@ -334,7 +339,7 @@ bool Process::FileOperation(std::string_view kind, uint64_t detail) {
   if (!alive_) return false;
   world().Mix(Checksum(kind, detail));
   if (crash_at_file_operation_ > 0 && --crash_at_file_operation_ == 0) {
-    Crash(file_crash_kind_);
+    if (file_crash_kind_) Crash(*file_crash_kind_);
     return false;
   }
   return true;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -54,6 +55,9 @@ class Process final : public Executor {
   // Crashes at the nth file operation that changes something (1: the next one). A write may then be
   // half done. Any other operation is not done at all.
   void CrashAtFileOperation(uint64_t n, CrashKind kind);
+  // Only that operation fails, and the process goes on.
+  void FailFileOperation(uint64_t n);
+  bool awaits_file_fault() const { return crash_at_file_operation_ > 0; }
   // Crashes before the nth task (1: the next one). Turn-end tasks count too.
   void CrashAtTask(uint64_t n, CrashKind kind);
   void Crash(CrashKind kind);
@@ -129,8 +133,8 @@ class Process final : public Executor {
   bool paused_ = false;
   bool inspecting_ = false;
   CrashKind crash_kind_ = CrashKind::kProcess;
-  uint64_t crash_at_file_operation_ = 0;  // 0: disabled
-  CrashKind file_crash_kind_ = CrashKind::kProcess;
+  uint64_t crash_at_file_operation_ = 0;      // 0: disabled
+  std::optional<CrashKind> file_crash_kind_;  // none: the operation only fails
   uint64_t crash_at_task_ = 0;
   CrashKind task_crash_kind_ = CrashKind::kProcess;
 
