@@ -74,6 +74,7 @@ inline constexpr MutationInfo kMutations[] = {
      "a write in progress marks entries as stable that were truncated meanwhile"},
     {"directory-not-synced", "the directory is not synced after a new segment is created"},
     {"torn-tail-kept", "a torn record at the end of the log is accepted as complete"},
+    {"reused-segment-unmasked", "a sector that is written as it was before counts as missing"},
     {"log-cut-ahead", "the log is cut at the applied index instead of the durable one"},
     // Commands and reads.
     {"forward-taken-twice", "a copy of a forwarded command is appended again"},
@@ -110,6 +111,19 @@ inline constexpr MutationInfo kMutations[] = {
      "a member that gets only the new versions keeps keys that were deleted"},
     {"lookahead-of-old-files",
      "a value read ahead from the files is used after the files have changed"},
+    // The store's tables.
+    {"table-not-synced", "a manifest names a table that is not durable"},
+    {"table-name-not-synced", "a manifest names a table whose name is not durable"},
+    {"found-manifest-not-synced", "a start relies on a manifest that is only in the page cache"},
+    {"table-checksum-ignored", "a block with a wrong checksum is used"},
+    {"table-error-ends-run", "a cursor takes a failed read for the end of a run"},
+    {"table-removed-while-read", "a merge removes a file that a cursor still needs"},
+    {"merge-drops-needed-deletion", "a merge drops a deletion although an older run has the key"},
+    {"merge-drops-needed-tombstone",
+     "a merge drops a tombstone that hides a version in another run"},
+    {"live-value-forgotten", "a file of values is removed as soon as one of them is dead"},
+    {"conversion-misses-batches",
+     "batches do not reach the part of a set that is converted already"},
     // Watches.
     {"watch-full-loses", "a watch whose stream was full skips the events that did not fit"},
     {"watch-synced-early", "a watch that is catching up counts as up to date slightly too early"},

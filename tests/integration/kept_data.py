@@ -14,7 +14,7 @@ import cluster
 SECTOR = 512
 FIRST_RECORD = 8192
 MASK = (1 << 64) - 1
-# Files without data: RocksDB's messages, locks, spare segments (their contents are never read), and snapshots offered
+# Files without data: RocksDB's messages, locks, spare segments (their contents mean nothing), and snapshots offered
 # to other members.
 LEFT_OUT = ("LOG", "LOG.old*", "LOCK", "*.spare", "*.offer", "*.offer/*", "*.offer/*/*")
 
@@ -31,7 +31,14 @@ def head_of(segment):
     return struct.unpack_from("<QQ", segment, 32)
 
 
+def is_reusable(segment):
+    return len(segment) % SECTOR != 0
+
+
 def without_fill(segment):
+    """A reusable segment stays whole."""
+    if is_reusable(segment):
+        return segment
     generation, size = head_of(segment)
     assert size == len(segment), "the segment is not whole"
     end = size // SECTOR

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
 
 namespace cairn::wal {
 namespace {
@@ -48,7 +49,7 @@ Status Checker::Load(uint64_t offset, uint64_t bytes) {
 
 Status Checker::OpenSegment() {
   const std::string path = check_.directory + "/" + SegmentName(next_.segment);
-  auto opened = files_.Open(path, env::OpenMode::kRead);
+  auto opened = OpenSegmentFile(files_, path, env::OpenMode::kRead);
   if (!opened.ok()) return ReadFailure(path, 0, opened.status());
   file_ = std::move(*opened);
   auto size = file_->Size();

@@ -5,6 +5,7 @@
 
 #include "src/base/checksum.h"
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
 
 namespace cairn::wal {
 namespace {
@@ -25,7 +26,10 @@ Status ReadExactly(env::File& file, const std::string& path, uint64_t offset,
 EntryReader::Outcome EntryReader::Read(GroupId group, const RecordRef& place, LogIndex first,
                                        LogIndex last, EntryBatch* batch) {
   const auto opened = Open(place.segment);
-  if (!opened.ok()) return {opened.status()};
+  if (!opened.ok()) {
+    return {.status = opened.status(),
+            .record_damaged = opened.status().code() == StatusCode::kDataLoss};
+  }
   const OpenFile& from = **opened;
   const auto record = ReadRecord(from, place, group);
   if (!record.ok()) {
@@ -113,7 +117,7 @@ Result<const EntryReader::OpenFile*> EntryReader::Open(uint32_t segment) {
     return &open_.back();
   }
   std::string path = directory_ + "/" + SegmentName(segment);
-  auto file = files_.Open(path, env::OpenMode::kRead);
+  auto file = OpenSegmentFile(files_, path, env::OpenMode::kRead);
   if (!file.ok()) return ReadFailure(path, 0, file.status());
   if (open_.size() == kMaxOpenFiles) open_.erase(open_.begin());
   open_.push_back({segment, std::move(path), std::move(*file)});

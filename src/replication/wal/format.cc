@@ -249,6 +249,7 @@ Status ReadFailure(const std::string& path, uint64_t offset, const Status& why) 
   if (why.code() == StatusCode::kInternal) {
     return Damage(path, offset, "unreadable: " + why.message());
   }
+  if (why.code() == StatusCode::kDataLoss) return why;
   return {why.code(), "log: " + path + ": " + why.message()};
 }
 

@@ -23,10 +23,12 @@ inline constexpr uint64_t kFirstRecord = 8192;     // where a segment's records 
 inline constexpr uint64_t kMinSegmentBytes = 32 << 10;
 inline constexpr uint64_t kMaxSegmentBytes = 1 << 30;
 inline constexpr uint32_t kMagic = 0x4c415743;  // "CWAL"
-// Records have version 2 once the log has held another group than the first. All other heads have
-// version 1.
+// Records have version 2 once the log has held another group than the first. The heads of
+// segments have version 1.
 inline constexpr uint8_t kOneGroupVersion = 1;
 inline constexpr uint8_t kVersion = 2;
+// The file `log` has version 1 until Wal::Upgrade gives it this one.
+inline constexpr uint8_t kUpgradedVersion = 3;
 
 // The first read at the place of a record: its head and usually its whole meta.
 inline constexpr size_t kFirstReadBytes = 4096;

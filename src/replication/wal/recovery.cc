@@ -7,6 +7,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
+#include "src/replication/wal/reusable_segment.h"
 #include "src/replication/wal/segment_files.h"
 #include "src/replication/wal/segment_reader.h"
 
@@ -133,6 +134,7 @@ Status Recovery::ReadIdentity() {
   if (!head) return OkStatus();
   out_.log_id = head->prefix.log_id;
   out_.highest_named = head->highest_segment;
+  out_.upgraded = head->prefix.version == kUpgradedVersion;
   const uint64_t highest = numbers_.empty() ? 0 : numbers_.back();
   if (highest < out_.highest_named) {
     return Damage(Path(SegmentName(highest + 1)), 0, "segment missing");
@@ -471,7 +473,7 @@ Status MakeRepairs(env::FileSystem& files, const std::vector<Repair>& repairs) {
       if (file != nullptr) {
         if (Status s = file->Sync(); !s.ok()) return s;
       }
-      auto opened = files.Open(repair.path, env::OpenMode::kReadWrite);
+      auto opened = OpenSegmentFile(files, repair.path, env::OpenMode::kReadWrite);
       if (!opened.ok()) return opened.status();
       file = std::move(*opened);
       open_path = repair.path;

@@ -36,6 +36,7 @@ struct RecoveredLog {
   uint64_t tail = kFirstRecord;         // where the next record goes in `active`
   std::optional<SegmentInfo> prepared;  // the segment after `active`
   uint64_t highest_named = 0;           // from the file `log`; 0: there is none
+  bool upgraded = false;                // likewise: see Wal::Upgrade
   bool last_is_mark = true;             // no written record lacks the confirmation of a mark
   std::vector<uint64_t> unneeded;       // segments to retire
   std::vector<std::string> spares;

@@ -5,6 +5,7 @@
 
 #include "src/base/mutation.h"
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
 
 namespace cairn::wal {
 namespace {
@@ -22,10 +23,11 @@ void PutHeads(Head head, std::string* to) {
   std::memcpy(to->data() + kHeadCopyOffset, &head, sizeof head);
 }
 
-Status WriteFill(env::File& file, const SegmentPlan& plan) {
-  std::string piece(std::min(kFillPieceBytes, plan.bytes), '\0');
-  for (uint64_t at = 0; at < plan.bytes; at += piece.size()) {
-    piece.resize(std::min<uint64_t>(piece.size(), plan.bytes - at));
+// Writes the heads, and fill up to `end`.
+Status WriteFill(env::File& file, const SegmentPlan& plan, uint64_t end) {
+  std::string piece(std::min(kFillPieceBytes, end), '\0');
+  for (uint64_t at = 0; at < end; at += piece.size()) {
+    piece.resize(std::min<uint64_t>(piece.size(), end - at));
     Fill(plan.generation, at, piece);
     if (at == 0) {
       SegmentHead head;
@@ -52,15 +54,22 @@ Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const 
   if (!file.ok()) return file.status();
   auto size = (*file)->Size();
   if (!size.ok()) return size.status();
-  if (*size > plan.bytes) {
-    if (Status s = (*file)->Truncate(plan.bytes); !s.ok()) return s;
+  const uint64_t file_bytes = plan.reusable ? ReusableFileBytes(plan.bytes) : plan.bytes;
+  if (*size > file_bytes) {
+    if (Status s = (*file)->Truncate(file_bytes); !s.ok()) return s;
   }
-  if (Status s = (*file)->Allocate(plan.bytes); !s.ok()) return s;
-  if (Status s = WriteFill(**file, plan); !s.ok()) return s;
+  if (Status s = (*file)->Allocate(file_bytes); !s.ok()) return s;
+  Result<bool> noted = false;
+  if (plan.reusable) {
+    noted = NoteOldSectors(**file, plan.bytes, plan.spare_is_synced && *size == file_bytes);
+    if (!noted.ok()) return noted.status();
+    file = AsReusableSegment(*std::move(file), plan.generation, plan.bytes);
+  }
+  if (Status s = WriteFill(**file, plan, *noted ? kFirstRecord : plan.bytes); !s.ok()) return s;
   if (Status s = files.Rename(from, name); !s.ok()) return s;
   if (MUTATION("directory-not-synced")) return std::move(*file);
   if (Status s = files.SyncDirectory(plan.directory); !s.ok()) return s;
-  const std::string identity = EncodeIdentity(plan.log_id, plan.number);
+  const std::string identity = EncodeIdentity(plan.log_id, plan.number, plan.upgraded);
   if (Status s = env::ReplaceFile(files, folder + kIdentityName, identity); !s.ok()) return s;
   return std::move(*file);
 }
@@ -82,13 +91,23 @@ Result<std::vector<std::string>> RetireSegments(env::FileSystem& files,
   return spares;
 }
 
-std::string EncodeIdentity(uint64_t log_id, uint64_t highest_segment) {
+std::string EncodeIdentity(uint64_t log_id, uint64_t highest_segment, bool upgraded) {
   std::string contents(kHeadCopyOffset + kSectorBytes, '\0');
   IdentityHead head;
   head.prefix.log_id = log_id;
+  if (upgraded) head.prefix.version = kUpgradedVersion;
   head.highest_segment = highest_segment;
   PutHeads(head, &contents);
   return contents;
+}
+
+Status UpgradeIdentity(env::FileSystem& files, const std::string& directory) {
+  const auto head = ReadIdentity(files, directory);
+  if (!head.ok()) return head.status();
+  const std::string path = directory + "/" + kIdentityName;
+  if (!*head) return Damage(path, 0, "file missing");
+  return env::ReplaceFile(files, path,
+                          EncodeIdentity((*head)->prefix.log_id, (*head)->highest_segment, true));
 }
 
 Result<std::optional<IdentityHead>> ReadIdentity(env::FileSystem& files,
@@ -102,7 +121,7 @@ Result<std::optional<IdentityHead>> ReadIdentity(env::FileSystem& files,
     head = Unseal<IdentityHead>(std::string_view(*contents).substr(kHeadCopyOffset));
   }
   if (!head) return Damage(path, 0, "both copies damaged");
-  if (head->prefix.version > kVersion) {
+  if (head->prefix.version > kUpgradedVersion) {
     return Status(StatusCode::kUnimplemented,
                   path + " was written by a later version of cairn: start that version");
   }

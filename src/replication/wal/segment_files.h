@@ -23,6 +23,10 @@ struct SegmentPlan {
   uint64_t generation = 0;
   uint64_t bytes = 0;
   std::string spare;  // the name of a spare to reuse; empty: a new file
+  // The disk holds what is read from the spare. An earlier process may have left it otherwise.
+  bool spare_is_synced = false;
+  bool upgraded = false;  // see Wal::Upgrade
+  bool reusable = false;  // only once the upgrade is durable
 };
 
 // Ok: the segment may be written. The returned file is open for that.
@@ -35,7 +39,9 @@ Result<std::vector<std::string>> RetireSegments(env::FileSystem& files,
                                                 const std::vector<uint64_t>& numbers, size_t keep);
 
 inline constexpr char kIdentityName[] = "log";
-std::string EncodeIdentity(uint64_t log_id, uint64_t highest_segment);
+std::string EncodeIdentity(uint64_t log_id, uint64_t highest_segment, bool upgraded = false);
+// Durably marks the file `log`: see Wal::Upgrade.
+Status UpgradeIdentity(env::FileSystem& files, const std::string& directory);
 // The file's head; nullopt: there is no such file. DataLoss: both copies are damaged.
 // Unimplemented: a later version of this program wrote it.
 Result<std::optional<IdentityHead>> ReadIdentity(env::FileSystem& files,

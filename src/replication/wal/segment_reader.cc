@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
 
 namespace cairn::wal {
 namespace {
@@ -50,7 +51,7 @@ uint64_t WrittenBytes(uint64_t generation, uint64_t at, std::string_view piece) 
 
 Result<SegmentImage> LoadSegment(env::FileSystem& files, const std::string& path, uint64_t number,
                                  uint64_t log_id, bool without_data) {
-  const auto file = files.Open(path, env::OpenMode::kRead);
+  const auto file = OpenSegmentFile(files, path, env::OpenMode::kRead);
   if (!file.ok()) return file.status();
   const auto size = (*file)->Size();
   if (!size.ok()) return size.status();

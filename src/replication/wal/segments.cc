@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/replication/wal/format.h"
+#include "src/replication/wal/reusable_segment.h"
 
 namespace cairn::wal {
 namespace {
@@ -13,8 +14,16 @@ constexpr env::Duration kPrepareAgain = env::seconds(5);
 
 Status WriteAndSync(env::FileSystem& files, const std::string& path, uint64_t offset,
                     std::string_view bytes, uint64_t limit) {
-  auto file = files.Open(path, env::OpenMode::kReadWrite);
+  auto file = OpenSegmentFile(files, path, env::OpenMode::kReadWrite);
   if (!file.ok()) return file.status();
+  // A reusable segment shows a sector as fill until its edges are written.
+  const uint64_t begin = offset / kSectorBytes * kSectorBytes;
+  std::string sectors(RoundUp(offset + bytes.size()) - begin, '\0');
+  const Result<size_t> read = (*file)->ReadAt(begin, sectors);
+  if (read.ok() && *read == sectors.size()) {
+    bytes = sectors.replace(offset - begin, bytes.size(), bytes);
+    offset = begin;
+  }
   const Status s = env::WriteOver(**file, offset, bytes, limit);
   return s.ok() ? (*file)->Sync() : s;
 }
@@ -33,7 +42,10 @@ Segments::Segments(env::Env env, const Options& options, const RecoveredLog& fou
       lowest_file_(found.unneeded.empty() ? found.first_segment : found.unneeded.front()),
       first_(found.first_segment),
       active_{*found.active, std::move(active)},
+      upgrade_asked_(found.upgraded),
+      upgraded_(found.upgraded),
       spares_(found.spares),
+      first_synced_(found.active->number + 2),
       worker_(env.executor.NewWorker("wal-prepare", env::Priority::kOrdinary)) {
   if (found.prepared) next_ = OpenSegment{*found.prepared, std::move(next)};
   Retire();
@@ -47,10 +59,17 @@ void Segments::PrepareNext(bool at_once) {
   const auto* missing = std::get_if<Missing>(&next_);
   if (missing == nullptr || (!at_once && env_.executor.Now() < missing->again_at)) return;
   next_ = Preparing();
-  SegmentPlan plan{options_.directory,      log_id_,
-                   active_.info.number + 1, env_.executor.random().Next(),
-                   options_.segment_bytes,  {}};
+  SegmentPlan plan{.directory = options_.directory,
+                   .log_id = log_id_,
+                   .number = active_.info.number + 1,
+                   .generation = env_.executor.random().Next(),
+                   .bytes = options_.segment_bytes,
+                   .spare = {},
+                   .upgraded = upgrade_asked_,
+                   .reusable = upgraded_};
   if (!spares_.empty()) {
+    const uint64_t was = ParseSpareName(spares_.back()).value_or(0);
+    plan.spare_is_synced = was > damaged_ && was >= first_synced_ && was < plan.number;
     plan.spare = std::move(spares_.back());
     spares_.pop_back();
   }
@@ -66,11 +85,25 @@ void Segments::OnPrepared(const SegmentPlan& plan, Result<std::unique_ptr<env::F
   }
   next_ = Missing{env_.executor.Now() + kPrepareAgain};
   if (!plan.spare.empty()) spares_.push_back(plan.spare);
+  first_synced_ = std::max(first_synced_, plan.number + 1);
   prepared_(Status(file.status().code(), "log: " + PathOf(plan.number) +
                                              " could not be prepared: " + file.status().message()));
 }
 
 void Segments::Switch() { active_ = std::get<OpenSegment>(std::exchange(next_, Missing{})); }
+
+void Segments::Upgrade(Done done) {
+  if (upgraded_)
+    return worker_->Run([] {}, [done = std::move(done)]() mutable { done(OkStatus()); });
+  upgrade_asked_ = true;
+  auto outcome = std::make_shared<Status>();
+  worker_->Run([&files = env_.files, directory = options_.directory,
+                outcome] { *outcome = UpgradeIdentity(files, directory); },
+               [this, outcome, done = std::move(done)]() mutable {
+                 upgraded_ = upgraded_ || outcome->ok();
+                 done(*outcome);
+               });
+}
 
 void Segments::Retire() {
   if (lowest_file_ >= first_) return;
@@ -105,6 +138,7 @@ bool Segments::MaybeLeave(uint64_t number) {
 
 void Segments::Rewrite(uint64_t number, uint64_t offset, SharedBytes bytes, uint64_t limit,
                        Done done) {
+  first_synced_ = std::max(first_synced_, number + 1);
   auto outcome = std::make_shared<Status>();
   worker_->Run([&files = env_.files, path = PathOf(number), offset, bytes = std::move(bytes), limit,
                 outcome] { *outcome = WriteAndSync(files, path, offset, bytes.view(), limit); },

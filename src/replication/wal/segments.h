@@ -42,6 +42,9 @@ class Segments {
   // The next segment becomes the active one.
   void Switch();
 
+  // See Wal.
+  void Upgrade(Done done);
+
   // ---- Old segments ----
   // A record says that segments below `number` are not needed.
   void SetFirst(uint64_t number) { first_ = number; }
@@ -82,7 +85,12 @@ class Segments {
   OpenSegment active_;
   std::variant<Missing, Preparing, OpenSegment> next_;
   uint64_t damaged_ = 0;
+  // Once the upgrade is asked for, it must not be undone. Only once it is durable, it may be used.
+  bool upgrade_asked_, upgraded_;
   std::vector<std::string> spares_;
+  // The spares of earlier segments get fill. After a crash or an error, what is read from them may
+  // not be on the disk.
+  uint64_t first_synced_;
   size_t coming_spares_ = 0;  // being put aside
 
   // Prepares, puts aside and repairs segments, one at a time. So a segment cannot be reused while

@@ -5,6 +5,7 @@
 #include "src/base/check.h"
 #include "src/replication/wal/format.h"
 #include "src/replication/wal/recovery.h"
+#include "src/replication/wal/reusable_segment.h"
 #include "src/replication/wal/segment_files.h"
 #include "src/replication/wal/wal_impl.h"
 
@@ -13,7 +14,8 @@ namespace {
 
 Result<std::unique_ptr<env::File>> OpenSegment(env::FileSystem& files, const std::string& directory,
                                                uint64_t number) {
-  auto file = files.Open(directory + "/" + SegmentName(number), env::OpenMode::kReadWrite);
+  auto file =
+      OpenSegmentFile(files, directory + "/" + SegmentName(number), env::OpenMode::kReadWrite);
   if (!file.ok()) return file;
   // On Btrfs, a segment that was copied here, or made by an earlier version, has no reserved room.
   if (Status s = (*file)->Allocate(0); !s.ok()) return s;
@@ -49,7 +51,7 @@ Status MakeDurable(env::FileSystem& files, const std::string& directory,
   const uint64_t highest = (found.prepared ? found.prepared : found.active)->number;
   if (found.highest_named >= highest) return OkStatus();
   return env::ReplaceFile(files, directory + "/" + kIdentityName,
-                          EncodeIdentity(found.log_id, highest));
+                          EncodeIdentity(found.log_id, highest, found.upgraded));
 }
 
 }  // namespace

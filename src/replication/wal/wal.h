@@ -156,6 +156,10 @@ class Wal {
   virtual uint64_t RetainedBytes(GroupId /*group*/) const { return stats().retained_bytes; }
   virtual Reach ReachOf(GroupId group) const { return {.bytes = RetainedBytes(group)}; }
 
+  // Lets the log use segments again without filling them first, which halves its writes. Releases
+  // up to 0.2 refuse it from then on. Once `done` gets Ok, that holds for ever.
+  virtual void Upgrade(Done /*done*/) { CHECK(false, "this log has no newer format"); }
+
   virtual Stats stats() const = 0;
   virtual void SetSyncObserver(SyncObserver observer) = 0;
 };

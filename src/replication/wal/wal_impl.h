@@ -48,6 +48,7 @@ class WalImpl final : public Wal {
   void Cut(GroupId group, raft::EntryId upto) override;
   uint64_t RetainedBytes(GroupId group) const override;
   Reach ReachOf(GroupId group) const override;
+  void Upgrade(Done done) override { segments_.Upgrade(std::move(done)); }
   Stats stats() const override;
   void SetSyncObserver(SyncObserver observer) override { observer_ = std::move(observer); }
 

@@ -97,7 +97,7 @@ class LogSimulation {
     const CrashKind kind = random_.Chance(0.5) ? CrashKind::kPower : CrashKind::kProcess;
     switch (random_.Below(3)) {
       case 0:
-        p.CrashAtFileOperation(1 + random_.Below(random_.Chance(0.3) ? 12 : 300), kind);
+        p.CrashAtFileOperation(1 + random_.Below(random_.Chance(0.3) ? 12 : 600), kind);
         break;
       case 1:
         p.CrashAtTask(1 + random_.Below(600), kind);
@@ -118,6 +118,7 @@ class LogSimulation {
       return;
     }
     wal_ = std::move(*opened);
+    if (random_.Chance(0.3)) wal_->Upgrade([](const Status&) {});
     for (uint64_t id = 1; id <= kQuietGroup; ++id) OpenGroup(id);
     if (!::testing::Test::HasFatalFailure()) Act();
   }

@@ -1,0 +1,125 @@
+// An upgraded log uses segments again without fill, and still tells a torn record from damage.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "src/replication/wal/format.h"
+#include "src/replication/wal/recovery.h"
+#include "src/replication/wal/segment_files.h"
+#include "src/replication/wal/testing/wal_fixture.h"
+
+namespace cairn::wal::wal_reuse_test {
+namespace {
+
+// All entries are zeros. So a new record has much in common with the old sectors in its place.
+class ReuseTest : public ::testing::Test, protected testing::LogFixture {
+ protected:
+  void SetUp() override {
+    Open();
+    wal->Upgrade(Counting());
+    loop.Settle();
+    for (int i = 0; i < 200; ++i) PutZeros();
+  }
+  void PutZeros() {
+    Put(1, {Entry(1, ++last_, std::string(3000, '\0'))});
+    if (last_ > 2) wal->Cut(GroupId(1), {Term(1), LogIndex(last_ - 2)});
+  }
+  // Writes until there is one.
+  std::string Spare() {
+    for (;; PutZeros()) {
+      for (const auto& [name, node] : disk->names()) {
+        if (name.ends_with(".spare")) return name;
+      }
+    }
+  }
+  // Writes one more record, which no mark follows. Returns the disk's files as they were before.
+  std::map<std::string, std::string> WriteLastRecord() {
+    const RecoveredLog log = Recover(*disk, "wal").value();
+    path_ = "wal/" + SegmentName(log.active->number);
+    tail_ = log.tail;
+    if (tail_ + 8192 > options.segment_bytes) return PutZeros(), WriteLastRecord();
+    auto before = disk->Contents();
+    const int earlier = completed;
+    Append(1, {Entry(1, ++last_, std::string(3000, '\0'))});
+    while (completed == earlier) loop.Turn();
+    wal.reset();
+    return before;
+  }
+
+  uint64_t last_ = 0, tail_ = 0;
+  std::string path_;
+};
+
+TEST_F(ReuseTest, ASegmentIsNotFilledAgain) {
+  const std::string spare = Spare();
+  const auto node = disk->names().at(spare);
+  const auto records = [&] {
+    return node->cache.substr(kFirstRecord, options.segment_bytes - kFirstRecord);
+  };
+  const std::string old = records();
+  while (disk->names().contains(spare)) PutZeros();
+  EXPECT_TRUE(records() == old);
+  Reopen();
+  EXPECT_EQ(wal->Recovered(GroupId(1)).log.last, LogIndex(last_));
+}
+
+TEST_F(ReuseTest, ARecordWithAnOldSectorIsTorn) {
+  const std::string old = WriteLastRecord().at(path_);
+  const auto whole = std::move(disk);
+  // A whole sector, its beginning, and its end.
+  for (const auto& [at, bytes] : {std::pair(1024, 512), {1024, 100}, {1400, 136}}) {
+    disk = whole->Clone();
+    disk->Overwrite(path_, tail_ + at, old.substr(tail_ + at, bytes));
+    disk->Overwrite(path_, tail_ + 1100, "x");
+    Open();
+    EXPECT_EQ(wal->Recovered(GroupId(1)).log.last, LogIndex(last_ - 1)) << at << " " << bytes;
+    wal.reset();
+  }
+}
+
+TEST_F(ReuseTest, AnyOtherWrongSectorOfTheLastRecordIsDamage) {
+  WriteLastRecord();
+  const auto whole = std::move(disk);
+  for (const std::string& damage : {std::string("x"), std::string(512, '\0')}) {
+    disk = whole->Clone();
+    disk->Overwrite(path_, tail_ + 1024, damage);
+    EXPECT_EQ(TryOpen().status().code(), StatusCode::kDataLoss);
+  }
+}
+
+TEST_F(ReuseTest, SoIsALastRecordInAWrongPlace) {
+  const std::string old = WriteLastRecord().at(path_);
+  const std::string record = disk->Contents().at(path_).substr(tail_, 4096);
+  disk->Overwrite(path_, tail_, old.substr(tail_, 4096));
+  disk->Overwrite(path_, tail_ + 4096, record);
+  EXPECT_EQ(TryOpen().status().code(), StatusCode::kDataLoss);
+}
+
+TEST_F(ReuseTest, ASpareWithZerosOrABadBlockIsFilled) {
+  for (const bool zeros : {true, false}) {
+    const std::string spare = Spare();
+    if (zeros) disk->Overwrite(spare, kFirstRecord, std::string(4096, '\0'));
+    if (!zeros) disk->BreakBlock(spare, kFirstRecord);
+    while (disk->names().contains(spare)) PutZeros();
+    EXPECT_TRUE(Recover(*disk, "wal").ok());
+    for (int i = 0; i < 30; ++i) PutZeros();
+  }
+}
+
+TEST_F(ReuseTest, ASegmentWithoutHeadsIsLeft) {
+  WriteLastRecord();
+  Open();
+  disk->Overwrite(path_, 0, std::string(kFirstRecord, 'x'));
+  const LogIndex last(last_);
+  EXPECT_EQ(wal->Read(GroupId(1), last, last, 1).status().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(wal->DamagedUpTo(GroupId(1)), last);
+}
+
+TEST_F(ReuseTest, EarlierReleasesRefuseTheLogFromTheUpgradeOn) {
+  Reopen();
+  for (int i = 0; i < 30; ++i) PutZeros();
+  EXPECT_GT(ReadIdentity(*disk, "wal").value()->prefix.version, kVersion);
+}
+
+}  // namespace
+}  // namespace cairn::wal::wal_reuse_test
