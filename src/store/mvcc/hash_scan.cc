@@ -8,6 +8,7 @@
 #include "src/base/wire.h"
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/sorted_files.h"
+#include "src/store/mvcc/key_walk.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -29,7 +30,8 @@ class Piece {
   Piece(const ReadView& view, int64_t revision, std::string_view key, Revision from, size_t moves)
       : view_(view),
         revision_(revision),
-        moves_{moves},
+        memory_moves_{moves},
+        file_moves_{moves},
         cursor_(view.files->NewCursor(Family::kVersions)),
         file_limit_(std::min(revision, view.files_revision)) {
     for (Window* window : view.windows) {
@@ -48,8 +50,10 @@ class Piece {
   }
 
   bool Valid() {
-    while (status_.ok() && state_ != nullptr && version_ == nullptr) {
-      if (!moves_.Take()) {
+    // Memory does not run ahead of the files: the next piece would have to begin behind it again.
+    while (status_.ok() && state_ != nullptr && version_ == nullptr &&
+           (file_ == File::kEnd || state_->key() <= at_.key)) {
+      if (!memory_moves_.Take()) {
         paused_ = true;
         return false;
       }
@@ -87,7 +91,7 @@ class Piece {
     const std::string key(this->key());
     if (state_ != nullptr && state_->key() == key) LeaveKeyInMemory();
     const auto in_file = [&] { return file_ == File::kVersion && at_.key == key; };
-    for (int i = 0; i < kStepsBeforeSeek && in_file(); ++i) {
+    for (int i = 0; in_file() && (i == 0 || !ShouldSeek(i, file_value_)); ++i) {
       cursor_->Next();
       ReadFile();
     }
@@ -141,9 +145,9 @@ class Piece {
       at_ = *at;
       file_meta_ = *meta;
       file_ = at->revision.main <= file_limit_ ? File::kVersion : File::kUnknown;
-      if (file_ == File::kVersion || !moves_.Take()) return;
+      if (file_ == File::kVersion || !file_moves_.Take()) return;
       file_ = File::kEnd;
-      if (steps < kStepsBeforeSeek) {
+      if (!ShouldSeek(steps, file_value_)) {
         cursor_->Next();
       } else {
         EncodeVersionKey(at->key, {file_limit_, UINT32_MAX}, &target_);
@@ -156,7 +160,7 @@ class Piece {
 
   const ReadView& view_;
   const int64_t revision_;
-  Moves moves_;
+  Moves memory_moves_, file_moves_;
   const std::unique_ptr<SortedFiles::Cursor> cursor_;
   const int64_t file_limit_;
   std::vector<Source> memory_;

@@ -33,10 +33,11 @@ class VersionKeys : public FileKeys {
 
   void Next() override {
     current_.assign(VersionKeyPrefix(cursor_->key()));
-    for (int i = 0; i < kStepsBeforeSeek; ++i) {
+    int steps = 0;
+    do {
       cursor_->Next();
       if (!cursor_->Valid() || !cursor_->key().starts_with(current_)) return Settle();
-    }
+    } while (!ShouldSeek(++steps, cursor_->value()));
     current_.back() = '\1';  // EncodeKeyEnd of the same key
     cursor_->Seek(current_);
     Settle();
@@ -63,7 +64,7 @@ class VersionKeys : public FileKeys {
         paused_ = true;
         return;
       }
-      if (steps < kStepsBeforeSeek) {
+      if (!ShouldSeek(steps, cursor_->value())) {
         cursor_->Next();
       } else {
         EncodeVersionKey(at->key, {revision_, UINT32_MAX}, &target_);
@@ -138,10 +139,11 @@ KeyWalk::KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::str
       revision_(revision),
       to_(to),
       moves_{std::max(moves, Moves::kLeast)},
+      file_moves_(moves_),
       files_(files != nullptr
                  ? std::move(files)
                  : OpenFileKeys(*view.files, view.latest_is_right() ? over : WalkOver::kVersions,
-                                revision, from, &moves_)) {
+                                revision, from, &file_moves_)) {
   CHECK(over == WalkOver::kVersions || revision >= view.files_may_reach);
   for (Window* window : view.windows) {
     if (window->base_revision() >= revision) break;

@@ -7,9 +7,17 @@
 #include <string_view>
 #include <vector>
 
+#include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/reader.h"
+#include "src/store/mvcc/tables/options.h"
 
 namespace cairn::mvcc {
+
+// Whether a walk should seek, after `steps` unwanted versions of which `stored` is the last.
+// A large value is a read of its own.
+inline bool ShouldSeek(int steps, std::string_view stored) {
+  return steps >= kStepsBeforeSeek || stored.size() >= tables::kLargeValueBytes;
+}
 
 // The files' part: keys in order, each with its newest version at or below a revision.
 class FileKeys {
@@ -29,6 +37,8 @@ class FileKeys {
 
 // How many steps a walk may still take. Each key that it looks at takes one or a few. Keys that do
 // not exist at the revision count too, so this also bounds the time of walks that find little.
+// The files have moves of their own. They skip ahead, and could leave none for an earlier key in
+// memory. Then no piece of a scan would get further.
 struct Moves {
   static constexpr size_t kLeast = 64;  // always enough to get past a key
   size_t left = SIZE_MAX;
@@ -78,7 +88,7 @@ class KeyWalk {
   const ReadView& view_;
   const int64_t revision_;
   const std::string to_;
-  Moves moves_;
+  Moves moves_, file_moves_;
   std::vector<Source> memory_;
   std::unique_ptr<FileKeys> files_;
   // Where the current key was found. Next moves on from it there.
