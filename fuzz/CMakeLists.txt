@@ -1,5 +1,6 @@
 # docs/internals/fuzzing.md
-set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc)
+set(targets archive.cc bbolt.cc certificate.cc config.cc etcd_log.cc http.cc json.cc jwt.cc log.cc peer.cc protobuf.cc
+  tables.cc)
 set(libraries cairn_alarm cairn_auth_credentials cairn_bolt cairn_boost_json cairn_env_sim cairn_http cairn_lease
   cairn_proto cairn_transport cairn_wal)
 # For fuzz_test, which links whole libraries where cairn-fuzz has cairn_fuzzed_files.

@@ -5,7 +5,7 @@
 #include "fuzz/target.h"
 #include "src/base/wire.h"
 #include "src/cluster/archive/state.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::archive::archive_target {
 
@@ -50,7 +50,7 @@ std::optional<std::string> SavedAgain(std::string_view bytes) {
     const auto next = reader->NextStore();
     if (!next.ok()) return std::nullopt;
     if (!*next) return saved;
-    auto files = mvcc::SimFiles::Open(machine.env().files, "/stores/" + (*next)->name()).value();
+    auto files = mvcc::tables::Open(machine.env().files, "/stores/" + (*next)->name()).value();
     const Result<LoadedState> state = LoadState(*reader, *files, /*bump_revision=*/0);
     if (!state.ok()) return std::nullopt;
     to.U8(kStore);
@@ -69,7 +69,7 @@ void Read(std::string_view input) {
 
 void AddSampleStore(WireWriter& to) {
   fuzz::Machine machine;
-  const auto open = [&] { return mvcc::SimFiles::Open(machine.env().files, "/store").value(); };
+  const auto open = [&] { return mvcc::tables::Open(machine.env().files, "/store").value(); };
   const auto store = mvcc::Store::Open(machine.env().executor, open(), {}).value();
   for (const char* key : {"a", "b", "a"}) {
     mvcc::WriteTxn& txn = store->Begin({Term(1), store->applied().index.Next()});

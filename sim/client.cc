@@ -332,7 +332,8 @@ void Clients::Propose(Process& process, member::GroupMember& member, const Opera
 Result<std::string> Clients::LateAnswer(Process& process, member::GroupMember& member) {
   const std::unique_ptr<etcd::LateTxn> late = etcd::MachineOf(member).TakeLateTxn();
   if (late == nullptr) return std::string();
-  return etcd::AnswerInOneGo(member.store(), process, std::move(*late));
+  const auto answer = etcd::AnswerInOneGo(member.store(), process, std::move(*late));
+  return answer.ok() ? answer : Status::OutcomeUnknown(answer.status());  // it was applied
 }
 
 void Clients::Read(Process& process, member::GroupMember& member, const Operation& op,

@@ -53,6 +53,17 @@ member::SnapshotOptions SnapshotOptionsOf(const RunOptions& run) {
   return o;
 }
 
+// The same for all hard links of a table.
+std::pair<std::string, uint64_t> NameAndSize(const env::sim::Disk& disk, const std::string& path) {
+  return {path.substr(path.rfind('/')), disk.FileBytes(path)};
+}
+
+bool HasAnyOf(const env::sim::Disk& disk, const std::set<std::pair<std::string, uint64_t>>& files) {
+  return !files.empty() && std::ranges::any_of(disk.Paths(), [&](const std::string& path) {
+    return files.contains(NameAndSize(disk, path));
+  });
+}
+
 }  // namespace
 
 Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& violations)
@@ -211,7 +222,7 @@ member::MemberOptions Cluster::OptionsOf(size_t i, Process& process) {
                   .ask_every = env::milliseconds(400),
                   .patience = env::seconds(10)};
   o.store_folder = "/data/store";
-  o.files = member::SimFilesKind();
+  o.files = member::SimFilesKind(options_.window_bytes / 4);
   etcd::AddStoreKind(o);
   o.restart = [this, i, &process] { Restart(i, process); };
   o.removed = [this, i, &process] {
@@ -382,7 +393,8 @@ bool Cluster::OthersWhole(size_t i) const {
         if (half->size() < 3 && std::ranges::count(*half, id) > 0) return true;
       }
     }
-    const bool hurt = node->hurt || (extension_.whole && !extension_.whole(node->host->index()));
+    const bool hurt = node->hurt || HasAnyOf(node->host->disk(), node->damaged_tables) ||
+                      (extension_.whole && !extension_.whole(node->host->index()));
     return node->id != id && hurt && !removed_.contains(node->id);
   });
 }
@@ -404,6 +416,11 @@ bool Cluster::Stopped(size_t i) {
     member::GroupMember& copy = *group->member(i);
     return !copy.replica().stopped().ok() && !process(i)->StatusOf(copy.id()).closing;
   });
+}
+
+void Cluster::NoteDamagedFile(size_t i, const std::string& path) {
+  if (!path.ends_with(".table") && !path.ends_with(".values")) return;
+  nodes_[i]->damaged_tables.insert(NameAndSize(nodes_[i]->host->disk(), path));
 }
 
 void Cluster::SetHurt(size_t i) {

@@ -93,6 +93,8 @@ class Cluster {
 
   // The member is damaged until it is seen running with everything intact.
   void SetHurt(size_t i);
+  // Damage in a table shows only when it is read. So it also counts while the member has that file.
+  void NoteDamagedFile(size_t i, const std::string& path);
   bool was_damaged(size_t i) const { return nodes_[i]->was_damaged; }
   // Whether the other members are intact and form a majority without this one. Otherwise the
   // cluster may not recover: see docs/internals/damage.md.
@@ -152,8 +154,9 @@ class Cluster {
     bool gone = false;
     // Damaged by the nemesis, or according to the member itself, until it is intact.
     bool hurt = false;
-    bool has_data = false;  // its data says which member it is
-    bool lost_all = false;  // at some time in the past
+    std::set<std::pair<std::string, uint64_t>> damaged_tables;  // names and sizes
+    bool has_data = false;                                      // its data says which member it is
+    bool lost_all = false;                                      // at some time in the past
     bool had_log = false;
     bool alone = false;  // as it recorded itself
     bool repairing = false;

@@ -298,7 +298,7 @@ bool Nemesis::Note(size_t member, Damage damage, bool done) {
 }
 
 // Damage that disks do to files over time: flipped bits, lost files and folders. The member finds
-// it at its next start.
+// it at its next start, or when it reads there.
 bool Nemesis::DamageStore() {
   const size_t i = cluster_.AnyMember(random_);
   if (!cluster_.OthersWhole(i)) return false;  // only data that another member has can be repaired
@@ -318,6 +318,7 @@ bool Nemesis::DamageStore() {
   const bool current = path.ends_with("/current");
   const uint64_t bytes = disk.FileBytes(path);
   if (bytes == 0) return false;
+  cluster_.NoteDamagedFile(i, path);
   if (random_.Chance(0.3)) {
     // Each copy in `current` has its own block.
     bool done = disk.BreakBlock(path, random_.Below(bytes));

@@ -106,6 +106,10 @@ class Simulation {
     nemesis_.Start();
     stores_.Start();
     Until(options_.safety_phase, [] { return false; });
+    // By chance, none of the faults that were drawn may have been possible.
+    if (options_.AnyFault() && nemesis_.faults() == 0) {
+      Until(options_.safety_phase, [&] { return nemesis_.faults() > 0; });
+    }
     succeeded_under_fire_ = clients_.history().count(Outcome::kOk);
   }
 

@@ -83,13 +83,16 @@ SYSTEM_ALLOWED = {
         ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
-    "src/store/mvcc/files/sim_files.h": ({"mutex"}, "is read on the loop and written on a worker, as RocksDB is"),
     "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_merges.cc": ({"condition_variable"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/rocksdb/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
+    "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
+    "src/store/mvcc/tables/conversion.cc": ({"mutex"}, "see commons.h"),
+    "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
+    "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/rocksdb/unwaiting_reads.cc":
         ({"fcntl.h", "sys/uio.h", "unistd.h"}, "RocksDB opens its files itself, through this"),
 }

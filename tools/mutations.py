@@ -37,6 +37,7 @@ SHARDS = "src/services/sharding/state/sharding_state_test"
 STAMPS = "Machines.AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys"
 RESHARD = ("src/services/sharding/reshard/sharding_reshard_test",
            "ReshardTest.ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost")
+TABLES = "src/store/mvcc/mvcc_tables_test"
 NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 
 
@@ -53,6 +54,13 @@ WITH_USERS = {
 UNITS = {
     "busy-store-never-yields": (NEIGHBOURS, "FairTurnsTest.ABusyWriterKeepsTheLoopFullAndAQuietOneStaysQuick"),
     "busy-store-starves": (NEIGHBOURS, "FairTurnsTest.AQuietGroupWithWorkInEveryTurnStarvesNobody"),
+    "conversion-misses-batches": (TABLES, "*FaultsTest*"),
+    "found-manifest-not-synced": (TABLES, "*FaultsTest*"),
+    "merge-drops-needed-tombstone": (TABLES, "TableFilesTest.*"),
+    "reused-segment-unmasked": ("src/replication/wal/wal_test", "ReuseTest.*"),
+    "table-error-ends-run": (TABLES, "DamageTest.*"),
+    "table-name-not-synced": (TABLES, "*FaultsTest*"),
+    "table-removed-while-read": (TABLES, "TableFilesTest.*"),
     "certificate-without-its-ca": ("src/net/tls/tls_test", "TlsTest.ACertificateOfAnotherAuthorityIsRefused"),
     "change-answered-when-applied": (
         "src/replication/replica/replica_test", "MembershipTest.AChangeIsConfirmedByTheLeaderBeforeItIsAnswered"),
@@ -252,7 +260,7 @@ class Search:
 
 SEEDS_HEAD = "| mutation | median | finds in seeds | found by |\n|---|---:|---:|---|\n"
 # For each value of Search.where: title, reason and header of its table.
-TABLES = {
+SECTIONS = {
     "sim": ("The simulator finds these", "Its members run the code that ships.", SEEDS_HEAD),
     "worlds": ("The random worlds of the core find these",
                "The simulator meets what these need too seldom, or never. 600 worlds take about a second.", SEEDS_HEAD),
@@ -279,7 +287,7 @@ each one. [testing.md](testing.md#mutations) explains mutations, and `./x sim --
 - **Median:** of the numbers of seeds that each find took. A seed is the same run with the same compiler.
 - **Found by:** the checks that failed, the most frequent one first.
 """
-    for where, (title, reason, head) in TABLES.items():
+    for where, (title, reason, head) in SECTIONS.items():
         rows = [search.row() + "\n" for search in searches if search.where == where]
         if rows:
             text += f"\n## {title}\n\n{reason}\n\n{head}{''.join(rows)}"

@@ -33,7 +33,6 @@
 #include "src/env/posix/real_env.h"
 #include "src/services/etcd/wiring/store_kind.h"
 #include "src/store/command/command.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 
 namespace cairn::bench {
 namespace {
@@ -127,10 +126,7 @@ class Node {
     std::filesystem::create_directories(folder + "/store");
     o.wal.directory = folder + "/wal";
     o.store_folder = folder + "/store";
-    o.files.subfolder = mvcc::kRocksDbSubfolder;
-    o.files.open = [](env::FileSystem&, const std::string& files) {
-      return mvcc::OpenRocksDbFiles(files, mvcc::RocksDbOptions());
-    };
+    o.files = member::RealFilesKind();
     etcd::AddStoreKind(o);
     auto host = member::Host::Open(real.env(), std::move(o));
     CHECK(host.ok(), host.status().ToString());

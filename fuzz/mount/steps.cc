@@ -7,7 +7,7 @@
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/machine/machine.h"
 #include "src/store/lease/lessor.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mount::steps_target {
 
@@ -96,7 +96,7 @@ class TestFileSystem {
   fuzz::Machine host_;
   const std::unique_ptr<mvcc::Store> store_ =
       mvcc::Store::Open(host_.env().executor,
-                        mvcc::SimFiles::Open(host_.env().files, "/store").value(), {})
+                        mvcc::tables::Open(host_.env().files, "/store").value(), {})
           .value();
   lease::Lessor lessor_{*store_};
   alarm::Alarms alarms_{*store_};

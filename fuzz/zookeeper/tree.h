@@ -4,7 +4,7 @@
 #include "fuzz/machine.h"
 #include "src/cluster/apply/applier.h"
 #include "src/services/zookeeper/api/reads.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::zookeeper::jute_target {
 
@@ -64,7 +64,7 @@ class TestTree final : private MachineObserver, private Watcher {
   fuzz::Machine host_;
   const std::unique_ptr<mvcc::Store> store_ =
       mvcc::Store::Open(host_.env().executor,
-                        mvcc::SimFiles::Open(host_.env().files, "/store").value(), {})
+                        mvcc::tables::Open(host_.env().files, "/store").value(), {})
           .value();
   membership::Cluster cluster_{ClusterId(1), *store_, {}};
   lease::Lessor lessor_{*store_};

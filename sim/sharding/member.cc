@@ -6,7 +6,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/sharding/state/shard_machine.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::sim::shard {
 namespace {
@@ -124,7 +124,7 @@ void Member::BackUp(GroupId root) {
 }
 
 void Member::ReadBackup(const std::string& folder, Call call) {
-  auto files = mvcc::SimFiles::Open(process_.env().files, folder);
+  auto files = mvcc::tables::Open(process_.env().files, folder);
   if (!files.ok()) return;
   const auto store = mvcc::Store::Open(process_, *std::move(files), {});
   if (!store.ok()) return;

@@ -61,6 +61,8 @@ class Data(unittest.TestCase):
                 self.assertEqual(stores.read(), expected)
                 with session(stores.zookeeper) as client:
                     self.assertEqual(client.create("/log/queue/n", sequence=True), "/log/queue/n0000000003")
+                self.rises(stores.member)
+                self.converts(members, stores.read)
                 stores.member.kill()
                 verified = run_cairn("verify", f"--data-dir={stores.member.data_dir}")
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
@@ -108,6 +110,7 @@ class Data(unittest.TestCase):
                     self.refuses_a_volume(members.members[0])
                 if RELEASED_FORMATS[data.parent.name] < FORMAT_VERSION:
                     self.rises(members.members[0])
+                self.converts(members, lambda m=members: contents.read(m.members[0])[0])
                 members.members[0].kill()
                 verified = run_cairn("verify", f"--data-dir={members.members[0].data_dir}")
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
@@ -127,6 +130,16 @@ class Data(unittest.TestCase):
                 member.post("/v3/cluster/member/remove", {"ID": other["ID"]})
         risen = f'the cluster has agreed on a version of its formats","version":{FORMAT_VERSION}'
         wait_for(lambda: risen in member.log_text(), "the newest format version is agreed on", explain=member.log_text)
+
+    def converts(self, members, read):
+        """All stores leave RocksDB, and hold the same after a crash."""
+        member, before = members.members[0], read()
+        wait_for(lambda: not any(member.data_dir.glob("member/**/db/CURRENT")), "the files are converted",
+                 explain=member.log_text)
+        member.kill()
+        self.assertTrue(any(member.data_dir.glob("member/**/db/TABLES")))
+        members.start()
+        self.assertEqual(read(), before)
 
     def goes_on(self, members, member, expected):
         """The member accepts writes, and still has the old and the new data after a crash."""

@@ -56,7 +56,7 @@ class Damage(unittest.TestCase):
 
     def test_every_kind_of_damage_to_the_store(self):
         def tables(member):
-            return sorted((member.data_dir / "member/store").glob("*/db/*.sst"))
+            return sorted((member.data_dir / "member/store").glob("*/db/*.table"))
 
         def flip_in_a_table(member):
             table = max(tables(member), key=lambda path: path.stat().st_size)
@@ -64,10 +64,11 @@ class Damage(unittest.TestCase):
                 flip(table, at)
 
         def lose_a_table(member):
-            tables(member)[0].unlink()
+            for table in tables(member):  # the newest may not count yet, and the oldest no more
+                table.unlink()
 
         def flip_the_manifest(member):
-            manifest = next((member.data_dir / "member/store").glob("*/db/MANIFEST-*"))
+            manifest = next((member.data_dir / "member/store").glob("*/db/TABLES"))
             for at in range(20, manifest.stat().st_size, 200):
                 flip(manifest, at)
 
@@ -85,7 +86,8 @@ class Damage(unittest.TestCase):
                                              lose_all]):
                 with self.subTest(damage.__name__):
                     member = self.follower(cluster)
-                    wait_for(lambda m=member: tables(m), "its state is flushed", explain=cluster.logs)
+                    wait_for(lambda m=member: tables(m) and not any(m.data_dir.glob("member/store/*/db/CURRENT")),
+                             "its state is flushed into tables", explain=cluster.logs)
                     member.kill()
                     damage(member)
                     told = self.verify(member)
@@ -103,7 +105,7 @@ class Damage(unittest.TestCase):
         with Cluster(extra=CUT_EARLY) as cluster:
             cluster.write(700, "first")
             member = self.follower(cluster)
-            wait_for(lambda: list((member.data_dir / "member/store").glob("*/db/*.sst")), "its state is flushed")
+            wait_for(lambda: list((member.data_dir / "member/store").glob("*/db/*.table")), "its state is flushed")
             cluster.wait_level()  # a member with a longer log would not vote for it
             member.kill()
             others = [m for m in cluster.members if m is not member]

@@ -27,9 +27,9 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/store/mvcc/files/sim_files.h"
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
+#include "src/store/mvcc/tables/table_files.h"
 #include "tests/power_cut/cut_files.h"
 
 namespace cairn::tests {
@@ -117,7 +117,7 @@ std::string Expected(uint64_t seed, uint64_t upto) {
   std::unique_ptr<mvcc::Store> store;
   const auto open = [&](env::sim::Process& process) {
     process.OnDeath([&] { store.reset(); });
-    auto files = mvcc::SimFiles::Open(process.env().files, "/data/store");
+    auto files = mvcc::tables::Open(process.env().files, "/data/store");
     CHECK(files.ok());
     auto opened = mvcc::Store::Open(process, std::move(*files), {.window_bytes = 1 << 30});
     CHECK(opened.ok());

@@ -106,6 +106,7 @@ replica::StateMachine::Reply Applier::End(Result<std::string> reply) {
 }
 
 void Applier::BetweenEntries(env::Task work) {
+  if (!failed_.ok()) return;  // the entry that failed stays half applied
   if (!busy_) return work();
   between_entries_.push_back(std::move(work));
 }

@@ -17,7 +17,7 @@ namespace cairn::archive {
 inline std::vector<std::string> PiecesOf(mvcc::StoreHarness& harness,
                                          StateSaver::SaveRecord save = {}) {
   harness.FlushAll();
-  const auto files = mvcc::SimFiles::Open(harness.host().process()->env().files, "/data/store");
+  const auto files = mvcc::tables::OpenToRead(harness.host().process()->env().files, "/data/store");
   StateSaver saver(**files, std::move(save), /*piece_bytes=*/100);
   std::vector<std::string> pieces;
   for (std::string piece = *saver.Next(); !piece.empty(); piece = *saver.Next())

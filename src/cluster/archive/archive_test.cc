@@ -2,10 +2,12 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "src/cluster/archive/archive_harness.h"
+#include "src/store/mvcc/tables/tables_harness.h"
 
 namespace cairn::archive::archive_test {
 namespace {
@@ -33,8 +35,9 @@ class ArchiveTest : public ::testing::Test {
     auto reader = Reader::Open("night.bak", InputOfBytes(bytes));
     if (!reader.ok()) return reader.status();
     if (Status s = reader->NextStore().status(); !s.ok()) return s;
-    env::sim::Process& process = *source_.host().process();
-    auto files = mvcc::SimFiles::Open(process.env().files, "/data/" + std::to_string(++loads_));
+    loaded_.reset();
+    env::sim::Process& process = target_.emplace().process();
+    auto files = mvcc::tables::Open(process.env().files, mvcc::tables::kTestSet);
     if (Status s = LoadState(*reader, **files, bump_revision).status(); !s.ok()) return s;
     if (Status s = reader->NextStore().status(); !s.ok()) return s;
     loaded_ = *mvcc::Store::Open(process, *std::move(files), {});
@@ -45,8 +48,8 @@ class ArchiveTest : public ::testing::Test {
   }
 
   mvcc::StoreHarness source_{1};
+  std::optional<mvcc::tables::Machine> target_;
   std::unique_ptr<mvcc::Store> loaded_;
-  int loads_ = 0;
 };
 
 TEST_F(ArchiveTest, AStoreComesBackWithItsHistoryAndRecords) {

@@ -15,7 +15,7 @@ cairn_library(service_store SOURCES service_store.cc DEPS cairn_member)
 
 # The files of a real member.
 cairn_library(member_rocksdb
-  SOURCES snapshots/rocksdb_files_kind.cc
+  SOURCES snapshots/real_files_kind.cc
   DEPS cairn_member cairn_mvcc_rocksdb)
 
 cairn_test(member_test BACKGROUND

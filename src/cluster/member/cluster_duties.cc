@@ -32,6 +32,8 @@ ClusterDuties::ClusterDuties(const HostParts& host, env::Executor& executor,
           executor, replica, state.versions, state.cluster, host.options.self,
           options.replica.election_timeout,
           [&host, pleads = std::move(pleading)] { return !pleads() && !host.map.doubtful(); }),
+      upgrade_(executor, state.versions, host.log.wal(), options.files.upgrade,
+               options.replica.heartbeat_interval),
       members_(executor, replica, state.cluster, host.options.self, host.connected_since,
                RulesForMembers(host, state, options)) {}
 

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "src/cluster/leader/leader_members.h"
+#include "src/cluster/member/format_upgrade.h"
 #include "src/cluster/member/group_state.h"
 #include "src/cluster/member/host_parts.h"
 #include "src/cluster/version/version_keeper.h"
@@ -23,6 +24,7 @@ class ClusterDuties {
 
  private:
   version::VersionKeeper versions_;
+  FormatUpgrade upgrade_;
   leader::LeaderMembers members_;
 };
 

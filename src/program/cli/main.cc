@@ -103,7 +103,7 @@ Status ConvertEtcdsData(const config::Config& config) {
   if (!etcd::restore::NeedsConversion(real.env().files, config.data_dir)) return OkStatus();
   offline::OfflineFolder folder =
       offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
-  folder.files = member::RocksDbFilesKind();
+  folder.files = member::RealFilesKind();
   const etcd::restore::ConversionOptions options{
       .data_dir = config.data_dir,
       .wal_dir = config.wal_dir,
@@ -407,7 +407,7 @@ config::Identity NewIdentity(const config::Config& config, Random& random) {
 offline::OfflineFolder NewFolder(const config::Config& config) {
   offline::OfflineFolder folder =
       offline::RealFolder(config.data_dir, config.wal_dir, env::posix::MemoryLimit());
-  folder.files = member::RocksDbFilesKind();
+  folder.files = member::RealFilesKind();
   return folder;
 }
 

@@ -15,7 +15,7 @@ constexpr uint64_t kMostAnswers = 512 << 20;
 constexpr uint64_t kMostWatches = 512 << 20;
 constexpr uint64_t kMostCommands = 256 << 20;
 constexpr uint64_t kMostBuffers = 512 << 20;
-// What everything else takes, whatever the limit: RocksDB, the log, connections. A member with
+// The memory of all else, whatever the limit: indexes, the log, connections. A member with
 // little more than this exceeds its limit.
 constexpr uint64_t kRest = 96 << 20;
 

@@ -11,7 +11,7 @@ struct Memory {
   size_t key_table = 0;    // StoreOptions
   size_t value_cache = 0;  // the same
   size_t window = 0;       // of one window; there are up to four
-  size_t file_blocks = 0;  // RocksDbOptions
+  size_t file_blocks = 0;  // the cache of the tables' blocks
 
   size_t clients = 0;  // http::Options: incoming requests, and answers that wait for their readers
   size_t answers = 0;  // etcd::Limits: answers being made

@@ -20,8 +20,10 @@
 #include "src/replication/replica/conf_record.h"
 #include "src/replication/replica/replica.h"
 #include "src/replication/wal/recovery.h"
+#include "src/replication/wal/segment_files.h"
 #include "src/replication/wal/wal.h"
 #include "src/store/mvcc/files/files_home.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::offline {
 namespace {
@@ -297,6 +299,13 @@ std::string WhatTheWitnessKnows(const LoneMemberPlan& plan, raft::EntryId end) {
          std::to_string(index > end.index ? index - end.index : 1) + " of the entries.\n";
 }
 
+// The log may be a new one. Without its mark, an earlier release would take the tables for damage.
+Status UpgradeLogBesideTables(env::Env env, const OfflineFolder& folder) {
+  const auto home = mvcc::FilesHome::Open(env.files, StoreFolder(folder, kFirstGroup));
+  if (!home.ok() || !mvcc::tables::IsIn(env.files, home->current())) return OkStatus();
+  return wal::UpgradeIdentity(env.files, LogFolder(folder));
+}
+
 }  // namespace
 
 Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
@@ -411,6 +420,7 @@ std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
   const auto check_and_save = [folder, last](const std::shared_ptr<Work>& w) {
     w->log.reset();
     if (Status s = CheckLog(w->env, folder, w->plan, last); !s.ok()) return s;
+    if (Status s = UpgradeLogBesideTables(w->env, folder); !s.ok()) return s;
     if (Status s = SaveCatalog(w->env, folder, w->plan); !s.ok()) return s;
     if (Status s = SaveIdentity(w->env, folder, w->plan); !s.ok()) return s;
     return member::ForgetPlea(w->env.files, LogFolder(folder));

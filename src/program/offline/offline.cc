@@ -13,6 +13,7 @@
 #include "src/replication/wal/recovery.h"
 #include "src/store/command/command.h"
 #include "src/store/mvcc/files/files_home.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::offline {
 namespace {
@@ -107,12 +108,12 @@ std::string DescribeCopies(const Inspection& i) {
 
 // Opening a missing database would create an empty one, and an inspection must not do that.
 member::FilesKind FilesThatExist(member::FilesKind kind) {
-  kind.open = [open = std::move(kind.open), database = "/" + kind.subfolder](
+  kind.open = [open = std::move(kind.open)](
                   env::FileSystem& files,
                   const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
-    const std::string current = folder + database + "/CURRENT";
-    if (!files.Exists(current)) {
-      return Status(StatusCode::kDataLoss, "store damaged: there is no " + current);
+    const std::string data = mvcc::DataFolder(folder);
+    if (!mvcc::tables::IsIn(files, folder) && !files.Exists(data + "/CURRENT")) {
+      return Status(StatusCode::kDataLoss, "store damaged: there is no manifest in " + data);
     }
     return open(files, folder);
   };
@@ -241,7 +242,7 @@ OfflineFolder RealFolder(const std::string& data_dir, const std::string& wal_dir
   // Normalised as the server does it, because the files beside the log are found by its name.
   return {.data_dir = env::NormalPath(data_dir),
           .wal_dir = env::NormalPath(wal_dir),
-          .files = FilesThatExist(member::RocksDbFilesKind()),
+          .files = FilesThatExist(member::RealFilesKind()),
           .memory = config::MemoryGiven(memory_limit, config::PhysicalMemoryBytes())};
 }
 

@@ -50,8 +50,8 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.alone_at_start = dir.identity().alone();
   options.store_folder = dir.store_dir();
   const config::Memory memory = MemoryOf(config);
-  options.files = member::RocksDbFilesKind(config::ShareDescriptors(config.open_files).store_files,
-                                           memory.file_blocks);
+  options.files = member::RealFilesKind(config::ShareDescriptors(config.open_files).store_files,
+                                        memory.file_blocks);
   options.store.key_table_bytes = memory.key_table;
   options.store.value_cache_bytes = memory.value_cache;
   options.store.cached_first_windows = 1;

@@ -9,7 +9,7 @@ namespace cairn::replica {
 namespace {
 
 // The window for commits that take up to kQuickCommit. Smaller ones cost rate and gain little.
-constexpr WriteWindow::Size kLeastWindow{.entries = 96, .bytes = 192 << 10};
+constexpr WriteWindow::Size kLeastWindow{.entries = 96, .bytes = 144 << 10};
 constexpr env::Duration kQuickCommit = env::milliseconds(1);
 // A large window makes commits slower itself. So they are timed anew this often, beginning with some
 // in the least window.

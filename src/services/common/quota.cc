@@ -9,7 +9,7 @@
 namespace cairn::frontend {
 namespace {
 
-// Measuring takes a lock in RocksDB, so it is not done for each put. Between two measurements, the
+// Measuring may take a lock, so it is not done for each put. Between two measurements, the
 // estimated costs are added.
 constexpr env::Duration kMeasureEvery = env::milliseconds(100);
 // When the quota is full, each refusal measures again, but not more often than this.

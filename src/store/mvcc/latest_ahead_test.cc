@@ -15,7 +15,7 @@ TEST(LatestAheadTest, LongKeysMakeShortBlocks) {
   const std::string tail(100'000, 'k');
   for (int i = 0; i < 100; ++i) h.Put(std::to_string(100 + i) + tail, "v");
   h.FlushAll();
-  const auto files = SimFiles::Open(h.host().process()->env().files, "/data/store");
+  const auto files = tables::OpenToRead(h.host().process()->env().files, "/data/store");
   ASSERT_TRUE(files.ok()) << files.status();
   LatestAhead ahead(*h.host().process(), **files);
   ahead.Start("", "", 101);
@@ -38,7 +38,7 @@ TEST(LatestAheadTest, IsNotBelievedAfterAFlush) {
   StoreHarness h(1);
   h.Put("a", "v");
   h.FlushAll();
-  const auto files = SimFiles::Open(h.host().process()->env().files, "/data/store");
+  const auto files = tables::OpenToRead(h.host().process()->env().files, "/data/store");
   ASSERT_TRUE(files.ok()) << files.status();
   LatestAhead ahead(*h.host().process(), **files);
   ahead.Start("a", "b", 2);

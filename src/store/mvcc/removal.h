@@ -40,6 +40,7 @@ class Removal {
   void OnDurable(int64_t compacted) {
     durable_compacted_ = compacted;
     RaiseBound();
+    reclaimer_.OnFilesChanged();
   }
   int64_t durable_compacted() const { return durable_compacted_; }
 

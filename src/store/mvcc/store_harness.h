@@ -1,4 +1,4 @@
-// For tests: a Store over SimFiles on one simulated machine. Tests can flush it, restart it and cut
+// For tests: a Store over tables on one simulated machine. Tests can flush it, restart it and cut
 // its power.
 #pragma once
 
@@ -14,8 +14,8 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 #include "src/store/mvcc/files/forwarding_files.h"
-#include "src/store/mvcc/files/sim_files.h"
 #include "src/store/mvcc/store.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc {
 
@@ -134,7 +134,7 @@ class StoreHarness {
   // The entries of a family on the disk. Nothing may be flushed or merged meanwhile.
   std::vector<std::pair<std::string, std::string>> Entries(Family family) {
     std::vector<std::pair<std::string, std::string>> entries;
-    auto files = SimFiles::Open(host_.process()->env().files, "/data/store");
+    auto files = tables::OpenToRead(host_.process()->env().files, "/data/store");
     EXPECT_TRUE(files.ok()) << files.status();
     auto cursor = (*files)->NewCursor(family);
     for (cursor->Seek(""); cursor->Valid(); cursor->Next()) {
@@ -165,7 +165,7 @@ class StoreHarness {
       if (on_death_) on_death_();
       store_.reset();
     });
-    auto files = SimFiles::Open(process.env().files, "/data/store");
+    auto files = tables::Open(process.env().files, "/data/store");
     ASSERT_TRUE(files.ok()) << files.status();
     std::unique_ptr<SortedFiles> opened =
         std::make_unique<CountingFiles>(std::move(*files), &counts_);

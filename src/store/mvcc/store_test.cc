@@ -776,7 +776,7 @@ TEST(StoreTest, ACheckpointHoldsWhatWasAppliedAndTheStoreGoesOn) {
   EXPECT_GE((*made)->applied, asked_at);
   EXPECT_EQ((*made)->system, "three voters");
 
-  auto files = SimFiles::Open(h.host().process()->env().files, "/data/copy");
+  auto files = tables::Open(h.host().process()->env().files, "/data/copy");
   ASSERT_TRUE(files.ok()) << files.status();
   auto copy = Store::Open(*h.host().process(), std::move(*files), {});
   ASSERT_TRUE(copy.ok()) << copy.status();

@@ -463,9 +463,9 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
       Replay();
       return;
     }
-    h_.host().process()->CrashAtFileOperation(random_.Between(1, 20), kind);
+    h_.host().process()->CrashAtFileOperation(random_.Between(1, 50), kind);
     h_.store().Flush();
-    h_.world().RunFor(env::milliseconds(20));
+    if (random_.Chance(0.6)) h_.world().RunFor(env::milliseconds(20));
   }
 
   void Run(int steps, bool power_cuts) {

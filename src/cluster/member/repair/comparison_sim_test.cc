@@ -9,7 +9,7 @@
 
 #include "src/cluster/member/trio_harness.h"
 #include "src/store/mvcc/codec.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::member::comparison_sim_test {
 namespace {
@@ -69,7 +69,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
   }
   // Replaces one value by another in the files of a running member.
   void Change(size_t i, const std::string& key, const std::string& to) {
-    auto files = mvcc::SimFiles::Open(hosts_[i]->process()->env().files, "/data/store/1");
+    auto files = mvcc::tables::Open(hosts_[i]->process()->env().files, "/data/store/1");
     ASSERT_TRUE(files.ok()) << files.status();
     const auto cursor = (*files)->NewCursor(mvcc::Family::kVersions);
     std::string start;

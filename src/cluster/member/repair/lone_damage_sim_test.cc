@@ -29,6 +29,7 @@ class Lone : public TrioBase {
 
   // Starts the member, and restarts it when it asks for that.
   void Start() {
+    ran_ = false;
     for (int lives = 0; lives < 5; ++lives) {
       TrioBase::Start(0, [this](MemberOptions& o, env::sim::Process& process) {
         o.had_log = started_;
@@ -42,6 +43,8 @@ class Lone : public TrioBase {
           o.replica.max_entries_behind = 5;
         }
       });
+      world_.RunFor(env::Duration(0));
+      ran_ = ran_ || opened().ok();
       world_.RunFor(seconds(3));
       started_ = true;
       if (member() != nullptr || !opened().ok()) return;
@@ -52,6 +55,8 @@ class Lone : public TrioBase {
     // Entry data makes up most of the log.
     return ProposeAndWait(0, command::Kind::kPut, PutOf(key, std::string(3000, 'v')));
   }
+  // Since the last Start. Damage in a table shows only when it is read.
+  bool ran() const { return ran_; }
   GroupMember* member() { return members_[0]; }
   const Status& opened() const { return opened_[0]; }
   env::sim::Disk& disk() { return hosts_[0]->disk(); }
@@ -59,7 +64,7 @@ class Lone : public TrioBase {
 
  private:
   const bool flushes_;
-  bool started_ = false;
+  bool started_ = false, ran_ = false;
 };
 
 // Damages one thing in the log or in the state. Returns what was done.
@@ -105,7 +110,8 @@ TEST(LoneDamageTest, AMemberAloneKeepsAllOrKnowsWhatItLacksOrIsLeftAsItIs) {
       for (const auto& [path, bytes] : contents) {
         // Sorted files that no manifest names have no meaning.
         if (path.starts_with("/data/store/1/")) continue;
-        EXPECT_TRUE(now.contains(path) && now.at(path) == bytes) << path << " was changed";
+        EXPECT_TRUE(now.contains(path) && (lone.ran() || now.at(path) == bytes))
+            << path << " was changed";
       }
       ++(what.find("/data/wal") != std::string::npos ? refused_log : refused_store);
       continue;

@@ -108,6 +108,7 @@ TEST_F(ReadDamageSimTest, WhatPassesIsTriedAgainInANewLife) {
   ASSERT_TRUE(Until([&] { return !members_[2]->replica().stopped().ok(); }));
   world_.RunFor(seconds(1));
   EXPECT_EQ(closings(2), 0) << "it takes its time";
+  members_[2]->applier().BetweenEntries([] { ADD_FAILURE() << "an entry is half applied"; });
   ASSERT_NO_FATAL_FAILURE(ExpectWholeAgain());
   EXPECT_FALSE(marked_at_closing_);
   EXPECT_TRUE(Put(2, "after"));

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "src/cluster/member/trio_harness.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::member::scrubber_sim_test {
 namespace {
@@ -96,7 +96,7 @@ TEST_F(ScrubberTest, AMemberAloneRebuildsAWrongIndexOfNewestVersions) {
   ASSERT_TRUE(
       Until([&] { return members_[0]->store().durable() == members_[0]->store().applied(); }));
   const auto files = [this] {
-    auto opened = mvcc::SimFiles::Open(hosts_[0]->process()->env().files, "/data/store/1");
+    auto opened = mvcc::tables::Open(hosts_[0]->process()->env().files, "/data/store/1");
     return *std::move(opened);
   };
   {

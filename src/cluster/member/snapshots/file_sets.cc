@@ -6,7 +6,7 @@
 
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/increment.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::member {
 namespace {
@@ -42,15 +42,15 @@ Status VerifyParts(SortedFiles& files, const std::vector<SortedFiles::Part>& bef
   return OkStatus();
 }
 
-FilesKind SimFilesKind() {
+FilesKind SimFilesKind(uint64_t file_bytes) {
+  const mvcc::tables::Options options = mvcc::tables::SmallOptions(file_bytes);
   FilesKind kind;
-  kind.open = [](env::FileSystem& files,
-                 const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
-    auto opened = mvcc::SimFiles::Open(files, folder);
-    if (!opened.ok()) return opened.status();
-    return std::unique_ptr<mvcc::SortedFiles>(std::move(*opened));
+  kind.open = [options](env::FileSystem& files, const std::string& folder) {
+    return mvcc::tables::Open(files, folder, options);
   };
-  kind.open_to_read = kind.open;
+  kind.open_to_read = [options](env::FileSystem& files, const std::string& folder) {
+    return mvcc::tables::OpenToRead(files, folder, options);
+  };
   return kind;
 }
 

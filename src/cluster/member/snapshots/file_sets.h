@@ -22,19 +22,16 @@ struct FilesKind {
   Open open;
   // Changes none of the files, so others may read them at the same time.
   Open open_to_read;
-  // The folder inside the set's folder that holds all data; empty: the set's folder itself.
-  std::string subfolder;
-
-  std::string DataFolder(const std::string& set) const {
-    return subfolder.empty() ? set : set + "/" + subfolder;
-  }
+  // From now on, sets may have a format that earlier releases cannot read. It holds for all copies
+  // of this object.
+  std::function<void()> upgrade = [] {};
 };
 
-// The files of a real member (in rocksdb_files_kind.cc, so that the simulator need not link
-// RocksDB). 0 means the default of RocksDbOptions.
-FilesKind RocksDbFilesKind(int max_open_files = 0, size_t block_cache_bytes = 0);
-// The files of the simulator and of tests.
-FilesKind SimFilesKind();
+// The files of a real member: RocksDB until the upgrade, and tables after it. (In a file of its own,
+// so that the simulator need not link RocksDB.) All sets share the descriptors and the cache.
+FilesKind RealFilesKind(int descriptors = 512, size_t block_cache_bytes = 32 << 20);
+// For the simulator and tests: always tables, in files of about this size.
+FilesKind SimFilesKind(uint64_t file_bytes = 1 << 20);
 
 // Opens a set as a member would, reads all of it, and checks that it is the state after this entry.
 // DataLoss if not. Cancelled soon after `stop` became true.

@@ -19,8 +19,8 @@ IncomingSet::IncomingSet(const SnapshotMember& member)
       work_(member.worker) {}
 
 snapshot::FetchTarget IncomingSet::Target(uint64_t have) const {
-  return {.directory = member_.kind.DataFolder(folder_),
-          .increment_directory = member_.kind.DataFolder(increment_folder_),
+  return {.directory = mvcc::DataFolder(folder_),
+          .increment_directory = mvcc::DataFolder(increment_folder_),
           .have = have};
 }
 
@@ -33,7 +33,7 @@ void IncomingSet::CompleteWhole(raft::EntryId last, Done done) {
   work_.Run(
       [&files = member_.env.files, kind = member_.kind, folder = folder_,
        last](const std::atomic<bool>& stop) {
-        const Status removed = RemoveManifest(files, kind.DataFolder(folder));
+        const Status removed = RemoveManifest(files, mvcc::DataFolder(folder));
         return removed.ok() ? VerifySet(files, kind, folder, last, stop) : removed;
       },
       std::move(done));
@@ -41,7 +41,7 @@ void IncomingSet::CompleteWhole(raft::EntryId last, Done done) {
 
 void IncomingSet::CompleteIncrement(raft::EntryId last, Done done) {
   work_.Run(
-      [&files = member_.env.files, data = member_.kind.DataFolder(increment_folder_),
+      [&files = member_.env.files, data = mvcc::DataFolder(increment_folder_),
        folder = folder_](const std::atomic<bool>&) {
         const Status removed = RemoveManifest(files, data);
         // An earlier fetch of a whole snapshot may have left something there.

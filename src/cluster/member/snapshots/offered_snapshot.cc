@@ -41,7 +41,7 @@ void OfferedSnapshot::MakeIncrement(int64_t since) {
         const Result<bool> worth = MakeIncrementSet(files, kind, whole, folder, since, stop);
         if (!worth.ok()) return worth.status();
         if (!*worth) return std::optional<snapshot::Manifest>();
-        auto manifest = snapshot::ManifestOf(files, kind.DataFolder(folder), id);
+        auto manifest = snapshot::ManifestOf(files, mvcc::DataFolder(folder), id);
         if (!manifest.ok()) return manifest.status();
         return std::optional(*std::move(manifest));
       },
@@ -66,7 +66,7 @@ void OfferedSnapshot::OnIncrementMade(int64_t since,
   manifest.since = static_cast<uint64_t>(since);
   log::Info("what is new since a revision is offered",
             {{"index", manifest.id.index}, {"revision", since}, {"bytes", manifest.TotalBytes()}});
-  server_.Offer(std::move(manifest), member_.kind.DataFolder(IncrementFolder(since)));
+  server_.Offer(std::move(manifest), mvcc::DataFolder(IncrementFolder(since)));
 }
 
 // ---- Damage ----

@@ -82,13 +82,12 @@ void SnapshotSource::OnCheckpoint(const Result<mvcc::Store::CheckpointInfo>& mad
   if (!made.ok()) return OnMakingFailed(made.status());
   auto conf = replica::ReadConfRecord(made->system, member_.first_conf);
   if (!conf.ok()) return OnMakingFailed(conf.status());
-  work_.Run(
-      [&files = member_.env.files, folder = member_.kind.DataFolder(folder_), last = made->applied](
-          const std::atomic<bool>&) { return snapshot::ManifestOf(files, folder, last); },
-      [this, conf = *std::move(conf)](Result<snapshot::Manifest> manifest) mutable {
-        if (!manifest.ok()) return OnMakingFailed(manifest.status());
-        Offer(*std::move(manifest), std::move(conf));
-      });
+  work_.Run([&files = member_.env.files, folder = mvcc::DataFolder(folder_), last = made->applied](
+                const std::atomic<bool>&) { return snapshot::ManifestOf(files, folder, last); },
+            [this, conf = *std::move(conf)](Result<snapshot::Manifest> manifest) mutable {
+              if (!manifest.ok()) return OnMakingFailed(manifest.status());
+              Offer(*std::move(manifest), std::move(conf));
+            });
 }
 
 void SnapshotSource::OnMakingFailed(const Status& why) {
@@ -101,7 +100,7 @@ void SnapshotSource::OnMakingFailed(const Status& why) {
 void SnapshotSource::Offer(snapshot::Manifest manifest, raft::ConfState conf) {
   log::Info("a snapshot is offered",
             {{"index", manifest.id.index}, {"bytes", manifest.TotalBytes()}});
-  server_.Offer(std::move(manifest), member_.kind.DataFolder(folder_));
+  server_.Offer(std::move(manifest), mvcc::DataFolder(folder_));
   state_.emplace<OfferedSnapshot>(member_, server_, folder_, std::move(conf));
   SetTimer(member_.Now() + kOfferPause);
   OfferToPeers();

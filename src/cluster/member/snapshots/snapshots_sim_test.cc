@@ -100,26 +100,26 @@ class SnapshotTrio : private TrioBase {
   void DamageStore(size_t i, bool readable) {
     env::sim::Disk& disk = hosts_[i]->disk();
     for (const std::string& path : disk.Paths()) {
-      if (!path.ends_with(".run")) continue;
-      readable ? disk.FlipBit(path, 100, 0) : disk.BreakBlock(path, 0);
+      if (!path.ends_with(".table")) continue;
+      readable ? disk.FlipBit(path, 10, 0) : disk.BreakBlock(path, 0);
     }
   }
   // Whether a member without a snapshot has fetched a part of one.
   bool HasFetched(size_t i) {
     return std::ranges::any_of(hosts_[i]->disk().Paths(), [](const std::string& path) {
-      return path.starts_with(std::string(kFetched) + "/") && path.ends_with(".run");
+      return path.starts_with(std::string(kFetched) + "/") && path.ends_with(".table");
     });
   }
   // Flips one bit of the fetched data. False: there is nothing yet.
   bool DamageFetched(size_t i) {
     env::sim::Disk& disk = hosts_[i]->disk();
     return std::ranges::any_of(disk.Paths(), [&](const std::string& path) {
-      return path.starts_with(std::string(kFetched) + "/") && path.ends_with(".run") &&
-             disk.FlipBit(path, 100, 0);
+      return path.starts_with(std::string(kFetched) + "/") && path.ends_with(".table") &&
+             disk.FlipBit(path, 10, 0);
     });
   }
   bool LoseFilesOfSet(size_t i, int number) {
-    return hosts_[i]->disk().Lose("/data/store/" + std::to_string(number) + "/MANIFEST");
+    return hosts_[i]->disk().Lose("/data/store/" + std::to_string(number) + "/db/TABLES");
   }
   // The member cannot store fetched data, as on a full disk.
   void HaveNoRoom(size_t i, bool no_room) { no_room_[i] = no_room; }

@@ -21,7 +21,7 @@
 #include "src/services/etcd/state/machine.h"
 #include "src/services/etcd/state/watch_event.h"
 #include "src/store/mvcc/files/failing_files_harness.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::etcd {
 
@@ -190,7 +190,7 @@ struct ServerLife {
   // `begins`: the replica has not caught up until read_error is Ok.
   void Start(env::sim::Process& process, const Limits& limits, bool learner, bool begins,
              const http::Options& http_options) {
-    auto opened = mvcc::SimFiles::Open(process.env().files, "/data/store");
+    auto opened = mvcc::tables::Open(process.env().files, "/data/store");
     ASSERT_TRUE(opened.ok());
     auto slow = std::make_unique<SlowFiles>(std::move(*opened), process, &read_time);
     auto files = std::make_unique<mvcc::FailingFiles>(std::move(slow), &files_error);
@@ -241,7 +241,7 @@ struct ServerLife {
                        .folder = "/data/backup",
                        .open = [this](env::FileSystem& system, const std::string& folder)
                            -> Result<std::unique_ptr<mvcc::SortedFiles>> {
-                         auto copy = mvcc::SimFiles::Open(system, folder);
+                         auto copy = mvcc::tables::Open(system, folder);
                          if (!copy.ok()) return copy.status();
                          return std::unique_ptr<mvcc::SortedFiles>(
                              std::make_unique<mvcc::FailingFiles>(std::move(*copy), &files_error));

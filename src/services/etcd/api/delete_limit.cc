@@ -13,7 +13,7 @@
 namespace cairn::etcd {
 namespace {
 
-// Counting the store's keys takes a lock in RocksDB, so it is not done for each request.
+// Counting the store's keys may take a lock, so it is not done for each request.
 constexpr env::Duration kLookEvery = env::milliseconds(100);
 constexpr size_t kKeysInStep = 64;
 

@@ -26,7 +26,7 @@ class DatabaseTest : public ::testing::Test {
     h_.FlushAll();
     env::FileSystem& files = h_.host().process()->env().files;
     EXPECT_TRUE(files.CreateDirectories("/data/backup").ok());
-    auto state = mvcc::SimFiles::Open(files, "/data/store");
+    auto state = mvcc::tables::OpenToRead(files, "/data/store");
     EXPECT_TRUE(state.ok());
     auto database = Database::Open(*std::move(state), files, "/data/backup", stop_);
     while (database.ok()) {

@@ -24,6 +24,9 @@ class FailedStore : public ::testing::Test {
     EXPECT_TRUE(h_.Put(Put("cold", "1")).ok());
     h_.harness().FlushAll();
     h_.Restart();
+    files_error_ = Status(StatusCode::kInternal, "the warm-up must not read them");
+    h_.harness().world().RunFor(env::seconds(1));
+    files_error_ = OkStatus();
     EXPECT_TRUE(h_.Put(Put("warm", "1")).ok());
     h_.harness().FlushAll();
     h_.applier().SetFailureObserver([this](const Status& why) {

@@ -56,7 +56,7 @@ SIGTERM or Ctrl-C stops it, and other workers take its tasks. See docs/operating
   --listen-url URL         where it serves the output of its maps; default: the address by
                            which it reaches the members, with any free port
   --advertise-url URL      where other workers reach it; default: where it listens
-  --lost-after TIME        how long it may be silent before it loses its tasks; default: 10s
+  --lost-after TIME        how long it may be silent before its session ends; default: 10s
 
 The sandbox:
   --check                  only try whether it can be made

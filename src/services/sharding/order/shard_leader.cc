@@ -13,7 +13,7 @@ namespace cairn::sharding {
 namespace {
 
 constexpr env::Duration kPauseAfterError = env::milliseconds(10);
-// Measuring takes a lock in RocksDB.
+// Measuring may take a lock.
 constexpr env::Duration kBetweenMeasurements = env::milliseconds(100);
 
 bool IsOfKind(std::string_view command, command::Kind kind) {

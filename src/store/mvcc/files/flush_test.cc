@@ -30,7 +30,7 @@ class Noted final : public SortedFiles {
   Status Checkpoint(const std::string&) override { return OkStatus(); }
   void DropHiddenBelow(int64_t) override {}
   Result<uint64_t> CountVersions() override { return uint64_t{0}; }
-  Status RemoveHidden() override { return OkStatus(); }
+  Status RemoveHidden(bool /*thorough*/) override { return OkStatus(); }
   Status Verify() override { return OkStatus(); }
 
   std::map<std::string, std::string> records;

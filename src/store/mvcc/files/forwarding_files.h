@@ -30,8 +30,9 @@ class ForwardingFiles : public SortedFiles {
   Status Checkpoint(const std::string& folder) override { return files_->Checkpoint(folder); }
   void DropHiddenBelow(int64_t bound) override { files_->DropHiddenBelow(bound); }
   Result<uint64_t> CountVersions() override { return files_->CountVersions(); }
-  Status RemoveHidden() override { return files_->RemoveHidden(); }
+  Status RemoveHidden(bool thorough) override { return files_->RemoveHidden(thorough); }
   Status Reclaim() override { return files_->Reclaim(); }
+  Result<MergeStep> MergeSome() override { return files_->MergeSome(); }
   void StopReclaiming() override { files_->StopReclaiming(); }
   void SetMergesAwaited(bool awaited) override { files_->SetMergesAwaited(awaited); }
   Status Verify() override { return files_->Verify(); }

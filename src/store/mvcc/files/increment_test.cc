@@ -14,9 +14,9 @@
 
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
-#include "src/store/mvcc/files/sim_files.h"
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc::increment_test {
 namespace {
@@ -29,7 +29,7 @@ struct Kind {
 };
 
 Opened OpenSim(env::Env env, const std::string& folder) {
-  auto files = SimFiles::Open(env.files, folder);
+  auto files = tables::Open(env.files, folder);
   if (!files.ok()) return files.status();
   return std::unique_ptr<SortedFiles>(std::move(*files));
 }

@@ -26,7 +26,7 @@ class LatestRebuildTest : public ::testing::Test {
 
   // Opens the store's files a second time, as they are after the next start.
   std::unique_ptr<SortedFiles> Files() {
-    auto files = SimFiles::Open(harness_.host().process()->env().files, "/data/store");
+    auto files = tables::Open(harness_.host().process()->env().files, "/data/store");
     EXPECT_TRUE(files.ok()) << files.status();
     return *std::move(files);
   }

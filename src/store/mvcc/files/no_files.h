@@ -21,7 +21,7 @@ class NoFiles final : public SortedFiles {
   Status Checkpoint(const std::string&) override { return Missing(); }
   void DropHiddenBelow(int64_t) override {}
   Result<uint64_t> CountVersions() override { return uint64_t{0}; }
-  Status RemoveHidden() override { return OkStatus(); }
+  Status RemoveHidden(bool /*thorough*/) override { return OkStatus(); }
   Status Verify() override { return OkStatus(); }
   Result<std::vector<Part>> Parts() override { return std::vector<Part>(); }
   Status VerifyPart(const Part&) override { return OkStatus(); }

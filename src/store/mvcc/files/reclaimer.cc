@@ -8,10 +8,14 @@
 namespace cairn::mvcc {
 namespace {
 
+using NextStep = SortedFiles::MergeStep::Next;
+
 // All versions are merged when there are this many times as many as needed. So a merge moves at
 // most one version for each one that it removes.
 constexpr uint64_t kMostTimes = 2;
-constexpr env::Duration kRetryAfter = env::seconds(60);
+constexpr env::Duration kRetryAfter = env::seconds(60), kLaterStep = env::seconds(1);
+// For merges that no batch waits for: 64 MiB a second leaves the disk to others.
+constexpr env::Duration kRestForEachByte{15};
 
 }  // namespace
 
@@ -19,11 +23,18 @@ Reclaimer::Reclaimer(env::Executor& executor, SortedFiles& files, Observer obser
     : executor_(executor),
       files_(files),
       observer_(std::move(observer)),
-      worker_(executor.NewWorker("reclaim", env::Priority::kOrdinary)) {}
+      hurried_worker_(executor.NewWorker("reclaim", env::Priority::kOrdinary)),
+      worker_(executor.NewWorker("merge", env::Priority::kBackground)) {}
 
 Reclaimer::~Reclaimer() {
-  executor_.Cancel(retry_);
+  executor_.Cancel(rest_);
+  executor_.Cancel(later_);
   files_.StopReclaiming();
+}
+
+void Reclaimer::OnFilesChanged() {
+  step_due_ = true;
+  Start();
 }
 
 void Reclaimer::DropHiddenBelow(int64_t bound, Extent extent) {
@@ -31,64 +42,107 @@ void Reclaimer::DropHiddenBelow(int64_t bound, Extent extent) {
   bound_ = bound;
   extent_ = extent;
   files_.DropHiddenBelow(bound);
+  job_due_ = true;
   Start();
 }
 
 void Reclaimer::Remove(int64_t revision) {
   wanted_revision_ = std::max(wanted_revision_, revision);
   files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
-  if (bound_ >= revision && removed_revision_ < revision) Start();
+  if (bound_ < revision || removed_revision_ >= revision) return;
+  job_due_ = true;
+  Start();
 }
 
 void Reclaimer::Start() {
-  if (running_) {
-    again_ = true;
-    return;
+  if (running_ || rest_ != env::TimerId()) return;
+  const bool awaited = removed_revision_ < wanted_revision_;
+  const bool new_job = !job_ && std::exchange(job_due_, false);
+  if (!std::exchange(step_due_, false) && !new_job) return;
+  if (new_job) {
+    // Needed are the newest version of each key at the bound, and all later versions. This counts
+    // one for each later revision. A transaction may have changed more keys, but only a merge can
+    // tell.
+    const int64_t needed = extent_.keys + extent_.revision - bound_;
+    job_ = {.bound = bound_,
+            .revision = extent_.revision,
+            .most = bound_ < many_until_ ? UINT64_MAX : kMostTimes * static_cast<uint64_t>(needed),
+            .remove = awaited && bound_ >= wanted_revision_};
   }
-  if (retry_ != env::TimerId()) return;
   running_ = true;
-  again_ = false;
-  // Needed are the newest version of each key at the bound, and all later versions. This counts one
-  // for each later revision. A transaction may have changed more keys, but only a merge can tell.
-  const int64_t needed = extent_.keys + extent_.revision - bound_;
-  job_ = {.bound = bound_,
-          .revision = extent_.revision,
-          .most = bound_ < many_until_ ? UINT64_MAX : kMostTimes * static_cast<uint64_t>(needed),
-          .remove = bound_ >= wanted_revision_ && removed_revision_ < wanted_revision_};
-  worker_->Run([this] { result_ = Work(&job_); }, [this] { OnDone(); });
+  const bool hurried = new_job || awaited || step_.next == NextStep::kUrgent;
+  (hurried ? hurried_worker_ : worker_)->Run([this] { result_ = Work(); }, [this] { OnDone(); });
 }
 
-Status Reclaimer::Work(Job* job) {
+Status Reclaimer::Work() {
+  if (job_ && job_->state == Job::State::kNew) {
+    if (Status s = Look(&*job_); !s.ok()) return s;
+  }
+  const Result<SortedFiles::MergeStep> step = files_.MergeSome();
+  if (!step.ok()) return step.status();
+  step_ = *step;
+  if (!job_ || job_->state != Job::State::kMerging || step_.removing) return OkStatus();
+  const Result<uint64_t> versions = files_.CountVersions();
+  if (!versions.ok()) return versions.status();
+  job_->state = Job::State::kMerged;
+  job_->in_vain = *versions > job_->most;
+  return OkStatus();
+}
+
+Status Reclaimer::Look(Job* job) {
   if (Status s = files_.Reclaim(); !s.ok()) return s;
-  Result<uint64_t> versions = files_.CountVersions();
+  const Result<uint64_t> versions = files_.CountVersions();
   if (!versions.ok()) return versions.status();
-  if (!job->remove && *versions <= job->most) return OkStatus();
-  if (Status s = files_.RemoveHidden(); !s.ok()) return s;
-  versions = files_.CountVersions();
-  if (!versions.ok()) return versions.status();
-  job->merged = true;
-  job->in_vain = *versions > job->most;
+  const bool merges = job->remove || *versions > job->most;
+  if (Status s = merges ? files_.RemoveHidden(job->remove) : OkStatus(); !s.ok()) return s;
+  job->state = merges ? Job::State::kMerging : Job::State::kNeedless;
   return OkStatus();
 }
 
 void Reclaimer::OnDone() {
   running_ = false;
   if (result_.code() == StatusCode::kDataLoss) return observer_(result_);
-  if (!result_.ok()) {
-    log::Warn("could not free the disk space of compacted versions; will try again",
-              {{"error", result_}});
-    retry_ = executor_.Schedule(executor_.Now() + kRetryAfter, [this] {
-      retry_ = {};
-      Start();
-    });
-    return;
+  if (!result_.ok()) return OnFailed();
+  const int64_t removed = removed_revision_;
+  if (job_ && job_->state == Job::State::kMerged) OnMerged(*job_);
+  if (job_ && job_->state != Job::State::kMerging) job_.reset();
+  if (step_.next == NextStep::kLater) StartAfter(&later_, kLaterStep);
+  if (step_.next == NextStep::kNow && step_.unhurried_bytes > 0) {
+    StartAfter(&rest_, static_cast<int64_t>(step_.unhurried_bytes) * kRestForEachByte);
   }
-  if (job_.in_vain) many_until_ = job_.revision;
-  const bool moved = job_.merged && job_.bound > removed_revision_;
-  if (moved) removed_revision_ = job_.bound;
+  step_due_ = step_due_ || step_.next >= NextStep::kNow;
+  Start();
+  if (removed_revision_ > removed) observer_(OkStatus());
+}
+
+// The files go on with a removal that they have begun. If only room is lacking, the small merges
+// after each batch may still have enough.
+void Reclaimer::OnFailed() {
+  if (job_ && job_->state != Job::State::kMerging) {
+    job_due_ = job_due_ || job_->state == Job::State::kNew;
+    job_.reset();
+  }
+  if (executor_.Now() >= quiet_until_) {
+    log::Warn("could not merge the store's files, which frees disk space; will try again",
+              {{"error", result_}});
+    quiet_until_ = executor_.Now() + kRetryAfter;
+  }
+  StartAfter(result_.code() == StatusCode::kResourceExhausted ? &later_ : &rest_, kRetryAfter);
+}
+
+void Reclaimer::OnMerged(const Job& job) {
+  if (job.in_vain) many_until_ = job.revision;
+  if (!job.remove && step_.keeps_dead_values) return;
+  removed_revision_ = std::max(removed_revision_, job.bound);
   files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
-  if (again_) Start();
-  if (moved) observer_(OkStatus());
+}
+
+void Reclaimer::StartAfter(env::TimerId* timer, env::Duration pause) {
+  executor_.Cancel(*timer);
+  *timer = executor_.Schedule(executor_.Now() + pause, [this, timer] {
+    *timer = {};
+    OnFilesChanged();
+  });
 }
 
 }  // namespace cairn::mvcc

@@ -1,15 +1,16 @@
-// Reclaimer: ensures that the files drop what compactions hide. Merges do this anyway
-// (SortedFiles::DropHiddenBelow), at almost no cost. But there may be no merge for a long time, for
-// instance because nothing is written any more. So all versions are merged once most of them are
-// useless. The files never hold much more than twice what is needed.
+// Reclaimer: runs the merges of the files, and ensures that they drop what compactions hide. Merges
+// do this anyway (SortedFiles::DropHiddenBelow), at almost no cost. But there may be no merge for a
+// long time, for instance because nothing is written any more. So all versions are merged once most
+// of them are useless. The files never hold much more than twice what is needed.
 //
-// On the owner's loop. A separate thread merges the files.
+// On the owner's loop. Workers do one step at a time.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "src/base/status.h"
 #include "src/env/env.h"
@@ -25,6 +26,8 @@ class Reclaimer {
   Reclaimer(env::Executor& executor, SortedFiles& files, Observer observer);
   ~Reclaimer();
 
+  // The files were opened, or have taken a batch.
+  void OnFilesChanged();
   // The store's revision and its number of live keys.
   struct Extent {
     int64_t revision = 0;
@@ -41,16 +44,21 @@ class Reclaimer {
   int64_t removed_revision() const { return removed_revision_; }
 
  private:
+  // Looks whether all versions should be merged, and follows that merge.
   struct Job {
     int64_t bound = 0, revision = 0;  // at its start
     uint64_t most = 0;                // merge if there are more versions
     bool remove = false;              // merge in any case
-    bool merged = false;              // the merge is done
-    bool in_vain = false;             // but more than `most` are left
+    enum class State : uint8_t { kNew, kNeedless, kMerging, kMerged } state = State::kNew;
+    bool in_vain = false;  // more than `most` are left after the merge
   };
   void Start();
-  Status Work(Job* job);  // on the worker
+  Status Work();  // on a worker
+  Status Look(Job* job);
   void OnDone();
+  void OnFailed();
+  void OnMerged(const Job& job);
+  void StartAfter(env::TimerId* timer, env::Duration pause);
 
   env::Executor& executor_;
   SortedFiles& files_;
@@ -59,11 +67,15 @@ class Reclaimer {
   Extent extent_;
   int64_t wanted_revision_ = 0, removed_revision_ = 0;
   int64_t many_until_ = 0;  // below this bound, merges cannot get down to `most`
-  bool running_ = false, again_ = false;
-  Job job_;  // while it runs, only the worker uses these two
+  bool running_ = false, job_due_ = false, step_due_ = false;
+  std::optional<Job> job_;  // while a worker runs, only it uses these three
+  SortedFiles::MergeStep step_;
   Status result_;
-  env::TimerId retry_;                         // no merge starts before this
-  const std::unique_ptr<env::Worker> worker_;  // destroyed first: its work uses the members above
+  env::Time quiet_until_;  // no further warning before this
+  env::TimerId rest_;      // no step starts before this
+  env::TimerId later_;     // a step starts then
+  // Destroyed first: their work uses the members above. The second one yields to the loop.
+  const std::unique_ptr<env::Worker> hurried_worker_, worker_;
 };
 
 }  // namespace cairn::mvcc

@@ -3,8 +3,8 @@
 // step over all families. There is no memtable, no log and no single write. codec.h says what the
 // families hold.
 //
-// Implementations: RocksDB (rocksdb_files.h), and plain files on env::FileSystem for the simulator
-// (sim_files.h). No type of either appears in this interface, and one conformance test covers both.
+// Implementations: tables (tables/table_files.h), and RocksDB (rocksdb/rocksdb_files.h) for sets
+// that earlier releases must be able to read. One conformance test covers both.
 //
 // No batch deletes what a compaction hides (docs/reference/formats/store.md). The files leave it
 // out whenever they are merged (DropHiddenBelow).
@@ -34,6 +34,9 @@ enum class Family : uint8_t {
 };
 inline constexpr int kFamilies = 4;
 
+// The part of a set's folder that holds its data, without further folders.
+inline std::string DataFolder(const std::string& set) { return set + "/db"; }
+
 class SortedFiles {
  public:
   // Walks a family in byte order. key() and value() are valid until the next move.
@@ -50,7 +53,8 @@ class SortedFiles {
   };
 
   // Changes that are made in one step. Within a family, keys must be added in strictly rising
-  // order. Families may be mixed. Without Commit, the files stay as they were.
+  // order. Families may be mixed. Without Commit, the files stay as they were. A batch must not
+  // outlive its files, even after Commit.
   class Batch {
    public:
     virtual ~Batch() = default;
@@ -96,19 +100,30 @@ class SortedFiles {
   // below it. From now on, every merge of the files leaves it out. The bound only rises. On any
   // thread.
   virtual void DropHiddenBelow(int64_t bound) = 0;
-  // The next three functions share a thread of their own, beside batches and reads. After an error
-  // the files are as they were, and the caller may try again.
+  // The next four functions run one at a time, beside batches and reads. After an error the files
+  // hold what they held, and the caller may try again. ResourceExhausted: a merge has no room, for
+  // its data exists twice for a while.
   //
   // Counts all versions in the files, including hidden ones.
   virtual Result<uint64_t> CountVersions() = 0;
-  // Merges all versions, slowly enough to leave the disk to others. When this returns Ok,
-  // everything that was hidden when it began is gone. All versions exist twice for a while.
-  // ResourceExhausted: there is no room for that.
-  virtual Status RemoveHidden() = 0;
+  // Merges all versions, now or in the next steps. Once a step is no longer `removing`, everything
+  // that was hidden is gone. Unless it is `thorough`, a file with few dead values may keep them.
+  virtual Status RemoveHidden(bool thorough) = 0;
   // Frees the disk space of other useless data, if there is enough of it to justify moving the
   // rest.
   virtual Status Reclaim() { return OkStatus(); }
-  // Makes running calls of these three return soon, and all later ones immediately. On any thread.
+  // Does some milliseconds of the merges that are due. Call it after each batch, and then as it
+  // says. Otherwise batches merge by themselves, once there are too many files.
+  struct MergeStep {
+    enum class Next : uint8_t { kNothing, kLater, kNow, kUrgent } next = Next::kNothing;
+    uint64_t unhurried_bytes =
+        0;  // no batch needs this work, so it should leave the disk to others
+    bool removing = false;
+    bool keeps_dead_values = false;
+  };
+  virtual Result<MergeStep> MergeSome() { return MergeStep(); }
+  // Makes running calls of these four return soon, and no batch waits for a merge any more. On any
+  // thread.
   virtual void StopReclaiming() {}
   // Merges that begin while a client waits for them have the normal priority. On any thread.
   virtual void SetMergesAwaited(bool /*awaited*/) {}

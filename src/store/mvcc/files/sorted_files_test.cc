@@ -15,8 +15,10 @@
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
 #include "src/store/mvcc/codec.h"
-#include "src/store/mvcc/files/sim_files.h"
+#include "src/store/mvcc/files/merges_harness.h"
+#include "src/store/mvcc/rocksdb/rocksdb_commons.h"
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc::sorted_files_test {
 namespace {
@@ -34,9 +36,7 @@ class SimPlace final : public Place {
  public:
   std::string folder() override { return "/data/store"; }
   Result<std::unique_ptr<SortedFiles>> OpenAt(const std::string& folder) override {
-    auto files = SimFiles::Open(process_.env().files, folder);
-    if (!files.ok()) return files.status();
-    return std::unique_ptr<SortedFiles>(std::move(*files));
+    return tables::Open(process_.env().files, folder, tables::SmallOptions(512));
   }
 
  private:
@@ -100,11 +100,11 @@ class SortedFilesTest : public ::testing::TestWithParam<Kind> {
   std::unique_ptr<SortedFiles> files_;
 };
 
-INSTANTIATE_TEST_SUITE_P(Both, SortedFilesTest,
-                         ::testing::Values(Kind{"Sim", [] { return std::make_unique<SimPlace>(); }},
-                                           Kind{"RocksDb",
-                                                [] { return std::make_unique<RocksDbPlace>(); }}),
-                         [](const auto& kind) { return std::string(kind.param.name); });
+INSTANTIATE_TEST_SUITE_P(
+    Both, SortedFilesTest,
+    ::testing::Values(Kind{"Tables", [] { return std::make_unique<SimPlace>(); }},
+                      Kind{"RocksDb", [] { return std::make_unique<RocksDbPlace>(); }}),
+    [](const auto& kind) { return std::string(kind.param.name); });
 
 TEST_P(SortedFilesTest, EmptyAtFirst) {
   for (int f = 0; f < kFamilies; ++f) {
@@ -165,8 +165,9 @@ TEST_P(SortedFilesTest, MatchesAMapOverManyBatchesAndOpens) {
         }
       }
     }
-    ASSERT_TRUE(batch->Commit().ok());
+    ASSERT_TRUE(std::exchange(batch, nullptr)->Commit().ok());
     if (random.Chance(0.1)) Open();
+    for (uint64_t n = random.Below(8); n > 0; --n) ASSERT_TRUE(files_->MergeSome().ok());
     for (size_t f = 0; f < kFamilies; ++f) {
       const auto family = static_cast<Family>(f);
       ASSERT_EQ(All(family), want[f]);
@@ -300,7 +301,7 @@ TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
   std::string encoded;
   uint64_t fewest = UINT64_MAX, batches = 0;
   for (; batches < 100 || fewest > 100; ++batches) {
-    const auto batch = files_->NewBatch();
+    auto batch = files_->NewBatch();
     const int64_t first = revision + 1;
     revision += 1 + static_cast<int64_t>(random.Below(10));
     std::map<std::string, std::string> versions;
@@ -315,12 +316,13 @@ TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
     std::string chunk;
     EncodeRevision({revision, 0}, &chunk);
     batch->Put(Family::kRevisions, chunk, "");
-    ASSERT_TRUE(batch->Commit().ok());
+    ASSERT_TRUE(std::exchange(batch, nullptr)->Commit().ok());
     if (random.Chance(0.05)) Open();
     bound = std::max(bound, revision - static_cast<int64_t>(random.Below(30)));
     files_->DropHiddenBelow(bound);
+    for (uint64_t n = random.Below(8); n > 0; --n) ASSERT_TRUE(files_->MergeSome().ok());
     if (batches < 100 && random.Chance(0.05)) {
-      ASSERT_TRUE(files_->RemoveHidden().ok());
+      ASSERT_TRUE(RemoveAllHidden(*files_, random.Chance(0.5)).ok());
       for (size_t k = 0; k < keys.size(); ++k) {
         std::string want;
         for (auto at = written[k].rbegin(); at != written[k].rend(); ++at) {
@@ -345,6 +347,7 @@ TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
   }
   EXPECT_GT(revision, 500);
   ASSERT_TRUE(files_->Reclaim().ok());
+  ASSERT_TRUE(FinishMerges(*files_).ok());
   EXPECT_LT(All(Family::kRevisions).size(), 20u);
 }
 
@@ -368,10 +371,25 @@ TEST_P(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
   commit({}, {3, 2});
   commit({8, 7}, {});
   files_->DropHiddenBelow(8);
-  ASSERT_TRUE(files_->RemoveHidden().ok());
+  ASSERT_TRUE(RemoveAllHidden(*files_).ok());
   EncodeVersionKey("k", {8, 0}, &encoded);
   EXPECT_EQ(All(Family::kVersions), (Map{{encoded, "live"}}));
   EXPECT_EQ(files_->CountVersions().value(), 1u);
+}
+
+TEST(RocksDbFilesTest, ClosedFilesLeaveNoBlockInTheCache) {
+  RocksDbPlace place;
+  const RocksDbOptions options = Shared({}, 16);
+  {
+    const auto files = OpenRocksDbFiles(place.folder(), options).value();
+    const auto batch = files->NewBatch();
+    batch->Put(Family::kLatest, "a", "1");
+    ASSERT_TRUE(batch->Commit().ok());
+    std::string value;
+    EXPECT_TRUE(files->Get(Family::kLatest, "a", &value).value());
+    EXPECT_GT(options.commons->cache->GetUsage(), 0u);
+  }
+  EXPECT_EQ(options.commons->cache->GetUsage(), 0u);
 }
 
 TEST(RocksDbFilesTest, LeftoversAreRemovedAndDamageIsTold) {
@@ -413,71 +431,6 @@ TEST(RocksDbFilesTest, LeftoversAreRemovedAndDamageIsTold) {
   while (cursor->Valid()) cursor->Next();
   EXPECT_EQ(cursor->status().code(), StatusCode::kDataLoss);
   EXPECT_EQ((*files)->Verify().code(), StatusCode::kDataLoss);
-}
-
-TEST(SimFilesTest, DamageIsToldAtOpen) {
-  for (const char* victim : {"/data/store/MANIFEST", "/data/store/000001.run"}) {
-    env::sim::World world(1);
-    env::sim::Host& host = world.AddHost("m");
-    env::sim::Process& process = host.Start([](env::sim::Process&) {});
-    {
-      auto files = SimFiles::Open(process.env().files, "/data/store");
-      auto batch = (*files)->NewBatch();
-      batch->Put(Family::kLatest, "a", "1");
-      ASSERT_TRUE(batch->Commit().ok());
-    }
-    ASSERT_TRUE(host.disk().FlipBit(victim, 5, 3));
-    const auto damaged = SimFiles::Open(process.env().files, "/data/store");
-    ASSERT_FALSE(damaged.ok());
-    EXPECT_EQ(damaged.status().code(), StatusCode::kDataLoss);
-  }
-}
-
-// What one run finds when it opens the files, the next one must find too, because the log may be
-// cut by then. A process dies at every operation of a flush that merges all runs. The next one dies
-// from a power cut as soon as the files are open.
-TEST(SimFilesTest, WhatWasOpenedSurvivesAPowerCut) {
-  const auto put = [](SortedFiles& files, int value) {
-    auto batch = files.NewBatch();
-    batch->Put(Family::kLatest, "a", std::to_string(value));
-    return batch->Commit();
-  };
-  const auto get = [](SortedFiles& files) {
-    std::string value;
-    const Result<bool> found = files.Get(Family::kLatest, "a", &value);
-    EXPECT_TRUE(found.ok());
-    return value;
-  };
-  constexpr int kBatches = 6;  // the next one merges
-  int died = 0;
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
-    for (uint64_t operation = 1; operation <= 20; ++operation) {
-      env::sim::World world(seed);
-      env::sim::Host& host = world.AddHost("m");
-      const auto live = [&](auto&& life) {
-        host.Start([&](env::sim::Process& process) {
-          auto files = SimFiles::Open(process.env().files, "/data/store");
-          ASSERT_TRUE(files.ok()) << files.status();
-          life(process, **files);
-        });
-        world.RunFor(env::seconds(1));
-      };
-      live([&](env::sim::Process& process, SimFiles& files) {
-        for (int i = 1; i <= kBatches; ++i) ASSERT_TRUE(put(files, i).ok());
-        process.CrashAtFileOperation(operation, env::sim::CrashKind::kProcess);
-        (void)put(files, kBatches + 1);
-        died += process.alive() ? 0 : 1;
-      });
-      host.Kill(env::sim::CrashKind::kProcess);
-      world.RunFor(env::milliseconds(1));
-      std::string found;
-      live([&](env::sim::Process&, SimFiles& files) { found = get(files); });
-      host.Kill(env::sim::CrashKind::kPower);
-      world.RunFor(env::milliseconds(1));
-      live([&](env::sim::Process&, SimFiles& files) { EXPECT_EQ(get(files), found); });
-    }
-  }
-  EXPECT_GT(died, 50);
 }
 
 }  // namespace

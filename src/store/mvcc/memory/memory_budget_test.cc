@@ -13,7 +13,7 @@ constexpr StoreOptions kSizes{
 class MemoryBudgetTest : public ::testing::Test {
  protected:
   std::unique_ptr<Store> Open(FilesCounts* counts) {
-    auto files = SimFiles::Open(process_.env().files, "/data/" + std::to_string(++folders_));
+    auto files = tables::Open(process_.env().files, "/data/" + std::to_string(++folders_));
     return Store::Open(process_, std::make_unique<CountingFiles>(std::move(files).value(), counts),
                        kSizes, &budget_)
         .value();

@@ -101,7 +101,7 @@ TEST_F(RocksDbCommonsTest, StopReclaimingDropsAMergeThatWaitsForAThread) {
   Open({});
   for (const char* value : {"a", "b"}) Put(0, 1, 10, value, Family::kVersions);
   const OtherMerges others;
-  auto removed = std::async(std::launch::async, [this] { return files_->RemoveHidden(); });
+  auto removed = std::async(std::launch::async, [this] { return files_->RemoveHidden(true); });
   while (!others.AMergeWaits() && others.StillRun()) std::this_thread::yield();
   files_->StopReclaiming();
   EXPECT_EQ(removed.get().code(), StatusCode::kCancelled);
@@ -136,7 +136,7 @@ TEST_F(RocksDbCommonsTest, OnlyAMergeThatNobodyWaitsForYields) {
     const bool awaited = round >= 4;
     files_->SetMergesAwaited(awaited);
     for (const char* value : {"a", "b"}) Put(0, 1, 10, value, Family::kVersions);
-    ASSERT_TRUE(files_->RemoveHidden().ok());
+    ASSERT_TRUE(files_->RemoveHidden(true).ok());
     if (awaited) {
       EXPECT_EQ(writers->nice, normal);
     } else {

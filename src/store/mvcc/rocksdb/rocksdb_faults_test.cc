@@ -34,7 +34,7 @@ class RocksDbFaultsTest : public RocksDbTest {
     files_.reset();  // it uses what is declared here
   }
 
-  std::string db_folder() const { return folder_ + "/" + std::string(kRocksDbSubfolder); }
+  std::string db_folder() const { return DataFolder(folder_); }
   bool IsTable(const std::string& path) const {
     return path.starts_with(db_folder()) && path.ends_with(".sst");
   }
@@ -175,7 +175,7 @@ TEST_F(RocksDbFaultsTest, AMergeWhileTheSecondBatchIsIngestedLosesNothing) {
   }
   OpenFaulty([this](const FileStep& step) {
     if (step.kind == Kind::kLink && IsTable(step.path) && armed_.exchange(false)) {
-      const Status s = files_->RemoveHidden();
+      const Status s = files_->RemoveHidden(true);
       EXPECT_TRUE(s.ok()) << s;
     }
     return Fault::kNone;
@@ -216,7 +216,7 @@ TEST_F(RocksDbFaultsTest, ACursorLeavesItToOthersToDeleteFiles) {
   PutVersions(100, 5, "first");
   PutVersions(100, 6, "second");
   auto cursor = files_->NewCursor(Family::kVersions);
-  ASSERT_TRUE(files_->RemoveHidden().ok());
+  ASSERT_TRUE(files_->RemoveHidden(true).ok());
   seen_ = false;
   EXPECT_EQ(CountTables(), 3u);
   cursor.reset();  // the last reader of the merged files
@@ -333,14 +333,14 @@ TEST_F(RocksDbFaultsTest, StopReclaimingEndsTheWaitForAnotherMerge) {
   std::atomic<pid_t> thread = 0;
   auto removed = std::async(std::launch::async, [&] {
     thread = ::gettid();
-    return files_->RemoveHidden();
+    return files_->RemoveHidden(true);
   });
   EXPECT_TRUE(Becomes([&] { return thread != 0 && Sleeps(thread); }));
   files_->StopReclaiming();
   const bool returned = removed.wait_for(kForEver) == std::future_status::ready;
   EXPECT_TRUE(returned);
   if (returned) {
-    EXPECT_EQ(files_->RemoveHidden().code(), StatusCode::kCancelled);
+    EXPECT_EQ(files_->RemoveHidden(true).code(), StatusCode::kCancelled);
   }
   ReleaseMerges();
   EXPECT_FALSE(removed.get().ok());
@@ -360,7 +360,7 @@ TEST_F(RocksDbFaultsTest, StopReclaimingLiftsTheSpeedLimit) {
   const std::string value(1000, 'v');
   PutVersions(1500, 5, value);
   PutVersions(1500, 6, value);
-  auto removed = std::async(std::launch::async, [&] { return files_->RemoveHidden(); });
+  auto removed = std::async(std::launch::async, [&] { return files_->RemoveHidden(true); });
   EXPECT_TRUE(Becomes([&] { return seen_.load(); }));
   files_->StopReclaiming();
   EXPECT_EQ(removed.wait_for(kForEver), std::future_status::ready);

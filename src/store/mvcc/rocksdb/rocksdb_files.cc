@@ -83,7 +83,7 @@ class RocksDbFiles final : public SortedFiles {
   Status Checkpoint(const std::string& folder) override;
   void DropHiddenBelow(int64_t bound) override { merges_.DropHiddenBelow(bound); }
   Result<uint64_t> CountVersions() override { return merges_.CountVersions(); }
-  Status RemoveHidden() override { return merges_.RemoveHidden(); }
+  Status RemoveHidden(bool /*thorough*/) override { return merges_.RemoveHidden(); }
   Status Reclaim() override { return merges_.Reclaim(); }
   void StopReclaiming() override { merges_.Stop(); }
   void SetMergesAwaited(bool awaited) override { merges_.SetAwaited(awaited); }
@@ -92,7 +92,7 @@ class RocksDbFiles final : public SortedFiles {
   Status VerifyPart(const Part& part) override;
 
  private:
-  std::string db_folder() const { return folder_ + "/" + std::string(kRocksDbSubfolder); }
+  std::string db_folder() const { return DataFolder(folder_); }
   Status MakeFolders();
   Status CheckNotBeheaded() const;
   Status RemoveLeftovers();
@@ -118,6 +118,8 @@ RocksDbFiles::~RocksDbFiles() {
   }
   // Its merges end here, and they use members that are declared after it.
   database_.db.reset();
+  // After a conversion, no other block would ever push its blocks out.
+  options_.commons->cache->EraseUnRefEntries();
 }
 
 Status RocksDbFiles::Load(bool to_read) {
@@ -246,7 +248,7 @@ Status RocksDbFiles::Checkpoint(const std::string& folder) {
   rocksdb::Status s = rocksdb::Checkpoint::Create(database_.db.get(), &made);
   const std::unique_ptr<rocksdb::Checkpoint> checkpoint(made);
   if (s.ok()) s = rocksdb::Env::Default()->CreateDir(folder);
-  if (s.ok()) s = checkpoint->CreateCheckpoint(folder + "/" + std::string(kRocksDbSubfolder));
+  if (s.ok()) s = checkpoint->CreateCheckpoint(DataFolder(folder));
   std::unique_ptr<rocksdb::Directory> directory;
   if (s.ok()) s = rocksdb::Env::Default()->NewDirectory(folder, &directory);
   if (s.ok()) s = directory->Fsync();

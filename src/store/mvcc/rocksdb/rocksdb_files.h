@@ -1,5 +1,7 @@
-// RocksDbFiles: SortedFiles on RocksDB, with one column family for each family. A batch is one SST
-// file for each family, written and synced beside the database. One edit of the manifest then
+// RocksDbFiles: SortedFiles on RocksDB, as releases up to 0.2 have them. A member uses them until it
+// may convert them (tables/conversion.h).
+//
+// There is one column family for each family. A batch is one SST file for each, written and synced beside the database. One edit of the manifest then
 // ingests them over all families. RocksDB's memtables, write-ahead log and write stalls are never
 // used.
 //
@@ -15,7 +17,6 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "src/store/mvcc/files/sorted_files.h"
 
@@ -24,9 +25,6 @@ class FileSystem;
 }
 
 namespace cairn::mvcc {
-
-// The part of the folder that holds the data.
-inline constexpr std::string_view kRocksDbSubfolder = "db";
 
 struct RocksDbCommons;
 

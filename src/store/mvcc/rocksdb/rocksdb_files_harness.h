@@ -28,8 +28,8 @@ class PlainDatabase {
     rocksdb::DBOptions options;
     options.create_if_missing = true;
     options.create_missing_column_families = true;
-    const rocksdb::Status s = rocksdb::DB::Open(
-        options, folder + "/" + std::string(kRocksDbSubfolder), families, &handles_, &db_);
+    const rocksdb::Status s =
+        rocksdb::DB::Open(options, DataFolder(folder), families, &handles_, &db_);
     CHECK(s.ok(), s.ToString());
   }
   ~PlainDatabase() {

@@ -105,7 +105,7 @@ TEST_F(RocksDbTest, WhatAMergeHasReplacedDoesNotCount) {
   const uint64_t before = files_->SizeBytes();
   const auto reader = files_->NewCursor(Family::kVersions);
   reader->Seek("");
-  ASSERT_TRUE(files_->RemoveHidden().ok());
+  ASSERT_TRUE(files_->RemoveHidden(true).ok());
   EXPECT_LT(files_->SizeBytes(), before + before / 4);
   EXPECT_TRUE(reader->Valid());
 }
@@ -159,7 +159,7 @@ TEST_F(RocksDbTest, WhatTheDiskHasIsNotWaitedFor) {
   Open({});
   Put(0, 1, kKeys, value);
   Open({.block_cache_bytes = 64 << 10});
-  const bool dropped = DropFromPageCache(folder_ + "/" + std::string(kRocksDbSubfolder));
+  const bool dropped = DropFromPageCache(DataFolder(folder_));
   const auto now = [&](const std::string& key) {
     std::string found;
     const auto got = files_->GetNow(Family::kLatest, key, &found);

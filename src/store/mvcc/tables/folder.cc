@@ -1,0 +1,190 @@
+#include "src/store/mvcc/tables/folder.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "src/base/mutation.h"
+
+namespace cairn::mvcc::tables {
+namespace {
+
+std::string NextManifestIn(const std::string& folder) { return ManifestIn(folder) + ".new"; }
+
+// The names of the files must be durable before a manifest has them.
+Status PrepareManifest(env::FileSystem& system, const std::string& folder,
+                       const Manifest& manifest) {
+  if (!MUTATION("table-name-not-synced")) {
+    if (Status s = system.SyncDirectory(folder); !s.ok()) return s;
+  }
+  const auto file = system.Open(NextManifestIn(folder), env::OpenMode::kCreate);
+  if (!file.ok()) return file.status();
+  if (Status s = (*file)->Truncate(0); !s.ok()) return s;
+  if (Status s = (*file)->WriteAt(0, EncodeManifest(manifest)); !s.ok()) return s;
+  return (*file)->Sync();
+}
+
+Status SwitchManifest(env::FileSystem& system, const std::string& folder) {
+  if (Status s = system.Rename(NextManifestIn(folder), ManifestIn(folder)); !s.ok()) return s;
+  return system.SyncDirectory(folder);
+}
+
+Status CopyStored(env::FileSystem& system, const StoredFile& from, const std::string& to) {
+  const auto copy = system.Open(to, env::OpenMode::kCreateNew);
+  if (!copy.ok()) return copy.status();
+  std::string piece;
+  for (uint64_t at = 0; at < from.bytes(); at += piece.size()) {
+    piece.resize(std::min<uint64_t>(1 << 20, from.bytes() - at));
+    if (Status s = from.ReadUnchecked(at, piece, Wait::kYes); !s.ok()) return s;
+    if (Status s = (*copy)->WriteAt(at, piece); !s.ok()) return s;
+  }
+  return (*copy)->Sync();
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Folder>> Folder::Open(env::FileSystem& system, const std::string& set,
+                                             Options options, Access access) {
+  std::unique_ptr<Folder> folder(new Folder({system, DataFolder(set), std::move(options)}, access));
+  folder->Show({});
+  if (Status s = access == Access::kRead ? folder->Load() : folder->Prepare(); !s.ok()) return s;
+  return folder;
+}
+
+Status Folder::Load() {
+  Result<Manifest> found = ReadManifest(site_);
+  if (!found.ok()) return found.status();
+  for (const auto& [number, file] : found->Files()) {
+    if (Status s = file->CheckSize(); !s.ok()) return s;
+    next_number_ = number + 1;
+  }
+  Show(*std::move(found));
+  return OkStatus();
+}
+
+Status Folder::Prepare() {
+  env::FileSystem& system = site_.system;
+  if (Status s = system.CreateDirectories(site_.folder); !s.ok()) return s;
+  if (access_ == Access::kDraft) return RemoveIf(IsStoredFileName);
+  const auto names = system.List(site_.folder);
+  if (!names.ok()) return names.status();
+  if (!system.Exists(ManifestIn(site_.folder)) && std::ranges::none_of(*names, IsStoredFileName)) {
+    if (Status s = env::SyncFoldersAbove(system, site_.folder); !s.ok()) return s;
+    return env::ReplaceFile(system, ManifestIn(site_.folder), EncodeManifest({}));
+  }
+  // The manifest's name may only be in the page cache. The log will be cut by what it says, and
+  // files that it does not name are removed. After that, an older manifest must not come back.
+  const std::string set = env::ParentOf(site_.folder);
+  for (const std::string& folder : {site_.folder, set, env::ParentOf(set)}) {
+    if (MUTATION("found-manifest-not-synced")) break;
+    if (Status s = system.SyncDirectory(folder); !s.ok()) return s;
+  }
+  if (Status s = Load(); !s.ok()) return s;
+  std::set<std::string, std::less<>> wanted = {std::string(kManifestName)};
+  for (const auto& [number, file] : manifest()->Files()) wanted.emplace(file->name());
+  return RemoveIf([&](const std::string& name) { return !wanted.contains(name); });
+}
+
+Status Folder::RemoveIf(absl::FunctionRef<bool(const std::string&)> unwanted) {
+  const auto names = site_.system.List(site_.folder);
+  if (!names.ok()) return names.status();
+  bool removed = false;
+  for (const std::string& name : *names) {
+    if (!unwanted(name)) continue;
+    if (Status s = env::RemoveTree(site_.system, site_.folder + "/" + name); !s.ok()) return s;
+    removed = true;
+  }
+  // Their numbers are used again.
+  return removed ? site_.system.SyncDirectory(site_.folder) : OkStatus();
+}
+
+Status Folder::RemoveStrangers() {
+  return RemoveIf([](const std::string& name) {
+    return !IsStoredFileName(name) && !name.starts_with(kManifestName);
+  });
+}
+
+std::shared_ptr<const Manifest> Folder::manifest() const {
+  const std::lock_guard lock(mutex_);
+  return manifest_;
+}
+
+Status Folder::failure() const {
+  const std::lock_guard lock(mutex_);
+  return failure_;
+}
+
+void Folder::Show(Manifest manifest) {
+  const auto files = manifest.Files();
+  uint64_t bytes = 0;
+  for (const auto& [number, file] : files) bytes += file->bytes();
+  const std::shared_ptr<const Manifest> old = this->manifest();
+  auto replaced = old == nullptr ? decltype(files)() : old->Files();
+  std::erase_if(replaced, [&](const auto& file) { return files.contains(file.first); });
+  auto shown = std::make_shared<const Manifest>(std::move(manifest));
+  const std::lock_guard lock(mutex_);
+  manifest_ = std::move(shown);
+  bytes_ = bytes;
+  for (auto& [number, file] : replaced) replaced_.push_back(std::move(file));
+}
+
+Status Folder::Change(absl::FunctionRef<void(Manifest&)> change) {
+  const std::lock_guard changing(changing_);
+  CHECK(access_ != Access::kRead, "these files are only to be read");
+  if (Status s = failure(); !s.ok()) return s;
+  Manifest next = *manifest();
+  change(next);
+  if (access_ == Access::kWrite) {
+    Status s = PrepareManifest(site_.system, site_.folder, next);
+    // A lack of room or descriptors passes, and the old manifest still counts.
+    if (s.code() == StatusCode::kResourceExhausted) return s;
+    if (s.ok()) s = SwitchManifest(site_.system, site_.folder);
+    if (!s.ok()) {
+      const std::lock_guard lock(mutex_);
+      return failure_ = s;
+    }
+  }
+  Show(std::move(next));
+  return OkStatus();
+}
+
+Status Folder::Publish() {
+  return Change([this](Manifest&) { access_ = Access::kWrite; });
+}
+
+Status Folder::Checkpoint(const std::string& set) const {
+  env::FileSystem& system = site_.system;
+  CHECK(!system.Exists(set));
+  const std::string folder = DataFolder(set);
+  if (Status s = system.CreateDirectories(folder); !s.ok()) return s;
+  const std::shared_ptr<const Manifest> now = manifest();
+  for (const auto& [number, file] : now->Files()) {
+    const std::string to = folder + "/" + std::string(file->name());
+    Status linked = env::BulkFiles::Of(system).Link(file->path(), to);
+    if (linked.code() == StatusCode::kUnimplemented) linked = CopyStored(system, *file, to);
+    if (linked.code() == StatusCode::kNotFound && !system.Exists(file->path())) {
+      return AsDamage(file->path(), linked);
+    }
+    if (!linked.ok()) return linked;
+  }
+  if (Status s = PrepareManifest(system, folder, *now); !s.ok()) return s;
+  if (Status s = SwitchManifest(system, folder); !s.ok()) return s;
+  return system.SyncDirectory(set);
+}
+
+bool Folder::RemoveReplaced() {
+  std::unique_lock lock(mutex_);
+  // A file that only this list holds cannot be reached again.
+  const auto unread = std::ranges::partition(replaced_, [](const auto& file) {
+    return file.use_count() > 1 && !MUTATION("table-removed-while-read");
+  });
+  const std::vector<std::shared_ptr<const StoredFile>> files(unread.begin(), unread.end());
+  replaced_.erase(unread.begin(), unread.end());
+  const bool all = replaced_.empty();
+  lock.unlock();
+  // The next start removes what an error leaves.
+  for (const auto& file : files) (void)site_.system.Remove(file->path());
+  return all;
+}
+
+}  // namespace cairn::mvcc::tables

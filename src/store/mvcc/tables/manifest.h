@@ -1,0 +1,32 @@
+// The manifest: the one file that says which runs a set has. docs/reference/formats/tables.md has
+// the bytes.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/store/mvcc/tables/table.h"
+
+namespace cairn::mvcc::tables {
+
+inline constexpr std::string_view kManifestName = "TABLES";
+
+struct Manifest {
+  std::array<Runs, kFamilies> families;
+
+  Runs& operator[](Family family) { return families[static_cast<size_t>(family)]; }
+  const Runs& operator[](Family family) const { return families[static_cast<size_t>(family)]; }
+  // Tables and files of values, by their numbers.
+  std::map<uint64_t, std::shared_ptr<const StoredFile>> Files() const;
+};
+
+std::string ManifestIn(const std::string& folder);
+std::string EncodeManifest(const Manifest& manifest);
+// Reads no other file. DataLoss: it is damaged or missing. Unimplemented: a later release wrote it.
+Result<Manifest> ReadManifest(const Site& site);
+
+}  // namespace cairn::mvcc::tables

@@ -1,0 +1,281 @@
+// Tests of merges, conversions and damage. sorted_files_test.cc has those for all SortedFiles.
+#include "src/store/mvcc/tables/table_files.h"
+
+#include <set>
+
+#include "src/store/mvcc/tables/commons.h"
+#include "src/store/mvcc/tables/conversion.h"
+#include "src/store/mvcc/tables/tables_harness.h"
+
+namespace cairn::mvcc::tables::table_files_test {
+namespace {
+
+const std::string kTombstone(1, '\0');
+
+class TableFilesTest : public ::testing::Test {
+ protected:
+  void Open(uint64_t file_bytes) {
+    files_ = tables::Open(machine_.system(), kTestSet, SmallOptions(file_bytes)).value();
+  }
+  void OpenToConvert(uint64_t file_bytes) {
+    files_ = Converting(tables::Open(machine_.system(), "/data/old").value(), machine_.system(),
+                        kTestSet, SmallOptions(file_bytes), [] { return true; });
+  }
+  std::string Key(int key, int64_t revision) const {
+    return KeyAt(prefix_ + std::to_string(10'000 + key), revision);
+  }
+  // Gives the keys [from, to) a version.
+  void Put(int from, int to, int64_t revision, const std::string& value) {
+    const auto batch = files_->NewBatch();
+    for (int key = from; key < to; ++key) {
+      batch->Put(Family::kVersions, Key(key, revision), value);
+    }
+    ASSERT_TRUE(batch->Commit().ok());
+  }
+  std::set<std::string> Paths(std::string_view suffix) {
+    std::set<std::string> paths;
+    for (const std::string& path : machine_.disk().Paths()) {
+      if (path.ends_with(suffix)) paths.insert(path);
+    }
+    return paths;
+  }
+  size_t Versions() { return ReadContents(*files_).value()[0].size(); }
+
+  Machine machine_;
+  std::string prefix_;
+  std::unique_ptr<SortedFiles> files_;
+};
+
+TEST_F(TableFilesTest, LargeValuesAreWrittenOnce) {
+  Open(64 << 10);
+  std::set<std::string> written;
+  for (int64_t revision = 1; revision <= 40; ++revision) {
+    Put(0, 20, revision, std::string(1000, 'v'));
+    written.merge(Paths(".values"));
+    ASSERT_TRUE(FinishMerges(*files_).ok());
+  }
+  EXPECT_EQ(Paths(".values"), written);
+  EXPECT_EQ(written.size(), 40u);
+  EXPECT_LT(Paths(".table").size(), 12u);
+}
+
+TEST_F(TableFilesTest, OnlyAThoroughRemovalRewritesAFileForAFewDeadValues) {
+  Open(64 << 10);
+  Put(0, 50, 1, std::string(1000, 'v'));
+  Put(0, 5, 2, "small");
+  files_->DropHiddenBelow(2);
+  ASSERT_TRUE(RemoveAllHidden(*files_, /*thorough=*/false).ok());
+  EXPECT_GT(machine_.BytesOf(".values"), 50'000u);
+  EXPECT_TRUE(files_->MergeSome()->keeps_dead_values);
+  ASSERT_TRUE(RemoveAllHidden(*files_).ok());
+  EXPECT_LT(machine_.BytesOf(".values"), 46'000u);
+
+  Put(0, 30, 3, "small");
+  files_->DropHiddenBelow(3);
+  ASSERT_TRUE(RemoveAllHidden(*files_, /*thorough=*/false).ok());
+  EXPECT_LT(machine_.BytesOf(".values"), 21'000u);
+  EXPECT_EQ(Versions(), 50u);
+}
+
+TEST_F(TableFilesTest, RisingKeysAreNotCopiedAgain) {
+  Open(16 << 10);
+  std::set<std::string> written;
+  for (int batch = 0; batch < 30; ++batch) {
+    Put(100 * batch, 100 * batch + 100, batch + 1, std::string(20, 'v'));
+    written.merge(Paths(".table"));
+    ASSERT_TRUE(FinishMerges(*files_).ok());
+  }
+  EXPECT_EQ(Paths(".table"), written);
+  EXPECT_EQ(Versions(), 3000u);
+}
+
+TEST_F(TableFilesTest, WithoutStepsTheBatchesMerge) {
+  Open(1 << 20);
+  for (int64_t revision = 1; revision <= 100; ++revision) Put(0, 10, revision, "v");
+  EXPECT_LE(Paths(".table").size(), SmallOptions().most_runs + 1);
+  EXPECT_EQ(Versions(), 1000u);
+}
+
+TEST_F(TableFilesTest, ACursorKeepsTheFilesThatAMergeReplaces) {
+  Open(1024);
+  Put(0, 300, 1, std::string(100, 'v'));
+  auto cursor = files_->NewCursor(Family::kVersions);
+  Put(0, 300, 2, kTombstone);
+  files_->DropHiddenBelow(3);
+  ASSERT_TRUE(RemoveAllHidden(*files_).ok());
+  EXPECT_EQ(files_->MergeSome()->next, SortedFiles::MergeStep::Next::kLater);
+  int seen = 0;
+  for (cursor->Seek(""); cursor->Valid(); cursor->Next()) ++seen;
+  EXPECT_EQ(seen, 300) << cursor->status();
+  cursor.reset();
+  EXPECT_EQ(files_->MergeSome()->next, SortedFiles::MergeStep::Next::kNothing);
+  EXPECT_EQ(machine_.disk().Paths().size(), 1u);
+}
+
+// A set that is copied in the order of its keys gets a key's older versions later.
+TEST_F(TableFilesTest, ATombstoneStaysWhileANewerRunHasWhatItHides) {
+  Open(1 << 20);
+  for (int64_t revision = 2; revision <= 5; ++revision) Put(0, 3000, revision, kTombstone);
+  Put(7, 8, 1, "hidden");
+  files_->DropHiddenBelow(6);
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(files_->MergeSome().ok());
+    const auto cursor = files_->NewCursor(Family::kVersions);
+    cursor->Seek(KeyAt("10007", 6));
+    ASSERT_TRUE(!cursor->Valid() || cursor->value() == kTombstone);
+  }
+}
+
+TEST_F(TableFilesTest, AMergeDoesNotFillTheDisk) {
+  Open(1 << 20);
+  for (int64_t revision = 1; revision <= 4; ++revision) Put(0, 300, revision, "v");
+  const uint64_t used = machine_.disk().used_bytes();
+  machine_.disk().faults().capacity_bytes = used + used / 2;
+  EXPECT_EQ(FinishMerges(*files_).code(), StatusCode::kResourceExhausted);
+  EXPECT_EQ(machine_.disk().used_bytes(), used);
+  Put(0, 10, 5, "v");
+  machine_.disk().faults().capacity_bytes = 4 * used;
+  EXPECT_TRUE(FinishMerges(*files_).ok());
+  EXPECT_LE(Paths(".table").size(), 2u);
+}
+
+TEST_F(TableFilesTest, AConversionWaitsUntilItIsAllowedAndHasRoom) {
+  bool allowed = false;
+  files_ = Converting(tables::Open(machine_.system(), "/data/old").value(), machine_.system(),
+                      kTestSet, SmallOptions(), [&] { return allowed; });
+  Put(0, 300, 1, "v");
+  const auto converts = [&] {
+    for (int i = 0; i < 100; ++i) EXPECT_TRUE(files_->MergeSome().ok());
+    return IsIn(machine_.system(), kTestSet);
+  };
+  EXPECT_FALSE(converts());
+  allowed = true;
+  machine_.disk().faults().capacity_bytes = 2 * machine_.disk().used_bytes();
+  EXPECT_FALSE(converts());
+  machine_.disk().faults().capacity_bytes = UINT64_MAX;
+  EXPECT_TRUE(converts());
+  EXPECT_EQ(Versions(), 300u);
+}
+
+TEST_F(TableFilesTest, LargeSetsAreConvertedOneAfterAnother) {
+  const Options options = SmallOptions(1024);
+  std::unique_ptr<SortedFiles> first;
+  for (const std::string set : {"/data/first", kTestSet}) {
+    first = std::move(files_);
+    files_ = Converting(tables::Open(machine_.system(), set + ".old").value(), machine_.system(),
+                        set, options, [] { return true; });
+    Put(0, 300, 1, "v");
+  }
+  ASSERT_TRUE(first->MergeSome().ok());
+  ASSERT_TRUE(FinishMerges(*files_).ok());
+  EXPECT_FALSE(IsIn(machine_.system(), kTestSet));
+  ASSERT_TRUE(FinishMerges(*first).ok());
+  ASSERT_TRUE(FinishMerges(*files_).ok());
+  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
+}
+
+TEST_F(TableFilesTest, DamageInTheDraftOfAConversionOnlyMakesItBeginAgain) {
+  OpenToConvert(4096);
+  Put(0, 1000, 1, "v");
+  ASSERT_TRUE(files_->MergeSome().ok());
+  for (const std::string& path : Paths(".table")) {
+    if (path.starts_with(kTestSet)) machine_.disk().FlipBit(path, 10, 0);
+  }
+  for (int i = 0; i < 300; ++i) ASSERT_TRUE(files_->MergeSome().ok());
+  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
+  EXPECT_EQ(Versions(), 1000u);
+}
+
+TEST_F(TableFilesTest, AConversionEndsThoughItsMergesNeverDo) {
+  OpenToConvert(4096);
+  Put(0, 1000, 1, "v");
+  for (int64_t revision = 2; revision < 100; ++revision) {
+    Put(0, 100, revision, "v");
+    while (files_->MergeSome().value().next == SortedFiles::MergeStep::Next::kUrgent) continue;
+  }
+  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
+}
+
+TEST_F(TableFilesTest, ARemovalIsNotDoneWhileADraftHasHiddenVersions) {
+  OpenToConvert(4096);
+  Put(0, 500, 1, "v");
+  Put(0, 500, 2, "v");
+  ASSERT_TRUE(files_->MergeSome().ok());
+  files_->DropHiddenBelow(3);
+  ASSERT_TRUE(files_->RemoveHidden(/*thorough=*/true).ok());
+  while (files_->MergeSome().value().removing) continue;
+  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
+  EXPECT_EQ(Versions(), 500u);
+}
+
+TEST_F(TableFilesTest, AMergeWithoutRoomDoesNotHoldUpSmallerOnes) {
+  Open(64 << 10);
+  Put(0, 1000, 1, std::string(60, 'v'));
+  const auto batch = files_->NewBatch();
+  for (int key = 0; key < 600; ++key) batch->Delete(Family::kVersions, Key(key, 1));
+  ASSERT_TRUE(batch->Commit().ok());
+  machine_.disk().faults().capacity_bytes = machine_.disk().used_bytes() * 2;
+  for (int64_t revision = 2; revision < 30; ++revision) {
+    Put(0, 1, revision, "v");
+    EXPECT_EQ(FinishMerges(*files_).code(), StatusCode::kResourceExhausted);
+  }
+  EXPECT_LE(Paths(".table").size(), 8u);
+}
+
+TEST_F(TableFilesTest, AScrubLeavesTheDescriptorsToReaders) {
+  Open(1024);
+  Put(0, 300, 1, std::string(100, 'v'));
+  const Options options = SmallOptions();
+  const int free = options.commons->free_descriptors;
+  files_ = OpenToRead(machine_.system(), kTestSet, options).value();
+  EXPECT_TRUE(files_->Verify().ok());
+  EXPECT_EQ(options.commons->free_descriptors, free);
+}
+
+TEST_F(TableFilesTest, ABatchDoesNotWaitForALargeMerge) {
+  Open(1024);
+  prefix_.assign(100, 'k');  // so the files are much smaller than their entries
+  for (int64_t revision = 1; revision <= 8; ++revision) Put(0, 1000, revision, "v");
+  ASSERT_TRUE(files_->RemoveHidden(/*thorough=*/false).ok());
+  for (int step = 0; step < 1500; ++step) ASSERT_TRUE(files_->MergeSome().ok());
+  for (int64_t revision = 9; revision <= 20; ++revision) Put(0, 1, revision, "v");
+  EXPECT_TRUE(files_->MergeSome()->removing);
+}
+
+// Whatever happens to a file, a read is right or fails with DataLoss, and the scrub finds it.
+TEST(DamageTest, NoReadIsWrong) {
+  Machine machine;
+  Random random(1);
+  Contents contents;
+  {
+    const auto files = Open(machine.system(), kTestSet, SmallOptions(1024)).value();
+    for (int i = 0; i < 5; ++i) ASSERT_TRUE(CommitRandomBatch(*files, random, &contents).ok());
+  }
+  const auto check = [&] {
+    const auto files = OpenToRead(machine.system(), kTestSet);
+    if (!files.ok()) return files.status();
+    const Result<Contents> read = ReadContents(**files);
+    EXPECT_TRUE(read.ok() ? *read == contents : read.status().code() == StatusCode::kDataLoss);
+    for (const auto& [key, wanted] : contents[2]) {
+      std::string value;
+      const Result<bool> found = (*files)->Get(Family::kLatest, key, &value);
+      EXPECT_TRUE(!found.ok() || (*found && value == wanted));
+    }
+    return (*files)->Verify();
+  };
+  for (const std::string& path : machine.disk().Paths()) {
+    SCOPED_TRACE(path);
+    for (uint64_t at = 0; at < machine.disk().FileBytes(path); at += 1 + random.Below(60)) {
+      machine.disk().FlipBit(path, at, static_cast<int>(at % 8));
+      ASSERT_EQ(check().code(), StatusCode::kDataLoss) << at;
+      machine.disk().FlipBit(path, at, static_cast<int>(at % 8));
+    }
+    ASSERT_TRUE(machine.system().Rename(path, "/away").ok());
+    EXPECT_EQ(Open(machine.system(), kTestSet).status().code(), StatusCode::kDataLoss);
+    ASSERT_TRUE(machine.system().Rename("/away", path).ok());
+  }
+  EXPECT_TRUE(check().ok());
+}
+
+}  // namespace
+}  // namespace cairn::mvcc::tables::table_files_test
