@@ -425,7 +425,7 @@ cmd_soak() {
 
 cmd_mutations() {
   build mutations cairn-sim raft_world_test raft_test auth_test lease_test etcd_state_test tls_test mvcc_test \
-    mvcc_files_test replica_test replica_neighbours_test witness_test member_test http_test objects_ledger_test \
+    mvcc_files_test mvcc_tables_test wal_test replica_test replica_neighbours_test witness_test member_test http_test objects_ledger_test \
     sharding_state_test sharding_order_test sharding_reshard_test objects_manager_test
   exec python3 tools/mutations.py "$@"
 }
@@ -449,6 +449,8 @@ cmd_bench() {
   case " $* " in *" --jobs "* | *" --page"*) packages bubblewrap curl python3-dask ;; esac
   build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
+  # Other builds of Python often cannot load SQLite's extensions.
+  case " $* " in *" --sqlite "* | *" --page"*) exec /usr/bin/python3 -B bench/compare.py "$@" ;; esac
   exec python3 -B bench/compare.py "$@"
 }
 

@@ -13,7 +13,7 @@ from typing import Sequence
 from . import against, report, steady
 from .context import Context, Outcomes
 from .mode import Mode, Prepared, Runs
-from .processes import Cluster, Member, System
+from .processes import MERGING_THREADS, Cluster, Member, System
 from .shapes import Group, Plan
 
 DEFAULTS = {"rounds": 7, "seconds": 1.0, "warmup": 0.2, "keys": 100_000}
@@ -51,7 +51,7 @@ def thread_nanoseconds(member: Member) -> dict[int, int]:
     used = {}
     for task in pathlib.Path(f"/proc/{member.process.pid}/task").iterdir():
         with contextlib.suppress(OSError):  # it may just have ended
-            if not (task / "comm").read_text(encoding="utf-8").startswith("rocksdb"):
+            if not (task / "comm").read_text(encoding="utf-8").startswith(MERGING_THREADS):
                 used[int(task.name)] = int((task / "schedstat").read_text(encoding="utf-8").split()[0])
     return used
 

@@ -18,6 +18,7 @@ from typing import Callable, Self, Sequence
 from .certificate import Certificate
 from .errors import ShapeFailed
 
+MERGING_THREADS = ("merge", "reclaim", "rocksdb")  # the last in earlier releases
 START_TIMEOUT_S = 120
 ELECTION_MS = 1000
 HEARTBEAT_MS = 100
@@ -125,7 +126,7 @@ class Member:
         ticks = 0
         for task in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*"):
             with contextlib.suppress(OSError):  # it may just have ended
-                if (task / "comm").read_text(encoding="utf-8").startswith("rocksdb"):
+                if (task / "comm").read_text(encoding="utf-8").startswith(MERGING_THREADS):
                     fields = (task / "stat").read_text(encoding="utf-8").rpartition(")")[2].split()
                     ticks += int(fields[11]) + int(fields[12])
         return ticks / os.sysconf("SC_CLK_TCK")
