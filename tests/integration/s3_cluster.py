@@ -95,6 +95,11 @@ class S3Cluster(Cluster):
         wait_for(lambda: (objects := self.objects()) and condition(objects), what,
                  explain=lambda: f"{self.objects()}\n{self.logs()}")
 
+    def wait_status(self, pattern):
+        """Waits for `cairn status`. It warns for a moment whenever a disk comes or goes."""
+        wait_for(lambda: re.search(pattern, self.cairn("status").stdout, re.DOTALL), f"the status shows {pattern}",
+                 explain=lambda: self.cairn("status").stdout)
+
     def wait_whole(self):
         """Waits until the gateways serve, each running member has a disk in use, and no copy is missing."""
         def whole(objects):

@@ -53,7 +53,7 @@ class Growth(unittest.TestCase):
             self.assertIn(f"the disk {first.disk} of m1 may be taken out",
                           cluster.must("disk", "drain", "m1", f"{first.disk}/"))
             self.assertRegex(cluster.must("disk", "ls"), rf"m1 +{first.disk} +drained ")
-            self.assertRegex(cluster.must("status"), r"(?s)HEALTHY.*drained")
+            cluster.wait_status(r"HEALTHY.*drained")
             self.assertIn("still answers", cluster.must("node", "rm", "m1", status=1))
             objects |= store(cluster, [5000], first=10)
             self.assertEqual(first.metric("cairn_objects_repaired_copies_total"), 0)

@@ -51,8 +51,7 @@ class Operator(unittest.TestCase):
             self.assertRegex(self.cairn("bucket", "ls"), r"bucket +default +\S+ +1 +10(\.0)? KiB +15(\.0)? KiB\n")
             self.assertGreaterEqual(s3.put("bucket/b", BODY).status, 400)
             self.assertRegex(self.cairn("disk", "ls"), rf"m1 +{member.disk} +ok ")
-            self.cluster.wait_objects(lambda objects: objects["bytes"] == len(BODY), "the bytes are counted")
-            self.assertRegex(self.cairn("status"), r"(?s)HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
+            self.cluster.wait_status(r"HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
             counted = 'cairn_s3_requests_total{operation="UploadPart",code="200"} 1'
             wait_for(lambda: counted in member.get("/metrics")[1], counted, explain=lambda: member.get("/metrics")[1])
 
