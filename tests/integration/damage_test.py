@@ -55,10 +55,18 @@ class Damage(unittest.TestCase):
         raise AssertionError(f"{text} is in no segment")
 
     def test_every_kind_of_damage_to_the_store(self):
+        def files(member, pattern):
+            """Without the snapshot that a former leader may still offer, because damage there does not count."""
+            sets = [path for path in (member.data_dir / "member/store").iterdir() if path.name.isdigit()]
+            return sorted(path for folder in sets for path in folder.glob(f"db/{pattern}"))
+
         def tables(member):
-            return sorted((member.data_dir / "member/store").glob("*/db/*.table"))
+            return files(member, "*.table")
 
         def flip_in_a_table(member):
+            # This also removes tables that do not count, which a kill during a flush or merge leaves behind.
+            told = self.verify(member)
+            self.assertEqual(told.returncode, 0, told.stdout + told.stderr)
             table = max(tables(member), key=lambda path: path.stat().st_size)
             for at in range(50, table.stat().st_size, 997):
                 flip(table, at)
@@ -68,7 +76,7 @@ class Damage(unittest.TestCase):
                 table.unlink()
 
         def flip_the_manifest(member):
-            manifest = next((member.data_dir / "member/store").glob("*/db/TABLES"))
+            manifest = files(member, "TABLES")[0]
             for at in range(20, manifest.stat().st_size, 200):
                 flip(manifest, at)
 
@@ -86,7 +94,7 @@ class Damage(unittest.TestCase):
                                              lose_all]):
                 with self.subTest(damage.__name__):
                     member = self.follower(cluster)
-                    wait_for(lambda m=member: tables(m) and not any(m.data_dir.glob("member/store/*/db/CURRENT")),
+                    wait_for(lambda m=member: tables(m) and not files(m, "CURRENT"),
                              "its state is flushed into tables", explain=cluster.logs)
                     member.kill()
                     damage(member)

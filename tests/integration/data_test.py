@@ -102,6 +102,7 @@ class Damage(unittest.TestCase):
             cluster.put_again("marker-that-is-damaged", "x" * 2000)
             with Writer(cluster.members) as more:
                 wait_for(lambda: more.count() >= 500, "500 writes", explain=cluster.logs)
+            cluster.wait_level()  # a majority has acknowledged the marker, but the victim may still lack it
             victim = cluster.followers()[0]
             victim.kill()
             segment, offset = self.find(victim.data_dir / "member" / "wal", b"x" * 2000)
@@ -120,7 +121,7 @@ class Damage(unittest.TestCase):
                 self.assertEqual({k for k, v in acknowledged.items() if there.get(k) != v}, set())
 
     def find(self, folder, needle, missing_ok=False):
-        for path in sorted(folder.iterdir()):
+        for path in sorted(folder.glob("*.wal")):  # other files come and go while the log is upgraded
             at = path.read_bytes().find(needle)
             if at >= 0:
                 return path, at
@@ -186,7 +187,8 @@ class FullDisk(unittest.TestCase):
 
     @staticmethod
     def fill(path, size):
-        with open(path, "wb") as file:
+        # The member may have taken room since it was measured. Closing would then fail on bytes left in a buffer.
+        with open(path, "wb", buffering=0) as file:
             try:
                 os.posix_fallocate(file.fileno(), 0, size)
             except OSError:

@@ -146,8 +146,11 @@ class Membership(unittest.TestCase):
                 cluster.wait_healthy()
                 writer.wait_for_more()
             cluster.wait_voting(5)
-            lists = {cluster.etcdctl("member", "list", on=m) for m in cluster.members}
-            self.assertEqual(len(lists), 1, lists)
+
+            def lists():
+                return {cluster.etcdctl("member", "list", on=m) for m in cluster.members}
+            # Each member answers from what it has applied so far.
+            wait_for(lambda: len(lists()) == 1, "all list the same members", explain=lambda: str(lists()))
             # Five voters can lose two.
             cluster.wait_caught_up(4)
             for member in cluster.members[:2]:
