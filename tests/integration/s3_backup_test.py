@@ -65,6 +65,8 @@ class Backups(unittest.TestCase):
         trial.initial_cluster = f"trial={trial.peer_url()}"
         trial.extra = [*QUICK_TRASH, "--repair-after=100ms", f"--disk={cluster.folder}/trial.objects"]
         self.restore(trial, file)
+        # A put leaves a slow disk out, and the repair would then change the files.
+        cluster.wait_whole()
         before = copies_on(cluster.members)
         self.assertGreaterEqual(len(before), 3)
         trial.start()

@@ -130,15 +130,20 @@ class Growth(unittest.TestCase):
         with cluster:
             objects = store(cluster, [5000, MIB])
             self.assertEqual(cluster.objects()["wanted_copies"], 2)
+            # A put leaves a slow disk out, and that disk gets its copy later.
+            cluster.wait_copies()
             flip_block_of(second, objects["bucket/0"])
             cluster.wait_objects(lambda figures: figures["bad_blocks"] and figures["repaired_copies"],
                                  "the scrub has the copy repaired")
+            cluster.wait_copies()
             wait_for(lambda: second.metric("cairn_data_copies") == 2, "both have the store")
             first.kill()
             shutil.rmtree(first.disk)
             objects |= store(cluster, [5000, MIB], first=10)
             self.check(cluster, objects)
             first.start()
+            # Until the gateway serves, the status may still show the old disk at this path as in use.
+            cluster.wait_serving()
             cluster.wait_disk(first.disk, lambda disk: disk["state"] == "ok" and disk["copies"], "is in use")
             self.check(cluster, objects)
 

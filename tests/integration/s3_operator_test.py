@@ -63,7 +63,12 @@ class Operator(unittest.TestCase):
                     self.assertIn("needs the role root", self.cairn(*command.split(), *login, status=1))
             self.assertIn("no alarm", self.cairn("objects", "disarm", "--user=root:secret"))
             self.cairn("key", "add", "other", "--user=root:secret")
-            self.assertNotIn("access key", self.cairn("status", "--user=root:secret"))
+
+            def healthy_status():
+                """A slow sync makes the status warn for a moment."""
+                done = self.cluster.cairn("status", "--user=root:secret")
+                return done.returncode == 0 and done.stdout + done.stderr
+            self.assertNotIn("access key", wait_for(healthy_status, "the status is healthy", explain=self.cluster.logs))
             self.assertEqual(member.terminate(), 0)
 
     def test_the_status_follows_the_disks_over_the_peers_tls(self):
@@ -89,7 +94,8 @@ class Operator(unittest.TestCase):
             last.start()
             self.cluster.wait_objects(lambda o: "lost" in {disk["state"] for disk in o["disks"]}, "the disk is lost")
             wait_for(lambda: f"{last.name} cannot use its disk {other}" in str(self.report()), "the status says why")
-            self.assertEqual(self.report()["health"], "degraded")
+            # During an election it is worse.
+            wait_for(lambda: self.report()["health"] == "degraded", "it is degraded", explain=self.report)
             self.assertIn("objects_disk_lost", str(self.report()))
 
             (other / "photos").rmdir()
