@@ -20,6 +20,7 @@ from writer import Writer
 NEXT = pathlib.Path(os.environ.get("CAIRN_NEXT_BINARY", BINARY.with_name("cairn-next")))
 NEXT_VERSION = 5
 RISEN = f'the cluster has agreed on a version of its formats","version":{NEXT_VERSION}'
+PUBLISHED = "the cluster knows which formats this member speaks"
 NOT_UNDERSTOOD = "not understood"
 
 
@@ -46,6 +47,8 @@ class Upgrade(unittest.TestCase):
     def upgrade(self, members, member, binary):
         replace(member, binary)
         members.wait_healthy([member])
+        wait_for(lambda: PUBLISHED in member.log_text().rpartition("cairn starts")[2],
+                 f"{member.name} has published its formats", explain=members.logs)
 
     def expect_not_risen(self, members):
         # Long enough for members that ask once per election timeout.

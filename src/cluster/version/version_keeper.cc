@@ -39,6 +39,13 @@ void VersionKeeper::Wait() {
 
 void VersionKeeper::Look() {
   if (under_way_ || !replica_.health().ok() || replica_.leader() == kNobody) return;
+  const bool published = versions_.Of(self_) == versions_.speaks();
+  // After going back to an older program, an upgrade of the others has to wait for this line.
+  if (published && !published_) {
+    log::Info("the cluster knows which formats this member speaks",
+              {{"formats", ToString(versions_.speaks())}});
+  }
+  published_ = published;
   const std::string command = NextCommand();
   if (command.empty()) return;
   under_way_ = true;

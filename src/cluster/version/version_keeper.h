@@ -45,6 +45,7 @@ class VersionKeeper {
   const env::Duration interval_;
   const std::function<bool()> ready_;
   bool under_way_ = false;
+  bool published_ = false;  // as of the last look
   env::TimerId timer_;
 };
 
