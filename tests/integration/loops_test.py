@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Members with connection loops. With ETCD_CONNECTION_LOOPS set, the members of all other tests have them too."""
 
+import contextlib
 import os
 import pathlib
 import unittest
@@ -10,8 +11,12 @@ from secure import SecureCluster
 
 
 def loops_of(member):
-    names = pathlib.Path(f"/proc/{member.process.pid}/task").glob("*/comm")
-    return sum(name.read_text() == "connections\n" for name in names)
+    count = 0
+    for thread in pathlib.Path(f"/proc/{member.process.pid}/task").iterdir():
+        # Other threads may end meanwhile, for example when a new member has converted its files.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            count += (thread / "comm").read_text() == "connections\n"
+    return count
 
 
 class Loops(unittest.TestCase):

@@ -72,7 +72,11 @@ class ShardedCluster(Cluster):
         return result.stdout
 
     def shards(self):
-        return json.loads(self.store("status", STORE, "--json"))["shards"]
+        """Waits until the store is well. A split may return before the members have reported the new shards."""
+        def well():
+            result = self.cairn("store", "status", STORE, "--json")
+            return result.returncode == 0 and json.loads(result.stdout)
+        return wait_for(well, "the store is well", explain=self.logs)["shards"]
 
     def toggle(self, key):
         """Splits a shard at the key, or merges the two that meet there."""

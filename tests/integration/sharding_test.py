@@ -204,7 +204,7 @@ class Sharding(unittest.TestCase):
                              | {status.header.cluster_id}), 1)
         members = json.loads(self.cluster.etcdctl("member", "list", "-w", "json"))["members"]
         self.assertEqual(sorted(member["name"] for member in members), ["m1", "m2", "m3"])
-        self.assertTrue(self.cluster.members[-1].healthy())
+        wait_for(self.cluster.members[-1].healthy, "the store is healthy", explain=self.cluster.logs)
         wait_for(lambda: call("Range", key=b"status", serializable=True).count == 1, "a copy has the key")
         self.refused("a sharded store has no hash", call, "HashKV")
         plain = grpc.insecure_channel(self.cluster.admins[self.cluster.members[0]].removeprefix("http://"))
