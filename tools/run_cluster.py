@@ -322,6 +322,8 @@ class Cluster:
                 self.screen.say(f"{member.how_it_ended()}\nTo start it again, type in another terminal:\n"
                                 f"  {restart_command(member.name, self.folder.path)}")
                 member.process = None
+                member.was_up = False
+                continue  # its answer may be from before its end
             up = state is not None
             if up and not member.was_up:
                 own = member.process

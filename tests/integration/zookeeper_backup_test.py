@@ -128,7 +128,8 @@ class Backup(unittest.TestCase):
             broken.sendall(f"POST /commands/restore HTTP/1.1\r\nHost: a\r\nAuthorization: digest {SUPER}\r\n"
                            f"Content-Length: {len(backup)}\r\n\r\n".encode() + backup[:-1])
             self.assertEqual(self.open("restore", b"").status, 429)
-        wait_for(lambda: "the upload broke off" in self.cluster.logs(), "the page is free again")
+        wait_for(lambda: any("the upload broke off" in member.log_text() for member in self.cluster.members),
+                 "the page is free again")
         self.assertEqual(self.page("srvr")["node_count"], 4)
 
         with session(self.address) as client:
