@@ -12,6 +12,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import unittest
 
@@ -266,7 +267,8 @@ class LibraryTest(unittest.TestCase):
         members = {}
         for group in "ab":
             (self.folder / group).mkdir()
-            run("tar", "-xf", ROOT / "tests/compatibility/c1a4816/nodes.tar.xz", "-C", self.folder / group)
+            with tarfile.open(ROOT / "tests/compatibility/c1a4816/nodes.tar.xz") as tar:
+                tar.extractall(self.folder / group)
             members[group] = dict(enumerate(addresses()[:2], start=1))
         nodes, states = {}, {}
 
