@@ -15,7 +15,8 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
 from bench import compare
-from bench.suite import against, etcd, loading, noise, page, processes, report, secure, shapes, steady, stores, tables
+from bench.suite import (against, etcd, loading, noise, page, processes, report, s3, secure, shapes, steady, stores,
+                         tables)
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
 
@@ -228,7 +229,8 @@ class Page(unittest.TestCase):
             if table.headline:
                 page.with_headline(readme, table, "")
             chosen = compare.parsed([], table)
-            with contextlib.ExitStack() as chosen.stack, mock.patch.object(etcd, "command"):
+            with contextlib.ExitStack() as chosen.stack, mock.patch.object(etcd, "command"), \
+                    mock.patch.object(s3, "minio"):
                 plan, _ = mode.prepare(chosen)
             self.assertEqual({shape for _, wanted in plan for shape in wanted}, {row.shape for row in table.rows})
 
