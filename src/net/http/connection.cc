@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/net/http/client_end.h"
 #include "src/net/http/http1_session.h"
 #include "src/net/http/http2_session.h"
 #include "src/net/http/local_call.h"
@@ -17,6 +18,13 @@ constexpr size_t kFillBytes = 128 << 10;
 constexpr size_t kTurnBytes = 512 << 10;
 // The first byte of a TLS connection. No request begins with it.
 constexpr char kTlsHandshake = 0x16;
+// The slowest fair pace, the time that a client has to begin, and the longest pause that it can earn.
+constexpr env::Duration kTimePerByte = env::milliseconds(1);
+constexpr env::Duration kTimeToBegin = env::seconds(1);
+constexpr env::Duration kLongestPause = env::seconds(10);
+// A socket reports room only when a third of its buffer is free, which may be megabytes. Trying to
+// write shows sooner that a client reads.
+constexpr env::Duration kRetryWriteAfter = env::seconds(2);
 
 }  // namespace
 
@@ -45,8 +53,9 @@ bool ServerContext::FitsAnswer(size_t held, size_t bytes, bool alone) const {
 bool ServerContext::HasRoomForConnection(size_t connections) {
   if (connections < options.max_connections) return true;
   if (!std::exchange(crowded, true)) {
-    log::Warn("there are as many connections as may be; idle ones are closed, or else new ones",
-              {{"connections", connections}});
+    log::Warn(
+        "there are as many connections as may be; idle or slow ones are closed, or else new ones",
+        {{"connections", connections}});
   }
   return false;
 }
@@ -64,6 +73,12 @@ Result<std::unique_ptr<LocalCall>> ServerContext::StartLocal(const CallInfo& inf
   if (method == nullptr) return Router::WhyMissing(info.path);
   return std::unique_ptr<LocalCall>(
       std::make_unique<LocalSession>(env.executor, options, *method, info, receiver));
+}
+
+bool ClientMayHaveLeft(CallRef call) {
+  const Session* session = call.session();
+  if (session == nullptr || session->Cancelled(call)) return true;
+  return session->connection() != nullptr && session->connection()->peer_has_closed();
 }
 
 Connection::Connection(ServerContext& server, std::unique_ptr<env::Stream> stream, std::string site)
@@ -96,6 +111,7 @@ void Connection::OnData(std::string_view bytes) {
     SetReading(false);
     MarkDirty();
   }
+  Credit(bytes.size());
   UpdateTimer();
   if (server_.forwarding != nullptr && !closed_) server_.forwarding->OnRead(*this);
 }
@@ -152,7 +168,7 @@ void Connection::Flush(std::string& scratch) {
     if (!unwritten_.empty()) {
       const std::string_view rest = std::string_view(unwritten_).substr(unwritten_begin_);
       const size_t taken = stream_->Write({&rest, 1});
-      server_.stats.bytes_sent += taken;
+      CountSent(taken);
       Release(taken);
       unwritten_begin_ += taken;
       if (taken > 0) write_progress_ = server_.env.executor.Now();
@@ -182,7 +198,7 @@ void Connection::Flush(std::string& scratch) {
     }
     const std::string_view piece = scratch;
     const size_t taken = stream_->Write({&piece, 1});
-    server_.stats.bytes_sent += taken;
+    CountSent(taken);
     written += taken;
     if (taken < piece.size()) {
       unwritten_.assign(piece.substr(taken));
@@ -201,7 +217,7 @@ size_t Connection::WriteLent(std::span<const std::string_view> pieces) {
   size_t wanted = 0;
   for (const std::string_view piece : pieces) wanted += piece.size();
   const size_t taken = stream_->Write(pieces);
-  server_.stats.bytes_sent += taken;
+  CountSent(taken);
   if (taken > 0 || !lent_unwritten_) write_progress_ = server_.env.executor.Now();
   lent_unwritten_ = taken < wanted;
   session_->OnWritten(taken);
@@ -233,6 +249,30 @@ void Connection::Close() {
 env::Time Connection::IdleSince() const {
   if (closed_ || unwritten()) return env::Time::Never();
   return session_ != nullptr ? session_->IdleSince() : opened_;
+}
+
+env::Time Connection::SlowSince() const {
+  // Output that awaits the end of the turn has not been offered to the client yet.
+  if (closed_ || dirty_ || due_ > server_.env.executor.Now()) return env::Time::Never();
+  const bool awaited = unwritten() || (reading_ && session_ != nullptr && session_->AwaitsClient());
+  return awaited ? due_ : env::Time::Never();
+}
+
+void Connection::ExpectClient() {
+  due_ = std::max(due_, server_.env.executor.Now() + kTimeToBegin);
+}
+
+// The debt is limited too, so a client that speeds up is soon safe again.
+void Connection::Credit(size_t bytes) {
+  if (bytes == 0) return;
+  const env::Time now = server_.env.executor.Now();
+  const env::Duration earned = kTimePerByte * static_cast<int64_t>(bytes);
+  due_ = std::min(std::max(due_, now - kLongestPause) + earned, now + kLongestPause);
+}
+
+void Connection::CountSent(size_t bytes) {
+  server_.stats.bytes_sent += bytes;
+  Credit(bytes);
 }
 
 bool Connection::TryCharge(size_t bytes) {
@@ -271,6 +311,7 @@ void Connection::UpdateReading() {
   const bool on = session_wants_reading_ && !unwritten() && !server_.paused && !held_;
   if (on == reading_) return;
   reading_ = on;
+  if (on) ExpectClient();
   stream_->SetReading(on);
 }
 
@@ -278,7 +319,8 @@ env::Time Connection::NextTimer() const {
   env::Time earliest =
       session_ != nullptr ? session_->NextTimer() : opened_ + server_.options.idle_request_timeout;
   if (unwritten()) {
-    earliest = std::min(earliest, write_progress_ + server_.options.stalled_write_timeout);
+    earliest = std::min({earliest, write_progress_ + server_.options.stalled_write_timeout,
+                         server_.env.executor.Now() + kRetryWriteAfter});
   }
   return earliest;
 }
@@ -300,6 +342,7 @@ void Connection::OnTimer() {
     Close();
     return;
   }
+  if (unwritten()) MarkDirty();
   UpdateTimer();
 }
 

@@ -96,7 +96,7 @@ struct ServerContext {
   std::vector<std::unique_ptr<AnswerMaker>> retired;
   // Requests Connection::Flush at the end of the turn.
   env::Task request_flush;
-  // Closes a connection that serves no call. False: all are busy.
+  // Closes a connection that serves no call, or whose client is slow. False: all are busy.
   absl::AnyInvocable<bool()> close_idle_connection;
   std::vector<Connection*> dirty;
 };
@@ -130,6 +130,9 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   }
   // Like Session's. A connection whose output waits for its client is busy.
   env::Time IdleSince() const;
+  // Since when its client has been behind the slowest fair pace. Never: it is not, or nothing waits
+  // for it.
+  env::Time SlowSince() const;
   bool HasServed() const { return session_ != nullptr && session_->HasServed(); }
   Session* session() const { return session_.get(); }  // null until the protocol is known
   uint32_t number() const { return number_; }          // from Forwarding
@@ -157,6 +160,8 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   bool unwritten() const { return !unwritten_.empty() || lent_unwritten_; }
   // Backpressure by the session: an HTTP/1.1 session pauses while it serves a request.
   void SetReading(bool on);
+  // It is the client's turn from now on. The time before does not count against its pace.
+  void ExpectClient();
 
  private:
   void OnTimer() override;
@@ -166,6 +171,9 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   // preface.
   void Detect(std::string_view bytes);
   void WarnOfTls();
+  // Bytes that have moved in either direction earn the client time.
+  void Credit(size_t bytes);
+  void CountSent(size_t bytes);
   // Returns the number of bytes that the socket has taken.
   size_t WriteLent(std::span<const std::string_view> pieces);
 
@@ -181,6 +189,7 @@ class Connection final : public env::StreamHandler, private TimingWheel::Timer {
   size_t charged_ = 0;
   env::Time opened_;
   env::Time write_progress_;  // the last time that the socket took unwritten output
+  env::Time due_;             // the client is slow from then on
   uint32_t number_ = 0;
   bool lent_unwritten_ = false;  // the socket has not taken all of Session::Lend
   bool dirty_ = false;

@@ -69,6 +69,7 @@ size_t Http1Session::Parse(std::string_view bytes) {
       request_ = Request::kArriving;
       parser_.emplace(server_.options, server_.router, connection_.site(), raw_head_);
       request_since_ = last_progress_;
+      connection_.ExpectClient();
       head_room_ = server_.options.max_header_bytes;
       parser_->eager(true);
       parser_->header_limit(static_cast<uint32_t>(server_.options.max_header_bytes));
@@ -89,8 +90,7 @@ size_t Http1Session::Parse(std::string_view bytes) {
       continue;
     }
     if (body_open()) {
-      if (parser_->is_done()) request_ = Request::kEnded;
-      if (maker_ != nullptr) maker_->OnBody(parser_->body, !body_open());
+      ContinueBody();
       // That may have ended the answer, and with it the request.
       if (closing_) break;
     } else if (parser_->is_done()) {
@@ -103,7 +103,8 @@ size_t Http1Session::Parse(std::string_view bytes) {
     }
     if (!serving() && !parser_->body.empty()) {
       const HttpRoute* route = parser_->FindRoute();
-      if (route != nullptr && route->body == HttpRoute::Body::kGrowing) Dispatch();
+      const bool grows = route != nullptr && route->body == HttpRoute::Body::kGrowing;
+      if (grows && !ClientMayHaveLeft()) Dispatch();
     }
     if (error == beast::http::error::need_more || used == 0) break;
   }
@@ -115,6 +116,16 @@ size_t Http1Session::ParseInput() {
   input_.erase(0, used);
   connection_.Release(used);
   return used;
+}
+
+// After the client's end, either the rest of the body is here already, or the request breaks off.
+void Http1Session::ContinueBody() {
+  if (parser_->is_done()) request_ = Request::kEnded;
+  const auto tell = [this] {
+    if (maker_ != nullptr) maker_->OnBody(parser_->body, !body_open());
+  };
+  if (!ClientMayHaveLeft()) return tell();
+  if (!body_open()) IfClientWaits(tell);
 }
 
 void Http1Session::ContinueUpload() {
@@ -135,7 +146,9 @@ void Http1Session::ContinueUpload() {
   if (maker_ == nullptr || (piece.empty() && !last)) return;
   if (!connection_.TryCharge(piece.size())) return Refuse(503);
   charged_body_ += piece.size();
-  maker_->OnUpload(piece, last);
+  if (!last || !ClientMayHaveLeft()) return maker_->OnUpload(piece, last);
+  // A maker changes nothing before it has the whole body.
+  IfClientWaits([this, kept = std::string(piece)] { maker_->OnUpload(kept, /*last=*/true); });
 }
 
 void Http1Session::InviteUpload() {

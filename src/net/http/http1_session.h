@@ -39,8 +39,9 @@ class Http1Session : public Session {
   const Connection* connection() const override { return &connection_; }
   size_t Backlog() const override { return out_.bytes(); }
   env::Time IdleSince() const override {
-    return serving() || Backlog() > 0 ? env::Time::Never() : last_progress_;
+    return serving() || Backlog() > 0 || collects_body() ? env::Time::Never() : last_progress_;
   }
+  bool AwaitsClient() const override { return serving() ? AwaitsRequest() : collects_body(); }
   bool HasServed() const override { return request_number_ != 0; }
 
   void Reply(CallRef, std::string, bool) override {}
@@ -93,6 +94,7 @@ class Http1Session : public Session {
   bool serving() const { return answer_ != Answer::kNone; }
   bool streaming() const { return serving() && answer_ != Answer::kAwaited; }
   bool body_open() const { return request_ == Request::kOpenBody; }
+  bool collects_body() const { return request_ == Request::kArriving && parser_->is_header_done(); }
 
   CallRef CurrentRef() const { return slot_.Ref(0, request_number_); }
   bool Current(CallRef ref) const { return serving() && ref.stream() == request_number_; }
@@ -117,6 +119,8 @@ class Http1Session : public Session {
   void AwaitAnswer();
   void Dispatch();
   void CallHandler();
+  // Tells the maker that an open body has grown.
+  void ContinueBody();
   virtual void SendAnswerStart() { start_sent_ = Push(std::string(kAnswerStart)); }
   void OnClientWaits();
   // Acts on what the parser has just read of an upload: its header or a piece.

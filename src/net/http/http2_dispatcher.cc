@@ -7,11 +7,24 @@
 #include "src/base/check.h"
 
 namespace cairn::http {
+namespace {
+
+constexpr env::Duration kLateAfter = env::seconds(1);
+
+}  // namespace
 
 // No HTTP/2 client closes only its half, because it must go on opening windows.
 void Http2Dispatcher::LookAhead(std::string_view bytes) {
   resets_.Scan(bytes);
+  if (client_has_left_) return;
   client_has_left_ = connection_.peer_has_closed();
+  const env::Time now = server_.env.executor.Now();
+  if (last_read_ != now) earlier_read_ = std::exchange(last_read_, now);
+}
+
+bool Http2Dispatcher::IsLate(const Http2Stream& stream) const {
+  return IsAbandoned(stream) &&
+         (!earlier_read_ || server_.env.executor.NowExact() - *earlier_read_ >= kLateAfter);
 }
 
 void Http2Dispatcher::Route(Http2Stream& stream) {
@@ -90,18 +103,23 @@ void Http2Dispatcher::DispatchUnary(Http2Stream& stream, std::string_view messag
 }
 
 void Http2Dispatcher::DispatchStreaming(Http2Stream& stream, std::string_view message) {
+  if (IsLate(stream)) return;
   CountMessage(stream);
   stream.handler->OnMessage(message);
 }
 
 void Http2Dispatcher::DispatchBody(Http2Stream& stream, std::string_view body, bool whole) {
   if (!whole && stream.http_route->body != HttpRoute::Body::kGrowing) return;
-  if (!stream.body_open && IsAbandoned(stream)) return;
+  if (IsAbandoned(stream)) return;
   if (!std::exchange(stream.body_open, !whole)) {
     CallHttpHandler(stream, body, whole);
   } else if (stream.maker != nullptr) {
     stream.maker->OnBody(body, whole);
   }
+}
+
+void Http2Dispatcher::EndUpload(Http2Stream& stream) {
+  if (stream.maker != nullptr && !IsAbandoned(stream)) stream.maker->OnUpload({}, /*last=*/true);
 }
 
 void Http2Dispatcher::CallHttpHandler(Http2Stream& stream, std::string_view body, bool whole) {

@@ -2,6 +2,7 @@
 // that its client has given up already reaches no handler.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -35,6 +36,7 @@ class Http2Dispatcher {
   void DispatchStreaming(Http2Stream& stream, std::string_view message);
   // `body` is what has arrived of an HTTP request. Only some handlers get it before it is whole.
   void DispatchBody(Http2Stream& stream, std::string_view body, bool whole);
+  void EndUpload(Http2Stream& stream);
   // Like Session::HandOver.
   bool HandOver(Http2Stream& stream);
 
@@ -44,6 +46,8 @@ class Http2Dispatcher {
   bool IsAbandoned(const Http2Stream& stream) const {
     return client_has_left_ || resets_.Has(stream.id());
   }
+  // The same, and the message may have waited. A farewell right before a client's end is not late.
+  bool IsLate(const Http2Stream& stream) const;
   // Answers a request that no handler will see.
   void Refuse(Http2Stream& stream, int status, std::string_view text);
   void CallHttpHandler(Http2Stream& stream, std::string_view body, bool whole);
@@ -59,6 +63,8 @@ class Http2Dispatcher {
   Http2Answers& answers_;
   Http2Resets resets_;
   bool client_has_left_ = false;
+  // The last two turns with a read. What comes now was sent after the earlier one.
+  std::optional<env::Time> last_read_, earlier_read_;
 };
 
 }  // namespace cairn::http

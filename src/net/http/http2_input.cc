@@ -65,6 +65,7 @@ bool Http2Input::LetIn(Http2Stream& stream) {
   if (!TakeRoom(stream, stream.in.awaited_room)) return false;
   stream.in.awaited_room = 0;
   stream.in.last_progress = server_.env.executor.Now();
+  connection_.ExpectClient();
   // Flow control has not yet been credited for the bytes that came before the request waited.
   wire_.ConsumeStream(stream.id(), stream.in.bytes.size());
   WidenWindow(stream);
@@ -110,7 +111,10 @@ void Http2Input::StartUpload(Http2Stream& stream) {
 }
 
 void Http2Input::Consume(Http2Stream& stream, size_t bytes) {
-  if (HeldBack(stream)) stream.in.last_progress = server_.env.executor.Now();
+  if (HeldBack(stream)) {
+    stream.in.last_progress = server_.env.executor.Now();
+    connection_.ExpectClient();
+  }
   bytes = std::min(bytes, stream.in.charge);
   stream.in.charge -= bytes;
   connection_.Release(bytes);
@@ -127,6 +131,14 @@ bool Http2Input::Stalled(const Http2Stream& stream, env::Time now) const {
   const bool partial = stream.in.uploading || (!stream.in.bytes.empty() && !stream.answered());
   return partial && !stream.remote_closed && stream.in.awaited_room == 0 && !HeldBack(stream) &&
          stream.in.last_progress + server_.options.idle_request_timeout <= now;
+}
+
+// A stream of messages may rest for ever once its handler has got one.
+bool Http2Input::Awaited(const Http2Stream& stream) {
+  if (stream.remote_closed || stream.in.awaited_room > 0 || HeldBack(stream)) return false;
+  if (stream.kind == Http2Stream::Kind::kStreaming)
+    return stream.body_bytes == stream.in.bytes.size();
+  return !(stream.body_open && stream.out.headers_sent);
 }
 
 }  // namespace cairn::http

@@ -47,6 +47,8 @@ class Http2Input {
   bool any_partial() const { return partial_streams_ > 0; }
   // Whether the client could go on with such a request, but has not done so for too long.
   bool Stalled(const Http2Stream& stream, env::Time now) const;
+  // Whether the call cannot go on until its client sends more.
+  static bool Awaited(const Http2Stream& stream);
 
  private:
   // Reserves the memory for a large request. False if the connection has none.

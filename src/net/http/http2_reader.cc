@@ -164,7 +164,7 @@ void Http2Reader::OnEndOfRequest(Http2Stream& stream) {
   if (stream.kind == Http2Stream::Kind::kUnary) {
     EndUnary(stream, body);
   } else if (stream.upload()) {
-    if (stream.maker != nullptr) stream.maker->OnUpload({}, /*last=*/true);
+    dispatcher_.EndUpload(stream);
   } else {
     dispatcher_.DispatchBody(stream, body, /*whole=*/true);
   }

@@ -112,9 +112,19 @@ bool Http2Session::OnTimer() {
   return output_.OnTimer(now);
 }
 
+bool Http2Session::AwaitsClient() const {
+  for (size_t i = 0; i < streams_.end_index(); ++i) {
+    const Http2Stream* stream = streams_.At(i);
+    if (stream == nullptr || stream->answered() || stream->out.queue.bytes() > 0) continue;
+    if (!Http2Input::Awaited(*stream)) return false;
+  }
+  return !streams_.empty();
+}
+
 // ---- Streams.
 
 void Http2Session::OpenStream(int32_t stream_id) {
+  connection_.ExpectClient();
   if (!connection_.TryCharge(kStreamCharge)) {
     // Nothing of the request was processed, so the client may retry it.
     wire_.Reset(stream_id, NGHTTP2_REFUSED_STREAM);

@@ -69,6 +69,7 @@ class Http2Session final : public Session {
   env::Time IdleSince() const override {
     return streams_.empty() ? wire_.last_receive() : env::Time::Never();
   }
+  bool AwaitsClient() const override;
   bool HasServed() const override { return header_block_.stream_id != 0; }
 
   void Reply(CallRef ref, std::string message, bool wrote) override;

@@ -437,6 +437,145 @@ TEST_F(IdleTest, NothingIdleWakesTheServerOften) {
   EXPECT_LT(world_.events() - events, 200u);
 }
 
+// Requests whose client gives up while the server stands still, and a port without room.
+class CallersTest : public IdleTest {
+ protected:
+  // Counts the messages and the whole bodies that reach a handler.
+  struct Counter final : StreamHandler, AnswerMaker {
+    explicit Counter(int& to) : count(to) {}
+    void OnMessage(std::string_view) override { ++count; }
+    void OnHalfClose() override {}
+    void OnCancelled() override {}
+    void OnBody(std::string_view, bool) override { ++count; }
+    void OnUpload(std::string_view, bool last) override { count += last ? 1 : 0; }
+    int& count;
+  };
+
+  void Begin(std::string first) {
+    peer_.parse = false;
+    Start("");
+    server_->HandleStream("/t.T/Count", [this](const CallInfo&, StreamCall) {
+      return std::make_unique<Counter>(count_);
+    });
+    server_->HandleHttpUpload("/up", [this](const HttpRequest&, HttpCall call) {
+      call.Attach(std::make_unique<Counter>(count_));
+    });
+    server_->HandleHttpStream("/grow", [this](const HttpRequest&, HttpCall call) {
+      call.Begin(200, "text/plain");
+      call.Attach(std::make_unique<Counter>(count_));
+    });
+    world_.RunFor(env::milliseconds(100));
+    Send(std::move(first));
+  }
+  void SendDuringStall(std::string bytes, bool leaves, env::Duration stall = env::seconds(2)) {
+    for (env::sim::Process* loop : s_.process()->loops()) loop->StallFor(stall);
+    Send(std::move(bytes));
+    if (leaves) c_.process()->Post([this] { peer_.stream.reset(); });
+    world_.RunFor(env::seconds(10));
+  }
+  // One tries for each loop, because they take turns to make room.
+  bool NewcomerGetsIn() {
+    bool served = false;
+    for (size_t i = 0; i < std::max<size_t>(TestLoops(), 1) && !served; ++i) {
+      Peer other;
+      other.parse = false;
+      c_.process()->Post([&] {
+        other.waiting = "GET /none HTTP/1.1\r\nHost: s\r\n\r\n";
+        other.stream = c_.process()->env().network.Connect({"s:1"});
+        other.stream->Start(&other);
+      });
+      world_.RunFor(env::milliseconds(100));
+      served = !other.received.empty();
+      c_.process()->Post([&] { other.stream.reset(); });
+      world_.RunFor(env::milliseconds(100));
+    }
+    return served;
+  }
+
+  int count_ = 0;
+};
+
+std::string Post(const char* path, size_t length = 1'000'000) {
+  return absl::StrCat("POST ", path, " HTTP/1.1\r\nHost: s\r\nContent-Length: ", length,
+                      "\r\n\r\n");
+}
+std::string Http2(const char* verb, const char* path, bool ends = false) {
+  return Hello() + Headers(1, {{":method", verb}, {":scheme", "http"}, {":path", path}}, ends);
+}
+std::string Grpc(const char* path) { return Hello() + Headers(1, GrpcFields(path)); }
+std::string OneMessage(uint8_t flags = 0) { return Frame(kData, flags, 1, Message("x")); }
+
+struct Ending {
+  std::string first, last;
+  bool leaves = true;
+};
+class LateTest : public CallersTest, public ::testing::WithParamInterface<Ending> {};
+
+TEST_P(LateTest, ReachesNoHandler) {
+  Begin(GetParam().first);
+  SendDuringStall(GetParam().last, GetParam().leaves);
+  EXPECT_EQ(count_, 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    All, LateTest,
+    ::testing::Values(Ending{Grpc("/t.T/Count"), OneMessage()},
+                      Ending{"", Grpc("/t.T/Count") + OneMessage()},
+                      Ending{Grpc("/t.T/Count"), OneMessage() + Frame(kRst, 0, 1, U32(8)), false},
+                      Ending{Http2("PUT", "/up"), Frame(kData, kEndStream, 1, "x")},
+                      Ending{Http2("PUT", "/grow") + Frame(kData, 0, 1, "x"),
+                             Frame(kData, 0, 1, "x")},
+                      Ending{Post("/up", 1), "x"}, Ending{Post("/grow") + "x", "x"}));
+
+// A volume's program gives up its lock like this.
+TEST_F(CallersTest, AFarewellRightBeforeTheEndIsHeard) {
+  Begin(Grpc("/t.T/Count"));
+  SendDuringStall(OneMessage(), /*leaves=*/true, env::milliseconds(300));
+  EXPECT_EQ(count_, 1);
+}
+
+struct Occupant {
+  bool stays;
+  std::string first;
+  std::string each_second = {};
+  bool reads = true;
+};
+class FullPortTest : public CallersTest, public ::testing::WithParamInterface<Occupant> {};
+
+TEST_P(FullPortTest, OnlyASlowClientMakesRoom) {
+  options_.max_connections = 1;
+  Begin("");
+  c_.process()->Post([this] { peer_.stream->SetReading(GetParam().reads); });
+  Send(GetParam().first);
+  EXPECT_FALSE(NewcomerGetsIn()) << "it has only just begun";
+  for (int i = 0; i < 15; ++i) {
+    Send(GetParam().each_second);
+    world_.RunFor(env::milliseconds(900));
+  }
+  EXPECT_EQ(NewcomerGetsIn(), !GetParam().stays);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Slow, FullPortTest,
+    ::testing::Values(Occupant{false, Post("/x"), "x"}, Occupant{false, Post("/up")},
+                      Occupant{false, Post("/up"), std::string(100, 'x')},
+                      Occupant{false, Post("/x", 0), "", /*reads=*/false},
+                      Occupant{false, Http2("GET", "/x", /*ends=*/true)},
+                      Occupant{false, Http2("PUT", "/up"), Frame(kData, 0, 1, "x")},
+                      Occupant{false, Grpc("/t.T/Count")},
+                      Occupant{false, Grpc("/t.T/Echo") + OneMessage()}));
+INSTANTIATE_TEST_SUITE_P(
+    Healthy, FullPortTest,
+    ::testing::Values(Occupant{true, Post("/x"), std::string(2000, 'x')},
+                      Occupant{true, Post("/up"), std::string(2000, 'x')},
+                      Occupant{true, Post("/up", 1) + "x"}, Occupant{true, Post("/grow") + "x"},
+                      Occupant{true, Http2("GET", "/x", /*ends=*/true),
+                               Frame(kWindowUpdate, 0, 0, U32(2000)) +
+                                   Frame(kWindowUpdate, 0, 1, U32(2000))},
+                      Occupant{true, Grpc("/t.T/Count") + OneMessage()},
+                      Occupant{true, Grpc("/t.T/Later") + OneMessage(kEndStream) +
+                                         Headers(3, GrpcFields("/t.T/Echo"))}));
+
 // An upload to /up. The parameter says how the client sends it.
 enum class Framing : uint8_t { kLength, kChunks, kHttp2 };
 

@@ -102,7 +102,7 @@ class ServerImpl final : public Server {
       idle_.pop_back();
       const auto found = connections_.find(idle.connection);
       if (found == connections_.end() || found->second.number != idle.number ||
-          idle.connection->IdleSince() != idle.since) {
+          std::min(idle.connection->IdleSince(), idle.connection->SlowSince()) != idle.since) {
         continue;
       }
       // Its descriptor is freed now. Many may arrive in one turn, and the log needs the spare ones.
@@ -114,19 +114,24 @@ class ServerImpl final : public Server {
     return false;
   }
 
-  // Connections that have never asked anything, and those between requests, are two crowds. The
-  // larger one makes room, so strangers push out neither regular clients nor each newcomer. One
-  // search serves many arrivals, and requests pay nothing for it.
+  // There are three crowds: connections that have never asked anything, those between requests, and
+  // those of slow clients. The largest makes room, so strangers push out neither regular clients nor
+  // each newcomer. One search serves many arrivals.
   void FindIdle() {
     const env::Time now = context_.env.executor.Now();
     if (now == none_idle_at_) return;
-    std::vector<Idle> silent, resting;
+    std::vector<Idle> silent, resting, slow;
     for (const auto& [connection, accepted] : connections_) {
-      const env::Time since = connection->IdleSince();
+      const env::Time idle_since = connection->IdleSince();
+      const env::Time since = std::min(idle_since, connection->SlowSince());
       if (since == env::Time::Never()) continue;
-      (connection->HasServed() ? resting : silent).push_back({since, accepted.number, connection});
+      std::vector<Idle>& crowd = since != idle_since       ? slow
+                                 : connection->HasServed() ? resting
+                                                           : silent;
+      crowd.push_back({since, accepted.number, connection});
     }
     idle_ = std::move(silent.size() > resting.size() ? silent : resting);
+    if (slow.size() > idle_.size()) idle_ = std::move(slow);
     if (idle_.empty()) none_idle_at_ = now;
     std::ranges::sort(idle_, std::greater<>(),
                       [](const Idle& idle) { return std::pair(idle.since, idle.number); });

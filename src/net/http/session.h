@@ -77,6 +77,9 @@ class Session {
   virtual const Connection* connection() const { return nullptr; }
   // Since when it has served no call and had nothing to send. Never: it is busy.
   virtual env::Time IdleSince() const { return env::Time::Never(); }
+  // Whether all its calls wait for the client to send or to read. A call that waits for the server,
+  // such as a watch, makes it false.
+  virtual bool AwaitsClient() const { return false; }
   // Whether it has ever begun to serve a call.
   virtual bool HasServed() const { return true; }
   // The bytes in the queues of all answers.
