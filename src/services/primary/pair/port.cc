@@ -1,9 +1,11 @@
 #include "src/services/primary/pair/port.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/net/http/client_end.h"
 
 namespace cairn::primary {
 namespace {
@@ -25,11 +27,14 @@ void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall ca
   }
   std::string_view line = request.body;
   if (line.ends_with('\n')) line.remove_suffix(line.ends_with("\r\n") ? 2 : 1);
-  pair.Add(
-      {.key = request.metadata[0], .input = std::string(line), .done = [call](Reply reply) mutable {
-         reply.text += '\n';
-         call.Reply(static_cast<int>(reply.outcome), kPlainText, std::move(reply.text));
-       }});
+  pair.Add({.key = request.metadata[0],
+            .input = std::string(line),
+            .done =
+                [call](Reply reply) mutable {
+                  reply.text += '\n';
+                  call.Reply(static_cast<int>(reply.outcome), kPlainText, std::move(reply.text));
+                },
+            .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
 }
 
 void ServeBackup(Pair& pair, bool probe, std::string_view message, http::UnaryCall call) {
@@ -40,15 +45,17 @@ void ServeBackup(Pair& pair, bool probe, std::string_view message, http::UnaryCa
   pair.Add({.key = std::string(passed->key),
             .input = std::string(passed->input),
             .passed_on = true,
-            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(Encode(reply)); }});
+            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(Encode(reply)); },
+            .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
 }
 
 }  // namespace
 
-std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair) {
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, uint64_t open_files) {
   http::Options options;
   options.max_request_bytes = kMaxInputBytes + (4 << 10);
-  options.max_connections = 10'000;
+  // Without a descriptor, no new connection could take the place of a silent one.
+  options.max_connections = std::clamp<uint64_t>(open_files / 4 * 3, 8, 10'000);
   options.metadata = {"idempotency-key"};
   std::unique_ptr<http::Server> server = http::Server::Create(env, options);
   server->HandleHttp("/", [&pair](const http::HttpRequest& request, http::HttpCall call) {

@@ -1,6 +1,7 @@
 // The port of a copy: HTTP for clients, and gRPC for the backups.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "src/net/http/server.h"
@@ -8,7 +9,8 @@
 
 namespace cairn::primary {
 
-// It does not listen yet. `pair` must outlive it.
-std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair);
+// It does not listen yet. `pair` must outlive it. `open_files` is the limit of the process.
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair,
+                                      uint64_t open_files = UINT64_MAX);
 
 }  // namespace cairn::primary

@@ -6,6 +6,9 @@
 namespace cairn::primary {
 namespace {
 
+// Until then, a client that has closed its half is taken to wait for the answer.
+constexpr env::Duration kHalfClosePatience = env::seconds(1);
+
 Reply UnknownOutcome(const Request& request) {
   return {Outcome::kUnknown,
           request.key.empty()
@@ -34,6 +37,7 @@ void Requests::Add(Request request) {
     return request.done({Outcome::kTooMany, "too many requests are waiting; try again later"});
   while (!waiting_.empty() && waiting_.front()->done == nullptr) waiting_.pop_front();
   ++open_;
+  request.came = executor_.Now();
   open_bytes_ += request.input.size();
   const RequestPtr& added = waiting_.emplace_back(std::make_shared<Request>(std::move(request)));
   added->timer = executor_.Schedule(executor_.Now() + longest_wait_, lifetime_.Guard([this, added] {
@@ -47,6 +51,13 @@ RequestPtr Requests::Take() {
     RequestPtr request = std::move(waiting_.front());
     waiting_.pop_front();
     if (request->done == nullptr) continue;
+    // It may have gone on at another copy, and this request would undo a newer one.
+    if (executor_.Now() - request->came >= kHalfClosePatience && request->client_may_have_left &&
+        request->client_may_have_left()) {
+      Finish(*request,
+             {Outcome::kUnavailable, "the connection was closed while the request waited"});
+      continue;
+    }
     request->taken = true;
     return request;
   }

@@ -22,8 +22,10 @@ struct Request {
   std::string input = {};
   bool passed_on = false;  // by a backup, which tries again itself
   OnReply done = nullptr;  // null once it has run
+  absl::AnyInvocable<bool()> client_may_have_left = nullptr;  // asked if it has waited
 
   // For Requests alone.
+  env::Time came = {};
   bool taken = false;
   bool in_doubt = false;  // an earlier try may have had an effect
   env::TimerId timer = {};

@@ -51,6 +51,21 @@ TEST_F(RequestsTest, NumberAndTimeAreLimited) {
   EXPECT_EQ(requests_.open(), 0u);
 }
 
+TEST_F(RequestsTest, OneThatHasWaitedDoesNotRunIfItsClientHasLeft) {
+  const auto add = [this](bool left) {
+    requests_.Add({.done = [this](const Reply& reply) { outcomes_.push_back(reply.outcome); },
+                   .client_may_have_left = [left] { return left; }});
+  };
+  add(true);
+  requests_.Finish(*requests_.Take(), {Outcome::kAnswered});
+  add(true);
+  add(false);
+  world_.RunFor(env::seconds(2));
+  requests_.Finish(*requests_.Take(), {Outcome::kAnswered});
+  EXPECT_EQ(outcomes_,
+            (std::vector{Outcome::kAnswered, Outcome::kUnavailable, Outcome::kAnswered}));
+}
+
 TEST(Objections, NoLinePassesForTwoOrForTheSaveLine) {
   using namespace std::string_view_literals;
   for (const auto line :

@@ -142,6 +142,7 @@ Result<PairSettings> ReadPairSettings(const Arguments& arguments) {
 int ServePair(const Arguments& arguments, const PairSettings& settings,
               const env::posix::ChildOptions& child) {
   using frontend::Complain;
+  const uint64_t open_files = env::posix::RaiseOpenFileLimit();
   env::posix::RealEnv real;
   env::posix::Loop& loop = real.loop();
   const auto dialer = client::Dialer::Create(real.env(), arguments.cluster);
@@ -164,7 +165,7 @@ int ServePair(const Arguments& arguments, const PairSettings& settings,
     outcome = why;
     port->Shutdown(env::milliseconds(200), [&loop] { loop.Stop(); });
   });
-  port = NewPort(real.env(), *pair);
+  port = NewPort(real.env(), *pair, open_files);
   for (const membership::Url& url : settings.listen) {
     if (outcome.ok()) outcome = port->Listen(url.ToAddress()).status();
   }
@@ -194,7 +195,6 @@ int RunPair(const frontend::Invocation& invocation) {
     TellUser(s.message() + ". Answers that depend on addresses will differ between the copies");
   const auto guardian = env::posix::Guardian::Start();
   if (!guardian.ok()) return Complain(guardian.status().message(), frontend::kFailed);
-  env::posix::RaiseOpenFileLimit();
 
   env::posix::ChildOptions child;
   child.program = *program;
