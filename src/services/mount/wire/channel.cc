@@ -62,6 +62,8 @@ void Channel::OnData(std::string_view bytes) {
   while ((frame_ || ReadFields(bytes)) && ReadData(bytes)) {
     Frame frame = std::move(*frame_);
     frame_.reset();
+    // It may have waited for a member that stood still, and would keep a dead mount's locks.
+    if (std::holds_alternative<KeepAlive>(frame) && stream_->PeerHasClosed()) continue;
     handler_->OnFrame(std::move(frame), std::exchange(data_, {}));
     if (destroyed) return;
   }

@@ -122,6 +122,18 @@ TEST_F(Channels, TheFirstFrameIsAGreeting) {
   EXPECT_EQ(ends_, std::vector{StatusCode::kInvalidArgument});
 }
 
+TEST_F(Channels, AMountThatHasLeftKeepsNothingAlive) {
+  Run([&] { mount_->Send(Join{}); });
+  Run([&] {
+    mount_->Send(KeepAlive{});
+    mount_->Send(Goodbye{});
+    mount_->Flush();
+    mount_.reset();
+    world_.hosts()[0]->process()->StallFor(env::seconds(1));
+  });
+  EXPECT_EQ(received_, Bytes(Join{}) + Bytes(Goodbye{}));
+}
+
 TEST_F(Channels, AHandlerMayDestroyItsChannel) {
   leaves_ = true;
   Run([&] {

@@ -196,8 +196,13 @@ Result<std::unique_ptr<s3::Guest::Running>> MountGuest::Start(const frontend::Pr
       .self = process.self, .listen = config_.listen, .urls = config_.advertised};
   tls::Settings settings = process.config.client_tls;
   settings.protocols = {"cairn-mount"};
-  options.wrap = [settings](const env::Env& env) { return tls::Wrap(env, settings); };
   options.gateway.max_connections = std::max<size_t>(process.budget.connections / 4, 8);
+  // Handshakes that never end must not take the descriptors of the other ports.
+  tls::Limits limits;
+  limits.handshakes = std::min(options.gateway.max_connections / 4, limits.handshakes);
+  options.wrap = [settings, limits](const env::Env& env) {
+    return tls::Wrap(env, settings, limits);
+  };
   options.gateway.memory_bytes = std::max<size_t>(process.budget.buffer_bytes / 5, 4 << 20);
   // An operator who wants deleted bytes back sooner wants the same of overwritten ones.
   CleanerOptions& cleaner = options.cleaner;
