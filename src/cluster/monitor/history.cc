@@ -1,6 +1,7 @@
 #include "src/cluster/monitor/history.h"
 
 #include <algorithm>
+#include <string_view>
 
 #include "src/base/log.h"
 #include "src/cluster/monitor/json.h"
@@ -16,6 +17,27 @@ using cairnpb::Work;
 constexpr uint64_t kLeastFailures = 3;
 // Failures are told for this long after the last, or for less once other requests succeed.
 constexpr int kFailureTicks = 30, kOutlivedFailureTicks = 5;
+// Those that something else explains are told only while they go on.
+constexpr int kExplainedFailureTicks = 2;
+// A request that began in an outage may time out this long after its end.
+constexpr int kAftermathTicks = 12;
+
+// Lasting warnings that fail no request, such as `one_copy`, must not excuse any.
+bool ExplainsFailures(const cairnpb::Problem& problem) {
+  constexpr std::string_view kBeginnings[] = {
+      "member_",           "broken_link",       "store_no_leader",   "store_alarm",
+      "store_degraded",    "disk_nearly_full",  "objects_no_disk",   "objects_disk_away",
+      "objects_disk_lost", "objects_disk_full", "objects_unreadable"};
+  return problem.severity() == cairnpb::Problem::CRITICAL ||
+         std::ranges::any_of(kBeginnings, [&](std::string_view beginning) {
+           return problem.code().starts_with(beginning);
+         });
+}
+
+void AddLeaders(const cairnpb::Store& store, std::map<uint64_t, std::string>* leaders) {
+  (*leaders)[store.id()] = store.leader();
+  for (const cairnpb::Store& shard : store.shards()) AddLeaders(shard, leaders);
+}
 
 // `sign` is 1 or -1.
 void Add(const Calls& calls, int sign, Calls* to) {
@@ -51,7 +73,7 @@ void History::AddWork(NodeId member, const Work& work) {
   for (const auto& [service, calls] : work.requests()) {
     if (calls.failed() > 0) {
       Failures& failures = failures_[{id, service}];
-      failures = {.count = failures.count + calls.failed()};
+      failures = {.count = failures.count + calls.failed(), .explained = aftermath_ticks_ > 0};
     } else if (const auto known = failures_.find({id, service}); known != failures_.end()) {
       known->second.served_since |= calls.count() > 0;
     }
@@ -74,10 +96,28 @@ void History::AddFailures(const cairnpb::Report& report, Risks* risks) const {
   }
 }
 
+void History::AgeFailures(const cairnpb::Report& report) {
+  // An election may begin and end between two ticks.
+  std::map<uint64_t, std::string> leaders;
+  for (const cairnpb::Store& store : report.stores()) AddLeaders(store, &leaders);
+  const bool trouble = report.term() != term_ || leaders != leaders_ ||
+                       std::ranges::any_of(report.problems(), ExplainsFailures);
+  term_ = report.term();
+  leaders_ = std::move(leaders);
+  aftermath_ticks_ = trouble ? kAftermathTicks : std::max(aftermath_ticks_ - 1, 0);
+  for (auto& [where, failures] : failures_) {
+    // Clients notice a problem some seconds before the monitor does.
+    failures.explained |= trouble && failures.quiet_ticks < kAftermathTicks;
+    ++failures.quiet_ticks;
+  }
+  std::erase_if(failures_, [](const auto& each) {
+    const Failures& failures = each.second;
+    return failures.quiet_ticks > (failures.explained ? kExplainedFailureTicks : kFailureTicks);
+  });
+}
+
 void History::Tick(const cairnpb::Report& report) {
-  for (auto& [where, failures] : failures_) ++failures.quiet_ticks;
-  std::erase_if(failures_,
-                [](const auto& each) { return each.second.quiet_ticks > kFailureTicks; });
+  AgeFailures(report);
   worst_ = std::max(worst_, report.health());
   for (const cairnpb::Member& member : report.members()) {
     uint64_t& highest = gathered_[member.id()].highest_lag;

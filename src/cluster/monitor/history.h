@@ -52,8 +52,10 @@ class History {
     uint64_t count = 0;
     int quiet_ticks = 0;        // since the last
     bool served_since = false;  // another request has not failed
+    bool explained = false;     // the last came near another problem or an election
   };
 
+  void AgeFailures(const cairnpb::Report& report);
   cairnpb::Load SumLoad() const;
   std::map<std::string, Requests> SumRequests() const;
   void TakeSample(const cairnpb::Report& report);
@@ -62,6 +64,9 @@ class History {
   cairnpb::Sample latest_;
   std::map<std::string, Requests> requests_;                          // of that sample, by service
   std::map<std::pair<std::string, std::string>, Failures> failures_;  // by id and service
+  std::map<uint64_t, std::string> leaders_;  // of the named stores at the last tick, by group
+  uint64_t term_ = 0;                        // of the default store, likewise
+  int aftermath_ticks_ = 0;                  // for which failures still count as explained
   // Since the latest sample.
   int ticks_ = 0;
   cairnpb::Report::Health worst_ = cairnpb::Report::UNKNOWN;

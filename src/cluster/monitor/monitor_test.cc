@@ -383,6 +383,7 @@ TEST_F(MonitorTest, AServiceIsJudgedByWhatItsClientsGet) {
     AddRow(row, &vitals_[3]);
     Run(1);
   };
+  Run(10);  // the first election is long past
   answer(2, 100);
   EXPECT_EQ(Verdict(), "HEALTHY");
   answer(1, 0);
@@ -397,6 +398,38 @@ TEST_F(MonitorTest, AServiceIsJudgedByWhatItsClientsGet) {
   Run(31);
   answer(1, 0);
   EXPECT_EQ(Verdict(), "HEALTHY");
+}
+
+TEST_F(MonitorTest, FailuresThatSomethingElseExplainsAreToldOnlyWhileTheyGoOn) {
+  ServiceRow row{.service = "Mail"};
+  const auto verdict_after_failures = [&] {
+    row.requests = row.failed += 10;
+    vitals_[1].clear_rows();
+    AddRow(row, &vitals_[1]);
+    Run(1);
+    EXPECT_NE(Verdict().find("requests_fail"), std::string::npos);
+    Run(2);
+    return Verdict();
+  };
+  Run(20);
+  Elect(2);
+  EXPECT_EQ(verdict_after_failures(), "HEALTHY");
+  Run(20);
+  shared_.alarms.push_back({"NOSPACE", NodeId(1)});
+  EXPECT_EQ(verdict_after_failures(), "FAILING no_space");
+  shared_.alarms.clear();
+  Run(7);
+  EXPECT_EQ(verdict_after_failures(), "HEALTHY") << "timeouts come late";
+  Run(20);
+  EXPECT_EQ(verdict_after_failures(), "DEGRADED requests_fail");
+  Kill(3);
+  Run(1);
+  Restart(3);
+  Run(1);
+  EXPECT_EQ(Verdict(), "HEALTHY") << "clients notice a problem first";
+  Run(20);
+  more_risks_.push_back({"late", "Mail", {cairnpb::Problem::WARNING, "late", "It is.", "Wait."}});
+  EXPECT_EQ(verdict_after_failures(), "DEGRADED requests_fail late");
 }
 
 TEST_F(MonitorTest, AServiceAddsRisks) {
