@@ -31,13 +31,14 @@ BUILD_TIME="5 to 12 minutes"
 TEST_TIME="5 to 11 minutes"
 RETEST_TIME="1 to 3"
 ALL_TESTS_TIME="25 to 60 minutes"
+# After this many minutes `./x ci` begins no more tests with sanitizers. A run must end within 90.
+CI_MINUTES=72
 # Debian asks this file before it starts a service.
 SHIELD=/usr/sbin/policy-rc.d
 shielded=""
 as_root=""
 gently=""
-# `./x ci` sets these: the names of the tests that run with sanitizers, and programs that it builds though no test runs them.
-sanitized='^$'
+# `./x ci` builds these programs too, though no test runs them.
 other_programs=""
 
 help() {
@@ -79,7 +80,7 @@ usage: ./x COMMAND
   engines [options]  pyarrow, Polars, Dask, Delta Lake and Iceberg on S3; needs micromamba (./x engines --help)
   fmt                format all sources
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
-  ci [--all]         lint and test --all; tests of changed folders with sanitizers (--all: of all folders)
+  ci [--all]         lint and test --all, then the tests of changed folders with sanitizers (--all: of all folders)
   deps               install the Debian packages that building and testing need
   clean              remove build/ (data/ stays)
 END
@@ -296,22 +297,9 @@ untested_programs() {
   ninja -C build/release -t targets all | sed -n 's/: CXX_EXECUTABLE_LINKER.*//p' | grep -vxF "$(tested_programs)"
 }
 
-# Builds each test's program in the build that runs it.
 build_tests() {
   # shellcheck disable=SC2046,SC2086
-  $gently ninja -C build/release -j "$(jobs)" $(tested_programs -E "$sanitized") $other_programs || return
-  # shellcheck disable=SC2086
-  [ -z "$sanitized_programs" ] || $gently ninja -C build/asan -j "$(jobs)" $sanitized_programs
-}
-
-# ctest_each OPTION...: runs the matching tests, each in the build that has its program.
-ctest_each() {
-  all_passed=true
-  if [ -n "$sanitized_programs" ]; then
-    run_ctest asan -R "$sanitized" "$@" || all_passed=false
-  fi
-  run_ctest release -E "$sanitized" "$@" || all_passed=false
-  $all_passed
+  $gently ninja -C build/release -j "$(jobs)" $(tested_programs) $other_programs
 }
 
 # The tests without the label "long".
@@ -329,9 +317,7 @@ test_short() {
   run_ctest release --no-tests=error -LE long
 }
 
-# The tests whose names match $sanitized run with sanitizers. All others link the objects that ship.
 test_all() {
-  sanitized_programs=$([ "$sanitized" = '^$' ] || python3 -B tools/test_files.py build/asan -R "$sanitized")
   # shellcheck disable=SC2046,SC2086
   packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
   node_client
@@ -342,7 +328,7 @@ test_all() {
   rm -f "$meanwhile"
   {
     gently="nice -n 19 env --default-signal=INT"
-    build_tests >/dev/null && ctest_each -L background >"$meanwhile" 2>&1
+    build_tests >/dev/null && run_ctest release -L background >"$meanwhile" 2>&1
   } &
   passed=true
   # In its own folder, this ctest shares no files with the other one.
@@ -354,7 +340,7 @@ test_all() {
     die "the compiler has failed once, perhaps for lack of memory: run this again"
   fi
   cat "$meanwhile"
-  ctest_each -LE 'integration|background' || passed=false
+  run_ctest release -LE 'integration|background' || passed=false
   $passed || die "tests have failed: see above"
 }
 
@@ -605,18 +591,18 @@ cmd_lint() {
 
 cmd_ci() {
   case "$*" in
-    "") changed=$(changed_sources '*.cc' '*.h') ;;
-    --all) changed=$(sources) ;;
+    "") changed=$(changed_sources '*.cc' '*.h') sanitizers=asan-light limit="--until=$(($(date +%s) + CI_MINUTES * 60))" ;;
+    --all) changed=$(sources) sanitizers=asan limit=--all ;;
     *) die "ci takes no option but --all" ;;
   esac
   cmd_lint ""
   packages "$TEST_PACKAGES"
-  configure asan
-  names=$(echo "$changed" | python3 -B tools/tests_of.py build/asan "$@")
-  sanitized=${names:-$sanitized}
   configure release
   other_programs=$(untested_programs)
-  cmd_test --all
+  test_all
+  say "testing with sanitizers"
+  configure "$sanitizers"
+  echo "$changed" | python3 -B tools/sanitize.py "build/$sanitizers" "$limit"
 }
 
 command=${1:-help}

@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""Reads names of source files, and builds and runs the compiled tests of their folders in a build with sanitizers.
+
+A folder without such tests gets those that link its library. The lowest layers come first."""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import subprocess
+import sys
+import time
+
+from test_files import files_by_test
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+
+
+def built_in(source: str) -> pathlib.PurePath:
+    """The folder whose CMakeLists.txt has the file."""
+    return next(folder for folder in pathlib.PurePath(source).parents if (ROOT / folder / "CMakeLists.txt").exists())
+
+
+def linked_folders(build: pathlib.Path, program: str) -> set[pathlib.PurePath]:
+    inputs = subprocess.run(["ninja", "-C", build, "-t", "query", program], stdout=subprocess.PIPE, text=True,
+                            check=True).stdout
+    return {pathlib.PurePath(word).parent for word in inputs.split() if word.endswith(".a")}
+
+
+def tests_of(sources: list[str], build: pathlib.Path, further_seeds: bool) -> list[tuple[str, str]]:
+    """Each test's name and program."""
+    programs = {name: files[0] for name, files in files_by_test(build).items()
+                if files and not files[0].endswith(".py") and (further_seeds or not name.endswith("_more_seeds"))}
+    homes = {name: pathlib.PurePath(program).parent for name, program in programs.items()}
+    linked = {name: linked_folders(build, program) for name, program in programs.items()}
+    changed = {built_in(source) for source in sources}
+    without_tests = changed - set(homes.values())
+    names = [name for name in programs if homes[name] in changed or without_tests & linked[name]]
+    return [(name, programs[name]) for name in sorted(names, key=lambda name: (len(linked[name]), name))]
+
+
+def compile_until(deadline: float | None, build: pathlib.Path, program: str) -> bool:
+    """False if the time has run out. Ends this program if the compiler fails."""
+    if deadline is not None and time.time() >= deadline:
+        return False
+    with subprocess.Popen(["ninja", "--quiet", "-C", build, f"-j{len(os.sched_getaffinity(0))}", program]) as ninja:
+        try:
+            if ninja.wait(None if deadline is None else deadline - time.time()) != 0:
+                sys.exit(f"{program} does not build with sanitizers")
+        except subprocess.TimeoutExpired:
+            ninja.terminate()  # unlike a kill, this ends its compilers too
+            return False
+    return True
+
+
+def passes(build: pathlib.Path, name: str) -> bool:
+    done = subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "-R", f"^{name}$"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    print(f"{name} passed with sanitizers" if done.returncode == 0 else done.stdout, flush=True)
+    return done.returncode == 0
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=pathlib.Path, help="a build folder that CMake has configured")
+    parser.add_argument("--all", action="store_true", help="also the simulators' further seeds, which take long")
+    parser.add_argument("--until", type=float, help="begin no test after this time, in seconds since 1970")
+    options = parser.parse_args()
+    build = options.build.resolve()
+    tests = tests_of(sys.stdin.read().split(), build, options.all)
+    runs: list[concurrent.futures.Future[bool]] = []
+    # Two at a time: a test runs beside the compiler of the next one, or beside that test.
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for name, program in tests:
+            if len(running := [run for run in runs if not run.done()]) > 1:
+                concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED)
+            if not compile_until(options.until, build, program):
+                break
+            runs.append(pool.submit(passes, build, name))
+    if left := [name for name, _ in tests[len(runs):]]:
+        print(f"The time is up. These tests have passed only without sanitizers: {' '.join(left)}")
+    if failed := [name for (name, _), run in zip(tests, runs) if not run.result()]:
+        sys.exit(f"These tests have failed with sanitizers: {' '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()
