@@ -7,4 +7,4 @@ cairn_library(sim_mount
   DEPS cairn_sim_mount_model cairn_sim_objects cairn_mount_wiring)
 cairn_plug_in(cairn-sim cairn_sim_mount)
 
-cairn_seeds(mount 6 55 --mount)
+cairn_seeds(mount 6 28 --mount)

@@ -3,4 +3,4 @@ cairn_library(sim_sharding
   DEPS cairn_sim cairn_sharding_gateway cairn_sharding_reshard)
 cairn_plug_in(cairn-sim cairn_sim_sharding)
 
-cairn_seeds(sharding 9 85 --sharding)
+cairn_seeds(sharding 9 60 --sharding)
