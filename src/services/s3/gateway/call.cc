@@ -144,7 +144,13 @@ bool Call::Choose() {
 }
 
 void Call::OnUpload(std::string_view piece, bool last) {
-  if (!ended_) progress_->OnUpload(piece, last);
+  if (ended_) return;
+  // Other services propose by themselves, and their client may have left since its head came.
+  if (last && request_.bucket == "_cairn" && exchange_.ClientMayHaveLeft()) {
+    return exchange_.IfClientWaits(
+        Guard([this, kept = std::string(piece)] { OnUpload(kept, true); }));
+  }
+  progress_->OnUpload(piece, last);
 }
 
 void Call::OnDrained() {

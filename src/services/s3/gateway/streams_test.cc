@@ -1,4 +1,5 @@
 // Bodies that take time, and what happens to them when clients, disks and members fail.
+#include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/gateway_harness.h"
 
 namespace cairn::s3::streams_test {
@@ -164,6 +165,28 @@ TEST_F(Streams, AWriteWhoseClientHasLeftIsDropped) {
     world_.RunFor(seconds(2));
     Expect({{{"GET /box/k"}, 200, {"=kept"}}});
   }
+}
+
+TEST_F(Streams, SoIsTheBodyForAnotherService) {
+  int served = 0;
+  const auto serve = [&served](Call& call) {
+    ReadDocument(call, [&served, &call](std::string_view) {
+      ++served;
+      call.Reply(200);
+    });
+  };
+  options_.own_paths = {{.name = "other", .serve = serve}};
+  Begin();
+  const Ask ask{"POST /_cairn/other", {}, "body"};
+  Expect({{ask}});
+  const std::string message = Message(ask);
+  Wire& wire = Open(message.substr(0, message.size() - 1));
+  world_.RunFor(milliseconds(100));
+  for (env::sim::Process* loop : hosts_[0]->process()->loops()) loop->StallFor(seconds(1));
+  wire.Send("y");
+  wire.Close();
+  world_.RunFor(seconds(2));
+  EXPECT_EQ(served, 1);
 }
 
 TEST_F(Streams, TheUnsentEndsOfDownloadsHaveALimit) {
