@@ -31,8 +31,8 @@ BUILD_TIME="5 to 12 minutes"
 TEST_TIME="5 to 11 minutes"
 RETEST_TIME="1 to 3"
 ALL_TESTS_TIME="25 to 60 minutes"
-# After this many minutes `./x ci` begins no more tests with sanitizers. A run must end within 90.
-CI_MINUTES=72
+# After this many minutes `./x ci` stops the tests with sanitizers. A run must end within 90.
+CI_MINUTES=78
 # Debian asks this file before it starts a service.
 SHIELD=/usr/sbin/policy-rc.d
 shielded=""
@@ -188,7 +188,7 @@ Debian 12 has them, this release does not. ./x test works here."
 
 is_preset() {
   case "$1" in
-    release | debug | asan | tsan | clang | mutations | fuzz) return 0 ;;
+    release | debug | asan | asan-light | tsan | clang | mutations | fuzz) return 0 ;;
     *) return 1 ;;
   esac
 }
@@ -313,7 +313,7 @@ test_short() {
   # shellcheck disable=SC2046
   build release $(tested_programs -LE long)
   say "step 3 of 3: testing; ./x test --all would add outside clients and the long tests"
-  [ "$(id -u)" -eq 0 ] || say "only root can test real mounts, so these are left out"
+  { [ -c /dev/fuse ] && unshare --mount true; } 2>/dev/null || say "real mounts need root and /dev/fuse, so they are left out"
   run_ctest release --no-tests=error -LE long
 }
 

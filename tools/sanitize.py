@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Reads names of source files, and builds and runs the compiled tests of their folders in a build with sanitizers.
 
-A folder without such tests gets those that link its library. The lowest layers come first."""
+A simulator's folder, or one without such tests, gets those that link its library. The most changed folders come first.
+"""
 
 import argparse
+import collections
 import concurrent.futures
 import os
 import pathlib
@@ -33,10 +35,11 @@ def tests_of(sources: list[str], build: pathlib.Path, further_seeds: bool) -> li
                 if files and not files[0].endswith(".py") and (further_seeds or not name.endswith("_more_seeds"))}
     homes = {name: pathlib.PurePath(program).parent for name, program in programs.items()}
     linked = {name: linked_folders(build, program) for name, program in programs.items()}
-    changed = {built_in(source) for source in sources}
-    without_tests = changed - set(homes.values())
-    names = [name for name in programs if homes[name] in changed or without_tests & linked[name]]
-    return [(name, programs[name]) for name in sorted(names, key=lambda name: (len(linked[name]), name))]
+    changed = collections.Counter(built_in(source) for source in sources)
+    tested_by_others = {folder for folder in changed if folder not in homes.values() or folder.parts[:1] == ("sim",)}
+    names = [name for name in programs if homes[name] in changed or tested_by_others & linked[name]]
+    names.sort(key=lambda name: (-changed[homes[name]], len(linked[name]), name))
+    return [(name, programs[name]) for name in names]
 
 
 def compile_until(deadline: float | None, build: pathlib.Path, program: str) -> bool:
@@ -53,9 +56,14 @@ def compile_until(deadline: float | None, build: pathlib.Path, program: str) -> 
     return True
 
 
-def passes(build: pathlib.Path, name: str) -> bool:
-    done = subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "-R", f"^{name}$"],
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+def passes(deadline: float | None, build: pathlib.Path, name: str) -> bool | None:
+    """None if the time has run out."""
+    # To ctest, a time of day that has just passed is tomorrow's.
+    stop = [] if deadline is None else ["--stop-time", time.strftime("%H:%M:%S", time.localtime(deadline + 10))]
+    done = subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "-R", f"^{name}$",
+                           *stop], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    if deadline is not None and time.time() >= deadline and "***Timeout" in done.stdout:
+        return None
     print(f"{name} passed with sanitizers" if done.returncode == 0 else done.stdout, flush=True)
     return done.returncode == 0
 
@@ -64,11 +72,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=pathlib.Path, help="a build folder that CMake has configured")
     parser.add_argument("--all", action="store_true", help="also the simulators' further seeds, which take long")
-    parser.add_argument("--until", type=float, help="begin no test after this time, in seconds since 1970")
+    parser.add_argument("--until", type=float, help="stop at this time, in seconds since 1970")
     options = parser.parse_args()
     build = options.build.resolve()
     tests = tests_of(sys.stdin.read().split(), build, options.all)
-    runs: list[concurrent.futures.Future[bool]] = []
+    runs: list[concurrent.futures.Future[bool | None]] = []
     # Two at a time: a test runs beside the compiler of the next one, or beside that test.
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for name, program in tests:
@@ -76,10 +84,11 @@ def main() -> None:
                 concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED)
             if not compile_until(options.until, build, program):
                 break
-            runs.append(pool.submit(passes, build, name))
-    if left := [name for name, _ in tests[len(runs):]]:
-        print(f"The time is up. These tests have passed only without sanitizers: {' '.join(left)}")
-    if failed := [name for (name, _), run in zip(tests, runs) if not run.result()]:
+            runs.append(pool.submit(passes, options.until, build, name))
+    results = {name: run.result() for (name, _), run in zip(tests, runs)}
+    if left := [name for name, _ in tests if results.get(name) is None]:
+        print(f"The time is up. {len(left)} of {len(tests)} tests have passed only without sanitizers:", *left)
+    if failed := [name for name, result in results.items() if result is False]:
         sys.exit(f"These tests have failed with sanitizers: {' '.join(failed)}")
 
 
