@@ -262,8 +262,9 @@ class Cluster:
         return max(m.peak_rss_bytes() for m in self.members)
 
     def disk_bytes(self) -> int:
-        """What the members' files take, all together."""
-        return sum(path.stat().st_blocks * 512 for path in self.folder.rglob("*") if path.is_file())
+        """What the members' files take, all together. A reserve file has no data."""
+        files = (path for path in self.folder.rglob("*") if path.is_file() and path.name != "reserve")
+        return sum(path.stat().st_blocks * 512 for path in files)
 
 
 def device_bytes_written(folder: pathlib.Path) -> int:

@@ -34,6 +34,7 @@ void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& vi
       seen = outcome.zxid_after;
       expected = outcome.answer;
     } else {
+      if (e.answer && e.answer->error == Error::kSystemError) continue;  // the disks were full
       if (e.answer) return report("answers", "it is answered, but the log does not apply it");
       gap = true;
       continue;

@@ -106,6 +106,7 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   replica.group = id();
   replica.neighbours = &host_.neighbours;
   replica.advice.alone = "see `cairn help recover`";
+  replica.disks_are_full = [this] { return host_.disks_are_full(*this); };
   if (is_first()) replica.refusal = host_.options.refusal;
   auto conf = replica::ReadConfRecord(store().System(replica::kConfRecord), first);
   if (!conf.ok()) return conf.status();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/member/disk_room.h"
 #include "src/cluster/member/groups/controller.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/groups/leader_spread.h"
@@ -86,7 +87,8 @@ HostParts Host::Parts() {
           .serving_changed = [this] { tell_of_stores_.Request(); },
           .has_open_calls = [this](GroupId id) { return HasOpenCalls(*Find(id)); },
           .halt = [this](const Status& why) { groups_->Halt(why); },
-          .restart = [this] { scope_.Post([this] { Restart(); }); }};
+          .restart = [this] { scope_.Post([this] { Restart(); }); },
+          .disks_are_full = [this](GroupMember& group) { return room_->Refuses(group); }};
 }
 
 Status Host::Listen(const membership::Cluster& cluster) {
@@ -133,6 +135,7 @@ void Host::StartParts() {
   spread_ = std::make_unique<LeaderSpread>(*parts_, *groups_, sender(), settings);
   urgent_ = std::make_unique<UrgentGroups>(*parts_, *groups_, sender(), settings);
   MakeClock();
+  WatchDisks();
   if (!options_.speaks.Contains(version::kManyGroups)) return;
   SetFrameHandler(
       kLeadsFrame, kHurryFrame, [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
@@ -166,6 +169,14 @@ void Host::MakeClock() {
                     membership::MajorityClock::Answer(env_.executor, sender(), from,
                                                       payload.view());
                   });
+}
+
+void Host::WatchDisks() {
+  room_ = std::make_unique<DiskRoom>(DiskRoom::Parts{parts_->env, options_.store_folder,
+                                                     options_.self, *transport_, sender(),
+                                                     [this] { return OpenGroups(); }});
+  SetFrameHandler(transport::kNearlyFullNotice, transport::kNearlyFullNotice,
+                  [this](NodeId from, uint8_t, const SharedBytes&) { room_->OnNotice(from); });
 }
 
 void Host::Restart() {

@@ -32,6 +32,7 @@
 namespace cairn::member {
 
 class Controller;
+class DiskRoom;
 class LeaderSpread;
 class LocalGroups;
 class UrgentGroups;
@@ -94,6 +95,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   Status Listen(const membership::Cluster& cluster);
   void StartParts();
   void MakeClock();
+  void WatchDisks();
   void Restart();
   std::optional<env::Time> ConnectedSince(NodeId peer) const;
   void Rehearse();
@@ -152,6 +154,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   std::unique_ptr<WitnessKeeper> witnesses_;
   std::unique_ptr<Rehearsal> rehearsal_;  // null: there is no version to rehearse
   std::unique_ptr<membership::MajorityClock> clock_;
+  std::unique_ptr<DiskRoom> room_;
 };
 
 }  // namespace cairn::member

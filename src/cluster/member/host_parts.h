@@ -11,6 +11,8 @@
 
 namespace cairn::member {
 
+class GroupMember;
+
 struct HostParts {
   env::Executor& loop;  // the process's own, for the scopes of groups
   env::Env env;         // its tasks and timers end with the Host
@@ -25,10 +27,11 @@ struct HostParts {
   std::function<void(GroupId)> reopen;       // closes the group in a later turn, and opens it again
   // The configuration in force has changed, or the group's plea has ended.
   std::function<void(GroupId)> conf_changed;
-  std::function<void()> serving_changed;        // GroupMember::serves()
-  std::function<bool(GroupId)> has_open_calls;  // see GroupObserver
-  std::function<void(const Status& why)> halt;  // ends the replicas of all groups at once
-  std::function<void()> restart;                // HostOptions::restart, in a later turn
+  std::function<void()> serving_changed;             // GroupMember::serves()
+  std::function<bool(GroupId)> has_open_calls;       // see GroupObserver
+  std::function<void(const Status& why)> halt;       // ends the replicas of all groups at once
+  std::function<void()> restart;                     // HostOptions::restart, in a later turn
+  std::function<bool(GroupMember&)> disks_are_full;  // DiskRoom::Refuses
 
   bool Reaches(NodeId id) const { return id == options.self || connected_since(id).has_value(); }
 };

@@ -125,6 +125,11 @@ const catalogpb::Body* BodyOf(const Write& write) {
   return nullptr;
 }
 
+bool AddsData(const Write& write) {
+  return BodyOf(write) != nullptr || write.has_create_upload() || write.has_stage() ||
+         !write.set_tags().tags().empty();
+}
+
 uint64_t SlicesOf(const catalogpb::Body& body) {
   auto slices = static_cast<uint64_t>(body.slices_size());
   for (const catalogpb::Range& range : body.shared()) slices += range.list().count();

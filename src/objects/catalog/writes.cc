@@ -18,12 +18,6 @@
 namespace cairn::objects {
 namespace {
 
-// Access keys may always be added, because deleting needs one.
-bool AddsData(const catalogpb::Write& write) {
-  return BodyOf(write) != nullptr || write.has_create_upload() || write.has_stage() ||
-         !write.set_tags().tags().empty();
-}
-
 bool IsForOperator(const catalogpb::Write& write) {
   return write.has_add_access_key() || write.has_remove_access_key() || write.has_set_quota() ||
          write.has_expire();

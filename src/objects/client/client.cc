@@ -40,7 +40,10 @@ class TurnClient final : public BatchingClient {
 
   // These have no limit here. The session bounds them, and its lease must outlast an overload.
   void Propose(std::string command, Done<std::string> done) override {
-    Queue(StoreCall::Command{std::move(command)}).other = std::move(done);
+    Queue(StoreCall::Command{std::move(command), /*adds_data=*/false}).other = std::move(done);
+  }
+  void ProposeNewData(std::string command, Done<std::string> done) override {
+    Queue(StoreCall::Command{std::move(command), /*adds_data=*/true}).other = std::move(done);
   }
   void AskLeader(std::string query, Done<std::string> done) override {
     Queue(StoreCall::Query{std::move(query)}).other = std::move(done);

@@ -87,6 +87,10 @@ class Client {
   virtual void SetSession(Session* session) = 0;
   // As Replica::Propose and Replica::AskLeader, with their errors.
   virtual void Propose(std::string command, Done<std::string> done) = 0;
+  // The same, but a member refuses it with Reason::kNoSpace while Replica::DisksAreFull.
+  virtual void ProposeNewData(std::string command, Done<std::string> done) {
+    Propose(std::move(command), std::move(done));
+  }
   virtual void AskLeader(std::string query, Done<std::string> done) = 0;
   // Runs `look` on the main loop, after the turn's ReadIndex. It must be short, and own what it
   // uses. Either loop may destroy it.

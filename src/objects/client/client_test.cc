@@ -39,7 +39,9 @@ class OneReplica final : public replica::IdleReplica {
     ++read_indexes;
     Soon([this, done = std::move(done)]() mutable { done(read_status); });
   }
+  bool DisksAreFull() const override { return full; }
 
+  bool full = false;
   int commands = 0;
   int read_indexes = 0;
   bool loses_replies = false;
@@ -184,6 +186,23 @@ TEST_F(ClientTest, ATurnCostsOneCommandAndOneReadIndex) {
   EXPECT_EQ(replica_->commands, 1);
   EXPECT_EQ(replica_->read_indexes, 1);
   EXPECT_TRUE(client_->serves());
+}
+
+TEST_F(ClientTest, FullDisksRefuseOnlyWhatAddsData) {
+  Do(Put("old", "v"));
+  Start();
+  replica_->full = true;
+  const auto put = Send(Put("new", "v"));
+  const auto deletion = Send(Delete("old"));
+  EXPECT_EQ(Await(put)->outcome(), catalogpb::NO_SPACE);
+  EXPECT_EQ(Await(deletion)->outcome(), catalogpb::OK);
+  for (const char* key : {"old", "new"}) {
+    EXPECT_EQ(Await(Send(Get(key)))->outcome(), catalogpb::NO_SUCH_OBJECT);
+  }
+  const auto job = Later<std::string>(
+      [this](Done<std::string> done) { client_->ProposeNewData("any", std::move(done)); });
+  EXPECT_EQ(Await(job).status().reason(), Reason::kNoSpace);
+  EXPECT_EQ(replica_->commands, 1);
 }
 
 TEST_F(ClientTest, AHeavyTurnTakesSeveralCommands) {

@@ -39,6 +39,32 @@ bool StatesDiffer(const mvcc::Store& store) {
   return alarm::Alarms(store).IsRaised(alarm::Type::kCorrupt);
 }
 
+Status NoRoomOnDisks() {
+  return {StatusCode::kResourceExhausted, Reason::kNoSpace,
+          "the members' disks are nearly full; see docs/operating/capacity.md"};
+}
+
+// Empties the writes that add data, and returns their positions. The store refuses an empty write.
+std::vector<int> EmptyNewData(std::string& command) {
+  std::vector<int> emptied;
+  catalogpb::Batch batch;
+  if (!IsBatch(command) || !batch.ParseFromString(command.substr(1))) return emptied;
+  for (int i = 0; i < batch.writes_size(); ++i) {
+    if (!AddsData(batch.writes(i))) continue;
+    batch.mutable_writes(i)->Clear();
+    emptied.push_back(i);
+  }
+  command = EncodeBatch(batch);
+  return emptied;
+}
+
+void AnswerNoSpace(const std::vector<int>& emptied, std::string& answer) {
+  catalogpb::BatchReply batch;
+  if (!batch.ParseFromString(answer) || emptied.back() >= batch.replies_size()) return;
+  for (const int i : emptied) batch.mutable_replies(i)->set_outcome(catalogpb::NO_SPACE);
+  answer = batch.SerializeAsString();
+}
+
 }  // namespace
 
 StoreLink::StoreLink(env::Executor& executor, const ClientOptions& options, Return give_back)
@@ -158,14 +184,20 @@ Status StoreLink::Stamp(std::string& command) const {
 }
 
 void StoreLink::Send(Call call) {
+  std::vector<int> emptied;
   if (auto* unstamped = std::get_if<StoreCall::Command>(&call->request)) {
+    if (group_->replica.DisksAreFull()) [[unlikely]] {
+      if (unstamped->adds_data) return End(std::move(call), NoRoomOnDisks());
+      emptied = EmptyNewData(unstamped->bytes);
+    }
     if (Status s = Stamp(unstamped->bytes); !s.ok()) return End(std::move(call), s);
   }
   const StoreCall& sent = *call;
-  auto done =
-      group_->lifetime.Guard([this, ticket = Park(std::move(call))](Result<std::string> answer) {
-        End(std::move(Unpark(ticket).front()), std::move(answer));
-      });
+  auto done = group_->lifetime.Guard([this, ticket = Park(std::move(call)),
+                                      emptied = std::move(emptied)](Result<std::string> answer) {
+    if (!emptied.empty() && answer.ok()) AnswerNoSpace(emptied, *answer);
+    End(std::move(Unpark(ticket).front()), std::move(answer));
+  });
   if (const auto* command = std::get_if<StoreCall::Command>(&sent.request)) {
     group_->replica.Propose(command->bytes, sent.deadline, std::move(done));
   } else {

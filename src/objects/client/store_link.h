@@ -24,6 +24,7 @@ namespace cairn::objects {
 struct StoreCall {
   struct Command {
     std::string bytes;
+    bool adds_data;  // a batch is judged by its writes instead
   };
   struct Query {
     std::string bytes;

@@ -11,6 +11,7 @@
 #include "src/base/log.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/member/host.h"
+#include "src/cluster/member/reserve_file.h"
 #include "src/cluster/membership/commands.h"
 #include "src/net/http/server.h"
 #include "src/program/admin/backup_service.h"
@@ -148,6 +149,7 @@ class ServerImpl final : public Server {
   env::Task removed_;
   env::Task ready_;
   std::unique_ptr<config::DataDir> dir_;
+  std::optional<member::ReserveFile> reserve_;
   std::unique_ptr<member::Host> host_;
   std::vector<std::unique_ptr<frontend::Running>> services_;
   std::unique_ptr<admin::StatusService> status_;
@@ -194,6 +196,7 @@ Status ServerImpl::OpenMember() {
   auto dir = config::DataDir::Open(env_.files, env_.executor.random(), config_);
   if (!dir.ok()) return dir.status();
   dir_ = std::move(dir).value();
+  reserve_.emplace(env_, env::ParentOf(dir_->store_dir()) + "/reserve");
   for (const membership::Member& m : dir_->identity().first_members) names_.Set(m.id, m.name);
   names_.SetSelf(dir_->identity().self, dir_->identity().name);
   member::MemberOptions options = ToMemberOptions(config_, *dir_);

@@ -131,6 +131,8 @@ struct Options {
     std::string alone = "restore its data directory from a copy";
   };
   Advice advice = {};
+  // Answers Replica::DisksAreFull. Empty: they never are.
+  std::function<bool()> disks_are_full = {};
 
   operator Tuning() const {  // NOLINT(google-explicit-constructor)
     // clang-format off

@@ -116,6 +116,9 @@ class Replica : public transport::Receiver {
   // Whether commands with this many more bytes could be taken now. A caller can check this before
   // it reads a large request.
   virtual bool HasRoomFor(size_t /*bytes*/) const { return true; }
+  // Whether too few voters have room on their disks (Options::disks_are_full). Callers should then
+  // propose nothing that adds data. The replica itself refuses nothing. Cheap.
+  virtual bool DisksAreFull() const { return false; }
   // Takes a command that changes the members. There is one change at a time, and each is in force
   // as soon as its entry is in a log (dissertation 4.1). Otherwise like Propose; the leader's
   // handler says which change it is. Definite errors besides the handler's:

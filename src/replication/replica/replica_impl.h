@@ -63,6 +63,9 @@ class ReplicaImpl final : public Replica {
 
   void Propose(std::string_view command, env::Time deadline, ProposeDone done) override;
   bool HasRoomFor(size_t bytes) const override { return commands_.HasRoomFor(bytes); }
+  bool DisksAreFull() const override {
+    return options_.disks_are_full && options_.disks_are_full();
+  }
   void ProposeConfChange(std::string_view command, env::Time deadline, ProposeDone done) override;
   void SetConfHandler(ConfHandler handler) override { confs_.SetHandler(std::move(handler)); }
   Status UndoConfChange(std::string_view command) override;

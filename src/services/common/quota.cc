@@ -46,13 +46,6 @@ bool Quota::Admit(uint64_t cost) {
   return false;
 }
 
-bool Quota::DiskAdmits() {
-  if (!parts_.store.DiskIsNearlyFull()) [[likely]]
-    return true;
-  MakeRoom();
-  return false;
-}
-
 // Making room may take minutes, too long for a client to wait. So the data may exceed the quota
 // meanwhile.
 bool Quota::Fits(uint64_t bytes) {

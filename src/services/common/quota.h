@@ -65,9 +65,8 @@ class Quota {
   // Raises the alarm, and then runs `answer`, also if that has failed. Runs it at once if the alarm
   // is raised already.
   void Refuse(env::Task answer);
-  // Whether this member's disk can take more. If not, refuse the request without an alarm, because
-  // the other members may have room.
-  bool DiskAdmits();
+  // Whether the members' disks can take more. If not, refuse the request without an alarm.
+  bool DiskAdmits() const { return !parts_.replica.DisksAreFull(); }
   // Call this when the store's removed_revision() has advanced.
   void OnRemoval();
 

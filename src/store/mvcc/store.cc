@@ -335,8 +335,8 @@ bool StoreImpl::DiskIsNearlyFull() {
   if (now >= warn_at_) {
     warn_at_ = now + kWarnOfDiskEvery;
     log::Warn(
-        "the disk is nearly full, so this member refuses puts; free space there, or delete keys "
-        "and compact");
+        "the disk is nearly full; new data is refused unless a majority has room; free space "
+        "there, or delete keys and compact");
   }
   return true;
 }

@@ -76,8 +76,10 @@ void ProposeForCall(s3::Call& call, jobspb::Command command,
     then(*reply);
   };
   const int64_t now = call.context().executor.UnixNanos() / 1'000'000;
-  call.context().client.Propose(EncodeJobsCommand(std::move(command), now),
-                                call.Guard(std::move(on_reply)));
+  const auto propose =
+      command.has_prepare() ? &objects::Client::ProposeNewData : &objects::Client::Propose;
+  (call.context().client.*propose)(EncodeJobsCommand(std::move(command), now),
+                                   call.Guard(std::move(on_reply)));
 }
 
 }  // namespace cairn::jobs

@@ -267,6 +267,7 @@ void Desk::UpdateSpace(Served& served) {
         std::min(space.free_bytes, space.total_bytes - std::min(space.total_bytes, used));
     space.full = space.full || used >= space.total_bytes;
   }
+  space.full = space.full || served.group.replica().DisksAreFull();
   Stashing stashing = disks_.full ? Stashing::kAll : Stashing::kSmall;
   if (!disks_.full && counts.stashed_bytes > options_.max_stashed_bytes)
     stashing = Stashing::kNothing;

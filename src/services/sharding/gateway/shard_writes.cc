@@ -55,6 +55,8 @@ void ShardWrites::Take(const Request& request, Reply reply) {
   WireReader reader(request.body);
   const WriteHead head = ReadWriteHead(reader);
   if (reader.rest().empty()) return reply.Fail(command::Malformed());
+  if (head.space > 0 && !quota_.DiskAdmits()) [[unlikely]]
+    return reply.Fail(etcd::EtcdError(Reason::kNoSpace));
   if (!quota_.Admit(head.space)) [[unlikely]] {
     return quota_.Refuse([refused = std::move(reply)]() mutable {
       refused.Fail(etcd::EtcdError(Reason::kNoSpace));

@@ -48,7 +48,7 @@ std::string_view TextOf(const Status& why) {
       return "the volume has users; put a user and a password file, or a certificate, into the "
              "link";
     case Reason::kNoSpace:
-      return "the volume's quota is used up, or the member's disk is nearly full; see "
+      return "the volume's quota is used up, or the members' disks are nearly full; see "
              "docs/operating/volumes.md#space";
     default:
       return why.message();

@@ -223,6 +223,24 @@ TEST_F(Nodes, AFullStoreTakesWritesAgainAfterDeletions) {
   c.Do({Create("/a")});
 }
 
+TEST_F(Nodes, FullDisksOfOtherMembersRefuseOnlyWhatAddsData) {
+  RawClient& c = Begin();
+  c.Do({Create("/a"), Create("/b"), Create("/c")});
+  for (const size_t i : {1, 2}) {
+    env::sim::Disk& disk = hosts_[i]->disk();
+    disk.faults().capacity_bytes = disk.used_bytes() / 20 * 21;
+  }
+  ASSERT_TRUE(Until([&] { return group(0).replica().DisksAreFull(); }));
+  EXPECT_EQ(c.Try(Create("/d")), kSystemError);
+  EXPECT_EQ(c.Try(Set("/a", "x")), kSystemError);
+  EXPECT_EQ(c.Try(Multi({Delete("/a"), Create("/d")})), kSystemError);
+  c.Do({Delete("/a"), Multi({Delete("/b")}), Get("/c")});
+  EXPECT_EQ(c.Try(Get("/b")), kNoNode);
+  for (const size_t i : {1, 2}) hosts_[i]->disk().faults() = {};
+  ASSERT_TRUE(Until([&] { return !group(0).replica().DisksAreFull(); }));
+  c.Do({Create("/d")});
+}
+
 TEST_F(Nodes, AnImportKeepsStatsAndShutsOthersOut) {
   RawClient &importer = Begin(), &other = Connect(1);
   const int64_t zxid = int64_t{7} << 32;

@@ -135,20 +135,26 @@ bool Pipeline::ProposeWrites() {
   size_t size = 0;
   writing_ = 0;
   closing_ = false;
+  replica::Replica& replica = service_.copy.replica;
+  const bool full = replica.DisksAreFull();
   const size_t most = borrows_ids() ? 1 : kCommandRequests;
   for (JuteReader r(frames); !closing_ && writing_ < most && size < kCommandBytes;) {
-    const Op op = ReadRequest(r.String()).op;
-    if (!r.ok() || !IsWrite(op)) break;
-    closing_ = op == Op::kCloseSession;
+    const Request request = ReadRequest(r.String());
+    if (!r.ok() || !IsWrite(request.op) || (full && AddsData(request))) break;
+    closing_ = request.op == Op::kCloseSession;
     size = frames.size() - r.rest().size();
     ++writing_;
+  }
+  if (writing_ == 0) {
+    answer_.error = Error::kSystemError;  // as under the alarm NOSPACE
+    Reply(service_.copy.machine.zxid());
+    return true;
   }
   // A client that has left may have gone on elsewhere. But some leave right behind their close.
   if (!closing_ && connection_.stream().PeerHasClosed()) {
     connection_.Close();
     return false;
   }
-  replica::Replica& replica = service_.copy.replica;
   if (!replica.HasRoomFor(size)) return false;
   if (closing_) session_.ExpectEnd();
 

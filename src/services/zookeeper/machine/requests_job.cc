@@ -15,6 +15,8 @@ constexpr int64_t kMaxImportedZxid = int64_t{1} << 62;
 // begins after this many bytes. It is part of the format.
 constexpr uint64_t kMaxWrittenBytes = 8 << 20;
 
+bool OnlyDeletesOrChecks(Op op) { return op == Op::kDelete || op == Op::kCheck; }
+
 }  // namespace
 
 bool IsWrite(Op op) {
@@ -30,6 +32,18 @@ bool IsWrite(Op op) {
       return true;
     default:
       return IsCreation(op);
+  }
+}
+
+bool AddsData(const Request& request) {
+  const Op op = request.op;
+  if (op == Op::kCloseSession || op == Op::kImportBegin || op == Op::kImportEnd) return false;
+  if (op != Op::kMulti) return !OnlyDeletesOrChecks(op);
+  for (JuteReader r(request.body);;) {
+    const MultiHeader header = ReadMultiHeader(r);
+    if (header.done || !r.ok()) return false;
+    if (!OnlyDeletesOrChecks(header.op)) return true;
+    ReadOperation(header.op, r);
   }
 }
 
@@ -109,9 +123,7 @@ void RequestsJob::DoSingle(Op op) {
 
 Error RequestsJob::Do(const Operation& operation) {
   if (operation.op == Op::kImportNode && !imports()) return Error::kNotReadOnly;
-  if (terms_.no_space && operation.op != Op::kDelete && operation.op != Op::kCheck) {
-    return Error::kSystemError;
-  }
+  if (terms_.no_space && !OnlyDeletesOrChecks(operation.op)) return Error::kSystemError;
   return state_.tree.Do(operation, author_);
 }
 

@@ -12,6 +12,8 @@ namespace cairn::zookeeper {
 
 // Whether such a request belongs in a RequestsCommand.
 bool IsWrite(Op op);
+// Whether a write does more than delete, check or end something.
+bool AddsData(const Request& request);
 
 class RequestsJob final : public Job {
  public:

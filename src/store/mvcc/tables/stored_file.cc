@@ -46,12 +46,13 @@ uint64_t FreeBytes(const Site& site) {
   return space.ok() ? space->free_bytes : UINT64_MAX;
 }
 
+uint64_t ReserveBytes(uint64_t disk_bytes) { return std::min(disk_bytes / 10, kMostReserveBytes); }
+
 uint64_t RoomBytesIn(env::FileSystem& system, const std::string& folder) {
   const auto space = system.Space(folder);
   // Some file systems report no size.
   if (!space.ok() || space->total_bytes == 0) return UINT64_MAX;
-  const uint64_t reserve = std::min(space->total_bytes / 10, kMostReserveBytes);
-  return space->free_bytes - std::min(space->free_bytes, reserve);
+  return space->free_bytes - std::min(space->free_bytes, ReserveBytes(space->total_bytes));
 }
 
 Status Damaged(const std::string& path, std::string_view how) {

@@ -42,6 +42,8 @@ struct Site {
 uint64_t FreeBytes(const Site& site);
 // See SortedFiles.
 uint64_t RoomBytesIn(env::FileSystem& system, const std::string& folder);
+// What a member keeps free on a disk of this size.
+uint64_t ReserveBytes(uint64_t disk_bytes);
 
 // DataLoss, with the path.
 Status Damaged(const std::string& path, std::string_view how);

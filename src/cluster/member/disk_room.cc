@@ -1,0 +1,95 @@
+#include "src/cluster/member/disk_room.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/cluster/member/group_member.h"
+#include "src/net/transport/notice.h"
+
+namespace cairn::member {
+namespace {
+
+// With more free space than this, no store needs to be asked.
+constexpr uint64_t kRoomyBytes = uint64_t{2} << 30;
+constexpr env::Duration kLookAtRoomyEvery = env::seconds(1);
+constexpr env::Duration kLookAtTightEvery = env::milliseconds(200);
+// Outlasts a few lost notices.
+constexpr env::Duration kFullFor = env::seconds(2);
+
+bool LacksRoom(GroupMember* group) {
+  // The log may have a disk of its own.
+  return group->replica().stopped().code() == StatusCode::kResourceExhausted;
+}
+
+// Stores with nothing in memory all give the same answer.
+bool FindsDiskNearlyFull(GroupMember* group) {
+  mvcc::Store& store = group->store();
+  return (group->id() == kFirstGroup || store.durable() != store.applied()) &&
+         store.DiskIsNearlyFull();
+}
+
+}  // namespace
+
+DiskRoom::DiskRoom(Parts parts) : parts_(std::move(parts)) { LookAt(parts_.env.executor.Now()); }
+
+void DiskRoom::OnNotice(NodeId from) { full_until_[from] = parts_.env.executor.Now() + kFullFor; }
+
+bool DiskRoom::Refuses(GroupMember& group) const {
+  const bool full_here = group.store().DiskIsNearlyFull();
+  if (!full_here && full_until_.empty()) [[likely]]
+    return false;
+  const std::vector<NodeId> voters = group.replica().status().conf.voters;
+  const std::vector<transport::PeerStats> peers = parts_.transport.stats();
+  size_t full = 0, with_room = 0;
+  for (const NodeId voter : voters) {
+    const auto peer = std::ranges::find(peers, voter, &transport::PeerStats::peer);
+    if (full_until_.contains(voter) || (voter == parts_.self && full_here)) {
+      ++full;
+    } else if (voter == parts_.self || (peer != peers.end() && peer->connected)) {
+      ++with_room;
+    }
+  }
+  return full > 0 && with_room <= voters.size() / 2;
+}
+
+void DiskRoom::LookAt(env::Time time) {
+  parts_.env.executor.Schedule(time, [this] { Look(); });
+}
+
+void DiskRoom::Look() {
+  const env::Time now = parts_.env.executor.Now();
+  std::erase_if(full_until_, [now](const auto& member) { return member.second <= now; });
+  const auto space = parts_.env.files.Space(parts_.folder);
+  const bool tight = space.ok() && space->free_bytes < kRoomyBytes;
+  // At the same moments as the quotas, so that an idle process wakes up once.
+  const env::Duration every = tight ? kLookAtTightEvery : kLookAtRoomyEvery;
+  LookAt(now + (every - (now - env::Time()) % every));
+
+  const std::vector<GroupMember*> groups = parts_.groups();
+  const bool full = (tight && std::ranges::any_of(groups, FindsDiskNearlyFull)) ||
+                    (!groups.empty() && LacksRoom(groups.front()));
+  if (!full) {
+    full_until_.erase(parts_.self);
+    removing_.clear();
+    return;
+  }
+  OnNotice(parts_.self);
+  for (const transport::PeerStats& peer : parts_.transport.stats()) {
+    parts_.sender.Send(peer.peer, transport::Channel::kControl,
+                       {transport::kNearlyFullNotice, {}, {}});
+  }
+  for (GroupMember* group : groups) MakeRoom(*group);
+}
+
+// By itself a store waits until half of its versions are hidden.
+void DiskRoom::MakeRoom(GroupMember& group) {
+  mvcc::Store& store = group.store();
+  const int64_t removed = store.removed_revision();
+  if (!group.replica().health().ok() || removed >= store.compacted_revision()) return;
+  int64_t& removing = removing_[group.id()];
+  if (removing > removed) return;
+  removing = store.compacted_revision();
+  store.RemoveHidden();
+}
+
+}  // namespace cairn::member

@@ -1,0 +1,53 @@
+// DiskRoom: knows which members' disks are nearly full. A member whose disk is tells all others.
+//
+// A group takes new data while a majority of its voters is within reach and has room. So one small
+// disk holds nobody up: its member stops at last, and returns when it has room. But no majority
+// fills up, and the group goes on serving reads and deletes.
+//
+// This is no part of any state, so nothing must be disarmed. Front ends ask before they propose
+// (Replica::DisksAreFull), and entries on their way are still applied.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "src/base/types.h"
+#include "src/env/env.h"
+#include "src/net/transport/transport.h"
+
+namespace cairn::member {
+
+class GroupMember;
+
+class DiskRoom {
+ public:
+  struct Parts {
+    env::Env env;        // its timers end with this object
+    std::string folder;  // on the disk of the stores
+    NodeId self;
+    const transport::Transport& transport;
+    transport::Sender& sender;
+    std::function<std::vector<GroupMember*>()> groups;  // the open ones
+  };
+
+  explicit DiskRoom(Parts parts);
+
+  // `from` has sent kNearlyFullNotice.
+  void OnNotice(NodeId from);
+  // Whether the group must refuse new data. Cheap while no disk is nearly full.
+  bool Refuses(GroupMember& group) const;
+
+ private:
+  void LookAt(env::Time time);
+  void Look();
+  void MakeRoom(GroupMember& group);
+
+  const Parts parts_;
+  std::map<NodeId, env::Time> full_until_;  // this member too
+  std::map<GroupId, int64_t> removing_;     // the last compaction whose removal was requested
+};
+
+}  // namespace cairn::member

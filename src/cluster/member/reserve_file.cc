@@ -1,0 +1,63 @@
+#include "src/cluster/member/reserve_file.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/store/mvcc/tables/stored_file.h"
+
+namespace cairn::member {
+namespace {
+
+constexpr env::Duration kLookAtReserveEvery = env::seconds(3);
+// So a member that lives for seconds, as in tests, pays nothing. Also the pause after a failure.
+constexpr env::Duration kTakeReserveAfter = env::seconds(60);
+
+}  // namespace
+
+ReserveFile::ReserveFile(env::Env env, std::string path)
+    : env_(env), path_(std::move(path)), take_after_(env.executor.Now() + kTakeReserveAfter) {
+  Look();
+}
+
+ReserveFile::~ReserveFile() { env_.executor.Cancel(timer_); }
+
+// The file has two thirds of what the member keeps free, and goes when less than a third is left.
+// So its room is never used for new data.
+void ReserveFile::Look() {
+  const env::Time now = env_.executor.Now();
+  const env::Duration wait = kLookAtReserveEvery - (now - env::Time()) % kLookAtReserveEvery;
+  timer_ = env_.executor.Schedule(now + wait, [this] { Look(); });
+  const auto space = env_.files.Space(env::ParentOf(path_));
+  if (!space.ok() || taking_) return;
+  worker_.reset();
+  const uint64_t kept = mvcc::tables::ReserveBytes(space->total_bytes);
+  const uint64_t free = space->free_bytes;
+  // Whatever still fills the disk would take this room too.
+  const bool settled = std::exchange(free_before_, free) <= free;
+  if (free < kept / 3 && settled && env_.files.Exists(path_)) {
+    whole_ = false;
+    const Status removed = env_.files.Remove(path_);
+    if (removed.ok()) log::Warn("the disk is full, so the member gives up its reserve file");
+  } else if (!whole_ && kept > 0 && free >= 3 * kept && now >= take_after_) {
+    Take(kept / 3 * 2);
+  }
+}
+
+// Some file systems must write all the bytes.
+void ReserveFile::Take(uint64_t bytes) {
+  const auto taken = std::make_shared<Status>();
+  taking_ = true;
+  worker_ = env_.executor.NewWorker("reserve", env::Priority::kBackground);
+  worker_->Run(
+      [this, bytes, taken] {
+        const auto file = env_.files.Open(path_, env::OpenMode::kCreate);
+        *taken = file.ok() ? (*file)->Allocate(bytes) : file.status();
+      },
+      [this, taken] {
+        whole_ = taken->ok();
+        take_after_ = env_.executor.Now() + kTakeReserveAfter;
+        taking_ = false;
+      });
+}
+
+}  // namespace cairn::member
