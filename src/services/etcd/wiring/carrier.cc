@@ -24,6 +24,13 @@ void AddCalls(const http::MethodStats& method, cairnpb::Calls* to) {
   to->set_seconds(to->seconds() + method.handling.sum_seconds());
 }
 
+// The other codes may be the client's fault, such as its own short deadline or too large a request.
+void AddRequests(const http::MethodStats& method, cairnpb::Calls* to) {
+  to->set_count(to->count() + method.handling.count());
+  for (const StatusCode code : {StatusCode::kUnavailable, StatusCode::kDataLoss})
+    to->set_failed(to->failed() + method.handled[static_cast<size_t>(code)]);
+}
+
 Limits WithMemory(Limits limits, const frontend::Budget& budget) {
   // One request may use about a quarter of the memory for the keys that it deletes.
   constexpr uint64_t kBytesEach = 256;
@@ -117,6 +124,8 @@ void Carrier::Describe(cairnpb::Vitals* vitals) const {
   for (const http::MethodStats& method : http_->method_stats()) {
     if (std::ranges::count(kWriteMethods, method.path) > 0) AddCalls(method, work.mutable_writes());
     if (std::ranges::count(kReadMethods, method.path) > 0) AddCalls(method, work.mutable_reads());
+    if (method.path.starts_with("/etcdserverpb.KV/"))
+      AddRequests(method, &(*work.mutable_requests())["etcd"]);
   }
   work.mutable_syncs()->set_count(front_end_->syncs().count());
   work.mutable_syncs()->set_seconds(front_end_->syncs().sum_seconds());

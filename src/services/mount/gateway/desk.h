@@ -50,6 +50,7 @@ class Desk final : public DeskSide, private member::GroupObserver {
   void Submit(LinkId link, op::Batch batch, size_t weight) override;
   void Locate(LinkId link, wire::Read read, bool fresh) override;
   void Close(LinkId link) override;
+  void CountFailure() override { ++stats_.failures; }
 
  private:
   // An open copy of a file system.

@@ -109,6 +109,8 @@ void Intake::OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments) {
   if (!segments.ok()) {
     if (segments.status().code() == StatusCode::kResourceExhausted) {
       port_.full_until = port_.writer.env.executor.Now() + kRefusalCountsFor;
+    } else {
+      port_.desk.Call(&DeskSide::CountFailure);
     }
     const auto failed = hooks_.failed;
     return failed(segments.status());

@@ -32,6 +32,7 @@ struct GatewayOptions {
 struct GatewayStats {
   uint64_t steps = 0;
   env::Duration step_time{0};
+  uint64_t failures = 0;  // requests that failed through no fault of the mount
   uint64_t items = 0;
   uint64_t written_bytes = 0;
   uint64_t stashed_bytes = 0;  // a part of the written ones

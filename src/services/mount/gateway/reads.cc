@@ -58,6 +58,7 @@ void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& piec
     log::Warn("bytes of a file cannot be read; see `cairn fs fsck`",
               {{"inode", open.read.ino.value}, {"error", pieces.status()}});
     channel_.Send(wire::Data{open.read.call, true});
+    port_.desk.Call(&DeskSide::CountFailure);
   }
   open_bytes_ -= open.read.length;
   open_.erase(number);

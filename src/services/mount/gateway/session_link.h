@@ -117,7 +117,11 @@ class SessionLink {
   void AskForLease(const wire::KeepAlive& keep_alive);
   bool MayTake() const;
   void TakeBlocked();
-  void Fail(const Status& why) { End(wire::Farewell::Cause::kElsewhere, why.message()); }
+  void Fail(const Status& why) {
+    // Reason::kOther is a refusal by the file system, as of a session that has ended.
+    if (!ended_ && why.reason() != Reason::kOther) ++parts_.stats.failures;
+    End(wire::Farewell::Cause::kElsewhere, why.message());
+  }
   env::Time Deadline() const { return parts_.executor.Now() + parts_.options.request_timeout; }
 
   const Parts parts_;

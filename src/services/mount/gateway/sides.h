@@ -44,6 +44,8 @@ class DeskSide {
   // With `fresh`, it first catches up with the leader. The answer is PortSide::Fetch.
   virtual void Locate(LinkId link, wire::Read read, bool fresh) = 0;
   virtual void Close(LinkId link) = 0;
+  // Bytes could not be read or written.
+  virtual void CountFailure() = 0;
 
  protected:
   ~DeskSide() = default;

@@ -90,7 +90,8 @@ void RunningMounts::Describe(cairnpb::Vitals* vitals) const {
   const Desk* desk = hosted_->desk();
   if (desk == nullptr || count() == 0) return;
   monitor::AddRow({.service = "Mounts",
-                   .requests = desk->stats().steps,
+                   .requests = desk->stats().steps + desk->stats().failures,
+                   .failed = desk->stats().failures,
                    .time = desk->stats().step_time,
                    .own = {{"mounts", desk->links()}},
                    .shared = {{"file systems", count()}}},

@@ -222,10 +222,15 @@ void Call::End(int status) {
   GatewayStats::Operation& counts = context_.counts[operation_];
   ++counts.answers[status];
   // 501 answers a wish for a missing feature. Probes of the health get 503 during each start.
-  if (status >= 500 && status != 501 && request_.bucket != "_cairn")
-    ++context_.totals.failed_requests;
-  // Another service may hold its answers on purpose.
-  if (request_.bucket == "_cairn" && FindOwnPath() != nullptr) return;
+  const bool failed = status >= 500 && status != 501;
+  if (request_.bucket != "_cairn") {
+    if (failed) ++context_.totals.failed_requests;
+  } else if (const OwnPath* path = FindOwnPath()) {
+    GatewayStats::OwnRequests& requests = context_.totals.own_requests[path->name];
+    ++requests.count;
+    if (failed) ++requests.failed;
+    return;  // another service may hold its answers on purpose, so their time says nothing
+  }
   counts.time.Observe(context_.executor.Now() - began_);
 }
 

@@ -59,7 +59,12 @@ struct GatewayStats {
     DurationHistogram time{kBounds};  // from a request's head to the end of its answer
   };
 
-  std::vector<Operation> operations;  // those that have had an answer
+  struct OwnRequests {
+    uint64_t count = 0, failed = 0;
+  };
+
+  std::vector<Operation> operations;                // those that have had an answer
+  std::map<std::string, OwnRequests> own_requests;  // by the name of an OwnPath
   uint64_t connections = 0;
   uint64_t requests_in_flight = 0;
   uint64_t failed_requests = 0;  // of S3, through no fault of the client

@@ -189,6 +189,18 @@ TEST_F(Streams, SoIsTheBodyForAnotherService) {
   EXPECT_EQ(served, 1);
 }
 
+TEST_F(Streams, TheFailuresOfAnotherServiceAreCountedApart) {
+  const auto serve = [](Call& call) { call.Reply(call.request().Query("fail") ? 503 : 400); };
+  options_.own_paths = {{.name = "other", .serve = serve}};
+  Begin();
+  const uint64_t failed = gateways_[0]->stats().failed_requests;
+  Expect({{{"GET /_cairn/other?fail=1"}, 503}, {{"GET /_cairn/other"}, 400}});
+  const GatewayStats stats = gateways_[0]->stats();
+  EXPECT_EQ(stats.own_requests.at("other").count, 2u);
+  EXPECT_EQ(stats.own_requests.at("other").failed, 1u);
+  EXPECT_EQ(stats.failed_requests, failed);
+}
+
 TEST_F(Streams, TheUnsentEndsOfDownloadsHaveALimit) {
   options_.memory_bytes = 128 << 10;
   Begin();

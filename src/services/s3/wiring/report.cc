@@ -117,6 +117,11 @@ void AddGatewayRow(const GatewayStats& stats, cairnpb::Vitals* vitals) {
         std::chrono::duration<double>(operation.time.sum_seconds()));
   }
   monitor::AddRow(row, vitals);
+  for (const auto& [service, requests] : stats.own_requests) {
+    cairnpb::Calls& calls = (*vitals->mutable_work()->mutable_requests())[service];
+    calls.set_count(requests.count);
+    calls.set_failed(requests.failed);
+  }
 }
 
 void AddRisksOfObjects(const cairnpb::Report& report, monitor::Risks* risks) {

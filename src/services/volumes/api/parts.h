@@ -36,6 +36,7 @@ struct VolumeStats {
   uint64_t sessions = 0;  // open now
   size_t held_bytes = 0;  // of requests that wait now
   uint64_t requests = 0;  // that were answered
+  uint64_t failed = 0;    // of these, through no fault of the client
   env::Duration time{0};  // that they took
   uint64_t commits = 0, conflicts = 0, lock_waits = 0;
   uint64_t blocks_read = 0, bytes_written = 0;

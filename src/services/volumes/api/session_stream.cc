@@ -498,6 +498,7 @@ void SessionStream::Answer(const Job& job, const Snapshot& snapshot) {
 bool SessionStream::Fail(const Job& job, const Status& why) {
   const Outcome outcome = OutcomeOf(why);
   if (outcome == Outcome::kConflict) ++parts().stats->conflicts;
+  if (outcome == Outcome::kUnavailable) ++parts().stats->failed;
   if (why.reason() == Reason::kNone) parts().read_failed(why);
   std::string bytes;
   Encode(Reply{.tag = job.ticket.tag, .outcome = outcome, .text = TextOf(why)}, &bytes);

@@ -33,6 +33,7 @@ class RunningVolumes final : public frontend::Running {
     if (count() == 0) return;
     monitor::AddRow({.service = "SQLite",
                      .requests = stats_->requests,
+                     .failed = stats_->failed,
                      .time = stats_->time,
                      .own = {{"sessions", stats_->sessions}},
                      .shared = {{"volumes", count()}}},

@@ -138,6 +138,11 @@ void Connection::Close() {
   Wake();
 }
 
+void Connection::Fail() {
+  ++all_.traffic.failed;
+  Close();
+}
+
 void Connection::EndTurn() {
   SendAndListen();
   woken_ = false;

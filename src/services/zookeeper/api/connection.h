@@ -90,6 +90,8 @@ class Connection final : private env::StreamHandler {
   // Closes after the output has left.
   void Finish();
   void Close();
+  // Closes because this member cannot serve a request. The protocol has no error for that.
+  void Fail();
 
   // ---- For the owner
   void Start() { stream_->Start(this); }

@@ -20,6 +20,7 @@ class Service;
 struct Traffic {
   uint64_t received = 0, sent = 0;  // frames
   uint64_t answered = 0;            // requests, over which the latencies are taken
+  uint64_t failed = 0;              // further requests, which this member could not serve
   env::Duration min_latency{0}, max_latency{0}, last_latency{0}, total_latency{0};
 
   void AddAnswers(size_t count, env::Duration latency) {

@@ -59,6 +59,7 @@ class FrontEndImpl final : public FrontEnd {
   Load load() const override {
     const Traffic& traffic = connections_.traffic();
     return {.answered = before_reset_.answered + traffic.answered,
+            .failed = before_reset_.failed + traffic.failed,
             .total_latency = before_reset_.total_latency + traffic.total_latency,
             .connections = connections_.size(),
             .sessions = service_ ? service_->copy.machine.lessor().count() : 0};

@@ -61,6 +61,7 @@ class FrontEnd : public Facts {
   // Unlike Facts::Server, this is cheap, and no client can reset it.
   struct Load {
     uint64_t answered = 0;  // requests and pings, since the start
+    uint64_t failed = 0;    // likewise; as in Traffic
     env::Duration total_latency{0};
     uint64_t connections = 0;
     uint64_t sessions = 0;  // of the whole tree; 0 without the store

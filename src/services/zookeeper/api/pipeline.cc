@@ -181,7 +181,7 @@ bool Pipeline::ProposeWrites() {
 
 // This runs right after the entry, so its events are in the output, and no later ones.
 void Pipeline::OnWritten(const Result<std::string>& replies) {
-  if (!replies.ok()) return connection_.Close();
+  if (!replies.ok()) return connection_.Fail();
   connection_.output().append(*replies);
   connection_.facts().last_zxid = service_.copy.machine.zxid();
   size_t answered = 0;  // the others go into the next command
@@ -202,7 +202,7 @@ bool Pipeline::NeedsRound(Op op) const {
 void Pipeline::AwaitRound() {
   fresh_frames_ = connection_.inbox().received();
   service_.copy.replica.ReadIndex(session_.Deadline(), Await<Status>([this](const Status& status) {
-                                    if (!status.ok()) connection_.Close();
+                                    if (!status.ok()) connection_.Fail();
                                   }));
 }
 
@@ -250,8 +250,9 @@ bool Pipeline::RunSlice() {
 
 void Pipeline::EndRead() {
   if (answer_.failure.ok()) return Reply(read_zxid_);
-  connection_.Close();
-  if (answer_.failure.reason() != Reason::kCompacted) service_.copy.read_failed(answer_.failure);
+  if (answer_.failure.reason() == Reason::kCompacted) return connection_.Close();
+  connection_.Fail();
+  service_.copy.read_failed(answer_.failure);
 }
 
 void Pipeline::OnEvent(const Change& change) {

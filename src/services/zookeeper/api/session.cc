@@ -65,7 +65,7 @@ void Session::Propose() {
                                 lifetime_.Guard([this, proposed = service_.executor.BootTime()](
                                                     const Result<std::string>& reply) {
                                   if (!connection_.open()) return;
-                                  if (!reply.ok()) return connection_.Close();
+                                  if (!reply.ok()) return connection_.Fail();
                                   OnApplied(JuteReader(*reply).Int(), proposed);
                                 }));
 }
@@ -105,7 +105,7 @@ void Session::OnHeard() {
 
 void Session::OnTick() {
   if (lease_->Lapsed(service_.executor.BootTime()) && !MUTATION("zk-ping-without-leader")) {
-    return connection_.Close();
+    return connection_.open() && lease_->awaits_leader() ? connection_.Fail() : connection_.Close();
   }
   KeepAlive();
 }

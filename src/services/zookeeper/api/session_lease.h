@@ -48,6 +48,8 @@ class SessionLease {
   // The client or the leader has been silent for too long. Closing the connection now still warns a
   // client that does not notice silence while it sends.
   bool Lapsed(env::Time now) const { return now - since_ > timeout_; }
+  // The client has been heard, but the leader has not confirmed that yet.
+  bool awaits_leader() const { return asked_ || heard_; }
 
  private:
   const env::Duration timeout_;

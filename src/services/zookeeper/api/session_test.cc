@@ -49,13 +49,25 @@ TEST_F(Clients, AMemberThatIsCutOffFallsSilentBeforeALockGoes) {
       return !gone();
     };
     ASSERT_TRUE(ping_while_locked(40));
+    const uint64_t failed = FactsOf(cut).traffic.failed;
     Cut(cut);
     ASSERT_FALSE(ping_while_locked(60));
+    EXPECT_EQ(FactsOf(cut).traffic.failed, failed + 1);
     EXPECT_GT(world_.now() - holder.heard, env::seconds(4));
     EXPECT_TRUE(holder.closed);
     world_.network().HealAll();
     world_.RunFor(env::seconds(5));
   }
+}
+
+TEST_F(Clients, TheirOwnFaultsAreNoFailuresOfTheMember) {
+  Begin();
+  RawClient& c = Connect(0, 6000);
+  const uint64_t failed = FactsOf(0).traffic.failed;
+  EXPECT_EQ(c.Try(Get("/none")), kNoNode);
+  world_.RunFor(env::seconds(10));
+  EXPECT_TRUE(c.closed) << "it was silent";
+  EXPECT_EQ(FactsOf(0).traffic.failed, failed);
 }
 
 TEST_F(Clients, AnOldConnectionCannotWriteLate) {

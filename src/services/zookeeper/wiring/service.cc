@@ -49,7 +49,8 @@ class Ports final : public frontend::Running {
   void Describe(cairnpb::Vitals* vitals) const override {
     const FrontEnd::Load load = front_end_->load();
     monitor::AddRow({.service = "ZooKeeper",
-                     .requests = load.answered,
+                     .requests = load.answered + load.failed,
+                     .failed = load.failed,
                      .time = load.total_latency,
                      .own = {{"connections", load.connections}},
                      .shared = {{"sessions", load.sessions}}},
