@@ -14,7 +14,8 @@ std::string Show(const Model::Answer& answer) {
 
 }  // namespace
 
-void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations) {
+void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations,
+                  bool disks_fill) {
   if (!replay.sessions().contains(dialogue.welcome.session)) return;
   const auto& writes = replay.sessions().at(dialogue.welcome.session).writes;
   int64_t seen = dialogue.hello.last_zxid;  // the state that the last request has met or left
@@ -34,7 +35,9 @@ void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& vi
       seen = outcome.zxid_after;
       expected = outcome.answer;
     } else {
-      if (e.answer && e.answer->error == Error::kSystemError) continue;  // the disks were full
+      // The refusal may be lost, as any other error may.
+      const bool adds = e.request.op != Op::kDelete && e.request.op != Op::kCloseSession;
+      if (disks_fill && adds && (!e.answer || e.answer->error == Error::kSystemError)) continue;
       if (e.answer) return report("answers", "it is answered, but the log does not apply it");
       gap = true;
       continue;
@@ -64,6 +67,7 @@ void CheckFreshness(std::span<const Dialogue> dialogues, bool linearizable,
     for (const Exchange& e : dialogue.exchanges) {
       const bool shows_data = e.request.xid > 0 && e.request.op != Op::kAddWatch;
       if (!e.answer || !(linearizable ? shows_data : e.request.op == Op::kSync)) continue;
+      if (e.answer->error == Error::kSystemError) continue;  // a refusal shows no data
       const int64_t least = std::prev(told.lower_bound(e.asked))->second;
       if (e.zxid >= least) continue;
       return violations.Report("linearizability",

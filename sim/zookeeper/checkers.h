@@ -11,7 +11,8 @@
 namespace cairn::sim::zk {
 
 // Each reply is the model's, and the requests of a connection take effect in their order.
-void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations);
+void CheckAnswers(const Dialogue& dialogue, const Replay& replay, Violations& violations,
+                  bool disks_fill = false);
 // A read shows everything that any client was told before the read arrived. Without `linearizable`,
 // only a sync must.
 void CheckFreshness(std::span<const Dialogue> dialogues, bool linearizable, Violations& violations);
