@@ -123,7 +123,10 @@ void Client::OnAnswer(const Status& status, std::string_view response) {
   const bool answered = status.ok() || IsRefusal(status);
   // A late repetition may have lost its answer to a compaction or a change of rights.
   const bool lost = status.code() == StatusCode::kAlreadyExists;
-  if (!answered && began_calm_ && !(lost && call.kind == Call::Kind::kOther)) {
+  // The news of a full disk outlasts it by a moment.
+  const bool full = status.code() == StatusCode::kResourceExhausted &&
+                    crowd_.options.fault_on[static_cast<int>(Fault::kDiskFull)];
+  if (!answered && began_calm_ && !full && !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",
                              "without faults, " + call.method + " gets " + status.ToString());
   }
