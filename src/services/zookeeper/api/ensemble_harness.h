@@ -130,7 +130,11 @@ class RawClient final : private env::StreamHandler {
   }
   Strings TakeEvents() { return std::exchange(events_, {}); }
   void SetReading(bool on) { stream_->SetReading(on); }
-  void Leave() { stream_.reset(); }
+  void Leave() {
+    // The network cuts some writes short, although it has room.
+    for (int tries = 0; tries < 100 && !unsent_.empty(); ++tries) OnWritable();
+    stream_.reset();
+  }
 
   int64_t session = 0;
   std::string password;
