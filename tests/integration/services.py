@@ -166,9 +166,11 @@ def pair(cluster, stack):
     program = compile_c(EXAMPLES / "tickets.c", cluster.folder / "tickets")
     copy = stack.enter_context(Copy(cluster.folder, cluster.endpoints(), "tickets", [program], "--save-line=SAVE",
                                     "--answer-timeout=60s"))
-    tickets = {}
+    tickets, asked = {}, set()
 
     def ask(name):
+        asked.add(name)
+
         def attempt():
             status, ticket = copy.ask(name, key=name)[:2]
             assert status == 200, ticket
@@ -181,6 +183,7 @@ def pair(cluster, stack):
         # Tickets are numbered, so a lost request shows as a number that is given again.
         numbers = {name: int(tickets[name].split()[0]) for name in names}
         given, following = collections.Counter(numbers.values()), int(ask("following").split()[0])
+        assert following <= len(asked), "a request has run twice"
         # A recent key also gets its first answer again, with its random part.
         forgotten = {name for name in list(tickets)[-5:] if ask(name) != tickets[name]}
         return {name for name, number in numbers.items() if given[number] == 1 and number < following} - forgotten

@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """Writers on all services at once, while members are killed and paused, the network is away, and one clock is wild.
 
-Each writer keeps a ledger of what was acknowledged. In the end all of that must be there, and each service must take a
-write. The run has a network of its own, so it needs root."""
+Each writer keeps a ledger of what was acknowledged. In the end all of that must be there. After each fault, every
+service must take writes again. The run has a network of its own, so it needs root."""
 
 import argparse
 import collections
 import contextlib
+import email.utils
 import glob
+import http.client
 import itertools
 import random
 import subprocess
@@ -17,7 +19,7 @@ import time
 
 import mounts
 import needs
-from cluster import PATIENCE_S
+from cluster import PATIENCE_S, wait_for
 
 needs.modules("python3-kazoo", "kazoo")
 
@@ -26,6 +28,7 @@ from services import WITHOUT_MOUNTS, Everything, file_system
 FAKETIME = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
 LONGEST_OUTAGE_S = 60
 PACE_S = 0.3
+DAY_S = 24 * 3600
 
 
 class Writer(threading.Thread):
@@ -33,6 +36,7 @@ class Writer(threading.Thread):
         super().__init__(name=kind.__name__, daemon=True)
         self.write, self.kept = kind(cluster, stack)
         self.ledger, self.errors = set(), collections.Counter()
+        self.last_error = ""
         self.over = threading.Event()
 
     def run(self):
@@ -41,6 +45,7 @@ class Writer(threading.Thread):
                 self.take(f"write-{number}")
             except Exception as error:  # a write may fail, as long as its client is told
                 self.errors[type(error).__name__] += 1
+                self.last_error = f"{error}"[-300:]
 
     def take(self, name):
         self.write(name)
@@ -50,8 +55,8 @@ class Writer(threading.Thread):
 class Faults:
     """One at a time. Each ends with all members running."""
 
-    def __init__(self, cluster, seed):
-        self.cluster, self.random = cluster, random.Random(seed)
+    def __init__(self, cluster, writers, seed):
+        self.cluster, self.writers, self.random = cluster, writers, random.Random(seed)
         self.kinds = [self.kill_one, self.kill_all, self.pause_one, self.pause_all, self.cut_network, self.set_clock]
 
     def last(self):
@@ -88,14 +93,24 @@ class Faults:
         self.last()
         set_network("up")
 
-    def set_clock(self, shifts=("+400d", "-400d", "+2h")):
+    def set_clock(self, shifts_s=(400 * DAY_S, -400 * DAY_S, 7200)):
         """Always that of the last member. It stays wrong during the following faults."""
-        member = self.cluster.members[-1]
+        member, shift_s = self.cluster.members[-1], self.random.choice(shifts_s)
         # The two further libraries keep jemalloc out, with which faketime hangs.
         member.environment.update(LD_PRELOAD=f"{FAKETIME[0]} libstdc++.so.6 libc.so.6", DONT_FAKE_MONOTONIC="1",
-                                  FAKETIME=self.random.choice(shifts))
+                                  FAKETIME=f"{shift_s:+}")
         member.kill()
         member.start()
+        shown_s = self.cluster.until_answered(lambda: clock_of(member), OSError) - time.time()
+        assert abs(shown_s - shift_s) < PATIENCE_S, f"the clock is off by {shown_s:.0f} s, and not by {shift_s}"
+
+    def wait_for_writes(self):
+        before = {writer: len(writer.ledger) for writer in self.writers}
+
+        def stuck():
+            return [writer for writer, count in before.items() if len(writer.ledger) == count]
+        wait_for(lambda: not stuck(), "a write of each service", 2 * PATIENCE_S,
+                 explain=lambda: "\n".join(f"{writer.name}: {writer.last_error}" for writer in stuck()))
 
     def run(self, seconds):
         began = time.monotonic()
@@ -106,9 +121,16 @@ class Faults:
             print(f"{time.monotonic() - began:5.0f} s: {fault.__name__.replace('_', ' ')}", flush=True)
             fault()
             self.cluster.wait_healthy()
+            self.wait_for_writes()
             time.sleep(self.random.uniform(2, 20))
-        self.set_clock(["+0"])
+        self.set_clock([0])
         self.cluster.wait_whole()
+
+
+def clock_of(member):
+    with contextlib.closing(http.client.HTTPConnection(member.client, timeout=PATIENCE_S)) as connection:
+        connection.request("GET", "/version")
+        return email.utils.parsedate_to_datetime(connection.getresponse().headers["Date"]).timestamp()
 
 
 def set_network(state):
@@ -120,6 +142,8 @@ def judge(writer):
     lost = writer.ledger - writer.kept(writer.ledger)
     errors = ", ".join(f"{count} {kind}" for kind, count in writer.errors.items()) or "none"
     print(f"{writer.name}: {len(writer.ledger)} acknowledged, {len(lost)} lost; errors: {errors}", *sorted(lost)[:10])
+    if writer.last_error:
+        print(f"  the last one: {writer.last_error}")
     return not lost
 
 
@@ -141,7 +165,7 @@ def main():
         writers = [Writer(kind, cluster, stack) for kind in (*WITHOUT_MOUNTS, file_system)]
         for writer in writers:
             writer.start()
-        Faults(cluster, options.seed).run(options.minutes * 60)
+        Faults(cluster, writers, options.seed).run(options.minutes * 60)
         for writer in writers:
             writer.over.set()
         for writer in writers:
