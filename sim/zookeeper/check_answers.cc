@@ -67,7 +67,8 @@ void CheckFreshness(std::span<const Dialogue> dialogues, bool linearizable,
     for (const Exchange& e : dialogue.exchanges) {
       const bool shows_data = e.request.xid > 0 && e.request.op != Op::kAddWatch;
       if (!e.answer || !(linearizable ? shows_data : e.request.op == Op::kSync)) continue;
-      if (e.answer->error == Error::kSystemError) continue;  // a refusal shows no data
+      // A refusal shows no data.
+      if (e.is_write() && e.answer->error == Error::kSystemError) continue;
       const int64_t least = std::prev(told.lower_bound(e.asked))->second;
       if (e.zxid >= least) continue;
       return violations.Report("linearizability",

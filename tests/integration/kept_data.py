@@ -17,7 +17,7 @@ FIRST_RECORD = 8192
 MASK = (1 << 64) - 1
 # Files without data: RocksDB's messages, locks, spare segments (their contents mean nothing), and snapshots offered
 # to other members.
-LEFT_OUT = ("LOG", "LOG.old*", "LOCK", "*.spare", "*.offer", "*.offer/*", "*.offer/*/*")
+LEFT_OUT = ("LOG", "LOG.old*", "LOCK", "reserve", "*.spare", "*.offer", "*.offer/*", "*.offer/*/*")
 # A member does not flush when it stops.
 FLUSH_AT_ONCE = "--snapshot-count=1"
 

@@ -15,6 +15,10 @@ constexpr env::Duration kLookAtRoomyEvery = env::seconds(1);
 constexpr env::Duration kLookAtTightEvery = env::milliseconds(200);
 // Outlasts a few lost notices.
 constexpr env::Duration kFullFor = env::seconds(2);
+// Some stores compact all the time, and each removal rewrites their files.
+constexpr env::Duration kBetweenRemovals = env::seconds(5);
+// A store that opens anew has forgotten the request.
+constexpr env::Duration kAskToRemoveAgainAfter = env::seconds(60);
 
 bool LacksRoom(GroupMember* group) {
   // The log may have a disk of its own.
@@ -86,9 +90,12 @@ void DiskRoom::MakeRoom(GroupMember& group) {
   mvcc::Store& store = group.store();
   const int64_t removed = store.removed_revision();
   if (!group.replica().health().ok() || removed >= store.compacted_revision()) return;
-  int64_t& removing = removing_[group.id()];
-  if (removing > removed) return;
-  removing = store.compacted_revision();
+  const env::Time now = parts_.env.executor.Now();
+  if (const auto last = removing_.find(group.id()); last != removing_.end()) {
+    const bool done = removed >= last->second.revision;
+    if (now < last->second.since + (done ? kBetweenRemovals : kAskToRemoveAgainAfter)) return;
+  }
+  removing_[group.id()] = {store.compacted_revision(), now};
   store.RemoveHidden();
 }
 

@@ -41,13 +41,18 @@ class DiskRoom {
   bool Refuses(GroupMember& group) const;
 
  private:
+  struct Removal {
+    int64_t revision = 0;  // of the compaction
+    env::Time since;
+  };
+
   void LookAt(env::Time time);
   void Look();
   void MakeRoom(GroupMember& group);
 
   const Parts parts_;
   std::map<NodeId, env::Time> full_until_;  // this member too
-  std::map<GroupId, int64_t> removing_;     // the last compaction whose removal was requested
+  std::map<GroupId, Removal> removing_;     // the last one that was requested
 };
 
 }  // namespace cairn::member

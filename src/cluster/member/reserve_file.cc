@@ -22,7 +22,7 @@ ReserveFile::ReserveFile(env::Env env, std::string path)
 ReserveFile::~ReserveFile() { env_.executor.Cancel(timer_); }
 
 // The file has two thirds of what the member keeps free, and goes when less than a third is left.
-// So its room is never used for new data.
+// So the disk still counts as nearly full afterwards.
 void ReserveFile::Look() {
   const env::Time now = env_.executor.Now();
   const env::Duration wait = kLookAtReserveEvery - (now - env::Time()) % kLookAtReserveEvery;

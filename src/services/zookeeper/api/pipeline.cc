@@ -146,7 +146,7 @@ bool Pipeline::ProposeWrites() {
     ++writing_;
   }
   if (writing_ == 0) {
-    answer_.error = Error::kSystemError;  // as under the alarm NOSPACE
+    answer_.error = Error::kSystemError;  // ZooKeeper has no code for a full disk
     Reply(service_.copy.machine.zxid());
     return true;
   }
