@@ -86,6 +86,8 @@ void History::AddFailures(const cairnpb::Report& report, Risks* risks) const {
     if (failures.served_since && failures.quiet_ticks > kOutlivedFailureTicks) continue;
     const auto member = std::ranges::find(report.members(), where.first, &cairnpb::Member::id);
     if (member == report.members().end()) continue;
+    // A learner sends clients elsewhere on purpose.
+    if (member->role() == cairnpb::Member::LEARNER) continue;
     risks->push_back({"requests of a service fail",
                       where.second + " on " + member->name(),
                       {cairnpb::Problem::WARNING, "requests_fail",

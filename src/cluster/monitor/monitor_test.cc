@@ -432,6 +432,15 @@ TEST_F(MonitorTest, FailuresThatSomethingElseExplainsAreToldOnlyWhileTheyGoOn) {
   EXPECT_EQ(verdict_after_failures(), "DEGRADED requests_fail late");
 }
 
+TEST_F(MonitorTest, WhatALearnerRefusesIsNoFailure) {
+  shared_.members[2].is_learner = true;
+  shared_.voters.pop_back();
+  Run(20);
+  AddRow({.service = "Mail", .requests = 10, .failed = 10}, &vitals_[3]);
+  Run(1);
+  EXPECT_EQ(Verdict().find("requests_fail"), std::string::npos);
+}
+
 TEST_F(MonitorTest, AServiceAddsRisks) {
   more_risks_.push_back(
       {"mail is late", "Mail", {cairnpb::Problem::WARNING, "late", "It is.", "Wait."}});

@@ -86,6 +86,7 @@ void Desk::Open(LinkId link, wire::Hello hello, std::string common_name) {
   parts_.host.admin().Refresh(parts_.executor.Now() + options_.request_timeout,
                               lifetime_.Guard([this, link](const Status& fresh) {
                                 if (fresh.ok()) return Identify(link);
+                                CountFailure();
                                 Refuse(link, wire::Farewell::Cause::kElsewhere, fresh.message());
                               }));
 }
