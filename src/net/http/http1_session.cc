@@ -120,7 +120,10 @@ size_t Http1Session::ParseInput() {
 
 // After the client's end, either the rest of the body is here already, or the request breaks off.
 void Http1Session::ContinueBody() {
-  if (parser_->is_done()) request_ = Request::kEnded;
+  if (parser_->is_done()) {
+    request_ = Request::kEnded;
+    serving_since_ = server_.env.executor.Now();
+  }
   const auto tell = [this] {
     if (maker_ != nullptr) maker_->OnBody(parser_->body, !body_open());
   };
