@@ -62,7 +62,8 @@ def passes(deadline: float | None, build: pathlib.Path, name: str) -> bool | Non
     stop = [] if deadline is None else ["--stop-time", time.strftime("%H:%M:%S", time.localtime(deadline + 10))]
     done = subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "-R", f"^{name}$",
                            *stop], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
-    if deadline is not None and time.time() >= deadline and "***Timeout" in done.stdout:
+    cut_off = deadline is not None and time.time() >= deadline and "***Timeout" in done.stdout
+    if cut_off and "Sanitizer" not in done.stdout and "runtime error:" not in done.stdout:
         return None
     print(f"{name} passed with sanitizers" if done.returncode == 0 else done.stdout, flush=True)
     return done.returncode == 0
