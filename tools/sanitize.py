@@ -63,7 +63,7 @@ def passes(deadline: float | None, build: pathlib.Path, name: str) -> bool | Non
     done = subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-tests=error", "-R", f"^{name}$",
                            *stop], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     cut_off = deadline is not None and time.time() >= deadline and "***Timeout" in done.stdout
-    if cut_off and "Sanitizer" not in done.stdout and "runtime error:" not in done.stdout:
+    if cut_off and not any(sign in done.stdout for sign in ("Sanitizer", "runtime error:", "[  FAILED  ]")):
         return None
     print(f"{name} passed with sanitizers" if done.returncode == 0 else done.stdout, flush=True)
     return done.returncode == 0

@@ -34,6 +34,11 @@ bool ExplainsFailures(const cairnpb::Problem& problem) {
          });
 }
 
+bool IsLearner(const cairnpb::Report& report, const std::string& id) {
+  const auto member = std::ranges::find(report.members(), id, &cairnpb::Member::id);
+  return member != report.members().end() && member->role() == cairnpb::Member::LEARNER;
+}
+
 void AddLeaders(const cairnpb::Store& store, std::map<uint64_t, std::string>* leaders) {
   (*leaders)[store.id()] = store.leader();
   for (const cairnpb::Store& shard : store.shards()) AddLeaders(shard, leaders);
@@ -86,8 +91,7 @@ void History::AddFailures(const cairnpb::Report& report, Risks* risks) const {
     if (failures.served_since && failures.quiet_ticks > kOutlivedFailureTicks) continue;
     const auto member = std::ranges::find(report.members(), where.first, &cairnpb::Member::id);
     if (member == report.members().end()) continue;
-    // A learner sends clients elsewhere on purpose.
-    if (member->role() == cairnpb::Member::LEARNER) continue;
+    if (IsLearner(report, where.first)) continue;
     risks->push_back({"requests of a service fail",
                       where.second + " on " + member->name(),
                       {cairnpb::Problem::WARNING, "requests_fail",
@@ -111,6 +115,8 @@ void History::AgeFailures(const cairnpb::Report& report) {
     // Clients notice a problem some seconds before the monitor does.
     failures.explained |= trouble && failures.quiet_ticks < kAftermathTicks;
     ++failures.quiet_ticks;
+    // A learner sends clients elsewhere on purpose. Its promotion must not bring that up.
+    if (IsLearner(report, where.first)) failures.count = 0;
   }
   std::erase_if(failures_, [](const auto& each) {
     const Failures& failures = each.second;

@@ -437,8 +437,12 @@ TEST_F(MonitorTest, WhatALearnerRefusesIsNoFailure) {
   shared_.voters.pop_back();
   Run(20);
   AddRow({.service = "Mail", .requests = 10, .failed = 10}, &vitals_[3]);
-  Run(1);
+  Run(2);
   EXPECT_EQ(Verdict().find("requests_fail"), std::string::npos);
+  shared_.members[2].is_learner = false;
+  shared_.voters.push_back(NodeId(3));
+  Run(1);
+  EXPECT_EQ(Verdict(), "HEALTHY");
 }
 
 TEST_F(MonitorTest, AServiceAddsRisks) {

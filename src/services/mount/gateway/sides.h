@@ -44,7 +44,7 @@ class DeskSide {
   // With `fresh`, it first catches up with the leader. The answer is PortSide::Fetch.
   virtual void Locate(LinkId link, wire::Read read, bool fresh) = 0;
   virtual void Close(LinkId link) = 0;
-  // Bytes could not be read or written.
+  // A request has failed through no fault of the mount.
   virtual void CountFailure() = 0;
 
  protected:
