@@ -440,7 +440,7 @@ TEST_F(MonitorTest, WhatALearnerRefusesIsNoFailure) {
   Run(2);
   EXPECT_EQ(Verdict().find("requests_fail"), std::string::npos);
   shared_.members[2].is_learner = false;
-  shared_.voters.push_back(NodeId(3));
+  shared_.voters.emplace_back(3);
   Run(1);
   EXPECT_EQ(Verdict(), "HEALTHY");
 }
