@@ -32,6 +32,9 @@ IMPURE_CALLS = re.compile(
     r"|(?<![\w.>:])random\s*\(\s*\)"
     r"|std::(?:random_device|mt19937\w*|cout|cerr|clog|unordered_map|unordered_set|thread|mutex|chrono)\b"
 )
+# Clang 14, which builds the fuzzers, cannot compile the views and subranges of GCC 12's library.
+VIEWS = re.compile(r"\bviews::|ranges::(?:subrange|(?:stable_)?partition|remove(?:_if)?|unique|equal_range|rotate"
+                   r"|search(?:_n)?|find_end)\b")
 
 SYSTEM_HEADERS = re.compile(
     r"^(?:sys/|linux/|netinet/|arpa/|net/|netdb\.h|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h|sched\.h"
@@ -157,6 +160,9 @@ def check_file(path, text):
         for match in re.finditer("__builtin_prefetch", code):
             line = code.count("\n", 0, match.start()) + 1
             problems.append((line, "GCC may remove __builtin_prefetch: use PrefetchLine of src/base/prefetch.h"))
+    for match in VIEWS.finditer(code):
+        line = code.count("\n", 0, match.start()) + 1
+        problems.append((line, f"Clang 14 cannot compile {match.group()}: use iterators"))
     return problems
 
 
@@ -169,6 +175,7 @@ BAD_EXAMPLES = [
     ("src/raft/x.cc", "std::random_device device;\n"),
     ("src/net/http/x.cc", "  #  include   <sys/socket.h>\n"),
     ("src/store/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
+    ("src/store/mvcc/x.cc", "auto rest = std::ranges::partition(files, is_read);\n"),
     ("src/store/mvcc/x.cc", "#include <thread>\n"),
     ("src/program/server/x.cc", "#include <unistd.h>\n"),
     ("src/replication/replica/x.cc", '#include "src/env/posix/loop.h"\n'),
@@ -185,6 +192,7 @@ GOOD_EXAMPLES = [
     ("src/replication/wal/x.cc", '#include "src/env/env.h"\n#include <xxhash.h>\n'),
     ("src/program/cli/main.cc", '#include "src/env/posix/real_env.h"\n'),
     ("sim/x.cc", "#include <random>\n"),
+    ("sim/x.cc", "auto first = std::ranges::partition_point(files, is_read);\n"),
     ("include/cairn/x.h", '#include <string>\n#include "cairn/status.h"\n'),
 ]
 

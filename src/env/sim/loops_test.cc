@@ -44,7 +44,8 @@ TEST(SimLoops, TheSeedOrdersTheLoopsButNotTheTasksOfOne) {
     twin.PostLetters();
     EXPECT_EQ(machine.ran, twin.ran);
     orders.insert(machine.ran);
-    std::ranges::stable_partition(machine.ran, [](char letter) { return letter >= 'a'; });
+    std::stable_partition(machine.ran.begin(), machine.ran.end(),
+                          [](char letter) { return letter >= 'a'; });
     EXPECT_EQ(machine.ran, "abcABC");
   }
   EXPECT_GT(orders.size(), 3u);

@@ -21,7 +21,7 @@ bool IsAnyHost(const membership::Url& url) { return url.host == "0.0.0.0" || url
 // A port on all addresses is reached at the hosts of the client URLs. Other machines cannot use a
 // loopback address, so those come last.
 std::vector<std::string> ReachableUrls(Urls listened, const Common& member) {
-  std::ranges::stable_partition(listened, [](const membership::Url& url) {
+  std::stable_partition(listened.begin(), listened.end(), [](const membership::Url& url) {
     return url.host != "localhost" && url.host != "::1" && !url.host.starts_with("127.");
   });
   std::vector<std::string> texts;

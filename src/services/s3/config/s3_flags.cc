@@ -189,7 +189,7 @@ void ReadDataPort(const FlagValues& values, Common* member, Reader* reader, S3Co
   if (s3->disks.empty()) return;
   if (urls.empty()) urls = {DefaultDataUrl(*member)};
   // The first is the one that other machines are told.
-  std::ranges::stable_partition(urls, [](const Url& url) { return !IsLoopback(url); });
+  std::stable_partition(urls.begin(), urls.end(), [](const Url& url) { return !IsLoopback(url); });
   s3->listen_data = ToAddresses(urls);
   if (advertised.empty() && !IsWildcard(urls.front()) && urls.front().port != "0")
     advertised = urls;

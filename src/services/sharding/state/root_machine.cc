@@ -366,7 +366,8 @@ Status RootMachineImpl::Replace(Replacement replacement) {
       from.back().bounds.end != to.back().bounds.end) {
     return CannotReplace("the new shards must own the same keys as the old ones");
   }
-  if (std::ranges::search(list_.shards, from).empty()) {
+  const std::vector<Shard>& shards = list_.shards;
+  if (std::search(shards.begin(), shards.end(), from.begin(), from.end()) == shards.end()) {
     return CannotReplace("the shards have changed meanwhile");
   }
   for (const Replacement& other : replacements_) {
@@ -411,8 +412,10 @@ Status RootMachineImpl::Step(apply::Context& context, GroupId id, Replacement::S
     RaiseHorizon(context, revision);
     return OkStatus();
   }
-  const auto old = std::ranges::search(list_.shards, ended.from);
-  list_.shards.insert(list_.shards.erase(old.begin(), old.end()), ended.to.begin(), ended.to.end());
+  std::vector<Shard>& shards = list_.shards;
+  const auto old = std::search(shards.begin(), shards.end(), ended.from.begin(), ended.from.end());
+  const auto after = old == shards.end() ? old : old + std::ssize(ended.from);
+  shards.insert(shards.erase(old, after), ended.to.begin(), ended.to.end());
   list_.version = revision;
   return OkStatus();
 }

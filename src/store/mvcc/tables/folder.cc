@@ -229,11 +229,11 @@ Status Folder::Checkpoint(const std::string& set) const {
 bool Folder::RemoveReplaced() {
   std::unique_lock lock(mutex_);
   // A file that only this list holds cannot be reached again.
-  const auto unread = std::ranges::partition(replaced_, [](const auto& file) {
+  const auto unread = std::partition(replaced_.begin(), replaced_.end(), [](const auto& file) {
     return file.use_count() > 1 && !MUTATION("table-removed-while-read");
   });
-  const std::vector<std::shared_ptr<const StoredFile>> files(unread.begin(), unread.end());
-  replaced_.erase(unread.begin(), unread.end());
+  const std::vector<std::shared_ptr<const StoredFile>> files(unread, replaced_.end());
+  replaced_.erase(unread, replaced_.end());
   const bool all = replaced_.empty();
   lock.unlock();
   // The next start removes what an error leaves.
