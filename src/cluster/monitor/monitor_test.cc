@@ -308,10 +308,10 @@ TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
   cairnpb::Machine& machine = *vitals_[3].mutable_machine();
   machine.add_certificates()->set_ends_ms(-1);
   machine.add_disks()->set_total_bytes(uint64_t{1} << 30);
-  machine.mutable_disks(0)->set_free_bytes(200 << 20);
+  machine.mutable_disks(0)->set_free_bytes(220 << 20);
   Run(1);
   EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
-  EXPECT_NE(Screen(Look(), false).find("on m3: 200 MiB free of 1 GiB"), std::string::npos);
+  EXPECT_NE(Screen(Look(), false).find("on m3: 220 MiB free of 1 GiB"), std::string::npos);
 }
 
 TEST_F(MonitorTest, MalformedVitalsAreIgnored) {

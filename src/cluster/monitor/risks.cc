@@ -72,14 +72,16 @@ void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
   const uint64_t total = disk.total_bytes();
   // A tenth is too little on a small disk, where the log alone needs more, and too much on a huge one.
   const uint64_t low = std::clamp(total / 10, std::min(total / 2, 256 * kMiB), 20'480 * kMiB);
-  if (disk.free_bytes() >= low) return;
-  const bool full = disk.free_bytes() < std::min(total / 20, 128 * kMiB);
+  // Before new data is refused: that is at mvcc's ReserveBytes plus the data in memory.
+  const bool full = disk.free_bytes() < std::min(total / 5, 384 * kMiB);
+  if (!full && disk.free_bytes() >= low) return;
   found.push_back({full ? "a disk is nearly full" : "a disk is low on space",
                    disk.path(),
                    {full ? Problem::WARNING : Problem::NOTE, full ? "disk_nearly_full" : "disk_low",
                     "The disk of " + name + " has only " + Size(disk.free_bytes()) + " of " +
                         Size(total) + " free, for " + disk.path() + ".",
-                    "Free space there, or enlarge the disk. A member stops when its disk is full. "
+                    "Free space there, or enlarge the disk. New data is refused unless a majority "
+                    "has room, and a member stops when its disk is full. "
                     "Delete none of the member's own files.",
                     "docs/operating/monitoring.md#disk-space"}});
 }

@@ -68,6 +68,13 @@ TEST(Risks, DisksOfAllSizes) {
             "disk_low disk_nearly_full!");
 }
 
+// A member keeps a tenth free, or 256 MiB, and its data in memory must fit beside that.
+TEST(Risks, ADiskThatRefusesNewDataIsAWarning) {
+  EXPECT_EQ(OfDisks(100 * kGiga, {350 * kMega}), "disk_nearly_full!");
+  EXPECT_EQ(OfDisks(2 * kGiga, {290 * kMega}), "disk_nearly_full!");
+  EXPECT_EQ(OfDisks(2 * kGiga, {500 * kMega}), "");
+}
+
 TEST(Risks, Backups) {
   cairnpb::Report report;
   report.set_time_ms(kNow);
