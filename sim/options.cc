@@ -38,6 +38,11 @@ int64_t RunOptions::clock_drift_ppm_max() const {
   return int64_t{lease_drift_percent} * 1'000'000 / (200 - lease_drift_percent) - 1;
 }
 
+bool RunOptions::DisksFill() const {
+  return fault_on[static_cast<int>(Fault::kDiskFull)] ||
+         fault_on[static_cast<int>(Fault::kDiskNearlyFull)];
+}
+
 bool RunOptions::AnyFault() const {
   for (const bool on : fault_on) {
     if (on) return true;
@@ -170,10 +175,8 @@ RunOptions DrawOptions(uint64_t seed, const Overrides& overrides) {
   o.leader_leases = o.check_quorum && random.Chance(0.5);
   o.lease_drift_percent = OneOf<uint32_t>(random, {10, 30, 60});
   o.leases_differ = o.leader_leases && random.Chance(0.4);
-  if (!overrides.with_users && overrides.workload == nullptr) {
-    o.fault_on[static_cast<int>(Fault::kReadErrors)] = random.Chance(0.25);
-    o.fault_on[static_cast<int>(Fault::kDiskNearlyFull)] = random.Chance(0.2);
-  }
+  o.fault_on[static_cast<int>(Fault::kReadErrors)] = random.Chance(0.25);
+  o.fault_on[static_cast<int>(Fault::kDiskNearlyFull)] = random.Chance(0.2);
   if (overrides.with_users) DrawUsers(seed, &o);
   o.workload = overrides.workload;
   if (o.workload != nullptr) o.workload->adapt(&o);

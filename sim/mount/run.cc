@@ -175,7 +175,11 @@ class MountRun : public bucket::StoreRun {
     const Inspection inspection(cluster_.host(*i));
     const mount::FsckReport report =
         *mount::Fsck::Run(Copy(*i)->store(), [&](const mount::NewSegment& segment) {
-          return mount::IsKept(store().store(), home_, segment);
+          // Failed reads mark whole copies as damaged. RestPhase waits for their repair.
+          mount::LostBlocks readable;
+          if (options_.fault_on[static_cast<int>(Fault::kReadErrors)])
+            readable[segment.slice.extent.number] = {};
+          return mount::IsKept(store().store(), home_, segment, readable);
         });
     if (report.problems > 0) violations_.Report("fsck", report.lines.front());
     if (const auto parts = parts_[*i].lock(); parts != nullptr) {

@@ -124,8 +124,8 @@ void Client::OnAnswer(const Status& status, std::string_view response) {
   // A late repetition may have lost its answer to a compaction or a change of rights.
   const bool lost = status.code() == StatusCode::kAlreadyExists;
   // The news of a full disk outlasts it by a moment.
-  const bool full = status.message().ends_with("database space exceeded") &&
-                    crowd_.options.fault_on[static_cast<int>(Fault::kDiskFull)];
+  const bool full =
+      status.message().ends_with("database space exceeded") && crowd_.options.DisksFill();
   if (!answered && began_calm_ && !full && !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",
                              "without faults, " + call.method + " gets " + status.ToString());

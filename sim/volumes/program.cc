@@ -169,7 +169,7 @@ void Program::Finish(const Status& status) {
       ++setting_.counts["lost snapshots"];
       break;
     case StatusCode::kResourceExhausted:
-      if (setting_.options.fault_on[static_cast<int>(Fault::kDiskFull)]) break;
+      if (setting_.options.DisksFill()) break;
       [[fallthrough]];
     default:
       setting_.violations.Report("errors", "a program gets " + status.ToString());

@@ -136,8 +136,7 @@ class ZooKeeperRun {
     const std::vector<Dialogue> dialogues = Decode(transcripts_, violations_);
     for (const Dialogue& dialogue : dialogues) {
       CheckSession(dialogue, replay, violations_);
-      CheckAnswers(dialogue, replay, violations_,
-                   options_.fault_on[static_cast<int>(Fault::kDiskFull)]);
+      CheckAnswers(dialogue, replay, violations_, options_.DisksFill());
       CheckEvents(dialogue, replay.model(), violations_);
       counts_["requests"] += dialogue.exchanges.size();
       counts_["watch events"] += dialogue.events.size();
