@@ -66,6 +66,7 @@ if(NOT CAIRN_SERVER)
     add_subdirectory(src/${folder} EXCLUDE_FROM_ALL)
   endforeach()
   include(cmake/library.cmake)
+  include(cmake/released_paths.cmake)
   return()
 endif()
 
@@ -77,12 +78,12 @@ find_package(OpenSSL REQUIRED)
 
 set(folders
   base env env/posix env/posix/guard env/posix/replay env/sim raft
-  net/tls net/transport net/http net/relay
+  net/tls net/transport net/http net/relay net/framing
   replication/wal replication/snapshot replication/replica
   library/node library
   store/mvcc store/alarm store/auth store/auth/login store/lease
-  cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply cluster/archive cluster/leader
-  cluster/witness cluster/member cluster/datadir
+  cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/apply
+  cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
   program/config program/offline program/logging program/admin program/server
   program/witness program/cli)
@@ -91,12 +92,13 @@ list(PREPEND folders proto)
 # Another project's tests are its own.
 if(PROJECT_IS_TOP_LEVEL)
   enable_testing()
-  list(APPEND folders sim tests bench fuzz)
+  list(APPEND folders sim tests bench fuzz examples/queue_service)
 endif()
 foreach(folder ${folders})
   add_subdirectory(${folder})
 endforeach()
 include(cmake/library.cmake)
+include(cmake/released_paths.cmake)
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)

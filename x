@@ -322,7 +322,7 @@ test_all() {
   packages $BUILD_PACKAGES $CLIENT_PACKAGES $TEST_PACKAGES $(test_packages tests/integration/*.py)
   node_client
   say "On two cores all tests take $ALL_TESTS_TIME after a ./x run."
-  build release cairn cairn-next cairn-portable cairn-sqlite cairn_libraries
+  build release cairn cairn-next cairn-queue cairn-portable cairn-sqlite cairn_libraries
   # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
   meanwhile=build/release/background.log
   rm -f "$meanwhile"
@@ -377,7 +377,7 @@ test_matching() {
     packages $CLIENT_PACKAGES $(test_packages $scripts)
     case "$scripts" in *node_etcd3_test.py* | *_clients_test.py*) node_client ;; esac
     # shellcheck disable=SC2046,SC2086
-    build release cairn cairn-sqlite $(grep -hoE 'cairn-next|cairn-portable|cairn_libraries' $scripts | sort -u)
+    build release cairn cairn-sqlite $(grep -hoE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build release $programs
@@ -388,7 +388,7 @@ cmd_races() {
   configure release
   # Some tests run other builds of the program.
   scripts=$(python3 -B tools/test_files.py build/release -R "^integration_.*${1:-}" |
-    xargs -r grep -LE 'cairn-next|cairn-portable|cairn_libraries' || true)
+    xargs -r grep -LE 'cairn-next|cairn-queue|cairn-portable|cairn_libraries' || true)
   [ -n "$scripts" ] || die "no integration test matches"
   # shellcheck disable=SC2046,SC2086
   packages $CLIENT_PACKAGES $(test_packages $scripts)

@@ -28,6 +28,8 @@ from bench.suite.limited import MemoryGroups
 from bench.suite.loading import Running
 from bench.suite.processes import Member, free_ports
 
+import local_cluster
+
 KEYS = 200_000
 ALONE_S = 10
 COMPACT_EVERY_S = 5
@@ -238,12 +240,10 @@ def hold_out(options: argparse.Namespace, member: Member, folder: pathlib.Path) 
 def endure(options: argparse.Namespace, groups: MemoryGroups, folder: pathlib.Path) -> str:
     """What is wrong at the end; empty: nothing."""
     client, peer = (f"127.0.0.1:{port}" for port in free_ports(2))
-    member = Member("m0", [str(options.cairn.resolve()), "server", "--name=m0", f"--data-dir={folder}/m0",
-                           f"--listen-client-urls=http://{client}", f"--advertise-client-urls=http://{client}",
-                           f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}",
-                           f"--initial-cluster=m0=http://{peer}", f"--max-request-bytes={MAX_REQUEST_BYTES}",
-                           "--quota-backend-bytes=-1"],  # memory is what runs out here
-                    client, peer, folder)
+    plan = local_cluster.Member("m0", [], client, peer, folder)
+    local_cluster.introduce([plan])
+    plan.extra = [f"--max-request-bytes={MAX_REQUEST_BYTES}", "--quota-backend-bytes=-1"]  # memory is what runs out
+    member = Member(plan.name, [str(options.cairn.resolve()), "server", *plan.flags()], client, peer, folder)
     groups.hold([member])
     try:
         member.start()

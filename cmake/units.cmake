@@ -4,9 +4,9 @@
 # A library that is in no row is a unit of its own. So must be those that go into shared libraries.
 # The units must not need each other in a circle.
 
-cairn_unit(children env_child env_guard env_replay env_usage)
+cairn_unit(children env_child env_guard env_question env_replay env_usage)
 cairn_unit(relay etcd_errors relay)
-cairn_unit(common_state alarm apply auth leader lease membership placement version witness)
+cairn_unit(common_state alarm apply auth background leader lease membership placement version witness)
 cairn_unit(member datadir member member_parts service_store)
 cairn_unit(login auth_credentials auth_login frontend)
 cairn_unit(settings client etcd_config s3_config service settings zookeeper_config)
@@ -17,7 +17,7 @@ cairn_unit(objects_node objects_check objects_manager objects_node objects_remot
 
 cairn_unit(etcd_files archive bolt etcd_backup etcd_restore)
 cairn_unit(etcd_wiring etcd_json etcd_kind etcd_wiring)
-cairn_unit(etcd_commands etcd_client etcd_migration etcd_service new_member)
+cairn_unit(etcd_commands etcd_client etcd_migration etcd_service etcd_stores new_member)
 cairn_unit(jobs_tasks jobs_spec jobs_programs jobs_sandbox jobs_local jobs_core)  # last, as its Split hides that of base
 cairn_unit(jobs_members jobs_api jobs_hosted jobs_planner jobs_records)
 cairn_unit(jobs_commands jobs_cluster jobs_service jobs_worker jobs_worker_command)
@@ -27,7 +27,7 @@ cairn_unit(mount_wiring mount_service mount_wiring)
 cairn_unit(primary pair pair_records primary primary_service)
 cairn_unit(s3_protocol s3_form s3_link s3_protocol)
 cairn_unit(s3_gateway s3_gateway s3_wiring)
-cairn_unit(s3_commands s3_outsider s3_service)
+cairn_unit(s3_commands s3_external_client s3_service)
 cairn_unit(sharding_order sharding_order sharding_state)
 cairn_unit(sharding_reshard sharding_reshard sharding_service)
 cairn_unit(volumes volumes_api volumes_service volumes_state volumes_wiring)
@@ -41,8 +41,8 @@ cairn_unit(cli cli offline status_command)
 cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
 cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 
-cairn_cold(disks_proto jobs_proto monitor unit_children unit_cli unit_config unit_etcd_commands unit_etcd_files
-  unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
+cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_cli unit_config unit_etcd_commands
+  unit_etcd_files unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools)
 # The simulator spends its time in the code that it runs.
 cairn_cold(etcd_model jobs_testing raft_testing sim sim_checkers sim_mount_model sim_zookeeper_checkers

@@ -37,8 +37,8 @@ cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json
 cairn_fuzzed_files(etcd services/etcd/backup/records.cc services/etcd/state/guard.cc services/etcd/state/requests.cc
   services/etcd/restore/etcd_log.cc)
 cairn_fuzzed_files(peer cluster/membership/introduction.cc cluster/membership/member.cc cluster/membership/url.cc
-  raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/forward.cc
-  replication/replica/lost_entry_frames.cc replication/replica/query_frames.cc replication/snapshot/snapshot.cc
+  raft/codec.cc raft/conf_change/conf_change.cc raft/entries.cc replication/replica/commands/forward.cc
+  replication/replica/log/lost_entry_frames.cc replication/replica/reads/query_frames.cc replication/snapshot/snapshot.cc
   cluster/witness/frames.cc)
 cairn_fuzzed_files(applier cluster/apply/applier.cc cluster/apply/common_commands.cc services/common/sliced_work.cc
   cluster/membership/cluster.cc)

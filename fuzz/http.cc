@@ -2,7 +2,7 @@
 // sends. Whatever that is, calls end and all memory comes back.
 #include "fuzz/machine.h"
 #include "fuzz/target.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/net/http/exchange.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"

@@ -9,9 +9,9 @@
 #include "src/net/transport/wire.h"
 #include "src/raft/codec.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/forward.h"
-#include "src/replication/replica/lost_entry_frames.h"
-#include "src/replication/replica/query_frames.h"
+#include "src/replication/replica/commands/forward.h"
+#include "src/replication/replica/log/lost_entry_frames.h"
+#include "src/replication/replica/reads/query_frames.h"
 #include "src/replication/snapshot/snapshot.h"
 
 namespace cairn::transport::peer_target {
@@ -152,7 +152,7 @@ Codec RaftCodec() {
            RequestVote{kId}, AppendEntries{kId, Entries(std::vector{entry}), kId.index, 1},
            AppendEntriesReply{false, {}, kId.index, kId, 1}, Heartbeat{kId.index, kId.index, 1},
            ReadIndexReply{ReadId(1), kId.index}, InstallSnapshot{{kId, SampleConf()}},
-           Plea{1, kId.index}}) {
+           RejoinRequest{1, kId.index}}) {
     samples.push_back({kGroup, {NodeId(1), NodeId(2), Term(4), body}});
   }
   const auto encode = [](const DecodedMessage& m) {

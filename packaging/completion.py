@@ -3,7 +3,7 @@
 import re
 import shlex
 
-from help_text import Command, Flag
+from commands import Command, Flag
 
 BASH = """\
 _cairn() {
@@ -46,29 +46,29 @@ def bash(commands: list[Command]) -> str:
 
     cases = [case("'help help'", [command.name for command in commands], files=False)]
     for command in commands:
-        flags = [flag.written() for flag in command.flags]
-        if command.verbs():
-            cases.append(case(f"'{command.name} {command.name}'", command.verbs() + flags, files=False))
-        cases += [case(f"'{command.name} {flag.written()}'", flag.choices, flag.takes_path)
-                  for flag in command.flags if flag.takes_value]
+        flags = [flag.names[0] for flag in command.flags]
+        if command.verbs:
+            cases.append(case(f"'{command.name} {command.name}'", [*command.verbs, *flags], files=False))
+        cases += [case(f"'{command.name} {flag.names[0]}'", flag.choices(), flag.takes_path())
+                  for flag in command.flags if flag.value]
         cases.append(case(f"'{command.name} '*", flags, command.takes_file()))
     return BASH % "\n".join(cases)
 
 
 def zsh_argument(flag: Flag) -> str:
-    text = re.sub(r"([\[\]\\:])", r"\\\1", flag.text)
-    if not flag.takes_value:
-        return f"{flag.written()}[{text}]"
-    action = "_files" if flag.takes_path else f"({' '.join(flag.choices)})" if flag.choices else " "
-    return f"{flag.written()}{'=' if flag.dashes == '--' else ''}[{text}]:value:{action}"
+    text = re.sub(r"([\[\]\\:])", r"\\\1", flag.summary())
+    if not flag.value:
+        return f"{flag.names[0]}[{text}]"
+    action = "_files" if flag.takes_path() else f"({' '.join(flag.choices())})" if flag.choices() else " "
+    return f"{flag.names[0]}{'=' if flag.names[0].startswith('--') else ''}[{text}]:value:{action}"
 
 
 def zsh(commands: list[Command]) -> str:
     cases = []
     for command in commands:
         arguments = [zsh_argument(flag) for flag in command.flags] + ([":file:_files"] if command.takes_file() else [])
-        if command.verbs():
-            arguments += [f":verb:({' '.join(command.verbs())})", "*:name: "]
+        if command.verbs:
+            arguments += [f":verb:({' '.join(command.verbs)})", "*:name: "]
         if arguments:
             cases.append(" \\\n    ".join([f"  {command.name}) _arguments", *map(shlex.quote, arguments)]) + " ;;")
     return ZSH % ("\n".join("  " + shlex.quote(f"{c.name}:{c.summary}") for c in commands), "\n".join(cases))
@@ -82,9 +82,10 @@ def fish(commands: list[Command]) -> str:
         within = ["-n", f"__fish_seen_subcommand_from {command.name}"]
         if command.takes_file():
             rules.append([*within, "-F"])
-        if verbs := " ".join(command.verbs()):
+        if verbs := " ".join(command.verbs):
             rules.append(["-n", f"{within[1]}; and not __fish_seen_subcommand_from {verbs}", "-a", verbs])
         for flag in command.flags:
-            value = ["-rF"] if flag.takes_path else ["-xa", " ".join(flag.choices)] if flag.takes_value else []
-            rules.append([*within, "-l" if flag.dashes == "--" else "-o", flag.name, *value, "-d", flag.text])
+            value = ["-rF"] if flag.takes_path() else ["-xa", " ".join(flag.choices())] if flag.value else []
+            kind = "-l" if flag.names[0].startswith("--") else "-o"
+            rules.append([*within, kind, flag.names[0].lstrip("-"), *value, "-d", flag.summary()])
     return "".join(f"complete -c cairn {shlex.join(rule)}\n" for rule in rules)

@@ -1,16 +1,18 @@
-"""Man pages: cairn(1), and one for each command that has a help of its own."""
+"""Man pages: cairn(1), and one for each command."""
 
+import itertools
 import re
+from collections.abc import Iterable
 
-from help_text import Command, Item, Paragraph
+from commands import Command
 
 FILES = [
-    Item("/etc/cairn.yml", "the settings of the systemd service"),
-    Item("/etc/cairn/data-node.token", "the token of the service cairn-data-node"),
-    Item("/etc/cairn/worker.token", "the token of the service cairn-worker"),
-    Item("/var/lib/cairn", "the data; it stays when the package is removed or purged"),
-    Item("/usr/share/cairn", "example settings, alert rules for Prometheus, and a board for Grafana"),
-    Item("/usr/share/doc/cairn/docs", "the manual; begin with README.md"),
+    ("/etc/cairn.yml", "the settings of the systemd service"),
+    ("/etc/cairn/data-node.token", "the token of the service cairn-data-node"),
+    ("/etc/cairn/worker.token", "the token of the service cairn-worker"),
+    ("/var/lib/cairn", "the data; it stays when the package is removed or purged"),
+    ("/usr/share/cairn", "example settings, alert rules for Prometheus, and a board for Grafana"),
+    ("/usr/share/doc/cairn/docs", "the manual; begin with README.md"),
 ]
 
 
@@ -19,35 +21,32 @@ def roff(text: str) -> str:
     return r"\&" + re.sub(r"`([^`]*)`", r"\\fB\1\\fR", text)
 
 
-def title(command: Command) -> str:
-    return f"cairn-{command.name}".rstrip("-")
+def items(pairs: Iterable[tuple[str, str]]) -> list[str]:
+    return [line for term, text in pairs for line in (".TP", roff(f"`{term}`"), roff(text))]
 
 
-def block_lines(block: Item | Paragraph) -> list[str]:
-    if isinstance(block, Item):
-        return [".TP", roff(f"`{block.term}`"), roff(block.text)]
-    if re.fullmatch(r"[^.]{1,70}:", block.text):
-        return [".SS " + roff(block.text.removesuffix(":"))]
-    return [".PP", roff(block.text)]
+def page(title: str, summary: str, usage: list[str], body: list[str], see_also: list[str], footer: str) -> str:
+    return "\n".join([f'.TH {title.upper()} 1 {footer} "Cairn manual"', ".nh", ".ad l",
+                      ".SH NAME", rf"{title} \- {roff(summary.replace('`', ''))}",
+                      ".SH SYNOPSIS", "\n.br\n".join(roff(f"`{line}`") for line in usage), ".SH DESCRIPTION", *body,
+                      ".SH SEE ALSO", roff(", ".join(f"`{name}`(1)" for name in see_also)), ""])
 
 
-def page(command: Command, see_also: list[str], version: str, date: str) -> str:
-    lines = [f'.TH {title(command).upper()} 1 {date} "Cairn {version}" "Cairn manual"', ".nh", ".ad l",
-             ".SH NAME", rf"{title(command)} \- {roff(command.summary.replace('`', ''))}",
-             ".SH SYNOPSIS", "\n.br\n".join(roff(f"`{line}`") for line in command.usage), ".SH DESCRIPTION"]
-    ending = []
-    for block in command.blocks:
-        if block.text.startswith("Exit status: "):
-            ending = [".SH EXIT STATUS", roff(block.text.removeprefix("Exit status: "))]
-        else:
-            lines += block_lines(block)
-    if not command.name:
-        ending += [".SH FILES", *(line for item in FILES for line in block_lines(item))]
-    return "\n".join([*lines, *ending, ".SH SEE ALSO", roff(", ".join(f"`{name}`(1)" for name in see_also)), ""])
+def body_of(command: Command) -> list[str]:
+    lines = [line for text in command.paragraphs() for line in (".PP", roff(text))] + items(command.verbs.items())
+    for heading, flags in command.groups:
+        lines += [".SS " + roff(heading), *items((flag.term(), flag.help) for flag in flags)]
+    return [*lines, ".SH EXAMPLE", "\n.br\n".join(map(roff, command.example.splitlines())),
+            ".SH EXIT STATUS", roff(command.exit_status)]
 
 
-def pages(program: Command, commands: list[Command], version: str, date: str) -> dict[str, str]:
+def pages(commands: list[Command], version: str, date: str) -> dict[str, str]:
     """By the name of their files."""
-    result = {title(command): page(command, ["cairn"], version, date) for command in commands if command.usage}
-    result["cairn"] = page(program, [*result, "etcdctl"], version, date)
+    footer = f'{date} "Cairn {version}"'
+    result = {f"cairn-{c.name}": page(f"cairn-{c.name}", c.summary, c.usage, body_of(c), ["cairn"], footer)
+              for c in commands}
+    body = [line for task, some in itertools.groupby(commands, lambda c: c.task)
+            for line in (".SS " + roff(task), *items((c.name, c.summary) for c in some))]
+    result["cairn"] = page("cairn", "replicated key-value store that speaks the etcd v3 API", ["cairn COMMAND"],
+                           [*body, ".SH FILES", *items(FILES)], [*result, "etcdctl"], footer)
     return {f"{name}.1": text for name, text in result.items()}

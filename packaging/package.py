@@ -11,8 +11,8 @@ import subprocess
 import sys
 import tempfile
 
+import commands
 import completion
-import help_text
 import licences
 import man_pages
 from deb import DEBIAN, Deb, Release
@@ -64,13 +64,13 @@ def add_program(deb: Deb, binary: pathlib.Path) -> None:
     # Messages of the program name these pages.
     for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.*")):
         deb.add(f"usr/share/doc/cairn/{page.relative_to(ROOT)}", page)
-    program, commands = help_text.read(binary)
+    declared = commands.read(binary)
     version = deb.release.version.partition("+")[0]
-    for name, text in man_pages.pages(program, commands, version, f"{deb.release.time:%Y-%m-%d}").items():
+    for name, text in man_pages.pages(declared, version, f"{deb.release.time:%Y-%m-%d}").items():
         deb.add(f"usr/share/man/man1/{name}.gz", text)
-    deb.add("usr/share/bash-completion/completions/cairn", completion.bash(commands))
-    deb.add("usr/share/zsh/vendor-completions/_cairn", completion.zsh(commands))
-    deb.add("usr/share/fish/vendor_completions.d/cairn.fish", completion.fish(commands))
+    deb.add("usr/share/bash-completion/completions/cairn", completion.bash(declared))
+    deb.add("usr/share/zsh/vendor-completions/_cairn", completion.zsh(declared))
+    deb.add("usr/share/fish/vendor_completions.d/cairn.fish", completion.fish(declared))
 
 
 def add_sqlite_library(deb: Deb, library: pathlib.Path) -> None:
@@ -83,7 +83,8 @@ def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path) -> pathlib.Pa
     output("cmake", "--install", build, "--component", "library", "--strip", "--prefix", deb.root / "usr")
     output("strip", "--strip-debug", "--enable-deterministic-archives", *deb.root.rglob("*.a"))
     for file in (*ROOT.glob("docs/using/library*.md"), *ROOT.glob("examples/*/*.*")):
-        deb.add(f"usr/share/doc/{deb.name}/{file.relative_to(ROOT)}", file)
+        if file.parent.name != "queue_service":  # it needs the program's sources
+            deb.add(f"usr/share/doc/{deb.name}/{file.relative_to(ROOT)}", file)
     sources = licences.sources_of(licences.HEADERS_OF_LIBRARY)
     deb.add(f"usr/share/doc/{deb.name}/copyright", (DEBIAN / "copyright").read_text() + licences.notices(sources))
     return deb.pack(out, glibc=f"2.{max(map(needed_glibc, deb.root.rglob('*.so')))}",

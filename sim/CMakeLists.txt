@@ -3,7 +3,8 @@ find_package(fmt REQUIRED)
 
 cairn_library(sim
   SOURCES administrator.cc client.cc cluster.cc coverage.cc group_checks.cc leadership_trial.cc lossy_link.cc
-    member_changes.cc nemesis.cc options.cc run.cc stores.cc transactions.cc users.cc users_run.cc watchers.cc
+    member_changes.cc nemesis.cc options.cc run.cc simulation.cc stores.cc transactions.cc users.cc users_run.cc
+    watchers.cc
   DEPS cairn_sim_checkers cairn_env_sim cairn_first_start cairn_etcd_wiring cairn_proto fmt::fmt)
 
 # cairn_seeds(NAME FIRST MORE OPTION...): `./x test` runs the FIRST seeds, and `./x test --all` MORE after them.

@@ -4,7 +4,7 @@
 
 #include "sim/checkers/operation_tag.h"
 #include "sim/transactions.h"
-#include "src/services/etcd/state/txn_answer.h"
+#include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/etcd/wiring/store_kind.h"
 #include "src/store/command/command.h"
 #include "src/store/lease/query.h"

@@ -6,7 +6,7 @@
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/url.h"
 #include "src/env/sim/loops.h"
-#include "src/net/http/loop_server.h"
+#include "src/net/http/loops/loop_server.h"
 #include "src/services/etcd/wiring/store_kind.h"
 
 namespace cairn::sim {
@@ -280,7 +280,7 @@ void Cluster::Open(size_t i, Process& process) {
   if (!node.has_data && AsksFirst(i)) return AskOthers(i, process);
   if (!node.has_data && i >= options_.members) {
     // Every joining member does this.
-    const Status s = member::NotePlea(process.env().files, "/data/wal", "it joins");
+    const Status s = member::NoteRejoin(process.env().files, "/data/wal", "it joins");
     if (!s.ok()) return Fail(i, process, s);
     if (!process.alive()) return;
     node.has_data = true;
@@ -298,7 +298,8 @@ void Cluster::Fail(size_t i, Process& process, const Status& why) {
 
 // Snapshots, moves and removals concern only their groups.
 void Cluster::Restart(size_t i, Process& process) {
-  if (process.alive() && !nodes_[i]->was_damaged && !nodes_[i]->disk_trouble) {
+  const bool log_failed = this->process(i) != nullptr && !this->process(i)->wal().failure().ok();
+  if (process.alive() && !nodes_[i]->was_damaged && !nodes_[i]->disk_trouble && !log_failed) {
     violations_.Report("copies", "member " + std::to_string(i) + " restarts with a sound disk");
   }
   process.Crash(CrashKind::kProcess);
@@ -328,7 +329,8 @@ void Cluster::AskOthers(size_t i, Process& process) {
                          "member " + std::to_string(i) + " has lost everything and begins as new");
     }
     if (*begun) {
-      const Status s = member::NotePlea(process.env().files, "/data/wal", "the others have begun");
+      const Status s =
+          member::NoteRejoin(process.env().files, "/data/wal", "the others have begun");
       if (!s.ok()) return Fail(i, process, s);
     }
     if (!process.alive()) return;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "src/env/sim/process.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 
 namespace cairn::sim {
 

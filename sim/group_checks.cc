@@ -103,7 +103,7 @@ Impairment GroupChecks::ImpairmentOf(size_t i) const {
   Impairment now;
   if (copy.member == nullptr) return now;
   now.state_lost = !copy.member->damage().ok();
-  now.pleads = copy.member->pleading() && copy.member->replica().status().pleading;
+  now.rejoins = copy.member->rejoining() && copy.member->replica().status().pleading;
   if (copy.lost.empty()) return now;
   // Losses that the durable state covers forbid nothing.
   const LogIndex held = now.state_lost ? LogIndex() : copy.member->store().durable().index;
@@ -202,7 +202,7 @@ void GroupChecks::Observe(size_t i, env::sim::Process& process) {
     copy.doubtful = true;
     return;
   }
-  // Until a leader hears the plea, its knowledge of this member is from before the loss.
+  // Until a leader hears the rejoin request, its knowledge of this member is from before the loss.
   copy.doubtful = status.pleading;
   if (copy.status.pleading && !status.pleading) elections_.Readmitted(i, status.term);
   NodeView view;
@@ -324,7 +324,7 @@ std::string GroupChecks::Describe(size_t i) const {
          std::to_string(s.applied_index.value) + ", " + std::to_string(s.conf.voters.size()) +
          " voters and " + std::to_string(s.conf.learners.size()) + " learners by entry " +
          std::to_string(s.conf_index.value) + ", " + member(i)->replica().health().ToString() +
-         (s.pleading ? ", pleads\n" : "\n");
+         (s.pleading ? ", asks to rejoin\n" : "\n");
 }
 
 }  // namespace cairn::sim

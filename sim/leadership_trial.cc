@@ -40,7 +40,7 @@ bool MembersChange(member::GroupMember& leader) {
 }
 
 // All voters are healthy and closely follow one leader, and any one of them can be missing. A
-// pleading member does not vote, so without it and the leader there would be no majority.
+// rejoining member does not vote, so without it and the leader there would be no majority.
 bool AllFollow(Cluster& cluster) {
   const std::optional<size_t> leader = cluster.Leader();
   if (!leader) return false;

@@ -7,7 +7,7 @@
 // - it is cut off, with a clock that says that its lease still holds;
 // - it must remove a voter when too few are left to agree.
 //
-// What must follow does not depend on luck then. The checkers of the client history judge what a
+// So the outcome does not depend on luck. The checkers of the client history verify what a
 // deposed leader tells its clients.
 #pragma once
 

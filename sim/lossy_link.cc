@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "src/raft/codec.h"
-#include "src/replication/replica/forward.h"
+#include "src/replication/replica/commands/forward.h"
 
 namespace cairn::sim {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "src/replication/replica/forward.h"
+#include "src/replication/replica/commands/forward.h"
 
 namespace cairn::sim::lossy_link_test {
 namespace {

@@ -1,4 +1,4 @@
-// One simulated run: safety phase with a nemesis, healing, liveness phase, final checks.
+// One simulated run of any kind, and its result. simulation.h has its phases.
 #pragma once
 
 #include <array>
@@ -11,13 +11,9 @@
 #include "sim/counts.h"
 #include "sim/leadership_trial.h"
 #include "sim/options.h"
-#include "src/base/log.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::sim {
-
-class Cluster;
-class Nemesis;
 
 // What happened to the named stores of a run.
 struct StoreCounts {
@@ -48,22 +44,7 @@ struct RunResult {
   std::string members;  // their final state, if something went wrong
 };
 
-// What all kinds of runs report at their end. Call this after the last check.
-RunResult ResultOf(const env::sim::World& world, Cluster& cluster, const Nemesis& nemesis,
-                   const Violations& violations);
-
 // `log`: also prints the members' log lines to stderr, with the virtual time and the member.
 RunResult Run(const RunOptions& options, bool log);
-
-// For the kinds of run.
-void SetLogOfRun(const env::sim::World& world, bool log);
-template <class AnyRun>
-RunResult RunWithLog(const RunOptions& options, bool log, const auto&... more) {
-  AnyRun simulation(options, more...);
-  SetLogOfRun(simulation.world(), log);
-  RunResult result = simulation.Go();
-  log::SetSink(nullptr, log::Level::kWarn);
-  return result;
-}
 
 }  // namespace cairn::sim

@@ -4,105 +4,97 @@
 
 #include <limits>
 
+#include "sim/administrator.h"
+#include "sim/simulation.h"
+#include "sim/users.h"
+
 namespace cairn::sim {
+namespace {
 
-using env::Duration;
-using env::seconds;
-
-UsersRun::UsersRun(const RunOptions& options)
-    : options_(options),
-      world_(options.seed, options.world),
-      cluster_(world_, options_, violations_),
-      administrator_(world_, options_),
-      users_(world_, administrator_, options_),
-      nemesis_(world_, cluster_, options_) {}
-
-RunResult UsersRun::Go() {
-  FaultsPhase();
-  if (violations_.empty()) ProgressPhase();
-  const AccessCounts access = CheckAnswers();
-  RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-  result.with_users = true;
-  result.access = access;
-  result.summary = fmt::format(
-      "{:.1f} s, {} events, {} calls of users ({} answered, {} denied, {} with invalid tokens, {} "
-      "with expired ones, {} with wrong passwords), {} events watched, {} watches ended, {} "
-      "changes, {} entries, {} leaders; {}",
-      static_cast<double>(result.virtual_time.count()) / 1e9, result.events, users_.calls().size(),
-      access.answered, access.denied, access.invalid_tokens, access.expired_tokens,
-      access.wrong_passwords, access.events, access.ended_watches, administrator_.changes(),
-      result.entries, result.terms, nemesis_.Summary());
-  return result;
+env::Duration PatienceOfUsers(const RunOptions& options) {
+  return options.world.network.connect_timeout + 2 * options.request_timeout +
+         options.election * 20 + env::seconds(10);
 }
 
-bool UsersRun::Until(Duration bound, absl::FunctionRef<bool()> done) {
-  const auto over = [&] { return !violations_.empty() || done(); };
-  return world_.RunUntil(world_.now() + bound, over) && violations_.empty();
-}
+class UsersRun final : public Simulation {
+ public:
+  explicit UsersRun(const RunOptions& options)
+      : Simulation(options,
+                   {.patience = PatienceOfUsers(options), .seed_order = SeedOrder::kNemesisLast}) {}
 
-bool UsersRun::Must(const char* what, absl::FunctionRef<bool()> done) {
-  const Duration bound = options_.world.network.connect_timeout + 2 * options_.request_timeout +
-                         options_.election * 20 + seconds(10);
-  if (Until(bound, done)) return true;
-  if (violations_.empty()) violations_.Report("liveness", what);
-  return false;
-}
+ private:
+  void SetUp() override {
+    administrator_.Start();
+    // A member without a leader cannot ask whether authentication is on, and then ignores tokens.
+    const auto on = [this] {
+      for (size_t i = 0; i < options_.members; ++i) {
+        member::GroupMember* const member = cluster_.member(i);
+        if (member == nullptr || !member->directory().enabled()) return false;
+      }
+      return administrator_.begun();
+    };
+    if (Must("authentication was not switched on", on)) users_.Start();
+  }
 
-void UsersRun::FaultsPhase() {
-  for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
-  administrator_.Start();
-  // As in etcd, a member ignores tokens until it knows that authentication is on.
-  const auto on = [this] {
-    for (size_t i = 0; i < options_.members; ++i) {
-      member::GroupMember* const member = cluster_.member(i);
-      if (member == nullptr || !member->directory().enabled()) return false;
+  // Refusing everybody would keep all data safe. So in the end everybody gets all permissions, and
+  // must be able to use them.
+  void AfterFaults() override {
+    administrator_.GrantEverything();
+    if (!Must("the administrator got no answers",
+              [this] { return administrator_.everything_granted(); })) {
+      return;
     }
-    return administrator_.begun();
-  };
-  if (!Must("authentication was not switched on", on)) return;
-  users_.Start();
-  nemesis_.Start();
-  Until(options_.safety_phase, [] { return false; });
-}
+    users_.ResetProgress();
+    if (!Must("a user with all permissions cannot read, write and watch",
+              [this] { return users_.AllMadeProgress(); })) {
+      return;
+    }
+    users_.Stop();
+    if (!Must("a call was not answered", [this] { return users_.Idle(); })) return;
+    Must("a member did not catch up", [this] { return cluster_.CaughtUp(); });
+  }
 
-// Refusing everybody would keep all data safe. So in the end everybody gets all permissions, and
-// must be able to use them.
-void UsersRun::ProgressPhase() {
-  nemesis_.Heal();
-  administrator_.GrantEverything();
-  if (!Must("the administrator got no answers",
-            [this] { return administrator_.everything_granted(); })) {
-    return;
+  // The members count a token's age from its login with their wall clocks, and its last use with
+  // their steady ones.
+  TokenLife Life() const {
+    const int64_t life = options_.token_life.count();
+    if (options_.fault_on[static_cast<int>(Fault::kClockJump)]) {
+      return {.least = 0, .most = std::numeric_limits<int64_t>::max()};
+    }
+    return {.least = life - life / 10, .most = life + life / 10};
   }
-  users_.ResetProgress();
-  if (!Must("a user with all permissions cannot read, write and watch",
-            [this] { return users_.AllMadeProgress(); })) {
-    return;
-  }
-  users_.Stop();
-  if (!Must("a call was not answered", [this] { return users_.Idle(); })) return;
-  Must("a member did not catch up", [this] { return cluster_.CaughtUp(); });
-}
 
-// The members count a token's age from its login with their wall clocks, and its last use with
-// their steady ones.
-TokenLife UsersRun::Life() const {
-  const int64_t life = options_.token_life.count();
-  if (options_.fault_on[static_cast<int>(Fault::kClockJump)]) {
-    return {.least = 0, .most = std::numeric_limits<int64_t>::max()};
+  void CheckHistory() override {
+    const UsersLog log(cluster_.CommittedCommands());
+    access_ = CheckAccess(users_.calls(), log, Life(), violations_);
+    if (!violations_.empty()) return;
+    if (access_.answered < 5) violations_.Report("vacuity", "hardly any user got an answer");
+    if (cluster_.hashes().compared() == 0) {
+      violations_.Report("vacuity", "no two states were compared");
+    }
   }
-  return {.least = life - life / 10, .most = life + life / 10};
-}
 
-AccessCounts UsersRun::CheckAnswers() {
-  const UsersLog log(cluster_.CommittedCommands());
-  const AccessCounts counts = CheckAccess(users_.calls(), log, Life(), violations_);
-  if (!violations_.empty()) return counts;
-  if (counts.answered < 5) violations_.Report("vacuity", "hardly any user got an answer");
-  if (cluster_.hashes().compared() == 0) {
-    violations_.Report("vacuity", "no two states were compared");
+  void Summarize(RunResult& result) override {
+    result.with_users = true;
+    result.access = access_;
+    result.summary = fmt::format(
+        "{:.1f} s, {} events, {} calls of users ({} answered, {} denied, {} with invalid tokens, "
+        "{} "
+        "with expired ones, {} with wrong passwords), {} events watched, {} watches ended, {} "
+        "changes, {} entries, {} leaders",
+        Seconds(result.virtual_time), result.events, users_.calls().size(), access_.answered,
+        access_.denied, access_.invalid_tokens, access_.expired_tokens, access_.wrong_passwords,
+        access_.events, access_.ended_watches, administrator_.changes(), result.entries,
+        result.terms);
   }
-  return counts;
-}
+
+  Administrator administrator_{world_, options_};
+  Users users_{world_, administrator_, options_};
+  AccessCounts access_;
+};
+
+}  // namespace
+
+RunResult RunUsers(const RunOptions& options, bool log) { return UsersRun(options).Go(log); }
 
 }  // namespace cairn::sim

@@ -55,11 +55,6 @@ foreach(release a67cd22 d9d8fd8 c1a4816 f37cf8e2)
   cairn_released_program(replica_names_${release} compatibility/${release}/replica_names.cc cairn_replica)
 endforeach()
 
-# Damages data for record_release.py. Built by hand from the release that is recorded.
-add_executable(age_latest EXCLUDE_FROM_ALL compatibility/age_latest.cc)
-target_link_libraries(age_latest PRIVATE cairn_mvcc_rocksdb cairn_flags)
-cairn_optimize_little(age_latest)
-
 add_subdirectory(model)
 add_subdirectory(power_cut)
 add_subdirectory(soak)

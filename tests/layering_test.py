@@ -10,27 +10,31 @@ from sources import check_all, includes_of, is_test
 # "." stands for the files in the folder itself.
 LAYERS = {
     "src": "base < env raft < net < replication < library store < cluster < objects < services < program",
-    "src/net": "tls < transport http < relay",
+    "src/net": "framing tls < transport http < relay",
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",
-    "src/cluster": "membership < version monitor < placement < apply archive leader witness < member < datadir",
+    "src/cluster": "background membership < version monitor < placement < apply archive leader witness < member "
+                   "< datadir",
     "src/objects": ". < disk ledger < chain catalog < client manager < check remote < node",
     "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes",
-    "src/services/etcd": "bolt state < backup < api restore < client config json < migration < . < wiring",
+    "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",
     "src/services/primary": ". < pair < wiring",
     "src/services/s3": "protocol < gateway link < config < wiring",
-    "src/services/sharding": "state < order < gateway < reshard < wiring",
+    "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
     "src/program": "config < offline logging < admin < server < witness < cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}
-# They hold the include paths of released programs, and only pass these on.
-FORWARDING = ("src/replica/", "src/snapshot/", "src/transport/", "src/wal/")
+# Include paths of released programs, which cmake/released_paths.cmake keeps working.
+RELEASED_PATHS = ("src/replica/", "src/snapshot/", "src/transport/", "src/wal/")
+# Services and the object store see their member through host_view.h.
+SERVICES = ("src/services/", "src/objects/", "examples/queue_service/")
+WHOLE_HOST = ("src/cluster/member/host.h", "src/cluster/member/data_copies.h")
 
 
 def parts(path):
@@ -38,7 +42,11 @@ def parts(path):
 
 
 def problem_with(path, header):
-    if header.startswith(("../", "sim/", "tests/", "bench/", "fuzz/", *FORWARDING)):
+    if path.startswith(SERVICES) and header in WHOLE_HOST:
+        return "a service sees its member through src/cluster/member/host_view.h"
+    if not path.startswith("src/"):
+        return None
+    if header.startswith(("../", "sim/", "tests/", "bench/", "fuzz/", *RELEASED_PATHS)):
         return "the product includes only itself, by today's paths from the root"
     if not header.startswith("src/"):
         return None
@@ -55,7 +63,7 @@ def problem_with(path, header):
 
 
 def check_file(path, text):
-    if not path.startswith("src/") or path.startswith(FORWARDING) or is_test(path):
+    if is_test(path):
         return []
     return [(line, f"includes {header}: {why}") for line, _, header in includes_of(text)
             if (why := problem_with(path, header))]
@@ -65,9 +73,11 @@ BAD = [("src/base/x.h", "src/env/env.h"), ("src/raft/x.h", "src/env/time.h"), ("
        ("src/replication/wal/x.cc", "src/replication/replica/replica.h"), ("src/net/x.cc", "src/net/tls/context.h"),
        ("src/services/zookeeper/wiring/x.cc", "src/services/etcd/state/machine.h"),
        ("src/library/node/x.cc", "src/library/mailbox.h"), ("src/cluster/member/x.cc", "src/wal/wal.h"),
-       ("src/env/x.cc", "sim/world.h"), ("src/env/x.cc", "../base/types.h")]
+       ("src/env/x.cc", "sim/world.h"), ("src/env/x.cc", "../base/types.h"),
+       ("src/services/s3/wiring/x.cc", "src/cluster/member/host.h")]
 GOOD = [("src/library/x.cc", "src/library/node/node.h"), ("src/store/mvcc/x.cc", "src/store/mvcc/files/flush.h"),
-        ("src/base/x.cc", "src/base/types.h"), ("src/base/x_test.cc", "src/env/env.h")]
+        ("src/base/x.cc", "src/base/types.h"), ("src/base/x_test.cc", "src/env/env.h"),
+        ("src/services/s3/wiring/x_test.cc", "src/cluster/member/host.h")]
 
 if __name__ == "__main__":
     examples = ([(path, f'#include "{header}"\n') for path, header in pairs] for pairs in (BAD, GOOD))

@@ -13,7 +13,7 @@ from sources import check_all, includes_of, is_test
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/library/", "src/services/common/client/",
-                        "src/services/etcd/migration/", "src/services/jobs/local/",
+                        "src/services/etcd/migration/", "src/services/etcd/stores/", "src/services/jobs/local/",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.
@@ -35,6 +35,10 @@ IMPURE_CALLS = re.compile(
 # Clang 14, which builds the fuzzers, cannot compile the views and subranges of GCC 12's library.
 VIEWS = re.compile(r"\bviews::|ranges::(?:subrange|(?:stable_)?partition|remove(?:_if)?|unique|equal_range|rotate"
                    r"|search(?:_n)?|find_end)\b")
+# The forms of co_await that GCC 12 gets right (its bugs 99576 and 106188): see src/env/routine.h.
+AWAIT = re.compile(r"(?<!operator )\bco_await\b([^;]*);")
+BEFORE_AWAIT = re.compile(r"(?:[;{})=]|\belse|\bco_return)\s*$")
+RISKY_IN_AWAIT = re.compile(r"[{?]|&&|\|\||\bco_await\b")
 
 SYSTEM_HEADERS = re.compile(
     r"^(?:sys/|linux/|netinet/|arpa/|net/|netdb\.h|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h|sched\.h"
@@ -86,18 +90,9 @@ SYSTEM_ALLOWED = {
         ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
-    "src/store/mvcc/rocksdb/merge_priority.cc": ({"sys/resource.h", "thread"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/rocksdb_commons.h": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/rocksdb_files.cc": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/rocksdb_merges.cc": ({"condition_variable"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/rocksdb_merges.h": ({"mutex"}, "RocksDB has threads of its own"),
-    "src/store/mvcc/rocksdb/shared_folders.cc": ({"mutex"}, "RocksDB has threads of its own"),
     "src/store/mvcc/tables/commons.h": ({"mutex"}, "the loop and several workers use the tables"),
-    "src/store/mvcc/tables/conversion.cc": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/tables/folder.h": ({"mutex"}, "see commons.h"),
     "src/store/mvcc/tables/merges.h": ({"mutex"}, "see commons.h"),
-    "src/store/mvcc/rocksdb/unwaiting_reads.cc":
-        ({"fcntl.h", "sys/uio.h", "unistd.h"}, "RocksDB opens its files itself, through this"),
 }
 
 CXX_HEADERS = {
@@ -139,6 +134,12 @@ def problem_in_product(path, quote, header):
     return None
 
 
+def is_plain_await(code, match):
+    operand = match.group(1)
+    return (BEFORE_AWAIT.search(code[max(0, match.start() - 200):match.start()]) and not RISKY_IN_AWAIT.search(operand)
+            and operand.count("(") == operand.count(")"))
+
+
 def check_file(path, text):
     problems = []
     product = path.startswith("src/") and not is_test(path)
@@ -160,6 +161,10 @@ def check_file(path, text):
         for match in re.finditer("__builtin_prefetch", code):
             line = code.count("\n", 0, match.start()) + 1
             problems.append((line, "GCC may remove __builtin_prefetch: use PrefetchLine of src/base/prefetch.h"))
+    for match in AWAIT.finditer(code if product else ""):
+        if not is_plain_await(code, match):
+            line = code.count("\n", 0, match.start()) + 1
+            problems.append((line, "GCC 12 may miscompile this co_await: see src/env/routine.h"))
     for match in VIEWS.finditer(code):
         line = code.count("\n", 0, match.start()) + 1
         problems.append((line, f"Clang 14 cannot compile {match.group()}: use iterators"))
@@ -177,6 +182,9 @@ BAD_EXAMPLES = [
     ("src/store/mvcc/x.cc", "void f(void* p) { __builtin_prefetch(p); }\n"),
     ("src/store/mvcc/x.cc", "auto rest = std::ranges::partition(files, is_read);\n"),
     ("src/store/mvcc/x.cc", "#include <thread>\n"),
+    ("src/objects/x.cc", "{ if (co_await Next()) Go(); }\n"),
+    ("src/objects/x.cc", "{ co_await Propose({1, name}); }\n"),
+    ("src/objects/x.cc", "{ x = ready ? 0 : co_await Next(); }\n"),
     ("src/program/server/x.cc", "#include <unistd.h>\n"),
     ("src/replication/replica/x.cc", '#include "src/env/posix/loop.h"\n'),
     ("src/env/x.cc", '#include "src/env/sim/world.h"\n'),
@@ -188,6 +196,7 @@ GOOD_EXAMPLES = [
     ("src/raft/x.cc", '#include <vector>\n#include "src/base/types.h"\n// time(nullptr) is not called\n'),
     ("src/raft/x.cc", 'auto a = node.time(3); auto b = election_time(); auto c = "rand()";\n'),
     ("src/raft/x_test.cc", "#include <random>\n"),
+    ("src/objects/x.cc", "{ if (more) s = co_await Next(a); co_return co_await Last(); }\n"),
     ("src/env/posix/x.cc", '#include <sys/epoll.h>\n#include "src/env/posix/loop.h"\n'),
     ("src/replication/wal/x.cc", '#include "src/env/env.h"\n#include <xxhash.h>\n'),
     ("src/program/cli/main.cc", '#include "src/env/posix/real_env.h"\n'),

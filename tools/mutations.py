@@ -54,7 +54,7 @@ WITH_USERS = {
 UNITS = {
     "busy-store-never-yields": (NEIGHBOURS, "FairTurnsTest.ABusyWriterKeepsTheLoopFullAndAQuietOneStaysQuick"),
     "busy-store-starves": (NEIGHBOURS, "FairTurnsTest.AQuietGroupWithWorkInEveryTurnStarvesNobody"),
-    "conversion-misses-batches": (TABLES, "*FaultsTest*"),
+    "conversion-published-early": (TABLES, "*FaultsTest*"),
     "found-manifest-not-synced": (TABLES, "*FaultsTest*"),
     "merge-drops-needed-tombstone": (TABLES, "TableFilesTest.*"),
     "reused-segment-unmasked": ("src/replication/wal/wal_test", "ReuseTest.*"),
@@ -110,7 +110,7 @@ UNITS = {
     "witness-before-disk": script("witness"),
     "witness-forgets": script("witness"),
     "witness-leads": script("witness_never_leads"),
-    "witness-without-plea": ("src/cluster/witness/witness_test", "WitnessSimTest.NorByAWitnessThatHasLostItsLog"),
+    "witness-without-rejoin": ("src/cluster/witness/witness_test", "WitnessSimTest.NorByAWitnessThatHasLostItsLog"),
     "witness-without-hysteresis": script("witness_hysteresis"),
     "transfer-never-ends": script("transfer_fails"),
     "keepalive-counts-when-applied": ("src/store/lease/lease_test",

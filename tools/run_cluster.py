@@ -7,23 +7,21 @@ import concurrent.futures
 import ctypes
 import dataclasses
 import functools
-import http.client
 import os
 import pathlib
 import re
 import shlex
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import threading
 import time
-import urllib.error
-import urllib.request
 
+import local_cluster
 from cluster_folder import CannotRun, ClusterFolder
 from listener import Listener, find_listener
+from local_cluster import can_bind
 from run_workers import Workers
 
 CLIENT_PORTS = [2379, 22379, 32379]
@@ -33,15 +31,12 @@ S3_PORTS = [9000, 9001, 9002]
 MOUNT_PORTS = [9400, 9401, 9402]
 NAMES = ["m1", "m2", "m3"]
 DEFAULT_DATA = pathlib.Path("data")
-HTTP_TIMEOUT_S = 1.0
 START_TIMEOUT_S = 60.0
 STOP_TIMEOUT_S = 15.0
 RESTART_TIMEOUT_S = 30.0
 LEADER_TIMEOUT_S = 5.0
 STEP_DOWN_TIMEOUT_S = 3.0
 LOG_TAIL_LINES = 8
-# The members are on this machine, so ignore any proxy from the environment.
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def end_with_parent() -> None:
@@ -61,64 +56,47 @@ class State:
     applied: int = 0
 
 
-class Member:
+class Member(local_cluster.Member):
+    http_timeout_s = 1.0
+
     def __init__(self, index: int, binary: pathlib.Path, data: pathlib.Path, zookeeper: bool = False) -> None:
+        # Absolute paths, because a user may copy the command from the process list and run it in any folder.
+        super().__init__(NAMES[index], [str(binary.resolve()), "server"], f"127.0.0.1:{CLIENT_PORTS[index]}",
+                         f"127.0.0.1:{PEER_PORTS[index]}", data)
+        self.data_dir = self.data_dir.resolve()
         self.index = index
         self.binary = binary
-        self.name = NAMES[index]
-        self.client = f"127.0.0.1:{CLIENT_PORTS[index]}"
-        self.peer = f"127.0.0.1:{PEER_PORTS[index]}"
         self.ports = [CLIENT_PORTS[index], PEER_PORTS[index]]
-        self.data_dir = data / self.name
-        self.log = data / f"{self.name}.log"
-        cluster = ",".join(f"{name}=http://127.0.0.1:{port}" for name, port in zip(NAMES, PEER_PORTS))
-        # Absolute paths, because a user may copy the command from the process list and run it in any folder.
-        self.command = [
-            str(binary.resolve()), "server", f"--name={self.name}", f"--data-dir={self.data_dir.resolve()}",
-            f"--listen-client-urls=http://{self.client}", f"--advertise-client-urls=http://{self.client}",
-            f"--listen-peer-urls=http://{self.peer}", f"--initial-advertise-peer-urls=http://{self.peer}",
-            f"--initial-cluster={cluster}",
-        ]
         self.disk = data / f"{self.name}.objects"
         self.zookeeper = self.s3 = ""
         if zookeeper:
             self.open_zookeeper()
-        self.process: subprocess.Popen[bytes] | None = None
         self.was_up = False
         self.log_start = 0  # where the log of this run starts
 
     def open_zookeeper(self) -> None:
         self.zookeeper = f"127.0.0.1:{ZOOKEEPER_PORTS[self.index]}"
         self.ports.append(ZOOKEEPER_PORTS[self.index])
-        self.command += [f"--listen-zookeeper-urls={self.zookeeper}", "--zookeeper-words=*"]
+        self.extra += [f"--listen-zookeeper-urls={self.zookeeper}", "--zookeeper-words=*"]
 
     def open_s3(self) -> None:
         self.s3 = f"http://127.0.0.1:{S3_PORTS[self.index]}"
         self.ports.append(S3_PORTS[self.index])
-        self.command.append(f"--listen-s3-urls={self.s3}")
+        self.extra.append(f"--listen-s3-urls={self.s3}")
 
     def open_mounts(self) -> None:
         self.ports.append(MOUNT_PORTS[self.index])
-        self.command.append(f"--listen-mount-urls=http://127.0.0.1:{MOUNT_PORTS[self.index]}")
+        self.extra.append(f"--listen-mount-urls=http://127.0.0.1:{MOUNT_PORTS[self.index]}")
 
     def start(self) -> None:
         try:
             self.log_start = self.log.stat().st_size if self.log.exists() else 0
-            with open(self.log, "ab") as log:
-                # A new session: Ctrl-C only reaches this script, which then stops the members in order.
-                self.process = subprocess.Popen(
-                    self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    start_new_session=True, preexec_fn=end_with_parent)
+            self.spawn([*self.command, *self.flags()], preexec_fn=end_with_parent)
         except OSError as error:
             raise CannotRun(f"{self.name} cannot be started: {error.filename}: {error.strerror}") from error
 
-    def running(self) -> bool:
-        """Whether a process that this script started is running."""
-        return self.process is not None and self.process.poll() is None
-
     def how_it_ended(self) -> str:
         """How the member ended, with the relevant part of its log."""
-        assert self.process is not None
         code = self.process.returncode
         how = f"{self.name} exited with status {code}"
         if code < 0:
@@ -140,12 +118,12 @@ class Member:
 
     def started_by_hand(self, listener: Listener) -> bool:
         """Whether this process is the member, and not another program."""
-        return f"--data-dir={self.data_dir.resolve()}" in listener.command
+        return f"--data-dir={self.data_dir}" in listener.command
 
     def ask(self) -> State | None:
         """None if it does not answer."""
         metrics = self.metrics()
-        if metrics is None:
+        if not metrics:
             return None
         try:
             health = self.get("/health")
@@ -155,40 +133,10 @@ class Member:
         return State(
             healthy=health[0] == 200,
             reason=health[1].strip(),
-            leader=leads(metrics),
+            leader=metrics.get("etcd_server_is_leader") == 1,
             term=int(metrics.get("cairn_raft_term", 0)),
             committed=int(metrics.get("etcd_server_proposals_committed_total", 0)),
             applied=int(metrics.get("etcd_server_proposals_applied_total", 0)))
-
-    def metrics(self) -> dict[str, float] | None:
-        """None if it does not answer."""
-        try:
-            return parse_metrics(self.get("/metrics")[1])
-        except (OSError, ValueError):
-            return None
-
-    def get(self, path: str) -> tuple[int, str]:
-        try:
-            with HTTP.open(f"http://{self.client}{path}", timeout=HTTP_TIMEOUT_S) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-        except http.client.HTTPException as error:
-            raise OSError(f"{self.name} ended during its answer") from error
-
-
-def parse_metrics(text: str) -> dict[str, float]:
-    """All metrics without labels."""
-    samples = {}
-    for line in text.splitlines():
-        name, _, value = line.partition(" ")
-        if name and not name.startswith("#") and "{" not in name:
-            samples[name] = float(value)
-    return samples
-
-
-def leads(metrics: dict[str, float] | None) -> bool:
-    return metrics is not None and metrics.get("etcd_server_is_leader") == 1
 
 
 class Screen:
@@ -218,7 +166,9 @@ class Screen:
         self.status_length = len(text)
 
 
-class Cluster:
+class Supervisor:
+    """Follows the members, tells the user what happens to them, and stops them."""
+
     def __init__(self, members: list[Member], folder: ClusterFolder, screen: Screen, stopping: threading.Event) -> None:
         self.members = members
         self.folder = folder
@@ -318,36 +268,33 @@ class Cluster:
 
     def report_changes(self, states: dict[Member, State | None]) -> None:
         for member, state in states.items():
-            if member.process is not None and not member.running():
+            if member.started is not None and not member.running():
                 self.screen.say(f"{member.how_it_ended()}\nTo start it again, type in another terminal:\n"
                                 f"  {restart_command(member.name, self.folder.path)}")
-                member.process = None
+                member.started = None
                 member.was_up = False
                 continue  # its answer may be from before its end
             up = state is not None
             if up and not member.was_up:
-                own = member.process
+                own = member.started
                 how = f": {started_elsewhere(member)}" if own is None else f" as process {own.pid}"
                 self.screen.say(f"{member.name} is back{how}")
-            elif member.was_up and not up and member.process is not None:
+            elif member.was_up and not up and member.started is not None:
                 self.screen.say(f"{member.name} does not answer")
             member.was_up = up
 
     def end(self, members: list[Member]) -> bool:
         """Stops these members at the same time and waits for them. Returns whether all ended cleanly."""
-        own = [(m, m.process) for m in members if m.process is not None and m.running()]
-        for _, process in own:
-            process.send_signal(signal.SIGTERM)
+        own = [m for m in members if m.running()]
+        for member in own:
+            member.process.terminate()
         deadline = time.monotonic() + STOP_TIMEOUT_S
         clean = True
-        for member, process in own:
-            try:
-                status = process.wait(max(0.1, deadline - time.monotonic()))
-            except subprocess.TimeoutExpired:
-                process.kill()
-                status = process.wait()
+        for member in own:
+            if not member.wait_or_kill(max(0.1, deadline - time.monotonic())):
                 self.screen.say(f"{member.name} did not stop within {STOP_TIMEOUT_S:.0f} s and was killed. "
                                 f"{member.log} may say more")
+            status = member.process.returncode
             if status not in (0, -signal.SIGKILL):
                 self.screen.say(f"When stopped, {member.how_it_ended()}")
             clean = clean and status == 0
@@ -361,11 +308,11 @@ class Cluster:
         stops immediately.
         """
         self.workers.stop()
-        leaders = [m for m in self.members if m.running() and leads(m.metrics())]
+        leaders = [m for m in self.members if m.leads()]
         clean = self.end([m for m in self.members if m not in leaders])
-        elsewhere = [m for m in self.members if m.process is None and m.was_up]
+        elsewhere = [m for m in self.members if m.started is None and m.was_up]
         deadline = time.monotonic() + STEP_DOWN_TIMEOUT_S
-        while not elsewhere and any(leads(m.metrics()) for m in leaders) and time.monotonic() < deadline:
+        while not elsewhere and any(m.leads() for m in leaders) and time.monotonic() < deadline:
             time.sleep(0.02)
         clean = self.end(leaders) and clean
         for member in elsewhere:
@@ -390,7 +337,7 @@ def refuse_busy_ports(members: list[Member]) -> None:
     reasons, pids = [], []
     for member in members:
         for port in member.ports:
-            if can_bind(port):
+            if can_bind(port, reuse=True):
                 continue
             listener = find_listener(port)
             if listener is None:
@@ -407,17 +354,6 @@ def refuse_busy_ports(members: list[Member]) -> None:
         reasons.append(f"To stop {'it' if len(pids) == 1 else 'them'}: kill {' '.join(map(str, pids))}")
     if reasons:
         raise CannotRun("\n".join(reasons))
-
-
-def can_bind(port: int) -> bool:
-    with socket.socket() as probe:
-        # Like the members, ignore old connections from the last run.
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-        return True
 
 
 def etcdctl_agrees(endpoints: str, screen: Screen) -> None:
@@ -444,7 +380,7 @@ def open_services(members: list[Member], screen: Screen) -> None:
     def can_open(service: str, ports: list[int]) -> bool:
         if f"listen-{service.lower()}-urls" not in flags:
             return False
-        busy = [port for port in ports if not can_bind(port)]
+        busy = [port for port in ports if not can_bind(port, reuse=True)]
         if busy:
             screen.say(f"{service} stays off, because its port {busy[0]} is in use.")
         return not busy
@@ -460,7 +396,7 @@ def open_services(members: list[Member], screen: Screen) -> None:
             member.open_mounts()
         # Without the disks of an earlier run, the cluster would miss their copies.
         if s3 or mounts or member.disk.exists():
-            member.command.append(f"--disk={member.disk.resolve()}")
+            member.extra.append(f"--disk={member.disk.resolve()}")
 
 
 def s3_commands(member: Member, data: pathlib.Path) -> str:
@@ -515,7 +451,6 @@ def welcome(members: list[Member], endpoints: str, data: pathlib.Path, workers: 
     client = "" if shutil.which("etcdctl") else "etcdctl is not installed. As root: apt-get install etcd-client\n"
     zookeeper = f"ZooKeeper: zkCli.sh -server {','.join(m.zookeeper for m in members)}\n"
     victim = members[0]
-    assert victim.process is not None
     services = s3_commands(members[1], data) + start_workers(members, workers) + sqlite_commands(victim.binary, data)
     if victim.s3 and MOUNT_PORTS[0] in victim.ports:  # S3's file puts cairn in PATH
         services += "File system: cairn fs create home; mkdir -p mnt; cairn mount home mnt\n"
@@ -550,19 +485,19 @@ def run(members: list[Member], folder: ClusterFolder, screen: Screen) -> int:
     stopping = threading.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: stopping.set())
-    cluster = Cluster(members, folder, screen, stopping)
+    supervisor = Supervisor(members, folder, screen, stopping)
     try:
         for member in members:
             member.start()
-        up = cluster.wait_until_healthy()
+        up = supervisor.wait_until_healthy()
         if up:
             endpoints = ",".join(m.client for m in members)
             etcdctl_agrees(endpoints, screen)
-            screen.say(welcome(members, endpoints, folder.path, cluster.workers))
-            cluster.watch()
+            screen.say(welcome(members, endpoints, folder.path, supervisor.workers))
+            supervisor.watch()
     finally:
         screen.say("stopping")
-        clean = cluster.stop()
+        clean = supervisor.stop()
     if not up:
         return 0 if stopping.is_set() else 1
     screen.say("stopped" if clean else "stopped, but not all of them cleanly")
@@ -611,6 +546,7 @@ def main() -> int:
     screen = Screen()
     folder = ClusterFolder(options.data)
     members = [Member(i, options.binary, options.data, options.zookeeper) for i in range(len(NAMES))]
+    local_cluster.introduce(members)
     if options.check:
         refuse_if_busy(members, folder)
         return 0

@@ -5,6 +5,8 @@ import os
 import pathlib
 import subprocess
 
+from local_cluster import Process
+
 STOP_TIMEOUT_S = 15.0
 
 # Runs a command of cairn until it ends.
@@ -15,10 +17,7 @@ class Workers:
     def __init__(self, binary: str, data: pathlib.Path) -> None:
         self.binary = binary
         self.data = data
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
-
-    def log(self, name: str) -> pathlib.Path:
-        return self.data / f"{name}.worker.log"
+        self.processes: list[Process] = []
 
     def start(self, names: list[str], cairn: Cairn, endpoint: str, prepare: collections.abc.Callable[[], None]) -> str:
         """Returns why they cannot start, or nothing. `prepare` runs in each new process."""
@@ -32,26 +31,22 @@ class Workers:
             added = cairn("node", "add", name, f"--token={token}", f"--endpoints={endpoint}")
             if added.returncode != 0:
                 return f"no token could be made: {added.stderr.strip()}"
-            with open(self.log(name), "ab") as log:
-                self.processes[name] = subprocess.Popen(
-                    [self.binary, "worker", f"--token={token}", f"--scratch={token.with_suffix('.worker')}",
-                     f"--slots={slots}"],
-                    stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, preexec_fn=prepare)
+            command = [self.binary, "worker", f"--token={token}", f"--scratch={token.with_suffix('.worker')}",
+                       f"--slots={slots}"]
+            worker = Process(name, command, self.data / f"{name}.worker.log")
+            worker.spawn(command, preexec_fn=prepare)
+            self.processes.append(worker)
         return ""
 
     def newly_ended(self) -> list[str]:
         """A line for each worker that has ended since the last call."""
-        ended = [name for name, process in self.processes.items() if process.poll() is not None]
-        for name in ended:
-            del self.processes[name]
-        return [f"The worker beside {name} has ended. {self.log(name)} may say why." for name in ended]
+        ended = [worker for worker in self.processes if not worker.running()]
+        for worker in ended:
+            self.processes.remove(worker)
+        return [f"The worker beside {worker.name} has ended. {worker.log} may say why." for worker in ended]
 
     def stop(self) -> None:
-        for process in self.processes.values():
-            process.terminate()
-        for process in self.processes.values():
-            try:
-                process.wait(STOP_TIMEOUT_S)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
+        for worker in self.processes:
+            worker.process.terminate()
+        for worker in self.processes:
+            worker.wait_or_kill(STOP_TIMEOUT_S)

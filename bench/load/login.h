@@ -14,7 +14,7 @@
 #include "bench/load/options.h"
 #include "src/base/lifetime.h"
 #include "src/env/env.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 
 namespace cairn::load {
 

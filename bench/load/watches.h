@@ -23,7 +23,7 @@
 #include "bench/load/login.h"
 #include "bench/load/requests.h"
 #include "src/base/lifetime.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 
 namespace cairn::load {
 

@@ -13,6 +13,8 @@ import subprocess
 import time
 from typing import Any, Iterator, Sequence
 
+from local_cluster import Process
+
 from . import report, shapes, steady
 from .cgroups import Groups
 from .context import Context, Outcomes
@@ -44,13 +46,11 @@ class Disks(Store):
     def make_member(self, number: int, size: int, *flags: str) -> Member:
         return super().make_member(number, size, *self.disk_flags(f"m{number}"), *flags)
 
-    def kill(self) -> None:
-        for node in self.nodes:
-            node.kill()
-        super().kill()
+    def processes(self) -> list[Process]:
+        return [*self.nodes, *super().processes()]
 
     def status(self) -> Any:
-        return json.loads(Member("", [], self.addresses[0][0], "", self.folder).get("/status/report") or "{}")
+        return json.loads(Member("", [], self.addresses[0][0], "", self.folder).page("/status/report") or "{}")
 
     def objects(self) -> Any:
         return self.status().get("objects") or {"disks": [], "counting": True}

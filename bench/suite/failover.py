@@ -28,7 +28,7 @@ def measure(context: Context, shapes: Sequence[str]) -> Outcomes:
             yield shape, failure
 
 
-def gap_ms(context: Context, end: Callable[[Member], None]) -> float:
+def gap_ms(context: Context, end: Callable[[Member], object]) -> float:
     """The longest time without an accepted write. The clients use the other members, and a write is due each 5 ms."""
     with context.cluster() as cluster:
         leader = cluster.leader()

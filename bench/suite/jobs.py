@@ -25,6 +25,8 @@ import threading
 import time
 from typing import Iterator, Sequence
 
+from local_cluster import Process
+
 from . import goals, report, s3, shapes
 from .context import Context, Outcomes
 from .errors import ShapeFailed
@@ -102,7 +104,7 @@ def adopt_orphans() -> None:
         raise ShapeFailed("cannot adopt the processes of sandboxes")
 
 
-class Desk:
+class Workspace:
     """The inputs, which are made when first needed, and what each job's output must be."""
 
     def __init__(self, options: argparse.Namespace) -> None:
@@ -185,22 +187,22 @@ class Desk:
 class Workers(s3.Store):
     """Three members, each with a worker."""
 
-    def __init__(self, context: Context, desk: Desk) -> None:
+    def __init__(self, context: Context, workspace: Workspace) -> None:
         super().__init__(context.system, context.options.disk.resolve(), context.options.ports)
-        self.desk, self.key, self.outputs = desk, ["", ""], itertools.count()
+        self.workspace, self.key, self.outputs = workspace, ["", ""], itertools.count()
         self.workers = [Member(f"w{i}", [self.system.command[0], "worker", f"--token=w{i}.token"], "", "", self.folder)
                         for i in range(self.SIZE)]
         self.took_s: dict[str, float] = {}
 
     def command(self, *arguments: str) -> str:
-        self.desk.run([self.system.command[0], *arguments, f"--endpoints={self.addresses[0][0]}"])
-        return (self.desk.folder / "stdout").read_text(encoding="utf-8")
+        self.workspace.run([self.system.command[0], *arguments, f"--endpoints={self.addresses[0][0]}"])
+        return (self.workspace.folder / "stdout").read_text(encoding="utf-8")
 
     def add_key(self) -> str:
         self.key = re.findall(r"^export AWS_\w+=(\S+)$", self.command("key", "add", "bench", "--jobs"), re.MULTILINE)
         return ":".join(self.key)
 
-    def start(self) -> float:
+    def start(self) -> None:
         super().start()
         for worker in self.workers:
             self.command("node", "add", worker.name, f"--token={self.folder}/{worker.name}.token")
@@ -210,21 +212,19 @@ class Workers(s3.Store):
         if ended := [each for each in self.workers if each.process.poll()]:
             raise ShapeFailed(f"a worker has ended: {ended[0].log_tail()}")
         self.request("", "-XPUT")
-        return self.start_s
 
-    def kill(self) -> None:
-        for worker in self.workers:
-            worker.kill()
-        super().kill()
+    def processes(self) -> list[Process]:
+        return [*self.workers, *super().processes()]
 
     def request(self, path: str, *flags: str) -> None:
-        self.desk.run(["curl", "-sS", "--fail", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", ":".join(self.key),
-                       "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *flags,
-                       f"http://{self.members[0].client}/bench{path}"])
+        self.workspace.run(["curl", "-sS", "--fail", "--aws-sigv4", "aws:amz:us-east-1:s3",
+                            "--user", ":".join(self.key),
+                            "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *flags,
+                            f"http://{self.members[0].client}/bench{path}"])
 
     def run_job(self, shape: str) -> Figures:
         job, target = CLUSTER[shape], f"out{next(self.outputs)}"
-        source = self.desk.input_of(job)
+        source = self.workspace.input_of(job)
         if job not in self.took_s:
             self.request(f"/{job}", "-T", str(source))
             self.settle()
@@ -232,10 +232,10 @@ class Workers(s3.Store):
         loss = threading.Timer(self.took_s.get(job, 1) / 3, self.workers[0].kill)
         if shape == "cluster-loss":
             loss.start()
-        figures = self.desk.run(self.desk.job_command(job, f"s3://bench/{job}", f"s3://bench/{target}"),
-                                AWS_ACCESS_KEY_ID=self.key[0], AWS_SECRET_ACCESS_KEY=self.key[1],
-                                AWS_ENDPOINT_URL=f"http://{self.members[0].client}", AWS_REGION="us-east-1",
-                                AWS_EC2_METADATA_DISABLED="true")
+        figures = self.workspace.run(self.workspace.job_command(job, f"s3://bench/{job}", f"s3://bench/{target}"),
+                                     AWS_ACCESS_KEY_ID=self.key[0], AWS_SECRET_ACCESS_KEY=self.key[1],
+                                     AWS_ENDPOINT_URL=f"http://{self.members[0].client}", AWS_REGION="us-east-1",
+                                     AWS_EC2_METADATA_DISABLED="true")
         loss.cancel()
         if shape == "cluster-loss" and self.workers[0].process.returncode is None:
             raise ShapeFailed("the job has ended before the worker was killed")
@@ -245,23 +245,23 @@ class Workers(s3.Store):
             self.settle()
             figures["cpu_s"] += cpu_of_descendants() - cpu
         self.request(f"/{target}/part-00000")
-        self.desk.check(job, "stdout")
+        self.workspace.check(job, "stdout")
         return figures
 
 
 def measure(context: Context, wanted: Sequence[str]) -> Outcomes:
     options, ours = context.options, context.system.name == OURS
-    if not hasattr(options, "desk"):
-        options.desk = Desk(options)
-    desk: Desk = options.desk
+    if not hasattr(options, "workspace"):
+        options.workspace = Workspace(options)
+    workspace: Workspace = options.workspace
     with contextlib.ExitStack() as stack:
-        cluster = stack.enter_context(Workers(context, desk)) if ours and wanted[0] in CLUSTER else None
+        cluster = stack.enter_context(Workers(context, workspace)) if ours and wanted[0] in CLUSTER else None
 
         def runs(shape: str) -> Iterator[Figures]:
             job = {**LOCAL, **CLUSTER}[shape]
             for _ in range(LINE_RUNS if job == "line" else 1):
                 yield (cluster.run_job(shape) if cluster else
-                       desk.run_local(job) if ours or shape in CLUSTER else desk.run_other(shape))
+                       workspace.run_local(job) if ours or shape in CLUSTER else workspace.run_other(shape))
 
         for shape in wanted:
             try:

@@ -42,8 +42,9 @@ def measure_one(context: Context, groups: MemoryGroups) -> Figures:
         large = context.load(cluster, [*PUT, f"--keys={keys}"])
         reads = context.load(cluster, ["range", "--expect-found", "--connections=64", "--streams=8", f"--keys={keys}"])
         cluster.kill()
+        cluster.start()
         return {"rate": large["rate"], "small_rate": small["rate"], "share": large["rate"] / small["rate"],
-                "range_rate": reads["rate"], "p99_us": large["p99_us"], "restart_s": cluster.start()}
+                "range_rate": reads["rate"], "p99_us": large["p99_us"], "restart_s": cluster.start_s}
 
 
 def seconds(options: argparse.Namespace, shapes: Sequence[str]) -> float:

@@ -65,20 +65,19 @@ class Cairn(Mounted):
         port = free_ports(size, int(self.addresses[-1][1].split(":")[1]) + 1)[number]
         return super().make_member(number, size, f"--listen-mount-urls=http://127.0.0.1:{port}", *flags)
 
-    def start(self) -> float:
+    def start(self) -> None:
         super().start()
         cairn = self.system.command[0]
         if not self.daemons:
             run(cairn, "fs", "create", NAME, f"--endpoints={self.endpoints()}", "--command-timeout=60s")
         self.mount(*([cairn, "mount", "--foreground", f"--endpoints={member.client}", "--command-timeout=60s", NAME]
                      for member in self.members[:2]))
-        return self.start_s
 
 
 class Moose(Mounted):
     """Master and chunk servers sync before they answer. All else is as Debian ships it."""
 
-    def start(self) -> float:
+    def start(self) -> None:
         if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "mfsmaster", "mfschunkserver", "mfsmount"))):
             raise Skipped("MooseFS needs root, iproute2, moosefs-master, moosefs-chunkserver and moosefs-client")
         script = f"ip link set lo up && ip address add {ADDRESS}/32 dev lo && echo up && exec sleep infinity"
@@ -93,7 +92,6 @@ class Moose(Mounted):
         self.wait(lambda: master.log_tail(100_000).count("chunkserver register end") >= self.SIZE, "registered")
         self.mount(*[[*inside, "mfsmount", "-f", "-H", ADDRESS, "-o", "mfscfgfile=/dev/null"]] * 2)
         run(*inside, "mfssetgoal", "3", self.a)
-        return 0.0
 
     def start_master(self, inside: Sequence[str]) -> Member:
         (self.folder / "master").mkdir()

@@ -33,7 +33,7 @@ TAKEOVER = "pair-takeover"
 
 class Copy(Member):
     def role(self) -> str:
-        return str(json.loads(self.get("/status") or "{}").get("role"))
+        return str(json.loads(self.page("/status") or "{}").get("role"))
 
     def answers(self) -> bool:
         with contextlib.closing(http.client.HTTPConnection(self.client)) as connection:
@@ -77,7 +77,7 @@ def beside_puts(context: Context, cluster: Cluster, copies: Sequence[Copy], clie
                             members=[cluster.leader()])
         figures = load(copies[0], clients, length_s)
         ended = time.monotonic()
-        cluster.wait(lambda: len({json.loads(copy.get("/status"))["requests"] for copy in copies}) == 1, "replayed")
+        cluster.wait(lambda: len({json.loads(copy.page("/status"))["requests"] for copy in copies}) == 1, "replayed")
     return {**figures, "put_rate": puts["rate"], "put_p50_us": puts["p50_us"], "lag_s": time.monotonic() - ended,
             "rate_over_put": figures["rate"] / puts["rate"], "p50_over_put": figures["p50_us"] / puts["p50_us"]}
 

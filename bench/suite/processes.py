@@ -1,19 +1,16 @@
 """Members of a cluster as processes: started, asked, and measured through /proc."""
 
 import contextlib
-import http.client
+import itertools
 import os
 import pathlib
 import random
-import shutil
 import signal
-import socket
-import ssl
-import subprocess
 import tempfile
 import time
-import urllib.request
-from typing import Callable, Self, Sequence
+from typing import Callable, Sequence, TypeVar
+
+import local_cluster
 
 from .certificate import Certificate
 from .errors import ShapeFailed
@@ -21,28 +18,17 @@ from .errors import ShapeFailed
 MERGING_THREADS = ("merge", "reclaim", "rocksdb")  # the last in earlier releases
 START_TIMEOUT_S = 120
 ELECTION_MS = 1000
-HEARTBEAT_MS = 100
 
 # Runs in the process of a member before its program does.
 Enter = Callable[[], None]
+T = TypeVar("T")
 
 
 def free_ports(count: int, first: int = 0) -> list[int]:
     """`count` ports that are free now: from `first` on, or from anywhere below those that the system gives to
     connections, which might take one before its member listens there."""
     first = first or random.randrange(10_000, 32_000)
-    ports: list[int] = []
-    with contextlib.ExitStack() as sockets:
-        while len(ports) < count:
-            probe = sockets.enter_context(socket.socket())
-            try:
-                probe.bind(("127.0.0.1", first))
-            except OSError:
-                first += 1
-                continue
-            ports.append(first)
-            first += 1
-    return ports
+    return list(itertools.islice(filter(local_cluster.can_bind, range(first, 1 << 16)), count))
 
 
 def first_number(text: str, key: str) -> int:
@@ -53,63 +39,19 @@ def first_number(text: str, key: str) -> int:
     return 0
 
 
-class Member:
+class Member(local_cluster.Server):
+    """Any process that is measured. Its command is complete, and it runs in `folder`."""
+
+    inherited = {"PATH": os.environ["PATH"]}
+    http_timeout_s = 2.0
+
     def __init__(self, name: str, command: Sequence[str], client: str, peer: str, folder: pathlib.Path,
-                 enter: Enter | None = None, tls: ssl.SSLContext | None = None) -> None:
-        self.name, self.command, self.client, self.peer, self.folder = name, command, client, peer, folder
-        self.tls = tls  # for clients; None: they need none
-        self.enter, self.log = enter, folder / f"{name}.log"
-        self.started: subprocess.Popen[bytes] | None = None
-
-    @property
-    def process(self) -> subprocess.Popen[bytes]:
-        """Of a member that was started."""
-        assert self.started is not None
-        return self.started
-
-    @property
-    def endpoint(self) -> str:
-        """For the load generator and etcdctl."""
-        return f"https://{self.client}" if self.tls else self.client
+                 enter: Enter | None = None) -> None:
+        super().__init__(name, command, folder / f"{name}.log", client, peer)
+        self.folder, self.enter = folder, enter
 
     def start(self) -> None:
-        with open(self.log, "ab") as log:
-            self.started = subprocess.Popen(
-                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.folder,
-                start_new_session=True, preexec_fn=self.enter, env={"PATH": os.environ["PATH"]})
-
-    def kill(self) -> None:
-        if self.started is not None:
-            if self.process.poll() is None:
-                self.process.kill()
-            self.process.wait()
-
-    def terminate(self) -> None:
-        """Asks it to end, and waits until it has."""
-        self.process.terminate()
-        self.process.wait(START_TIMEOUT_S)
-
-    def get(self, path: str) -> str:
-        try:
-            scheme = "https" if self.tls else "http"
-            with urllib.request.urlopen(f"{scheme}://{self.client}{path}", timeout=2, context=self.tls) as answer:
-                return answer.read().decode()
-        except (OSError, http.client.HTTPException):  # the latter if it ends during its answer
-            return ""
-
-    def healthy(self) -> bool:
-        return '"health":"true"' in self.get("/health").replace(" ", "")
-
-    def leads(self) -> bool:
-        return "\netcd_server_is_leader 1" in self.get("/metrics")
-
-    def metric(self, name: str) -> float | None:
-        """None when it does not answer, or has no such figure."""
-        for line in self.get("/metrics").splitlines():
-            key, _, value = line.partition(" ")
-            if key == name:
-                return float(value)
-        return None
+        self.spawn(self.command, cwd=self.folder, preexec_fn=self.enter)
 
     def proc(self, name: str) -> str:
         try:
@@ -145,7 +87,7 @@ class Member:
         return first_number(self.proc("io"), "write_bytes:")
 
     def log_tail(self, size: int = 1500) -> str:
-        return self.log.read_text(errors="replace")[-size:] if self.log.exists() else "(no log)"
+        return self.log_text()[-size:]
 
 
 class System:
@@ -156,15 +98,16 @@ class System:
         self.name, self.command, self.tls, self.users = name, command, tls, users
 
 
-class Cluster:
+class Cluster(local_cluster.Cluster[Member]):
     """Three fresh members with equal flags; gone with their folder at the end."""
 
     SIZE = 3
+    failure = ShapeFailed
 
     def __init__(self, system: System, disk: pathlib.Path, first_port: int = 0, enter: Enter | None = None) -> None:
+        super().__init__(pathlib.Path(tempfile.mkdtemp(prefix=f"bench-{system.name}-", dir=disk)), [])
         self.system, self.enter = system, enter
         self.start_s = 0.0  # what the last start took
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"bench-{system.name}-", dir=disk))
         self.certificate = Certificate(self.folder) if system.tls else None
         # For the load generator and etcdctl, which have the same ones.
         self.client_flags = [f"--cacert={self.certificate.file}"] if self.certificate else []
@@ -175,66 +118,44 @@ class Cluster:
 
     def make_member(self, number: int, size: int, *flags: str) -> Member:
         """Member `number` of a cluster of the first `size`."""
-        client, peer = self.addresses[number]
-        scheme = "https" if self.certificate else "http"
-        initial = ",".join(f"m{i}={scheme}://{self.addresses[i][1]}" for i in range(size))
-        command = self.system.command + [
-            f"--name=m{number}", f"--data-dir={self.folder}/m{number}.data", f"--initial-cluster={initial}",
-            f"--listen-client-urls={scheme}://{client}", f"--advertise-client-urls={scheme}://{client}",
-            f"--listen-peer-urls={scheme}://{peer}", f"--initial-advertise-peer-urls={scheme}://{peer}",
-            f"--heartbeat-interval={HEARTBEAT_MS}", f"--election-timeout={ELECTION_MS}",
-            # etcd stops at 2 GiB by default, amid the fastest shapes.
-            f"--quota-backend-bytes={16 << 30}", *(self.certificate.member_flags() if self.certificate else []), *flags]
-        return Member(f"m{number}", command, client, peer, self.folder, self.enter,
-                      self.certificate.context if self.certificate else None)
+        plans = [local_cluster.Member(f"m{i}", [], *self.addresses[i], self.folder) for i in range(size)]
+        for each in plans:
+            each.client_scheme = each.peer_scheme = "https" if self.certificate else "http"
+        local_cluster.introduce(plans)
+        plan = plans[number]
+        plan.data_dir, plan.election_ms = self.folder / f"{plan.name}.data", ELECTION_MS
+        # etcd stops at 2 GiB by default, amid the fastest shapes.
+        plan.extra = [f"--quota-backend-bytes={16 << 30}",
+                      *(self.certificate.member_flags() if self.certificate else []), *flags]
+        member = Member(plan.name, self.system.command + plan.flags(), plan.client, plan.peer, self.folder, self.enter)
+        if self.certificate:
+            member.client_scheme, member.ssl_context = "https", self.certificate.context
+        return member
 
     def another(self) -> Member:
         """One more, to be added and then started."""
         self.members.append(self.make_member(self.SIZE, self.SIZE + 1, "--initial-cluster-state=existing"))
         return self.members[-1]
 
-    def __enter__(self) -> Self:
-        try:
-            self.start()
-        except BaseException:
-            self.__exit__(None, None, None)
-            raise
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.kill()
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-    def start(self) -> float:
-        """All of them; seconds until each is healthy."""
+    def start(self) -> None:
         began = time.monotonic()
-        for member in self.members:
-            member.start()
-        self.wait(lambda: all(m.healthy() for m in self.members), "healthy")
+        super().start()
         self.start_s = time.monotonic() - began
-        return self.start_s
 
-    def kill(self) -> None:
-        for member in self.members:
-            member.kill()
-
-    def wait(self, condition: Callable[[], bool], what: str) -> None:
-        deadline = time.monotonic() + START_TIMEOUT_S
-        while not condition():
+    def wait(self, condition: Callable[[], T | None], what: str) -> T:
+        """It looks often, because some waits are measured. It gives up as soon as a member has failed."""
+        def holds() -> T | None:
+            if value := condition():
+                return value
             for member in self.members:
                 if member.process.poll() not in (None, -signal.SIGKILL):
                     raise ShapeFailed(f"{member.name} ended with {member.process.returncode}: {member.log_tail()}")
-            if time.monotonic() > deadline:
-                logs = "\n".join(m.log_tail(600) for m in self.members)
-                raise ShapeFailed(f"the members are not {what} within {START_TIMEOUT_S} s:\n{logs}")
-            time.sleep(0.02)
-
-    def leader(self) -> Member:
-        self.wait(lambda: sum(m.leads() for m in self.members) == 1, "led by one of them")
-        return next(m for m in self.members if m.leads())
+            return None
+        return local_cluster.wait_for(holds, f"'the members are {what}'", START_TIMEOUT_S, lambda: self.logs(5),
+                                      ShapeFailed, longest_pause_s=0.02)
 
     def endpoints(self, members: Sequence[Member] | None = None) -> str:
-        return ",".join(m.endpoint for m in members or self.members)
+        return ",".join(m.endpoint() for m in members or self.members)
 
     def settle(self, longest_s: float = 60, busy: float = 0.05) -> None:
         """Until what goes on in the background (flushes, compactions) is over: little CPU for two seconds, longer than

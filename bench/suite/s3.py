@@ -15,7 +15,6 @@ import re
 import secrets
 import shutil
 import subprocess
-import urllib.request
 from typing import Sequence
 
 from . import goals, report, shapes, steady
@@ -68,12 +67,7 @@ class Gateway(Member):
     """A process whose `client` address speaks S3."""
 
     def healthy(self) -> bool:
-        path = "/minio/health/cluster" if self.name == THEIRS else "/_cairn/health"
-        try:
-            with urllib.request.urlopen(f"http://{self.client}{path}", timeout=2):
-                return True
-        except OSError:
-            return False
+        return self.status("/minio/health/cluster" if self.name == THEIRS else "/_cairn/health") == 200
 
 
 class Store(Cluster):
@@ -83,7 +77,7 @@ class Store(Cluster):
         member = super().make_member(number, size, f"--listen-s3-urls=http://{address}", *flags)
         return Gateway(member.name, member.command, address, member.peer, self.folder)
 
-    def start(self) -> float:
+    def start(self) -> None:
         """Also gives the generator an access key."""
         if self.system.name == OURS:
             super().start()
@@ -92,7 +86,6 @@ class Store(Cluster):
             user = self.make_minio()
             super().start()
         self.client_flags = [f"--user={user}"]
-        return self.start_s
 
     def add_key(self) -> str:
         done = subprocess.run([self.system.command[0], "key", "add", "bench", f"--endpoints={self.addresses[0][0]}"],

@@ -93,7 +93,8 @@ def measure_restart(context: Context, cluster: Cluster) -> Figures:
 def full_load(context: Context, cluster: Cluster, names: Sequence[str]) -> tuple[float, float]:
     """Puts a second, and a member's syncs of the log a second. The stores divide the clients and the keys."""
     def syncs() -> float:
-        return statistics.mean(m.metric("etcd_disk_wal_fsync_duration_seconds_count") or 0 for m in cluster.members)
+        return statistics.mean(m.metrics().get("etcd_disk_wal_fsync_duration_seconds_count", 0)
+                               for m in cluster.members)
 
     arguments = [*FULL_LOAD, flag(names), f"--keys={max(1, context.options.keys // len(names))}"]
     cluster.settle()

@@ -37,11 +37,11 @@ def measure_restart(context: Context, shapes: Sequence[str]) -> Outcomes:
             with context.cluster() as cluster:
                 context.preload(cluster, keys, 16, RESTART_VALUE_SIZE)
                 cluster.kill()
-                restart_s = cluster.start()
+                cluster.start()
                 there = count_of_keys(cluster)
                 if there != keys:
                     raise ShapeFailed(f"{there} keys are there after the restart, {keys} were put")
-                yield shape, {"restart_s": restart_s, "rss_mb": max(cluster.rss_bytes()) / 1e6,
+                yield shape, {"restart_s": cluster.start_s, "rss_mb": max(cluster.rss_bytes()) / 1e6,
                               "disk_mb": cluster.disk_bytes() / cluster.SIZE / 1e6}
         except ShapeFailed as failure:
             yield shape, failure

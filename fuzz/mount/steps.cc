@@ -12,10 +12,10 @@
 namespace cairn::mount::steps_target {
 
 constexpr uint64_t kCluster = 7;
-constexpr uint32_t kMaxStashBytes = 4096;
+constexpr uint32_t kMaxInlineBytes = 4096;
 
 // The input is a list of these, each with its fields.
-enum class Act : uint8_t { kItem, kWant, kRelease, kGoodbye, kSend, kSwitch, kCount };
+enum class Act : uint8_t { kItem, kLockRequest, kRelease, kGoodbye, kSend, kSwitch, kCount };
 
 // A state machine with two mounts, and without Raft. It adds to their requests what a gateway does.
 class TestFileSystem {
@@ -33,15 +33,14 @@ class TestFileSystem {
     const auto act = static_cast<Act>(from.U8() % static_cast<uint8_t>(Act::kCount));
     if (act == Act::kItem) {
       Item item;
-      if (!Decode(from, &item) || DataBytes(item) > kMaxWriteBytes) return false;
+      if (!codec::Read(from, item) || DataBytes(item) > kMaxWriteBytes) return false;
       Journal(std::move(item));
-    } else if (act == Act::kWant || act == Act::kRelease) {
+    } else if (act == Act::kLockRequest || act == Act::kRelease) {
       op::Release lock;
-      FieldReader read(from);
-      read(lock.id, lock.grant, lock.keep);
+      codec::Read(from, lock.id, lock.grant, lock.keep);
       if (lock.id.part > LockPart::kFileLocks || lock.keep > LockMode::kExclusive) return false;
-      const op::Want want{lock.id, std::max(lock.keep, LockMode::kShared)};
-      ops_.push_back(act == Act::kWant ? Op(want) : Op(lock));
+      const op::LockRequest request{lock.id, std::max(lock.keep, LockMode::kShared)};
+      ops_.push_back(act == Act::kLockRequest ? Op(request) : Op(lock));
     } else if (act == Act::kGoodbye) {
       ops_.emplace_back(op::Goodbye());
     } else {
@@ -71,8 +70,8 @@ class TestFileSystem {
   void Journal(Item item) {
     const uint32_t bytes = DataBytes(item);
     op::Batch batch{++mounts_[current_].items, {std::move(item)}};
-    if (bytes <= kMaxStashBytes) {
-      batch.stash.assign(bytes, 's');
+    if (bytes <= kMaxInlineBytes) {
+      batch.inline_data.assign(bytes, 's');
     } else {
       batch.segments.push_back({++last_segment_, {{1, 1}, 0, bytes}});
     }
@@ -125,19 +124,19 @@ void ReadInput(std::string_view input) {
 std::vector<std::string> Seeds() {
   std::string bytes;
   WireWriter to(&bytes);
-  FieldWriter write(to);
+  codec::Writer<false> write(to);
   const auto journal = [&write](decltype(Item::change) change) {
     write(Act::kItem, Item{1, std::move(change)});
   };
   const SessionId self(1);
   const Ino folder = MakeIno(self, 1), file = MakeIno(self, 2);
-  write(Act::kWant, LockId{kRootIno}, uint64_t{0}, LockMode::kExclusive);
+  write(Act::kLockRequest, LockId{kRootIno}, uint64_t{0}, LockMode::kExclusive);
   journal(item::Make{kRootIno, "d", folder, ModeOf(FileType::kDirectory, 0755)});
   journal(item::Make{folder, "f", file, ModeOf(FileType::kRegular, 0644)});
   journal(item::Write{file, kChunkBytes - 10, 20});
   journal(item::Write{file, uint64_t{5} * kChunkBytes, 10000});
   journal(item::Write{file, uint64_t{20} * kChunkBytes, 1});
-  write(Act::kSend, Act::kWant, LockId{file, LockPart::kFileLocks}, uint64_t{0},
+  write(Act::kSend, Act::kLockRequest, LockId{file, LockPart::kFileLocks}, uint64_t{0},
         LockMode::kExclusive);
   journal(item::SetFileLock{file, {.session = self}});
   journal(item::SetXattr{file, "user.a", "1"});
@@ -147,11 +146,12 @@ std::vector<std::string> Seeds() {
   journal(item::Rename{kRootIno, "g", folder, "h"});
   journal(item::Unlink{folder, "f"});
   journal(item::Unlink{folder, "h"});
-  write(Act::kSwitch, Act::kWant, LockId{file}, uint64_t{0}, LockMode::kShared, Act::kSwitch);
+  write(Act::kSwitch, Act::kLockRequest, LockId{file}, uint64_t{0}, LockMode::kShared,
+        Act::kSwitch);
   write(Act::kRelease, LockId{file}, kBirthGrant, LockMode::kNone, Act::kGoodbye);
   const cmd::Relocate relocate{{{file, 0, {{0, 5, false, 1, 0}}}}, {{2, {{1, 1}, 0, 5}}}};
   return {bytes, EncodeCommand(relocate).substr(1),
-          EncodeCommand(cmd::Step{self, 1, 1, {op::Want{{file}}, op::Renew()}}).substr(1)};
+          EncodeCommand(cmd::Step{self, 1, 1, {op::LockRequest{{file}}, op::Renew()}}).substr(1)};
 }
 
 const bool kAdded = fuzz::AddTarget("mount_steps", {ReadInput, Seeds});

@@ -27,9 +27,10 @@ void Read(std::string_view input) {
     again.AdvanceTo(INT64_MAX);
     again.ForgetOldKeys(env::Time(), {.max_remembered_bytes = 0});
   }
-  if (const std::optional<Passed> passed = DecodePassed(input))
-    CHECK(DecodePassed(Encode(*passed)));
-  if (const std::optional<Reply> reply = DecodeReply(input)) CHECK(DecodeReply(Encode(*reply)));
+  if (const std::optional<Passed> passed = codec::Parse<Passed>(input))
+    CHECK(codec::Parse<Passed>(codec::Encode(*passed)));
+  if (const std::optional<Reply> reply = codec::Parse<Reply>(input))
+    CHECK(codec::Parse<Reply>(codec::Encode(*reply)));
   if (!ObjectionTo(input, "SAVE")) CHECK(input != "SAVE" && input.find('\n') == input.npos);
   CHECK(env::posix::ObstacleIn(input).empty() || env::posix::InterpreterOf(input).empty());
 }
@@ -41,8 +42,8 @@ std::vector<std::string> Seeds() {
   return {Encoded(std::vector{record, record}),
           EncodePiece({1, true, "piece"}),
           memory.Save({.state = "{}"}),
-          Encode(Passed{"auction", 9, "key", "bid 1"}),
-          Encode(Reply{Outcome::kAnswered, "ok"}),
+          codec::Encode(Passed{"auction", 9, "key", "bid 1"}),
+          codec::Encode(Reply{Outcome::kAnswered, "ok"}),
           "#!/usr/bin/env -S python3 -u\n",
           "\177ELF\2" + std::string(200, '\0')};
 }

@@ -16,8 +16,8 @@ template <class Decode>
 void RoundTrip(std::string_view input, Decode decode) {
   const auto message = decode(input);
   if (!message) return;
-  const std::string bytes = Encode(*message);
-  CHECK(Encode(decode(bytes).value()) == bytes);
+  const std::string bytes = codec::Encode(*message);
+  CHECK(codec::Encode(decode(bytes).value()) == bytes);
 }
 
 // Each shard must accept its part.
@@ -34,16 +34,17 @@ void Divide(const etcd::TxnRequest& txn) {
 }
 
 void ReadInput(std::string_view input) {
-  RoundTrip(input, DecodeVote);
-  RoundTrip(input, DecodeShardList);
-  RoundTrip(input, DecodeOpening);
-  RoundTrip(input, DecodeImported);
+  if (const auto vote = DecodeVote(input))
+    CHECK(Encode(DecodeVote(Encode(*vote)).value()) == Encode(*vote));
+  RoundTrip(input, codec::Parse<ShardList>);
+  RoundTrip(input, codec::Parse<Opening>);
+  RoundTrip(input, codec::Parse<Imported>);
   if (const auto commit = DecodeCommit(input))
     CHECK(DecodeCommit(CommitCommand(*commit).substr(1)));
-  if (const auto piece = DecodeImport(input)) {
+  if (const auto piece = codec::Parse<Import>(input)) {
     for (WireReader reader(piece->versions); !reader.rest().empty();) ReadVersion(reader);
   }
-  DecodeItem(input);
+  codec::Parse<Item>(input);
   if (const auto stamped = DecodeStamped(input)) {
     Footprint footprint;
     std::vector<int64_t> leases;
@@ -64,9 +65,9 @@ std::vector<std::string> Seeds() {
                 PrepareCommand({1, 2, 3}, {"user", 1, "a", 9, "0123456789abcdef"}, txn, {}),
                 &stamped);
   return {
-      ClipTxn(txn, {}), stamped.substr(1), Encode(kList),
+      ClipTxn(txn, {}), stamped.substr(1), codec::Encode(kList),
       Encode(Vote{90, {Vote::Result::kHolds}, {{1, Reason::kKeyNotFound}}, {{7}, false, {}}, {}}),
-      Encode(Opening{kList.shards, 5, "users", {"alarm"}})};
+      codec::Encode(Opening{kList.shards, 5, "users", {"alarm"}})};
 }
 
 const bool kAdded = fuzz::AddTarget("shard_commands", {ReadInput, Seeds});

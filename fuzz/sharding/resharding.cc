@@ -22,12 +22,13 @@ void ReadAs(std::string_view input) {
 std::vector<std::string> Seeds() {
   return {Pack(AskVersions{7, 5, 1 << 24, 3, 1 << 25, 17, true}),
           Pack(AskRequests{9, 17, {{GroupId(4), {"", "m"}}, {GroupId(5), {"m", ""}}}}),
-          Pack(AskRequests::Answer{12, true, {"one", ""}}), Pack(Wish{true, {"a", "m"}, 0})};
+          Pack(AskRequests::Answer{12, true, {"one", ""}}),
+          Pack(ReshardRequest{true, {"a", "m"}, 0})};
 }
 
-const bool kAdded = fuzz::AddTarget(
-    "shard_copies",
-    {ReadAs<AskVersions, AskRequests, AskRest, AskSample, AskMiddle, Wish, AskToKeep, AskToStop>,
-     Seeds});
+const bool kAdded =
+    fuzz::AddTarget("shard_copies", {ReadAs<AskVersions, AskRequests, AskRest, AskSample, AskMiddle,
+                                            ReshardRequest, AskToKeep, AskToStop>,
+                                     Seeds});
 
 }  // namespace cairn::sharding::reshard::resharding_target

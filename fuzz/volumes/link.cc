@@ -7,7 +7,7 @@
 namespace cairn::volumes::link_target {
 
 void ReadInput(std::string_view input) {
-  const Result<Link> link = ParseLink(input);
+  const Result<LinkFile> link = ParseLink(input);
   if (!link.ok()) return;
   CHECK(IsLink(input) && !link->endpoints.empty());
   if (link->at) CHECK_EQ(*link->at, ParseMoment(FormatMoment(*link->at)).value());

@@ -135,8 +135,8 @@ typedef struct cairn_node_options {
   uint64_t snapshot_after_bytes;  // 64 MiB
 
   // Since version 1.1. These four replace `snapshot` and `restore`, as cairn::StreamingStateMachine
-  // describes. `freeze` sets *frozen to a view of the present state. `save` gets it at most once, on
-  // another thread. `release` always follows, on the node's thread.
+  // describes. `freeze` sets *frozen to a view of the present state. `save` gets it at most once,
+  // on another thread. `release` always follows, on the node's thread.
   int (*freeze)(void* context, void** frozen);
   int (*save)(void* context, void* frozen, cairn_stream* to);
   void (*release)(void* context, void* frozen);
@@ -302,7 +302,7 @@ typedef struct cairn_log_read {
 
 // What to do, in this order.
 typedef struct cairn_ready {
-  int32_t promises_lost;   // the disk has lost acknowledged entries: stop, and start with a plea
+  int32_t promises_lost;   // the disk has lost acknowledged entries: stop, and start with `plea`
   const cairn_conf* conf;  // not NULL: connect to these members
   const cairn_message* messages;  // send at once
   size_t message_count;
@@ -319,7 +319,7 @@ typedef struct cairn_ready {
   size_t snapshot_request_count;
   const cairn_snapshot* fetch;  // not NULL: get this state, then call cairn_core_install
   uint64_t fetch_from;
-  int32_t readmitted;  // note durably that the plea is over
+  int32_t readmitted;  // note durably that the rejoin request is over
 } cairn_ready;
 
 // What a leader knows of a member.

@@ -178,11 +178,14 @@ groups:
           and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 10
           or cairn_disk_free_bytes{job=~".*cairn.*"} < 256 * 2^20
           and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 2
+          or cairn_disk_free_bytes{job=~".*cairn.*"} < 384 * 2^20
+          and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 10 + 128 * 2^20
+          and cairn_disk_free_bytes{job=~".*cairn.*"} < cairn_disk_total_bytes{job=~".*cairn.*"} / 2
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free for its {{ $labels.dir }}."
-          description: Free space or enlarge the disk, before the member stops; see docs/operating/monitoring.md.
+          description: Free space or enlarge the disk, before new data is refused; see docs/operating/monitoring.md.
 
       - alert: CairnCertificateExpiresSoon
         expr: |

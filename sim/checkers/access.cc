@@ -42,7 +42,7 @@ class AccessChecker {
   }
 
  private:
-  // The points of the log [first, last] at which a call may have been judged.
+  // The points of the log [first, last] at which a call may have been authorized.
   struct Points {
     size_t first, last;
   };
@@ -130,7 +130,7 @@ class AccessChecker {
     Report(call, "the right password was refused");
   }
 
-  // A refusal must have a reason. `points`: when the call may have been judged.
+  // A refusal must have a reason. `points`: when the call may have been authorized.
   void CheckRefusal(const UserCall& call, Points points) {
     if (call.outcome == UserCall::Outcome::kDenied) {
       ++counts_.denied;

@@ -3,7 +3,7 @@
 // it. So every answer must fit the users and roles at some point of the log between the request
 // and the answer, and data and permission must be of the same point.
 //
-// etcd has broken this twice. Its watches once needed no permission (etcd#7789), and it judged an
+// etcd has broken this twice. Its watches once needed no permission (etcd#7789), and it checked an
 // open range of a watch as if it were a single key (GHSA-xg4h-6gfc-h4m8).
 #pragma once
 

@@ -46,7 +46,7 @@ void Configurations::OnView(const NodeView& view, LogIndex at, const raft::ConfS
                                              ", but its log has " + Text(*expected) + " at entry " +
                                              std::to_string(last.value));
   }
-  if (last.value == 0 || !judged_.insert({last, view.at(last).id.term}).second) return;
+  if (last.value == 0 || !checked_.insert({last, view.at(last).id.term}).second) return;
   CheckPromotions(view, last, *expected);
 }
 

@@ -44,7 +44,7 @@ class Configurations {
   const raft::ConfState first_;
   std::map<LogIndex, std::map<Term, raft::ConfState>> confs_;
   std::map<NodeId, LogIndex> held_;
-  std::set<std::pair<LogIndex, Term>> judged_;
+  std::set<std::pair<LogIndex, Term>> checked_;
 };
 
 }  // namespace cairn::sim

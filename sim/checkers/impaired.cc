@@ -5,7 +5,7 @@
 namespace cairn::sim {
 
 void ImpairedPromises::OnVote(size_t node, Term term, const Impairment& now) {
-  if (!now.pleads) return;
+  if (!now.rejoins) return;
   violations_.Report("impaired promises", "member " + std::to_string(node) + " votes in term " +
                                               std::to_string(term.value) +
                                               " although it has lost its promises");
@@ -22,7 +22,7 @@ void ImpairedPromises::OnCampaign(size_t node, Term term, const Impairment& now)
 void ImpairedPromises::OnMatchSent(size_t node, LogIndex match, const Impairment& now) {
   const std::string who = "member " + std::to_string(node) + " acknowledges its log up to " +
                           std::to_string(match.value);
-  if (now.pleads)
+  if (now.rejoins)
     violations_.Report("impaired promises", who + " although it has lost its promises");
   if (now.lost_from.value != 0 && match >= now.lost_from) {
     violations_.Report("impaired promises", who + " although the data of " +

@@ -1,7 +1,7 @@
 // Impaired: a node that has lost its promises or log data makes only promises that it can keep
 // (docs/internals/damage.md).
 //
-// - While it pleads, it neither votes nor acknowledges.
+// - While it asks to rejoin, it neither votes nor acknowledges.
 // - It acknowledges nothing from the first entry whose data its disk has lost, unless its state
 //   durably holds that entry.
 // - While its state is lost, it does not campaign, because it could not serve the state or send it
@@ -20,7 +20,7 @@ namespace cairn::sim {
 
 // What a node knows about its own losses when it sends a message.
 struct Impairment {
-  bool pleads = false;
+  bool rejoins = false;
   LogIndex lost_from;  // 0: no data was lost
   bool state_lost = false;
 };

@@ -1,4 +1,4 @@
-// Judges where the copies are, by plain search and without the manager's plan.
+// Checks where the copies are, by plain search and without the manager's plan.
 #pragma once
 
 #include <string>

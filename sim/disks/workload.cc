@@ -63,7 +63,7 @@ Settings SettingsOf(const RunOptions& options) {
   return settings;
 }
 
-class DisksRun : public bucket::StoreRun {
+class DisksRun final : public bucket::StoreRun {
  public:
   DisksRun(const RunOptions& options, const Settings& settings)
       : StoreRun(options, settings.store,
@@ -73,12 +73,6 @@ class DisksRun : public bucket::StoreRun {
         settings_(settings),
         machines_(world_, 2 * settings.store.repair_after) {
     Extend({}, std::bind_front(&DisksRun::Serve, this));
-  }
-  ~DisksRun() { EndGuests(); }
-
-  RunResult Go() {
-    if (Start() && FaultsPhase() && RestPhase() && ClonePhase()) ReadPhase();
-    return Report();
   }
 
  private:
@@ -119,7 +113,7 @@ class DisksRun : public bucket::StoreRun {
     objects::Checks* checks = gateway.lock()->node().checks();
     const auto report =
         checks != nullptr ? checks->Poll(request) : Status(StatusCode::kAborted, "");
-    if (report.ok()) Judge(*report);
+    if (report.ok()) CheckFindings(*report);
     const bool ended = !report.ok() || report->ended();
     process.Schedule(process.Now() + (ended ? env::seconds(7) : env::milliseconds(300)),
                      [this, &process, gateway, next = ended ? diskspb::CheckRequest() : request] {
@@ -127,7 +121,7 @@ class DisksRun : public bucket::StoreRun {
                      });
   }
 
-  void Judge(const diskspb::CheckReport& report) {
+  void CheckFindings(const diskspb::CheckReport& report) {
     counts_["checks"] += report.ended() ? 1 : 0;
     for (const diskspb::CheckReport::Object& object : report.harmed()) {
       if (object.harm() == object.UNREACHABLE) continue;
@@ -151,17 +145,20 @@ class DisksRun : public bucket::StoreRun {
                   std::move(identity));
   }
 
-  bool FaultsPhase() {
+  void SetUp() override {
+    if (!AwaitStore()) return;
     for (size_t n = 0; n < options_.clients; ++n) {
       std::optional<Keeper>& keeper = keepers_.emplace_back();
-      world_.AddHost("c" + std::to_string(n)).Start([this, &keeper](env::sim::Process& process) {
-        process.OnDeath([&keeper] { keeper.reset(); });
+      env::sim::Host& host = world_.AddHost("c" + std::to_string(n));
+      StartClient(host, keeper, [this, &keeper](env::sim::Process& process) {
         keeper.emplace(process, options_, violations_);
       });
     }
-    nemesis_.Start();
+  }
+
+  void UnderFaults() override {
     const env::Time half = world_.now() + options_.safety_phase / 2;
-    Until(options_.safety_phase, [this, half](const Records& records) {
+    UntilRecords(options_.safety_phase, [this, half](const Records& records) {
       Look(records);
       const bool alone = settings_.one_machine && world_.now() < half;
       alone ? CheckOneMachine(records) : Operate(records);
@@ -169,7 +166,10 @@ class DisksRun : public bucket::StoreRun {
       if (options_.AnyFault()) Disturb(records);
       return false;
     });
-    return violations_.empty();
+  }
+
+  void AfterFaults() override {
+    if (RestPhase() && ClonePhase()) ReadPhase();
   }
 
   void Look(const Records& records) {
@@ -275,12 +275,12 @@ class DisksRun : public bucket::StoreRun {
     const auto idle = [this](const Records&) {
       return std::ranges::all_of(keepers_, [](const auto& keeper) { return keeper->idle(); });
     };
-    return Until(Patience(), idle) || Stalls("liveness", "without faults, a client does not end");
+    return UntilRecords(patience(), idle) ||
+           Stalls("liveness", "without faults, a client does not end");
   }
 
   // No client reads now, so the scrub and the checks must find all damage.
   bool RestPhase() {
-    nemesis_.Heal();
     machines_.Heal();
     for (std::optional<Keeper>& keeper : keepers_) keeper->Stop();
     if (!AwaitKeepers()) return false;
@@ -298,7 +298,7 @@ class DisksRun : public bucket::StoreRun {
       if (why.empty() && world_.now() - last_move < env::seconds(1)) why = "copies keep moving";
       return why.empty();
     };
-    return Until(Patience(), rests) || Stalls("rest", why);
+    return UntilRecords(patience(), rests) || Stalls("rest", why);
   }
 
   // Starts a machine with the clone of a data node's disk. Returns that disk, or 0.
@@ -338,7 +338,7 @@ class DisksRun : public bucket::StoreRun {
       }
       return world_.now() > end;
     };
-    return Until(Patience(), outlasts) || Stalls("clones", "it is not noticed");
+    return UntilRecords(patience(), outlasts) || Stalls("clones", "it is not noticed");
   }
 
   void ReadPhase() {
@@ -376,7 +376,7 @@ std::string Describe(const RunOptions& options) {
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {
-  return RunWithLog<DisksRun>(options, log, SettingsOf(options));
+  return DisksRun(options, SettingsOf(options)).Go(log);
 }
 
 constexpr Workload kWorkload{.name = "disks",

@@ -34,7 +34,8 @@ void Submitter::Insist(const s3::ClientRequest& request, const std::string& body
                        const std::function<bool(const s3::ClientAnswer&)>& take) {
   if (random().Chance(0.1)) member_ = random().Below(shared_.options.members);
   // A large job's objects take a while on a slow network.
-  const bucket::Caller::Manner manner{member_, 2 * shared_.options.request_timeout};
+  const env::Duration sending = env::seconds(static_cast<int64_t>(body.size() / 100'000));
+  const bucket::Caller::Manner manner{member_, 2 * shared_.options.request_timeout + sending};
   caller_.Call(request, body, manner, [=, this](const s3::ClientAnswer& answer) {
     last_answer_ = fmt::format("{} {} gets {} {}", request.method, request.path, answer.status,
                                Quoted(answer.body.substr(0, 200)));
@@ -144,7 +145,7 @@ void Submitter::Watch() {
 }
 
 void Submitter::Collect(std::vector<std::string> names) {
-  if (names.empty()) return Judge();
+  if (names.empty()) return CheckOutput();
   const std::string name = std::move(names.back());
   names.pop_back();
   const auto take = [this, name, names](const s3::ClientAnswer& answer) {
@@ -160,7 +161,7 @@ void Submitter::Collect(std::vector<std::string> names) {
   Insist({"GET", PathOfKey(plan_->OutputPrefix() + name)}, "", take);
 }
 
-void Submitter::Judge() {
+void Submitter::CheckOutput() {
   Counts& counts = shared_.counts;
   ++counts["jobs"];
   if (info_.state() == jobspb::Job::FAILED) ++counts["failed jobs"];

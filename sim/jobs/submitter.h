@@ -52,7 +52,7 @@ class Submitter {
   void Submit();
   void Watch();
   void Collect(std::vector<std::string> names);
-  void Judge();
+  void CheckOutput();
 
   env::sim::Process& process_;
   Shared& shared_;

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "sim/jobs/crew.h"
+#include "sim/jobs/workers.h"
 #include "sim/objects/store_run.h"
 #include "src/env/sim/loops.h"
 #include "src/services/jobs/api/api.h"
@@ -31,7 +31,7 @@ constexpr base::MutationInfo kMutations[] = {
 
 struct Settings {
   bucket::StoreSettings store;
-  CrewSettings crew;
+  WorkerSettings workers;
   jobs::Buffers buffers;
   env::Duration silent_after;
 };
@@ -39,10 +39,10 @@ struct Settings {
 Settings SettingsOf(const RunOptions& options) {
   Random random(options.seed ^ 0x6a6f62);
   Settings settings{.store = bucket::StoreSettings::Draw(random),
-                    .crew = {.workers = random.Between(2, 4),
-                             .slots = OneOf<uint32_t>(random, {1, 3, 6}),
-                             .fault_gap_max = env::milliseconds(OneOf(random, {1000, 3000})),
-                             .step_chance = OneOf(random, {0.002, 0.01})},
+                    .workers = {.count = random.Between(2, 4),
+                                .slots = OneOf<uint32_t>(random, {1, 3, 6}),
+                                .fault_gap_max = env::milliseconds(OneOf(random, {1000, 3000})),
+                                .step_chance = OneOf(random, {0.002, 0.01})},
                     .buffers = jobs::MakeRandomJob(random).buffers,
                     // Either this or the end of its session tells first that a worker is gone.
                     .silent_after = 2 * options.election + env::seconds(OneOf(random, {0, 3}))};
@@ -51,27 +51,19 @@ Settings SettingsOf(const RunOptions& options) {
   return settings;
 }
 
-class JobsRun : public bucket::StoreRun {
+class JobsRun final : public bucket::StoreRun {
  public:
   JobsRun(const RunOptions& options, const Settings& settings)
       : StoreRun(
             options, settings.store,
             {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
              "faults of workers", "jobs", "jobs that skipped", "killed jobs", "refused reports",
-             "repeated maps", "repeated reduces", "setbacks", "shipped files"}),
+             "repeated maps", "repeated reduces", "machine failures", "shipped files"}),
         settings_(settings),
         shared_{options, violations_, counts_, settings.buffers},
-        crew_(world_, shared_, settings.crew, std::bind_front(&JobsRun::Leader, this)) {
+        workers_(world_, shared_, settings.workers, std::bind_front(&JobsRun::Leader, this)) {
     Extend([](size_t, member::MemberOptions& member) { jobs::AddToStoreKind(member); },
            std::bind_front(&JobsRun::Serve, this));
-  }
-  ~JobsRun() { EndGuests(); }
-
-  RunResult Go() {
-    catalogpb::AccessKey key;
-    key.set_jobs(true);
-    if (Start(key) && StartWorkers() && FaultsPhase() && ProgressPhase()) RestPhase();
-    return Report();
   }
 
  private:
@@ -86,7 +78,7 @@ class JobsRun : public bucket::StoreRun {
     s3::HostedGatewayOptions options{.node = NodeOptionsOf(i), .listen = {bucket::GatewayOf(i)}};
     options.gateway.pin_after = settings_.store.trash_time / 2;
     // However many faults there are, a job must succeed once they have ended.
-    options.gateway.own_paths = {jobs::ApiPath({.max_setbacks = 100'000})};
+    options.gateway.own_paths = {jobs::ApiPath({.max_machine_failures = 100'000})};
     auto served = std::make_shared<Served>();
     served->gateway = *s3::HostedGateway::Make(loops, host, std::move(options));
     served->planner.emplace(process, host, cluster_.id(i),
@@ -113,33 +105,40 @@ class JobsRun : public bucket::StoreRun {
     }
     const auto start = [&](const bucket::Records& records) {
       remote.token.key = {cluster_id_, records.state.store_id(), records.state.secret()};
-      crew_.Start(remote);
+      workers_.Start(remote);
       return true;
     };
-    return Until(Patience(), start) || Stalls("liveness", "no member has all records");
+    return UntilRecords(patience(), start) || Stalls("liveness", "no member has all records");
   }
 
-  bool FaultsPhase() {
+  void SetUp() override {
+    catalogpb::AccessKey key;
+    key.set_jobs(true);
+    if (!AwaitStore(key) || !StartWorkers()) return;
     for (size_t n = 0; n < options_.clients; ++n) {
       std::optional<Submitter>& user = submitters_.emplace_back();
-      world_.AddHost("c" + std::to_string(n)).Start([this, &user](env::sim::Process& process) {
-        process.OnDeath([&user] { user.reset(); });
-        user.emplace(process, shared_).Next();
-      });
+      StartClient(
+          world_.AddHost("c" + std::to_string(n)), user,
+          [this, &user](env::sim::Process& process) { user.emplace(process, shared_).Next(); });
     }
-    nemesis_.Start();
-    Until(options_.safety_phase, [](const bucket::Records&) { return false; });
-    return violations_.empty();
+  }
+
+  void UnderFaults() override {
+    UntilRecords(options_.safety_phase, [](const bucket::Records&) { return false; });
+  }
+
+  void AfterFaults() override {
+    if (ProgressPhase()) RestPhase();
   }
 
   bool ProgressPhase() {
-    nemesis_.Heal();
-    crew_.Heal();
+    workers_.Heal();
     for (std::optional<Submitter>& user : submitters_) user->Stop();
     const auto busy = [this] {
       return std::ranges::find_if(submitters_, [](const auto& user) { return !user->idle(); });
     };
-    if (Until(Patience(), [&](const bucket::Records&) { return busy() == submitters_.end(); })) {
+    if (UntilRecords(patience(),
+                     [&](const bucket::Records&) { return busy() == submitters_.end(); })) {
       return true;
     }
     return Stalls("liveness", busy() == submitters_.end()
@@ -150,24 +149,26 @@ class JobsRun : public bucket::StoreRun {
   // Ended jobs keep their logs for a day. After that, only objects may own bytes.
   void RestPhase() {
     std::string left;
-    const auto no_files = [&](const bucket::Records&) { return (left = crew_.Leftover()).empty(); };
-    if (!Until(Patience(), no_files)) return void(Stalls("rest", "a worker keeps " + left));
+    const auto no_files = [&](const bucket::Records&) {
+      return (left = workers_.Leftover()).empty();
+    };
+    if (!UntilRecords(patience(), no_files)) return void(Stalls("rest", "a worker keeps " + left));
     std::chrono::hours skipped{0};
     const auto no_jobs = [&](const bucket::Records&) {
       // A job whose submission was given up ends only now, and is then kept too.
       skipped += std::chrono::hours(25);
-      for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset(skipped);
+      SetWallClocks(skipped);
       const Result<std::vector<jobspb::Job>> kept = jobs::ReadJobs(store().store());
       left = kept.ok() && !kept->empty() ? kept->front().ShortDebugString() : "";
       return kept.ok() && kept->empty();
     };
-    if (!Until(Patience(), no_jobs)) return void(Stalls("rest", "the store keeps " + left));
+    if (!UntilRecords(patience(), no_jobs)) return void(Stalls("rest", "the store keeps " + left));
     AwaitRest([](const bucket::Records&) {});
   }
 
   const Settings settings_;
   Shared shared_;
-  Crew crew_;
+  Workers workers_;
   std::deque<std::optional<Submitter>> submitters_;
 };
 
@@ -183,11 +184,11 @@ std::string Describe(const RunOptions& options) {
   const Settings s = SettingsOf(options);
   const env::Duration ms = env::milliseconds(1);
   return fmt::format("{} workers with {} slots, silent after {} ms, buffers of {} bytes",
-                     s.crew.workers, s.crew.slots, s.silent_after / ms, s.buffers.buffer_bytes);
+                     s.workers.count, s.workers.slots, s.silent_after / ms, s.buffers.buffer_bytes);
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {
-  return RunWithLog<JobsRun>(options, log, SettingsOf(options));
+  return JobsRun(options, SettingsOf(options)).Go(log);
 }
 
 constexpr Workload kWorkload{.name = "jobs",

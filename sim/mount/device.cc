@@ -59,11 +59,10 @@ void Device::At(env::Time time, absl::AnyInvocable<void()> task) {
   if (plug_) world_.At(time, plug_->Guard(std::move(task)));
 }
 
-Routine Device::Sleep(env::Duration time) {
-  std::coroutine_handle<> self;
-  At(now() + time, [&self] { self.resume(); });
-  co_await Park(&self);
-  co_return 0;
+env::Future<> Device::Sleep(env::Duration time) {
+  env::Future<> over;
+  At(now() + time, over.Setter());
+  return over;
 }
 
 env::Duration Device::Jitter() {
@@ -71,15 +70,16 @@ env::Duration Device::Jitter() {
   return env::sim::Upto(random_, late ? env::milliseconds(8) : env::microseconds(30));
 }
 
-Routine Device::Wait() {
-  co_await Park(&parked_.emplace_back());
-  co_return 0;
+env::Future<> Device::Wait() {
+  env::Future<> notified;
+  parked_.emplace_back(notified.Setter());
+  return notified;
 }
 
 void Device::Notify() {
   if (parked_.empty()) return;
-  At(now(), [parked = std::exchange(parked_, {})] {
-    for (const std::coroutine_handle<> routine : parked) routine.resume();
+  At(now(), [parked = std::exchange(parked_, {})]() mutable {
+    for (env::Task& wake : parked) wake();
   });
 }
 
@@ -93,10 +93,11 @@ void Device::Tell(absl::AnyInvocable<void(mount::Client&)> message) {
 Routine Device::Ask(Syscall& call, Send send, Answer* answer) {
   const mount::Request request(++last_request_);
   *answer = {};
-  Waiting& waiting = waiting_[request] = {&call, answer, {}};
+  const env::Future<> answered;
+  waiting_[request] = {&call, answer, answered.Setter()};
   log::Debug("request", {{"kernel", call.kernel}, {"request", request.value}, {"call", call.name}});
   Tell([&send, request](mount::Client& client) { send(client, request); });
-  co_await Park(&waiting.caller);
+  co_await answered;
   call.intent.reset();
   co_return answer->error;
 }
@@ -120,7 +121,7 @@ std::string Device::Describe() const {
 Answer& Device::End(mount::Request request) {
   const auto waiting = waiting_.extract(request);
   CHECK(!waiting.empty(), "a request is answered twice");
-  At(process_.Moment() + Jitter(), [caller = waiting.mapped().caller] { caller.resume(); });
+  At(process_.Moment() + Jitter(), std::move(waiting.mapped().wake));
   log::Debug("reply", {{"request", request.value}});
   waiting.mapped().answer->session = client_->session();
   return *waiting.mapped().answer;

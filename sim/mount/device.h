@@ -4,7 +4,6 @@
 
 #include <absl/functional/any_invocable.h>
 
-#include <coroutine>
 #include <deque>
 #include <map>
 #include <memory>
@@ -13,12 +12,15 @@
 #include <vector>
 
 #include "sim/mount/plain_tree.h"
-#include "sim/mount/routine.h"
 #include "src/base/lifetime.h"
+#include "src/env/routine.h"
 #include "src/env/sim/process.h"
 #include "src/services/mount/client/client.h"
 
 namespace cairn::sim::fs {
+
+// It returns an errno. The model kernel and its programs block, as the real ones do.
+using Routine = env::Routine<int>;
 
 struct Answer {
   int error = 0;
@@ -67,11 +69,11 @@ class Device final : private mount::Kernel {
   // The calls that wait for a reply.
   std::string Describe() const;
 
-  Routine Sleep(env::Duration time);
+  env::Future<> Sleep(env::Duration time);
   // A short time, and now and then a long one.
   env::Duration Jitter();
   // Waits for the next Notify.
-  Routine Wait();
+  env::Future<> Wait();
   void Notify();
 
   std::deque<Drop>& drops(Queue queue) { return drops_[queue]; }
@@ -83,12 +85,7 @@ class Device final : private mount::Kernel {
   struct Waiting {
     Syscall* call;
     Answer* answer;
-    std::coroutine_handle<> caller;
-  };
-  struct Park : std::suspend_always {
-    explicit Park(std::coroutine_handle<>* to) : place(to) {}
-    void await_suspend(std::coroutine_handle<> handle) const { *place = handle; }
-    std::coroutine_handle<>* place;
+    env::Task wake;
   };
 
   void At(env::Time time, absl::AnyInvocable<void()> task);
@@ -129,7 +126,7 @@ class Device final : private mount::Kernel {
   std::optional<Lifetime> plug_{std::in_place};
   uint64_t last_request_ = 0;
   std::map<mount::Request, Waiting> waiting_;
-  std::deque<std::coroutine_handle<>> parked_;
+  std::vector<env::Task> parked_;
   std::deque<Drop> drops_[kQueues];
 };
 

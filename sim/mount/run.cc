@@ -41,7 +41,7 @@ class Inspection {
   env::sim::Process& process_;
 };
 
-class MountRun : public bucket::StoreRun {
+class MountRun final : public bucket::StoreRun {
  public:
   MountRun(const RunOptions& options, const Settings& settings)
       : StoreRun(options, settings.store,
@@ -69,15 +69,6 @@ class MountRun : public bucket::StoreRun {
         settings_(settings) {
     Extend([](size_t, member::MemberOptions& member) { mount::AddStoreKind(member); },
            std::bind_front(&MountRun::Serve, this));
-  }
-  ~MountRun() { EndGuests(); }
-
-  RunResult Go() {
-    if (Start() && Create() && TrialsPhase() && FaultsPhase() && ProgressPhase() && SurveyPhase() &&
-        LoseRevocation())
-      RestPhase();
-    EndGuests();
-    return Report();
   }
 
  private:
@@ -108,7 +99,7 @@ class MountRun : public bucket::StoreRun {
   const mount::Machine& MachineOf(size_t i) { return mount::Machine::Of(Copy(i)->kind_applier()); }
 
   // The first member that applies an entry shows what a session has left, before any mount sees it.
-  void Watch() {
+  void AfterEvent() override {
     for (size_t i = 0; i < options_.members; ++i) {
       member::GroupMember* copy = Copy(i);
       if (copy == nullptr || copy->store().applied().index <= watched_) continue;
@@ -141,14 +132,11 @@ class MountRun : public bucket::StoreRun {
     }
   }
 
-  // Calls `done` only now and then.
-  bool RunUntil(env::Duration bound, absl::FunctionRef<bool()> done) {
+  // Unlike Until, it calls `done` before each pause, because `done` gives the programs their work.
+  bool Poll(env::Duration bound, Condition done) {
     for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
       if (done()) return violations_.empty();
-      world_.RunUntil(world_.now() + milliseconds(100), [this] {
-        Watch();
-        return !violations_.empty();
-      });
+      Wait(milliseconds(100));
     }
     return false;
   }
@@ -218,7 +206,7 @@ class MountRun : public bucket::StoreRun {
       });
       return false;
     };
-    return RunUntil(Patience(), serves) || Stalls("liveness", "the file system does not open");
+    return Poll(patience(), serves) || Stalls("liveness", "the file system does not open");
   }
 
   Computer& AddComputer(size_t programs) {
@@ -233,7 +221,7 @@ class MountRun : public bucket::StoreRun {
         Computer::Setting{tree_, violations_, counts_, options, settings_.habits, programs});
   }
 
-  // Random faults hardly ever line up as these trials need. The usual checkers judge them.
+  // Random faults hardly ever line up as these trials need. The usual checkers apply to them.
   bool TrialsPhase() {
     for (size_t n = 0; n < options_.clients; ++n) AddComputer(settings_.programs);
     if (!AwaitIdle() || !CrossMoves()) return false;
@@ -248,16 +236,19 @@ class MountRun : public bucket::StoreRun {
     return true;
   }
 
-  bool FaultsPhase() {
+  void SetUp() override {
+    if (!AwaitStore() || !Create() || !TrialsPhase()) return;
     for (Computer& computer : computers_) computer.Work();
-    RunUntil(options_.safety_phase / 8, [] { return false; });
+    Poll(options_.safety_phase / 8, [] { return false; });
     if (options_.AnyFault() && random_.Chance(0.3)) {
       Wait(settings_.habits.UntilStorm(world_.now()) + env::sim::Upto(random_, kStorm));
-      if (!Outage([] {})) return false;
+      Outage([] {});
     }
-    nemesis_.Start();
+  }
+
+  void UnderFaults() override {
     env::Time next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
-    RunUntil(options_.safety_phase, [&] {
+    Poll(options_.safety_phase, [&] {
       for (Computer& computer : computers_)
         if (random_.Chance(0.3)) computer.Start();
       if (random_.Chance(0.2)) Fsck();
@@ -267,8 +258,15 @@ class MountRun : public bucket::StoreRun {
       InNextStorm([this] { Strike(computers_[random_.Below(computers_.size())]); });
       return false;
     });
-    return violations_.empty();
+    Poll(settings_.habits.period + kStorm, [] { return false; });
   }
+
+  void AfterFaults() override {
+    if (ProgressPhase() && SurveyPhase() && LoseRevocation()) RestPhase();
+  }
+
+  // A mount adds to the counts when it ends.
+  void CheckHistory() override { EndClients(); }
 
   // All mounts lose the cluster, and return one after another.
   bool Outage(absl::FunctionRef<void()> beforehand) {
@@ -279,14 +277,14 @@ class MountRun : public bucket::StoreRun {
     bool pauses = random_.Chance(0.3);
     for (size_t i = 0; i < options_.members; ++i) pauses = pauses && Copy(i) != nullptr;
     // With a short limit, a busy mount may be evicted just before the outage.
-    bool judged = settings_.gateway.revoke_limit >= 3 * lease ||
-                  std::ranges::all_of(computers_, &Computer::idle);
+    bool checkable = settings_.gateway.revoke_limit >= 3 * lease ||
+                     std::ranges::all_of(computers_, &Computer::idle);
     beforehand();
     for (Computer& computer : computers_) Isolate(computer);
     for (size_t i = 0; pauses && i < options_.members; ++i) cluster_.host(i).process()->Pause();
     // A session that lapses this early was out of touch before.
     Wait(lease * 5 / 8);
-    judged = judged && std::ranges::all_of(computers_, is_whole);
+    checkable = checkable && std::ranges::all_of(computers_, is_whole);
     Wait(lease * 3 / 8 + env::sim::Upto(random_, lease));
     for (size_t i = 0; pauses && i < options_.members; ++i) {
       if (env::sim::Process* process = cluster_.host(i).process()) process->Resume();
@@ -299,12 +297,12 @@ class MountRun : public bucket::StoreRun {
         world_.network().Unblock(computer.host(), cluster_.host(i));
         world_.network().Unblock(cluster_.host(i), computer.host());
       }
-      Await(lease, [&] { return computer.greetings() > before; });
-      judged = judged && world_.now() < end_of_grace;
+      RunUntil(lease, [&] { return computer.greetings() > before; });
+      checkable = checkable && world_.now() < end_of_grace;
       Wait(lease / 8);
     }
     Wait(lease / 4);
-    if (!judged) return violations_.empty();
+    if (!checkable) return violations_.empty();
     ++counts_["outages"];
     if (ended_.size() > ended) violations_.Report("outage", "it has ended a session");
     return violations_.empty();
@@ -347,16 +345,12 @@ class MountRun : public bucket::StoreRun {
     if (kind < 1) {
       host.Kill(random_.Chance(0.5) ? CrashKind::kProcess : CrashKind::kPower);
     } else if (kind < 3 && !host.process()->paused()) {
-      host.process()->Pause();
-      world_.After(length, [&host] {
-        if (host.process() != nullptr && host.process()->paused()) host.process()->Resume();
-      });
+      PauseFor(host, length);
     } else if (kind < 7) {
       for (size_t i = 0; i < options_.members; ++i)
         if (kind < 5 || i == member) Cut(host, cluster_.host(i), length);
     } else if (kind < 9) {
-      for (size_t i = 0; i < options_.members; ++i)
-        world_.network().ResetBetween(host, cluster_.host(i));
+      ResetConnections(host);
     } else if (kind < 11) {
       Strand(computer, GatewayOf(computer).value_or(member));
     } else if (Copy(member) != nullptr) {
@@ -404,33 +398,31 @@ class MountRun : public bucket::StoreRun {
 
   // A deadlock would end with a fault. So the programs go on for a while without any.
   bool ProgressPhase() {
-    RunUntil(settings_.habits.period + kStorm, [] { return false; });
-    nemesis_.Heal();
-    RunUntil(options_.safety_phase / 3, [this] { return AllIdle(); });
+    Poll(options_.safety_phase / 3, [this] { return AllIdle(); });
     for (Computer& computer : computers_) computer.StopPrograms();
-    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+    return Poll(patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
   }
 
   bool SurveyPhase() {
     if (random_.Chance(0.5)) {
       computers_.front().Unmount();
-      if (!RunUntil(Patience(), [this] { return !computers_.front().running(); }))
+      if (!Poll(patience(), [this] { return !computers_.front().running(); }))
         return Stalls("liveness", "an unmount does not end");
     }
     AddComputer(0);
-    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+    return Poll(patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
   }
 
-  // During the work, the next want of that lock would hide the loss.
+  // During the work, the next request for that lock would hide the loss.
   bool LoseRevocation() {
     env::sim::Host& holder = computers_.back().host();
     for (size_t i = 0; i < options_.members; ++i) world_.network().Block(cluster_.host(i), holder);
     computers_.front().Touch();
-    RunUntil(milliseconds(100), [] { return false; });
+    Poll(milliseconds(100), [] { return false; });
     for (size_t i = 0; i < options_.members; ++i)
       world_.network().ResetBetween(cluster_.host(i), holder);
     world_.network().HealAll();
-    return RunUntil(Patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
+    return Poll(patience() / 2, [this] { return AllIdle(); }) || ReportWaiting();
   }
 
   // Space comes back, while the mounts stay. Only dead ones would keep their pins for a day.
@@ -442,9 +434,14 @@ class MountRun : public bucket::StoreRun {
       unfinished = Unfinished(*counts);
       return unfinished.empty();
     };
-    if (!RunUntil(Patience() / 2, rests)) Stalls("rest", unfinished);
-    // This compares the records of `files` with the disks.
-    Until(Patience(), [](const bucket::Records&) { return true; });
+    if (!Poll(patience() / 2, rests)) Stalls("rest", unfinished);
+    const auto is_repaired = [](const bucket::Records& records) {
+      return std::ranges::all_of(records.LiveBlocks(), [&](const auto& live) {
+        return objects::GoodCopies(records.extents.at(live.first)) > 0;
+      });
+    };
+    // This also compares the records of `files` with the disks.
+    if (!UntilRecords(patience(), is_repaired)) Stalls("rest", "an extent in use has no good copy");
   }
 
   std::string Unfinished(const mount::Counts& counts) {
@@ -493,23 +490,12 @@ class MountRun : public bucket::StoreRun {
     return std::nullopt;
   }
 
-  // Calls `done` after each event.
-  bool Await(env::Duration bound, absl::FunctionRef<bool()> done) {
-    return world_.RunUntil(world_.now() + bound, [&] {
-      Watch();
-      return !violations_.empty() || done();
-    });
-  }
-  void Wait(env::Duration time) {
-    Await(time, [] { return false; });
-  }
   bool AwaitIdle() {
-    return RunUntil(Patience(), [this] { return AllIdle(); }) || ReportWaiting();
+    return Poll(patience(), [this] { return AllIdle(); }) || ReportWaiting();
   }
   bool Play(Computer& computer, Act act, const std::string& name = "") {
     computer.Play(act, name);
-    if (!Await(Patience(), [&] { return computer.idle(); })) return ReportWaiting();
-    return violations_.empty();
+    return RunUntil(patience(), [&] { return computer.idle(); }) || ReportWaiting();
   }
 
   // Messages wait in their connections.
@@ -559,7 +545,7 @@ class MountRun : public bucket::StoreRun {
 
   // A step arrives after the cleaner has given its segment back.
   bool DelaySegment(const Stage& stage) {
-    if (settings_.gateway.stash_bytes >= kTrialBytes) return true;
+    if (settings_.gateway.inline_batch_bytes >= kTrialBytes) return true;
     const auto claimed = [this] {
       for (size_t i = 0; i < options_.members; ++i) {
         member::GroupMember* copy = cluster_.member(i, group_);
@@ -571,7 +557,7 @@ class MountRun : public bucket::StoreRun {
       return false;
     };
     if (!Play(stage.computer, Act::kWrite)) return false;
-    Await(env::seconds(1), claimed);
+    RunUntil(env::seconds(1), claimed);
     Mute(stage.gateway);
     Isolate(stage.computer);
     Wait(2 * settings_.cleaner.sweep_delay + 5 * settings_.cleaner.tick);
@@ -597,9 +583,8 @@ class MountRun : public bucket::StoreRun {
       if (i != stage.gateway)
         world_.network().Block(cluster_.host(i), cluster_.host(stage.gateway));
     computer.Play(Act::kMake, "second");
-    if (Await(milliseconds(50), [&] { return computer.idle(); }) && computer.idle())
-      computer.Play(Act::kSync);
-    Await(milliseconds(50), [&] { return applied() > before; });
+    if (RunUntil(milliseconds(50), [&] { return computer.idle(); })) computer.Play(Act::kSync);
+    RunUntil(milliseconds(50), [&] { return applied() > before; });
     Isolate(computer);
     Wait(settings_.gateway.request_timeout + milliseconds(50));
     return EndTrial(computer);
@@ -632,7 +617,10 @@ class MountRun : public bucket::StoreRun {
     computer.Play(Act::kPunch);
     Wait(settings_.client.journal_delay + milliseconds(20));
     Isolate(computer);
+    // The rival needs both other members, and long delays between them would depose each leader.
+    const double spikes = std::exchange(world_.network().options().spike_chance, 0);
     if (!Play(stage.rival, Act::kPunch)) return false;
+    world_.network().options().spike_chance = spikes;
     if (computer.idle()) computer.Play(Act::kStat);
     return EndTrial(computer) && Play(computer, Act::kSyncOther, "lock") &&
            Play(computer, Act::kSync) && Play(computer, Act::kMake, "late") &&
@@ -653,7 +641,7 @@ class MountRun : public bucket::StoreRun {
 }  // namespace
 
 RunResult RunMounts(const RunOptions& options, const Settings& settings, bool log) {
-  return RunWithLog<MountRun>(options, log, settings);
+  return MountRun(options, settings).Go(log);
 }
 
 }  // namespace cairn::sim::fs

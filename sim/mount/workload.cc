@@ -42,7 +42,7 @@ Settings SettingsOf(const RunOptions& options) {
   s.gateway.request_timeout =
       std::max<env::Duration>(options.election * OneOf(random, {1, 4}) / 2, milliseconds(500));
   s.gateway.batch_items = OneOf<size_t>(random, {2, 256});
-  s.gateway.stash_bytes = OneOf<size_t>(random, {0, 40, 32 << 10});
+  s.gateway.inline_batch_bytes = OneOf<size_t>(random, {0, 40, 32 << 10});
 
   s.cleaner.tick = milliseconds(OneOf(random, {20, 100}));
   s.cleaner.request_timeout = env::seconds(2);
@@ -101,9 +101,9 @@ void Adapt(RunOptions* o) {
 
 std::string Describe(const RunOptions& options) {
   const Settings s = SettingsOf(options);
-  return fmt::format("{} programs a mount, {} files, {}% changes, {} locks, stashes of {} bytes",
+  return fmt::format("{} programs a mount, {} files, {}% changes, {} locks, inline up to {} bytes",
                      s.programs, s.habits.files, 100 * s.habits.changing, s.client.max_locks,
-                     s.gateway.stash_bytes);
+                     s.gateway.inline_batch_bytes);
 }
 
 RunResult RunSeed(const RunOptions& options, bool log) {

@@ -1,7 +1,5 @@
 #include "sim/objects/store_run.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -59,9 +57,10 @@ void AdaptToStore(RunOptions* o, Random& random) {
 
 StoreRun::StoreRun(const RunOptions& options, const StoreSettings& settings,
                    std::initializer_list<std::string_view> counted)
-    : options_(options), store_settings_(settings), world_(options.seed, options.world) {
-  for (const std::string_view name : counted) counts_[name] = 0;
-}
+    : Simulation(
+          options,
+          {.patience = UsualPatience(options), .look_every = kLookInterval, .counted = counted}),
+      store_settings_(settings) {}
 
 void StoreRun::Extend(decltype(Cluster::Extension::adjust) adjust,
                       decltype(Cluster::Extension::attach) attach) {
@@ -98,28 +97,20 @@ objects::NodeOptions StoreRun::NodeOptionsOf(size_t i) const {
   return o;
 }
 
-bool StoreRun::Until(env::Duration bound, absl::FunctionRef<bool(const Records&)> done) {
-  for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
-    world_.RunUntil(world_.now() + kLookInterval, [this] { return !violations_.empty(); });
+bool StoreRun::UntilRecords(env::Duration bound, absl::FunctionRef<bool(const Records&)> done) {
+  return Until(bound, [&] {
     std::optional<size_t> member;
-    world_.RunUntil(world_.now() + kLookInterval,
-                    [&] { return (member = CaughtUp()).has_value(); });
-    if (!member || !violations_.empty()) continue;
+    RunUntil(kLookInterval, [&] { return (member = CaughtUp()).has_value(); });
+    if (!member || !violations_.empty()) return false;
     current_ = *member;
     env::sim::Process& process = *cluster_.host(current_).process();
     process.SetInspecting(true);
     const std::optional<Records> records = ReadRecords(store().store(), cluster_id_);
     process.SetInspecting(false);
-    if (!records || records->state.store_id() == 0) continue;
+    if (!records || records->state.store_id() == 0) return false;
     inspector_.Check(*records);
-    if (violations_.empty() && done(*records)) return true;
-  }
-  return false;
-}
-
-bool StoreRun::Stalls(std::string_view checker, const std::string& what) {
-  if (violations_.empty()) violations_.Report(checker, what);
-  return false;
+    return violations_.empty() && done(*records);
+  });
 }
 
 std::optional<size_t> StoreRun::CaughtUp() {
@@ -144,8 +135,7 @@ void StoreRun::Propose(std::string command) {
   });
 }
 
-bool StoreRun::Start(const catalogpb::AccessKey& key) {
-  for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+bool StoreRun::AwaitStore(const catalogpb::AccessKey& key) {
   const auto ready = [&](const Records& records) {
     cluster_id_ = ClusterId(records.state.cluster());
     catalogpb::Read read;
@@ -158,7 +148,8 @@ bool StoreRun::Start(const catalogpb::AccessKey& key) {
     Propose(SetUpCommand(key));
     return false;
   };
-  return Until(Patience(), ready) || Stalls("liveness", "the store or a disk does not come up");
+  return UntilRecords(patience(), ready) ||
+         Stalls("liveness", "the store or a disk does not come up");
 }
 
 bool StoreRun::AwaitRest(absl::FunctionRef<void(const Records&)> look) {
@@ -168,22 +159,7 @@ bool StoreRun::AwaitRest(absl::FunctionRef<void(const Records&)> look) {
     unfinished = inspector_.Unfinished(records);
     return unfinished.empty();
   };
-  return Until(Patience(), finished) || Stalls("rest", unfinished);
-}
-
-void StoreRun::EndGuests() {
-  for (size_t i = cluster_.size(); i < world_.hosts().size(); ++i) {
-    world_.hosts()[i]->Kill(env::sim::CrashKind::kProcess);
-  }
-}
-
-RunResult StoreRun::Report() {
-  RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-  result.counts = counts_;
-  result.summary = fmt::format("{} s, {} events", result.virtual_time / seconds(1), result.events);
-  for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-  result.summary += "; " + nemesis_.Summary();
-  return result;
+  return UntilRecords(patience(), finished) || Stalls("rest", unfinished);
 }
 
 }  // namespace cairn::sim::bucket

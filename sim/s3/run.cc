@@ -24,7 +24,7 @@ std::string HoldCommand(int64_t until_ms) {
   return objects::EncodeCommand(command);
 }
 
-class S3Run : public StoreRun {
+class S3Run final : public StoreRun {
  public:
   S3Run(const RunOptions& options, const Settings& settings)
       : StoreRun(options, settings.store,
@@ -34,16 +34,7 @@ class S3Run : public StoreRun {
                   "expired objects", "archived objects", "abandoned puts"}),
         settings_(settings) {
     Extend({}, std::bind_front(&S3Run::Serve, this));
-  }
-  ~S3Run() { EndGuests(); }
-
-  RunResult Go() {
     cluster_.host(settings_.wrong_clock.member).SetWallClockOffset(settings_.wrong_clock.ahead);
-    if (Start() && FaultsPhase() && ProgressPhase() && QuittingPhase()) {
-      history_.Check(violations_);
-      if (violations_.empty()) AwaitRest(std::bind_front(&S3Run::EndBackup, this));
-    }
-    return Report();
   }
 
  private:
@@ -56,11 +47,12 @@ class S3Run : public StoreRun {
     return *s3::HostedGateway::Make(loops, host, std::move(options));
   }
 
-  bool FaultsPhase() {
+  void SetUp() override {
+    if (!AwaitStore()) return;
     for (size_t n = 0; n < options_.clients; ++n) {
       std::optional<Client>& client = clients_.emplace_back();
-      world_.AddHost("c" + std::to_string(n)).Start([this, &client](env::sim::Process& process) {
-        process.OnDeath([&client] { client.reset(); });
+      env::sim::Host& host = world_.AddHost("c" + std::to_string(n));
+      StartClient(host, client, [this, &client](env::sim::Process& process) {
         const Client::Setting setting{options_,
                                       history_,
                                       violations_,
@@ -74,19 +66,20 @@ class S3Run : public StoreRun {
     AddErrand<Producer>("p0");
     settings_.versions ? AddErrand<Historian>("h") : AddErrand<Producer>("p1");
     if (settings_.wrong_clock.exists()) AddErrand<Archivist>("a");
-    nemesis_.Start();
-    Until(options_.safety_phase, [this](const Records& records) {
+  }
+
+  void UnderFaults() override {
+    UntilRecords(options_.safety_phase, [this](const Records& records) {
       Disturb(records);
       return false;
     });
-    return violations_.empty();
   }
 
   template <class Kind, class... More>
   void AddErrand(const std::string& name, const More&... more) {
     std::unique_ptr<Errand>& errand = errands_.emplace_back();
-    world_.AddHost(name).Start([this, name, &errand, more...](env::sim::Process& process) {
-      process.OnDeath([&errand] { errand.reset(); });
+    env::sim::Host& host = world_.AddHost(name);
+    StartClient(host, errand, [this, name, &errand, more...](env::sim::Process& process) {
       const Errand::Setting setting{name, options_, violations_, counts_, settings_.wrong_clock};
       errand = std::make_unique<Kind>(process, setting, more...);
       errand->Next();
@@ -133,18 +126,25 @@ class S3Run : public StoreRun {
     if (records.state.cluster() == 0) Propose(objects::ResumeCommand(cluster_id_));
   }
 
+  void AfterFaults() override {
+    if (!ProgressPhase() || !QuittingPhase()) return;
+    history_.Check(violations_);
+    if (violations_.empty()) AwaitRest(std::bind_front(&S3Run::EndBackup, this));
+  }
+
   bool ProgressPhase() {
-    nemesis_.Heal();
     for (std::optional<Client>& client : clients_) client->Stop();
     for (const std::unique_ptr<Errand>& errand : errands_) errand->Stop();
     const auto idle = [this](const Records&) {
       return std::ranges::all_of(clients_, [](const auto& client) { return client->idle(); }) &&
              std::ranges::all_of(errands_, [](const auto& errand) { return errand->idle(); });
     };
-    if (!Until(Patience(), idle)) return Stalls("liveness", "a client does not come to an end");
+    if (!UntilRecords(patience(), idle))
+      return Stalls("liveness", "a client does not come to an end");
     Client& surveyor = *clients_.front();
     world_.hosts()[cluster_.size()]->process()->Post([&surveyor] { surveyor.Survey(); });
-    return Until(Patience(), idle) || Stalls("liveness", "without faults, " + surveyor.trouble());
+    return UntilRecords(patience(), idle) ||
+           Stalls("liveness", "without faults, " + surveyor.trouble());
   }
 
   bool QuittingPhase() {
@@ -154,7 +154,7 @@ class S3Run : public StoreRun {
                          for (env::sim::Process* loop : process->loops()) loop->StallFor(time);
                        }));
     const auto idle = [this](const Records&) { return errands_.back() && errands_.back()->idle(); };
-    return Until(Patience(), idle) ||
+    return UntilRecords(patience(), idle) ||
            Stalls("liveness", "no put passes a member that stands still");
   }
 
@@ -168,7 +168,7 @@ class S3Run : public StoreRun {
 }  // namespace
 
 RunResult RunS3(const RunOptions& options, const Settings& settings, bool log) {
-  return RunWithLog<S3Run>(options, log, settings);
+  return S3Run(options, settings).Go(log);
 }
 
 }  // namespace cairn::sim::bucket

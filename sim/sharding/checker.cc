@@ -215,17 +215,27 @@ class Replay {
           fmt::format("the shards applied {}, but {} explains {}", Shown(changes),
                       writer != nullptr ? Shown(*writer) : "no call; a lease's end", Shown(made)));
     }
-    // The right to revoke is judged before the lease ends.
+    // The right to revoke is checked before the lease ends.
     if (writer == nullptr || !writer->limited || !IsWrite(writer->kind) ||
         changes.lower_bound(kGuardedBegin) == changes.end()) {
       return;
     }
+    if (writer->unknown && MayBeEndOfLeases(revision, applied->second)) return;
     const auto last =
         std::ranges::find_if(rights_.rbegin(), rights_.rend(),
                              [&](const Call* change) { return change->revision < revision; });
     if (last != rights_.rend() && (*last)->kind == Kind::kForbid) {
       Report("access", revision, Shown(*writer) + " has written without the right");
     }
+  }
+
+  // An unanswered delete makes the same changes as the end of its keys' leases.
+  bool MayBeEndOfLeases(int64_t revision, const History::Revision& applied) {
+    return std::ranges::all_of(applied.changes, [&](const auto& change) {
+      const pb::RangeResponse before = model_.At(revision - 1, change.first, "");
+      return change.second.version() == 0 && !before.kvs().empty() && before.kvs(0).lease() != 0 &&
+             applied.seen >= may_end_[before.kvs(0).lease()];
+    });
   }
 
   // Finds a call without an answer that makes these changes.

@@ -126,7 +126,11 @@ void Client::OnAnswer(const Status& status, std::string_view response) {
   // The news of a full disk outlasts it by a moment.
   const bool full =
       status.message().ends_with("database space exceeded") && crowd_.options.DisksFill();
-  if (!answered && began_calm_ && !full && !(lost && call.kind == Call::Kind::kOther)) {
+  // Logs are so short here that a copy can fall behind without a fault. A snapshot ends its calls.
+  const bool replaced =
+      status.message().ends_with("server stopped") && crowd_.last_snapshot >= call.invoked;
+  if (!answered && began_calm_ && !full && !replaced &&
+      !(lost && call.kind == Call::Kind::kOther)) {
     crowd_.violations.Report("errors",
                              "without faults, " + call.method + " gets " + status.ToString());
   }

@@ -30,6 +30,7 @@ struct Crowd {
   bool may_compact = true;
   env::Time hurry_until = {};  // until then clients hardly think
   bool stopping = false;
+  env::Time last_snapshot = {};  // when a copy was last closed to take one
 };
 
 class Client {

@@ -62,6 +62,8 @@ Member::~Member() { host_.RemoveObserver(this); }
 
 void Member::OnClosing(member::GroupMember& group) {
   if (group.kind() == placement::kShardedKind) backup_.reset();
+  if (group.replica().health().message().starts_with("a snapshot takes the place"))
+    crowd_.last_snapshot = process_.world().now();
 }
 
 std::optional<std::map<int64_t, Changes>> Member::ChangesFrom(mvcc::Store& store,

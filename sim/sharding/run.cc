@@ -7,10 +7,9 @@
 #include <functional>
 #include <set>
 
-#include "sim/cluster.h"
-#include "sim/nemesis.h"
 #include "sim/sharding/checker.h"
 #include "sim/sharding/member.h"
+#include "sim/simulation.h"
 #include "sim/transactions.h"
 #include "src/services/sharding/state/root_machine.h"
 #include "src/services/sharding/state/shard_machine.h"
@@ -21,47 +20,27 @@ namespace {
 using env::seconds;
 using env::sim::CrashKind;
 using env::sim::Process;
-using Wish = sharding::Resharder::Wish;
+using ReshardRequest = sharding::Resharder::ReshardRequest;
 
 constexpr GroupId kRootGroup{2};
 constexpr env::Duration kLookEvery = env::milliseconds(50);
 constexpr size_t kMostShards = 5;
 
-class ShardedRun {
+class ShardedRun final : public Simulation {
  public:
   ShardedRun(const RunOptions& options, const Settings& settings)
-      : options_(options), settings_(settings), world_(options.seed, options.world) {
-    for (const std::string_view name :
-         {"aimed faults", "answers", "backups", "changes of rights", "events", "late repetitions",
-          "merges", "moves", "refusals", "repeated writes", "splits", "transfers",
-          "unknown outcomes"}) {
-      counts_[name] = 0;
-    }
+      : Simulation(options,
+                   {.patience = UsualPatience(options),
+                    .look_every = kLookEvery,
+                    .counted = {"aimed faults", "answers", "backups", "changes of rights", "events",
+                                "late repetitions", "merges", "moves", "refusals",
+                                "repeated writes", "splits", "transfers", "unknown outcomes"}}),
+        settings_(settings) {
     const auto adjust = [](size_t, member::MemberOptions& member) {
       member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
       sharding::AddStoreKinds(member);
     };
     cluster_.SetExtension({adjust, std::bind_front(&ShardedRun::Serve, this)});
-  }
-  ShardedRun(const ShardedRun&) = delete;
-  ShardedRun& operator=(const ShardedRun&) = delete;
-  ~ShardedRun() {
-    guests_.Kill(CrashKind::kProcess);
-    for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).Kill(CrashKind::kProcess);
-  }
-
-  const env::sim::World& world() const { return world_; }
-
-  RunResult Go() {
-    if (SetUp() && FaultsPhase() && Heal() && CalmPhase() && Stop() && DeadGatewayTrial()) {
-      Check(history_, violations_);
-    }
-    RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-    result.counts = counts_;
-    result.summary = fmt::format("{} s, {} turns", result.virtual_time / seconds(1), result.events);
-    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-    result.summary += "; " + nemesis_.Summary();
-    return result;
   }
 
  private:
@@ -128,22 +107,7 @@ class ShardedRun {
     });
   }
 
-  // ---- Time
-
-  env::Duration Patience() const { return 40 * options_.election + seconds(40); }
-
-  // Calls `done` only now and then. `what` is the violation if the time runs out.
-  bool Until(env::Duration bound, const std::string& what, absl::FunctionRef<bool()> done) {
-    for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
-      world_.RunUntil(world_.now() + kLookEvery, [this] { return !violations_.empty(); });
-      Look();
-      if (violations_.empty() && done()) return true;
-    }
-    if (violations_.empty()) violations_.Report("progress", what);
-    return false;
-  }
-
-  void Look() {
+  void BeforeLook() override {
     if (sharding::RootCopy* root = Root(); root && root->machine().list().version > list_.version) {
       const size_t before = std::exchange(list_, root->machine().list()).shards.size();
       if (before > 0) ++counts_[list_.shards.size() > before ? "splits" : "merges"];
@@ -154,24 +118,25 @@ class ShardedRun {
       if (i && cluster_.host(*i).process() && MemberAt(*i)->Audit(shard.group))
         audited_.insert(shard.group);
     }
-    if (!wish_.has_value()) return;
+    if (!reshard_request_.has_value()) return;
     if (std::ranges::any_of(list_.shards, [&](const auto& shard) {
-          return shard.bounds.begin == wish_->keys.front();
-        }) != wish_->merge) {
-      return wish_.reset();
+          return shard.bounds.begin == reshard_request_->keys.front();
+        }) != reshard_request_->merge) {
+      return reshard_request_.reset();
     }
     if (!random_.Chance(0.3)) return;
-    On(AnyMember(), [wish = *wish_](Member& member, member::Host&, env::Time deadline) {
-      member.resharder().Ask(kRootGroup, wish, deadline, [](const auto&) {});
-    });
+    On(AnyMember(),
+       [reshard = *reshard_request_](Member& member, member::Host&, env::Time deadline) {
+         member.resharder().Ask(kRootGroup, reshard, deadline, [](const auto&) {});
+       });
   }
 
   // ---- The operator
 
   void Reshape(bool merge) {
     const size_t shards = list_.shards.size();
-    wish_ = Wish{.merge = merge, .keys = {AnyBorder(random_)}};
-    if (merge) wish_->keys = {list_.shards[random_.Between(1, shards - 1)].bounds.begin};
+    reshard_request_ = ReshardRequest{.merge = merge, .keys = {AnyBorder(random_)}};
+    if (merge) reshard_request_->keys = {list_.shards[random_.Between(1, shards - 1)].bounds.begin};
   }
 
   void Move() {
@@ -197,7 +162,8 @@ class ShardedRun {
 
   bool AtRest() {
     sharding::RootCopy* const root = Root();
-    if (wish_ || root == nullptr || !root->machine().replacements().empty()) return false;
+    if (reshard_request_ || root == nullptr || !root->machine().replacements().empty())
+      return false;
     const auto rests = [](sharding::Copy& copy) { return !copy.group().record().moving(); };
     return root->machine().list().version == list_.version && rests(*root) && AllShards(rests);
   }
@@ -210,10 +176,11 @@ class ShardedRun {
       command = sharding::DecodeStamped(command.substr(1)).value().command;
     }
     const command::Kind kind{static_cast<uint8_t>(command[0])};
-    const bool rare = kind == sharding::kReplace || kind == sharding::kReplaceStep ||
-                      kind == sharding::kImportRequests || kind == sharding::kHorizon ||
-                      (kind == sharding::kItem && sharding::DecodeItem(command.substr(1))->kind ==
-                                                      sharding::Item::Kind::kSeal);
+    const bool rare =
+        kind == sharding::kReplace || kind == sharding::kReplaceStep ||
+        kind == sharding::kImportRequests || kind == sharding::kHorizon ||
+        (kind == sharding::kItem &&
+         codec::Parse<sharding::Item>(command.substr(1))->kind == sharding::Item::Kind::kSeal);
     // The seal follows the import, and should meet transactions.
     if (kind == sharding::kImport) crowd_.hurry_until = world_.now() + 2 * kLookEvery;
     if (kind == sharding::kPrepare && random_.Chance(0.1)) HoldBack();
@@ -231,8 +198,7 @@ class ShardedRun {
     if (random_.Chance(0.6)) std::swap(from, to);
     const env::Duration length = env::sim::Upto(random_, options_.election / 2);
     next_hold_ = world_.now() + 2 * length;
-    world_.network().Block(*from, *to);
-    world_.After(length, [this, from, to] { world_.network().Unblock(*from, *to); });
+    BlockFor(*from, *to, length);
   }
 
   void Strike(GroupId group) {
@@ -247,12 +213,7 @@ class ShardedRun {
     next_strike_ = world_.now() + length;
     if (random_.Chance(0.35))
       return host.Kill(OneOf(random_, {CrashKind::kProcess, CrashKind::kPower}));
-    if (random_.Chance(0.3)) {
-      host.process()->Pause();
-      return world_.After(length, [&host] {
-        if (host.process() != nullptr) host.process()->Resume();
-      });
-    }
+    if (random_.Chance(0.3)) return PauseFor(host, length);
     // Its clients still reach it. So do the groups that it shares only with members that are spared.
     const double spared = OneOf(random_, {0.0, 0.3});
     for (size_t i = 0; i < options_.members; ++i) {
@@ -269,60 +230,60 @@ class ShardedRun {
 
   // ---- Phases
 
-  bool SetUp() {
-    for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+  void SetUp() override {
     const member::NewStore store{.name = std::string(kStoreName),
                                  .kind = std::string(placement::kShardedKind),
                                  .quota_bytes = -1,
                                  .origin = sharding::OriginOf(settings_.split_at),
                                  .shards = static_cast<uint32_t>(settings_.split_at.size() + 1)};
-    if (!Until(Patience(), "the store does not come up", [&] {
+    if (!Must("the store does not come up", [&] {
           On(AnyMember(), [store](Member&, member::Host& host, env::Time deadline) {
             host.admin().Create(store, deadline, [](const auto&) {});
           });
           return !list_.shards.empty();
         })) {
-      return false;
+      return;
     }
-    guests_.Start([this](Process& process) {
+    client_host_.Start([this](Process& process) {
       process.OnDeath([this] {
         clients_.clear();
         watchers_.clear();
       });
       clients_.emplace_back(process, crowd_).SetUp(settings_.users);
     });
-    return Until(Patience(), "the bank does not open",
-                 [this] { return clients_.front().idle() && !history_.applied.empty(); });
-  }
-
-  bool FaultsPhase() {
-    Process& process = *guests_.process();
+    const auto open = [this] { return clients_.front().idle() && !history_.applied.empty(); };
+    if (!Must("the bank does not open", open)) return;
+    Process& process = *client_host_.process();
     process.Post([this, &process] {
       if (settings_.users) clients_.front().ChangeRights(false);
       for (size_t n = 0; n < options_.clients; ++n) clients_.emplace_back(process, crowd_).Work();
       for (size_t n = 0; n < options_.watchers; ++n) watchers_.emplace_back(process, crowd_);
     });
-    nemesis_.Start();
+  }
+
+  void UnderFaults() override {
     aims_ = options_.AnyFault();
-    const env::Time end = world_.now() + options_.safety_phase;
-    return Until(options_.safety_phase + seconds(1), "", [&] {
+    Until(options_.safety_phase, [this] {
       const size_t shards = list_.shards.size();
-      if (!wish_ && random_.Chance(0.05))
+      if (!reshard_request_ && random_.Chance(0.05))
         Reshape(shards >= kMostShards || (shards > 2 && random_.Chance(0.5)));
       if (aims_ && random_.Chance(0.1)) HoldBack();
       if (random_.Chance(0.01)) Move();
       if (random_.Chance(0.01)) BackUp();
-      return world_.now() >= end;
+      return false;
     });
   }
 
+  void AfterFaults() override {
+    if (Heal() && CalmPhase() && Stop() && DeadGatewayTrial()) Check(history_, violations_);
+  }
+
   bool Heal() {
-    nemesis_.Heal();
     aims_ = crowd_.may_compact = false;
-    for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset({});
+    SetWallClocks({});
     // Links between members come back after a pause, and the last compactions may be on their way.
     const env::Time settled = world_.now() + 4 * options_.election + seconds(1);
-    return Until(Patience(), "a replacement or a move does not come to an end", [&] {
+    return Must("a replacement or a move does not come to an end", [&] {
       return world_.now() >= settled && cluster_.CaughtUp() && AtRest() &&
              AllShards([](auto& shard) { return shard.group().serves(); });
     });
@@ -333,7 +294,7 @@ class ShardedRun {
     crowd_.calm = true;
     const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
       const size_t before = counts_[count];
-      return Until(Patience(), fmt::format("without faults, there are no more {}", count), [&] {
+      return Must(fmt::format("without faults, there are no more {}", count), [&] {
         if (counts_[count] == before && AtRest()) order();
         return counts_[count] > before && AtRest();
       });
@@ -349,14 +310,14 @@ class ShardedRun {
     const auto is_drained = [](sharding::ShardCopy& shard) {
       return shard.machine().parts() == 0 && shard.group().lessor().count() == 0;
     };
-    return Until(Patience(), "a client gets no answer",
-                 [this] { return std::ranges::all_of(clients_, &Client::idle); }) &&
-           Until(Patience(), "a lease, an item or a part stays",
-                 [&] {
-                   return AtRest() && Root()->group().lessor().count() == 0 &&
-                          Root()->machine().feeds().size() == 0 && AllShards(is_drained);
-                 }) &&
-           Until(Patience(), "a watch does not catch up", [this] {
+    return Must("a client gets no answer",
+                [this] { return std::ranges::all_of(clients_, &Client::idle); }) &&
+           Must("a lease, an item or a part stays",
+                [&] {
+                  return AtRest() && Root()->group().lessor().count() == 0 &&
+                         Root()->machine().feeds().size() == 0 && AllShards(is_drained);
+                }) &&
+           Must("a watch does not catch up", [this] {
              return std::ranges::all_of(watchers_, [this](const Watcher& watcher) {
                return watcher.revision() >= history_.applied.rbegin()->first;
              });
@@ -375,28 +336,21 @@ class ShardedRun {
       });
     });
     const auto has_none = [](sharding::ShardCopy& each) { return each.machine().parts() == 0; };
-    return Until(Patience(), "a part is not stored", [&] { return !AllShards(has_none); }) &&
-           Until(2 * options_.election, "the part of a dead gateway stays",
-                 [&] { return AllShards(has_none); });
+    return Must("a part is not stored", [&] { return !AllShards(has_none); }) &&
+           Must(2 * options_.election, "the part of a dead gateway stays",
+                [&] { return AllShards(has_none); });
   }
 
-  const RunOptions& options_;
   const Settings settings_;
-  Counts counts_;
-  Violations violations_;
   History history_;
   Crowd crowd_{options_, history_, violations_, counts_, settings_.weights};
   std::map<size_t, std::weak_ptr<Member>> members_;
   std::deque<Client> clients_;
   std::deque<Watcher> watchers_;
-  env::sim::World world_;
-  Random random_ = world_.random().Fork();
-  Cluster cluster_{world_, options_, violations_};
-  Nemesis nemesis_{world_, cluster_, options_};
-  env::sim::Host& guests_ = world_.AddHost("clients");
+  env::sim::Host& client_host_ = world_.AddHost("clients");
   sharding::ShardList list_;  // the newest that a leader of the root has had
   std::set<GroupId> audited_;
-  std::optional<Wish> wish_;
+  std::optional<ReshardRequest> reshard_request_;
   bool aims_ = false;
   env::Time next_strike_, next_hold_;
 };
@@ -409,7 +363,7 @@ std::string AnyBorder(Random& random) {
 }
 
 RunResult RunSharded(const RunOptions& options, const Settings& settings, bool log) {
-  return RunWithLog<ShardedRun>(options, log, settings);
+  return ShardedRun(options, settings).Go(log);
 }
 
 }  // namespace cairn::sim::shard

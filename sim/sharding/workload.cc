@@ -57,11 +57,13 @@ Settings SettingsOf(const RunOptions& options) {
   const auto weight = [&](uint64_t usual) {
     return OneOf<uint64_t>(random, {0, usual, usual, 4 * usual});
   };
+  // Each piece waits for a sync. On the slowest disks, the smallest pieces would need minutes.
+  const size_t least_piece = options.world.disk.sync_max > env::milliseconds(10) ? 2000 : 200;
   return {.split_at = {borders.begin(), borders.end()},
           .users = random.Chance(0.3),
           .weights = {weight(20), 20 + weight(30), 2 + weight(15), weight(4), weight(20), weight(8),
                       weight(1), 3},
-          .piece_bytes = OneOf<size_t>(random, {200, 2000, 20000}),
+          .piece_bytes = OneOf<size_t>(random, {least_piece, 2000, 20000}),
           .bulk_bytes = OneOf<uint64_t>(random, {0, 1 << 30}),
           .aim = OneOf(random, {0.002, 0.01})};
 }

@@ -30,7 +30,7 @@ Ledger::Ledger(Violations& violations) : violations_(violations) {
 
 void Ledger::OnHead(const volumes::Snapshot& head, env::Time now) {
   const int64_t revision = head.commit.revision;
-  const Link last = chain_.rbegin()->second;
+  const Version last = chain_.rbegin()->second;
   const int64_t before = last.head.commit.revision;
   if (revision <= before) {
     const auto known = chain_.find(revision);
@@ -97,15 +97,15 @@ void Ledger::OnLooked(uint64_t id, int64_t revision) {
 }
 
 const File* Ledger::OnSnapshot(const volumes::Commit& commit, uint64_t size, env::Time since) {
-  const auto link = chain_.find(commit.revision);
-  if (link == chain_.end() || link->second.head.commit != commit ||
-      link->second.head.size != size) {
+  const auto version = chain_.find(commit.revision);
+  if (version == chain_.end() || version->second.head.commit != commit ||
+      version->second.head.size != size) {
     violations_.Report("chain", fmt::format("the snapshot at {} is no commit", commit.revision));
     return nullptr;
   }
   const auto later = acknowledged_.lower_bound(since);
   const int64_t least = later == acknowledged_.begin() ? 1 : std::prev(later)->second;
-  if (commit.revision >= least) return link->second.file;
+  if (commit.revision >= least) return version->second.file;
   violations_.Report(
       "freshness",
       fmt::format("a snapshot is at revision {}, but {} was acknowledged", commit.revision, least));

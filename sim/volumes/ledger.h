@@ -50,7 +50,7 @@ class Ledger {
     int64_t applied = 0;  // its revision
     bool barred = false;  // the program counts on it that it never applies
   };
-  struct Link {
+  struct Version {
     volumes::Snapshot head;
     const File* file;
     env::Time applied = {};  // first by any member
@@ -61,7 +61,7 @@ class Ledger {
   Violations& violations_;
   const File nothing_ = {};
   std::map<uint64_t, Attempt> attempts_;
-  std::map<int64_t, Link> chain_;
+  std::map<int64_t, Version> chain_;
   std::map<env::Time, int64_t> acknowledged_;  // the highest revision up to then
   size_t empty_commits_ = 0;
 };

@@ -6,9 +6,8 @@
 #include <deque>
 #include <functional>
 
-#include "sim/cluster.h"
 #include "sim/connection.h"
-#include "sim/nemesis.h"
+#include "sim/simulation.h"
 #include "sim/volumes/program.h"
 #include "src/services/volumes/wiring/store_kind.h"
 
@@ -66,48 +65,27 @@ class Port final : private member::GroupObserver {
   std::unique_ptr<etcd::EtcdFrontEnd> front_end_;
 };
 
-class VolumesRun {
+class VolumesRun final : public Simulation {
  public:
   VolumesRun(const RunOptions& options, const Settings& settings)
-      : options_(options), settings_(settings), world_(options.seed, options.world) {
-    for (const std::string_view name :
-         {"abandoned uploads", "commits", "compactions", "cuts", "dead programs", "empty commits",
-          "far-off clocks", "kept turns", "lagging members", "late writes", "moves",
-          "paused programs", "pinned readers", "reads", "refused commits", "unknown outcomes",
-          "waits for the lock"}) {
-      counts_[name] = 0;
-    }
+      : Simulation(
+            options,
+            {.patience = UsualPatience(options),
+             .look_every = kLookEvery,
+             .counted = {"abandoned uploads", "commits", "compactions", "cuts", "dead programs",
+                         "empty commits", "far-off clocks", "kept turns", "lagging members",
+                         "late writes", "moves", "paused programs", "pinned readers", "reads",
+                         "refused commits", "unknown outcomes", "waits for the lock"}}),
+        settings_(settings) {
     const auto adjust = [this](size_t, member::MemberOptions& member) {
       volumes::AddStoreKind(member, settings_.patch_bytes);
     };
     cluster_.SetExtension({adjust, std::bind_front(&VolumesRun::Serve, this),
                            std::bind_front(&VolumesRun::IsWhole, this)});
   }
-  VolumesRun(const VolumesRun&) = delete;
-  VolumesRun& operator=(const VolumesRun&) = delete;
-  ~VolumesRun() {
-    for (Guest& guest : guests_) guest.host->Kill(CrashKind::kProcess);
-  }
-
-  const env::sim::World& world() const { return world_; }
-
-  RunResult Go() {
-    if (SetUp() && FaultsPhase() && Heal() && UploadTrial() && AllWrite() && LockTrial() &&
-        LagTrial() && LateWriteTrial() && TurnTrial())
-      PinTrial();
-    counts_["abandoned uploads"] = stats_->uploads_abandoned;
-    counts_["empty commits"] = ledger_.empty_commits();
-    RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-    result.counts = counts_;
-    result.summary =
-        fmt::format("{} s, {} events", result.virtual_time / seconds(1), result.events);
-    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-    result.summary += "; " + nemesis_.Summary();
-    return result;
-  }
 
  private:
-  struct Guest {
+  struct Client {
     env::sim::Host* host = nullptr;
     std::optional<Program> program;
   };
@@ -174,20 +152,7 @@ class VolumesRun {
     return false;
   }
 
-  env::Duration Patience() const { return 40 * options_.election + seconds(40); }
-
-  // Calls `done` only now and then. `what` is the violation if the time runs out.
-  bool Until(env::Duration bound, const std::string& what, absl::FunctionRef<bool()> done) {
-    for (const env::Time end = world_.now() + bound; world_.now() < end && violations_.empty();) {
-      world_.RunUntil(world_.now() + kLookEvery, [this] { return !violations_.empty(); });
-      if (violations_.empty() && done()) return true;
-    }
-    if (violations_.empty()) violations_.Report("progress", what);
-    return false;
-  }
-
-  bool SetUp() {
-    for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+  bool CreateVolume() {
     const uint64_t keep_ms = volumes::InMs(settings_.keep);
     const auto make = [keep_ms](member::Host& host, env::Time deadline) {
       const auto ignore = [](const auto&) {};
@@ -199,7 +164,7 @@ class VolumesRun {
                            .quota_bytes = -1},
                           deadline, ignore);
     };
-    return Until(Patience(), "the volume does not come up", [&] {
+    return Must("the volume does not come up", [&] {
       OnSomeMember(make);
       return AnyCopy([&](auto& copy) { return volumes::MachineOf(copy).keep_ms() == keep_ms; });
     });
@@ -225,49 +190,53 @@ class VolumesRun {
     return session;
   }
 
-  void Launch(Guest& guest, const volumes::SessionOptions& session, void (Program::*first)()) {
-    guest.host->Start([this, &guest, session, first](Process& process) {
-      process.OnDeath([&guest] { guest.program.reset(); });
+  void Launch(Client& client, const volumes::SessionOptions& session, void (Program::*first)()) {
+    StartClient(*client.host, client.program, [this, &client, session, first](Process& process) {
       const Program::Setting setting{
           options_, ledger_, violations_, counts_,
-          std::bind_front(&VolumesRun::OnCommitting, this, std::ref(*guest.host))};
-      guest.program.emplace(process, setting, session);
-      if (first != nullptr) (*guest.program.*first)();
+          std::bind_front(&VolumesRun::OnCommitting, this, std::ref(*client.host))};
+      client.program.emplace(process, setting, session);
+      if (first != nullptr) (*client.program.*first)();
     });
   }
 
-  Guest& AddGuest(const volumes::SessionOptions& session, void (Program::*first)()) {
-    Guest& guest = guests_.emplace_back();
-    guest.host = &world_.AddHost("c" + std::to_string(guests_.size()));
-    Launch(guest, session, first);
-    return guest;
+  Client& AddClient(const volumes::SessionOptions& session, void (Program::*first)()) {
+    Client& client = clients_.emplace_back();
+    client.host = &world_.AddHost("c" + std::to_string(clients_.size()));
+    Launch(client, session, first);
+    return client;
   }
 
-  static bool IsIdle(const Guest& guest) { return !guest.program || guest.program->idle(); }
+  // A process that was paused before its first task has no program yet, but will begin to work.
+  static bool IsIdle(const Client& client) {
+    return client.program ? client.program->idle() : client.host->process() == nullptr;
+  }
 
   // Gives an idle program a transaction.
-  static void Order(Guest& guest, std::function<void(Program&)> order) {
-    guest.host->process()->Post([&guest, order = std::move(order)] { order(*guest.program); });
+  static void Order(Client& client, std::function<void(Program&)> order) {
+    client.host->process()->Post([&client, order = std::move(order)] { order(*client.program); });
   }
 
-  bool FaultsPhase() {
-    for (size_t n = 0; n < options_.clients; ++n) AddGuest(AnySession(), &Program::Work);
-    nemesis_.Start();
+  void SetUp() override {
+    if (!CreateVolume()) return;
+    for (size_t n = 0; n < options_.clients; ++n) AddClient(AnySession(), &Program::Work);
+  }
+
+  void UnderFaults() override {
     disturbs_ = options_.AnyFault();
-    const env::Time end = world_.now() + options_.safety_phase;
-    return Until(options_.safety_phase + seconds(1), "", [&] {
-      Guest& guest = guests_[random_.Below(guests_.size())];
-      if (guest.host->observed() == nullptr) Launch(guest, AnySession(), &Program::Work);
-      if (disturbs_ && random_.Chance(0.05)) Disturb(*guest.host);
+    Until(options_.safety_phase, [this] {
+      Client& client = clients_[random_.Below(clients_.size())];
+      if (client.host->observed() == nullptr) Launch(client, AnySession(), &Program::Work);
+      if (disturbs_ && random_.Chance(0.05)) Disturb(*client.host);
       if (settings_.moves && random_.Chance(0.03)) Move();
       if (disturbs_ && random_.Chance(0.02)) SetOneClockFarOff();
-      return world_.now() >= end;
+      return false;
     });
   }
 
   void SetOneClockFarOff() {
     ++counts_["far-off clocks"];
-    for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset({});
+    SetWallClocks({});
     const std::chrono::hours offset(OneOf(random_, {-9000, -2, 2, 9000}));
     cluster_.host(random_.Below(options_.members)).SetWallClockOffset(offset);
   }
@@ -295,14 +264,9 @@ class VolumesRun {
         return host.Kill(OneOf(random_, {CrashKind::kProcess, CrashKind::kPower}));
       case 1:
         ++counts_["paused programs"];
-        process->Pause();
-        return world_.After(length, [&host] {
-          if (host.process() != nullptr) host.process()->Resume();
-        });
+        return PauseFor(host, length);
       case 2:
-        for (size_t i = 0; i < options_.members; ++i)
-          world_.network().ResetBetween(host, cluster_.host(i));
-        return;
+        return ResetConnections(host);
       default:
         return HoldBack(host, /*answers=*/random_.Chance(0.5), length);
     }
@@ -311,11 +275,9 @@ class VolumesRun {
   // Held messages still arrive afterwards, perhaps long after their sender has given up.
   void HoldBack(env::sim::Host& program, bool answers, env::Duration length) {
     for (size_t i = 0; i < options_.members; ++i) {
-      env::sim::Host* from = answers ? &cluster_.host(i) : &program;
-      env::sim::Host* to = answers ? &program : &cluster_.host(i);
-      world_.network().Block(*from, *to);
-      world_.After(env::sim::Upto(random_, length),
-                   [this, from, to] { world_.network().Unblock(*from, *to); });
+      env::sim::Host& member = cluster_.host(i);
+      BlockFor(answers ? member : program, answers ? program : member,
+               env::sim::Upto(random_, length));
     }
   }
 
@@ -330,18 +292,28 @@ class VolumesRun {
     });
   }
 
+  void AfterFaults() override {
+    if (Heal() && UploadTrial() && AllWrite() && LockTrial() && LagTrial() && LateWriteTrial() &&
+        TurnTrial())
+      PinTrial();
+  }
+
+  void CheckHistory() override {
+    counts_["abandoned uploads"] = stats_->uploads_abandoned;
+    counts_["empty commits"] = ledger_.empty_commits();
+  }
+
   bool Heal() {
-    nemesis_.Heal();
     disturbs_ = false;
-    for (size_t i = 0; i < options_.members; ++i) cluster_.host(i).SetWallClockOffset({});
+    SetWallClocks({});
     const auto rests = [](member::GroupMember& copy) {
       return copy.serves() && !copy.record().moving() && !volumes::MachineOf(copy).upload();
     };
-    return Until(Patience(), "a program, a move or an upload does not come to an end", [&] {
-      for (Guest& guest : guests_) {
-        if (guest.program) guest.program->Stop();
+    return Must("a program, a move or an upload does not come to an end", [&] {
+      for (Client& client : clients_) {
+        if (client.program) client.program->Stop();
       }
-      return std::ranges::all_of(guests_, IsIdle) && cluster_.CaughtUp() &&
+      return std::ranges::all_of(clients_, IsIdle) && cluster_.CaughtUp() &&
              !AnyCopy([&](auto& copy) { return !rests(copy); });
     });
   }
@@ -352,8 +324,8 @@ class VolumesRun {
     volumes::SessionOptions session = CalmSession();
     session.part_bytes = 1;
     stop_next_upload_ = true;
-    const Guest& writer = AddGuest(session, &Program::Work);
-    world_.RunUntil(world_.now() + seconds(5), [this] { return !stop_next_upload_; });
+    const Client& writer = AddClient(session, &Program::Work);
+    RunUntil(seconds(5), [this] { return !stop_next_upload_; });
     stop_next_upload_ = false;
     world_.RunFor(kLookEvery);
     writer.host->Kill(CrashKind::kProcess);
@@ -362,38 +334,37 @@ class VolumesRun {
 
   // Each program must get a commit through while the others try too. Then each reads all blocks.
   bool AllWrite() {
-    std::vector<Guest*> left = {&AddGuest(CalmSession(), &Program::Write)};
+    std::vector<Client*> left = {&AddClient(CalmSession(), &Program::Write)};
     for (size_t n = 1; n < options_.clients; ++n)
-      left.push_back(&AddGuest(CalmSession(), &Program::Write));
-    const bool wrote = Until(Patience(), "without faults, a writer gets no commit through", [&] {
-      std::erase_if(left, [](Guest* g) { return IsIdle(*g) && g->program->last().ok(); });
-      for (Guest* guest : left) {
-        if (IsIdle(*guest)) Order(*guest, &Program::Write);
+      left.push_back(&AddClient(CalmSession(), &Program::Write));
+    const bool wrote = Must("without faults, a writer gets no commit through", [&] {
+      std::erase_if(left, [](Client* g) { return IsIdle(*g) && g->program->last().ok(); });
+      for (Client* client : left) {
+        if (IsIdle(*client)) Order(*client, &Program::Write);
       }
       return left.empty();
     });
     if (!wrote) return false;
-    for (Guest& guest : guests_) {
-      if (guest.program) Order(guest, &Program::ReadAll);
+    for (Client& client : clients_) {
+      if (client.program) Order(client, &Program::ReadAll);
     }
-    return Until(Patience(), "a reader does not come to an end",
-                 [this] { return std::ranges::all_of(guests_, IsIdle); });
+    return Must("a reader does not come to an end",
+                [this] { return std::ranges::all_of(clients_, IsIdle); });
   }
 
   // The lock of a program that has died must be free long before its silence is noticed.
   bool LockTrial() {
     if (settings_.lock_silence < seconds(4)) return true;
-    Guest& holder = AddGuest(CalmSession(), &Program::HoldLock);
-    if (!Until(Patience(), "nobody gets the lock", [&] { return holder.program->locked(); }))
-      return false;
+    Client& holder = AddClient(CalmSession(), &Program::HoldLock);
+    if (!Must("nobody gets the lock", [&] { return holder.program->locked(); })) return false;
     holder.host->Kill(CrashKind::kProcess);
-    const Guest& next = AddGuest(CalmSession(), &Program::Write);
-    return Until(settings_.lock_silence * 3 / 4, "the lock outlives the stream of its holder",
-                 [&] { return IsIdle(next); });
+    const Client& next = AddClient(CalmSession(), &Program::Write);
+    return Must(settings_.lock_silence * 3 / 4, "the lock outlives the stream of its holder",
+                [&] { return IsIdle(next); });
   }
 
-  bool AwaitIdle(const Guest& guest) {
-    return Until(Patience(), "a program does not come to an end", [&] { return IsIdle(guest); });
+  bool AwaitIdle(const Client& client) {
+    return Must("a program does not come to an end", [&] { return IsIdle(client); });
   }
 
   // The members with a copy, the leader first.
@@ -422,8 +393,8 @@ class VolumesRun {
     for (const size_t i : copies) {
       if (i != behind) world_.network().Block(cluster_.host(i), cluster_.host(behind));
     }
-    if (!AwaitIdle(AddGuest(HastySession(ahead, ahead), &Program::Write))) return false;
-    Guest& reader = AddGuest(HastySession(ahead, behind), nullptr);
+    if (!AwaitIdle(AddClient(HastySession(ahead, ahead), &Program::Write))) return false;
+    Client& reader = AddClient(HastySession(ahead, behind), nullptr);
     Order(reader,
           [](Program& program) { program.ReadSlowly(milliseconds(400), milliseconds(10)); });
     world_.RunFor(kLookEvery);
@@ -441,7 +412,7 @@ class VolumesRun {
     volumes::SessionOptions session = HastySession(copies.front(), copies.back());
     session.timeout = seconds(1);
     hold_next_commit_ = true;
-    Guest& writer = AddGuest(session, &Program::Write);
+    Client& writer = AddClient(session, &Program::Write);
     if (!AwaitIdle(writer)) return false;
     hold_next_commit_ = false;
     counts_["late writes"] += writer.program->last().outcome_unknown() ? 1 : 0;
@@ -461,12 +432,12 @@ class VolumesRun {
       const auto has_leader = [](auto& copy) {
         return copy.whole() && copy.replica().leader() != kNobody;
       };
-      if (!Until(Patience(), "the members do not catch up", [&] {
+      if (!Must("the members do not catch up", [&] {
             return cluster_.CaughtUp() && Copies().size() >= 3 &&
                    !AnyCopy([&](auto& copy) { return !has_leader(copy); });
           }))
         return false;
-      if (!AwaitIdle(AddGuest(CalmSession(), &Program::Write)) || !TurnRound(round)) return false;
+      if (!AwaitIdle(AddClient(CalmSession(), &Program::Write)) || !TurnRound(round)) return false;
     }
     return true;
   }
@@ -477,11 +448,10 @@ class VolumesRun {
     volumes::SessionOptions session = CalmSession();
     session.endpoints = {{Connection::ClientAddress(leader)},
                          {Connection::ClientAddress(copies[1])}};
-    Guest& holder = AddGuest(session, &Program::HoldLock);
-    if (!Until(Patience(), "nobody gets the lock", [&] { return holder.program->locked(); }))
-      return false;
+    Client& holder = AddClient(session, &Program::HoldLock);
+    if (!Must("nobody gets the lock", [&] { return holder.program->locked(); })) return false;
     session.endpoints = {{Connection::ClientAddress(copies.back())}};
-    const Guest& rival = AddGuest(session, &Program::Write);
+    const Client& rival = AddClient(session, &Program::Write);
     world_.RunFor(kLookEvery);
     holder.host->process()->Pause();
     if (round == 0) {
@@ -514,9 +484,8 @@ class VolumesRun {
       });
     };
     const auto await_successor = [&] {
-      if (world_.RunUntil(world_.now() + Patience(), is_replaced)) return true;
-      violations_.Report("progress", "the volume gets no new leader");
-      return false;
+      return RunUntil(patience(), is_replaced) ||
+             Stalls("liveness", "the volume gets no new leader");
     };
     if (orderly) {
       cluster_.host(i).process()->Post([this, i] {
@@ -539,10 +508,10 @@ class VolumesRun {
     counts_["compactions"] += AnyCopy(is_compacted) ? 1 : 0;
     if (keep < seconds(2)) return;
     SetOneClockFarOff();
-    Guest& writer = AddGuest(CalmSession(), nullptr);
-    Guest& reader = AddGuest(CalmSession(), nullptr);
+    Client& writer = AddClient(CalmSession(), nullptr);
+    Client& reader = AddClient(CalmSession(), nullptr);
     Order(reader, [keep](Program& program) { program.ReadSlowly(3 * keep, keep / 10); });
-    const bool ended = Until(Patience(), "a slow reader does not come to an end", [&] {
+    const bool ended = Must("a slow reader does not come to an end", [&] {
       if (IsIdle(writer) && random_.Chance(0.3)) Order(writer, &Program::Write);
       return IsIdle(reader);
     });
@@ -553,24 +522,17 @@ class VolumesRun {
     counts_["pinned readers"] += AnyCopy(is_pinned) ? 1 : 0;
   }
 
-  const RunOptions& options_;
   const Settings settings_;
-  Counts counts_;
-  Violations violations_;
   Ledger ledger_{violations_};
   const std::shared_ptr<volumes::VolumeStats> stats_ = std::make_shared<volumes::VolumeStats>();
-  env::sim::World world_;
-  Random random_ = world_.random().Fork();
-  Cluster cluster_{world_, options_, violations_};
-  Nemesis nemesis_{world_, cluster_, options_};
-  std::deque<Guest> guests_;
+  std::deque<Client> clients_;
   bool disturbs_ = false, hold_next_commit_ = false, stop_next_upload_ = false;
 };
 
 }  // namespace
 
 RunResult RunVolumes(const RunOptions& options, const Settings& settings, bool log) {
-  return RunWithLog<VolumesRun>(options, log, settings);
+  return VolumesRun(options, settings).Go(log);
 }
 
 }  // namespace cairn::sim::volume

@@ -1,4 +1,4 @@
-// Programs that ignore the meaning of their replies. The checkers judge them.
+// Programs that ignore the meaning of their replies. The checkers verify them.
 #include <array>
 
 #include "sim/zookeeper/program.h"

@@ -1,7 +1,6 @@
 #include "sim/zookeeper/run.h"
 
-#include "sim/cluster.h"
-#include "sim/nemesis.h"
+#include "sim/simulation.h"
 #include "sim/zookeeper/checkers.h"
 #include "sim/zookeeper/clients.h"
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
@@ -9,28 +8,17 @@
 namespace cairn::sim::zk {
 namespace {
 
-class ZooKeeperRun {
+class ZooKeeperRun final : public Simulation {
  public:
   ZooKeeperRun(const RunOptions& options, const Settings& settings)
-      : options_(options), settings_(settings), world_(options.seed, options.world) {
+      : Simulation(options, {.patience = 10 * settings.session_timeout + 40 * options.election +
+                                         env::seconds(20),
+                             .seed_order = SeedOrder::kMembersFirst,
+                             .counted = {"dying leaders"}}),
+        settings_(settings) {
     cluster_.SetExtension(
         {.adjust = [](size_t, member::MemberOptions& member) { zookeeper::AddStoreKind(member); },
          .attach = std::bind_front(&ZooKeeperRun::Serve, this)});
-  }
-
-  const env::sim::World& world() const { return world_; }
-
-  RunResult Go() {
-    if (Start() && FaultsPhase() && ProgressPhase()) CheckSeparation();
-    clients_.KillAll();
-    if (group_ != kFirstGroup) CheckHistory();
-    RunResult result = ResultOf(world_, cluster_, nemesis_, violations_);
-    result.counts = counts_;
-    result.summary =
-        fmt::format("{} s, {} events", result.virtual_time / env::seconds(1), result.events);
-    for (const auto& [name, count] : counts_) result.summary += fmt::format(", {} {}", count, name);
-    result.summary += "; " + nemesis_.Summary();
-    return result;
   }
 
  private:
@@ -51,19 +39,6 @@ class ZooKeeperRun {
     return served;
   }
 
-  bool Until(env::Duration bound, absl::FunctionRef<bool()> done) {
-    const auto over = [&] { return !violations_.empty() || done(); };
-    return world_.RunUntil(world_.now() + bound, over) && violations_.empty();
-  }
-  // Returns false.
-  bool Stalls(const std::string& what) {
-    if (violations_.empty()) violations_.Report("liveness", what);
-    return false;
-  }
-  env::Duration Patience() const {
-    return 10 * settings_.session_timeout + 40 * options_.election + env::seconds(20);
-  }
-
   bool AllCopies(absl::FunctionRef<bool(member::GroupMember&)> holds) {
     for (size_t i = 0; i < options_.members; ++i) {
       member::GroupMember* copy = cluster_.member(i, group_);
@@ -72,24 +47,16 @@ class ZooKeeperRun {
     return true;
   }
 
-  bool Start() {
-    for (size_t i = 0; i < options_.members; ++i) cluster_.Start(i);
+  void SetUp() override {
     const auto made = [this] {
       if (cluster_.member(0) != nullptr) group_ = cluster_.process(0)->OpenGroups().back()->id();
       return group_ != kFirstGroup && AllCopies(&member::GroupMember::serves);
     };
-    return Until(Patience(), made) || Stalls("the store is not made");
-  }
-
-  bool FaultsPhase() {
+    if (!Must("the store is not made", made)) return;
     if (options_.AnyFault()) {
       cluster_.checks(group_).SetCommandObserver(std::bind_front(&ZooKeeperRun::OnCommand, this));
     }
     clients_.StartWithFaults();
-    nemesis_.Start();
-    Until(options_.safety_phase, [] { return false; });
-    cluster_.checks(group_).SetCommandObserver(nullptr);
-    return violations_.empty();
   }
 
   // The end of a session has reached a log. Its leader dies before, while or after it is applied.
@@ -106,31 +73,35 @@ class ZooKeeperRun {
     }
   }
 
-  bool ProgressPhase() {
-    nemesis_.Heal();
+  void AfterFaults() override {
+    cluster_.checks(group_).SetCommandObserver(nullptr);
+    if (Recover() && cluster_.revision() != 1)
+      violations_.Report("separation", "etcd's keys have changed");
+  }
+
+  bool Recover() {
     clients_.Heal();
     const auto working = [this] { return clients_.Stuck().empty(); };
-    if (!Until(Patience(), working)) return Stalls(clients_.Stuck() + " makes no progress");
-    if (!Until(Patience(), [this] { return AllCopies(&member::GroupMember::serves); })) {
-      return Stalls("a copy of the store does not serve");
-    }
+    if (!Until(patience(), working))
+      return Stalls("liveness", clients_.Stuck() + " makes no progress");
+    const auto serving = [this] { return AllCopies(&member::GroupMember::serves); };
+    if (!Must("a copy of the store does not serve", serving)) return false;
     clients_.KillAll();
     const auto ended = [this] {
       return AllCopies([](auto& copy) { return copy.lessor().count() == 0; });
     };
     // Leases are whole seconds, and the leader may still change.
-    if (!Until(2 * settings_.session_timeout + 4 * options_.election + env::seconds(3), ended)) {
-      return Stalls("an abandoned session does not end");
-    }
+    const env::Duration bound =
+        2 * settings_.session_timeout + 4 * options_.election + env::seconds(3);
+    if (!Must(bound, "an abandoned session does not end", ended)) return false;
     clients_.StartSurveyors();
-    return Until(Patience(), working) || Stalls(clients_.Stuck() + " cannot read the tree");
+    return Until(patience(), working) ||
+           Stalls("liveness", clients_.Stuck() + " cannot read the tree");
   }
 
-  void CheckSeparation() {
-    if (cluster_.revision() != 1) violations_.Report("separation", "etcd's keys have changed");
-  }
-
-  void CheckHistory() {
+  void CheckHistory() override {
+    clients_.KillAll();
+    if (group_ == kFirstGroup) return;
     Replay replay(counts_, violations_);
     for (const Committed& entry : cluster_.CommittedCommands(group_)) replay.Apply(entry);
     const std::vector<Dialogue> dialogues = Decode(transcripts_, violations_);
@@ -150,14 +121,8 @@ class ZooKeeperRun {
     counts_["taken items"] = ledger.taken.size();
   }
 
-  const RunOptions& options_;
   const Settings settings_;
-  Counts counts_{{"dying leaders", 0}};
-  Violations violations_;
   std::deque<Transcript> transcripts_;
-  env::sim::World world_;
-  Cluster cluster_{world_, options_, violations_};
-  Nemesis nemesis_{world_, cluster_, options_};
   Clients clients_{world_, options_, settings_.session_timeout};
   GroupId group_ = kFirstGroup;  // that of the store, once it is made
 };
@@ -165,7 +130,7 @@ class ZooKeeperRun {
 }  // namespace
 
 RunResult RunZooKeeper(const RunOptions& options, const Settings& settings, bool log) {
-  return RunWithLog<ZooKeeperRun>(options, log, settings);
+  return ZooKeeperRun(options, settings).Go(log);
 }
 
 }  // namespace cairn::sim::zk

@@ -1,5 +1,5 @@
 // Tap: a network that records the frames of all connections that a member accepts. The checkers
-// judge these bytes, so they depend neither on the front end's code nor on the client's.
+// verify these bytes, so they depend neither on the front end's code nor on the client's.
 #pragma once
 
 #include <deque>

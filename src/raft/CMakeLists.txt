@@ -1,7 +1,7 @@
 cairn_library(raft SOURCES
   applying.cc codec.cc conf.cc conf_history.cc core.cc early_appends.cc election.cc entries.cc entry_cache.cc
-  invariants.cc log.cc plea.cc raw_node.cc read_lease.cc reads.cc ready.cc replication.cc roles.cc snapshots.cc step.cc
-  transfer.cc witness.cc writes.cc conf_change/conf_change.cc quorum/quorum.cc tracker/inflights.cc
+  invariants.cc log.cc raw_node.cc read_lease.cc reads.cc ready.cc rejoin.cc replication.cc roles.cc snapshots.cc
+  step.cc transfer.cc witness.cc writes.cc conf_change/conf_change.cc quorum/quorum.cc tracker/inflights.cc
   tracker/progress.cc tracker/tracker.cc
   DEPS cairn_base)
 if(NOT CAIRN_SERVER)

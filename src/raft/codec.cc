@@ -27,7 +27,7 @@ enum class Kind : uint8_t {
   kInstallSnapshot = 12,
   kInstallSnapshotReply = 13,
   kRequestVoteByTransfer = 14,
-  kPlea = 15,
+  kRejoinRequest = 15,
   kReadmission = 16,
   kNoteEntry = 17,
 };
@@ -36,7 +36,8 @@ static_assert(std::variant_size_v<MessageBody> == 15, "a new message needs a kin
 // The first 13 messages have kinds 1 to 13, in the order of MessageBody. The others were added
 // later or are variants of these.
 uint8_t KindOf(const MessageBody& body) {
-  if (std::holds_alternative<Plea>(body)) return static_cast<uint8_t>(Kind::kPlea);
+  if (std::holds_alternative<RejoinRequest>(body))
+    return static_cast<uint8_t>(Kind::kRejoinRequest);
   if (std::holds_alternative<Readmission>(body)) return static_cast<uint8_t>(Kind::kReadmission);
   const auto* append = std::get_if<AppendEntries>(&body);
   if (append != nullptr && append->note) return static_cast<uint8_t>(Kind::kNoteEntry);
@@ -160,7 +161,7 @@ class BodyEncoder {
     w_.Varint(r.index.value);
     w_.U8(r.accepted);
   }
-  void operator()(const Plea& p) {
+  void operator()(const RejoinRequest& p) {
     w_.U64(p.number);
     w_.Varint(p.match.value);
   }
@@ -282,11 +283,11 @@ std::optional<MessageBody> ReadSmall(Kind kind, WireReader& r, bool* bad) {
       reply.accepted = ReadBool(r, bad);
       return reply;
     }
-    case Kind::kPlea: {
-      Plea plea;
-      plea.number = r.U64();
-      plea.match = LogIndex(r.Varint());
-      return plea;
+    case Kind::kRejoinRequest: {
+      RejoinRequest request;
+      request.number = r.U64();
+      request.match = LogIndex(r.Varint());
+      return request;
     }
     case Kind::kReadmission: {
       Readmission readmission;

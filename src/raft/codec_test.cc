@@ -58,7 +58,7 @@ std::vector<MessageBody> OneOfEach() {
                         .note = true,
                         .readmits = UINT64_MAX},
           InstallSnapshotReply{.index = LogIndex(900), .accepted = true},
-          Plea{.number = 0x8000000000000001, .match = LogIndex(300)},
+          RejoinRequest{.number = 0x8000000000000001, .match = LogIndex(300)},
           Readmission{.number = 77, .index = LogIndex(301)},
           RequestVoteReply{.granted = false},
           a,

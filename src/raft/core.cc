@@ -28,7 +28,7 @@ RawNode::Core::Core(const Config& config_in, const Restored& restored)
       election_timer(config_in),
       clock{restored.clock},
       vote_promise(config_in.vote_promise, restored.hard_state.vote_promise, restored.clock),
-      plea(restored.plea),
+      rejoin_nonce(restored.plea),
       commit_written(restored.hard_state.commit) {
   CHECK_NE(config.id, kNobody);
   CHECK_GT(config.heartbeat_ticks, 0u);
@@ -71,7 +71,7 @@ NodeStatus RawNode::Core::status() const {
   s.conf = conf();
   s.conf_index = confs.index();
   s.conf_committed = confs.committed();
-  s.pleading = plea != 0;
+  s.pleading = rejoin_nonce != 0;
   s.data_copies = DataCopies();
   s.one_copy_ticks = one_copy_ticks;
   s.noted = noted;

@@ -9,7 +9,7 @@
 //   conf.cc         configurations
 //   transfer.cc     leadership transfer
 //   snapshots.cc    snapshots that replace the log
-//   plea.cc         nodes that have lost their promises
+//   rejoin.cc         nodes that have lost their promises
 //   witness.cc      voters without data, both sides
 //   reads.cc        ReadIndex
 //   read_lease.cc   the leader's read lease
@@ -85,7 +85,7 @@ struct RawNode::Core {
   void OnAppendEntries(const Message& m, AppendEntries& a);
   void OnAppendEntriesReply(const Message& m, const AppendEntriesReply& r);
   void OnHeartbeat(const Message& m, const Heartbeat& h);
-  void OnHeartbeatWhilePleading(const Heartbeat& h);
+  void OnHeartbeatWhileRejoining(const Heartbeat& h);
   void OnHeartbeatReply(const Message& m, const HeartbeatReply& r);
   void AppendOwn(Leader& l, EntryType type, SharedBytes data);
   void AcceptEntries(AppendEntries& a);
@@ -145,9 +145,9 @@ struct RawNode::Core {
   void OnInstallSnapshot(const Message& m, const InstallSnapshot& s);
   bool Install(const Snapshot& s);
 
-  // ---- plea.cc ----
-  void OnPlea(const Message& m, const Plea& said);
-  void AnswerPleas(Leader& l);
+  // ---- rejoin.cc ----
+  void OnRejoinRequest(const Message& m, const RejoinRequest& said);
+  void AnswerRejoinRequests(Leader& l);
   void OnReadmission(const Message& m, const Readmission& r);
   void MaybeReadmit();
 
@@ -233,7 +233,7 @@ struct RawNode::Core {
   NodeId lost_leader;
   bool disk_stalled = false;
   Restriction restriction;
-  uint64_t plea = 0;  // not 0: this node promises nothing to anyone
+  uint64_t rejoin_nonce = 0;  // not 0: this node promises nothing to anyone
   LogIndex everywhere;
   // The commit index in the last HardState handed out. `commit_write_due`: write the current one
   // even if nothing else needs writing.

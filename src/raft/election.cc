@@ -41,7 +41,7 @@ void RawNode::Core::OnLeaderTick(Leader& l) {
   l.heartbeat_elapsed = 0;
   l.heartbeat_due = true;
   l.round_due = l.round_due || leases();
-  AnswerPleas(l);
+  AnswerRejoinRequests(l);
   for (tracker::Progress& p : l.tracker.all()) {
     p.stalled = p.match == p.match_at_heartbeat && p.match < log.last_index();
     p.match_at_heartbeat = p.match;
@@ -57,7 +57,7 @@ void RawNode::Core::OnLeaderTick(Leader& l) {
 bool RawNode::Core::Promotable() const {
   const bool witness = config.witness || conf_change::IsWitness(conf(), config.id);
   if (witness && !MUTATION("witness-leads")) return false;
-  return FitToLead() && plea == 0 && confs.MayLead(config.id);
+  return FitToLead() && rejoin_nonce == 0 && confs.MayLead(config.id);
 }
 
 void RawNode::Core::OnCampaign() {
@@ -89,7 +89,7 @@ void RawNode::Core::OnPeerLost(const PeerLost& e) {
 
 // Says how this node would vote in the requested term, without casting the vote.
 void RawNode::Core::OnRequestPreVote(const Message& m, const RequestPreVote& r) {
-  if (plea != 0) return;
+  if (rejoin_nonce != 0) return;
   // Dissertation 9.6: refuse while the leader is alive.
   if (HeardFromLeader() || VoteIsPromised()) return;
   const bool free = m.term > term ||
@@ -114,7 +114,7 @@ void RawNode::Core::OnRequestPreVoteReply(const Message& m, const RequestPreVote
 }
 
 void RawNode::Core::OnRequestVote(const Message& m, const RequestVote& r) {
-  if (plea != 0 && !MUTATION("plea-votes")) return;  // it may have voted for another node
+  if (rejoin_nonce != 0 && !MUTATION("rejoin-votes")) return;  // it may have voted for another node
   const bool free = vote == m.from || (vote == kNobody && leader() == kNobody);
   bool granted = free && r.last >= LastId();  // paper 5.4.1
   if (MUTATION("vote-without-log-check")) granted = free;

@@ -143,7 +143,8 @@ void Invariants::CheckDelta(const RawNode::Core& core) const {
   if (b.role != Role::kLeader) return;
   for (const auto& [id, match] : b.matches) {
     // A node that left and came back starts from zero, and so does one that lost its log.
-    if (const auto* p = l->tracker.Find(id); p != nullptr && core.confs.committed() && p->plea == 0)
+    if (const auto* p = l->tracker.Find(id);
+        p != nullptr && core.confs.committed() && p->rejoin_nonce == 0)
       CHECK_LE(match, p->match);
   }
   // Paper 5.4.2: a leader only commits up to an entry of its own term, which a quorum of the

@@ -35,7 +35,7 @@ struct AppendEntries {
   // A note goes to a witness, and has no entries and no commit index. `prev` is of the message's
   // term, and the witness takes it as the end of its own log.
   bool note = false;
-  uint64_t readmits = 0;  // not 0: the note is also the Readmission for this plea
+  uint64_t readmits = 0;  // not 0: the note is also the Readmission for this rejoin request
 };
 
 // Accepted: the log up to `match` equals the leader's and is durable here.
@@ -97,11 +97,12 @@ struct InstallSnapshotReply {
 // A follower that has lost its promises (docs/internals/damage.md) sends this instead of every
 // acknowledgement. The leader must not count it towards any majority until it is readmitted. The
 // node draws a new `number` at each start, never 0. `match` is as in AppendEntriesReply.
-struct Plea {
+struct RejoinRequest {
   uint64_t number = 0;
   LogIndex match;
 };
-// The leader's answer to a Plea. The leader appended the entry at `index` after the plea arrived,
+using Plea = RejoinRequest;  // its name up to 0.3
+// The leader's answer to a RejoinRequest. It appended the entry at `index` after that arrived,
 // and a quorum that does not count the receiver has committed it.
 struct Readmission {
   uint64_t number = 0;
@@ -112,7 +113,7 @@ struct Readmission {
 using MessageBody =
     std::variant<RequestPreVote, RequestPreVoteReply, RequestVote, RequestVoteReply, AppendEntries,
                  AppendEntriesReply, Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply,
-                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, Plea, Readmission>;
+                 TimeoutNow, InstallSnapshot, InstallSnapshotReply, RejoinRequest, Readmission>;
 
 struct Message {
   NodeId from;

@@ -266,10 +266,11 @@ struct Ready {
   std::optional<SnapshotFetch> fetch;
   std::optional<SoftState> soft_state;  // set when it changed
   std::optional<ConfState> conf;        // the configuration in force, set when it changed
-  // The plea (Restored::plea) was answered. The caller must durably forget it.
+  // The rejoin request (Restored::plea) was answered. The caller must durably forget it.
   bool readmitted = false;
   // The leader has acknowledgements from this node for entries that its log does not hold. So the
-  // disk has lost data that it had reported as durable. The node must stop and restart with a plea.
+  // disk has lost data that it had reported as durable. The node must stop and restart with a
+  // rejoin request.
   bool promises_lost = false;
 };
 

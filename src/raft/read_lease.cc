@@ -11,7 +11,7 @@
 // - A voter restarts and forgets its promise. It therefore does not vote for as long as it can have
 //   promised. That time is stored on its disk (HardState), because its settings may have changed.
 // - A voter loses its disk. It votes for nobody, and the lease ends when the leader receives its
-//   plea (plea.cc).
+//   rejoin request (rejoin.cc).
 // - A higher term makes a voter forget its leader. The promise is stored separately.
 // - TimeoutNow lets a successor be elected immediately. The leader has no lease in that term any
 //   more.

@@ -135,7 +135,8 @@ void RawNode::Core::TakeAck(Follower& f, Ready& ready) {
   f.promised = std::max(f.promised, match);
   f.ack_due = false;
   std::vector<Message>& to = after_write ? ready.persist->messages : ready.messages;
-  if (plea != 0) return Put(to, f.leader, term, Plea{.number = plea, .match = match});
+  if (rejoin_nonce != 0)
+    return Put(to, f.leader, term, RejoinRequest{.number = rejoin_nonce, .match = match});
   Put(to, f.leader, term,
       AppendEntriesReply{
           .accepted = true, .match = match, .rejected = {}, .hint = {}, .round = f.ack_round});

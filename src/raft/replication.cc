@@ -89,14 +89,14 @@ void RawNode::Core::AcceptEntries(AppendEntries& a) {
 }
 
 // The leader's knowledge of us may be from before our loss, so we use only its commit index.
-void RawNode::Core::OnHeartbeatWhilePleading(const Heartbeat& h) {
+void RawNode::Core::OnHeartbeatWhileRejoining(const Heartbeat& h) {
   auto& f = std::get<Follower>(role);
   if (!config.witness) CommitTo(std::min(h.commit, f.verified));
   f.ack_due = true;
 }
 
 void RawNode::Core::Refuse(NodeId to, EntryId prev, uint64_t round) {
-  if (plea != 0) round = 0;
+  if (rejoin_nonce != 0) round = 0;
   Promise(to, AppendEntriesReply{.accepted = false,
                                  .match = {},
                                  .rejected = prev.index,
@@ -106,7 +106,7 @@ void RawNode::Core::Refuse(NodeId to, EntryId prev, uint64_t round) {
 
 void RawNode::Core::OnHeartbeat(const Message& m, const Heartbeat& h) {
   Follower& f = FollowLeader(m.from);
-  if (plea != 0) return OnHeartbeatWhilePleading(h);
+  if (rejoin_nonce != 0) return OnHeartbeatWhileRejoining(h);
   // A witness acknowledges only entries of the leader's own term.
   const bool lacks_term = config.witness && h.commit.value > 0 && noted.term < term;
   if (h.commit > LastId().index || lacks_term) {
@@ -168,11 +168,11 @@ void RawNode::Core::OnAppendEntriesReply(const Message& m, const AppendEntriesRe
   Progress* p = Heard(*l, m.from, r.round);
   if (p == nullptr) return;
   if (!r.accepted) return OnRefused(*p, r);
-  if (p->plea != 0) {
-    // Ignore acknowledgements from before the loss. Also ignore those with less than its pleas
-    // reported, because a plea is not a promise.
-    if (r.round < p->plea_round || r.match < p->match) return;
-    p->plea = 0;
+  if (p->rejoin_nonce != 0) {
+    // Ignore acknowledgements from before the loss. Also ignore those with less than its rejoin
+    // requests reported, because a rejoin request is not a promise.
+    if (r.round < p->rejoin_round || r.match < p->match) return;
+    p->rejoin_nonce = 0;
     MaybeAdvanceCommit(*l);
     l = std::get_if<Leader>(&role);
     if (l == nullptr) return;

@@ -47,7 +47,7 @@ struct Follower {
   bool ack_due = false;      // an AppendEntries has not been answered yet
   uint64_t ack_round = 0;    // the highest round in those AppendEntries
   uint64_t heard_round = 0;  // the highest round of an answered heartbeat
-  LogIndex readmitted_at;    // index from Readmission, see plea.cc; 0: none yet
+  LogIndex readmitted_at;    // index from Readmission, see rejoin.cc; 0: none yet
   bool behind = false;       // the last AppendEntries ended before the leader's commit index
   Ring<ForwardedRead> reads;
   EarlyAppends early;  // of this term

@@ -89,7 +89,7 @@ void RawNode::Core::OnInstallSnapshot(const Message& m, const InstallSnapshot& s
   const bool news = common > f.verified;
   f.verified = std::max(f.verified, common);
   f.ack_due = true;
-  // An offer carries no round. A leader that does not know yet that we were readmitted (plea.cc)
+  // An offer carries no round. A leader that does not know yet that we were readmitted (rejoin.cc)
   // waits for a round, and sends no entries that would carry one.
   f.ack_round = std::max(f.ack_round, f.heard_round);
   if (news || common == last.index) return;

@@ -60,7 +60,7 @@ bool Valid(const Message&, const Heartbeat& h) {
   return h.commit.value < kAbsurd && h.everywhere.value < kAbsurd;
 }
 
-bool Valid(const Message&, const Plea& p) { return p.match.value < kAbsurd; }
+bool Valid(const Message&, const RejoinRequest& p) { return p.match.value < kAbsurd; }
 bool Valid(const Message&, const Readmission& r) {
   return r.index.value > 0 && r.index.value < kAbsurd;
 }
@@ -141,7 +141,7 @@ void RawNode::Core::OnMessage(Message& m) {
                  [&](const TimeoutNow&) { OnTimeoutNow(m); },
                  [&](const InstallSnapshot& s) { OnInstallSnapshot(m, s); },
                  [&](const InstallSnapshotReply& r) { OnInstallSnapshotReply(m, r); },
-                 [&](const Plea& p) { OnPlea(m, p); },
+                 [&](const RejoinRequest& p) { OnRejoinRequest(m, p); },
                  [&](const Readmission& r) { OnReadmission(m, r); },
              },
              m.body);

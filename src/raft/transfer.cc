@@ -36,7 +36,8 @@ const Progress* RawNode::Core::BestSuccessor(const Leader& l, uint64_t heard_sin
   };
   const Progress* best = nullptr;
   for (const Progress& p : l.tracker.all()) {
-    if (p.id == config.id || p.plea != 0 || !confs.voters().incoming().contains(p.id)) continue;
+    if (p.id == config.id || p.rejoin_nonce != 0 || !confs.voters().incoming().contains(p.id))
+      continue;
     if (p.witness && !MUTATION("witness-as-successor")) continue;
     if (p.last_heard < heard_since) continue;
     if (best == nullptr || rank(p) > rank(*best)) best = &p;

@@ -55,7 +55,7 @@ LogIndex RawNode::Core::IndexForWitnesses(const Leader& l) const {
 }
 
 bool RawNode::Core::WantsNote(const Leader& l, const Progress& p) const {
-  if (!p.witness || p.plea != 0 || !confs.voters().contains(p.id)) return false;
+  if (!p.witness || p.rejoin_nonce != 0 || !confs.voters().contains(p.id)) return false;
   return IndexForWitnesses(l) > (p.verify ? p.match : p.sent);
 }
 
@@ -68,7 +68,7 @@ void RawNode::Core::SendNote(const Leader& l, Progress& p, LogIndex index) {
                            .commit = {},
                            .round = l.round,
                            .note = true,
-                           .readmits = p.plea});
+                           .readmits = p.rejoin_nonce});
 }
 
 uint32_t RawNode::Core::DataCopies() const {
@@ -101,10 +101,10 @@ bool RawNode::Core::FitsThisNode(const MessageBody& body) const {
                              !std::holds_alternative<Readmission>(body));
 }
 
-// A pleading witness notes nothing but its readmission, which thereby becomes a single write.
+// A rejoining witness notes nothing but its readmission, which thereby becomes a single write.
 void RawNode::Core::OnNote(const Message& m, const AppendEntries& a) {
   Follower& f = FollowLeader(m.from);
-  if (plea != 0 && a.readmits != plea) return;
+  if (rejoin_nonce != 0 && a.readmits != rejoin_nonce) return;
   if (a.prev > noted) {
     noted = a.prev;
     if (!MUTATION("witness-forgets")) log_reset = noted;
@@ -113,7 +113,7 @@ void RawNode::Core::OnNote(const Message& m, const AppendEntries& a) {
   f.verified = std::max(f.verified, a.prev.index);
   f.ack_round = std::max(f.ack_round, a.round);
   f.ack_due = true;
-  if (plea == 0) return;
+  if (rejoin_nonce == 0) return;
   f.readmitted_at = a.prev.index;
   MaybeReadmit();
 }

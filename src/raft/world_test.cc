@@ -331,7 +331,7 @@ class World {
     // Only one node at a time may forget its data. Otherwise no node might be left that remembers
     // it.
     if (std::ranges::any_of(cluster_.nodes(),
-                            [id](const Node& n) { return n.id != id && n.plea != 0; })) {
+                            [id](const Node& n) { return n.id != id && n.rejoin_nonce != 0; })) {
       return;
     }
     if (MayHaveTheOnlyCopy(cluster_.node(id))) return;
@@ -442,7 +442,7 @@ class World {
   bool AllApplied(EntryId id, const ConfState& conf) {
     return std::ranges::all_of(tracker::Members(conf), [&](NodeId member) {
       const Node& n = cluster_.node(member);
-      if (n.witness) return n.plea == 0;
+      if (n.witness) return n.rejoin_nonce == 0;
       return n.applied.size() >= id.index.value && n.applied[id.index.value - 1].term == id.term;
     });
   }

@@ -6,10 +6,11 @@ import pathlib
 import re
 import socket
 import subprocess
+import sys
 import tempfile
 import unittest
 
-from cluster import BINARY, Cluster, free_ports, require_binaries, run_cairn, wait_for
+from cluster import BINARY, ROOT, WITH_ZOOKEEPER, Cluster, free_ports, require_binaries, run_cairn, wait_for
 
 TWO_MEMBERS = "m1=http://127.0.0.1:1,m2=http://127.0.0.1:2"
 # Flags, and a text that the message must contain.
@@ -78,6 +79,12 @@ class CommandLine(unittest.TestCase):
             result = run_cairn(*arguments)
             self.assertEqual(result.returncode, 0)
             self.assertRegex(result.stdout, r"^cairn \d+\.\d+\.\d+\n$")
+
+    @unittest.skipUnless(WITH_ZOOKEEPER, "the page has all services")
+    def test_the_reference_page_is_up_to_date(self):
+        made = subprocess.check_output([sys.executable, "-B", ROOT / "packaging/reference.py", BINARY], text=True)
+        self.assertEqual((ROOT / "docs/reference/commands.md").read_text(encoding="utf-8"), made,
+                         "run: python3 -B packaging/reference.py build/release/cairn > docs/reference/commands.md")
 
     def test_a_port_in_use_is_named(self):
         with socket.socket() as taken, tempfile.TemporaryDirectory() as folder:

@@ -3,23 +3,27 @@
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
 import random
 import re
 import shutil
-import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
-import time
 import unittest
-import urllib.error
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path.append(str(ROOT / "tools"))
+
+import local_cluster
+from local_cluster import PATIENCE_S, wait_for
+
 BINARY = pathlib.Path(os.environ.get("CAIRN_BINARY", ROOT / "build/release/cairn"))
 # Tests of clients must also pass with etcd itself. Check that with CAIRN_BINARY=/usr/bin/etcd.
 ETCD = BINARY.name == "etcd"
@@ -31,9 +35,6 @@ INHERITED = {name: os.environ[name] for name in ("PATH", "ETCD_CONNECTION_LOOPS"
 # The members' default. A leader hands over if a sync takes half of this. On a disk that several tests share, a shorter
 # one causes elections.
 ELECTION_MS = 1000
-# Far longer than anything takes here, even on a machine that is ten times as slow. So only something that never happens
-# fails.
-PATIENCE_S = 180.0
 # The log is cut early, so that it does not hold what a member lacks that was away or has lost its state.
 CUT_EARLY = ("--snapshot-count=200", "--snapshot-catchup-entries=50")
 # Errors that go away while leadership moves, which can also happen without a cause on a busy machine. The request must
@@ -43,27 +44,6 @@ PASSING = ("leader changed", "no leader", "timed out", "deadline exceeded", "con
 # Below the range from which the system chooses ports for connections (32768 and above). Otherwise a connection could
 # take a port before its member listens there. Browsers refuse some ports up to 10080. `./x run` uses 22181 and up.
 PORT_BLOCKS = range(11_000, 22_000, 50)
-
-
-class NoMetric(OSError):
-    """A member lacks a metric while it starts, and that of a store until it has opened the store."""
-
-
-def wait_for(condition, what, timeout_s=PATIENCE_S, explain=lambda: ""):
-    """Calls condition() until it returns a true value, and returns that value. Fails after the timeout."""
-    began = time.monotonic()
-    while True:
-        try:
-            if value := condition():
-                return value
-            missing = None
-        except NoMetric as error:
-            missing = error
-        waited_s = time.monotonic() - began
-        if waited_s > timeout_s:
-            raise AssertionError(f"{what} did not come about within {timeout_s:.0f} s\n{explain()}") from missing
-        # Many conditions start a program. A long wait must not take the CPU from the members.
-        time.sleep(min(max(0.02, waited_s / 20), 0.25))
 
 
 def own_ports():
@@ -83,14 +63,8 @@ PORTS_LOCK = threading.Lock()
 
 def free_ports(count):
     """Ports that are not in use. No port is given out twice, because it looks free while its member is down."""
-    ports = []
-    while len(ports) < count:
-        with PORTS_LOCK:
-            port = next(UNUSED_PORTS)
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            ports.append(port)
-    return ports
+    with PORTS_LOCK:
+        return list(itertools.islice(filter(local_cluster.can_bind, UNUSED_PORTS), count))
 
 
 def encode_json(**fields):
@@ -112,83 +86,31 @@ def run_cairn(*arguments, environment=None, timeout_s=PATIENCE_S):
                           env=env, timeout=timeout_s, check=False)
 
 
-class Member:
+class Process(local_cluster.Process):
+    """A program beside the members."""
+
+    inherited = INHERITED
+
+    def start_until(self, text, **options):
+        """Returns when it has logged the text once more. `options` are for Popen."""
+        before = self.log_text().count(text)
+        self.spawn([*self.command, *self.flags()], **options)
+        wait_for(lambda: self.log_text().count(text) > before or not self.running(), f"{self.name} says {text!r}",
+                 explain=self.log_text)
+        assert self.running(), f"{self.name} ended with status {self.process.returncode}\n{self.log_text()}"
+
+
+class Member(local_cluster.Member):
+    inherited = INHERITED
+
     def __init__(self, name, client_port, peer_port, folder):
-        self.name = name
-        self.client = f"127.0.0.1:{client_port}"
-        self.peer = f"127.0.0.1:{peer_port}"
-        self.data_dir = folder / name
-        self.log = folder / f"{name}.log"
-        self.client_scheme = self.peer_scheme = "http"
-        self.ssl_context = None  # for https
-        self.command = COMMAND
-        self.extra = []
-        self.initial_cluster = ""
+        super().__init__(name, COMMAND, f"127.0.0.1:{client_port}", f"127.0.0.1:{peer_port}", folder)
         self.election_ms = ELECTION_MS
-        self.environment = {}
-        self.process = None
-
-    def client_url(self):
-        return f"{self.client_scheme}://{self.client}"
-
-    def peer_url(self):
-        return f"{self.peer_scheme}://{self.peer}"
-
-    def endpoint(self):
-        """For etcdctl, which names plain endpoints without their scheme."""
-        return self.client if self.client_scheme == "http" else self.client_url()
-
-    def flags(self):
-        return [
-            f"--name={self.name}", f"--data-dir={self.data_dir}",
-            f"--listen-client-urls={self.client_url()}", f"--advertise-client-urls={self.client_url()}",
-            f"--listen-peer-urls={self.peer_url()}", f"--initial-advertise-peer-urls={self.peer_url()}",
-            f"--heartbeat-interval={self.election_ms // 10}", f"--election-timeout={self.election_ms}", *self.extra,
-            *([f"--initial-cluster={self.initial_cluster}"] if self.initial_cluster else []),
-        ]
 
     def start(self, descriptors=None):
         """`descriptors`: the maximum number of open files; by default the same as for this process."""
         limit = [] if descriptors is None else ["prlimit", f"--nofile={descriptors}:{descriptors}"]
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*limit, *self.command, *self.flags()], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, start_new_session=True,
-                                            env={**INHERITED, **self.environment})
-
-    def running(self):
-        return self.process is not None and self.process.poll() is None
-
-    def kill(self):
-        """Like a crash of the process: nothing of it still runs when this returns."""
-        self.process.kill()
-        self.process.wait()
-
-    def terminate(self):
-        """Asks the member to stop, and returns its exit status."""
-        self.process.send_signal(signal.SIGTERM)
-        return self.process.wait(PATIENCE_S)
-
-    def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        # "T": stopped. The signal takes a moment to have an effect.
-        wait_for(lambda: self.process_state() == "T", f"{self.name} is stopped")
-
-    def resume(self):
-        self.process.send_signal(signal.SIGCONT)
-
-    def process_state(self):
-        return pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()[0]
-
-    def get(self, path, timeout_s=30):
-        """(status, body) of an HTTP GET. OSError if nobody answers or the member ends meanwhile."""
-        try:
-            with urllib.request.urlopen(self.client_url() + path, timeout=timeout_s,
-                                        context=self.ssl_context) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-        except http.client.HTTPException as error:
-            raise OSError(f"{self.name} did not end its answer: {error!r}") from error
+        self.spawn([*limit, *self.command, *self.flags()])
 
     def post(self, path, request, headers=None):
         """Returns the JSON gateway's answer."""
@@ -197,23 +119,6 @@ class Member:
         with urllib.request.urlopen(request, timeout=60, context=self.ssl_context) as answer:
             return json.loads(answer.read())
 
-    def status(self, path):
-        """The status of an HTTP GET. None if nobody answers, for example before the member serves."""
-        try:
-            return self.get(path)[0]
-        except OSError:
-            return None
-
-    def healthy(self):
-        return self.status("/health") == 200
-
-    def metric(self, name):
-        for line in self.get("/metrics")[1].splitlines():
-            key, _, value = line.partition(" ")
-            if key == name:
-                return float(value)
-        raise NoMetric(f"{self.name} has no metric {name}")
-
     def metric_is(self, name, condition):
         """Whether condition() holds for the metric. False while nobody answers, for example while the member restarts
         itself."""
@@ -221,15 +126,6 @@ class Member:
             return condition(self.metric(name))
         except OSError:
             return False
-
-    def leads(self):
-        try:
-            return self.running() and self.process_state() != "T" and self.metric("etcd_server_is_leader") == 1
-        except OSError:
-            return False
-
-    def log_text(self):
-        return self.log.read_text(errors="replace")
 
 
 class Lines:
@@ -279,64 +175,36 @@ class Lines:
         return status
 
 
-class Cluster:
-    """Use it as a context. At its end all members are stopped. Their folder is deleted unless a test failed."""
+class Cluster(local_cluster.Cluster):
+    """Members on free ports, and the ways in which tests talk to them."""
 
     login = None  # what clients need to log in (secure.py)
 
     def __init__(self, size=3, extra=(), election_ms=ELECTION_MS, loops=None):
         require_binaries()
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-integration-"))
+        folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-integration-"))
+        super().__init__(folder, [Member(f"m{i + 1}", *free_ports(2), folder) for i in range(size)])
         self.etcdctl_flags = []
-        ports = free_ports(2 * size)
-        self.members = [Member(f"m{i + 1}", ports[2 * i], ports[2 * i + 1], self.folder) for i in range(size)]
-        initial = ",".join(f"{m.name}=http://{m.peer}" for m in self.members)
+        local_cluster.introduce(self.members)
         for member in self.members:
-            member.initial_cluster = initial
             member.extra = list(extra)
             member.election_ms = election_ms
             if loops is not None:
                 member.environment["ETCD_CONNECTION_LOOPS"] = str(loops)
 
-    def __enter__(self):
+    def start(self):
+        super().start()
+        # Members serve before all of them know each other's names.
         for member in self.members:
-            member.start()
-        try:
-            self.wait_healthy()
-            # Members serve before all of them know each other's names.
-            for member in self.members:
-                wait_for(lambda m=member: self.all_published(m), f"{member.name} knows all by name", explain=self.logs)
-        except BaseException:
-            self.end()
-            raise
-        return self
+            wait_for(lambda m=member: self.all_published(m), f"{member.name} knows all by name", explain=self.logs)
 
     def __exit__(self, kind, value, trace):
         if kind is not None and not issubclass(kind, unittest.SkipTest):
             print(self.logs())
         self.end()
 
-    def end(self):
-        for member in self.members:
-            if member.running():
-                member.kill()
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-    def logs(self, lines=25):
-        parts = []
-        for member in self.members:
-            text = member.log_text() if member.log.exists() else ""
-            parts.append(f"--- {member.name}, end of its log:\n" + "\n".join(text.splitlines()[-lines:]))
-        return "\n".join(parts)
-
     def running(self):
         return [m for m in self.members if m.running()]
-
-    def wait_healthy(self, members=None):
-        for member in members or self.members:
-            wait_for(lambda m=member: m.healthy() or not m.running(), f"{member.name} is healthy", explain=self.logs)
-            if not member.running():
-                raise AssertionError(f"{member.name} ended with status {member.process.returncode}\n{self.logs()}")
 
     def wait_level(self):
         """Waits until all members have applied the same entries."""
@@ -362,13 +230,6 @@ class Cluster:
             return False
         names = [m.get("name", "") for m in json.loads(told.stdout)["members"]]
         return sorted(names) == sorted(m.name for m in self.members)
-
-    def leader(self):
-        """The leader, as soon as exactly one member says that it leads."""
-        def only():
-            leaders = [m for m in self.members if m.leads()]
-            return leaders[0] if len(leaders) == 1 else None
-        return wait_for(only, "there is one leader", explain=self.logs)
 
     def followers(self):
         leader = self.leader()

@@ -25,6 +25,11 @@ FORMAT_VERSION = 5
 RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4}
 OPENING_S = 60  # time until the leases are read
 LIFTED_LIMIT = "/flags/busy-store-rate: was '5000', is '0'"  # no client can depend on being slowed down
+# These commands had one help. So each listed the flags of the others, which it always refused.
+OWN_FLAGS = {"key": "account read-only jobs buckets prefixes", "bucket": "", "disk": "no-wait cancel fewer-copies",
+             "objects": "quick delete-orphans"}
+NEVER_TAKEN = {f"/usages/{command}/--{flag}: gone" for command in OWN_FLAGS
+               for other in OWN_FLAGS.keys() - {command} for flag in OWN_FLAGS[other].split()}
 
 
 class Data(unittest.TestCase):
@@ -175,7 +180,8 @@ class Surface(unittest.TestCase):
 
         def lost(now):
             return [f"{release}: {name}" for release, before in records.items() for name in surface.lost(before, now)
-                    if name != LIFTED_LIMIT and (WITH_ZOOKEEPER or "zookeeper" not in name.lower())]
+                    if name not in {LIFTED_LIMIT, *NEVER_TAKEN}
+                    and (WITH_ZOOKEEPER or "zookeeper" not in name.lower())]
         now = surface.read()
         with services_surface.Services() as services:
             now |= services.read()

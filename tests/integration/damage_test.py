@@ -34,7 +34,7 @@ class Damage(unittest.TestCase):
         return told.stdout.count(value) if told.returncode == 0 else 0
 
     def wait_readmitted(self, cluster, member):
-        wait_for(lambda: member.metric_is("cairn_pleading", lambda pleads: pleads == 0), f"{member.name} is readmitted",
+        wait_for(lambda: member.metric_is("cairn_pleading", lambda value: value == 0), f"{member.name} is readmitted",
                  explain=cluster.logs)
 
     def follower(self, cluster):
@@ -163,10 +163,10 @@ class Damage(unittest.TestCase):
                 told = self.verify(member)
                 self.assertEqual(told.returncode, 1, told.stdout + told.stderr)
                 self.assertIn("log:   DAMAGED", told.stdout)
-                pleas = member.log_text().count("until a leader has readmitted it")
+                rejoins = member.log_text().count("until a leader has readmitted it")
                 member.start()
                 self.wait_readmitted(cluster, member)
-                self.assertGreater(member.log_text().count("until a leader has readmitted it"), pleas)
+                self.assertGreater(member.log_text().count("until a leader has readmitted it"), rejoins)
                 cluster.write(100, f"round {number}")
                 self.check_all_hold(cluster, f"round {number}")
                 # It votes and acknowledges again.

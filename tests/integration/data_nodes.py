@@ -1,9 +1,8 @@
 """Real members with real data nodes, and what tests do to their disks."""
 
 import contextlib
-import subprocess
 
-from cluster import BINARY, INHERITED, Member, wait_for
+from cluster import BINARY, Process
 from s3_cluster import S3Cluster
 
 # docs/reference/formats/extents.md
@@ -33,28 +32,19 @@ def flip(path, bits):
             file.write(bytes([byte ^ 1 << bit % 8]))
 
 
-class DataNode:
+class DataNode(Process):
     def __init__(self, name, folder, disks, extra):
-        self.name, self.token, self.log = name, folder / f"{name}.token", folder / f"{name}.node.log"
+        super().__init__(name, [BINARY, "data-node"], folder / f"{name}.node.log")
+        self.token, self.data_dir, self.extra = folder / f"{name}.token", folder / f"{name}.node", extra
         self.disks = disks or [folder / f"{name}.disk"]
-        self.flags = [f"--token={self.token}", f"--data-dir={folder / name}.node",
-                      *(f"--disk={disk}" for disk in self.disks), *extra]
-        self.process = None
+
+    def flags(self):
+        return [f"--token={self.token}", f"--data-dir={self.data_dir}", *(f"--disk={disk}" for disk in self.disks),
+                *self.extra]
 
     def start(self):
         """Returns when the cluster knows its disks."""
-        before = self.log_text().count(JOINED)
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([BINARY, "data-node", *self.flags], stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, start_new_session=True, env=INHERITED)
-        wait_for(lambda: self.log_text().count(JOINED) > before or not self.running(), f"{self.name} has joined",
-                 explain=self.log_text)
-        assert self.running(), f"{self.name} ended with status {self.process.returncode}\n{self.log_text()}"
-
-    def log_text(self):
-        return self.log.read_text(errors="replace") if self.log.exists() else ""
-
-    running, kill, terminate = Member.running, Member.kill, Member.terminate
+        self.start_until(JOINED)
 
 
 class GrowingCluster(S3Cluster):
@@ -62,15 +52,8 @@ class GrowingCluster(S3Cluster):
         super().__init__(size, **options)
         self.nodes = []
 
-    def end(self):
-        for node in self.nodes:
-            if node.running():
-                node.kill()
-        super().end()
-
-    def logs(self, lines=25):
-        return "\n".join([super().logs(lines), *(
-            f"--- {n.name}, end of its log:\n" + "\n".join(n.log_text().splitlines()[-lines:]) for n in self.nodes)])
+    def processes(self):
+        return [*self.nodes, *super().processes()]
 
     def must(self, *arguments, status=0):
         """Runs a command of cairn, and returns all that it has said."""

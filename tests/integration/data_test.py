@@ -123,7 +123,7 @@ class Damage(unittest.TestCase):
                 self.assertEqual({k for k, v in acknowledged.items() if there.get(k) != v}, set())
 
     def find(self, folder, needle, missing_ok=False):
-        for path in sorted(folder.glob("*.wal")):  # other files come and go while the log is upgraded
+        for path in sorted(folder.glob("*.wal")):
             at = path.read_bytes().find(needle)
             if at >= 0:
                 return path, at

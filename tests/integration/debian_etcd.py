@@ -15,9 +15,7 @@ class Etcd(Member):
         self.initial_cluster = f"{name}={self.peer_url()}"
 
     def launch(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(["etcd", *self.flags()], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            start_new_session=True, env=ENVIRONMENT)
+        self.spawn(["etcd", *self.flags()], env=ENVIRONMENT)
 
     def start(self, descriptors=None):
         self.launch()

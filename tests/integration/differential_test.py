@@ -308,7 +308,7 @@ class Beside:
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(tempfile.mkdtemp(prefix="cairn-differential-"))
-        cls.etcd = None
+        cls.etcd_member = None
         cls.cluster = None
         try:
             cls.m = load_messages(cls.folder)
@@ -323,9 +323,7 @@ class Beside:
                 etcd.client_scheme, etcd.extra = "https", authority.server_flags("member")
                 credentials = grpc.ssl_channel_credentials(*(pathlib.Path(authority.path(name)).read_bytes()
                                                              for name in ("ca.pem", "root.key", "root.pem")))
-            with open(etcd.log, "wb") as log:
-                cls.etcd = subprocess.Popen(["etcd", *etcd.flags()], stdout=log, stderr=log,
-                                            env={"PATH": os.environ["PATH"]})
+            etcd.spawn(["etcd", *etcd.flags()], env={"PATH": os.environ["PATH"]})
             cls.cluster.__enter__()
             cls.theirs = Server(etcd.client, cls.m, credentials)
             cls.ours = cls.connect(cls.cluster.members[0], credentials)
@@ -341,9 +339,8 @@ class Beside:
     def tearDownClass(cls):
         if cls.cluster is not None:
             cls.cluster.end()
-        if cls.etcd is not None:
-            cls.etcd.kill()
-            cls.etcd.wait()
+        if cls.etcd_member is not None:
+            cls.etcd_member.kill()
         shutil.rmtree(cls.folder, ignore_errors=True)
 
     def same(self, path, request, response_type, note=""):

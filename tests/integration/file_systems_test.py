@@ -85,6 +85,9 @@ class Commands(Case):
             self.assertEqual(cluster.fs("create", "home", "--quota", "1GiB"), "made the file system home\n")
             self.assertIn("exists", self.refused(cluster.cairn("fs", "create", "home")))
             self.assertRegex(cluster.fs("ls"), r"\nhome +open +1 +0 B +1 GiB +0\n")
+            home = {"name": "home", "state": "open", "inodes": 1, "data": 0, "quota": 1 << 30, "mounts": 0}
+            self.assertEqual(json.loads(cluster.fs("ls", "--json")), {"file_systems": [home]})
+            self.assertEqual(json.loads(cluster.fs("status", "home", "--json")), home)
             cluster.fs("quota", "home", "none")
             self.assertRegex(cluster.fs("status", "home"),
                              rf"(?s)quota +none\n.*gateway m1 +http://127.0.0.1:{cluster.members[0].mount_port}\n")
@@ -96,7 +99,7 @@ class Commands(Case):
             with open(keyboard, "wb", buffering=0) as keys, open(terminal, "wb") as screen:
                 keys.write(b"no\n")
                 self.assertEqual(subprocess.call([BINARY, "fs", "rm", "home", f"--endpoints={cluster.endpoints()}"],
-                                                 stdin=screen, stderr=screen, timeout=PATIENCE_S), 1)
+                                                 stdin=screen, stderr=screen, timeout=PATIENCE_S, process_group=0), 1)
             cluster.fs("rm", "home")
             self.assertNotIn("home", cluster.fs("ls"))
 

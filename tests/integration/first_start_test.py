@@ -12,15 +12,10 @@ from membership_test import GrowingCluster
 class LateCluster(Cluster):
     """Starts all of the three members except the last one."""
 
-    def __enter__(self):
+    def start(self):
         for member in self.members[:2]:
             member.start()
-        try:
-            self.wait_healthy(self.members[:2])
-        except BaseException:
-            self.end()
-            raise
-        return self
+        self.wait_healthy(self.members[:2])
 
 
 class FirstStart(unittest.TestCase):

@@ -136,7 +136,7 @@ class Jobs(unittest.TestCase):
         self.expect(3, "must be UTF-8", *self.arguments(output="caf\udce9"))
         self.expect(4, "exists", *self.arguments(output="in"))
         self.expect(5, "there is no bucket", "run", "-input", f"s3://{self.bucket}/in", "-output", "s3://none/out")
-        self.expect(2, "needs a job", "kill")
+        self.expect(2, "needs JOB", "kill")
         self.expect(1, "no such job", "kill", "99999")
         closed = f"http://127.0.0.1:{free_ports(1)[0]}"
         for name, value, text in [("AWS_ENDPOINT_URL", "", "set AWS_ENDPOINT_URL"),
@@ -157,6 +157,9 @@ class Jobs(unittest.TestCase):
         self.assertEqual(log.count("secret 1\n"), 2)
         self.assertEqual(self.expect(0, "", "log", job.split("_")[-1], "m_000000_0").stdout.count("secret 1\n"), 1)
         self.assertRegex(self.expect(0, "status 7", "ls", job).stdout, r"failed +0/1 +0/1")
+        shown = json.loads(self.expect(0, job, "status", job, "--json").stdout)
+        self.assertEqual((shown["state"], shown["maps"]), ("failed", {"done": 0, "tasks": 1}))
+        self.assertIn(shown, json.loads(self.expect(0, job, "ls", "--json").stdout)["jobs"])
         self.expect(1, "failed already", "kill", job)
         self.assertNotIn("secret", self.member.get("/status/report")[1])
 

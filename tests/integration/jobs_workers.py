@@ -4,7 +4,7 @@ import functools
 import subprocess
 
 import needs
-from cluster import BINARY, INHERITED, PATIENCE_S, Member, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, Process, run_cairn
 from s3_cluster import S3Cluster, aws_environment
 
 needs.program("bubblewrap", "bwrap")
@@ -18,39 +18,22 @@ def why_no_sandbox():
     return "" if tried.returncode == 0 else f"no sandbox can be made here: {tried.stderr.strip()}"
 
 
-class Worker:
+class Worker(Process):
     """Where no sandbox can be made, it runs without one. `extra` has further flags, which win."""
 
     def __init__(self, name, folder, slots=2, extra=()):
-        self.name = name
+        super().__init__(name, [BINARY, "worker"], folder / f"{name}.worker.log")
         self.token = folder / f"{name}.token"
         self.scratch = folder / f"{name}.worker"
-        self.log = folder / f"{name}.worker.log"
         self.extra = [f"--slots={slots}", "--lost-after=4s", *(["--isolation=none"] if why_no_sandbox() else []),
                       *extra]
-        self.environment = {}
-        self.process = None
 
     def flags(self):
         return [f"--token={self.token}", f"--scratch={self.scratch}", *self.extra]
 
     def start(self, **options):
         """Returns when it has reached the cluster. `options` are for Popen."""
-        before = self.log_text().count("ready for tasks")
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([BINARY, "worker", *self.flags()], stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, start_new_session=True, env={**INHERITED, **self.environment},
-                                            **options)
-        wait_for(lambda: self.log_text().count("ready for tasks") > before or not self.running(),
-                 f"{self.name} is ready", explain=self.log_text)
-        if not self.running():
-            raise AssertionError(f"{self.name} ended with status {self.process.returncode}\n{self.log_text()}")
-
-    def log_text(self):
-        return self.log.read_text(errors="replace") if self.log.exists() else ""
-
-    running, kill, terminate = Member.running, Member.kill, Member.terminate
-    pause, resume, process_state = Member.pause, Member.resume, Member.process_state
+        self.start_until("ready for tasks", **options)
 
 
 class JobsCluster(S3Cluster):
@@ -72,15 +55,8 @@ class JobsCluster(S3Cluster):
             raise
         return self
 
-    def end(self):
-        for worker in self.workers:
-            if worker.running():
-                worker.kill()
-        super().end()
-
-    def logs(self, lines=25):
-        return "\n".join([super().logs(lines), *(
-            f"--- {w.name}, end of its log:\n" + "\n".join(w.log_text().splitlines()[-lines:]) for w in self.workers)])
+    def processes(self):
+        return [*self.workers, *super().processes()]
 
     def add_token(self, worker):
         added = self.cairn("node", "add", worker.name, f"--token={worker.token}")

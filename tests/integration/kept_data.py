@@ -118,14 +118,6 @@ class Reopened(cluster.Cluster):
         # The data directory knows the cluster, which had other URLs.
         self.members[0].initial_cluster = ""
 
-    def __enter__(self):
-        try:
-            self.start()
-        except BaseException:
-            self.end()
-            raise
-        return self
-
     def start(self):
         """Waits until the member serves. /health would also report alarms."""
         member = self.members[0]

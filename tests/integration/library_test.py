@@ -72,7 +72,7 @@ class Counters(contextlib.ExitStack):
 
         return tuple(map(int, wait_for(attempt, f"{word} at {i}", explain=(self.folder / "log").read_text).groups()))
 
-    def pleads(self, i):
+    def rejoins(self, i):
         """docs/reference/formats/node.md"""
         return (self.folder / str(i) / "node").read_bytes()[20] != 0
 
@@ -113,7 +113,7 @@ class LibraryTest(unittest.TestCase):
             group.start(1, 2, 3)
             for i in (1, 2, 3):
                 group.ask(i, "add")
-            wait_for(lambda: not any(map(group.pleads, (1, 2, 3))), "three voters")
+            wait_for(lambda: not any(map(group.rejoins, (1, 2, 3))), "three voters")
             leader = wait_for(lambda: group.ask(1, "get")[1], "a leader")
             others = {1, 2, 3} - {leader}
             group.kill(leader)

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import threading
 
-from cluster import BINARY, INHERITED, PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, Cluster, Process, free_ports, run_cairn
 
 ISOLATED = "CAIRN_TEST_ISOLATED"
 
@@ -53,30 +53,25 @@ def shell(script, folder, timeout_s=PATIENCE_S):
     return done.stdout
 
 
-class Mount:
+class Mount(Process):
     """`cairn mount` in the foreground. `mount / "name"` is a path in it."""
 
     def __init__(self, name, path, flags):
-        self.path, self.log = path, path.with_suffix(".log")
-        self.command = [BINARY, "mount", "--foreground", name, path, *flags]
-        self.process = None
+        super().__init__(path.name, [BINARY, "mount", "--foreground", name, path, *flags], path.with_suffix(".log"))
+        self.path = path
         path.mkdir(exist_ok=True)
 
     def __truediv__(self, name):
         return self.path / name
 
     def start(self):
-        before = self.log_text().count(" mounted name=")
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=INHERITED, start_new_session=True)
-        wait_for(lambda: self.log_text().count(" mounted name=") > before or self.process.poll() is not None,
-                 "the mount is ready", explain=self.log_text)
-        assert self.process.poll() is None, self.log_text()
+        self.start_until(" mounted name=")
 
     def kill(self):
-        self.process.kill()
-        self.process.wait(PATIENCE_S)
+        """The kernel may hold a mount that is killed, so this wait has a limit."""
+        if self.started:
+            self.process.kill()
+            self.process.wait(PATIENCE_S)
 
     def unmount(self):
         """Returns the exit status."""
@@ -93,9 +88,6 @@ class Mount:
 
     def peak_mib(self):
         return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[1]) / 1024
-
-    def log_text(self):
-        return self.log.read_text(errors="replace") if self.log.exists() else ""
 
 
 class MountCluster(Cluster):
@@ -119,7 +111,7 @@ class MountCluster(Cluster):
 
     def end_mounts(self):
         for mount in self.mounts:
-            if mount.process:
+            if mount.started:
                 mount.process.kill()
         for path in re.findall(rf" ({re.escape(str(self.folder))}/\S+) fuse\.cairn ",
                                pathlib.Path("/proc/self/mounts").read_text()):
@@ -128,14 +120,10 @@ class MountCluster(Cluster):
     def end(self):
         self.watchdog.cancel()
         self.end_mounts()
-        for mount in self.mounts:
-            if mount.process:
-                mount.kill()
         super().end()
 
-    def logs(self, lines=25):
-        return "\n".join([super().logs(lines), *(f"--- {mount.log.name}:\n{mount.log_text()[-2000:]}"
-                                                 for mount in self.mounts)])
+    def processes(self):
+        return [*self.mounts, *super().processes()]
 
     def endpoints(self, first=0):
         return ",".join(member.endpoint() for member in self.members[first:] + self.members[:first])

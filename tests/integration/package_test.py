@@ -49,9 +49,7 @@ def of_unit(key, config="", name="cairn"):
 
 
 def start(member, command):
-    with open(member.log, "ab") as log:
-        member.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                          env=clean_root.ENVIRONMENT)
+    member.spawn(command, env=clean_root.ENVIRONMENT)
 
 
 def read(cluster, key):

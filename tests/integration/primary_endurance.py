@@ -67,7 +67,7 @@ class Lane:
                     proxy.set_cut(False)
 
     def logs(self):
-        return "\n".join(f"--- {m.log.name}:\n{m.text()[-1500:]}" for m in self.machines)
+        return "\n".join(f"--- {m.log.name}:\n{m.log_text()[-1500:]}" for m in self.machines)
 
     def run(self, faults):
         with contextlib.ExitStack() as stack:
@@ -204,7 +204,7 @@ class Pair(Lane):
         def level():
             return self.active() and len({m.status().get("requests") for m in self.machines}) == 1
         wait_for(level, f"the backup of {self.name} has replayed everything", explain=self.logs)
-        self.counts["takeovers"] = sum(m.text().count("this copy is the primary") for m in self.machines) - 1
+        self.counts["takeovers"] = sum(m.log_text().count("this copy is the primary") for m in self.machines) - 1
 
 
 def trouble_members(cluster, seed, over, counts):

@@ -10,7 +10,7 @@ import signal
 import subprocess
 import threading
 
-from cluster import BINARY, INHERITED, PATIENCE_S, ROOT, free_ports, wait_for
+from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, wait_for
 
 EXAMPLES = ROOT / "examples/pair"
 PYTHON = "/usr/bin/python3"
@@ -50,17 +50,15 @@ def children_of(pid):
     return []
 
 
-class Machine:
+class Machine(Process):
     """One process of cairn. As a context, it runs within it."""
 
     def __init__(self, log, arguments, environment=None):
-        self.log, self.arguments, self.environment = log, arguments, environment or {}
-        self.process = None
+        super().__init__(log.stem, [*CAIRN, *arguments], log)
+        self.environment = environment or {}
 
     def start(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*CAIRN, *self.arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            start_new_session=True, env={**INHERITED, **self.environment})
+        super().start()
         return self
 
     def __enter__(self):
@@ -69,18 +67,11 @@ class Machine:
     def __exit__(self, kind, *_):
         self.kill()
         if kind is not None:
-            print(f"--- {self.log.name}:\n{self.text()[-3000:]}")
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def text(self):
-        return self.log.read_text(errors="replace")
+            print(f"--- {self.log.name}:\n{self.log_text()[-3000:]}")
 
     def wait_for(self, text):
-        wait_for(lambda: text in self.text() or self.process.poll() is not None, repr(text), explain=self.text)
-        assert text in self.text(), self.text()
+        wait_for(lambda: text in self.log_text() or self.process.poll() is not None, repr(text), explain=self.log_text)
+        assert text in self.log_text(), self.log_text()
 
     def has_child(self, pid):
         return self.process.poll() is None and pid in children_of(self.process.pid)
@@ -135,10 +126,10 @@ class Copy(Machine):
 
     def wait_for_role(self, role, requests=None):
         def reached():
-            assert self.process.poll() is None, self.text()
+            assert self.process.poll() is None, self.log_text()
             status = self.status()
             return status.get("role") == role and requests in (None, status["requests"])
-        wait_for(reached, f"the role {role}", explain=self.text)
+        wait_for(reached, f"the role {role}", explain=self.log_text)
         return self
 
 

@@ -83,13 +83,13 @@ class Pair(unittest.TestCase):
             self.assertIn(text, failure[1])
             self.assertEqual(copies[0].ask(line, key=line), failure)
         self.assertEqual(copies[0].ask("a", key="last"), (200, "4 2"))
-        self.assertEqual(sum(copy.text().count("no longer the primary") for copy in copies), 3)
+        self.assertEqual(sum(copy.log_text().count("no longer the primary") for copy in copies), 3)
 
     def test_a_state_that_cannot_be_loaded_does_not_cut_the_log(self):
         script = 'read s; [ -z "$s" ] || exit 9; echo ready; n=0; while read l; do n=$((n + 1)); echo $n; done'
         copy = self.copy(["sh", "-c", script], "--save-line=SAVE", "--save-every=2").wait_for_role("primary")
         self.assertEqual([copy.ask("a")[1] for _ in range(5)], list("12345"))
-        self.assertIn("no new checkpoint: the program was given its state and ended with status 9", copy.text())
+        self.assertIn("no new checkpoint: the program was given its state and ended with status 9", copy.log_text())
 
     def test_a_backup_that_differs_stops_and_names_the_request(self):
         program = [PYTHON, "-c", COUNTER]
@@ -98,7 +98,7 @@ class Pair(unittest.TestCase):
         for copy, text in ((self.copy(program, environment={"TZ": "CET"}), 'request 2, "zone": here the program'),
                            (self.copy(program, "--save-line=SAVE"), "has no --save-line")):
             self.assertEqual(copy.wait(), 1)
-            self.assertIn(text, copy.text())
+            self.assertIn(text, copy.log_text())
 
     def test_an_operator_skips_a_request_that_ends_every_copy(self):
         def operate(verb, *words):
@@ -109,6 +109,8 @@ class Pair(unittest.TestCase):
         primary = self.copy(program, environment={"TZ": "UTC"}).wait_for_role("primary")
         self.assertEqual([primary.ask(line)[0] for line in ("a", "zone")], [200] * 2)
         self.assertEqual(operate("log"), (0, '1 "a"\n2 "zone"\n'))
+        self.assertEqual(json.loads(operate("log", "--json")[1])["requests"][1],
+                         {"number": 2, "input": "zone", "failure": None})
         self.assertIn("has a primary", operate("skip", "2")[1])
         primary.process.terminate()
         primary.wait()
@@ -138,7 +140,7 @@ class Pair(unittest.TestCase):
             self.assertEqual(copy.wait_for_role("primary").ask("a")[0], 503)
         for copy, (_, text) in zip(copies, cases):
             self.assertEqual(copy.wait(), 1)
-            self.assertIn(text, copy.text())
+            self.assertIn(text, copy.log_text())
 
     def test_deleting_the_keys_starts_anew(self):
         program = [PYTHON, "-c", COUNTER]
@@ -163,7 +165,7 @@ class Secure(unittest.TestCase):
                 self.assertEqual(allowed.wait_for_role("primary").ask("bid 1")[0], 200)
                 self.assertEqual(allowed.ask("bid 1"), (200, "too low; the best bid is 1"))
                 self.assertEqual(refused.wait(), 1)
-                self.assertIn("permission denied", refused.text())
+                self.assertIn("permission denied", refused.log_text())
 
 
 if __name__ == "__main__":

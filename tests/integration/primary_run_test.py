@@ -100,7 +100,7 @@ class Run(unittest.TestCase):
             first.wait_for(f'waiting for the lock "{lock}", which "{key}" holds')
             etcdctl.process.send_signal(signal.SIGINT)
             first.wait_for("started")
-        fence = first.text().split()[-1]
+        fence = first.log_text().split()[-1]
         self.put(fence)
         with self.cluster.start_etcdctl("lock", lock, "--", "sh", "-c", "echo token $ETCD_LOCK_REV") as etcdctl:
             wait_for(lambda: self.cluster.etcdctl("get", "--prefix", lock).count(lock) == 2, "etcdctl waits")
@@ -108,7 +108,7 @@ class Run(unittest.TestCase):
             first.process.terminate()
             self.assertGreater(int(etcdctl.wait_for_line("token").split()[1]), int(fence.rpartition("@")[2]))
         self.assertEqual(first.wait(), 128 + signal.SIGTERM)
-        self.assertIn("left behind", first.text())
+        self.assertIn("left behind", first.log_text())
         with self.assertRaises(urllib.error.HTTPError) as refusal:
             self.put(fence)
         self.assertIn(b"the lock is lost", refusal.exception.read())
@@ -125,7 +125,7 @@ class Run(unittest.TestCase):
         for machine, status in ((standby, 128 + signal.SIGTERM), (holder, 3)):
             machine.process.terminate()
             self.assertEqual(machine.wait(), status)
-        self.assertNotIn("started", standby.text())
+        self.assertNotIn("started", standby.log_text())
 
     def test_the_daemon_of_a_script_may_save_its_data_under_the_lock(self):
         saved = self.cluster.folder / "may save"
@@ -141,7 +141,7 @@ class Run(unittest.TestCase):
                 self.assertEqual(len(self.cluster.get_prefix(self._testMethodName)), 1)
                 saved.touch()
             self.assertEqual(holder.wait(), 128 + signal.SIGTERM)
-            self.assertIn(told, holder.text())
+            self.assertIn(told, holder.log_text())
 
     def test_the_command_has_the_terminal(self):
         script = "trap 'echo interrupted; exit 4' INT; read line; echo got $line; while :; do sleep 0.1; done"
@@ -175,7 +175,7 @@ class Run(unittest.TestCase):
                 struck.append((holder, standby, send, (how, first)))
             for holder, standby, send, case in struck:
                 standby.wait_for("started")
-                self.assertNotIn("OVERLAP", standby.text(), case)
+                self.assertNotIn("OVERLAP", standby.log_text(), case)
                 send(signal.SIGCONT)
                 self.assertEqual(holder.wait(), -signal.SIGKILL if case == (signal.SIGKILL, 0) else 75)
 
@@ -184,7 +184,7 @@ class Run(unittest.TestCase):
         holder.wait_for("started")
         self.cluster.etcdctl("del", "--prefix", self._testMethodName)
         self.assertEqual(holder.wait(), 75)
-        self.assertIn("its key is gone", holder.text())
+        self.assertIn("its key is gone", holder.log_text())
         self.assert_gone()
 
     def test_it_rides_out_the_loss_of_a_leader(self):
@@ -197,7 +197,7 @@ class Run(unittest.TestCase):
         holder = self.daemon(f"holder{ttl_s}", f"--ttl={ttl_s}", f"--endpoints={endpoints}", lock=lock)
         holder.wait_for("started")
         standby = self.daemon(f"standby{ttl_s}", f"--endpoints={endpoints}", lock=lock)
-        wait_for(lambda: "waiting" in standby.text() or "started" in standby.text(), "the standby is there")
+        wait_for(lambda: "waiting" in standby.log_text() or "started" in standby.log_text(), "the standby is there")
         leader.pause()
         try:
             with contextlib.suppress(subprocess.TimeoutExpired):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records what a new release promises to later ones, for compatibility_test.py.
 
-usage: record_release.py BINARY NAME [AGE_LATEST]
+usage: record_release.py BINARY NAME
 
 BINARY is build/release/cairn in a checkout of the release. This writes to tests/compatibility/NAME those of these files
 that the release's format version has:
@@ -16,9 +16,8 @@ that the release's format version has:
 - group.tar.xz, group.json: and for two nodes of the library
 - surface.json: what BINARY offers to its users
 - the library's examples that have changed since the last release
-- latest-behind.tar.xz, only with AGE_LATEST: the same data with a fault that RocksDB could leave behind
 
-AGE_LATEST is age_latest.cc, built from the same sources as BINARY. Build the target cairn_libraries there too.
+Build the target cairn_libraries in that checkout too.
 This needs root and /dev/fuse. It takes five minutes, half of them to wait until leases have a checkpoint.
 """
 
@@ -27,7 +26,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import sys
 import time
 import urllib.error
@@ -51,9 +49,6 @@ LONG_S = 10**6
 REPORTED_S = 5  # until all figures are in the members' reports
 CHECKPOINTED_S = 240  # a lease gets a checkpoint after half of this time
 NOBODY = "unix:///nonexistent/cairn-{}"  # the address of a member that never starts
-# The keys that age_latest changes. Their newest versions are in the files, and so are older ones that no compaction
-# hides.
-BEHIND, BACK, GONE = "latest/behind", "latest/back", "latest/gone"
 
 
 def encoded(value):
@@ -174,13 +169,6 @@ class Maker:
         assert second.process.wait(cluster.PATIENCE_S) == 3
         self.members.members.remove(second)
 
-    def spoil_latest(self):
-        """Writes the keys for age_latest."""
-        for key in (BEHIND, BACK, GONE):
-            for value in ("first", "second", "third"):
-                self.put(key, value)
-        self.delete(BACK)
-
     def make(self):
         self.fill_the_first_segment()
         # Three leases get a checkpoint: this one, one that is kept alive afterwards, and lease 12 below, which is only
@@ -202,7 +190,6 @@ class Maker:
         later = self.put("compacted", "and here, above the durable point")
         self.change_keys("four")
         self.change_leases(200)
-        self.spoil_latest()
         self.wait_for_checkpoints(2)
         self.alarm("ACTIVATE", "CORRUPT")
         self.alarm("DEACTIVATE", "CORRUPT")
@@ -223,15 +210,11 @@ class Maker:
         self.member.kill()
 
 
-def record_data(folder, age_latest):
+def record_data(folder):
     with cluster.Cluster(size=1) as members:
         Maker(members).make()
         data = members.members[0].data_dir
         kept_data.pack(data, folder / "data.tar.xz")
-        if age_latest:
-            (files,) = data.glob("member/store/[0-9]/db")
-            subprocess.run([age_latest, files.parent, "older", BACK, BEHIND, "gone", GONE], check=True)
-            kept_data.pack(data, folder / "latest-behind.tar.xz")
     with kept_data.Reopened(folder / "data.tar.xz") as members:
         found, left = contents.read(members.members[0])
     write(folder / "data.json", {**found, "seconds left": left})
@@ -312,7 +295,7 @@ def write(path, record):
     path.write_text("{" + ",\n".join(lines) + "}\n", encoding="utf-8")
 
 
-def main(binary, name, age_latest=None):
+def main(binary, name):
     # The modules of the tests take the program from this variable when they are imported.
     if os.environ.get("CAIRN_BINARY") != os.path.realpath(binary):
         os.environ["CAIRN_BINARY"] = os.path.realpath(binary)
@@ -334,10 +317,10 @@ def main(binary, name, age_latest=None):
     if version >= 4:
         record_services(folder)
         kept_nodes.make(cluster.BINARY.parent / "libcairn-c-tls.so.1", surface.ROOT / "examples/python", folder)
-    record_data(folder, age_latest)
+    record_data(folder)
 
 
 if __name__ == "__main__":
-    if not 3 <= len(sys.argv) <= 4:
+    if len(sys.argv) != 3:
         sys.exit(__doc__)
     main(*sys.argv[1:])

@@ -147,9 +147,6 @@ class Runbook(unittest.TestCase):
     def test_a_login_is_no_background_work(self):
         with Cluster(1) as cluster:
             cluster.etcdctl("user", "add", "root:secret")
-            # A thread of RocksDB ends with the conversion, and its name could then be listed but not read.
-            wait_for(lambda: not any(cluster.members[0].data_dir.glob("member/store/*/db/CURRENT")),
-                     "the files are converted", explain=cluster.logs)
             pid = cluster.members[0].process.pid
             (thread,) = (int(name.parent.name) for name in pathlib.Path(f"/proc/{pid}/task").glob("*/comm")
                          if name.read_text() == "passwords\n")

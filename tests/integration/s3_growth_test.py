@@ -78,8 +78,8 @@ class Growth(unittest.TestCase):
             (folder / "other").write_text(re.sub("secret: .*", "secret: " + "0" * 64, node.token.read_text()))
             own = [f"--data-dir={folder / 'fresh'}", f"--disk={folder / 'new'}"]
             for flags, status, says in (([f"--token={node.token}"], 2, "--disk is missing"),
-                                        (node.flags, 1, "another data node uses"),
-                                        ([*node.flags, f"--data-dir={folder}/empty/x"], 1, "is on the disk"),
+                                        (node.flags(), 1, "another data node uses"),
+                                        ([*node.flags(), f"--data-dir={folder}/empty/x"], 1, "is on the disk"),
                                         ([f"--token={folder / 'other'}", *own], 1, "Make a new token"),
                                         ([f"--token={folder / 'member'}", *own], 1, "has the name m1")):
                 told = run_cairn("data-node", *flags)

@@ -2,11 +2,13 @@
 """The flags, commands and status of the S3 store (docs/operating/objects.md)."""
 
 import json
+import pty
+import subprocess
 import unittest
 
 from certificates import Authority
-from cluster import PATIENCE_S, Cluster, run_cairn, wait_for
-from s3_cluster import S3Cluster
+from cluster import BINARY, PATIENCE_S, Cluster, run_cairn, wait_for
+from s3_cluster import S3Cluster, aws_environment
 
 BODY = bytes(range(256)) * 40
 
@@ -24,6 +26,48 @@ class Operator(unittest.TestCase):
         # The disk of the machine that runs this test may be low.
         wait_for(lambda: {problem["code"] for problem in self.report()["problems"]} - {"disk_low"} == set(codes),
                  f"the problems are {codes}", explain=lambda: str(self.report()["problems"]))
+
+    def on_terminal(self, answer, *arguments, behind=()):
+        """The exit status, and what the terminal shows. As at a prompt, the command has its own process group."""
+        keyboard, terminal = pty.openpty()
+        with open(keyboard, "r+b", buffering=0) as person, open(terminal, "wb") as screen:
+            person.write(answer)
+            status = subprocess.call([*behind, BINARY, *arguments, f"--endpoints={self.cluster.members[0].client}"],
+                                     stdin=screen, stdout=screen, stderr=screen, timeout=PATIENCE_S, process_group=0)
+            shown = b""
+            while b"[y/N]" not in shown:
+                shown += person.read(4096)
+            return status, shown.decode()
+
+    def test_all_nouns_have_the_same_verbs(self):
+        with S3Cluster(size=1) as self.cluster:
+            environment = {**aws_environment(self.cluster.add_key("web"), self.cluster.folder),
+                           "AWS_ENDPOINT_URL": self.cluster.url()}
+
+            def bucket(*words):
+                return run_cairn("bucket", *words, environment=environment).returncode
+
+            self.assertEqual((bucket("create", "No_Name"), bucket("create", "photos")), (2, 0))
+            self.cairn("store", "create", "shop")
+            for noun, name in (("key", "web"), ("bucket", "photos"), ("disk", "m1"), ("node", "m1")):
+                shown = json.loads(self.cairn(noun, "status", name, "--json"))
+                self.assertIn(name, shown.values())
+                self.assertEqual(json.loads(self.cairn(noun, "ls", "--json"))[f"{noun}s"][0].keys(), shown.keys())
+                self.assertIn(f"there is no {noun}", self.cairn(noun, "status", "other", status=1))
+            self.assertEqual((bucket("rm", "photos"), bucket("rm", "photos", "--yes")), (1, 0))
+            for noun, name in (("key", "web"), ("store", "shop")):
+                for answer, expected in ((b"\n", 1), (b"y\n", 0)):
+                    status, shown = self.on_terminal(answer, noun, "rm", name)
+                    self.assertEqual((status, f"\n{name} " in shown), (expected, True), shown)
+                self.cairn(noun, "status", name, status=1)
+            self.cluster.add_key("script")
+            # As behind `ssh -t`, it leads a session.
+            status, _ = self.on_terminal(b"\n", "key", "rm", "script", behind=["setsid", "--ctty", "--wait"])
+            self.assertEqual(status, 1)
+            keyboard, terminal = pty.openpty()
+            with open(keyboard, "rb"), open(terminal, "wb") as screen:
+                subprocess.check_call([BINARY, "key", "rm", "script", f"--endpoints={self.cluster.members[0].client}"],
+                                      stdin=screen, stdout=screen, stderr=screen, timeout=PATIENCE_S)
 
     def test_one_member_with_keys_quotas_and_users(self):
         with S3Cluster(size=1) as self.cluster:

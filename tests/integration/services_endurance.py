@@ -2,7 +2,9 @@
 """Writers on all services at once, while members are killed and paused, the network is away, and one clock is wild.
 
 Each writer keeps a ledger of what was acknowledged. In the end all of that must be there. After each fault, every
-service must take writes again. The run has a network of its own, so it needs root."""
+service must take writes again. The run has a network of its own, so it needs root.
+
+With --upgrade-from there are no faults. The members begin with an older program, and are replaced one by one."""
 
 import argparse
 import collections
@@ -11,6 +13,7 @@ import email.utils
 import glob
 import http.client
 import itertools
+import os
 import random
 import subprocess
 import sys
@@ -19,7 +22,7 @@ import time
 
 import mounts
 import needs
-from cluster import PATIENCE_S, wait_for
+from cluster import COMMAND, PATIENCE_S, wait_for
 
 needs.modules("python3-kazoo", "kazoo")
 
@@ -104,11 +107,11 @@ class Faults:
         shown_s = self.cluster.until_answered(lambda: clock_of(member), OSError) - time.time()
         assert abs(shown_s - shift_s) < PATIENCE_S, f"the clock is off by {shown_s:.0f} s, and not by {shift_s}"
 
-    def wait_for_writes(self):
+    def wait_for_writes(self, more=1):
         before = {writer: len(writer.ledger) for writer in self.writers}
 
         def stuck():
-            return [writer for writer, count in before.items() if len(writer.ledger) == count]
+            return [writer for writer, count in before.items() if len(writer.ledger) < count + more]
         wait_for(lambda: not stuck(), "a write of each service", 2 * PATIENCE_S,
                  explain=lambda: "\n".join(f"{writer.name}: {writer.last_error}" for writer in stuck()))
 
@@ -124,6 +127,17 @@ class Faults:
             self.wait_for_writes()
             time.sleep(self.random.uniform(2, 20))
         self.set_clock([0])
+        self.cluster.wait_whole()
+
+    def upgrade(self):
+        for member in self.cluster.members:
+            self.wait_for_writes(20)
+            print(f"upgrading {member.name}", flush=True)
+            assert member.terminate() == 0, member.log_end(25)
+            member.command = COMMAND
+            member.start()
+            self.cluster.wait_healthy()
+        self.wait_for_writes(20)
         self.cluster.wait_whole()
 
 
@@ -151,6 +165,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=20)
     parser.add_argument("--seed", type=int, default=int(time.time()), help="chooses the faults")
+    parser.add_argument("--upgrade-from", type=os.path.abspath, metavar="BINARY", help="the cairn of a release")
     options = parser.parse_args()
     limit_s = int(options.minutes * 60 + 10 * PATIENCE_S)
     if hindrance := mounts.isolate(limit_s, more=["--net"]):
@@ -161,11 +176,18 @@ def main():
         sys.exit("This takes the network away, so it runs only in a new namespace")
     print(f"seed {options.seed}")
     set_network("up")
-    with Everything(limit_s=limit_s, extra=["--s3-lifecycle-day=100s"]) as cluster, contextlib.ExitStack() as stack:
+    cluster = Everything(limit_s=limit_s, extra=["--s3-lifecycle-day=100s"])
+    for member in cluster.members if options.upgrade_from else []:
+        member.command = [options.upgrade_from, "server"]
+    with cluster, contextlib.ExitStack() as stack:
         writers = [Writer(kind, cluster, stack) for kind in (*WITHOUT_MOUNTS, file_system)]
         for writer in writers:
             writer.start()
-        Faults(cluster, writers, options.seed).run(options.minutes * 60)
+        faults = Faults(cluster, writers, options.seed)
+        if options.upgrade_from:
+            faults.upgrade()
+        else:
+            faults.run(options.minutes * 60)
         for writer in writers:
             writer.over.set()
         for writer in writers:

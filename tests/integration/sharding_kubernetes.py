@@ -10,7 +10,6 @@ import collections
 import concurrent.futures
 import http.client
 import json
-import os
 import pathlib
 import secrets
 import shutil
@@ -20,7 +19,7 @@ import threading
 import time
 
 from certificates import Authority, openssl
-from cluster import PATIENCE_S, ROOT, free_ports, wait_for
+from cluster import PATIENCE_S, ROOT, Process, free_ports, wait_for
 from sharded import ShardedCluster
 
 NAMESPACES = ["blue", "green", "red"]
@@ -39,7 +38,7 @@ def installed_server():
     return folder / "bin/kube-apiserver"
 
 
-class ApiServer:
+class ApiServer(Process):
     """Listens on the loopback address only. Use it as a context."""
 
     def __init__(self, program, cluster, cached):
@@ -49,8 +48,7 @@ class ApiServer:
         self.context = authority.ssl_context()
         openssl("genrsa", "-out", "accounts.key", "2048", folder=folder)
         (folder / "tokens").write_text(f"{self.token},admin,1,system:masters\n")
-        self.log = folder / "kube-apiserver.log"
-        self.command = [
+        command = [
             program, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", f"--secure-port={self.port}",
             "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
             f"--etcd-servers={','.join(member.client_url() for member in cluster.members)}",
@@ -59,18 +57,16 @@ class ApiServer:
             f"--token-auth-file={folder}/tokens", "--authorization-mode=RBAC",
             f"--service-account-key-file={folder}/accounts.key", "--service-account-issuer=https://127.0.0.1",
             f"--service-account-signing-key-file={folder}/accounts.key"]
+        super().__init__("kube-apiserver", command, folder / "kube-apiserver.log")
 
     def __enter__(self):
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env={"PATH": os.environ["PATH"]})
+        self.start()
         return self
 
     def __exit__(self, kind, value, trace):
-        self.process.kill()
-        self.process.wait()
+        self.kill()
         if kind is not None:
-            print("--- kube-apiserver, end of its log:", *self.log.read_text().splitlines()[-25:], sep="\n")
+            print(self.log_end(25))
 
     def ready(self):
         assert self.process.poll() is None, "kube-apiserver has ended"

@@ -137,21 +137,6 @@ class Operator(unittest.TestCase):
             check("shop")
             self.assertEqual(shards_of(cluster, "shop")[0]["id"], last_group + 1)
 
-    def test_recover_does_not_revive_it(self):
-        with Cluster(2) as cluster:
-            store(cluster, "create", "shop", "--sharded", "--split-at=m", "--no-wait")
-            self.client(cluster, "shop").call("kv/put", key=encoded("k"))
-            for member in cluster.members:
-                member.kill()
-            recovered = run_cairn("recover", f"--data-dir={member.data_dir}", "--yes")
-            self.assertRegex(recovered.stdout, "NOT SERVE.*\n  shop: it is sharded.*\nThey", recovered)
-            member.initial_cluster = ""
-            member.start()
-            cluster.wait_healthy([member])
-            cluster.wait_shown("no leader", "store", "status", "shop", status=3)
-            store(cluster, "rm", "shop", "--yes")
-            wait_for(lambda: member.metric("cairn_stores") == 0, "no store is left")
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -192,7 +192,7 @@ class Stores(unittest.TestCase):
         cluster.wait_shown(r"\nshop +etcd .* m1,m2 +1 ", "store", "ls")
 
     def test_mistakes_change_nothing(self):
-        for line, status, text in (("", 2, "needs create, ls"), ("create ok Bad", 2, "lowercase"),
+        for line, status, text in (("", 2, "needs a verb: create, ls"), ("create ok Bad", 2, "lowercase"),
                                    ("create ok --quota=much", 2, "is no quota"), ("move ok", 2, "needs --members"),
                                    ("ls --yes", 2, "has no flag"), ("rm default --yes", 2, "always there"),
                                    ("create ok --members=m9", 1, "no member"), ("create files", 1, "reserved"),
@@ -389,7 +389,8 @@ class Users(unittest.TestCase):
                 done = cluster.cairn("status", "--json", root)
                 return done.returncode == 0 and " ".join(p["what"] for p in json.loads(done.stdout)["problems"])
             told = wait_for(notes, "a healthy cluster", explain=cluster.logs)
-            self.assertIn("The stores bare and old have users switched off", told)
+            # A store that is still settling comes first.
+            self.assertRegex(told, "The stores (bare and old|old and bare) have users switched off")
             if WITH_ZOOKEEPER:
                 self.assertRegex(told, "switched off.*ZooKeeper's port is open .* on m2\\.")
             wait_for(lambda: "a store is open to everybody" in m1.log_text(), "a line in the log")
@@ -410,7 +411,7 @@ class Recovery(unittest.TestCase):
             move = ["store", "move", "shop", "--members=m1,m3", f"--endpoints={m1.client}", "--command-timeout=1s"]
             wait_for(lambda: "cannot end: it needs m3" in run_cairn(*move).stderr, "the command gives up")
 
-    def test_an_only_copy_that_must_plead_still_gives_a_backup(self):
+    def test_an_only_copy_that_must_rejoin_still_gives_a_backup(self):
         with StoresCluster("a", size=2) as cluster:
             m1, m2 = cluster.members
             door, backup = cluster.doors["a", m1], cluster.folder / "a.db"

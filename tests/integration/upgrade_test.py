@@ -8,7 +8,6 @@ cannot read. The version rises when the last member is replaced. From then on th
 import json
 import os
 import pathlib
-import subprocess
 import unittest
 import unittest.mock
 
@@ -32,10 +31,7 @@ def replace(member, binary):
 
 
 def launch(member, binary):
-    with open(member.log, "ab") as log:
-        member.process = subprocess.Popen([str(binary), "server", *member.flags()], stdin=subprocess.DEVNULL,
-                                          stdout=log, stderr=log, start_new_session=True,
-                                          env={"PATH": os.environ["PATH"]})
+    member.spawn([str(binary), "server", *member.flags()], env={"PATH": os.environ["PATH"]})
 
 
 class Upgrade(unittest.TestCase):

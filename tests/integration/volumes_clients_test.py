@@ -465,7 +465,7 @@ class Links(OnVolume):
                              "SQLITE_CANTOPEN")
             self.assertFalse(name.exists())
         shell(self.link, "create table local(x)", LD_PRELOAD="")
-        self.assertIn("was a link to a volume", self.error_of(self.link))
+        self.assertIn("was a link file of a volume", self.error_of(self.link))
         pathlib.Path(f"{self.link}-cairn").unlink()
         self.assertEqual(shell(self.link, "select count(*) from local"), "0")
 

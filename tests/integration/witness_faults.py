@@ -199,7 +199,7 @@ class Trial:
 
     def further_fault(self):
         """It meets whatever is still broken, and members return in any order."""
-        alive = [m for m in self.pair.members if m.running() and m.process_state() != "T"]
+        alive = [m for m in self.pair.members if m.running() and not m.is_paused()]
         self.strike(self.random.choice(alive), self.random.choice(KINDS))
         if self.random.random() < 0.5:
             self.links.heal()

@@ -6,7 +6,7 @@ find_package(fmt REQUIRED)
 if(NOT CAIRN_SANITIZE)
   add_executable(store_power_cut store_power_cut.cc cut_files.cc)
   target_link_libraries(store_power_cut
-    PRIVATE cairn_mvcc_rocksdb cairn_env_posix cairn_env_sim cairn_checked CLI11::CLI11 fmt::fmt)
+    PRIVATE cairn_mvcc cairn_env_posix cairn_env_sim cairn_checked CLI11::CLI11 fmt::fmt)
   add_dependencies(cairn_units store_power_cut)
   add_test(NAME store_power_cut COMMAND store_power_cut)
   # Tests the test: it must detect a disk that does not sync, with any seed.

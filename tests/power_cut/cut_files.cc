@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -512,6 +513,11 @@ ssize_t pwrite(int fd, const void* data, size_t bytes, off_t offset) {
   return t::WriteCall(fd, data, bytes, offset, true);
 }
 
+// One piece at a time, as a short write.
+ssize_t pwritev(int fd, const iovec* pieces, int /*count*/, off_t offset) {
+  return t::WriteCall(fd, pieces->iov_base, pieces->iov_len, offset, true);
+}
+
 int ftruncate(int fd, off_t size) noexcept {
   return t::ResizeCall(fd, static_cast<uint64_t>(size), false,
                        [&] { return t::Kernel(SYS_ftruncate, fd, size); });
@@ -558,6 +564,12 @@ int rmdir(const char* path) noexcept {
   return t::NameCall(
       path, nullptr, [&] { return t::Kernel(SYS_rmdir, path); },
       [&] { t::cutter().Removed(path); });
+}
+
+// The library's own does not call the two above.
+int remove(const char* path) noexcept {
+  const int removed = unlink(path);
+  return removed != 0 && errno == EISDIR ? rmdir(path) : removed;
 }
 
 }  // extern "C"

@@ -1,5 +1,5 @@
 // CutFiles: simulates a power cut on real files. It is linked into a program and intercepts the
-// calls with which the program and its libraries (RocksDB) change files below one folder. It
+// calls with which the program changes files below one folder. It
 // remembers how to undo each change until the change is synced. A cut undoes what a disk might have
 // lost and ends the process immediately:
 //
@@ -14,8 +14,7 @@
 // process sees the page cache. A sync only forgets how to undo changes, so a run is fast. Unlike a
 // special file system, this needs no privileges, kernel module or mount.
 //
-// It does not see writes through shared mappings and stdio. RocksDB uses these only for its text
-// log.
+// It does not see writes through shared mappings and stdio.
 #pragma once
 
 #include <cstdint>

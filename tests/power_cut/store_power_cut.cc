@@ -1,4 +1,4 @@
-// Tests the store on real RocksDB files with power cuts. A child process opens the store, applies
+// Tests the store on real files with power cuts. A child process opens the store, applies
 // entries and flushes until a power cut hits some change of its files (cut_files.h). The next child
 // opens what is left. The parent keeps count and checks:
 //
@@ -27,7 +27,6 @@
 #include "src/env/posix/real_env.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/tables/table_files.h"
 #include "tests/power_cut/cut_files.h"
@@ -163,8 +162,8 @@ int RunLife(const std::string& folder, const Life& life, int to_parent) {
   StartCutting(folder, life.seed * 1000 + life.number, life.cut_at, life.lying_disk);
   Random random(life.seed * 7919 + life.number);
   env::posix::RealEnv env;
-  auto files = mvcc::OpenRocksDbFiles(folder + "/data/store",
-                                      {.block_cache_bytes = 1 << 20, .max_overlapping_files = 12});
+  auto files =
+      mvcc::tables::Open(env.env().files, folder + "/data/store", mvcc::tables::SmallOptions());
   if (!files.ok()) {
     Say(to_parent, "error " + files.status().ToString());
     return 1;

@@ -2,15 +2,13 @@
 // a plain model (files_model.h). In each run, one thread writes batches and checkpoints, one merges
 // and one reads. Now and then the files are closed, opened again and compared completely.
 //
-// Each seed runs on tables, on RocksDB, and on RocksDB that is converted meanwhile. It determines
-// the keys, the batches and the options, so all three must give the same results. The threads' timing depends on the
+// The seed determines the keys, the batches and the options. The threads' timing depends on the
 // machine. So a seed that has failed may need several runs to fail again.
 #include <fmt/format.h>
 #include <stdlib.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdio>
@@ -31,8 +29,6 @@
 #include "src/env/posix/file.h"
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/merges_harness.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
-#include "src/store/mvcc/tables/conversion.h"
 #include "src/store/mvcc/tables/table_files.h"
 #include "tests/soak/files_model.h"
 
@@ -45,9 +41,6 @@ using mvcc::SortedFiles;
 // Only a run that hangs can take this long.
 constexpr std::chrono::seconds kForEver{200};
 
-enum class Engine : uint8_t { kTables, kRocksDb, kConverted };
-constexpr std::array kEngineNames = {"tables", "RocksDB", "a conversion"};
-
 struct Counts {
   uint64_t runs = 0;
   std::atomic<uint64_t> batches = 0, checkpoints = 0, merges = 0, reads = 0;
@@ -55,7 +48,7 @@ struct Counts {
 
 class Run {
  public:
-  Run(uint64_t seed, Engine engine, const std::string& folder, Counts* counts);
+  Run(uint64_t seed, const std::string& folder, Counts* counts);
   // Returns an empty string if everything was correct.
   std::string Do();
 
@@ -81,7 +74,6 @@ class Run {
   }
   bool failed() const { return failed_; }
 
-  const Engine engine_;
   env::posix::PosixFileSystem system_;
   const std::string folder_;
   Counts& counts_;
@@ -100,9 +92,8 @@ class Run {
   std::string problem_;  // the first one
 };
 
-Run::Run(uint64_t seed, Engine engine, const std::string& folder, Counts* counts)
-    : engine_(engine),
-      folder_(folder),
+Run::Run(uint64_t seed, const std::string& folder, Counts* counts)
+    : folder_(folder),
       counts_(*counts),
       random_(seed),
       model_(random_.Between(2, 10) * random_.Between(100, 1000)),
@@ -125,30 +116,17 @@ std::string Run::Do() {
 }
 
 Result<std::unique_ptr<SortedFiles>> Run::OpenFiles() {
-  mvcc::RocksDbOptions options;
-  options.block_cache_bytes = random_.Chance(0.5) ? 64 << 10 : 8 << 20;
+  const size_t cache_bytes = random_.Chance(0.5) ? 64 << 10 : 8 << 20;
   // 20: tables must be closed and opened again.
-  options.max_open_files = random_.Chance(0.3) ? 20 : 512;
-  options.compress = random_.Chance(0.3);
-  options.background_jobs = static_cast<int>(random_.Between(1, 3));
-  options.max_overlapping_files = static_cast<int>(random_.Between(8, 40));
-  options.reclaim_bytes_per_second = random_.Chance(0.3) ? 1 << 20 : 1 << 30;
-  const mvcc::tables::Options tables{
-      .block_bytes = random_.Between(200, 5000),
-      .file_bytes = uint64_t{1} << random_.Between(15, 22),
-      .large_value_bytes = random_.Between(40, 130),
-      .step_bytes = random_.Between(10'000, 500'000),
-      .merge_width = random_.Between(2, 4),
-      .most_runs = static_cast<size_t>(options.max_overlapping_files),
-      .commons = mvcc::tables::NewCommons(options.block_cache_bytes, options.max_open_files)};
-  const std::string set = folder_ + "/files";
-  if (engine_ == Engine::kTables || mvcc::tables::IsIn(system_, set)) {
-    return mvcc::tables::Open(system_, set, tables);
-  }
-  auto old = mvcc::OpenRocksDbFiles(set, options);
-  if (!old.ok() || engine_ == Engine::kRocksDb) return old;
-  return mvcc::tables::Converting(*std::move(old), system_, set, tables,
-                                  [this] { return committed_ > 30; });
+  const int descriptors = random_.Chance(0.3) ? 20 : 512;
+  const mvcc::tables::Options tables{.block_bytes = random_.Between(200, 5000),
+                                     .file_bytes = uint64_t{1} << random_.Between(15, 22),
+                                     .large_value_bytes = random_.Between(40, 130),
+                                     .step_bytes = random_.Between(10'000, 500'000),
+                                     .merge_width = random_.Between(2, 4),
+                                     .most_runs = random_.Between(8, 40),
+                                     .commons = mvcc::tables::NewCommons(cache_bytes, descriptors)};
+  return mvcc::tables::Open(system_, folder_ + "/files", tables);
 }
 
 void Run::Open() {
@@ -239,9 +217,7 @@ void Run::WriteCheckpoint(int64_t revision) {
   const std::string folder = folder_ + "/checkpoint";
   Check(files_->Checkpoint(folder), "checkpoint");
   if (failed()) return;
-  auto opened = mvcc::tables::IsIn(system_, folder)
-                    ? mvcc::tables::OpenToRead(system_, folder)
-                    : mvcc::OpenRocksDbFilesToRead(folder, {.block_cache_bytes = 64 << 10});
+  auto opened = mvcc::tables::OpenToRead(system_, folder);
   if (!opened.ok()) return Fail("open the checkpoint: " + opened.status().ToString());
   if (const std::string problem = model_.Compare(**opened, revision, bound_, false);
       !problem.empty()) {
@@ -261,12 +237,9 @@ void Run::Merge(Random random) {
       const Status s = files_->RemoveHidden(/*thorough=*/dice == 0);
       if (!stopped_) Check(s, "remove what is hidden");
       ++counts_.merges;
-    } else if (dice < 6) {
-      const Status s = files_->Reclaim();
-      if (!stopped_) Check(s, "reclaim");
-    } else if (dice < 7) {
+    } else if (dice == 2) {
       Check(files_->Verify(), "verify");
-    } else if (dice < 8) {
+    } else if (dice == 3) {
       Check(files_->CountVersions().status(), "count");
     }
     for (uint64_t steps = random.Below(30); steps > 0; --steps) {
@@ -373,22 +346,18 @@ int Main(int argc, char** argv) {
     return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
   };
   Counts counts;
-  for (; counts.runs < kEngineNames.size() || elapsed() < seconds; ++counts.runs) {
-    const size_t engine = counts.runs % kEngineNames.size();
-    if (engine == 0 && counts.runs > 0) ++seed;
+  for (; counts.runs == 0 || elapsed() < seconds; ++counts.runs, ++seed) {
     std::string folder = std::filesystem::temp_directory_path() / "cairn_soak_XXXXXX";
     CHECK(::mkdtemp(folder.data()) != nullptr, folder);
-    auto run = std::async(std::launch::async, [&] {
-      return Run(seed, static_cast<Engine>(engine), folder, &counts).Do();
-    });
+    auto run = std::async(std::launch::async, [&] { return Run(seed, folder, &counts).Do(); });
     const bool ended = run.wait_for(kForEver) == std::future_status::ready;
     const std::string problem = ended ? run.get() : "some call does not return";
     if (problem.empty()) {
       std::filesystem::remove_all(folder);
       continue;
     }
-    fmt::print("seed {}, on {}: {}\nleft: {}\nFAILED after {:.0f} s. Again: ./x soak --seed {}\n",
-               seed, kEngineNames[engine], problem, folder, elapsed(), seed);
+    fmt::print("seed {}: {}\nleft: {}\nFAILED after {:.0f} s. Again: ./x soak --seed {}\n", seed,
+               problem, folder, elapsed(), seed);
     std::fflush(stdout);
     std::_Exit(1);  // there is no way to wait for the threads any more
   }

@@ -3,10 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/base/checksum.h"
+#include "src/base/file_fields.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/base/wire.h"
 #include "src/replication/wal/segment_files.h"
 
 namespace cairn::datadir {
@@ -21,7 +20,6 @@ constexpr uint8_t kAlone = 8;
 constexpr uint8_t kForced = 16;
 constexpr uint8_t kLogNoted = 32;
 constexpr uint8_t kConverted = 64;
-constexpr size_t kChecksumBytes = 8;
 // More members than any real cluster has. It keeps a damaged file from exhausting memory.
 constexpr uint64_t kMostMembers = 1024;
 constexpr uint64_t kMostUrls = 64;
@@ -31,14 +29,8 @@ Status Damaged(std::string_view why) {
 }
 
 bool ReadMember(WireReader& in, membership::Member* member) {
-  member->id = NodeId(in.U64());
-  member->name = in.String();
-  const uint64_t urls = in.Varint();
-  if (!in.ok() || urls == 0 || urls > kMostUrls) return false;
-  for (uint64_t i = 0; i < urls; ++i) {
-    member->peer_urls.emplace_back(in.String());
-  }
-  return in.ok();
+  return codec::Read(in, codec::Fixed(member->id), member->name, member->peer_urls) &&
+         !member->peer_urls.empty() && member->peer_urls.size() <= kMostUrls;
 }
 
 uint8_t FlagsOf(const Identity& identity) {
@@ -79,35 +71,23 @@ bool Identity::alone() const {
 }
 
 std::string EncodeIdentity(const Identity& identity) {
-  std::string bytes(kMagic);
-  WireWriter out(&bytes);
-  out.U32(kVersion);
-  out.U8(FlagsOf(identity));
-  out.U64(identity.cluster.value);
-  out.U64(identity.self.value);
-  out.String(identity.name);
-  out.String(identity.token);
-  out.Varint(identity.first_members.size());
-  for (const membership::Member& member : identity.first_members) {
-    out.U64(member.id.value);
-    out.String(member.name);
-    out.Varint(member.peer_urls.size());
-    for (const std::string& url : member.peer_urls) out.String(url);
-  }
-  if (identity.log) out.U64(*identity.log);
-  out.U64(Checksum(bytes));
-  return bytes;
+  std::string bytes =
+      codec::Encode(codec::Always(kMagic), codec::Always(kVersion), codec::Fixed(FlagsOf(identity)),
+                    codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
+                    identity.token, identity.first_members.size());
+  for (const membership::Member& member : identity.first_members)
+    codec::Append(&bytes, codec::Fixed(member.id), member.name, member.peer_urls);
+  if (identity.log) codec::Append(&bytes, codec::Fixed(*identity.log));
+  return codec::WithChecksum(std::move(bytes));
 }
 
 Result<Identity> DecodeIdentity(std::string_view bytes) {
-  if (bytes.size() < kMagic.size() + kChecksumBytes || !bytes.starts_with(kMagic)) {
+  if (bytes.size() < kMagic.size() + sizeof(uint64_t) || !bytes.starts_with(kMagic)) {
     return Damaged("it does not begin like one");
   }
-  const std::string_view body = bytes.substr(0, bytes.size() - kChecksumBytes);
-  if (WireReader(bytes.substr(body.size())).U64() != Checksum(body)) {
-    return Damaged("its checksum is wrong");
-  }
-  WireReader in(body.substr(kMagic.size()));
+  const std::optional<std::string_view> body = codec::WithoutChecksum(bytes);
+  if (!body) return Damaged("its checksum is wrong");
+  WireReader in(body->substr(kMagic.size()));
   if (const uint32_t version = in.U32(); version != kVersion) {
     return Damaged("its version is " + std::to_string(version) + ", this program reads version " +
                    std::to_string(kVersion));
@@ -119,10 +99,8 @@ Result<Identity> DecodeIdentity(std::string_view bytes) {
   if ((flags & kAloneNoted) != 0) identity.noted_alone = (flags & kAlone) != 0;
   identity.forced = (flags & kForced) != 0;
   identity.converted = (flags & kConverted) != 0;
-  identity.cluster = ClusterId(in.U64());
-  identity.self = NodeId(in.U64());
-  identity.name = in.String();
-  identity.token = in.String();
+  codec::Read(in, codec::Fixed(identity.cluster), codec::Fixed(identity.self), identity.name,
+              identity.token);
   const uint64_t members = in.Varint();
   if (!in.ok() || members == 0 || members > kMostMembers) return Damaged("a list is too long");
   for (uint64_t i = 0; i < members; ++i) {

@@ -64,9 +64,9 @@ class NewMember::Place {
     }
     const auto look = member::LookAtLogFolder(files_, log_);
     if (!look.ok()) return look.status();
-    const auto plea = member::FindPlea(files_, log_);
-    if (!plea.ok()) return plea.status();
-    if (*plea || (look->has_log() && !IsOwnLog())) return Occupied(log_);
+    const auto rejoin = member::FindRejoin(files_, log_);
+    if (!rejoin.ok()) return rejoin.status();
+    if (*rejoin || (look->has_log() && !IsOwnLog())) return Occupied(log_);
     return OkStatus();
   }
 
@@ -252,6 +252,8 @@ void NewMember::Flush() {
 Status NewMember::PutInPlace() {
   log_.reset();
   store_.reset();
+  // Without the mark, a release before 0.3 would take the tables for damage.
+  if (Status s = wal::UpgradeIdentity(env_.files, LogFolder(folder_)); !s.ok()) return s;
   if (Status s = env_.files.SyncDirectory(set_); !s.ok()) return s;
   made_.identity.complete = true;
   if (Status s = place_->Finish(made_.identity); !s.ok()) return s;

@@ -16,8 +16,8 @@
 #include "src/cluster/membership/errors.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/replica_harness.h"
+#include "src/services/etcd/state/appliers/membership_applier.h"
 #include "src/services/etcd/state/apply_harness.h"
-#include "src/services/etcd/state/membership_applier.h"
 
 namespace cairn::leader::leader_members_test {
 namespace {

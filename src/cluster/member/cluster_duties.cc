@@ -27,13 +27,11 @@ leader::LeaderMembersOptions RulesForMembers(const HostParts& host, const GroupS
 
 ClusterDuties::ClusterDuties(const HostParts& host, env::Executor& executor,
                              replica::Replica& replica, const GroupState& state,
-                             const GroupOptions& options, std::function<bool()> pleading)
+                             const GroupOptions& options, std::function<bool()> rejoining)
     : versions_(
           executor, replica, state.versions, state.cluster, host.options.self,
           options.replica.election_timeout,
-          [&host, pleads = std::move(pleading)] { return !pleads() && !host.map.doubtful(); }),
-      upgrade_(executor, state.versions, host.log.wal(), options.files.upgrade,
-               options.replica.heartbeat_interval),
+          [&host, rejoins = std::move(rejoining)] { return !rejoins() && !host.map.doubtful(); }),
       members_(executor, replica, state.cluster, host.options.self, host.connected_since,
                RulesForMembers(host, state, options)) {}
 

@@ -5,7 +5,6 @@
 #include <functional>
 
 #include "src/cluster/leader/leader_members.h"
-#include "src/cluster/member/format_upgrade.h"
 #include "src/cluster/member/group_state.h"
 #include "src/cluster/member/host_parts.h"
 #include "src/cluster/version/version_keeper.h"
@@ -17,14 +16,13 @@ class ClusterDuties {
   // All arguments outlive it. It becomes the replica's conf handler.
   ClusterDuties(const HostParts& host, env::Executor& executor, replica::Replica& replica,
                 const GroupState& state, const GroupOptions& options,
-                std::function<bool()> pleading);
+                std::function<bool()> rejoining);
 
   // Call this from the replica's observer.
   void OnReplicaChanged() { members_.OnReplicaChanged(); }
 
  private:
   version::VersionKeeper versions_;
-  FormatUpgrade upgrade_;
   leader::LeaderMembers members_;
 };
 

@@ -54,10 +54,10 @@ Result<std::unique_ptr<GroupMember>> GroupMember::Load(const HostParts& host,
 Status GroupMember::Start(transport::Sender& sender) {
   sender_ = &sender;
   scope_.SendThrough(sender_);
-  plea_.emplace(host_, id());
+  rejoin_.emplace(host_, id());
   const Status log_length = CheckLogIsLongEnough();
   if (!log_length.ok()) {
-    if (Status s = plea_->Begin(log_length.message()); !s.ok()) return s;
+    if (Status s = rejoin_->Begin(log_length.message()); !s.ok()) return s;
   }
   if (Status s = OpenReplica(); !s.ok()) return s;
   StartLeaderDuties();
@@ -66,7 +66,7 @@ Status GroupMember::Start(transport::Sender& sender) {
   UpdateServes();
   if (is_first()) {
     cluster_duties_ = std::make_unique<ClusterDuties>(host_, scope_, *replica_, *state_, options_,
-                                                      [this] { return pleading(); });
+                                                      [this] { return rejoining(); });
     return OkStatus();
   }
   mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica);
@@ -82,10 +82,10 @@ Status GroupMember::Start(transport::Sender& sender) {
 }
 
 // Applied entries were durable in the log. If the log ends earlier now, the disk has lost entries
-// after confirming them. It may also have lost later promises. Only a start can find such a loss, so
-// it matters whether the member was alone then.
+// after confirming them. It may also have lost later promises. Only a start can find such a loss,
+// so it matters whether the member was alone then.
 Status GroupMember::CheckLogIsLongEnough() {
-  if (pleading() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
+  if (rejoining() || !damage().ok() || state_->home.installed() || host_.options.alone_at_start) {
     return OkStatus();
   }
   const LogIndex last = host_.log.wal().Recovered(id()).log.last;
@@ -117,8 +117,8 @@ Result<replica::Options> GroupMember::ReplicaOptions(const raft::ConfState& firs
   };
   if (!MUTATION("damaged-store-used")) replica.damage = damage();
   replica.promises_lost = [this](const Status& why) { failures_->OnPromisesLost(why.message()); };
-  if (!pleading()) return replica;
-  if (!MUTATION("plea-forgotten")) replica.plea = host_.env.executor.random().Next() | 1;
+  if (!rejoining()) return replica;
+  if (!MUTATION("rejoin-forgotten")) replica.plea = host_.env.executor.random().Next() | 1;
   replica.readmitted = [this] { OnReadmitted(); };
   // A new log begins after the last entry of the state.
   const LogIndex last = host_.log.wal().Recovered(id()).log.last;
@@ -201,11 +201,11 @@ void GroupMember::Observe() {
   });
 }
 
-// Nobody may count on this copy before the end of its plea is durable. If it pleaded again after a
-// crash, the others might no longer have a majority that could readmit it.
+// Nobody may count on this copy before the end of its rejoin request is durable. If it asked to
+// rejoin again after a crash, the others might no longer have a majority that could readmit it.
 void GroupMember::OnReadmitted() {
   scope_.SendThrough(nullptr);
-  plea_->End(scope_, [this](const Status& recorded) {
+  rejoin_->End(scope_, [this](const Status& recorded) {
     if (!recorded.ok()) replica_->Stop(recorded);
     scope_.SendThrough(sender_);
     OnConfChanged();
@@ -223,7 +223,7 @@ void GroupMember::UpdateServes() {
     const NodeId self = host_.options.self;
     const raft::ConfState conf = replica_->status().conf;
     const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
-    serving = !pleading() && !leaves && std::ranges::binary_search(conf.voters, self);
+    serving = !rejoining() && !leaves && std::ranges::binary_search(conf.voters, self);
   }
   if (std::exchange(serves_, serving) != serving) host_.serving_changed();
 }

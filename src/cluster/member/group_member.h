@@ -21,7 +21,7 @@
 #include "src/cluster/member/host_parts.h"
 #include "src/cluster/member/member_options.h"
 #include "src/cluster/member/repair/failure_handler.h"
-#include "src/cluster/member/repair/plea.h"
+#include "src/cluster/member/repair/rejoin.h"
 #include "src/cluster/member/snapshots/snapshots.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/env/env.h"
@@ -101,11 +101,11 @@ class GroupMember final {
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   const Status& damage() const { return state_->damage; }
   // This member has lost its promises, and no leader has readmitted it yet.
-  bool pleading() const { return plea_ && plea_->active(); }
+  bool rejoining() const { return rejoin_ && rejoin_->active(); }
   // Entries whose data the log has lost.
   std::vector<raft::EntryId> lost_entries() const { return host_.log.wal().Lost(id()); }
   // Nothing is damaged as far as this member knows.
-  bool whole() const { return damage().ok() && !pleading() && lost_entries().empty(); }
+  bool whole() const { return damage().ok() && !rejoining() && lost_entries().empty(); }
   // It asks the other members for a snapshot.
   bool wants_snapshot() const { return snapshots_->wanting(); }
   leader::ComparisonStats comparison_stats() const {
@@ -145,7 +145,7 @@ class GroupMember final {
   placement::StoreRecord record_;
   const GroupOptions options_;
   transport::Sender* sender_ = nullptr;  // the process's
-  std::optional<Plea> plea_;             // from Start on
+  std::optional<Rejoin> rejoin_;         // from Start on
   bool serves_ = false;
   mvcc::ObserverList<> replica_observers_;
   std::map<command::QueryKind, replica::Replica::QueryHandler> query_handlers_;

@@ -10,6 +10,7 @@
 #include "src/cluster/member/repair/recheck.h"
 #include "src/env/disk_reads.h"
 #include "src/store/mvcc/files/no_files.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::member {
 namespace {
@@ -137,6 +138,12 @@ Opened Opener::Repair(const Status& why, bool only_copy) {
     return FromFiles(GroupFiles::Open(env_.files, options_));
   }
   if (only_copy) {
+    // Without a mark, each retry would convert a set of RocksDB up to the damage again.
+    const std::string set = home_->current();
+    if (!home_->damage() && env_.files.Exists(mvcc::DataFolder(set) + "/CURRENT") &&
+        !mvcc::tables::IsIn(env_.files, set)) {
+      if (Status s = home_->MarkDamaged(why.message()); !s.ok()) return s;
+    }
     // An old data directory would take back this member's promises in all other groups.
     const char* const advice = record_.group == kFirstGroup
                                    ? "restore the data directory from a copy"

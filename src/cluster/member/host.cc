@@ -81,7 +81,7 @@ HostParts Host::Parts() {
           .conf_changed =
               [this](GroupId id) {
                 if (id != kFirstGroup) return;
-                peer_book_->Refresh();
+                peer_addresses_->Refresh();
                 NoteWhetherAlone();
               },
           .serving_changed = [this] { tell_of_stores_.Request(); },
@@ -108,7 +108,7 @@ Status Host::Listen(const membership::Cluster& cluster) {
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
   options.agreed_format = [this] { return group().versions().agreed().value; };
   options.introduction = [this] {
-    const bool begun = log_->pleading() || group().replica().status().last_index > LogIndex(0);
+    const bool begun = log_->rejoining() || group().replica().status().last_index > LogIndex(0);
     return membership::EncodeIntroduction(membership::Introduce(group().cluster(), begun));
   };
   options_.free_ports();
@@ -124,9 +124,9 @@ void Host::StartParts() {
   GroupObserver& observer = *this;
   groups_ =
       std::make_unique<LocalGroups>(*parts_, options_, sender(), observer, [this] { Restart(); });
-  peer_book_ =
-      std::make_unique<PeerBook>(env_.executor, *transport_, options_.self, options_.self_urls,
-                                 settings.heartbeat_interval, options_.listed);
+  peer_addresses_ =
+      std::make_unique<PeerAddresses>(env_.executor, *transport_, options_.self, options_.self_urls,
+                                      settings.heartbeat_interval, options_.listed);
   scrubber_ = std::make_unique<Scrubber>(env_, options_.scrub, log_->wal(),
                                          [this](const Status& why) { OnLogDamaged(why); });
   admin_ = std::make_unique<StoreAdmin>(env_.executor, options_, *map_,
@@ -234,11 +234,11 @@ void Host::OnOpened(GroupMember& opened) {
   if (opened.id() == kFirstGroup) {
     if (options_.speaks.Contains(version::kRehearsal)) Rehearse();
     map_->Follow(&opened);
-    peer_book_->Follow(opened.replica(), opened.cluster());
+    peer_addresses_->Follow(opened.replica(), opened.cluster());
     opened.cluster().SetObserver([this] { look_at_members_.Request(); });
     NoteWhetherAlone();
     LookAtMembers();
-    for (const NodeId stranger : peer_book_->strangers()) opened.OnStranger(stranger);
+    for (const NodeId stranger : peer_addresses_->strangers()) opened.OnStranger(stranger);
   }
   for (GroupObserver* observer : observers_) observer->OnOpened(opened);
 }
@@ -249,7 +249,7 @@ void Host::OnClosing(GroupMember& closing) {
   scrubber_->Remove(closing.id());
   if (closing.id() != kFirstGroup) return;
   rehearsal_.reset();
-  peer_book_->Unfollow();
+  peer_addresses_->Unfollow();
   map_->Follow(nullptr);
 }
 
@@ -285,7 +285,7 @@ void Host::LookAtMembers() {
   if (group().cluster().Removed(options_.self)) {
     return OnRemoved("it has applied the entry that says so");
   }
-  peer_book_->Refresh();
+  peer_addresses_->Refresh();
   followed_ = group().versions().agreed();
   for (GroupMember* open : OpenGroups()) open->FollowFirstGroup();
 }
@@ -314,13 +314,13 @@ void Host::EndForGood(std::string_view why) {
 }
 
 transport::Receiver::Stranger Host::OnStranger(NodeId node, const std::vector<std::string>& urls) {
-  const Stranger stranger = peer_book_->OnStranger(node, urls);
+  const Stranger stranger = peer_addresses_->OnStranger(node, urls);
   if (stranger == Stranger::kAdded) group().OnStranger(node);
   return stranger;
 }
 
 void Host::OnAnnounced(NodeId node, const std::vector<std::string>& urls) {
-  peer_book_->OnAnnounced(node, urls);
+  peer_addresses_->OnAnnounced(node, urls);
 }
 
 void Host::OnRemovedBy(NodeId peer) { OnRemoved("member " + log::Hex(peer.value) + " says so"); }

@@ -4,7 +4,7 @@
 // (docs/internals/groups.md).
 //
 // The process makes one Host on the real world, and the simulator makes several on simulated ones.
-// So simulations run the code that ships.
+// So simulations run the code that ships. Services see only its HostView.
 #pragma once
 
 #include <functional>
@@ -16,12 +16,10 @@
 #include <utility>
 #include <vector>
 
-#include "src/cluster/member/group_member.h"
-#include "src/cluster/member/group_observer.h"
-#include "src/cluster/member/groups/store_admin.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/member/member_log.h"
 #include "src/cluster/member/member_options.h"
-#include "src/cluster/member/peer_book.h"
+#include "src/cluster/member/peer_addresses.h"
 #include "src/cluster/member/rehearsal.h"
 #include "src/cluster/member/repair/scrubber.h"
 #include "src/env/env.h"
@@ -38,7 +36,7 @@ class LocalGroups;
 class UrgentGroups;
 class WitnessKeeper;
 
-class Host final : private transport::Receiver, private GroupObserver {
+class Host final : public HostView, private transport::Receiver, private GroupObserver {
  public:
   // Opens the log and the state, listens for peers and begins to take part. A damaged state is
   // replaced while the member runs (docs/internals/damage.md). DataLoss: the disk has damage that
@@ -46,27 +44,28 @@ class Host final : private transport::Receiver, private GroupObserver {
   static Result<std::unique_ptr<Host>> Open(env::Env env, MemberOptions options);
   ~Host() override;
 
-  // The first group. It closes and opens again within one turn, so it is always there, but not
-  // always the same object. If it cannot be opened again, HostOptions::restart has been called.
-  GroupMember& group();
-  // Null: the group is not open here. Valid until GroupObserver::OnClosing.
-  GroupMember* Find(GroupId id);
-  // In order of id, so the first group is first.
-  std::vector<GroupMember*> OpenGroups();
-  CopyStatus StatusOf(GroupId id) const;
-  // A client waits for this group, which is not open or has no leader. All members open their
-  // copies of it before others. Cheap enough to call for each such request.
-  void Hurry(GroupId id);
+  NodeId self() const override { return options_.self; }
+  env::Executor& executor() override { return scope_; }
+  const placement::StoreMap& stores() const override { return map_->map(); }
+  StoreAdmin& admin() override { return *admin_; }
+  GroupMember& group() override;
+  GroupMember* Find(GroupId id) override;
+  std::vector<GroupMember*> OpenGroups() override;
+  CopyStatus StatusOf(GroupId id) const override;
+  void Hurry(GroupId id) override;
+  void AddObserver(GroupObserver* observer) override;
+  void RemoveObserver(GroupObserver* observer) override;
+  void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) override;
+  transport::Sender& sender() override { return interposed_ ? *interposed_ : *transport_; }
+  wal::Stats log_stats() const override { return log_->wal().stats(); }
+  std::vector<transport::PeerStats> peer_stats() const override { return transport_->stats(); }
+  const ScrubStats& scrub_stats() const override { return scrubber_->stats(); }
+  void SetSyncObserver(wal::Wal::SyncObserver observer) override {
+    log_->wal().SetSyncObserver(std::move(observer));
+  }
+
   // Closes the group and opens it again from the disk, as after a snapshot.
   void Reopen(GroupId id);
-  // AddObserver calls OnOpened for the groups that are open. Call neither from an observer.
-  void AddObserver(GroupObserver* observer);
-  void RemoveObserver(GroupObserver* observer);
-
-  // The newest map that this member knows. It never goes back, and is there while the first group
-  // is damaged or has no leader. Pointers into it are valid until OnStoresChanged.
-  const placement::StoreMap& stores() const { return map_->map(); }
-  StoreAdmin& admin() { return *admin_; }
   // Before the process stops: hands over all groups but the first, and asks for no others. `done`
   // runs in a later turn, when all attempts have ended.
   void HandOverStores(env::Task done);
@@ -74,7 +73,6 @@ class Host final : private transport::Receiver, private GroupObserver {
   const MemberOptions& options() const { return options_; }
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
-  const ScrubStats& scrub_stats() const { return scrubber_->stats(); }
 
   // See src/net/transport/notice.h. They also flow when the replica has stopped.
   using NoticeObserver = std::function<void(NodeId from, uint8_t kind, std::string_view payload)>;
@@ -82,11 +80,6 @@ class Host final : private transport::Receiver, private GroupObserver {
   bool SendNotice(NodeId to, uint8_t kind, std::string payload) {
     return sender().Send(to, transport::Channel::kControl, {kind, std::move(payload), {}});
   }
-  // Frames of the kinds from `first` to `last` go to `handler`, and not to a group. Null: they are
-  // dropped.
-  using FrameHandler = std::function<void(NodeId from, uint8_t kind, SharedBytes payload)>;
-  void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler);
-  transport::Sender& sender() { return interposed_ ? *interposed_ : *transport_; }
 
  private:
   Host(env::Env env, MemberOptions options);
@@ -119,7 +112,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   void OnPeerDisconnected(NodeId peer, const Status& why) override;
   Stranger OnStranger(NodeId node, const std::vector<std::string>& urls) override;
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls) override;
-  bool WasRemoved(NodeId node) const override { return peer_book_->WasRemoved(node); }
+  bool WasRemoved(NodeId node) const override { return peer_addresses_->WasRemoved(node); }
   void OnRemovedBy(NodeId peer) override;
   void OnSoughtByAnotherCluster(NodeId node) override;
 
@@ -145,7 +138,7 @@ class Host final : private transport::Receiver, private GroupObserver {
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it
   std::unique_ptr<LocalGroups> groups_;
-  std::unique_ptr<PeerBook> peer_book_;
+  std::unique_ptr<PeerAddresses> peer_addresses_;
   std::unique_ptr<Scrubber> scrubber_;
   std::unique_ptr<StoreAdmin> admin_;
   std::unique_ptr<Controller> controller_;

@@ -25,7 +25,7 @@ struct HostParts {
   leader::ConnectedSince connected_since;
   std::function<void(GroupId)> check_store;  // there is a sign that the store's files are damaged
   std::function<void(GroupId)> reopen;       // closes the group in a later turn, and opens it again
-  // The configuration in force has changed, or the group's plea has ended.
+  // The configuration in force has changed, or the group's rejoin request has ended.
   std::function<void(GroupId)> conf_changed;
   std::function<void()> serving_changed;             // GroupMember::serves()
   std::function<bool(GroupId)> has_open_calls;       // see GroupObserver

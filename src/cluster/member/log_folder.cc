@@ -22,7 +22,7 @@ bool IsUnfinished(std::string_view name) {
 // Files without value for others: the lock of a process that works here, remains of lost logs, and
 // what a file system creates.
 bool IsNothing(std::string_view name) {
-  return name == "LOCK" || name == "lost+found" || name.starts_with(kPleaName) ||
+  return name == "LOCK" || name == "lost+found" || name.starts_with(kRejoinName) ||
          name.starts_with(kAsideName);
 }
 

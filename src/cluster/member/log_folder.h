@@ -18,7 +18,7 @@ namespace cairn::member {
 // files.
 Status CheckLogPlace(const std::string& data_dir, const std::string& wal_dir);
 
-inline constexpr std::string_view kPleaName = "wal.plea";
+inline constexpr std::string_view kRejoinName = "wal.plea";
 inline constexpr std::string_view kAsideName = "wal.damaged";  // also as a prefix
 
 struct LogFolderLook {

@@ -7,8 +7,25 @@
 #include "src/cluster/member/log_folder.h"
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/env/disk_reads.h"
+#include "src/replication/wal/segment_files.h"
 
 namespace cairn::member {
+namespace {
+
+// The log is marked before any store gets tables. A release before 0.3 opens the log first, and so
+// ends before it can take the tables for damage. A log that does not open stays as it is.
+Result<std::unique_ptr<wal::Wal>> OpenUpgraded(env::Env env, const wal::Options& options) {
+  auto log = wal::Wal::Open(env, options);
+  if (!log.ok()) return log;
+  const auto head = wal::ReadIdentity(env.files, options.directory);
+  if (!head.ok()) return head.status();
+  if (*head && (*head)->prefix.version == wal::kUpgradedVersion) return log;
+  log->reset();
+  if (Status s = wal::UpgradeIdentity(env.files, options.directory); !s.ok()) return s;
+  return wal::Wal::Open(env, options);
+}
+
+}  // namespace
 
 Result<std::unique_ptr<MemberLog>> MemberLog::Open(env::Env env, const HostOptions& options) {
   std::unique_ptr<MemberLog> log(new MemberLog(env, options));
@@ -18,19 +35,19 @@ Result<std::unique_ptr<MemberLog>> MemberLog::Open(env::Env env, const HostOptio
 
 Status MemberLog::Start() {
   const std::string& folder = options_.wal.directory;
-  const auto plea = FindPlea(env_.files, folder);
-  if (!plea.ok()) return plea.status();
-  pleading_ = plea->has_value();
-  if (pleading_) {
+  const auto rejoin = FindRejoin(env_.files, folder);
+  if (!rejoin.ok()) return rejoin.status();
+  rejoining_ = rejoin->has_value();
+  if (rejoining_) {
     // At a first start this is normal.
     log::Write(options_.had_log ? log::Level::kWarn : log::Level::kInfo,
                "this member votes and acknowledges once a leader has admitted it",
-               {{"reason", **plea}});
+               {{"reason", **rejoin}});
     if (Status s = FinishPuttingAside(env_.files, folder); !s.ok()) return s;
   }
   const auto look = LookAtLogFolder(env_.files, folder);
   if (!look.ok()) return look.status();
-  if (options_.had_log && !pleading_ && !look->has_head)
+  if (options_.had_log && !rejoining_ && !look->has_head)
     return Replace("the log is gone: " + folder);
   if (!look->has_log()) return Begin();
   Status opened = OpenWal(/*log_id=*/0);
@@ -57,7 +74,9 @@ Status MemberLog::OpenWal(uint64_t log_id) {
   options.segment_bytes = options_.wal.segment_bytes;
   options.inline_sync_bytes = options_.wal.inline_sync_bytes;
   options.go_on_without_data = true;
-  auto wal = wal::Wal::Open(env_, options);
+  // Simulated members also stand for the releases before the tables.
+  auto wal = options_.speaks.Contains(version::kObjects) ? OpenUpgraded(env_, options)
+                                                         : wal::Wal::Open(env_, options);
   if (!wal.ok()) return wal.status();
   wal_ = std::move(wal).value();
   return OkStatus();
@@ -79,23 +98,23 @@ Status MemberLog::Replace(const std::string& why) {
       !s.ok()) {
     return s;
   }
-  pleading_ = true;
+  rejoining_ = true;
   return Begin();
 }
 
-Status MemberLog::Plead(const std::string& why) {
-  if (Status s = PleadAtNextStart(why); !s.ok()) return s;
-  pleading_ = true;
+Status MemberLog::BeginRejoin(const std::string& why) {
+  if (Status s = RejoinAtNextStart(why); !s.ok()) return s;
+  rejoining_ = true;
   return OkStatus();
 }
 
-Status MemberLog::PleadAtNextStart(const std::string& why) {
-  return NotePlea(env_.files, options_.wal.directory, why);
+Status MemberLog::RejoinAtNextStart(const std::string& why) {
+  return NoteRejoin(env_.files, options_.wal.directory, why);
 }
 
-Status MemberLog::EndPlea() {
-  pleading_ = false;
-  return ForgetPlea(env_.files, options_.wal.directory);
+Status MemberLog::EndRejoin() {
+  rejoining_ = false;
+  return ForgetRejoin(env_.files, options_.wal.directory);
 }
 
 }  // namespace cairn::member

@@ -1,6 +1,7 @@
 // MemberLog: the log of this process, which all its groups share. It also knows whether an earlier
-// log was lost, and with it what this member had promised. Then the member pleads: it neither votes
-// nor acknowledges until a leader has readmitted it (docs/internals/damage.md, raft/plea.cc).
+// log was lost, and with it what this member had promised. Then the member asks to rejoin: it
+// neither votes nor acknowledges until a leader has readmitted it (docs/internals/damage.md,
+// raft/rejoin.cc).
 #pragma once
 
 #include <memory>
@@ -22,13 +23,13 @@ class MemberLog {
   wal::Wal& wal() { return *wal_; }
   const wal::Wal& wal() const { return *wal_; }
 
-  bool pleading() const { return pleading_; }
-  // The log lacks something that this member has acknowledged: it pleads from now on.
-  Status Plead(const std::string& why);
+  bool rejoining() const { return rejoining_; }
+  // The log lacks something that this member has acknowledged: it asks to rejoin from now on.
+  Status BeginRejoin(const std::string& why);
   // The same, but from the next start on.
-  Status PleadAtNextStart(const std::string& why);
-  // A leader has readmitted this member. Not Ok: the next start will plead again.
-  Status EndPlea();
+  Status RejoinAtNextStart(const std::string& why);
+  // A leader has readmitted this member. Not Ok: the next start will ask to rejoin again.
+  Status EndRejoin();
 
  private:
   MemberLog(env::Env env, const HostOptions& options) : env_(env), options_(options) {}
@@ -39,7 +40,7 @@ class MemberLog {
 
   env::Env env_;
   const HostOptions& options_;
-  bool pleading_ = false;
+  bool rejoining_ = false;
   std::unique_ptr<wal::Wal> wal_;
 };
 

@@ -44,7 +44,7 @@ struct HostSettings {
   std::string name;
   // The first members of the cluster. This one is among them, unless it was added later.
   std::vector<membership::Member> members;
-  std::vector<membership::Member> listed;  // in --initial-cluster: see PeerBook
+  std::vector<membership::Member> listed;  // in --initial-cluster: see PeerAddresses
   std::vector<env::Address> listen_peers;
   std::vector<std::string> self_urls;  // where others reach this member, if the caller knows
   version::Range speaks;               // what this program supports: docs/operating/versions.md

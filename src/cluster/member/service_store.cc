@@ -1,9 +1,9 @@
 #include "src/cluster/member/service_store.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/cluster/member/host.h"
 
 namespace cairn::member {
 namespace {
@@ -11,14 +11,22 @@ namespace {
 constexpr env::Duration kCreateRetry = env::milliseconds(100);
 constexpr env::Duration kCreatePatience = env::seconds(5);
 
-const placement::StoreRecord* FindOfItsKind(const Host& host, const std::string& name) {
+const placement::StoreRecord* FindOfItsKind(const HostView& host, const std::string& name) {
   const placement::StoreRecord* store = host.stores().Find(name);
   return store != nullptr && store->kind == name ? store : nullptr;
 }
 
 }  // namespace
 
-ServiceStore::ServiceStore(env::Executor& executor, Host& host, Options options)
+void KeepShortHistory(GroupOptions& group) {
+  // Only long lists, and a member that catches up by an increment, need some.
+  group.auto_compaction = {.period = env::seconds(60)};
+  // The memory is of more use for values, because each write reads its records.
+  size_t& entries = group.replica.raft.max_cache_bytes;
+  entries = std::min<size_t>(entries, 16 << 20);
+}
+
+ServiceStore::ServiceStore(env::Executor& executor, HostView& host, Options options)
     : executor_(executor),
       host_(host),
       options_(std::move(options)),

@@ -4,16 +4,18 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
-#include "src/cluster/member/group_observer.h"
+#include "src/cluster/member/store_handle.h"
 #include "src/cluster/version/version.h"
 #include "src/env/executor.h"
 #include "src/env/log_limit.h"
 
 namespace cairn::member {
 
-class Host;
+// The StoreKind::adjust for a store whose clients never read its past.
+void KeepShortHistory(GroupOptions& group);
 
 class ServiceStore final : private GroupObserver {
  public:
@@ -21,22 +23,27 @@ class ServiceStore final : private GroupObserver {
     std::string name;
     // For warnings, such as "ZooKeeper's clients". Empty: this member has none, so it neither makes
     // the store nor misses it.
-    std::string clients;
+    std::string clients = {};
     version::Version since = version::kManyGroups;  // the format version of its kind
     int64_t quota_bytes = 0;                        // as in placement::StoreRecord
     // See GroupObserver.
     std::function<void(GroupMember&)> opened = [](GroupMember&) {};
     std::function<void()> closing = [] {};
     // The copy begins to serve, or ends. They alternate between the two above.
-    std::function<void(GroupMember&)> attach;
-    std::function<void()> detach;
+    std::function<void(GroupMember&)> attach = [](GroupMember&) {};
+    std::function<void()> detach = [] {};
   };
 
   // `host` must outlive this object, but no further turn. Its destruction calls nobody.
-  ServiceStore(env::Executor& executor, Host& host, Options options);
+  ServiceStore(env::Executor& executor, HostView& host, Options options);
   ServiceStore(const ServiceStore&) = delete;
   ServiceStore& operator=(const ServiceStore&) = delete;
   ~ServiceStore();
+
+  // For the copy that is open now, if there is one.
+  StoreHandle handle() const {
+    return {host_, group_ != nullptr ? std::optional(group_->id()) : std::nullopt};
+  }
 
  private:
   void OnOpened(GroupMember& group) override;
@@ -50,7 +57,7 @@ class ServiceStore final : private GroupObserver {
   void WarnIfNoCopyComes();
 
   env::Executor& executor_;
-  Host& host_;
+  HostView& host_;
   const Options options_;
   GroupMember* group_ = nullptr;  // null while the store is not open here
   bool attached_ = false, creating_ = false;

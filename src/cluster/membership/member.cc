@@ -6,7 +6,8 @@
 #include <array>
 
 #include "src/base/check.h"
-#include "src/base/wire.h"
+#include "src/base/file_fields.h"
+#include "src/base/ordered_key.h"
 
 namespace cairn::membership {
 namespace {
@@ -25,17 +26,6 @@ uint64_t FirstBytesOfSha1(std::string_view bytes) {
   return v;
 }
 
-void WriteList(WireWriter& writer, const std::vector<std::string>& list) {
-  writer.Varint(list.size());
-  for (const std::string& s : list) writer.String(s);
-}
-
-std::vector<std::string> ReadList(WireReader& reader) {
-  std::vector<std::string> list;
-  for (uint64_t n = reader.Varint(); n > 0 && reader.ok(); --n) list.emplace_back(reader.String());
-  return list;
-}
-
 }  // namespace
 
 NodeId MemberId(std::vector<std::string> peer_urls, std::string_view token,
@@ -51,11 +41,7 @@ NodeId MemberId(std::vector<std::string> peer_urls, std::string_view token,
 ClusterId MakeClusterId(std::vector<NodeId> members) {
   std::sort(members.begin(), members.end());
   std::string input;
-  for (const NodeId id : members) {
-    for (int shift = 56; shift >= 0; shift -= 8) {
-      input.push_back(static_cast<char>(id.value >> shift & 0xff));
-    }
-  }
+  for (const NodeId id : members) input += OrderedKey(id.value);
   return ClusterId(FirstBytesOfSha1(input));
 }
 
@@ -69,35 +55,24 @@ bool UsesAnyOf(const std::vector<Member>& members, NodeId except,
 }
 
 std::string EncodeMember(const Member& member) {
-  std::string record;
-  WireWriter writer(&record);
-  writer.U8(kRecordVersion);
-  writer.U64(member.id.value);
   const uint8_t kind = member.is_learner ? kLearner : member.joining ? kJoining : 0;
-  writer.U8(static_cast<uint8_t>(kind | (member.is_witness ? kWitness : 0)));
-  writer.String(member.name);
-  WriteList(writer, member.peer_urls);
-  WriteList(writer, member.client_urls);
-  return record;
+  const auto bits = static_cast<uint8_t>(kind | (member.is_witness ? kWitness : 0));
+  return codec::Encode(codec::Always(kRecordVersion), codec::Fixed(member.id), codec::Fixed(bits),
+                       member.name, member.peer_urls, member.client_urls);
 }
 
 Result<Member> DecodeMember(std::string_view record) {
-  WireReader reader(record);
-  const uint8_t version = reader.U8();
   Member member;
-  member.id = NodeId(reader.U64());
-  const uint8_t bits = reader.U8();
+  uint8_t bits = 0;
+  const bool whole =
+      codec::Decode(record, codec::Always(kRecordVersion), codec::Fixed(member.id),
+                    codec::Fixed(bits), member.name, member.peer_urls, member.client_urls);
   const auto kind = static_cast<uint8_t>(bits & ~kWitness);
   member.is_witness = (bits & kWitness) != 0;
   member.is_learner = kind == kLearner;
   member.joining = kind == kJoining;
-  member.name = reader.String();
-  member.peer_urls = ReadList(reader);
-  member.client_urls = ReadList(reader);
-  if (version != kRecordVersion || kind > kJoining || !reader.done()) {
-    return Status(StatusCode::kDataLoss, "the record of a member in the store is damaged");
-  }
-  return member;
+  if (whole && kind <= kJoining) return member;
+  return Status(StatusCode::kDataLoss, "the record of a member in the store is damaged");
 }
 
 }  // namespace cairn::membership

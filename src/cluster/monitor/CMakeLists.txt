@@ -1,5 +1,6 @@
 # A change of the page compiles only this small file again.
-file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg)
+file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg
+  ${PROJECT_SOURCE_DIR}/src/services/*/page/*.html ${PROJECT_SOURCE_DIR}/src/services/*/page/*.js)
 set(embedded ${PROJECT_BINARY_DIR}/generated/page_files.cc)
 add_custom_command(
   OUTPUT ${embedded}
@@ -9,9 +10,10 @@ add_custom_command(
 
 # The report of the cluster, for `cairn status` and the status page.
 cairn_library(monitor
-  SOURCES contacts.cc diagnosis.cc history.cc journal.cc json.cc monitor.cc objects.cc risk_log.cc risks.cc
-    screen.cc service_rows.cc shards.cc stores.cc survey.cc words.cc
+  SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc monitor.cc objects.cc risk_log.cc
+    risks.cc screen.cc service_rows.cc shards.cc stores.cc survey.cc words.cc
   DEPS cairn_base cairn_proto absl::strings)
 target_sources(cairn_monitor PRIVATE ${embedded})
 
-cairn_test(monitor_test SOURCES monitor_test.cc objects_test.cc risks_test.cc stores_test.cc DEPS cairn_monitor)
+cairn_test(monitor_test SOURCES background_test.cc monitor_test.cc objects_test.cc risks_test.cc stores_test.cc
+  DEPS cairn_monitor)

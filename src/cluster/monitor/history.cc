@@ -21,6 +21,8 @@ constexpr int kFailureTicks = 30, kOutlivedFailureTicks = 5;
 constexpr int kExplainedFailureTicks = 2;
 // A request that began in an outage may time out this long after its end.
 constexpr int kAftermathTicks = 12;
+// A member's figures may be this old when they arrive.
+constexpr int kLateTicks = 3;
 
 // Lasting warnings that fail no request, such as `one_copy`, must not excuse any.
 bool ExplainsFailures(const cairnpb::Problem& problem) {
@@ -32,11 +34,6 @@ bool ExplainsFailures(const cairnpb::Problem& problem) {
          std::ranges::any_of(kBeginnings, [&](std::string_view beginning) {
            return problem.code().starts_with(beginning);
          });
-}
-
-bool IsLearner(const cairnpb::Report& report, const std::string& id) {
-  const auto member = std::ranges::find(report.members(), id, &cairnpb::Member::id);
-  return member != report.members().end() && member->role() == cairnpb::Member::LEARNER;
 }
 
 void AddLeaders(const cairnpb::Store& store, std::map<uint64_t, std::string>* leaders) {
@@ -91,7 +88,7 @@ void History::AddFailures(const cairnpb::Report& report, Risks* risks) const {
     if (failures.served_since && failures.quiet_ticks > kOutlivedFailureTicks) continue;
     const auto member = std::ranges::find(report.members(), where.first, &cairnpb::Member::id);
     if (member == report.members().end()) continue;
-    if (IsLearner(report, where.first)) continue;
+    if (member->role() == cairnpb::Member::LEARNER || learners_.contains(where.first)) continue;
     risks->push_back({"requests of a service fail",
                       where.second + " on " + member->name(),
                       {cairnpb::Problem::WARNING, "requests_fail",
@@ -111,13 +108,18 @@ void History::AgeFailures(const cairnpb::Report& report) {
   term_ = report.term();
   leaders_ = std::move(leaders);
   aftermath_ticks_ = trouble ? kAftermathTicks : std::max(aftermath_ticks_ - 1, 0);
+  for (const cairnpb::Member& member : report.members()) {
+    if (member.role() == cairnpb::Member::LEARNER) learners_[member.id()] = kLateTicks;
+  }
   for (auto& [where, failures] : failures_) {
     // Clients notice a problem some seconds before the monitor does.
     failures.explained |= trouble && failures.quiet_ticks < kAftermathTicks;
     ++failures.quiet_ticks;
     // A learner sends clients elsewhere on purpose. Its promotion must not bring that up.
-    if (IsLearner(report, where.first)) failures.count = 0;
+    if (learners_.contains(where.first)) failures.count = 0;
   }
+  for (auto& [id, ticks] : learners_) --ticks;
+  std::erase_if(learners_, [](const auto& learner) { return learner.second < 0; });
   std::erase_if(failures_, [](const auto& each) {
     const Failures& failures = each.second;
     return failures.quiet_ticks > (failures.explained ? kExplainedFailureTicks : kFailureTicks);

@@ -67,6 +67,7 @@ class History {
   std::map<uint64_t, std::string> leaders_;  // of the named stores at the last tick, by group
   uint64_t term_ = 0;                        // of the default store, likewise
   int aftermath_ticks_ = 0;                  // for which failures still count as explained
+  std::map<std::string, int> learners_;      // by id: for how many ticks more it counts as one
   // Since the latest sample.
   int ticks_ = 0;
   cairnpb::Report::Health worst_ = cairnpb::Report::UNKNOWN;

@@ -211,7 +211,7 @@ TEST_F(MonitorTest, MembersThatRunButDoNotWork) {
   vitals_[3].set_stopped("the disk is full");
   Run(1);
   EXPECT_EQ(Look().problems(0).what(), "m3 has stopped serving (the disk is full).");
-  vitals_[2].set_pleading(true);
+  vitals_[2].set_rejoining(true);
   EXPECT_EQ(Verdict(), "FAILING no_majority member_without_vote member_stopped");
 }
 
@@ -308,10 +308,10 @@ TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
   cairnpb::Machine& machine = *vitals_[3].mutable_machine();
   machine.add_certificates()->set_ends_ms(-1);
   machine.add_disks()->set_total_bytes(uint64_t{1} << 30);
-  machine.mutable_disks(0)->set_free_bytes(220 << 20);
+  machine.mutable_disks(0)->set_free_bytes(240 << 20);
   Run(1);
   EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
-  EXPECT_NE(Screen(Look(), false).find("on m3: 220 MiB free of 1 GiB"), std::string::npos);
+  EXPECT_NE(Screen(Look(), false).find("on m3: 240 MiB free of 1 GiB"), std::string::npos);
 }
 
 TEST_F(MonitorTest, MalformedVitalsAreIgnored) {
@@ -439,10 +439,16 @@ TEST_F(MonitorTest, WhatALearnerRefusesIsNoFailure) {
   AddRow({.service = "Mail", .requests = 10, .failed = 10}, &vitals_[3]);
   Run(2);
   EXPECT_EQ(Verdict().find("requests_fail"), std::string::npos);
+  AddRow({.service = "Mail", .requests = 20, .failed = 20}, &vitals_[3]);
   shared_.members[2].is_learner = false;
   shared_.voters.emplace_back(3);
-  Run(1);
-  EXPECT_EQ(Verdict(), "HEALTHY");
+  for (int second = 0; second < 6; ++second) {
+    Run(1);
+    EXPECT_EQ(Verdict(), "HEALTHY");
+  }
+  AddRow({.service = "Mail", .requests = 30, .failed = 30}, &vitals_[3]);
+  Run(2);
+  EXPECT_EQ(Verdict(), "DEGRADED requests_fail");
 }
 
 TEST_F(MonitorTest, AServiceAddsRisks) {

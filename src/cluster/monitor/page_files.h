@@ -1,4 +1,5 @@
-// The files in src/cluster/monitor/page. The build puts them into the program (embed.cmake).
+// The files in the folders `page` of the monitor and of the services. Their names must differ. The
+// build puts them into the program (embed.cmake).
 #pragma once
 
 #include <string_view>

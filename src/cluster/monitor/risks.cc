@@ -73,16 +73,16 @@ void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
   // A tenth is too little on a small disk, where the log alone needs more, and too much on a huge one.
   const uint64_t low = std::clamp(total / 10, std::min(total / 2, 256 * kMiB), 20'480 * kMiB);
   // Before new data is refused: that is at mvcc's ReserveBytes plus the data in memory.
-  const bool full = disk.free_bytes() < std::min(total / 5, 384 * kMiB);
+  const bool full = disk.free_bytes() < std::min({total / 2, total / 10 + 128 * kMiB, 384 * kMiB});
   if (!full && disk.free_bytes() >= low) return;
   found.push_back({full ? "a disk is nearly full" : "a disk is low on space",
                    disk.path(),
                    {full ? Problem::WARNING : Problem::NOTE, full ? "disk_nearly_full" : "disk_low",
                     "The disk of " + name + " has only " + Size(disk.free_bytes()) + " of " +
                         Size(total) + " free, for " + disk.path() + ".",
-                    "Free space there, or enlarge the disk. New data is refused unless a majority "
-                    "has room, and a member stops when its disk is full. "
-                    "Delete none of the member's own files.",
+                    "Free space there, or enlarge the disk. New data needs room on a majority of "
+                    "the data disks, and a member stops when a disk is full. "
+                    "Delete none of its files but member/reserve.",
                     "docs/operating/monitoring.md#disk-space"}});
 }
 

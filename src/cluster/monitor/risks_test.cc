@@ -64,14 +64,15 @@ TEST(Risks, DisksOfAllSizes) {
   EXPECT_EQ(OfDisks(100 * kGiga, {11 * kGiga, 9 * kGiga}), "disk_low");
   EXPECT_EQ(OfDisks(100 * kGiga, {100 * kMega, 100 * kMega}), "disk_nearly_full!");
   EXPECT_EQ(OfDisks(4000 * kGiga, {21 * kGiga}), "");
-  EXPECT_EQ(OfDisks(200 * kMega, {120 * kMega, 60 * kMega, 5 * kMega}),
-            "disk_low disk_nearly_full!");
+  EXPECT_EQ(OfDisks(200 * kMega, {120 * kMega, 60 * kMega}), "disk_nearly_full!");
+  EXPECT_EQ(OfDisks(kGiga, {300 * kMega, 250 * kMega}), "disk_low");
 }
 
 // A member keeps a tenth free, or 256 MiB, and its data in memory must fit beside that.
 TEST(Risks, ADiskThatRefusesNewDataIsAWarning) {
   EXPECT_EQ(OfDisks(100 * kGiga, {350 * kMega}), "disk_nearly_full!");
   EXPECT_EQ(OfDisks(2 * kGiga, {290 * kMega}), "disk_nearly_full!");
+  EXPECT_EQ(OfDisks(kGiga, {220 * kMega}), "disk_nearly_full!");
   EXPECT_EQ(OfDisks(2 * kGiga, {500 * kMega}), "");
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor {
@@ -256,6 +257,18 @@ std::string Reserves(const Report& report) {
   return disk_line + certificate_line;
 }
 
+std::string Upkeep(const Report& report) {
+  constexpr size_t kMostLines = 3;
+  std::vector<std::string> lines = BackgroundLines(report);
+  if (lines.size() > kMostLines) {
+    lines[kMostLines - 1] = "and " + Grouped(lines.size() - kMostLines + 1) + " more; see --json";
+    lines.resize(kMostLines);
+  }
+  std::string out;
+  for (const std::string& line : lines) out += Paragraph(out.empty() ? "Upkeep" : "", line);
+  return out;
+}
+
 std::string Facts(const Report& report) {
   std::vector<std::string> alarms;
   for (const cairnpb::Alarm& alarm : report.alarms()) {
@@ -277,7 +290,7 @@ std::string Facts(const Report& report) {
          Paragraph("Alarms", alarms.empty() ? "none" : Join(alarms, ", ")) +
          // An older member tells nothing of these. In an outage, the problems need the room.
          (std::ranges::any_of(report.members(), &Member::has_machine)
-              ? (report.health() == Report::FAILING ? "" : Reserves(report)) +
+              ? (report.health() == Report::FAILING ? "" : Upkeep(report) + Reserves(report)) +
                     Paragraph("Backup", Backup(report))
               : "");
 }

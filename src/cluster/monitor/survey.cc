@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/base/log.h"
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/stores.h"
 #include "src/cluster/monitor/words.h"
@@ -63,7 +64,7 @@ bool Survey::ReachedOnlyByOthers(NodeId id) const {
 }
 
 bool Survey::MayVote(NodeId id) const {
-  if (const Vitals* vitals = Fresh(id)) return vitals->stopped().empty() && !vitals->pleading();
+  if (const Vitals* vitals = Fresh(id)) return vitals->stopped().empty() && !vitals->rejoining();
   return Reached(id) || ReachedOnlyByOthers(id);
 }
 
@@ -148,7 +149,7 @@ Member::State Survey::StateOf(const membership::Member& member) const {
   if (const Vitals* vitals = Fresh(id)) {
     if (!vitals->stopped().empty()) return Member::STOPPED;
     if (!vitals->damage().empty()) return Member::DAMAGED;
-    if (vitals->pleading()) return Member::NO_VOTE;
+    if (vitals->rejoining()) return Member::NO_VOTE;
     if (leader_ != kNobody && leader_ != id && vitals->leader() == 0) return Member::LEADERLESS;
   } else if (!contacts_.Find(id)->older) {
     return Member::CONNECTING;
@@ -241,7 +242,10 @@ cairnpb::Report Survey::Facts() const {
   if (const int64_t time = BackupMsOf(seen_, kFirstGroup)) report.set_default_backup_ms(time);
   for (const membership::Member& member : seen_.members) {
     *report.add_members() = Describe(member);
-    if (const Vitals* vitals = Fresh(member.id)) CountRows(NameOf(member.id), *vitals, &report);
+    if (const Vitals* vitals = Fresh(member.id)) {
+      CountRows(NameOf(member.id), *vitals, &report);
+      MergeBackground(NameOf(member.id), *vitals, &report);
+    }
   }
   std::sort(report.mutable_members()->pointer_begin(), report.mutable_members()->pointer_end(),
             [](const Member* a, const Member* b) { return a->name() < b->name(); });

@@ -66,6 +66,7 @@ struct Replace {
   StoreMap map;
 };
 
+// The log has a command's position here, counted from 1. So add new ones at the end.
 using MapCommand =
     std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace, SetBalanced>;
 

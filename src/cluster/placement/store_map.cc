@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/file_fields.h"
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/cluster/placement/placement_fields.h"
 
 namespace cairn::placement {
 namespace {
@@ -12,23 +14,6 @@ namespace {
 constexpr uint8_t kRecordFormat = 1;
 constexpr uint8_t kShardedRecordFormat = 2;
 constexpr size_t kLongestName = 63;
-
-void PutIds(WireWriter& writer, const std::vector<NodeId>& ids) {
-  writer.Varint(ids.size());
-  for (const NodeId id : ids) writer.U64(id.value);
-}
-
-// There must be at least one, and they must rise.
-std::optional<std::vector<NodeId>> ReadIds(WireReader& reader) {
-  std::vector<NodeId> ids;
-  for (uint64_t left = reader.Varint(); left > 0; --left) {
-    const NodeId id(reader.U64());
-    if (id <= (ids.empty() ? kNobody : ids.back())) return std::nullopt;
-    ids.push_back(id);
-  }
-  if (ids.empty()) return std::nullopt;
-  return ids;
-}
 
 }  // namespace
 
@@ -80,78 +65,26 @@ std::string ShardName(std::string_view store, uint64_t number) {
   return std::string(store) + "." + std::to_string(number);
 }
 
-void PutPlacement(WireWriter& writer, const Placement& placement) {
-  PutIds(writer, placement.members);
-  writer.U64(placement.witness.value);
+void Fields(auto& io, Is<StoreRecord> auto& v) {
+  const bool sharded = v.is_shard() || !v.origin.empty() || v.balanced;
+  uint8_t format = sharded ? kShardedRecordFormat : kRecordFormat;
+  io(codec::Fixed(format), v.group, v.name, v.kind, v.first, v.seed, codec::Fixed(v.quota_bytes),
+     codec::Fixed(v.copies), v.wanted, v.generation, codec::Fixed(v.holders),
+     codec::Fixed(v.least_voters));
+  if (format == kShardedRecordFormat) io(v.owner, v.origin, codec::Loose(v.balanced));
+  io.Check(format == kRecordFormat || format == kShardedRecordFormat);
+  io.Check(v.group > kFirstGroup && IsListOfMembers(v.holders));
 }
 
-std::optional<Placement> ReadPlacement(WireReader& reader) {
-  auto members = ReadIds(reader);
-  if (!members) return std::nullopt;
-  Placement placement{*std::move(members), NodeId(reader.U64())};
-  if (!reader.ok() || placement.Has(placement.witness)) return std::nullopt;
-  return placement;
-}
-
-std::string EncodeRecord(const StoreRecord& record) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  const bool sharded = record.is_shard() || !record.origin.empty() || record.balanced;
-  w.U8(sharded ? kShardedRecordFormat : kRecordFormat);
-  w.Varint(record.group.value);
-  w.String(record.name);
-  w.String(record.kind);
-  PutPlacement(w, record.first);
-  w.Varint(record.seed);
-  w.U64(static_cast<uint64_t>(record.quota_bytes));
-  w.U32(record.copies);
-  PutPlacement(w, record.wanted);
-  w.Varint(record.generation);
-  PutIds(w, record.holders);
-  w.U32(record.least_voters);
-  if (!sharded) return bytes;
-  w.Varint(record.owner.value);
-  w.String(record.origin);
-  w.U8(record.balanced ? 1 : 0);
-  return bytes;
-}
+std::string EncodeRecord(const StoreRecord& record) { return codec::Encode(record); }
 
 std::optional<StoreRecord> DecodeRecord(std::string_view bytes) {
-  WireReader r(bytes);
-  const uint8_t format = r.U8();
-  if (format != kRecordFormat && format != kShardedRecordFormat) return std::nullopt;
-  StoreRecord record;
-  record.group = GroupId(r.Varint());
-  record.name = r.String();
-  record.kind = r.String();
-  auto first = ReadPlacement(r);
-  record.seed = r.Varint();
-  record.quota_bytes = static_cast<int64_t>(r.U64());
-  record.copies = r.U32();
-  auto wanted = ReadPlacement(r);
-  record.generation = r.Varint();
-  auto holders = ReadIds(r);
-  record.least_voters = r.U32();
-  if (format == kShardedRecordFormat) {
-    record.owner = GroupId(r.Varint());
-    record.origin = r.String();
-    record.balanced = r.U8() != 0;
-  }
-  if (!r.done() || !first || !wanted || !holders || record.group <= kFirstGroup)
-    return std::nullopt;
-  record.first = *std::move(first);
-  record.wanted = *std::move(wanted);
-  record.holders = *std::move(holders);
-  return record;
+  return codec::Parse<StoreRecord>(bytes);
 }
 
 std::string EncodeMap(const StoreMap& map) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.Varint(map.version());
-  w.Varint(map.last_group().value);
-  w.Varint(map.all().size());
-  for (const auto& [group, record] : map.all()) w.String(EncodeRecord(record));
+  std::string bytes = codec::Encode(map.version(), map.last_group(), map.all().size());
+  for (const auto& [group, record] : map.all()) codec::Append(&bytes, EncodeRecord(record));
   return bytes;
 }
 

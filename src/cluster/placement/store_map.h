@@ -110,8 +110,6 @@ Status CheckName(std::string_view name);
 std::string ShardName(std::string_view store, uint64_t number);
 
 // The readers return nothing if the bytes are malformed.
-void PutPlacement(WireWriter& writer, const Placement& placement);
-std::optional<Placement> ReadPlacement(WireReader& reader);
 std::string EncodeRecord(const StoreRecord& record);
 std::optional<StoreRecord> DecodeRecord(std::string_view bytes);
 std::string EncodeMap(const StoreMap& map);

@@ -23,7 +23,7 @@ class VersionKeeper {
   // keeper. After its destruction, the loop must not run completions of the replica any more.
   //
   // A member that has published its versions may be given new stores. So the keeper waits until the
-  // member is `ready` to begin one without a plea.
+  // member is `ready` to begin one without a rejoin request.
   VersionKeeper(env::Executor& executor, replica::Replica& replica, const Versions& versions,
                 const membership::Cluster& cluster, NodeId self, env::Duration interval,
                 std::function<bool()> ready);

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "src/base/check.h"
+#include "src/base/file_fields.h"
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
-#include "src/base/wire.h"
 #include "src/store/command/command.h"
 
 namespace cairn::version {
@@ -23,27 +23,17 @@ std::string MemberKey(NodeId id) {
   return key;
 }
 
-// Returns 0 for a number that is not a version.
-Version ReadVersion(WireReader& from) {
-  const uint64_t v = from.Varint();
-  return Version(v <= UINT32_MAX ? static_cast<uint32_t>(v) : 0);
-}
-
-void PutRange(WireWriter& to, Range range) {
-  to.Varint(range.lowest.value);
-  to.Varint(range.highest.value);
-}
-
-// Returns nothing unless the remaining bytes are exactly one range.
-std::optional<Range> ReadRange(WireReader& from) {
-  Range range;
-  range.lowest = ReadVersion(from);
-  range.highest = ReadVersion(from);
-  if (!from.done() || range.lowest.value == 0 || range.highest < range.lowest) return std::nullopt;
-  return range;
-}
-
 }  // namespace
+
+void Fields(auto& io, Is<Version> auto& v) {
+  io(v.value);
+  io.Check(v.value != 0);
+}
+void Fields(auto& io, Is<Range> auto& v) {
+  io(v.lowest, v.highest);
+  io.Check(v.lowest <= v.highest);
+}
+void Fields(auto& io, Is<Published> auto& v) { io(codec::Fixed(v.member), v.speaks); }
 
 Versions::Versions(const mvcc::Store& store, Range speaks)
     : store_(store), speaks_(speaks), agreed_(kFirst) {
@@ -51,10 +41,8 @@ Versions::Versions(const mvcc::Store& store, Range speaks)
   if (!record.has_value()) return;
   // The files are checksummed and only Agree writes this record, so an unreadable one is our own
   // bug.
-  WireReader r(*record);
-  CHECK_EQ(r.U8(), kRecordVersion);
-  agreed_ = ReadVersion(r);
-  CHECK(r.done() && agreed_ > kFirst, "record of the cluster's version");
+  const bool whole = codec::Decode(*record, codec::Always(kRecordVersion), agreed_);
+  CHECK(whole && agreed_ > kFirst, "record of the cluster's version");
 }
 
 bool Versions::Allows(Version v) const {
@@ -71,10 +59,9 @@ Status Versions::Check(Version v) const {
 std::optional<Range> Versions::Of(NodeId member) const {
   const std::optional<std::string> record = store_.System(MemberKey(member));
   if (!record.has_value()) return std::nullopt;
-  WireReader r(*record);
-  CHECK_EQ(r.U8(), kRecordVersion);
-  const std::optional<Range> range = ReadRange(r);
-  CHECK(range.has_value(), "record of a member's version");
+  Range range;
+  const bool whole = codec::Decode(*record, codec::Always(kRecordVersion), range);
+  CHECK(whole, "record of a member's version");
   return range;
 }
 
@@ -91,53 +78,24 @@ Version Versions::HighestOfAll(std::span<const NodeId> members) const {
 }
 
 void Versions::Publish(mvcc::WriteTxn& txn, NodeId member, Range speaks) {
-  std::string record;
-  WireWriter w(&record);
-  w.U8(kRecordVersion);
-  PutRange(w, speaks);
-  txn.SetSystem(MemberKey(member), record);
+  txn.SetSystem(MemberKey(member), codec::Encode(codec::Always(kRecordVersion), speaks));
 }
 
 void Versions::Agree(mvcc::WriteTxn& txn, Version to) {
   CHECK_GT(to, agreed_);
-  std::string record;
-  WireWriter w(&record);
-  w.U8(kRecordVersion);
-  w.Varint(to.value);
-  txn.SetSystem(std::string(kAgreedKey), record);
+  txn.SetSystem(std::string(kAgreedKey), codec::Encode(codec::Always(kRecordVersion), to));
   agreed_ = to;
 }
 
-std::string EncodePublished(const Published& published) {
-  std::string body;
-  WireWriter w(&body);
-  w.U64(published.member.value);
-  PutRange(w, published.speaks);
-  return body;
-}
+std::string EncodePublished(const Published& published) { return codec::Encode(published); }
 
 std::optional<Published> DecodePublished(std::string_view body) {
-  WireReader r(body);
-  Published published;
-  published.member = NodeId(r.U64());
-  const std::optional<Range> range = ReadRange(r);
-  if (!range.has_value()) return std::nullopt;
-  published.speaks = *range;
-  return published;
+  return codec::Parse<Published>(body);
 }
 
-std::string EncodeAgreed(Version version) {
-  std::string body;
-  WireWriter(&body).Varint(version.value);
-  return body;
-}
+std::string EncodeAgreed(Version version) { return codec::Encode(version); }
 
-std::optional<Version> DecodeAgreed(std::string_view body) {
-  WireReader r(body);
-  const Version version = ReadVersion(r);
-  if (!r.done() || version.value == 0) return std::nullopt;
-  return version;
-}
+std::optional<Version> DecodeAgreed(std::string_view body) { return codec::Parse<Version>(body); }
 
 std::string RehearsedPut(std::string_view key, std::string_view value) {
   std::string body(1, kRehearsedPut);

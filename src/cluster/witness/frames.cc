@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 
 namespace cairn::witness {
 
@@ -10,63 +10,28 @@ bool Roster::HasEnded(GroupId group) const {
   return group > kFirstGroup && group <= last_group && !std::ranges::binary_search(groups, group);
 }
 
-std::string Encode(const Greeting& greeting) {
-  std::string bytes;
-  WireWriter to(&bytes);
-  to.U64(greeting.incarnation);
-  to.String(greeting.name);
-  to.U32(greeting.speaks.lowest.value);
-  to.U32(greeting.speaks.highest.value);
-  to.U64(greeting.roster);
-  to.Varint(greeting.noted.term.value);
-  to.Varint(greeting.noted.index.value);
-  return bytes;
+void Fields(auto& io, Is<Greeting> auto& v) {
+  auto& [lowest, highest] = v.speaks;
+  io(codec::Fixed(v.incarnation), v.name, codec::Fixed(lowest.value), codec::Fixed(highest.value),
+     codec::Fixed(v.roster), v.noted.term, v.noted.index);
+  io.Check(!v.name.empty() && lowest >= version::kManyGroups && lowest <= highest);
+  io.SkipRest();
 }
+
+void Fields(auto& io, Is<Roster> auto& v) {
+  io(codec::Fixed(v.incarnation), v.map_version, v.last_group, v.groups, codec::Fixed(v.members));
+  io.Check(v.last_group >= kFirstGroup && std::ranges::is_sorted(v.groups));
+  io.SkipRest();
+}
+
+std::string Encode(const Greeting& greeting) { return codec::Encode(greeting); }
 
 std::optional<Greeting> DecodeGreeting(std::string_view bytes) {
-  WireReader from(bytes);
-  Greeting greeting;
-  greeting.incarnation = from.U64();
-  greeting.name = from.String();
-  greeting.speaks.lowest = version::Version(from.U32());
-  greeting.speaks.highest = version::Version(from.U32());
-  greeting.roster = from.U64();
-  greeting.noted.term = Term(from.Varint());
-  greeting.noted.index = LogIndex(from.Varint());
-  const auto [lowest, highest] = greeting.speaks;
-  if (!from.ok() || greeting.name.empty() || lowest < version::kManyGroups || highest < lowest) {
-    return std::nullopt;
-  }
-  return greeting;
+  return codec::Parse<Greeting>(bytes);
 }
 
-std::string Encode(const Roster& roster) {
-  std::string bytes;
-  WireWriter to(&bytes);
-  to.U64(roster.incarnation);
-  to.Varint(roster.map_version);
-  to.Varint(roster.last_group.value);
-  to.Varint(roster.groups.size());
-  for (const GroupId group : roster.groups) to.Varint(group.value);
-  to.Varint(roster.members.size());
-  for (const NodeId member : roster.members) to.U64(member.value);
-  return bytes;
-}
+std::string Encode(const Roster& roster) { return codec::Encode(roster); }
 
-std::optional<Roster> DecodeRoster(std::string_view bytes) {
-  WireReader from(bytes);
-  Roster roster;
-  roster.incarnation = from.U64();
-  roster.map_version = from.Varint();
-  roster.last_group = GroupId(from.Varint());
-  for (uint64_t n = from.Varint(); n > 0 && from.ok(); --n) {
-    roster.groups.emplace_back(from.Varint());
-  }
-  for (uint64_t n = from.Varint(); n > 0 && from.ok(); --n) roster.members.emplace_back(from.U64());
-  if (!from.ok() || roster.last_group < kFirstGroup || !std::ranges::is_sorted(roster.groups)) {
-    return std::nullopt;
-  }
-  return roster;
-}
+std::optional<Roster> DecodeRoster(std::string_view bytes) { return codec::Parse<Roster>(bytes); }
 
 }  // namespace cairn::witness

@@ -7,7 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/raft/codec.h"
 #include "src/replication/replica/frame_kind.h"
-#include "src/replication/replica/read_lease_clock.h"
+#include "src/replication/replica/reads/read_lease_clock.h"
 
 namespace cairn::witness {
 
@@ -24,10 +24,10 @@ Voters::Voters(env::Executor& executor, const replica::Options& options, wal::Wa
     if (group == kHorizonGroup) {
       horizon_ = GroupId(wal_.Recovered(group).hard_state.term.value);
     } else {
-      Open(group, /*pleads=*/false);
+      Open(group, /*rejoins=*/false);
     }
   }
-  if (!voters_.contains(kFirstGroup)) Open(kFirstGroup, /*pleads=*/true);
+  if (!voters_.contains(kFirstGroup)) Open(kFirstGroup, /*rejoins=*/true);
 }
 
 // ---- Groups begin and end ----
@@ -37,7 +37,7 @@ Voters::Voter* Voters::Find(GroupId group) {
   if (const auto known = voters_.find(group); known != voters_.end()) return &known->second;
   if (group == kHorizonGroup || (roster_ && roster_->HasEnded(group))) return nullptr;
   if (voters_.size() + ending_ + 1 < wal_.max_groups()) {
-    return &Open(group, /*pleads=*/!horizon_ || group <= *horizon_);
+    return &Open(group, /*rejoins=*/!horizon_ || group <= *horizon_);
   }
   if (full_limit_.Allow(executor_.Now())) {
     log::Error("this witness has no room for more stores: the others need both machines",
@@ -46,15 +46,15 @@ Voters::Voter* Voters::Find(GroupId group) {
   return nullptr;
 }
 
-Voters::Voter& Voters::Open(GroupId group, bool pleads) {
-  if (MUTATION("witness-without-plea")) pleads = false;
+Voters::Voter& Voters::Open(GroupId group, bool rejoins) {
+  if (MUTATION("witness-without-rejoin")) rejoins = false;
   raft::Config config = replica::CoreConfig(options_, /*seed=*/0);
   config.witness = true;
   const wal::GroupState state = wal_.Recovered(group);
   raft::Restored restored{state.hard_state, {}, state.log, {}};
-  restored.plea = pleads ? executor_.random().Next() | 1 : 0;
+  restored.plea = rejoins ? executor_.random().Next() | 1 : 0;
   restored.clock = started_;
-  Voter voter{raft::RawNode(config, restored), pleads, executor_.Now()};
+  Voter voter{raft::RawNode(config, restored), rejoins, executor_.Now()};
   return voters_.emplace(group, std::move(voter)).first->second;
 }
 
@@ -136,7 +136,7 @@ void Voters::HandleReady(GroupId group, Voter& voter) {
   }
   Send(group, ready.messages);
   if (!ready.persist) return;
-  // A pleading voter promises nothing, and the first id that it notes is its readmission.
+  // A rejoining voter promises nothing, and the first id that it notes is its readmission.
   voter.unwritten = voter.unwritten && !ready.persist->reset;
   if (voter.unwritten) return OnDurable(group, *ready.persist);
   wal::Write write{group, ready.persist->hard_state, {}, /*sync=*/true, ready.persist->reset};
@@ -173,7 +173,7 @@ VotersStatus Voters::status() const {
     const raft::NodeStatus node = voter.node.status();
     const bool led = executor_.Now() - voter.heard < options_.election_timeout;
     if (!node.pleading) status.groups += 1;
-    if (node.pleading && (led || group == kFirstGroup)) status.pleading += 1;
+    if (node.pleading && (led || group == kFirstGroup)) status.rejoining += 1;
     if (group != kFirstGroup) continue;
     status.term = node.term;
     status.leader = led ? node.leader : kNobody;

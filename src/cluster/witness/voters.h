@@ -2,8 +2,8 @@
 //
 // A group begins here with its first message. If the log knows nothing of it, the witness either
 // never promised anything in it, or has forgotten that. One number in the log tells which: the
-// *horizon*. A group up to the horizon may have been forgotten, so it begins with a plea
-// (docs/internals/damage.md). A new log has no horizon, and all groups plead.
+// *horizon*. A group up to the horizon may have been forgotten, so it begins with a rejoin request
+// (docs/internals/damage.md). A new log has no horizon, and all groups ask to rejoin.
 //
 // No timer runs for a group. A witness does nothing on its own, so the core gets its ticks when the
 // next input arrives.
@@ -35,8 +35,8 @@ struct VotersStatus {
   NodeId leader = kNobody;  // if it was heard within an election timeout
   raft::EntryId noted = {};
 
-  size_t groups = 0;    // in which this witness may vote
-  size_t pleading = 0;  // that ask for it, and have not admitted it yet
+  size_t groups = 0;     // in which this witness may vote
+  size_t rejoining = 0;  // that ask for it, and have not admitted it yet
 };
 
 class Voters {
@@ -57,14 +57,15 @@ class Voters {
  private:
   struct Voter {
     raft::RawNode node;
-    // It pleads, and its readmission is not being written yet. So the log must not learn of it.
+    // It asks to rejoin, and its readmission is not being written yet. So the log must not learn of
+    // it.
     bool unwritten = false;
     env::Time ticked = {};
     env::Time heard = {};  // its leader
   };
 
   Voter* Find(GroupId group);
-  Voter& Open(GroupId group, bool pleads);
+  Voter& Open(GroupId group, bool rejoins);
   void TellTime(Voter& voter);
   void Touch(GroupId group);
   void RunTurn();

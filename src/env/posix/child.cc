@@ -324,11 +324,4 @@ std::optional<std::string> FindProgram(std::string_view name, std::string_view s
   return std::nullopt;
 }
 
-std::vector<std::string> OwnEnvironment() {
-  std::vector<std::string> variables;
-  for (char** variable = environ; *variable != nullptr; ++variable)
-    variables.emplace_back(*variable);
-  return variables;
-}
-
 }  // namespace cairn::env::posix

@@ -122,7 +122,4 @@ class Child {
 // name with a slash is returned as it is.
 std::optional<std::string> FindProgram(std::string_view name, std::string_view search_path);
 
-// NAME=VALUE for each variable of this process.
-std::vector<std::string> OwnEnvironment();
-
 }  // namespace cairn::env::posix

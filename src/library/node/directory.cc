@@ -68,7 +68,7 @@ Status Directory::WriteIdentity(const Identity& identity) const {
   std::string body;
   WireWriter to(&body);
   to.U64(identity.self.value);
-  to.U8(identity.pleading ? 1 : 0);
+  to.U8(identity.rejoining ? 1 : 0);
   identity.charter.Put(to);
   return WriteSealed(*files_, identity_path(), kIdentitySeal, body);
 }

@@ -20,7 +20,7 @@ namespace cairn::node {
 struct Identity {
   NodeId self;
   // The node may have made promises that it does not know any more (docs/internals/damage.md).
-  bool pleading = false;
+  bool rejoining = false;
   Charter charter;
 };
 

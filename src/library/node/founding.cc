@@ -55,7 +55,7 @@ void Founding::Ask(NodeId node) {
 }
 
 // The group may be new. Asking again now lets this node in before the first election, after which
-// it would have to plead.
+// it would have to ask to rejoin.
 void Founding::OnSought(ClusterId cluster, NodeId node, const std::vector<std::string>&) {
   if (std::ranges::count(callers_, cluster) > 0) return;
   if (callers_.size() == kMostCallers) callers_.erase(callers_.begin());
@@ -126,7 +126,7 @@ std::optional<Identity> Founding::Join() const {
   }
   const bool in_doubt = patient_ && (!all_tried || groups.size() > 1);
   if (calling == nullptr || in_doubt || (!begun && !all_new)) return std::nullopt;
-  return Identity{settings_.self(), /*pleading=*/begun, *calling};
+  return Identity{settings_.self(), /*rejoining=*/begun, *calling};
 }
 
 std::optional<Identity> Founding::Found() const {
@@ -137,7 +137,7 @@ std::optional<Identity> Founding::Found() const {
     if (other.answer->charter.has_own_id()) return std::nullopt;
     with_older |= !other.answer->proposed_id;
   }
-  Identity identity{settings_.self(), /*pleading=*/false, charter_};
+  Identity identity{settings_.self(), /*rejoining=*/false, charter_};
   // A founder of version 0.2 takes the shared id without waiting for a call.
   if (with_older) return identity;
   if (charter_.founders.begin()->first != settings_.self()) return std::nullopt;

@@ -6,11 +6,11 @@
 // It joins a group only if a listed node is in that group, and the group also calls this node. So
 // both sides have the other's address, and one wrong address cannot lead into a foreign group.
 //
-//   - The group has begun: the node pleads. So it counts for nothing until a leader has readmitted
-//     it (docs/internals/damage.md).
-//   - All answer that they have not begun: nobody relies on a promise, so nobody pleads. If none of
-//     them has a group, the lowest id founds one with a random id. It saves that id before anybody
-//     hears of it. Then it calls the others, and they join.
+//   - The group has begun: the node asks to rejoin. So it counts for nothing until a leader has
+//     readmitted it (docs/internals/damage.md).
+//   - All answer that they have not begun: nobody relies on a promise, so nobody asks to rejoin. If
+//     none of them has a group, the lowest id founds one with a random id. It saves that id before
+//     anybody hears of it. Then it calls the others, and they join.
 //   - Otherwise it waits. A majority would not do: two of three may have lost their data.
 #pragma once
 

@@ -17,7 +17,7 @@ std::string Introduction::Encode() const {
     to.U8(has_group ? 1 : 0);
     to.U64(proposed_id->value);
     to.String(address);
-    to.U8(pleading ? 1 : 0);
+    to.U8(rejoining ? 1 : 0);
   }
   return bytes;
 }
@@ -33,7 +33,7 @@ std::optional<Introduction> Introduction::Decode(std::string_view bytes) {
     said.has_group = from.U8() != 0;
     said.proposed_id = ClusterId(from.U64());
     said.address = from.String();
-    said.pleading = from.U8() != 0;
+    said.rejoining = from.U8() != 0;
   }
   const Addresses& founders = said.charter.founders;
   if (!from.ok() || founders.empty() || founders.contains(kNobody)) return std::nullopt;

@@ -12,7 +12,7 @@ namespace cairn::node {
 
 struct Introduction {
   NodeId sender;
-  // It has seen a term, or pleads.
+  // It has seen a term, or asks to rejoin.
   bool begun = false;
   // Of its group, or else of the group that it would found, with the shared id.
   Charter charter;
@@ -21,7 +21,7 @@ struct Introduction {
   std::optional<ClusterId> proposed_id = ClusterId();
   // What the sender announces in its calls. Empty without a group, and in version 0.2.
   std::string address = {};
-  bool pleading = false;
+  bool rejoining = false;
 
   std::string Encode() const;
   // nullopt: these are the bytes of another program.

@@ -32,14 +32,14 @@ Status Session::Open(bool first) {
 Status Session::Listen() {
   transport::Options options = settings_.TransportOptions(identity_.charter.cluster);
   options.introduction = [this] {
-    const bool begun = identity_.pleading || replica_->term() > Term(0);
+    const bool begun = identity_.rejoining || replica_->term() > Term(0);
     return Introduction{.sender = identity_.self,
                         .begun = begun,
                         .charter = identity_.charter,
                         .has_group = true,
                         .proposed_id = own_id_ ? own_id_->proposed() : ClusterId(),
                         .address = settings_.members.at(settings_.id),
-                        .pleading = identity_.pleading}
+                        .rejoining = identity_.rejoining}
         .Encode();
   };
   options.agreed_format = [this] { return user_.has_clients() ? kFormatWithClients : 1; };
@@ -102,10 +102,10 @@ replica::Options Session::ReplicaOptions() {
   options.advice = {.mismatch = "",  // Driver::ReplyForEnd has the advice
                     .alone = "save what is left with ReadStale, and propose it to a new group"};
   if (machine_->newest().fetched) options.installed = machine_->durable();
-  if (identity_.pleading) options.plea = env_.executor.random().Next() | 1;
-  options.readmitted = [this] { NotePleading(false); };
+  if (identity_.rejoining) options.plea = env_.executor.random().Next() | 1;
+  options.readmitted = [this] { NoteRejoining(false); };
   options.promises_lost = [this](const Status&) {
-    NotePleading(true);
+    NoteRejoining(true);
     // The replica goes on to log why it stops.
     if (replica_->stopped().ok()) sequel_.emplace();
   };
@@ -161,8 +161,8 @@ void Session::OnReplicaChanged() {
   on_change_();
 }
 
-void Session::NotePleading(bool pleading) {
-  identity_.pleading = pleading;
+void Session::NoteRejoining(bool rejoining) {
+  identity_.rejoining = rejoining;
   if (Status s = directory_.WriteIdentity(identity_); !s.ok()) replica_->Stop(s);
   on_change_();
 }
@@ -181,7 +181,7 @@ void Session::OnSought(ClusterId cluster, NodeId node, const std::vector<std::st
   const bool maybe_ours =
       cluster == identity_.charter.SharedId() || (own_id_ && cluster == own_id_->proposed());
   if (maybe_ours || urls.empty()) return;
-  const bool alone = identity_.charter.founders.size() == 1 && !identity_.pleading &&
+  const bool alone = identity_.charter.founders.size() == 1 && !identity_.rejoining &&
                      replica_->status().conf == Roster::First(identity_.charter).conf;
   other_groups_.OnCall(cluster, node, urls.front(), alone);
 }
@@ -232,14 +232,14 @@ std::string Session::Unheard() const {
 // Which voters count for nothing, and what follows from that. Empty: none.
 std::string Session::Losses() const {
   const raft::NodeStatus status = replica_->status();
-  const bool begun = identity_.pleading || status.term > Term(0);
+  const bool begun = identity_.rejoining || status.term > Term(0);
   std::string names;
   size_t left = 0;
   for (const NodeId id : status.conf.voters) {
     const Introduction* said = inquiry_.AnswerOf(id);
     const bool says_so =
-        said != nullptr && said->sender == id && (said->pleading || (begun && !said->has_group));
-    if (says_so || (id == identity_.self && identity_.pleading)) {
+        said != nullptr && said->sender == id && (said->rejoining || (begun && !said->has_group));
+    if (says_so || (id == identity_.self && identity_.rejoining)) {
       names += (names.empty() ? "" : ", ") + NameOf(id);
     } else {
       ++left;
@@ -251,7 +251,7 @@ std::string Session::Losses() const {
     return !raft::conf_change::Holds(status.conf, peer.first);
   };
   if (left > status.conf.voters.size() / 2 ||
-      (identity_.pleading && std::ranges::any_of(members_->peers(), unknown))) {
+      (identity_.rejoining && std::ranges::any_of(members_->peers(), unknown))) {
     return "a node that has lost data votes only once the others have a majority: " + names;
   }
   return "the group cannot go on, because too many of its voters have lost data: " + names +
@@ -286,7 +286,7 @@ NodeInfo Session::Info() const {
   info.applied_index = machine_->applied().index.value;
   info.snapshot_index = machine_->durable().index.value;
   info.first_index = status.first_index.value;
-  info.voting = !identity_.pleading && roster.IsVoter(identity_.self);
+  info.voting = !identity_.rejoining && roster.IsVoter(identity_.self);
   for (const auto& [id, address] : roster.addresses) {
     info.members.push_back({id.value, members_->AddressOf(id), roster.IsVoter(id)});
   }

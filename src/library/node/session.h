@@ -59,7 +59,7 @@ class Session final : private transport::Receiver {
   void Inquire();
   std::string Losses() const;
   bool IsConnected(NodeId peer) const;
-  void NotePleading(bool pleading);
+  void NoteRejoining(bool rejoining);
   void EndFor(Sequel sequel);
   void EndAsRemoved();
   void OnReplicaChanged();

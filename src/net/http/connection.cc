@@ -6,7 +6,7 @@
 #include "src/base/log.h"
 #include "src/net/http/client_end.h"
 #include "src/net/http/http1_session.h"
-#include "src/net/http/http2_session.h"
+#include "src/net/http/http2/http2_session.h"
 #include "src/net/http/local_call.h"
 
 namespace cairn::http {

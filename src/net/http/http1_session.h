@@ -10,7 +10,7 @@
 
 #include "src/net/http/connection.h"
 #include "src/net/http/http1_parser.h"
-#include "src/net/http/http2_stream.h"
+#include "src/net/http/http2/http2_stream.h"
 #include "src/net/http/session.h"
 
 namespace cairn::http {

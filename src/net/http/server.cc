@@ -8,7 +8,7 @@
 
 #include "src/base/check.h"
 #include "src/net/http/connection.h"
-#include "src/net/http/http2_session.h"
+#include "src/net/http/http2/http2_session.h"
 
 namespace cairn::http {
 namespace {

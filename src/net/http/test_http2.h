@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/net/http/client_hpack.h"
+#include "src/net/http/client/client_hpack.h"
 #include "src/net/http/grpc.h"
 
 namespace cairn::http::testing {

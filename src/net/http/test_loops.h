@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "src/net/http/loop_server.h"
+#include "src/net/http/loops/loop_server.h"
 
 namespace cairn::http::testing {
 

@@ -21,7 +21,7 @@
 
 #include "src/env/posix/real_loops.h"
 #include "src/env/posix/test_loop.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/net/http/server.h"
 #include "src/net/http/test_http2.h"
 #include "src/net/http/test_loops.h"

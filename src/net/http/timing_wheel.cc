@@ -6,7 +6,7 @@ namespace cairn::http {
 
 TimingWheel::~TimingWheel() {
   if (wake_.value != 0) executor_.Cancel(wake_);
-  for (Link& slot : slots_) {
+  for (ListNode& slot : slots_) {
     while (slot.next != &slot) slot.next->Unlink();
   }
 }
@@ -45,12 +45,12 @@ void TimingWheel::OnWake() {
   wake_tick_ = INT64_MIN;
   done_tick_ = now_tick;
   for (int64_t tick = first; tick <= now_tick; ++tick) {
-    Link& slot = slots_[static_cast<size_t>(tick % kSlots)];
-    Link due;
+    ListNode& slot = slots_[static_cast<size_t>(tick % kSlots)];
+    ListNode due;
     while (slot.next != &slot) {
-      Link* link = slot.next;
-      link->Unlink();
-      due.Append(link);
+      ListNode* node = slot.next;
+      node->Unlink();
+      due.Append(node);
     }
     while (due.next != &due) {
       Timer* timer = static_cast<Timer*>(due.next);
@@ -64,7 +64,7 @@ void TimingWheel::OnWake() {
   }
   wake_tick_ = INT64_MAX;
   for (int64_t tick = now_tick + 1; tick <= now_tick + kSlots; ++tick) {
-    Link& slot = slots_[static_cast<size_t>(tick % kSlots)];
+    ListNode& slot = slots_[static_cast<size_t>(tick % kSlots)];
     if (slot.next != &slot) {
       WakeAt(tick);
       return;

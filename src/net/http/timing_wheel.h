@@ -13,15 +13,15 @@
 namespace cairn::http {
 
 class TimingWheel {
-  struct Link {
-    Link* prev = this;
-    Link* next = this;
+  struct ListNode {
+    ListNode* prev = this;
+    ListNode* next = this;
     void Unlink() {
       prev->next = next;
       next->prev = prev;
       prev = next = this;
     }
-    void Append(Link* item) {
+    void Append(ListNode* item) {
       item->prev = prev;
       item->next = this;
       prev->next = item;
@@ -31,7 +31,7 @@ class TimingWheel {
 
  public:
   // Disarms itself when destroyed. Must not be armed on two wheels.
-  class Timer : private Link {
+  class Timer : private ListNode {
    public:
     Timer() = default;
     Timer(const Timer&) = delete;
@@ -65,7 +65,7 @@ class TimingWheel {
 
   env::Executor& executor_;
   env::Duration tick_;
-  std::array<Link, kSlots> slots_;
+  std::array<ListNode, kSlots> slots_;
   int64_t done_tick_ = -1;         // every tick up to this one has fired
   int64_t wake_tick_ = INT64_MAX;  // of the scheduled wake-up
   env::TimerId wake_;

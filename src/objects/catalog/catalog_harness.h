@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "src/objects/catalog/chores.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/machine.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/ledger/ledger_harness.h"
@@ -43,7 +43,7 @@ class CatalogHarness : public LedgerHarness {
   // Returns the number of entries.
   int Sweep() {
     int entries = 0;
-    for (; HasChores(store(), now); ++entries) EXPECT_TRUE(Apply(EncodeSweep(now)).ok());
+    for (; HasDeferredWork(store(), now); ++entries) EXPECT_TRUE(Apply(EncodeSweep(now)).ok());
     return entries;
   }
   // Empties the trash, and returns the bytes that are still named.

@@ -35,7 +35,7 @@ std::string ExpiryPass(uint64_t bucket);
 std::string Contents(uint64_t bucket);
 
 enum class Queue : char { kNow = 'n', kLater = 'l' };
-std::string Chore(Queue queue, uint64_t position);
+std::string DeferredWork(Queue queue, uint64_t position);
 
 // The first key behind all that begin with `prefix`, which is one of the above.
 std::string Behind(std::string prefix);

@@ -7,9 +7,9 @@
 
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
-#include "src/objects/catalog/judge.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
 
 namespace cairn::objects {

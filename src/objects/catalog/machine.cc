@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "src/cluster/apply/common_commands.h"
-#include "src/objects/catalog/chores.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/records.h"
@@ -83,7 +83,7 @@ class FilesMachine final : public apply::KindApplier {
     catalogpb::Sweep sweep;
     if (!ParseRecord(body, &sweep) || !IsTime(sweep.time())) return command::Malformed();
     CatalogRecords records = Begin(context);
-    DoChores(store_, records, *ledger_, sweep.time());
+    DoDeferredWork(store_, records, *ledger_, sweep.time());
     End(context, records);
     return std::string();
   }
@@ -94,7 +94,7 @@ class FilesMachine final : public apply::KindApplier {
   }
 
   void End(apply::Context& context, CatalogRecords& records) {
-    records.Fail(ledger_->End());
+    records.Note(ledger_->End());
     context.store_failure = records.End();
   }
 

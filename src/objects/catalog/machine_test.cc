@@ -25,7 +25,7 @@ using ::testing::ElementsAre;
 
 class Catalog : public ::testing::Test, public CatalogHarness {
  protected:
-  void TearDown() override { CheckBooks(); }
+  void TearDown() override { CheckAccounting(); }
 
   template <class Request>
   static Request As(const std::string& access_key, Request request) {

@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "src/objects/catalog/commands.h"
-#include "src/objects/catalog/judge.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/lists.h"
+#include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/slices.h"
@@ -45,11 +45,12 @@ class CatalogRead {
         read_(read),
         reply_(reply),
         records_(store, waits),
-        judge_(records_, read.has_check() ? read.check().write().caller() : read.caller()) {}
+        preconditions_(records_, read.has_check() ? read.check().write().caller() : read.caller()) {
+  }
 
   Result<Unfinished> Begin() {
     reply_->set_outcome(Answer());
-    reply_->set_account(judge_.access_key.account());
+    reply_->set_account(preconditions_.access_key.account());
     if (!records_.cold_key().empty()) {
       reply_->Clear();
       return Unfinished{nullptr, records_.cold_key()};
@@ -66,25 +67,25 @@ class CatalogRead {
     if (read_.has_get_slices()) return AddSlices(read_.get_slices());
     if (read_.has_check()) return Check(read_.check().write(), read_.check().size());
     if (read_.has_get_cors()) {
-      const bool found = records_.FindBucket(read_.bucket(), &judge_.bucket);
+      const bool found = records_.FindBucket(read_.bucket(), &preconditions_.bucket);
       return found ? GetSetting(catalogpb::Setting::CORS) : catalogpb::OK;
     }
     if (const Outcome outcome = Admit(); outcome != catalogpb::OK) return outcome;
     switch (read_.op_case()) {
       case Read::kGetAccessKey:
-        *reply_->add_access_keys() = judge_.access_key;
+        *reply_->add_access_keys() = preconditions_.access_key;
         return catalogpb::OK;
       case Read::kListAccessKeys:
         return List(ListAccessKeys(store_, reply_));
       case Read::kListBuckets:
-        return List(ListBuckets(store_, judge_.access_key, reply_));
+        return List(ListBuckets(store_, preconditions_.access_key, reply_));
       case Read::kGetBucket:
-        reply_->add_buckets()->Swap(&judge_.bucket);
+        reply_->add_buckets()->Swap(&preconditions_.bucket);
         return catalogpb::OK;
       case Read::kGet:
         return Get(read_.get());
       case Read::kListObjects:
-        return List(ListObjects(store_, judge_.bucket.id(), read_.list_objects(), reply_));
+        return List(ListObjects(store_, preconditions_.bucket.id(), read_.list_objects(), reply_));
       case Read::kListVersions:
         return Versions(read_.list_versions());
       case Read::kGetSetting:
@@ -92,7 +93,7 @@ class CatalogRead {
       case Read::kFindExpired:
         return Expired(read_.find_expired());
       case Read::kListUploads:
-        return List(ListUploads(store_, judge_.bucket.id(), read_.list_uploads(), reply_));
+        return List(ListUploads(store_, preconditions_.bucket.id(), read_.list_uploads(), reply_));
       case Read::kListParts:
         return Parts(read_.list_parts());
       default:
@@ -104,60 +105,64 @@ class CatalogRead {
     if (read_.has_list_access_keys()) {
       return read_.caller().is_operator() ? catalogpb::OK : catalogpb::ACCESS_DENIED;
     }
-    if (read_.has_get_access_key() || read_.has_list_buckets()) return judge_.Identify();
+    if (read_.has_get_access_key() || read_.has_list_buckets()) return preconditions_.Identify();
     GrantScope scope = read_.key();
     if (read_.has_find_expired() && !read_.caller().is_operator()) return catalogpb::ACCESS_DENIED;
     if (read_.has_get_bucket() || read_.has_get_setting()) scope.reset();
     if (read_.has_list_versions()) scope = read_.list_versions().prefix();
     if (read_.has_list_objects()) scope = read_.list_objects().prefix();
     if (read_.has_list_uploads()) scope = read_.list_uploads().prefix();
-    return judge_.Enter(read_.bucket(), scope, Judge::Use::kRead);
+    return preconditions_.Enter(read_.bucket(), scope, Preconditions::Use::kRead);
   }
 
   Outcome List(BegunList begun) {
-    records_.Fail(begun.status());
+    records_.Note(begun.status());
     if (begun.ok()) listing_ = *std::move(begun);
     return catalogpb::OK;
   }
 
   bool IsVersioned() {
-    reply_->set_versioned(judge_.bucket.versioning() != catalogpb::UNVERSIONED);
+    reply_->set_versioned(preconditions_.bucket.versioning() != catalogpb::UNVERSIONED);
     return reply_->versioned();
   }
 
   Outcome GetSetting(catalogpb::Setting::Kind kind) {
-    records_.Find(catalog_keys::Setting(judge_.bucket.id(), kind), reply_->mutable_setting());
+    records_.Find(catalog_keys::Setting(preconditions_.bucket.id(), kind),
+                  reply_->mutable_setting());
     return catalogpb::OK;
   }
 
   Outcome Versions(const catalogpb::List& list) {
-    const uint64_t bucket = judge_.bucket.id();
+    const uint64_t bucket = preconditions_.bucket.id();
     if (!IsVersioned()) return List(ListObjects(store_, bucket, list, reply_));
     uint64_t after_id = list.after_version();
     // If the version null is gone, its place is unknown. Repeating versions is better than a gap.
     if (list.has_after_version() && after_id == 0) {
-      after_id = judge_.FindVersion(list.after(), 0) ? judge_.object.object().id() : UINT64_MAX;
+      after_id = preconditions_.FindVersion(list.after(), 0) ? preconditions_.object.object().id()
+                                                             : UINT64_MAX;
     }
     return List(ListVersions(store_, bucket, list, after_id, reply_));
   }
 
   Outcome Expired(const catalogpb::FindExpired& find) {
     if (find.day() <= 0 || find.day() > kDayMillis) return catalogpb::MALFORMED;
-    if (!IsPassDue(judge_.bucket, find.time())) return catalogpb::CHANGED;
-    return List(ListExpired(store_, records_, judge_.bucket, find, reply_->mutable_expired()));
+    if (!IsPassDue(preconditions_.bucket, find.time())) return catalogpb::CHANGED;
+    return List(
+        ListExpired(store_, records_, preconditions_.bucket, find, reply_->mutable_expired()));
   }
 
   Outcome NotFound(const catalogpb::Get& get) {
     if (get.has_version()) return catalogpb::NO_SUCH_VERSION;
-    if (judge_.FindMarker(read_.key()))
-      reply_->set_allocated_marker(judge_.object.release_object());
+    if (preconditions_.FindMarker(read_.key()))
+      reply_->set_allocated_marker(preconditions_.object.release_object());
     return catalogpb::NO_SUCH_OBJECT;
   }
 
   void AddPartChecksums(const catalogpb::Get& get, uint64_t object) {
     catalogpb::PartChecksums all;
     if (get.part() == 0 && !get.part_sizes()) return;
-    if (!records_.Find(catalog_keys::PartChecksums(judge_.bucket.id(), object), &all)) return;
+    if (!records_.Find(catalog_keys::PartChecksums(preconditions_.bucket.id(), object), &all))
+      return;
     const int part = static_cast<int>(get.part());
     if (part == 0) return reply_->mutable_part_checksums()->Swap(&all);
     if (part <= all.values_size())
@@ -166,13 +171,13 @@ class CatalogRead {
 
   Outcome Get(const catalogpb::Get& get) {
     IsVersioned();
-    if (!judge_.FindVersion(read_.key(), VersionIn(get))) return NotFound(get);
-    catalogpb::ObjectRecord& record = judge_.object;
+    if (!preconditions_.FindVersion(read_.key(), VersionIn(get))) return NotFound(get);
+    catalogpb::ObjectRecord& record = preconditions_.object;
     if (record.object().delete_marker()) {
       reply_->set_allocated_marker(record.release_object());
       return catalogpb::IS_DELETE_MARKER;
     }
-    if (auto expiry = ExpiryOf(records_, judge_.bucket, read_.key(), record)) {
+    if (auto expiry = ExpiryOf(records_, preconditions_.bucket, read_.key(), record)) {
       *reply_->mutable_expiry() = *std::move(expiry);
     }
     const std::optional<ListRange> wanted = WantedBytes(get, record);
@@ -206,14 +211,14 @@ class CatalogRead {
       return catalogpb::OK;
     }
     if (slices.status().code() == StatusCode::kNotFound) return catalogpb::CHANGED;
-    if (slices.status().code() != StatusCode::kOutOfRange) records_.Fail(slices.status());
+    if (slices.status().code() != StatusCode::kOutOfRange) records_.Note(slices.status());
     return catalogpb::MALFORMED;
   }
 
   Outcome Parts(const catalogpb::ListParts& list) {
-    const uint64_t bucket = judge_.bucket.id();
-    if (judge_.FindUpload(read_.key(), list.upload())) {
-      reply_->mutable_upload()->Swap(&judge_.upload);
+    const uint64_t bucket = preconditions_.bucket.id();
+    if (preconditions_.FindUpload(read_.key(), list.upload())) {
+      reply_->mutable_upload()->Swap(&preconditions_.upload);
       return List(ListParts(store_, bucket, list, reply_));
     }
     catalogpb::Completion completion;
@@ -225,15 +230,16 @@ class CatalogRead {
   }
 
   Outcome Check(const catalogpb::Write& write, uint64_t size) {
-    if (write.has_create_bucket()) return judge_.CreateBucket(write.bucket());
+    if (write.has_create_bucket()) return preconditions_.CreateBucket(write.bucket());
     if (!write.has_put() && !write.has_put_part()) {
       const GrantScope scope = write.key().empty() ? GrantScope() : GrantScope(write.key());
-      return judge_.Enter(write.bucket(), scope, Judge::Use::kWrite);
+      return preconditions_.Enter(write.bucket(), scope, Preconditions::Use::kWrite);
     }
     if (!IsWellFormed(write)) return catalogpb::MALFORMED;
-    const Outcome outcome = write.has_put() ? judge_.Put(write, size) : judge_.PutPart(write, size);
-    if (judge_.exists) reply_->set_allocated_object(judge_.object.release_object());
-    if (judge_.upload.id() != 0) reply_->mutable_upload()->Swap(&judge_.upload);
+    const Outcome outcome =
+        write.has_put() ? preconditions_.Put(write, size) : preconditions_.PutPart(write, size);
+    if (preconditions_.exists) reply_->set_allocated_object(preconditions_.object.release_object());
+    if (preconditions_.upload.id() != 0) reply_->mutable_upload()->Swap(&preconditions_.upload);
     return outcome;
   }
 
@@ -241,7 +247,7 @@ class CatalogRead {
   const Read& read_;
   catalogpb::ReadReply* const reply_;
   CatalogRecords records_;
-  Judge judge_;
+  Preconditions preconditions_;
   std::unique_ptr<Listing> listing_;
 };
 

@@ -7,22 +7,21 @@ Status DamagedCatalog() {
 }
 
 bool CatalogRecords::Find(std::string_view key, google::protobuf::MessageLite* to) {
-  if (!failure_.ok()) return false;
+  if (txn_ != nullptr) return Get(key, to);
+  if (failed()) return false;
   bool found = false;
   const mvcc::RangeSpec spec{.keys = {key, {}}};
   const auto visit = [&](const mvcc::KeyValue& kv) {
     found = ParseRecord(kv.value, to);
-    if (!found) Fail(DamagedCatalog());
+    if (!found) Note(DamagedCatalog());
   };
-  if (txn_ != nullptr) {
-    Fail(txn_->Range(spec, visit).status());
-  } else if (waits_) {
-    Fail(store_.Range(spec, visit).status());
+  if (waits_) {
+    Note(store_.Range(spec, visit).status());
   } else if (const auto summary = store_.RangeNow(spec, visit); !summary.ok()) {
-    Fail(summary.status());
+    Note(summary.status());
   } else if (!summary->has_value()) {
     cold_key_ = key;
-    Fail({StatusCode::kUnavailable, "the read would wait for the disk"});
+    Note({StatusCode::kUnavailable, "the read would wait for the disk"});
   }
   return found;
 }
@@ -37,27 +36,22 @@ bool CatalogRecords::FindBucket(std::string_view name, catalogpb::Bucket* to) {
 catalogpb::State& CatalogRecords::state() {
   if (!state_) {
     const std::string record = store_.System(catalog_keys::kState).value_or("");
-    if (!ParseRecord(record, &state_.emplace())) Fail(DamagedCatalog());
+    if (!ParseRecord(record, &state_.emplace())) Note(DamagedCatalog());
   }
   return *state_;
 }
 
-void CatalogRecords::Fail(const Status& why) {
-  if (failure_.ok() && !why.ok()) failure_ = why;
-}
-
 void CatalogRecords::Put(std::string_view key, const google::protobuf::MessageLite& record) {
-  if (!failure_.ok()) return;
-  record.SerializeToString(&buffer_);
-  Fail(txn_->Put(key, buffer_, 0));
+  if (failed()) return;
+  Records::Put(key, record);
   ++counts_->puts;
-  counts_->put_bytes += key.size() + buffer_.size();
+  counts_->put_bytes += key.size() + value_.size();
 }
 
 void CatalogRecords::Delete(std::string_view key) {
-  if (!failure_.ok()) return;
-  Fail(txn_->DeleteRange({key, {}}).status());
+  if (failed()) return;
   ++counts_->deletes;
+  Records::Delete(key);
 }
 
 void CatalogRecords::SaveBucket(const catalogpb::Bucket& bucket) {
@@ -74,18 +68,18 @@ uint64_t CatalogRecords::NewId() {
   return state().last_id();
 }
 
-void CatalogRecords::AddChore(catalog_keys::Queue queue, const catalogpb::Chore& chore) {
+void CatalogRecords::Defer(catalog_keys::Queue queue, const catalogpb::DeferredWork& work) {
   catalogpb::State::Queue& positions = queue == catalog_keys::Queue::kNow
-                                           ? *state().mutable_chores_now()
-                                           : *state().mutable_chores_later();
-  Put(catalog_keys::Chore(queue, positions.end()), chore);
+                                           ? *state().mutable_deferred_now()
+                                           : *state().mutable_deferred_later();
+  Put(catalog_keys::DeferredWork(queue, positions.end()), work);
   positions.set_end(positions.end() + 1);
 }
 
 Status CatalogRecords::End() {
   for (const auto& [name, bucket] : buckets_) Put(catalog_keys::Bucket(name), bucket);
-  if (state_ && failure_.ok()) txn_->SetSystem(catalog_keys::kState, state_->SerializeAsString());
-  return failure_;
+  if (state_ && !failed()) txn_->SetSystem(catalog_keys::kState, state_->SerializeAsString());
+  return failure();
 }
 
 }  // namespace cairn::objects

@@ -1,5 +1,5 @@
-// CatalogRecords: the records as one read or one entry sees them. After a failure of the store,
-// nothing more is found or written. So callers go on, and look at failure() once, at the end.
+// CatalogRecords: the records as one read or one entry sees them. Callers look at failure() once, at
+// the end.
 #pragma once
 
 #include <cstdint>
@@ -20,21 +20,23 @@ namespace cairn::objects {
 
 Status DamagedCatalog();
 
-class CatalogRecords {
+class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
  public:
   // For a read. Unless it `waits`, it fails where it would wait for the disk, and sets cold_key().
   CatalogRecords(mvcc::Store& store, bool waits) : store_(store), waits_(waits) {}
   CatalogRecords(mvcc::Store& store, mvcc::WriteTxn& txn, apply::Operations& counts)
-      : store_(store), txn_(&txn), counts_(&counts) {}
+      : store_(store), counts_(&counts) {
+    Begin(txn);
+  }
 
   bool Find(std::string_view key, google::protobuf::MessageLite* to);
   bool FindBucket(std::string_view name, catalogpb::Bucket* to);
   // In an entry, End saves its changes.
   catalogpb::State& state();
 
-  const Status& failure() const { return failure_; }
+  using Records::failure;
+  using Records::Note;
   const std::string& cold_key() const { return cold_key_; }
-  void Fail(const Status& why);
 
   // ---- Only in an entry
 
@@ -44,19 +46,16 @@ class CatalogRecords {
   void SaveBucket(const catalogpb::Bucket& bucket);
   void DeleteBucket(std::string_view name);
   uint64_t NewId();
-  void AddChore(catalog_keys::Queue queue, const catalogpb::Chore& chore);
+  void Defer(catalog_keys::Queue queue, const catalogpb::DeferredWork& work);
   Status End();
 
  private:
   mvcc::Store& store_;
-  mvcc::WriteTxn* const txn_ = nullptr;
   apply::Operations* const counts_ = nullptr;
   const bool waits_ = true;
   std::map<std::string, catalogpb::Bucket, std::less<>> buckets_;  // changed, and not yet written
   std::optional<catalogpb::State> state_;
-  std::string buffer_;
   std::string cold_key_;
-  Status failure_;
 };
 
 }  // namespace cairn::objects

@@ -134,7 +134,7 @@ void KeyVersions::Unlink(const catalogpb::ObjectRecord& record) {
 catalogpb::ObjectRecord KeyVersions::Load(uint64_t id) {
   catalogpb::ObjectRecord record;
   if (!records_.Find(catalog_keys::Version(bucket_.id(), key_, id), &record)) {
-    records_.Fail(DamagedCatalog());
+    records_.Note(DamagedCatalog());
   }
   return record;
 }

@@ -7,7 +7,7 @@
 
 #include "proto/cairn/objects.pb.h"
 #include "src/objects/catalog/bodies.h"
-#include "src/objects/catalog/judge.h"
+#include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
@@ -34,27 +34,29 @@ class CatalogWrites {
 
   Outcome AddAccessKey(catalogpb::AccessKey& key);
   Outcome RemoveAccessKey(const std::string& id_or_name);
-  Outcome SetQuota(Judge& judge, const Write& write);
-  Outcome CreateBucket(Judge& judge, const Write& write);
-  Outcome DeleteBucket(Judge& judge, const Write& write);
-  Outcome SetVersioning(Judge& judge, const Write& write);
-  Outcome SetSetting(Judge& judge, const Write& write);
-  Outcome Put(Judge& judge, Write& write, Reply* reply);
-  Outcome Delete(Judge& judge, const Write& write, Reply* reply);
-  Outcome DeleteOne(Judge& judge, const catalogpb::Delete::Target& target,
+  Outcome SetQuota(Preconditions& preconditions, const Write& write);
+  Outcome CreateBucket(Preconditions& preconditions, const Write& write);
+  Outcome DeleteBucket(Preconditions& preconditions, const Write& write);
+  Outcome SetVersioning(Preconditions& preconditions, const Write& write);
+  Outcome SetSetting(Preconditions& preconditions, const Write& write);
+  Outcome Put(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome Delete(Preconditions& preconditions, const Write& write, Reply* reply);
+  Outcome DeleteOne(Preconditions& preconditions, const catalogpb::Delete::Target& target,
                     catalogpb::Object* version);
-  Outcome SetTags(Judge& judge, Write& write, Reply* reply);
-  Outcome Expire(Judge& judge, const Write& write);
-  Outcome CreateUpload(Judge& judge, Write& write, Reply* reply);
-  Outcome PutPart(Judge& judge, Write& write, Reply* reply);
-  Outcome Complete(Judge& judge, Write& write, Reply* reply);
-  Outcome Abort(Judge& judge, const Write& write);
+  Outcome SetTags(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome Expire(Preconditions& preconditions, const Write& write);
+  Outcome CreateUpload(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome PutPart(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome Complete(Preconditions& preconditions, Write& write, Reply* reply);
+  Outcome Abort(Preconditions& preconditions, const Write& write);
 
-  void NoteRecord(Judge& judge, const Write& write, uint64_t hash, const Reply& reply);
-  // These change the sums in judge.bucket, which the caller saves.
-  KeyVersions VersionsOf(Judge& judge, std::string_view key);
-  void Publish(Judge& judge, std::string_view key, catalogpb::ObjectRecord& record, Reply* reply);
-  void EndUpload(Judge& judge, bool completed);
+  void NoteRecord(Preconditions& preconditions, const Write& write, uint64_t hash,
+                  const Reply& reply);
+  // These change the sums in preconditions.bucket, which the caller saves.
+  KeyVersions VersionsOf(Preconditions& preconditions, std::string_view key);
+  void Publish(Preconditions& preconditions, std::string_view key, catalogpb::ObjectRecord& record,
+               Reply* reply);
+  void EndUpload(Preconditions& preconditions, bool completed);
 
   CatalogRecords& records_;
   Ledger& ledger_;

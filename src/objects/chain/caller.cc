@@ -46,7 +46,7 @@ class Caller::Line final : private Channel::Handler {
   bool OnFrame(const FrameHead& head, std::string_view fields, SharedBytes blocks) override {
     WireReader in(fields);
     Status status;
-    if (head.type != FrameType::kAnswer || !field::Get(in, &status)) return false;
+    if (head.type != FrameType::kAnswer || !codec::Read(in, status)) return false;
     const auto call = calls_.find(head.call);
     if (call == calls_.end()) return true;
     OnReply done = std::move(call->second.done);

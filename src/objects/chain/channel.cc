@@ -1,9 +1,5 @@
 #include "src/objects/chain/channel.h"
 
-#include <absl/container/inlined_vector.h>
-
-#include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "src/store/auth/login/digest.h"
@@ -11,10 +7,8 @@
 namespace cairn::objects {
 namespace {
 
-constexpr size_t kJoinedTextBytes = 64 << 10;
 // Only a peer that asks without reading the answers gets this far.
 constexpr size_t kMaxUnsentTextBytes = 16 << 20;
-constexpr size_t kPiecesPerWrite = 256;
 
 Status BadFrame(const std::string& peer) {
   return {StatusCode::kInvalidArgument, peer + " does not follow the data port's protocol"};
@@ -48,8 +42,7 @@ Channel::Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stre
 
 void Channel::Close() {
   stream_.reset();
-  output_.clear();
-  unsent_block_bytes_ = 0;
+  output_.Clear();
 }
 
 void Channel::End(const Status& why) {
@@ -136,6 +129,7 @@ void Channel::IgnoreInput() {
   paused_ = false;
   frame_.clear();
   blocks_ = {};
+  missing_ = {};
   unread_ = std::string();
   if (!closed()) stream_->SetReading(true);
 }
@@ -157,22 +151,14 @@ void Channel::Consume(std::string_view bytes) {
   }
 }
 
-bool Channel::Gather(size_t size, std::string_view& bytes) {
-  if (frame_.size() >= size) return true;
-  const std::string_view part = bytes.substr(0, size - frame_.size());
-  frame_.append(part);
-  bytes.remove_prefix(part.size());
-  return frame_.size() == size;
-}
-
 bool Channel::ReadFields(std::string_view& bytes) {
-  if (!Gather(kFrameHeadBytes, bytes)) return false;
+  if (!framing::Gather(frame_, kFrameHeadBytes, bytes)) return false;
   head_ = ParseFrameHead(frame_);
   const bool allowed =
       trusted()
           ? head_.field_bytes <= kMaxFieldBytes && head_.blocks <= kMaxFrameBlocks
           : head_.field_bytes <= kMaxHandshakeBytes && head_.blocks == 0 && head_.type == expected_;
-  if (allowed && !Gather(kFrameHeadBytes + head_.field_bytes, bytes)) return false;
+  if (allowed && !framing::Gather(frame_, kFrameHeadBytes + head_.field_bytes, bytes)) return false;
   if (allowed && HasRightChecksum(frame_)) return true;
   End(BadFrame(peer_));
   return false;
@@ -181,12 +167,11 @@ bool Channel::ReadFields(std::string_view& bytes) {
 bool Channel::ReadBlocks(std::string_view& bytes) {
   if (head_.blocks == 0) return true;
   if (bytes.empty()) return false;
-  if (block_bytes_ == 0) blocks_ = AllocateBlocks(head_.blocks);
-  const size_t size = std::min(bytes.size(), blocks_.memory.size() - block_bytes_);
-  std::memcpy(blocks_.memory.data() + block_bytes_, bytes.data(), size);
-  bytes.remove_prefix(size);
-  block_bytes_ += size;
-  return block_bytes_ == blocks_.memory.size();
+  if (missing_.empty()) {
+    blocks_ = AllocateBlocks(head_.blocks);
+    missing_ = blocks_.memory;
+  }
+  return framing::Fill(missing_, bytes);
 }
 
 void Channel::Dispatch() {
@@ -203,7 +188,6 @@ void Channel::Dispatch() {
   frame_.clear();
   if (was_large) frame_.shrink_to_fit();
   has_fields_ = false;
-  block_bytes_ = 0;
   if (!status.ok() && !closed()) End(status);
 }
 
@@ -225,16 +209,9 @@ void Channel::Send(FrameType type, uint32_t call, std::string_view fields, Share
   if (closed()) return;
   for (; fields.size() > kMaxFieldBytes; fields.remove_prefix(kMaxFieldBytes))
     Send(FrameType::kMore, call, fields.substr(0, kMaxFieldBytes));
-  if (output_.empty() || !output_.back().blocks.empty() ||
-      output_.back().text.size() > kJoinedTextBytes) {
-    output_.emplace_back();
-  }
-  Output& output = output_.back();
-  AppendFrame(type, call, fields, BlocksIn(blocks.size()), &output.text);
-  unsent_text_bytes_ += kFrameHeadBytes + fields.size();
-  unsent_block_bytes_ += blocks.size();
-  output.blocks = std::move(blocks);
-  output.loan = std::move(loan);
+  const uint32_t count = BlocksIn(blocks.size());
+  output_.AddText([&](std::string* text) { AppendFrame(type, call, fields, count, text); });
+  output_.AddData(std::move(blocks), std::move(loan));
   flush_.Request();
 }
 
@@ -245,47 +222,17 @@ void Channel::OnWritable() {
 
 void Channel::Flush() {
   if (closed()) return;
-  if (unsent_text_bytes_ > kMaxUnsentTextBytes) {
+  if (output_.text_bytes() > kMaxUnsentTextBytes) {
     return End({StatusCode::kUnavailable, peer_ + " does not read"});
   }
-  const size_t block_bytes_before = unsent_block_bytes_;
-  while (writable_ && (!greeting_.empty() || (trusted() && has_unsent()))) {
-    absl::InlinedVector<std::string_view, 8> pieces;
-    size_t size = 0;
-    const auto add = [&](std::string_view piece, size_t& skip) {
-      const size_t skipped = std::min(skip, piece.size());
-      skip -= skipped;
-      if (skipped < piece.size()) size += pieces.emplace_back(piece.substr(skipped)).size();
-    };
-    size_t nothing = 0;
-    add(greeting_, nothing);
-    size_t skip = sent_of_first_;
-    for (const Output& output : output_) {
-      if (!trusted() || pieces.size() >= kPiecesPerWrite) break;
-      add(output.text, skip);
-      add(output.blocks.view(), skip);
-    }
-    const size_t taken = stream_->Write(pieces);
-    writable_ = taken == size;
-    sent_ = sent_ || taken > 0;
-    DropSent(taken);
+  const size_t before = greeting_.size() + output_.bytes(), blocks_before = output_.data_bytes();
+  if (const std::string_view greeting = greeting_; writable_ && !greeting.empty()) {
+    greeting_.erase(0, stream_->Write({&greeting, 1}));
+    writable_ = greeting_.empty();
   }
-  if (unsent_block_bytes_ < block_bytes_before) handler_.OnBlocksSent();
-}
-
-void Channel::DropSent(size_t bytes) {
-  const size_t of_greeting = std::min(bytes, greeting_.size());
-  greeting_.erase(0, of_greeting);
-  sent_of_first_ += bytes - of_greeting;
-  while (has_unsent()) {
-    const Output& first = output_.front();
-    const size_t size = first.text.size() + first.blocks.size();
-    if (sent_of_first_ < size) break;
-    sent_of_first_ -= size;
-    unsent_text_bytes_ -= first.text.size();
-    unsent_block_bytes_ -= first.blocks.size();
-    output_.pop_front();
-  }
+  if (writable_ && trusted()) writable_ = output_.WriteTo(*stream_);
+  sent_ = sent_ || greeting_.size() + output_.bytes() < before;
+  if (output_.data_bytes() < blocks_before) handler_.OnBlocksSent();
 }
 
 }  // namespace cairn::objects

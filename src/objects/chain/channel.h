@@ -4,14 +4,15 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "src/base/bytes.h"
 #include "src/base/status.h"
 #include "src/env/network.h"
+#include "src/net/framing/framing.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/frames.h"
 #include "src/objects/chain/port.h"
@@ -60,20 +61,13 @@ class Channel final : private env::StreamHandler {
   // A part of a frame has come, and the channel is ready for the rest.
   bool mid_frame() const { return !paused_ && !frame_.empty(); }
   bool has_unsent() const { return !output_.empty(); }
-  size_t unsent_block_bytes() const { return unsent_block_bytes_; }
+  size_t unsent_block_bytes() const { return output_.data_bytes(); }
   // Whether any byte has moved in this direction since the last call.
   bool TakeReceived() { return std::exchange(received_, false); }
   bool TakeSent() { return std::exchange(sent_, false); }
   const std::string& peer() const { return peer_; }
 
  private:
-  // Some frames; only the last may have blocks.
-  struct Output {
-    std::string text;
-    SharedBytes blocks;
-    Budget::Loan loan;
-  };
-
   Channel(Port& port, Handler& handler, std::unique_ptr<env::Stream> stream, std::string peer,
           FrameType expected);
 
@@ -84,7 +78,6 @@ class Channel final : private env::StreamHandler {
 
   void Consume(std::string_view bytes);
   // These take a part of a frame from `bytes`, and return whether it is complete.
-  bool Gather(size_t size, std::string_view& bytes);
   bool ReadFields(std::string_view& bytes);
   bool ReadBlocks(std::string_view& bytes);
   void Dispatch();
@@ -93,7 +86,6 @@ class Channel final : private env::StreamHandler {
   std::string NewNonce();
   void Greet(FrameType type, std::string_view fields);
   void Flush();
-  void DropSent(size_t bytes);
   void End(const Status& why);
 
   Port& port_;
@@ -111,17 +103,14 @@ class Channel final : private env::StreamHandler {
   FrameHead head_;
   bool has_fields_ = false;
   BlockBuffer blocks_;
-  size_t block_bytes_ = 0;  // that have come
+  std::span<char> missing_;  // of `blocks_`
   bool paused_ = false;
   bool ignoring_ = false;
   bool received_ = false;
   std::string unread_;
 
   std::string greeting_;  // frames of the handshake, which go first
-  std::deque<Output> output_;
-  size_t sent_of_first_ = 0;
-  size_t unsent_text_bytes_ = 0;
-  size_t unsent_block_bytes_ = 0;
+  framing::Outbox<Budget::Loan> output_;
   bool writable_ = true;
   bool sent_ = false;
   env::TurnTask flush_;

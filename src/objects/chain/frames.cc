@@ -1,7 +1,6 @@
 #include "src/objects/chain/frames.h"
 
 #include <cstring>
-#include <utility>
 
 #include "src/base/checksum.h"
 #include "src/store/auth/login/digest.h"
@@ -56,100 +55,4 @@ std::string Proof(const PortKey& key, Prover prover, std::string_view client_non
   return std::string(auth::View(auth::HmacSha256(key.secret, text)));
 }
 
-namespace field {
-
-void Put(WireWriter& out, bool value) { out.U8(value ? 1 : 0); }
-void Put(WireWriter& out, uint32_t value) { out.U32(value); }
-void Put(WireWriter& out, uint64_t value) { out.U64(value); }
-void Put(WireWriter& out, const std::string& value) { out.String(value); }
-void Put(WireWriter& out, DiskId value) { out.U64(value.value); }
-
-void Put(WireWriter& out, const ExtentId& value) {
-  out.U64(value.number);
-  out.U64(value.random);
-}
-
-void Put(WireWriter& out, const CopyId& value) {
-  Put(out, value.extent);
-  out.U32(value.generation);
-}
-
-void Put(WireWriter& out, const BlockRange& value) {
-  out.U32(value.begin);
-  out.U32(value.end);
-}
-
-void Put(WireWriter& out, const Place& value) {
-  Put(out, value.disk);
-  out.U32(value.generation);
-  out.String(value.address.text);
-}
-
-void Put(WireWriter& out, const Status& value) {
-  out.U8(static_cast<uint8_t>(value.code()));
-  out.String(value.message());
-}
-
-void Put(WireWriter& out, const DiskReport& value) {
-  Put(out, value.disk);
-  out.U64(value.total_bytes);
-  out.U64(value.free_bytes);
-  Put(out, value.stalled);
-  Put(out, value.damaged);
-  out.U64(value.errors);
-}
-
-bool Get(WireReader& in, bool* value) {
-  const uint8_t byte = in.U8();
-  *value = byte == 1;
-  return in.ok() && byte <= 1;
-}
-
-bool Get(WireReader& in, uint32_t* value) {
-  *value = in.U32();
-  return in.ok();
-}
-
-bool Get(WireReader& in, uint64_t* value) {
-  *value = in.U64();
-  return in.ok();
-}
-
-bool Get(WireReader& in, std::string* value) {
-  *value = in.String();
-  return in.ok();
-}
-
-bool Get(WireReader& in, DiskId* value) { return Get(in, &value->value); }
-
-bool Get(WireReader& in, ExtentId* value) {
-  return Get(in, &value->number) && Get(in, &value->random);
-}
-
-bool Get(WireReader& in, CopyId* value) {
-  return Get(in, &value->extent) && Get(in, &value->generation);
-}
-
-bool Get(WireReader& in, BlockRange* value) {
-  return Get(in, &value->begin) && Get(in, &value->end) && value->begin <= value->end;
-}
-
-bool Get(WireReader& in, Place* value) {
-  return Get(in, &value->disk) && Get(in, &value->generation) && Get(in, &value->address.text);
-}
-
-bool Get(WireReader& in, Status* value) {
-  const auto code = static_cast<StatusCode>(in.U8());
-  std::string message;
-  if (!Get(in, &message) || code > StatusCode::kUnauthenticated) return false;
-  *value = Status(code, std::move(message));
-  return true;
-}
-
-bool Get(WireReader& in, DiskReport* value) {
-  return Get(in, &value->disk) && Get(in, &value->total_bytes) && Get(in, &value->free_bytes) &&
-         Get(in, &value->stalled) && Get(in, &value->damaged) && Get(in, &value->errors);
-}
-
-}  // namespace field
 }  // namespace cairn::objects

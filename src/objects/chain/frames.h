@@ -11,7 +11,7 @@
 #include "src/base/wire.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/chain/port.h"
-#include "src/objects/extent.h"
+#include "src/objects/extent_fields.h"
 
 namespace cairn::objects {
 
@@ -75,60 +75,15 @@ enum class Prover { kClient, kServer };
 std::string Proof(const PortKey& key, Prover prover, std::string_view client_nonce,
                   std::string_view server_nonce);
 
-namespace field {
-
-void Put(WireWriter& out, bool value);
-void Put(WireWriter& out, uint32_t value);
-void Put(WireWriter& out, uint64_t value);
-void Put(WireWriter& out, const std::string& value);
-void Put(WireWriter& out, DiskId value);
-void Put(WireWriter& out, const ExtentId& value);
-void Put(WireWriter& out, const CopyId& value);
-void Put(WireWriter& out, const BlockRange& value);
-void Put(WireWriter& out, const Place& value);
-void Put(WireWriter& out, const Status& value);
-void Put(WireWriter& out, const DiskReport& value);
-template <class T>
-void Put(WireWriter& out, const std::vector<T>& list) {
-  out.Varint(list.size());
-  for (const T& element : list) Put(out, element);
+void Fields(auto& io, Is<DiskReport> auto& v) {
+  io(v.disk, v.total_bytes, v.free_bytes, v.stalled, v.damaged, v.errors);
 }
 
-// Each returns whether the value is there, and is valid.
-bool Get(WireReader& in, bool* value);
-bool Get(WireReader& in, uint32_t* value);
-bool Get(WireReader& in, uint64_t* value);
-bool Get(WireReader& in, std::string* value);
-bool Get(WireReader& in, DiskId* value);
-bool Get(WireReader& in, ExtentId* value);
-bool Get(WireReader& in, CopyId* value);
-bool Get(WireReader& in, BlockRange* value);
-bool Get(WireReader& in, Place* value);
-bool Get(WireReader& in, Status* value);
-bool Get(WireReader& in, DiskReport* value);
-template <class T>
-bool Get(WireReader& in, std::vector<T>* list) {
-  for (uint64_t count = in.Varint(); count > 0; --count) {
-    if (!Get(in, &list->emplace_back())) return false;
-  }
-  return in.ok();
-}
-
-}  // namespace field
-
-template <class... T>
-std::string EncodeFields(const T&... values) {
-  std::string bytes;
-  WireWriter out(&bytes);
-  (field::Put(out, values), ...);
-  return bytes;
-}
-
+// On this port, all numbers have a fixed width.
+std::string EncodeFields(const auto&... values) { return codec::Encode(codec::Fixed(values)...); }
 // Whether `bytes` are exactly such values.
-template <class... T>
-[[nodiscard]] bool DecodeFields(std::string_view bytes, T*... values) {
-  WireReader in(bytes);
-  return (field::Get(in, values) && ...) && in.done();
+[[nodiscard]] bool DecodeFields(std::string_view bytes, auto*... values) {
+  return codec::Decode(bytes, codec::Fixed(*values)...);
 }
 
 }  // namespace cairn::objects

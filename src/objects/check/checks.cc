@@ -1,7 +1,6 @@
 #include "src/objects/check/checks.h"
 
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -17,93 +16,74 @@ namespace {
 constexpr size_t kMaxChecks = 4;
 constexpr env::Duration kCheckAbandonedAfter = env::seconds(30);
 
+// Returns the extents with lost blocks.
+env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context, AuditDepth depth,
+                                                 diskspb::CheckReport* report) {
+  AuditOutcomes losses;
+  context.Observe();
+  background::Pages extents =
+      context.Keys(LedgerKey::Extent(0), LedgerKey::Extent(UINT64_MAX), context.Width());
+  for (;; context.Observe()) {
+    co_await extents.Next();
+    if (!extents.status().ok()) co_return extents.status();
+    if (extents.empty()) co_return losses;
+    const Result<AuditOutcomes> outcomes = co_await AuditAll(context, extents, depth);
+    if (!outcomes.ok()) co_return outcomes.status();
+    for (const auto& [number, outcome] : *outcomes) {
+      report->set_extents(report->extents() + 1);
+      report->set_read_bytes(report->read_bytes() + outcome.read_blocks * kBlockBytes);
+      report->set_bad_copies(report->bad_copies() + outcome.bad_copies);
+      report->set_partly_read_extents(report->partly_read_extents() + (outcome.unanswered ? 1 : 0));
+      report->set_lost_blocks(report->lost_blocks() + CountBlocks(outcome.lost));
+      if (!outcome.lost.empty()) losses[number] = outcome;
+    }
+  }
+}
+
+env::Routine<Status> CheckAll(ManagerContext& context, diskspb::CheckRequest request,
+                              diskspb::CheckReport* report) {
+  const AuditDepth depth = request.quick() ? AuditDepth::kLastBlock : AuditDepth::kAllCopies;
+  const Result<AuditOutcomes> losses = co_await CheckExtents(context, depth, report);
+  if (!losses.ok()) co_return losses.status();
+  const Status owners = co_await CheckOwners(context, *losses, report);
+  if (!owners.ok()) co_return owners;
+  co_return co_await CheckOrphans(context, request.delete_orphans(), report);
+}
+
 }  // namespace
 
-class Checks::Run {
- public:
+struct Checks::Run {
   Run(const Manager::Parts& parts, const diskspb::CheckRequest& request)
-      : abandoned(parts.executor), request_(request), desk_(parts, {}), scanner_(desk_) {
-    AuditFrom(0);
+      : abandoned(parts.executor), context(parts, {}), check(CheckAll(context, request, &report)) {
+    check.Start();
   }
 
   Result<diskspb::CheckReport> TakeReport() {
-    if (!failure_.ok()) return failure_;
-    diskspb::CheckReport report = report_;
-    report_.clear_harmed();
-    return report;
+    if (check.done() && !check.result().ok()) return check.result();
+    report.set_ended(check.done());
+    diskspb::CheckReport taken = report;
+    report.clear_harmed();
+    return taken;
   }
 
   node::Timer abandoned;
-
- private:
-  void AuditFrom(uint64_t from) {
-    desk_.Observe();
-    scanner_.ReadKeys(LedgerKey::Extent(from), LedgerKey::Extent(UINT64_MAX), desk_.Width(),
-                      [this](const Result<std::vector<std::string>>& keys) {
-                        if (!keys.ok()) return End(keys.status());
-                        keys->empty() ? CheckOwners() : AuditAll(*keys);
-                      });
-  }
-
-  void AuditAll(const std::vector<std::string>& keys) {
-    const auto depth = request_.quick() ? Audit::Depth::kLastBlock : Audit::Depth::kAllCopies;
-    const uint64_t next = LedgerKey::LastNumber(keys.back()) + 1;
-    for (const std::string& key : keys) {
-      const uint64_t number = LedgerKey::LastNumber(key);
-      audits_.try_emplace(
-          number, desk_, number, depth, [this, number, next](Result<Audit::Outcome> outcome) {
-            outcome.ok() ? Note(number, *std::move(outcome)) : End(outcome.status());
-            audits_.erase(number);
-            if (audits_.empty() && !report_.ended()) AuditFrom(next);
-          });
-    }
-  }
-
-  void Note(uint64_t number, Audit::Outcome outcome) {
-    report_.set_extents(report_.extents() + 1);
-    report_.set_read_bytes(report_.read_bytes() + outcome.read_blocks * kBlockBytes);
-    report_.set_bad_copies(report_.bad_copies() + outcome.bad_copies);
-    report_.set_partly_read_extents(report_.partly_read_extents() + (outcome.unanswered ? 1 : 0));
-    report_.set_lost_blocks(report_.lost_blocks() + CountBlocks(outcome.lost));
-    if (!outcome.lost.empty()) losses_[number] = {std::move(outcome.lost), outcome.unanswered};
-  }
-
-  void CheckOwners() {
-    owners_.emplace(desk_, losses_, &report_, [this](const Status& status) {
-      if (!status.ok()) return End(status);
-      orphans_.emplace(desk_, request_.delete_orphans(), &report_,
-                       [this](const Status& last) { End(last); });
-    });
-  }
-
-  void End(const Status& status) {
-    if (failure_.ok()) failure_ = status;
-    report_.set_ended(true);
-  }
-
-  const diskspb::CheckRequest request_;
-  diskspb::CheckReport report_;
-  Status failure_;
-  Losses losses_;
-  ManagerDesk desk_;
-  LedgerScanner scanner_;
-  std::map<uint64_t, Audit> audits_;
-  std::optional<OwnerCheck> owners_;
-  std::optional<OrphanCheck> orphans_;
+  ManagerContext context;
+  diskspb::CheckReport report;
+  env::Routine<Status> check;
 };
 
 struct Checks::Reading {
   Reading(const Manager::Parts& parts, uint64_t extent)
-      : abandoned(parts.executor), desk(parts, {}) {
-    desk.Observe();
-    audit.emplace(desk, extent, Audit::Depth::kAllCopies,
-                  [this](Result<Audit::Outcome> found) { outcome.emplace(std::move(found)); });
+      : abandoned(parts.executor),
+        context(parts, {}),
+        audit(Audit(context, extent, AuditDepth::kAllCopies)) {
+    context.Observe();
+    audit.Start();
   }
 
   node::Timer abandoned;
-  ManagerDesk desk;
-  std::optional<Result<Audit::Outcome>> outcome;
-  std::optional<Audit> audit;
+  ManagerContext context;
+  env::Routine<Result<AuditOutcome>> audit;
 };
 
 Checks::Checks(Manager::Parts parts) : parts_(std::move(parts)) {}
@@ -135,8 +115,8 @@ Result<std::optional<std::vector<BlockRange>>> Checks::PollExtent(uint64_t check
   std::unique_ptr<Reading>& reading = readings_[id];
   if (reading == nullptr) reading = std::make_unique<Reading>(parts_, extent);
   reading->abandoned.After(kCheckAbandonedAfter, [this, id] { readings_.erase(id); });
-  if (!reading->outcome) return std::optional<std::vector<BlockRange>>();
-  const Result<Audit::Outcome> outcome = *std::move(reading->outcome);
+  if (!reading->audit.done()) return std::optional<std::vector<BlockRange>>();
+  const Result<AuditOutcome> outcome = reading->audit.result();
   readings_.erase(id);
   if (!outcome.ok()) return outcome.status();
   return std::optional(outcome->lost);

@@ -30,7 +30,7 @@ class Checks {
   Result<std::optional<std::vector<BlockRange>>> PollExtent(uint64_t check, uint64_t extent);
 
  private:
-  class Run;
+  struct Run;
   struct Reading;
 
   const Manager::Parts parts_;

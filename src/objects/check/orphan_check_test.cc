@@ -11,13 +11,13 @@ class OrphanCheckTest : public ManagerTest {
     const auto catch_up = [this](absl::AnyInvocable<void(Status)> done) {
       nodes_.Later([done = std::move(done)]() mutable { done(OkStatus()); });
     };
-    ManagerDesk desk({executor(), store(), nodes_, cluster, {}, {}, catch_up, {}, clock_},
-                     options_);
+    ManagerContext context({executor(), store(), nodes_, cluster, {}, {}, catch_up, {}, clock_},
+                           options_);
     diskspb::CheckReport report;
-    StatusCode code = StatusCode::kUnavailable;
-    OrphanCheck check(desk, /*deletes=*/true, &report, [&](const Status& s) { code = s.code(); });
+    env::Routine<Status> check = CheckOrphans(context, /*deletes=*/true, &report);
+    check.Start();
     Run(2);
-    return code;
+    return check.result().code();
   }
 };
 

@@ -3,7 +3,9 @@
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "proto/cairn/objects.pb.h"
@@ -15,7 +17,7 @@ namespace {
 
 using HarmedObject = diskspb::CheckReport::Object;
 
-constexpr size_t kOwnersAtOnce = 1024;
+constexpr size_t kOwnersAtOnce = 256;
 // Each may wait for the disk, on the loop of all stores.
 constexpr size_t kSlicesInATurn = 64;
 constexpr env::Duration kBetweenComparisons = env::milliseconds(1);
@@ -25,14 +27,14 @@ constexpr env::Duration kWaitForPoll = env::milliseconds(50);
 constexpr size_t kBucketAt = 1, kKindAt = 9;
 
 // The empty list if the record is no owner. Nothing if it is damaged.
-std::optional<pb::SliceList> ListIn(const mvcc::KeyValue& kv) {
-  const char kind = kv.key.size() > kKindAt ? kv.key[kKindAt] : '\0';
+std::optional<pb::SliceList> ListIn(std::string_view key, std::string_view value) {
+  const char kind = key.size() > kKindAt ? key[kKindAt] : '\0';
   if (kind == 'o' || kind == 'v') {
     catalogpb::ObjectRecord record;
-    return ParseRecord(kv.value, &record) ? std::optional(record.list()) : std::nullopt;
+    return ParseRecord(value, &record) ? std::optional(record.list()) : std::nullopt;
   }
   catalogpb::Part part;
-  return kind != 'p' || ParseRecord(kv.value, &part) ? std::optional(part.list()) : std::nullopt;
+  return kind != 'p' || ParseRecord(value, &part) ? std::optional(part.list()) : std::nullopt;
 }
 
 void Describe(const mvcc::KeyValue& kv, HarmedObject* object) {
@@ -61,68 +63,91 @@ uint64_t BytesIn(const Slice& slice, const std::vector<BlockRange>& blocks) {
   return bytes;
 }
 
-}  // namespace
+class OwnerCheck {
+ public:
+  OwnerCheck(const ManagerContext& context, const AuditOutcomes& losses,
+             diskspb::CheckReport* report)
+      : context_(context), losses_(losses), report_(report) {}
 
-OwnerCheck::OwnerCheck(const ManagerDesk& desk, const Losses& losses, diskspb::CheckReport* report,
-                       absl::AnyInvocable<void(const Status&)> done)
-    : desk_(desk),
-      losses_(losses),
-      report_(report),
-      done_(std::move(done)),
-      from_(catalog_keys::Object(0, "").substr(0, kBucketAt)),
-      scanner_(desk),
-      pause_(desk.parts.executor) {
+  env::Routine<Status> Run();
+
+ private:
+  struct Owner {
+    std::string key;
+    pb::SliceList list;
+    // Of the slices that were compared:
+    uint32_t slices = 0;
+    uint64_t bytes = 0;
+    std::map<HarmedObject::Harm, uint64_t> harmed = {};
+  };
+
+  env::Routine<Status> ReadBuckets();
+  env::Routine<Status> Check(Owner& owner);
+  // Returns how many slices it has compared.
+  Result<size_t> Compare(Owner& owner);
+  Result<bool> IsReferenced(const Owner& owner, const Slice& slice);
+  Status Report(const Owner& owner);
+
+  const ManagerContext& context_;
+  env::Executor& executor_ = context_.parts.executor;
+  const AuditOutcomes& losses_;
+  diskspb::CheckReport* const report_;
+  std::map<uint64_t, std::string> buckets_;  // their names
+  size_t compared_ = 0;                      // slices since the last pause
+  ExtentId known_;                           // the last extent whose record was found
+};
+
+env::Routine<Status> OwnerCheck::Run() {
+  const Status named = co_await ReadBuckets();
+  if (!named.ok()) co_return named;
+  const std::string all = catalog_keys::Object(0, "").substr(0, kBucketAt);
+  background::Pages records(executor_, context_.parts.store,
+                            {all, catalog_keys::Behind(all), kOwnersAtOnce, /*values=*/true});
+  for (;;) {
+    co_await records.Next();
+    if (records.empty()) co_return records.status();
+    for (const auto& record : records) {
+      std::optional<pb::SliceList> list = ListIn(record.key, record.value);
+      if (!list) co_return Status(StatusCode::kDataLoss, "an object's record is damaged");
+      if (list->count() == 0) continue;
+      Owner owner{record.key, *std::move(list)};
+      const Status checked = co_await Check(owner);
+      if (!checked.ok()) co_return checked;
+    }
+  }
+}
+
+env::Routine<Status> OwnerCheck::ReadBuckets() {
   const auto note = [this](const mvcc::KeyValue& kv) {
     catalogpb::Bucket bucket;
     if (ParseRecord(kv.value, &bucket)) buckets_[bucket.id()] = bucket.name();
     return true;
   };
-  const std::string all = catalog_keys::Bucket("");
-  scanner_.Read(all, catalog_keys::Behind(all), note,
-                [this](const Status& status) { status.ok() ? ReadOwners() : done_(status); });
+  const std::string from = catalog_keys::Bucket(""), to = catalog_keys::Behind(from);
+  const mvcc::RangeSpec range{.keys = {from, to}};
+  co_return co_await background::Scan(executor_, context_.parts.store, range, note);
 }
 
-void OwnerCheck::ReadOwners() {
-  read_all_ = true;  // unless the visit stops early
-  const auto damaged = std::make_shared<bool>(false);
-  const auto note = [this, damaged](const mvcc::KeyValue& kv) {
-    std::optional<pb::SliceList> list = ListIn(kv);
-    *damaged = !list;
-    if (list && list->count() > 0) left_.push_back({std::string(kv.key), *std::move(list)});
-    if (left_.size() < kOwnersAtOnce) return !*damaged;
-    from_.assign(kv.key).push_back('\0');
-    return read_all_ = false;
-  };
-  scanner_.Read(from_, catalog_keys::Behind(from_.substr(0, kBucketAt)), note,
-                [this, damaged](const Status& status) {
-                  if (*damaged)
-                    return done_({StatusCode::kDataLoss, "an object's record is damaged"});
-                  status.ok() ? CompareSome() : done_(status);
-                });
-}
-
-void OwnerCheck::CompareSome() {
-  if (report_->harmed_size() >= kMaxUnreportedObjects) {
-    return pause_.After(kWaitForPoll, [this] { CompareSome(); });
-  }
-  for (size_t slices = 0; slices < kSlicesInATurn;) {
-    if (left_.empty()) return read_all_ ? done_(OkStatus()) : ReadOwners();
-    Owner& owner = left_.front();
+env::Routine<Status> OwnerCheck::Check(Owner& owner) {
+  while (report_->harmed_size() >= kMaxUnreportedObjects)
+    co_await env::Sleep(executor_, kWaitForPoll);
+  do {
+    if (compared_ >= kSlicesInATurn) {
+      compared_ = 0;
+      co_await env::Sleep(executor_, kBetweenComparisons);
+    }
     const Result<size_t> compared = Compare(owner);
-    if (!compared.ok()) return done_(compared.status());
-    slices += *compared;
-    if (owner.bytes < owner.list.bytes()) continue;
-    if (Status s = owner.harmed.empty() ? OkStatus() : Report(owner); !s.ok()) return done_(s);
-    report_->set_owners(report_->owners() + 1);
-    left_.pop_front();
-  }
-  pause_.After(kBetweenComparisons, [this] { CompareSome(); });
+    if (!compared.ok()) co_return compared.status();
+    compared_ += *compared;
+  } while (owner.bytes < owner.list.bytes());
+  report_->set_owners(report_->owners() + 1);
+  co_return owner.harmed.empty() ? OkStatus() : Report(owner);
 }
 
 Result<size_t> OwnerCheck::Compare(Owner& owner) {
   const ListRange rest{owner.bytes, owner.list.bytes() - owner.bytes};
   const Result<std::vector<Slice>> slices =
-      ReadSlices(desk_.parts.store, owner.list, rest, kSlicesInATurn);
+      ReadSlices(context_.parts.store, owner.list, rest, kSlicesInATurn);
   if (!slices.ok() && slices.status().code() != StatusCode::kNotFound) return slices.status();
   if (!slices.ok() || slices->empty()) {
     owner.harmed[HarmedObject::UNREFERENCED] += rest.length;
@@ -136,8 +161,8 @@ Result<size_t> OwnerCheck::Compare(Owner& owner) {
     if (!*referenced) {
       owner.harmed[HarmedObject::UNREFERENCED] += slice.length;
     } else if (const uint64_t lost =
-                   loss != losses_.end() ? BytesIn(slice, loss->second.blocks) : 0) {
-      owner.harmed[loss->second.unreachable ? HarmedObject::UNREACHABLE : HarmedObject::LOST] +=
+                   loss != losses_.end() ? BytesIn(slice, loss->second.lost) : 0) {
+      owner.harmed[loss->second.unanswered ? HarmedObject::UNREACHABLE : HarmedObject::LOST] +=
           lost;
     }
     ++owner.slices;
@@ -147,7 +172,7 @@ Result<size_t> OwnerCheck::Compare(Owner& owner) {
 }
 
 Result<bool> OwnerCheck::IsReferenced(const Owner& owner, const Slice& slice) {
-  mvcc::Store& store = desk_.parts.store;
+  mvcc::Store& store = context_.parts.store;
   const uint64_t number = slice.extent.number;
   pb::Reference reference;
   Result<bool> found =
@@ -167,7 +192,7 @@ Result<bool> OwnerCheck::IsReferenced(const Owner& owner, const Slice& slice) {
 Status OwnerCheck::Report(const Owner& owner) {
   const auto bucket = buckets_.find(LedgerKey::LastNumber(owner.key.substr(0, kKindAt)));
   const auto report = [&](const mvcc::KeyValue& kv) {
-    if (ListIn(kv).value_or(pb::SliceList()).id() != owner.list.id()) return;
+    if (ListIn(kv.key, kv.value).value_or(pb::SliceList()).id() != owner.list.id()) return;
     for (const auto& [harm, bytes] : owner.harmed) {
       HarmedObject* object = report_->add_harmed();
       object->set_bucket(bucket != buckets_.end() ? bucket->second : "?");
@@ -176,7 +201,15 @@ Status OwnerCheck::Report(const Owner& owner) {
       Describe(kv, object);
     }
   };
-  return desk_.parts.store.Range({.keys = {owner.key, {}}}, report).status();
+  return context_.parts.store.Range({.keys = {owner.key, {}}}, report).status();
+}
+
+}  // namespace
+
+env::Routine<Status> CheckOwners(const ManagerContext& context, const AuditOutcomes& losses,
+                                 diskspb::CheckReport* report) {
+  OwnerCheck check(context, losses, report);
+  co_return co_await check.Run();
 }
 
 }  // namespace cairn::objects

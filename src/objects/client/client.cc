@@ -8,7 +8,7 @@
 #include "src/base/slots.h"
 #include "src/objects/client/batching_client.h"
 #include "src/objects/client/inspections.h"
-#include "src/objects/client/store_link.h"
+#include "src/objects/client/store_proxy.h"
 
 namespace cairn::objects {
 namespace {
@@ -101,7 +101,7 @@ class TurnClient final : public BatchingClient {
   std::vector<uint32_t> free_slots_;
   // Both loops copy its token. That is safe, because it ends while only one of them runs.
   Lifetime posts_;
-  StoreLink link_;
+  StoreProxy link_;
 };
 
 }  // namespace

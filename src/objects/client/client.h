@@ -47,7 +47,7 @@ struct ClientOptions {
   size_t max_open_requests = 8192;
   size_t max_open_bytes = 16 << 20;  // of writes
   size_t max_listings = 8;           // further lists wait
-  // How often it looks for chores, such as dropping the parts of a large upload.
+  // How often it looks for deferred work, such as dropping the parts of a large upload.
   env::Duration sweep_interval = std::chrono::seconds(1);
 };
 

@@ -316,7 +316,7 @@ TEST_F(ClientTest, ALargeUploadIsCompletedAndItsPartsAreSwept) {
   DoAll(parts);
   Start();
   EXPECT_EQ(Await(Send(Complete("k", upload)))->object().parts(), 400u);
-  RunUntil([&] { return !HasChores(store(), now); });
+  RunUntil([&] { return !HasDeferredWork(store(), now); });
   EXPECT_EQ(ReadLedgerState(store()).dropped_bytes(), 0u);
   EXPECT_EQ(Purge(), bytes.size());
   EXPECT_EQ(BytesOf(Get("k")), bytes);

@@ -8,9 +8,8 @@
 #include <optional>
 #include <utility>
 
-#include "src/base/checksum.h"
+#include "src/base/file_fields.h"
 #include "src/base/log.h"
-#include "src/base/wire.h"
 
 namespace cairn::objects {
 namespace {
@@ -39,24 +38,15 @@ std::optional<CopyId> ParseCopyName(std::string_view name) {
 }
 
 std::string EncodeDiskIdentity(DiskId disk, uint64_t store) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  writer.Bytes(kDiskMagic);
-  writer.U32(kDiskVersion);
-  writer.U64(disk.value);
-  writer.U64(store);
-  writer.U64(Checksum(bytes));
-  return bytes;
+  return codec::WithChecksum(codec::Encode(codec::Always(kDiskMagic), codec::Always(kDiskVersion),
+                                           codec::Fixed(disk), codec::Fixed(store)));
 }
 
 Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path, uint64_t store) {
   const Result<std::string> bytes = env::ReadWholeFileAround(files, path);
   if (!bytes.ok()) return bytes.status();
-  const std::string_view all = *bytes;
-  const std::string_view body = all.substr(0, all.size() - sizeof(uint64_t));
-  WireReader reader(body);
-  if (reader.Bytes(kDiskMagic.size()) != kDiskMagic ||
-      WireReader(all.substr(body.size())).U64() != Checksum(body)) {
+  WireReader reader(codec::WithoutChecksum(*bytes).value_or(""));
+  if (reader.Bytes(kDiskMagic.size()) != kDiskMagic) {
     return Status(StatusCode::kDataLoss, path + " is damaged; empty the folder to make a new disk");
   }
   if (reader.U32() != kDiskVersion) {

@@ -221,7 +221,7 @@ class LedgerHarness {
   }
 
   // Compares all indexes and counters with the records that they stand for.
-  void CheckBooks() {
+  void CheckAccounting() {
     std::map<uint64_t, uint64_t> references, copies, blocks;
     uint64_t moving = 0;
     const std::set<uint64_t> copied = CopiedLists();

@@ -13,7 +13,7 @@ using testing::UnorderedElementsAre;
 
 class LedgerTest : public testing::Test, public LedgerHarness {
  protected:
-  void TearDown() override { CheckBooks(); }
+  void TearDown() override { CheckAccounting(); }
 
   Status Purge(ClusterId cluster = kCluster) {
     pb::LedgerCommand command;
@@ -292,9 +292,9 @@ TEST_F(LedgerTest, NothingIsPurgedOutOfTurnAfterARecovery) {
 TEST_F(LedgerTest, TheOnlyMachineGetsAsManyCopiesAsFit) {
   NodeRecords nodes(1);
   pb::NodeRecord& node = nodes[0];
-  pb::LedgerState books;
+  pb::LedgerState ledger_state;
   const auto plan = [&](bool shares_room = false) {
-    return PlanDiskCopies(node, books, nodes, 0, shares_room);
+    return PlanDiskCopies(node, ledger_state, nodes, 0, shares_room);
   };
   const auto add = [&](uint64_t blocks, uint64_t free_blocks) {
     pb::DiskRecord& disk = *node.add_disks();
@@ -307,22 +307,23 @@ TEST_F(LedgerTest, TheOnlyMachineGetsAsManyCopiesAsFit) {
   EXPECT_EQ(add(0, 100), 0u);
   EXPECT_EQ(add(0, 1000), 2u);
   node.set_disk_copies(2);
-  books.add_extents(0);
-  books.add_extents(1);
+  ledger_state.add_extents(0);
+  ledger_state.add_extents(1);
   EXPECT_EQ(add(0, 400), 2u) << "the second copies are not made yet, so their room seems free";
   node.set_disk_copies(0);
   EXPECT_EQ(add(0, 1000), 3u);
   EXPECT_EQ(plan(/*shares_room=*/true), 0u);
-  EXPECT_EQ(PlanDiskCopies(node, books, nodes, /*chosen=*/1, false), 1u);
+  EXPECT_EQ(PlanDiskCopies(node, ledger_state, nodes, /*chosen=*/1, false), 1u);
   node.set_disk_copies(3);
-  books.Clear();
+  ledger_state.Clear();
   node.mutable_disks(0)->set_blocks(1'000'000);
   EXPECT_EQ(plan(), 3u) << "it never falls by itself";
   pb::NodeRecord renamed = node;
   renamed.set_name("restored");
-  EXPECT_EQ(PlanDiskCopies(renamed, books, nodes, 0, false), 3u);
+  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes, 0, false), 3u);
   renamed.mutable_disks()->RemoveLast();
-  EXPECT_EQ(PlanDiskCopies(renamed, books, nodes, 3, false), 0u) << "there is another machine";
+  EXPECT_EQ(PlanDiskCopies(renamed, ledger_state, nodes, 3, false), 0u)
+      << "there is another machine";
 }
 
 TEST_F(LedgerTest, AnotherClusterPurgesNothingUntilItResumes) {

@@ -2,6 +2,7 @@
 
 #include <absl/algorithm/container.h>
 
+#include <optional>
 #include <utility>
 
 #include "src/base/log.h"
@@ -19,109 +20,134 @@ bool IsSameCopy(const pb::Copy& a, const pb::Copy& b) {
   return a.disk() == b.disk() && a.generation() == b.generation();
 }
 
-}  // namespace
+struct AskedCopy {
+  pb::Copy copy;
+  std::optional<std::vector<BlockRange>> bad;  // not set: no answer
+};
 
-Audit::Audit(ManagerDesk& desk, uint64_t extent, Depth depth, Done done)
-    : desk_(desk), number_(extent), depth_(depth), done_(std::move(done)), scanner_(desk) {
-  Begin();
-}
-
-void Audit::Begin() {
-  ++attempts_;
-  outcome_.unanswered = false;
-  outcome_.lost.clear();
-  scanner_.ReadLiveBlocks(number_, [this](Result<std::vector<BlockRange>> live) {
-    const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(number_);
-    if (!live.ok() || live->empty() || !extent) return End(live.status());
-    if (depth_ == Depth::kLastBlock && GoodCopies(*extent) == 0) depth_ = Depth::kAllCopies;
-    if (depth_ == Depth::kLastBlock) *live = {{live->back().end - 1, live->back().end}};
-    Verify(*extent, *live);
-  });
-}
-
-void Audit::Verify(const pb::ExtentRecord& extent, const std::vector<BlockRange>& blocks) {
-  asked_.clear();
-  open_orders_ = 1;
+env::Routine<std::vector<AskedCopy>> VerifyCopies(const ManagerContext& context, uint64_t number,
+                                                  const pb::ExtentRecord& extent,
+                                                  const std::vector<BlockRange>& blocks,
+                                                  AuditDepth depth) {
+  std::vector<AskedCopy> asked;
+  std::vector<env::Future<Result<std::vector<BlockRange>>>> answers;
   for (const pb::Copy& copy : ReadableCopies(extent)) {
-    if (depth_ == Depth::kGoodCopies && copy.state() != pb::Copy::GOOD) continue;
-    asked_.push_back({copy, std::nullopt});
-    if (!FindDisk(desk_.nodes(), copy.disk()).up()) continue;
-    ++open_orders_;
-    auto note = [this, i = asked_.size() - 1,
-                 count = CountBlocks(blocks)](Result<std::vector<BlockRange>> bad) {
-      if (bad.ok()) {
-        asked_[i].bad = *std::move(bad);
-        outcome_.read_blocks += count;
-      }
-      OnVerified();
-    };
-    desk_.parts.nodes.Verify({number_, extent.random()}, PlaceOf(copy, desk_.nodes()), blocks,
-                             lifetime_.Guard(note));
+    if (depth == AuditDepth::kGoodCopies && copy.state() != pb::Copy::GOOD) continue;
+    asked.push_back({copy, std::nullopt});
+    const auto answer = answers.emplace_back().Setter();
+    if (FindDisk(context.nodes(), copy.disk()).up()) {
+      context.parts.nodes.Verify({number, extent.random()}, PlaceOf(copy, context.nodes()), blocks,
+                                 answer);
+    } else {
+      answer(Status(StatusCode::kUnavailable, "its disk is away"));
+    }
   }
-  OnVerified();
+  for (size_t i = 0; i < asked.size(); ++i) {
+    Result<std::vector<BlockRange>> bad = co_await answers[i];
+    if (bad.ok()) asked[i].bad = *std::move(bad);
+  }
+  co_return asked;
 }
 
-// Blocks may have been freed since they were looked up. Their references went first, so a fresh
-// read shows that, even on a member that has just lost its leadership.
-void Audit::OnVerified() {
-  if (--open_orders_ > 0) return;
-  outcome_.unanswered = absl::c_any_of(asked_, [](const Asked& one) { return !one.bad; });
-  const bool answered =
-      absl::c_any_of(asked_, [](const Asked& one) { return one.bad.has_value(); });
-  const bool damage =
-      absl::c_any_of(asked_, [](const Asked& one) { return one.bad && !one.bad->empty(); });
-  if (!damage && (answered || depth_ == Depth::kGoodCopies)) return End(OkStatus());
-  if (depth_ == Depth::kLastBlock) {
-    depth_ = Depth::kAllCopies;
-    return Begin();
-  }
-  desk_.parts.catch_up(lifetime_.Guard([this](const Status& fresh) {
-    if (!fresh.ok()) return End(fresh);
-    scanner_.ReadLiveBlocks(number_, [this](const Result<std::vector<BlockRange>>& live) {
-      live.ok() ? Judge(*live) : End(live.status());
-    });
-  }));
-}
-
-void Audit::Judge(const std::vector<BlockRange>& live) {
-  const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(number_);
-  if (!extent) return End(OkStatus());
-  outcome_.lost = live;
-  for (const Asked& one : asked_) {
+// Returns a command for each copy that no longer is good.
+std::vector<pb::LedgerCommand> FindDamage(uint64_t number, const pb::ExtentRecord& extent,
+                                          const std::vector<BlockRange>& live,
+                                          const std::vector<AskedCopy>& asked,
+                                          AuditOutcome* outcome) {
+  std::vector<pb::LedgerCommand> reports;
+  outcome->lost = live;
+  for (const AskedCopy& one : asked) {
     if (!one.bad) continue;
     const std::vector<BlockRange> bad = CommonBlocks(*one.bad, live);
-    outcome_.lost = CommonBlocks(outcome_.lost, bad);
+    outcome->lost = CommonBlocks(outcome->lost, bad);
     const auto counts = [&](const pb::Copy& copy) {
       return IsSameCopy(copy, one.copy) && copy.state() == pb::Copy::GOOD;
     };
-    if (bad.empty() || absl::c_none_of(extent->copies(), counts)) continue;
-    const CopyId id{{number_, extent->random()}, one.copy.generation()};
-    reports_.push_back(DamageCommand(id, DiskId(one.copy.disk())));
-    reports_.back().mutable_damage()->set_blocks(CountBlocks(bad));
-    ++outcome_.bad_copies;
+    if (bad.empty() || absl::c_none_of(extent.copies(), counts)) continue;
+    const CopyId id{{number, extent.random()}, one.copy.generation()};
+    reports.push_back(DamageCommand(id, DiskId(one.copy.disk())));
+    reports.back().mutable_damage()->set_blocks(CountBlocks(bad));
+    ++outcome->bad_copies;
     log::Warn(
         "a copy of an extent has bad blocks",
-        {{"extent", number_}, {"disk", log::Hex(one.copy.disk())}, {"blocks", CountBlocks(bad)}});
+        {{"extent", number}, {"disk", log::Hex(one.copy.disk())}, {"blocks", CountBlocks(bad)}});
   }
-  const bool asked_all = absl::c_all_of(ReadableCopies(*extent), [&](const pb::Copy& copy) {
-    return absl::c_any_of(asked_, [&](const Asked& one) { return IsSameCopy(one.copy, copy); });
+  return reports;
+}
+
+bool HasAskedAll(const pb::ExtentRecord& extent, const std::vector<AskedCopy>& asked) {
+  return absl::c_all_of(ReadableCopies(extent), [&](const pb::Copy& copy) {
+    return absl::c_any_of(asked, [&](const AskedCopy& one) { return IsSameCopy(one.copy, copy); });
   });
-  outcome_.unanswered |= !asked_all;
-  if (asked_all || outcome_.lost.empty() || depth_ == Depth::kGoodCopies)
-    attempts_ = kAuditAttempts;
-  ReportNext();
 }
 
-void Audit::ReportNext() {
-  if (reports_.empty()) return attempts_ < kAuditAttempts ? Begin() : End(OkStatus());
-  desk_.Propose(reports_.back(), lifetime_.Guard([this](const Result<pb::LedgerReply>& reply) {
-    reports_.pop_back();
-    reply.ok() ? ReportNext() : End(reply.status());
-  }));
+}  // namespace
+
+env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
+                                         AuditDepth depth) {
+  AuditOutcome outcome;
+  for (int attempt = 1; attempt <= kAuditAttempts; ++attempt) {
+    outcome.unanswered = false;
+    outcome.lost.clear();
+    Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(number);
+    if (!live.ok()) co_return live.status();
+    std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
+    if (live->empty() || !extent) break;
+    if (depth == AuditDepth::kLastBlock && GoodCopies(*extent) == 0) depth = AuditDepth::kAllCopies;
+    if (depth == AuditDepth::kLastBlock) *live = {{live->back().end - 1, live->back().end}};
+
+    const std::vector<AskedCopy> asked =
+        co_await VerifyCopies(context, number, *extent, *live, depth);
+    bool answered = false, damage = false;
+    for (const AskedCopy& one : asked) {
+      (one.bad ? answered : outcome.unanswered) = true;
+      if (one.bad) outcome.read_blocks += CountBlocks(*live);
+      damage |= one.bad && !one.bad->empty();
+    }
+    if (!damage && (answered || depth == AuditDepth::kGoodCopies)) break;
+    if (depth == AuditDepth::kLastBlock) {
+      depth = AuditDepth::kAllCopies;
+      continue;
+    }
+
+    // Blocks may have been freed since they were looked up. Their references went first, so a fresh
+    // read shows that, even on a member that has just lost its leadership.
+    const Status fresh = co_await context.CatchUp();
+    if (!fresh.ok()) co_return fresh;
+    live = co_await context.ReadLiveBlocks(number);
+    if (!live.ok()) co_return live.status();
+    extent = context.FindExtent(number);
+    if (!extent) break;
+    const std::vector<pb::LedgerCommand> reports =
+        FindDamage(number, *extent, *live, asked, &outcome);
+    for (const pb::LedgerCommand& report : reports) {
+      const Status reported = co_await context.Propose(report);
+      if (!reported.ok()) co_return reported;
+    }
+    const bool asked_all = HasAskedAll(*extent, asked);
+    outcome.unanswered |= !asked_all;
+    if (asked_all || outcome.lost.empty() || depth == AuditDepth::kGoodCopies) break;
+  }
+  co_return outcome;
 }
 
-void Audit::End(const Status& status) {
-  std::exchange(done_, nullptr)(status.ok() ? Result<Outcome>(std::move(outcome_)) : status);
+env::Routine<Result<AuditOutcomes>> AuditAll(ManagerContext& context,
+                                             const background::Pages& extents, AuditDepth depth) {
+  std::map<uint64_t, env::Routine<Result<AuditOutcome>>> audits;
+  for (const auto& record : extents) {
+    const uint64_t number = LedgerKey::LastNumber(record.key);
+    audits.try_emplace(number, Audit(context, number, depth)).first->second.Start();
+  }
+  // One that fails must not cancel what the others have to report.
+  Status failure;
+  AuditOutcomes outcomes;
+  for (const auto& audit : audits) {
+    Result<AuditOutcome> outcome = co_await audit.second;
+    if (failure.ok()) failure = outcome.status();
+    if (outcome.ok()) outcomes[audit.first] = *std::move(outcome);
+  }
+  if (!failure.ok()) co_return failure;
+  co_return outcomes;
 }
 
 }  // namespace cairn::objects

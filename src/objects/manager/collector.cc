@@ -1,14 +1,12 @@
-#include "src/objects/manager/collector.h"
-
 #include <absl/algorithm/container.h>
 
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "src/base/mutation.h"
 #include "src/objects/block_ranges.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
 namespace {
@@ -29,87 +27,78 @@ std::vector<BlockRange> DeadBlocks(const std::vector<BlockRange>& live) {
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }
 
+// Nothing: the extent must be tried again.
+using Collected = std::optional<pb::LedgerCommand::Collected::Item>;
+
+env::Routine<Collected> FreeDeadBlocks(const ManagerContext& context, uint64_t number,
+                                       pb::ExtentRecord extent, std::vector<BlockRange> live,
+                                       background::Job& job) {
+  struct Order {
+    const pb::Copy* copy;
+    bool sound;  // its disk is not drained
+    env::Future<Status> done = {};
+  };
+  std::vector<Order> orders;
+  const ExtentId id{number, extent.random()};
+  for (const pb::Copy& copy : extent.copies()) {
+    const FoundDisk found = FindDisk(context.nodes(), copy.disk());
+    if (copy.state() == pb::Copy::PENDING || !found.up()) continue;
+    orders.push_back({&copy, found.disk->drain() == pb::DiskRecord::NONE});
+    const Place place = PlaceOf(copy, context.nodes());
+    if (IsDropped(copy)) {
+      context.parts.nodes.Delete(id, place, orders.back().done.Setter());
+    } else {
+      context.parts.nodes.Punch(id, place, DeadBlocks(live), orders.back().done.Setter());
+    }
+  }
+  pb::LedgerCommand::Collected::Item item;
+  item.set_extent(number);
+  item.set_queued(extent.queued());
+  item.set_live_blocks(CountBlocks(live));
+  bool failed = false;
+  for (const Order& order : orders) {
+    const Status status = co_await order.done;
+    job.Note(status);
+    if (status.ok()) *item.add_confirmed() = *order.copy;
+    failed |= !status.ok() && order.sound;
+  }
+  if (failed && absl::c_none_of(item.confirmed(), IsDropped)) co_return std::nullopt;
+  co_return item;
+}
+
 }  // namespace
 
-void Collector::Tick() {
-  if (desk_.state().queued_extents() == 0 || desk_.frozen() || !timer_.MaybeBegin()) return;
-  failed_ = false;
-  BeginBatch(0);
-}
-
-void Collector::BeginBatch(uint64_t from) {
-  scanner_.ReadKeys(LedgerKey::Queued(from), LedgerKey::Queued(UINT64_MAX), kCollectedAtOnce,
-                    [this](const Result<std::vector<std::string>>& keys) {
-                      if (!keys.ok() || keys->empty() || desk_.frozen()) {
-                        return timer_.End(failed_ || !keys.ok());
-                      }
-                      for (const std::string& key : *keys) {
-                        left_.push_back(LedgerKey::LastNumber(key));
-                      }
-                      last_ = left_.back();
-                      open_parts_ = 1;
-                      OrderNext();
-                    });
-}
-
-// The record is read before the references. From its release on, no block of it becomes live.
-void Collector::OrderNext() {
-  while (!left_.empty()) {
-    const uint64_t number = left_.front();
-    left_.pop_front();
-    std::optional<pb::ExtentRecord> extent = desk_.FindExtent(number);
-    if (!extent || (extent->session() != 0 && !MUTATION("objects-free-while-held"))) continue;
-    if (IsDead(*extent)) {
-      Order(number, *extent, {});
-      continue;
+// It goes through the queue in batches: orders to the disks, and then one command.
+env::Routine<Status> CollectGarbage(ManagerContext& context, background::Job& job) {
+  if (context.state().queued_extents() == 0 || context.frozen()) co_return OkStatus();
+  job.Rest();
+  background::Pages queue =
+      context.Keys(LedgerKey::Queued(0), LedgerKey::Queued(UINT64_MAX), kCollectedAtOnce);
+  for (;;) {
+    co_await queue.Next();
+    if (queue.empty() || context.frozen()) co_return queue.status();
+    std::vector<env::Routine<Collected>> batch;
+    for (const auto& queued : queue) {
+      // The record is read before the references. From its release on, no block of it becomes live.
+      const uint64_t number = LedgerKey::LastNumber(queued.key);
+      const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
+      if (!extent || (extent->session() != 0 && !MUTATION("objects-free-while-held"))) continue;
+      Result<std::vector<BlockRange>> live = std::vector<BlockRange>();
+      if (!IsDead(*extent)) live = co_await context.ReadLiveBlocks(number);
+      job.Note(live.status());
+      if (live.ok())
+        batch.emplace_back(FreeDeadBlocks(context, number, *extent, *live, job)).Start();
     }
-    return scanner_.ReadLiveBlocks(number, [this, number, extent = *std::move(extent)](
-                                               const Result<std::vector<BlockRange>>& live) {
-      failed_ |= !live.ok();
-      if (live.ok()) Order(number, extent, *live);
-      OrderNext();
-    });
-  }
-  OnPartDone();
-}
-
-void Collector::Order(uint64_t number, const pb::ExtentRecord& extent,
-                      const std::vector<BlockRange>& live) {
-  const ExtentId id{number, extent.random()};
-  const std::vector<BlockRange> dead = DeadBlocks(live);
-  const size_t job = jobs_.size();
-  jobs_.emplace_back().item.set_extent(number);
-  jobs_[job].item.set_queued(extent.queued());
-  jobs_[job].item.set_live_blocks(CountBlocks(live));
-  for (const pb::Copy& copy : extent.copies()) {
-    if (copy.state() == pb::Copy::PENDING || !FindDisk(desk_.nodes(), copy.disk()).up()) continue;
-    ++open_parts_;
-    const bool sound = FindDisk(desk_.nodes(), copy.disk()).disk->drain() == pb::DiskRecord::NONE;
-    auto confirm = lifetime_.Guard([this, job, copy, sound](const Status& status) {
-      if (status.ok()) *jobs_[job].item.add_confirmed() = copy;
-      failed_ |= !status.ok();
-      jobs_[job].failed |= !status.ok() && sound;
-      OnPartDone();
-    });
-    if (IsDropped(copy)) {
-      desk_.parts.nodes.Delete(id, PlaceOf(copy, desk_.nodes()), std::move(confirm));
-    } else {
-      desk_.parts.nodes.Punch(id, PlaceOf(copy, desk_.nodes()), dead, std::move(confirm));
+    pb::LedgerCommand command;
+    for (const env::Routine<Collected>& extent : batch) {
+      Collected item = co_await extent;
+      if (item) *command.mutable_collected()->add_items() = *std::move(item);
     }
+    if (!command.has_collected()) continue;
+    const Status recorded = co_await context.Propose(command);
+    if (!recorded.ok()) co_return recorded;
+    job.Advance(static_cast<uint64_t>(command.collected().items_size()));
   }
-}
-
-void Collector::OnPartDone() {
-  if (--open_parts_ > 0) return;
-  pb::LedgerCommand command;
-  for (Job& job : std::exchange(jobs_, {})) {
-    if (job.failed && absl::c_none_of(job.item.confirmed(), IsDropped)) continue;
-    *command.mutable_collected()->add_items() = std::move(job.item);
-  }
-  if (!command.has_collected()) return BeginBatch(last_ + 1);
-  desk_.Propose(command, lifetime_.Guard([this](const Result<pb::LedgerReply>& reply) {
-    reply.ok() ? BeginBatch(last_ + 1) : timer_.End(/*failed=*/true);
-  }));
 }
 
 }  // namespace cairn::objects

@@ -1,72 +1,70 @@
-#include "src/objects/manager/janitor.h"
-
-#include <algorithm>
-
 #include "src/cluster/membership/majority_clock.h"
 #include "src/objects/ledger/list_table.h"
+#include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
 namespace {
 
 constexpr size_t kReleasedAtOnce = 64;
 
-}  // namespace
-
-void Janitor::Tick() {
-  if (!purging_) Purge();
-  if (desk_.state().ended_sessions() != swept_ && sweep_timer_.MaybeBegin()) {
-    sweeping_ = desk_.state().ended_sessions();
-    SweepFrom(LedgerKey::Holding(0, 0));
-  }
-}
-
-void Janitor::Purge() {
-  const pb::LedgerState& state = desk_.state();
+pb::LedgerCommand NextPurge(const ManagerContext& context) {
+  const pb::LedgerState& state = context.state();
   pb::LedgerCommand command;
-  const uint64_t end = desk_.ripe_trash_end();
-  if (HasTrashToPurge(state, end) && MayPurge(state, desk_.parts.cluster)) {
-    command.mutable_purge()->set_cluster(desk_.parts.cluster.value);
+  const uint64_t end = context.ripe_trash_end();
+  if (HasTrashToPurge(state, end) && MayPurge(state, context.parts.cluster)) {
+    command.mutable_purge()->set_cluster(context.parts.cluster.value);
     command.mutable_purge()->set_trash_end(end);
   }
   for (const pb::BackupHold& hold : state.holds()) {
-    if (hold.until_ms() > desk_.parts.clock.ReachedMs().value_or(0)) continue;
+    if (hold.until_ms() > context.parts.clock.ReachedMs().value_or(0)) continue;
     command.mutable_hold()->set_id(hold.id());
   }
-  purging_ = command.what_case() != pb::LedgerCommand::WHAT_NOT_SET;
-  if (!purging_) return;
-  desk_.Propose(command, lifetime_.Guard([this](const Result<pb::LedgerReply>& reply) {
-    purging_ = false;
-    if (reply.ok()) Purge();
-  }));
+  return command;
 }
 
-void Janitor::SweepFrom(const LedgerKey& from) {
-  scanner_.ReadKeys(from, LedgerKey::Holding(UINT64_MAX, 0), kReleasedAtOnce,
-                    [this](const Result<std::vector<std::string>>& keys) {
-                      if (!keys.ok()) return sweep_timer_.End(/*failed=*/true);
-                      if (!keys->empty()) return Sweep(*keys);
-                      swept_ = sweeping_;
-                      sweep_timer_.EndEagerly();
-                    });
-}
+}  // namespace
 
-// Takes the handles of the first key's session.
-void Janitor::Sweep(const std::vector<std::string>& keys) {
-  const uint64_t session = LedgerKey::FirstNumber(keys.front());
-  pb::SessionRecord record;
-  const Result<bool> alive = ReadRecord(desk_.parts.store, LedgerKey::Session(session), &record);
-  if (!alive.ok()) return sweep_timer_.End(/*failed=*/true);
-  if (*alive) return SweepFrom(LedgerKey::Holding(session + 1, 0));
-  pb::LedgerCommand command;
-  command.mutable_release()->set_session(session);
-  for (const std::string& key : keys) {
-    if (LedgerKey::FirstNumber(key) != session) break;
-    command.mutable_release()->add_handles(LedgerKey::LastNumber(key));
+env::Routine<Status> PurgeTrash(ManagerContext& context, background::Job& job) {
+  for (;; job.Advance()) {
+    const pb::LedgerCommand command = NextPurge(context);
+    if (command.what_case() == pb::LedgerCommand::WHAT_NOT_SET) co_return OkStatus();
+    const Status purged = co_await context.Propose(command);
+    if (!purged.ok()) co_return purged;
   }
-  const LedgerKey next = LedgerKey::Holding(session, *command.release().handles().rbegin() + 1);
-  desk_.Propose(command, lifetime_.Guard([this, next](const Result<pb::LedgerReply>& reply) {
-    reply.ok() ? SweepFrom(next) : sweep_timer_.End(/*failed=*/true);
-  }));
+}
+
+env::Routine<Status> ReleaseEndedSessions(ManagerContext& context, uint64_t* swept,
+                                          background::Job& job) {
+  const uint64_t ended = context.state().ended_sessions();
+  if (ended == *swept) co_return OkStatus();
+  background::Pages held =
+      context.Keys(LedgerKey::Holding(0, 0), LedgerKey::Holding(UINT64_MAX, 0), kReleasedAtOnce);
+  for (;;) {
+    co_await held.Next();
+    if (held.empty()) break;
+    const uint64_t session = LedgerKey::FirstNumber(held.front().key);
+    pb::SessionRecord record;
+    const Result<bool> alive =
+        ReadRecord(context.parts.store, LedgerKey::Session(session), &record);
+    if (!alive.ok()) co_return alive.status();
+    if (*alive) {
+      held.MoveTo(LedgerKey::Holding(session + 1, 0).view());
+      continue;
+    }
+    pb::LedgerCommand command;
+    pb::LedgerCommand::Release& release = *command.mutable_release();
+    release.set_session(session);
+    for (const auto& holding : held) {
+      if (LedgerKey::FirstNumber(holding.key) != session) break;
+      release.add_handles(LedgerKey::LastNumber(holding.key));
+    }
+    const Status released = co_await context.Propose(command);
+    if (!released.ok()) co_return released;
+    job.Advance(static_cast<uint64_t>(release.handles_size()));
+    held.MoveTo(LedgerKey::Holding(session, *release.handles().rbegin() + 1).view());
+  }
+  if (held.status().ok()) *swept = ended;
+  co_return held.status();
 }
 
 }  // namespace cairn::objects

@@ -1,92 +1,102 @@
 #include "src/objects/manager/manager.h"
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 
-#include "src/objects/manager/collector.h"
-#include "src/objects/manager/desk.h"
-#include "src/objects/manager/janitor.h"
 #include "src/objects/manager/mover.h"
-#include "src/objects/manager/repairer.h"
-#include "src/objects/manager/scrubber.h"
-#include "src/objects/manager/surveyor.h"
+#include "src/objects/manager/passes.h"
 #include "src/objects/manager/watcher.h"
 #include "src/store/alarm/alarms.h"
 
 namespace cairn::objects {
 namespace {
 
-// The tasks of one leadership. They keep nothing that the next leader would miss.
-class LeaderTasks {
+// The jobs of one leadership. They keep nothing that the next leader would miss.
+class LeaderJobs {
  public:
-  explicit LeaderTasks(ManagerDesk& desk) : desk_(desk) {}
+  LeaderJobs(ManagerContext& context, background::Runner& runner)
+      : context_(context), runner_(runner) {}
 
-  void Tick() {
-    watcher_.Tick();
-    Survey();
-    janitor_.Tick();
-    collector_.Tick();
-    repairer_.Tick();
-    mover_.Tick();
-    scrubber_.Tick();
-  }
-
- private:
-  // Each node has one survey at a time, so that a slow node delays no other.
-  void Survey() {
-    std::map<uint64_t, DiskSurveyor> wanted;
-    for (const pb::NodeRecord& node : desk_.nodes()) {
+  void FollowDisks() {
+    watcher_.FollowNodes();
+    mover_.NoteChanges();
+    // Each node has one survey at a time, so that a slow node delays no other.
+    std::map<uint64_t, Survey> wanted;
+    for (const pb::NodeRecord& node : context_.nodes()) {
       for (const pb::DiskRecord& disk : node.disks()) {
         if (disk.surveyed() == disk.turn()) continue;
-        if (auto begun = surveyors_.extract(disk.turn())) wanted.insert(std::move(begun));
-        wanted.try_emplace(disk.turn(), desk_, disk, env::Address{node.address()});
+        if (auto begun = surveys_.extract(disk.turn())) wanted.insert(std::move(begun));
+        wanted.try_emplace(disk.turn(), *this, node, disk);
         break;
       }
     }
-    surveyors_ = std::move(wanted);
-    for (auto& [turn, surveyor] : surveyors_) surveyor.Tick();
+    surveys_ = std::move(wanted);
   }
 
-  ManagerDesk& desk_;
-  DiskWatcher watcher_{desk_};
-  std::map<uint64_t, DiskSurveyor> surveyors_;  // by turn, which no two disks share
-  Janitor janitor_{desk_};
-  Collector collector_{desk_};
-  Repairer repairer_{desk_};
-  Mover mover_{desk_, repairer_};
-  Scrubber scrubber_{desk_};
+ private:
+  struct Survey {
+    Survey(LeaderJobs& jobs, const pb::NodeRecord& node, const pb::DiskRecord& disk)
+        : state{disk, {node.address()}},
+          job(jobs.runner_, "survey a disk of " + node.name(), "copies",
+              std::bind_front(SurveyDisk, std::ref(jobs.context_), &state)) {}
+
+    DiskSurvey state;
+    background::Job job;
+  };
+
+  ManagerContext& context_;
+  background::Runner& runner_;
+  uint64_t swept_ = 0;
+  Repairs repairs_;
+
+  DiskWatcher watcher_{context_, runner_};
+  std::map<uint64_t, Survey> surveys_;  // by turn, which no two disks share
+  background::Job purge_{runner_, "purge the trash", "batches",
+                         std::bind_front(PurgeTrash, std::ref(context_))};
+  background::Job release_{runner_, "release ended sessions", "handles",
+                           std::bind_front(ReleaseEndedSessions, std::ref(context_), &swept_)};
+  background::Job collect_{runner_, "free space", "extents",
+                           std::bind_front(CollectGarbage, std::ref(context_))};
+  background::Job repair_{runner_, "repair copies", "copies",
+                          std::bind_front(RepairCopies, std::ref(context_), &repairs_)};
+  Mover mover_{context_, runner_, repairs_};
+  background::Job scrub_{runner_, "scrub copies", "extents",
+                         std::bind_front(ScrubCopies, std::ref(context_))};
 };
 
 }  // namespace
 
-struct Manager::Tasks {
-  Tasks(Parts parts, const ManagerOptions& options) : desk(std::move(parts), options) {
-    Schedule();
-  }
-  ~Tasks() { desk.parts.executor.Cancel(timer); }
+struct Manager::Jobs {
+  Jobs(Parts parts, const ManagerOptions& options)
+      : context(std::move(parts), options),
+        runner(context.parts.executor, std::string(context.parts.store_name), options.tick,
+               [this] { Tick(); }) {}
 
-  void Schedule() {
-    timer = desk.parts.executor.Schedule(desk.now() + desk.options.tick, [this] {
-      Schedule();
-      desk.Observe();
-      // Under that alarm the records may be wrong, and no order to a disk can be taken back.
-      const bool corrupt = alarm::Alarms(desk.parts.store).IsRaised(alarm::Type::kCorrupt);
-      if (corrupt || !desk.parts.leads()) return leader.reset();
-      if (!leader) leader.emplace(desk);
-      leader->Tick();
-    });
+  void Tick() {
+    context.Observe();
+    // Under that alarm the records may be wrong, and no order to a disk can be taken back.
+    const bool corrupt = alarm::Alarms(context.parts.store).IsRaised(alarm::Type::kCorrupt);
+    if (corrupt || !context.parts.leads()) return leader.reset();
+    if (!leader) leader.emplace(context, runner);
+    leader->FollowDisks();
   }
 
-  ManagerDesk desk;
-  std::optional<LeaderTasks> leader;
-  env::TimerId timer;
+  ManagerContext context;
+  background::Runner runner;
+  std::optional<LeaderJobs> leader;
 };
 
 Manager::Manager(Parts parts, const ManagerOptions& options)
-    : tasks_(std::make_unique<Tasks>(std::move(parts), options)) {}
+    : jobs_(std::make_unique<Jobs>(std::move(parts), options)) {}
 
 Manager::~Manager() = default;
+
+void Manager::AddReports(background::JobReports* reports) const {
+  jobs_->runner.AddReports(reports);
+}
 
 }  // namespace cairn::objects

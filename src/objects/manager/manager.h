@@ -14,6 +14,7 @@
 
 #include "src/base/status.h"
 #include "src/base/types.h"
+#include "src/cluster/background/report.h"
 #include "src/env/executor.h"
 
 namespace cairn::membership {
@@ -54,14 +55,17 @@ class Manager {
     // are removed.
     std::function<bool(std::string_view node)> is_member;
     const membership::MajorityClock& clock;
+    std::string_view store_name = {};
   };
 
   Manager(Parts parts, const ManagerOptions& options);
   ~Manager();
 
+  void AddReports(background::JobReports* reports) const;
+
  private:
-  struct Tasks;
-  const std::unique_ptr<Tasks> tasks_;
+  struct Jobs;
+  const std::unique_ptr<Jobs> jobs_;
 };
 
 }  // namespace cairn::objects

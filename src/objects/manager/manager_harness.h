@@ -150,7 +150,7 @@ class ManagerTest : public testing::Test, public LedgerHarness {
     if (machines > 1) Must(command);
     StartManager();
   }
-  void TearDown() override { CheckBooks(); }
+  void TearDown() override { CheckAccounting(); }
 
   void AddDisk(uint64_t node, uint64_t disk) {
     nodes_.disks[disk].node = "a" + std::to_string(node);

@@ -1,88 +1,50 @@
-#include "src/objects/manager/repairer.h"
-
 #include <optional>
-#include <string>
-#include <utility>
 
-#include "src/base/log.h"
+#include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
 namespace {
 
 constexpr size_t kPlannedAtOnce = 64;
 
-}  // namespace
-
-Repairer::Repairer(ManagerDesk& desk)
-    : desk_(desk),
-      copier_(desk, [this](uint64_t extent, const Status& status) { End(extent, status); }),
-      scanner_(desk),
-      timer_(desk) {}
-
-void Repairer::Tick() {
-  if (MissingCopies(desk_.state(), desk_.nodes()) == 0 || !timer_.MaybeBegin()) return;
-  repaired_ = failed_ = false;
-  MoveTo(0);
-  GoOn();
-}
-
-uint64_t Repairer::CountWeaker() const {
+// How many extents have fewer good copies than that.
+uint64_t CountWeaker(const pb::LedgerState& state, uint32_t good) {
   uint64_t count = 0;
-  for (uint32_t good = 0; good < good_; ++good) {
-    count += desk_.state().extents(static_cast<int>(good));
-  }
+  for (uint32_t fewer = 0; fewer < good; ++fewer) count += state.extents(static_cast<int>(fewer));
   return count;
 }
 
-void Repairer::MoveTo(uint32_t good) {
-  good_ = good;
-  from_ = 0;
-  weaker_ = CountWeaker();
+env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background::Job& job) {
+  const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
+  const std::optional<uint64_t> disk = extent ? PlanRepair(*extent, context.nodes()) : std::nullopt;
+  if (!disk) co_return;
+  const Status copied = co_await CopyExtent(context, number, *disk, /*replaces=*/0);
+  copied.ok() ? job.Advance() : job.Note(OfExtent(number, copied));
 }
 
-void Repairer::GoOn() {
-  while (copier_.running() < desk_.Width() && !left_.empty()) {
-    const uint64_t number = left_.front();
-    left_.pop_front();
-    Begin(number);
+}  // namespace
+
+env::Routine<Status> RepairCopies(ManagerContext& context, Repairs* repairs, background::Job& job) {
+  if (MissingCopies(context.state(), context.nodes()) == 0) co_return OkStatus();
+  for (uint32_t good = 0; good < WantedCopies(context.nodes());) {
+    const uint64_t weaker = CountWeaker(context.state(), good);
+    background::Pages weak =
+        context.Keys(LedgerKey::Weak(good, 0), LedgerKey::Weak(good + 1, 0), kPlannedAtOnce);
+    do {
+      co_await weak.Next();
+      for (const auto& record : weak) {
+        while (repairs->size() >= context.Width()) co_await repairs->OneEnded();
+        const uint64_t number = LedgerKey::LastNumber(record.key);
+        repairs->Start(number, RepairExtent(context, number, job));
+      }
+    } while (!weak.empty() && CountWeaker(context.state(), good) <= weaker);
+    job.Note(weak.status());
+    // Extents that have become weaker meanwhile go first.
+    good = weak.empty() ? good + 1 : 0;
   }
-  if (reading_ || !left_.empty()) return;
-  if (good_ < WantedCopies(desk_.nodes())) return ReadMore();
-  if (busy()) return;
-  repaired_ ? timer_.EndEagerly() : timer_.End(failed_);
-}
-
-void Repairer::ReadMore() {
-  if (CountWeaker() > weaker_) MoveTo(0);
-  reading_ = true;
-  scanner_.ReadKeys(LedgerKey::Weak(good_, from_), LedgerKey::Weak(good_ + 1, 0), kPlannedAtOnce,
-                    [this](const Result<std::vector<std::string>>& keys) {
-                      reading_ = false;
-                      failed_ |= !keys.ok();
-                      if (!keys.ok() || keys->empty()) {
-                        MoveTo(good_ + 1);
-                        return GoOn();
-                      }
-                      for (const std::string& key : *keys) {
-                        left_.push_back(LedgerKey::LastNumber(key));
-                      }
-                      from_ = left_.back() + 1;
-                      GoOn();
-                    });
-}
-
-void Repairer::Begin(uint64_t number) {
-  const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(number);
-  const std::optional<uint64_t> disk = extent ? PlanRepair(*extent, desk_.nodes()) : std::nullopt;
-  if (disk) copier_.Begin(number, *disk, /*replaces=*/0);
-}
-
-void Repairer::End(uint64_t number, const Status& status) {
-  repaired_ |= status.ok();
-  if (!status.ok() && !std::exchange(failed_, true)) {
-    log::Warn("an extent could not be repaired yet", {{"extent", number}, {"error", status}});
-  }
-  GoOn();
+  co_await repairs->AllEnded();
+  job.done() > 0 ? job.PauseFor({}) : job.Rest();
+  co_return OkStatus();
 }
 
 }  // namespace cairn::objects

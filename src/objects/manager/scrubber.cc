@@ -1,6 +1,7 @@
-#include "src/objects/manager/scrubber.h"
-
 #include <algorithm>
+
+#include "src/objects/manager/audit.h"
+#include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
 namespace {
@@ -8,67 +9,55 @@ namespace {
 // A small store is read sooner than it must be.
 constexpr env::Duration kLongestScrubGap = env::seconds(60);
 
+bool IsScrubDue(const ManagerContext& context) {
+  const int64_t interval_ms = context.options.scrub_interval / env::milliseconds(1);
+  const pb::ScrubRecord& last = context.state().scrub();
+  // A leader's clock may have been far ahead.
+  const int64_t age_ms = context.unix_ms() - last.began_ms();
+  return interval_ms != 0 &&
+         (last.next() != 0 || last.pass() == 0 || std::max(age_ms, -age_ms) >= interval_ms);
+}
+
+env::Duration ScrubTimeOfAnExtent(const ManagerContext& context) {
+  uint64_t extents = 1;
+  for (const uint64_t count : context.state().extents()) extents += count;
+  return std::min(context.options.scrub_interval / 2 / static_cast<int64_t>(extents),
+                  kLongestScrubGap);
+}
+
 }  // namespace
 
-void Scrubber::Tick() {
-  const int64_t interval_ms = desk_.options.scrub_interval / env::milliseconds(1);
-  const pb::ScrubRecord& last = desk_.state().scrub();
-  // A leader's clock may have been far ahead.
-  const int64_t age_ms = desk_.unix_ms() - last.began_ms();
-  const bool due = last.next() != 0 || last.pass() == 0 || std::max(age_ms, -age_ms) >= interval_ms;
-  if (interval_ms == 0 || !due || desk_.now() < next_batch_ || !timer_.MaybeBegin()) return;
-  record_ = last;
-  if (record_.next() == 0) {
-    record_.set_pass(record_.pass() + 1);
-    record_.set_began_ms(desk_.unix_ms());
-    record_.set_next(1);
-    record_.set_end(desk_.state().last_id() + 1);
-    record_.set_extents(0);
-  }
-  BeginBatch();
-}
-
-void Scrubber::BeginBatch() {
-  uint64_t extents = 1;
-  for (const uint64_t count : desk_.state().extents()) extents += count;
-  const size_t width = desk_.Width();
-  const env::Duration gap = desk_.options.scrub_interval / 2 / static_cast<int64_t>(extents);
-  next_batch_ = desk_.now() + std::min(gap, kLongestScrubGap) * static_cast<int64_t>(width);
-  scanner_.ReadKeys(LedgerKey::Extent(record_.next()), LedgerKey::Extent(record_.end()), width,
-                    [this, width](const Result<std::vector<std::string>>& keys) {
-                      failed_ = !keys.ok();
-                      if (failed_) return EndBatch();
-                      const bool last = keys->size() < width;
-                      record_.set_next(last ? 0 : LedgerKey::LastNumber(keys->back()) + 1);
-                      record_.set_extents(record_.extents() + keys->size());
-                      AuditAll(*keys);
-                    });
-}
-
-void Scrubber::AuditAll(const std::vector<std::string>& keys) {
-  if (keys.empty()) return EndBatch();
-  for (const std::string& key : keys) {
-    const uint64_t number = LedgerKey::LastNumber(key);
-    audits_.try_emplace(number, desk_, number, Audit::Depth::kGoodCopies,
-                        [this, number](const Result<Audit::Outcome>& outcome) {
-                          failed_ |= !outcome.ok();
-                          audits_.erase(number);
-                          if (audits_.empty()) EndBatch();
-                        });
-  }
-}
-
-void Scrubber::EndBatch() {
-  if (failed_) return timer_.End(/*failed=*/true);
-  if (record_.next() == 0) record_.set_ended_ms(desk_.unix_ms());
+env::Routine<Status> ScrubCopies(ManagerContext& context, background::Job& job) {
+  if (!IsScrubDue(context)) co_return OkStatus();
   pb::LedgerCommand command;
-  *command.mutable_scrubbed() = record_;
-  desk_.Propose(command, lifetime_.Guard([this](const Result<pb::LedgerReply>& reply) {
-    if (!reply.ok()) return timer_.End(/*failed=*/true);
+  pb::ScrubRecord& record = *command.mutable_scrubbed() = context.state().scrub();
+  if (record.next() == 0) {
+    record.set_pass(record.pass() + 1);
+    record.set_began_ms(context.unix_ms());
+    record.set_next(1);
+    record.set_end(context.state().last_id() + 1);
+    record.set_extents(0);
+  }
+  for (;;) {
+    const size_t width = context.Width();
+    const env::Duration gap = ScrubTimeOfAnExtent(context) * static_cast<int64_t>(width);
+    const env::Time next_batch = context.now() + gap;
+    job.PauseFor(gap);
+    background::Pages batch =
+        context.Keys(LedgerKey::Extent(record.next()), LedgerKey::Extent(record.end()), width);
+    co_await batch.Next();
+    if (!batch.status().ok()) co_return batch.status();
+    const Result<AuditOutcomes> audits = co_await AuditAll(context, batch, AuditDepth::kGoodCopies);
+    if (!audits.ok()) co_return audits.status();
+    record.set_next(batch.size() < width ? 0 : LedgerKey::LastNumber(batch.back().key) + 1);
+    record.set_extents(record.extents() + batch.size());
+    if (record.next() == 0) record.set_ended_ms(context.unix_ms());
+    const Status recorded = co_await context.Propose(command);
+    job.Advance(batch.size());
     // Ticks alone would make a short interval longer.
-    if (record_.next() != 0 && next_batch_ < desk_.now() + desk_.options.tick) return BeginBatch();
-    timer_.EndEagerly();
-  }));
+    if (!recorded.ok() || record.next() == 0 || next_batch >= context.now() + context.options.tick)
+      co_return recorded;
+  }
 }
 
 }  // namespace cairn::objects

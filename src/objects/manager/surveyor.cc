@@ -1,20 +1,19 @@
-#include "src/objects/manager/surveyor.h"
-
 #include <absl/algorithm/container.h>
 
 #include <algorithm>
 #include <optional>
 #include <span>
-#include <string>
 #include <utility>
 
 #include "src/base/mutation.h"
 #include "src/objects/chain/node_client.h"
+#include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
 namespace {
 
 constexpr size_t kSurveyedAtOnce = 128;
+constexpr uint64_t kNoEnd = UINT64_MAX;
 
 // Once there are several machines, only the first good copy of each counts.
 bool IsSecondOnItsMachine(const pb::ExtentRecord& extent, const pb::Copy& copy,
@@ -63,74 +62,94 @@ std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
   return item;
 }
 
-}  // namespace
+// What a disk and the records have of some extents in a row.
+struct SurveyPage {
+  // The first extent with a file or a record from `from` on, or the end of the page.
+  uint64_t NextExtent(uint64_t from) const {
+    const auto file = absl::c_lower_bound(files, CopyId{{from, 0}, 0});
+    const auto record = absl::c_lower_bound(recorded, from);
+    return std::min({end, file != files.end() ? file->extent.number : end,
+                     record != recorded.end() ? *record : end});
+  }
+  std::span<const CopyId> FilesOf(ExtentId extent) const {
+    return {absl::c_lower_bound(files, CopyId{extent, 0}),
+            absl::c_upper_bound(files, CopyId{extent, UINT32_MAX})};
+  }
 
-void DiskSurveyor::Tick() {
-  if (timer_.MaybeBegin()) BeginPage();
-}
-
-void DiskSurveyor::BeginPage() {
-  revision_ = desk_.parts.store.revision();
-  if (disk_.state() != pb::DiskRecord::UP) return OnFiles({});
-  const CopyId after{{from_ - 1, UINT64_MAX}, UINT32_MAX};
-  desk_.parts.nodes.List(node_, DiskId(disk_.id()), after,
-                         lifetime_.Guard([this](Result<std::vector<CopyId>> files) {
-                           if (!files.ok()) return timer_.End(/*failed=*/true);
-                           OnFiles(*std::move(files));
-                         }));
-}
+  // The records are read as they were before the listing. A later copy may well be absent from it.
+  int64_t revision = 0;
+  std::vector<CopyId> files;
+  std::vector<uint64_t> recorded;  // extents with a copy on the disk
+  uint64_t end = kNoEnd;
+};
 
 // The page ends where the files or the records of a full list end.
-void DiskSurveyor::OnFiles(std::vector<CopyId> files) {
+env::Routine<Result<SurveyPage>> ReadSurveyPage(ManagerContext& context, const DiskSurvey& survey) {
   constexpr size_t kPage = NodeClient::kListPage;
-  files_ = std::move(files);
-  to_ = files_.size() < kPage ? kNoEnd : std::max(files_.back().extent.number, from_ + 1);
-  scanner_.ReadKeys(LedgerKey::OnDisk(disk_.id(), from_), LedgerKey::OnDisk(disk_.id(), to_), kPage,
-                    [this](const Result<std::vector<std::string>>& keys) {
-                      if (!keys.ok()) return timer_.End(/*failed=*/true);
-                      if (keys->size() == kPage) to_ = LedgerKey::LastNumber(keys->back()) + 1;
-                      recorded_.clear();
-                      for (const auto& key : *keys) recorded_.push_back(LedgerKey::LastNumber(key));
-                      CompareSome();
-                    });
+  const uint64_t disk = survey.disk.id();
+  SurveyPage page;
+  page.revision = context.parts.store.revision();
+  if (survey.disk.state() == pb::DiskRecord::UP) {
+    const env::Future<Result<std::vector<CopyId>>> listing;
+    const CopyId after{{survey.from - 1, UINT64_MAX}, UINT32_MAX};
+    context.parts.nodes.List(survey.node, DiskId(disk), after, listing.Setter());
+    Result<std::vector<CopyId>> files = co_await listing;
+    if (!files.ok()) co_return files.status();
+    page.files = *std::move(files);
+  }
+  if (page.files.size() >= kPage)
+    page.end = std::max(page.files.back().extent.number, survey.from + 1);
+  background::Pages records =
+      context.Keys(LedgerKey::OnDisk(disk, survey.from), LedgerKey::OnDisk(disk, page.end), kPage);
+  co_await records.Next();
+  if (!records.status().ok()) co_return records.status();
+  for (const auto& record : records) page.recorded.push_back(LedgerKey::LastNumber(record.key));
+  if (records.size() == kPage) page.end = page.recorded.back() + 1;
+  co_return page;
 }
 
-uint64_t DiskSurveyor::NextExtent(uint64_t from) const {
-  const auto file = absl::c_lower_bound(files_, CopyId{{from, 0}, 0});
-  const auto record = absl::c_lower_bound(recorded_, from);
-  return std::min({to_, file != files_.end() ? file->extent.number : to_,
-                   record != recorded_.end() ? *record : to_});
-}
-
-void DiskSurveyor::CompareSome() {
-  pb::LedgerCommand command;
-  pb::LedgerCommand::Survey& survey = *command.mutable_survey();
-  survey.set_disk(disk_.id());
-  survey.set_turn(disk_.turn());
+// Returns the extent at which to go on.
+Result<uint64_t> CompareSome(const ManagerContext& context, const DiskSurvey& survey,
+                             const SurveyPage& page, pb::LedgerCommand::Survey* found) {
+  found->set_disk(survey.disk.id());
+  found->set_turn(survey.disk.turn());
   pb::ExtentRecord extent;
-  uint64_t next = NextExtent(from_);
-  for (size_t i = 0; i < kSurveyedAtOnce && next < to_; ++i, next = NextExtent(next + 1)) {
-    const Result<bool> found =
-        ReadRecord(desk_.parts.store, LedgerKey::Extent(next), &extent, revision_);
-    if (!found.ok()) return timer_.End(/*failed=*/true);  // perhaps the revision was compacted
-    if (!*found) continue;
-    const std::span<const CopyId> files(
-        absl::c_lower_bound(files_, CopyId{{next, extent.random()}, 0}),
-        absl::c_upper_bound(files_, CopyId{{next, extent.random()}, UINT32_MAX}));
-    auto item = CompareCopies(next, extent, disk_, files, desk_.nodes());
-    if (item.has_value()) *survey.add_items() = *std::move(item);
+  uint64_t next = page.NextExtent(survey.from);
+  for (size_t i = 0; i < kSurveyedAtOnce && next < page.end;
+       ++i, next = page.NextExtent(next + 1)) {
+    const Result<bool> known =
+        ReadRecord(context.parts.store, LedgerKey::Extent(next), &extent, page.revision);
+    if (!known.ok()) return known.status();  // perhaps the revision was compacted
+    if (!*known) continue;
+    const std::span<const CopyId> files = page.FilesOf({next, extent.random()});
+    auto item = CompareCopies(next, extent, survey.disk, files, context.nodes());
+    if (item.has_value()) *found->add_items() = *std::move(item);
   }
-  survey.set_last(next == kNoEnd);
-  const auto go_on = [this, next](bool ok) {
-    if (!ok) return timer_.End(/*failed=*/true);
-    if (next == kNoEnd) return;
-    from_ = next;
-    next == to_ ? BeginPage() : CompareSome();
-  };
-  if (survey.items().empty() && !survey.last()) {
-    return desk_.parts.executor.Post(lifetime_.Guard([go_on] { go_on(true); }));
+  found->set_last(next == kNoEnd);
+  return next;
+}
+
+}  // namespace
+
+env::Routine<Status> SurveyDisk(ManagerContext& context, DiskSurvey* survey, background::Job& job) {
+  while (survey->from != kNoEnd) {
+    const Result<SurveyPage> page = co_await ReadSurveyPage(context, *survey);
+    if (!page.ok()) co_return page.status();
+    while (survey->from != page->end) {
+      pb::LedgerCommand command;
+      const Result<uint64_t> next = CompareSome(context, *survey, *page, command.mutable_survey());
+      if (!next.ok()) co_return next.status();
+      if (command.survey().items().empty() && !command.survey().last()) {
+        co_await env::NextTurn(context.parts.executor);
+      } else {
+        const Status recorded = co_await context.Propose(command);
+        if (!recorded.ok()) co_return recorded;
+      }
+      survey->from = *next;
+    }
+    job.Advance(page->recorded.size());
   }
-  desk_.Propose(command, lifetime_.Guard([go_on](const auto& reply) { go_on(reply.ok()); }));
+  co_return OkStatus();
 }
 
 }  // namespace cairn::objects

@@ -3,6 +3,7 @@
 #include <absl/algorithm/container.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "src/base/log.h"
@@ -42,41 +43,68 @@ void LogDisk(const pb::NodeRecord& node, const pb::DiskRecord& disk) {
 
 }  // namespace
 
-void DiskWatcher::Tick() {
-  const auto is_away = [&](const auto& disk) { return !FindDisk(desk_.nodes(), disk.first).up(); };
+DiskWatcher::DiskWatcher(ManagerContext& context, background::Runner& runner)
+    : context_(context),
+      runner_(runner),
+      began_(context.now()),
+      review_(runner, "review disks", "", [this](background::Job&) { return Review(); }) {}
+
+void DiskWatcher::FollowNodes() {
+  const NodeRecords& nodes = context_.nodes();
+  const auto is_away = [&](const auto& disk) { return !FindDisk(nodes, disk.first).up(); };
   std::erase_if(heard_, is_away);
   std::erase_if(errors_, is_away);
-  for (const pb::NodeRecord& node : desk_.nodes()) {
-    if (!busy_.insert(node.name()).second) continue;
-    desk_.parts.nodes.Report(
-        env::Address{node.address()},
-        lifetime_.Guard([this, name = node.name()](const Result<NodeReport>& report) {
-          OnReport(name, report.ok() ? *report : NodeReport());
-        }));
+  std::map<std::string, background::Job> wanted;
+  for (const pb::NodeRecord& node : nodes) {
+    if (auto known = watches_.extract(node.name())) {
+      wanted.insert(std::move(known));
+    } else {
+      wanted.try_emplace(node.name(), runner_, "watch the disks of " + node.name(), "",
+                         std::bind_front(&DiskWatcher::Watch, this, node.name()));
+    }
   }
+  watches_ = std::move(wanted);
+}
+
+env::Routine<Status> DiskWatcher::Watch(const std::string& name, background::Job& job) {
+  job.PauseFor({});  // a backoff would count as the node's silence
+  const auto node = std::ranges::find(context_.nodes(), name, &pb::NodeRecord::name);
+  if (node == context_.nodes().end()) co_return OkStatus();
+  const env::Future<Result<NodeReport>> answer;
+  context_.parts.nodes.Report(env::Address{node->address()}, answer.Setter());
+  const Result<NodeReport> report = co_await answer;
+  const std::vector<pb::LedgerCommand> commands =
+      CommandsFor(name, report.ok() ? *report : NodeReport());
+  for (const pb::LedgerCommand& command : commands) {
+    const Status recorded = co_await context_.Propose(command);
+    if (!recorded.ok()) co_return recorded;  // the next report brings the rest again
+  }
+  co_return OkStatus();
+}
+
+env::Routine<Status> DiskWatcher::Review() {
+  pb::LedgerCommand command;
   // Members without disks never say so.
-  const bool waited = desk_.now() - began_ >= desk_.options.away_after;
-  if (desk_.state().awaits_machines() && waited && busy_.insert("").second) {
-    pb::LedgerCommand command;
+  if (context_.state().awaits_machines() &&
+      context_.now() - began_ >= context_.options.away_after) {
     command.set_end_awaiting(true);
-    ProposeAll("", {command});
-  }
-  if (const uint64_t disk = FindFailing(); disk != 0 && busy_.insert("").second) {
-    const FoundDisk found = FindDisk(desk_.nodes(), disk);
+  } else if (const uint64_t disk = FindFailing(); disk != 0) {
+    const FoundDisk found = FindDisk(context_.nodes(), disk);
     log::Warn("a disk for objects keeps failing, so it is drained",
               {{"node", found.node->name()}, {"path", found.disk->path()}});
-    pb::LedgerCommand command;
     command.mutable_drain()->add_disks(disk);
     command.mutable_drain()->set_drain(pb::DiskRecord::FAILING);
-    ProposeAll("", {command});
+  } else {
+    co_return OkStatus();
   }
+  co_return co_await context_.Propose(command);
 }
 
 // If many disks fail at once, the cause is elsewhere, and the others could not take their copies.
 uint64_t DiskWatcher::FindFailing() const {
   const pb::DiskRecord* worst = nullptr;
   size_t disks = 0, failing = 0;
-  for (const pb::NodeRecord& node : desk_.nodes()) {
+  for (const pb::NodeRecord& node : context_.nodes()) {
     for (const pb::DiskRecord& disk : node.disks()) {
       if (disk.state() != pb::DiskRecord::UP && disk.state() != pb::DiskRecord::AWAY) continue;
       ++disks;
@@ -85,7 +113,7 @@ uint64_t DiskWatcher::FindFailing() const {
       if (worst == nullptr || disk.faults() > worst->faults()) worst = &disk;
     }
   }
-  const bool fails = worst != nullptr && worst->faults() >= desk_.options.failing_faults;
+  const bool fails = worst != nullptr && worst->faults() >= context_.options.failing_faults;
   return fails && failing * kDisksForEachFailing < disks ? worst->id() : 0;
 }
 
@@ -95,10 +123,11 @@ bool DiskWatcher::HasNewErrors(const DiskReport& report) {
 }
 
 // A disk is judged only when a question has ended, so a pause of this member is nobody's silence.
-void DiskWatcher::OnReport(const std::string& name, const NodeReport& report) {
+std::vector<pb::LedgerCommand> DiskWatcher::CommandsFor(const std::string& name,
+                                                        const NodeReport& report) {
   std::vector<pb::LedgerCommand> commands;
   pb::LedgerCommand update;
-  for (const pb::NodeRecord& node : desk_.nodes()) {
+  for (const pb::NodeRecord& node : context_.nodes()) {
     if (node.name() != name) continue;
     for (const pb::DiskRecord& known : node.disks()) {
       const auto found = absl::c_find_if(
@@ -119,8 +148,8 @@ void DiskWatcher::OnReport(const std::string& name, const NodeReport& report) {
         *update.mutable_update_disks()->add_disks() = disk;
     }
   }
-  if (update.has_update_disks()) commands.push_back(std::move(update));
-  ProposeAll(name, std::move(commands));
+  if (update.has_update_disks()) commands.insert(commands.begin(), std::move(update));
+  return commands;
 }
 
 pb::DiskRecord::State DiskWatcher::Judge(const pb::NodeRecord& node, const pb::DiskRecord& disk,
@@ -128,27 +157,27 @@ pb::DiskRecord::State DiskWatcher::Judge(const pb::NodeRecord& node, const pb::D
   const pb::DiskRecord::State state = disk.state();
   if (state == pb::DiskRecord::REMOVED) return state;
   if (report != nullptr) {
-    heard_[disk.id()] = desk_.now();
+    heard_[disk.id()] = context_.now();
     return pb::DiskRecord::UP;
   }
-  const env::Time since = desk_.TurnBegan(disk);
+  const env::Time since = context_.TurnBegan(disk);
   if (state == pb::DiskRecord::UP) {
-    const env::Duration silence = desk_.now() - std::max({began_, since, heard_[disk.id()]});
+    const env::Duration silence = context_.now() - std::max({began_, since, heard_[disk.id()]});
     // Another process waits for the disk, which has probably moved there.
     const bool claimed =
         !absl::c_all_of(disk.twins(), [](const auto& twin) { return twin.proven(); });
-    return claimed || silence >= desk_.options.away_after ? pb::DiskRecord::AWAY : state;
+    return claimed || silence >= context_.options.away_after ? pb::DiskRecord::AWAY : state;
   }
   if (state == pb::DiskRecord::AWAY) {
-    return desk_.now() - since >= desk_.options.repair_after ? pb::DiskRecord::LOST : state;
+    return context_.now() - since >= context_.options.repair_after ? pb::DiskRecord::LOST : state;
   }
   // A machine's last disk stays, or the store would be content with fewer copies.
   const bool has_another = absl::c_any_of(node.disks(), [](const pb::DiskRecord& other) {
     return other.state() == pb::DiskRecord::UP && other.drain() != pb::DiskRecord::ORDERED;
   });
   const bool replaced = has_another && disk.surveyed() == disk.turn() &&
-                        MissingCopies(desk_.state(), desk_.nodes()) == 0;
-  const bool departed = !node.standalone() && !desk_.parts.is_member(node.name());
+                        MissingCopies(context_.state(), context_.nodes()) == 0;
+  const bool departed = !node.standalone() && !context_.parts.is_member(node.name());
   return replaced || departed ? pb::DiskRecord::REMOVED : state;
 }
 
@@ -156,7 +185,7 @@ void DiskWatcher::NoteDamage(const DiskReport& report,
                              std::vector<pb::LedgerCommand>* commands) const {
   if (report.damaged.empty()) return;
   const size_t enough = commands->size() + kDamageProposed;
-  const size_t first = desk_.parts.executor.random().Below(report.damaged.size());
+  const size_t first = context_.parts.executor.random().Below(report.damaged.size());
   const size_t count = std::min(report.damaged.size(), kDamageLookedAt);
   for (size_t i = 0; i < count && commands->size() < enough; ++i) {
     const CopyId& id = report.damaged[(first + i) % report.damaged.size()];
@@ -164,25 +193,11 @@ void DiskWatcher::NoteDamage(const DiskReport& report,
       return copy.disk() == report.disk.value && copy.generation() == id.generation &&
              copy.state() == pb::Copy::GOOD;
     };
-    const std::optional<pb::ExtentRecord> extent = desk_.FindExtent(id.extent.number);
+    const std::optional<pb::ExtentRecord> extent = context_.FindExtent(id.extent.number);
     if (!extent || extent->random() != id.extent.random) continue;
     if (absl::c_none_of(extent->copies(), counts)) continue;
     commands->push_back(DamageCommand(id, report.disk));
   }
-}
-
-void DiskWatcher::ProposeAll(const std::string& name, std::vector<pb::LedgerCommand> commands) {
-  if (commands.empty()) {
-    busy_.erase(name);
-    return;
-  }
-  const pb::LedgerCommand command = std::move(commands.back());
-  commands.pop_back();
-  desk_.Propose(command, lifetime_.Guard([this, name, commands = std::move(commands)](
-                                             const Result<pb::LedgerReply>& reply) mutable {
-    if (!reply.ok()) commands.clear();  // the next report brings them again
-    ProposeAll(name, std::move(commands));
-  }));
 }
 
 }  // namespace cairn::objects

@@ -4,22 +4,24 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "src/objects/chain/node_client.h"
-#include "src/objects/manager/desk.h"
+#include "src/objects/manager/context.h"
 
 namespace cairn::objects {
 
 class DiskWatcher {
  public:
-  explicit DiskWatcher(ManagerDesk& desk) : desk_(desk), began_(desk.now()) {}
-  void Tick();
+  DiskWatcher(ManagerContext& context, background::Runner& runner);
+  // Call it at each tick.
+  void FollowNodes();
 
  private:
-  void OnReport(const std::string& name, const NodeReport& report);
+  env::Routine<Status> Watch(const std::string& name, background::Job& job);
+  env::Routine<Status> Review();
+  std::vector<pb::LedgerCommand> CommandsFor(const std::string& name, const NodeReport& report);
   // `report` is null if the disk does not work.
   pb::DiskRecord::State Judge(const pb::NodeRecord& node, const pb::DiskRecord& disk,
                               const DiskReport* report);
@@ -28,15 +30,15 @@ class DiskWatcher {
   // The next disk to drain for its faults, or 0.
   uint64_t FindFailing() const;
   void NoteDamage(const DiskReport& report, std::vector<pb::LedgerCommand>* commands) const;
-  // One after the other. Then the node may be asked again.
-  void ProposeAll(const std::string& name, std::vector<pb::LedgerCommand> commands);
 
-  ManagerDesk& desk_;
+  ManagerContext& context_;
+  background::Runner& runner_;
   const env::Time began_;
-  std::set<std::string> busy_;           // nodes; the empty name is the store itself
   std::map<uint64_t, env::Time> heard_;  // by disk
   std::map<uint64_t, uint64_t> errors_;  // likewise
-  Lifetime lifetime_;
+  // By node, so that a slow one delays no other.
+  std::map<std::string, background::Job> watches_;
+  background::Job review_;
 };
 
 }  // namespace cairn::objects

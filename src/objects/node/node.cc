@@ -5,7 +5,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/member/service_store.h"
 #include "src/cluster/membership/url.h"
 #include "src/net/tls/network.h"
@@ -25,7 +25,7 @@ constexpr env::Duration kBetweenLooks = env::seconds(1);
 
 class HostedNode final : public Node {
  public:
-  HostedNode(const env::Env& env, member::Host& host, NodeOptions options)
+  HostedNode(const env::Env& env, member::HostView& host, NodeOptions options)
       : env_(env),
         host_(host),
         cluster_(host.group().cluster().id()),
@@ -52,6 +52,9 @@ class HostedNode final : public Node {
     return all;
   }
   const PortCounters& counters() const override { return counters_; }
+  void AddReports(background::JobReports* reports) const override {
+    if (serving_ && serving_->manager) serving_->manager->AddReports(reports);
+  }
 
  private:
   // It exists while this member's copy serves.
@@ -83,7 +86,7 @@ class HostedNode final : public Node {
   std::string OwnAddress();
 
   const env::Env env_;
-  member::Host& host_;
+  member::HostView& host_;
   const ClusterId cluster_;
   const NodeOptions options_;
   PortKey key_;
@@ -234,7 +237,8 @@ Status HostedNode::StartManager() {
       .propose = std::bind_front(&HostedNode::Propose, this),
       .catch_up = catch_up,
       .is_member = std::bind_front(&HostedNode::IsMember, this),
-      .clock = group.UseClock()};
+      .clock = group.UseClock(),
+      .store_name = kStoreName};
   serving_->manager.emplace(parts, options_.manager);
   serving_->checks.emplace(parts);
   return OkStatus();
@@ -305,7 +309,7 @@ std::string HostedNode::OwnAddress() {
 
 }  // namespace
 
-Result<std::unique_ptr<Node>> Node::Make(env::Loops& loops, member::Host& host,
+Result<std::unique_ptr<Node>> Node::Make(env::Loops& loops, member::HostView& host,
                                          NodeOptions options) {
   auto node = std::make_unique<HostedNode>(loops.env(), host, std::move(options));
   if (Status s = node->Build(loops); !s.ok()) return s;

@@ -25,7 +25,7 @@
 
 namespace cairn::member {
 class GroupMember;
-class Host;
+class HostView;
 }  // namespace cairn::member
 
 namespace cairn::objects {
@@ -63,7 +63,7 @@ class Node {
  public:
   // Opens the data port. `loops` is used only during the call. `host` must outlive the node, but no
   // further turn.
-  static Result<std::unique_ptr<Node>> Make(env::Loops& loops, member::Host& host,
+  static Result<std::unique_ptr<Node>> Make(env::Loops& loops, member::HostView& host,
                                             NodeOptions options);
   virtual ~Node() = default;
 
@@ -83,6 +83,7 @@ class Node {
   virtual std::vector<std::string> unusable_disks() const = 0;
   // Of the data loop; about a second old.
   virtual const PortCounters& counters() const = 0;
+  virtual void AddReports(background::JobReports* reports) const = 0;
 };
 
 }  // namespace cairn::objects

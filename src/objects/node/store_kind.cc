@@ -1,18 +1,13 @@
 #include "src/objects/node/store_kind.h"
 
-#include <algorithm>
 #include <utility>
 
-#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/service_store.h"
 #include "src/objects/catalog/machine.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
 namespace {
-
-// Only long lists, and a member that catches up by an increment, need history.
-constexpr env::Duration kFilesHistory = env::seconds(60);
-constexpr size_t kFilesEntryCacheBytes = 16 << 20;
 
 // The backups of one hour share a hold, so there are never many.
 void HoldForBackup(member::GroupMember& group, env::Time deadline, member::BeforeSaveDone done) {
@@ -41,11 +36,7 @@ void AddStoreKind(member::HostOptions& options) {
   kind.make = [](const member::MachineParts& parts) {
     return NewMachine(parts.store, parts.lessor, parts.alarms);
   };
-  kind.adjust = [](member::GroupOptions& group) {
-    group.auto_compaction = {.period = kFilesHistory};
-    size_t& entries = group.replica.raft.max_cache_bytes;
-    entries = std::min(entries, kFilesEntryCacheBytes);
-  };
+  kind.adjust = member::KeepShortHistory;
   kind.before_save = HoldForBackup;
 }
 

@@ -18,7 +18,7 @@
 namespace cairn::objects::remote_test {
 namespace {
 
-// The outsider is on the host "w". Its token names only m0.
+// The external client is on the host "w". Its token names only m0.
 class RemoteTest : public testing::Test, public NodesBase {
  protected:
   RemoteTest() : NodesBase(1) {}
@@ -33,7 +33,7 @@ class RemoteTest : public testing::Test, public NodesBase {
             {cluster_, state.store_id(), state.secret()},
             {{ReadNodes(StoreOf(0)->store()).at(0).address()}}};
   }
-  void StartOutsider(Token token) {
+  void StartExternalClient(Token token) {
     outside_.Start([this, token = std::move(token)](env::sim::Process& process) {
       process.OnDeath([this] {
         kept_.clear();
@@ -46,7 +46,7 @@ class RemoteTest : public testing::Test, public NodesBase {
   void StartAll() {
     ASSERT_TRUE(StartNodes());
     world_.RunFor(env::seconds(1));
-    StartOutsider(NewToken());
+    StartExternalClient(NewToken());
     ASSERT_EQ(remote_->status(), OkStatus());
   }
 
@@ -82,10 +82,10 @@ class RemoteTest : public testing::Test, public NodesBase {
 
   env::sim::Host& outside_ = world_.AddHost("w");
   std::unique_ptr<Remote> remote_;
-  std::vector<std::shared_ptr<void>> kept_;  // until the outsider dies
+  std::vector<std::shared_ptr<void>> kept_;  // until the external client dies
 };
 
-TEST_F(RemoteTest, OneOutsiderWritesAnObjectAndAnotherReadsItsBytes) {
+TEST_F(RemoteTest, OneExternalClientWritesAnObjectAndAnotherReadsItsBytes) {
   StartAll();
   catalogpb::Write write;
   catalogpb::AccessKey& key = *write.mutable_add_access_key();
@@ -112,7 +112,7 @@ TEST_F(RemoteTest, OneOutsiderWritesAnObjectAndAnotherReadsItsBytes) {
   world_.RunFor(env::seconds(30));
   Token token = NewToken();
   token.name = "m2";
-  StartOutsider(token);
+  StartExternalClient(token);
   EXPECT_EQ(remote_->contact().near, "m2");
   const auto read = Outside<std::vector<SharedBytes>>([&](const Writer& writer, auto done) {
     const std::shared_ptr<Download> download = writer.extents.BeginDownload(*slices);
@@ -196,7 +196,7 @@ TEST_F(RemoteTest, AnotherSecretOpensNothing) {
   ASSERT_TRUE(StartNodes());
   Token token = NewToken();
   token.key.secret[0] ^= 1;
-  StartOutsider(token);
+  StartExternalClient(token);
   EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
   EXPECT_EQ(ReadOutside().code(), StatusCode::kUnavailable);
 }
@@ -217,7 +217,7 @@ TEST_F(RemoteTest, BadRequestsAreRefusedAndTheLinkStays) {
   EXPECT_EQ(ReadOutside(), OkStatus());
 }
 
-TEST_F(RemoteTest, AnOutsiderServesItsOwnCallsAlsoLongOnes) {
+TEST_F(RemoteTest, AnExternalClientServesItsOwnCallsAlsoLongOnes) {
   constexpr FrameType kEcho{48}, kOther{49};
   StartAll();
   std::string sent(2 * kMaxFieldBytes + 5, '\0');

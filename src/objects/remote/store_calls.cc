@@ -98,7 +98,7 @@ Result<std::string> DecodeOutcome(std::string_view fields) {
   Status status;
   uint32_t position = 0;
   bool unknown = false;
-  if (!field::Get(in, &status) || !(status.ok() || DecodeFields(in.rest(), &position, &unknown)))
+  if (!codec::Read(in, status) || !(status.ok() || DecodeFields(in.rest(), &position, &unknown)))
     return Status::OutcomeUnknown(StatusCode::kInternal, "a member's answer is malformed");
   if (status.ok()) return std::string(in.rest());
   const Reason reason = kTravellingReasons[position < kTravellingReasons.size() ? position : 0];

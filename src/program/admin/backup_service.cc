@@ -8,7 +8,7 @@
 #include "src/base/wire.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/admin/backup_readings.h"
-#include "src/services/etcd/api/message.h"
+#include "src/services/etcd/api/calls/message.h"
 
 namespace cairn::admin {
 namespace {

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "src/env/executor.h"
-#include "src/services/etcd/api/callers.h"
+#include "src/services/etcd/api/calls/callers.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/login.h"
 

@@ -17,7 +17,7 @@
 #include "src/net/transport/notice.h"
 #include "src/program/admin/status_access.h"
 #include "src/program/admin/status_source.h"
-#include "src/services/etcd/api/message.h"
+#include "src/services/etcd/api/calls/message.h"
 
 namespace cairn::admin {
 namespace {
@@ -93,22 +93,24 @@ void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* p
 class FrontEnd final : public StatusService {
  public:
   FrontEnd(env::Env env, member::Host& host,
-           std::span<const std::unique_ptr<frontend::Running>> services, etcd::Carrier& carrier,
+           std::span<const std::unique_ptr<frontend::Running>> services, ClientPort& port,
            const Lookout& lookout, const config::DataDir& dir, const config::Config& config)
       : executor_(env.executor),
         host_(host),
         services_(services),
-        etcd_(carrier.front_end()),
+        etcd_(port.front_end()),
         lookout_(lookout),
         backups_(env, env::ParentOf(dir.store_dir()) + "/last-backups"),
         monitor_(
-            StatusSource{executor_, host, services, carrier, config, lookout, backups_,
+            StatusSource{executor_, host, services, port, config, lookout, backups_,
                          dir.identity().name, executor_.Now()},
             [&host](NodeId peer, const std::string& vitals) {
               return host.SendNotice(peer, transport::kVitalsNotice, vitals);
             },
             [&config](const cairnpb::Report& report, monitor::Risks* risks) {
-              for (const auto& setup : config.services) setup->AddRisks(report, risks);
+              for (const auto& setup : config.services) {
+                if (setup->add_risks != nullptr) setup->add_risks(report, risks);
+              }
             }),
         look_(executor_, [this] {
           if (etcd_.first() != nullptr) monitor_.Look();
@@ -263,7 +265,7 @@ class FrontEnd final : public StatusService {
   const std::span<const std::unique_ptr<frontend::Running>> services_;
   etcd::EtcdFrontEnd& etcd_;
   const Lookout& lookout_;
-  BackupBook backups_;
+  BackupTimes backups_;
   Monitor monitor_;
   std::optional<StatusAccess> access_;
   env::TurnTask look_;
@@ -274,9 +276,9 @@ class FrontEnd final : public StatusService {
 
 std::unique_ptr<StatusService> StatusService::Make(
     env::Env env, member::Host& host, std::span<const std::unique_ptr<frontend::Running>> services,
-    etcd::Carrier& carrier, const Lookout& lookout, const config::DataDir& dir,
+    ClientPort& port, const Lookout& lookout, const config::DataDir& dir,
     const config::Config& config) {
-  return std::make_unique<FrontEnd>(env, host, services, carrier, lookout, dir, config);
+  return std::make_unique<FrontEnd>(env, host, services, port, lookout, dir, config);
 }
 
 }  // namespace cairn::admin

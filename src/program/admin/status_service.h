@@ -9,9 +9,9 @@
 
 #include "src/cluster/member/host.h"
 #include "src/env/env.h"
+#include "src/program/admin/client_port.h"
 #include "src/program/config/config.h"
 #include "src/program/config/data_dir.h"
-#include "src/services/etcd/wiring/carrier.h"
 
 namespace cairnpb {
 class Report;
@@ -27,7 +27,7 @@ class StatusService {
   // result.
   static std::unique_ptr<StatusService> Make(
       env::Env env, member::Host& host,
-      std::span<const std::unique_ptr<frontend::Running>> services, etcd::Carrier& carrier,
+      std::span<const std::unique_ptr<frontend::Running>> services, ClientPort& port,
       const Lookout& lookout, const config::DataDir& dir, const config::Config& config);
   virtual ~StatusService() = default;
 

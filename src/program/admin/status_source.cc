@@ -34,17 +34,18 @@ cairnpb::Vitals VitalsOf(const StatusSource& source, const raft::NodeStatus& nod
     follower->set_match_index(peer.match.value);
   }
   vitals.set_data_bytes(frontend::DataBytes(store));
-  vitals.set_quota_bytes(std::max<int64_t>(source.carrier.front_end().QuotaOf(kFirstGroup), 0));
+  vitals.set_quota_bytes(std::max<int64_t>(source.port.front_end().QuotaOf(kFirstGroup), 0));
   vitals.set_log_bytes(source.host.wal().stats().retained_bytes);
   vitals.set_stopped(monitor::Printable(group.replica().stopped().message()));
   vitals.set_damage(DamageOf(group));
   if (const auto copies = member::FewestCopies(source.host)) vitals.set_data_copies(*copies);
-  vitals.set_pleading(group.pleading());
+  vitals.set_rejoining(group.rejoining());
   vitals.mutable_work()->set_seconds(
       std::chrono::duration<double>(source.executor.Now() - source.began).count());
   *vitals.mutable_machine() = source.lookout.machine();
   *vitals.mutable_backups() = source.backups.times();
   for (const auto& service : source.services) service->Describe(&vitals);
+  source.port.Describe(&vitals);
   return vitals;
 }
 
@@ -54,7 +55,7 @@ void DescribeCopy(const StatusSource& source, member::GroupMember& group,
   const mvcc::StoreStats store = group.store().stats();
   copy->set_term(replica.term().value);
   copy->set_leader(replica.leader().value);
-  copy->set_ready(group.serves() && !source.carrier.front_end().CatchesUp(group.id()));
+  copy->set_ready(group.serves() && !source.port.front_end().CatchesUp(group.id()));
   copy->set_failure(monitor::Printable(replica.health().message()));
   copy->set_applied_index(group.store().applied().index.value);
   copy->set_revision(store.revision);
@@ -88,12 +89,12 @@ void AddStores(const StatusSource& source, monitor::Observation* seen) {
     copy->set_failure(monitor::Printable(failure.message()));
     // The flag limits each shard, but not their sum.
     const bool sharded = record.kind == placement::kShardedKind;
-    copy->set_quota_bytes(std::max<int64_t>(
-        sharded ? record.quota_bytes : source.carrier.front_end().QuotaOf(id), 0));
+    copy->set_quota_bytes(
+        std::max<int64_t>(sharded ? record.quota_bytes : source.port.front_end().QuotaOf(id), 0));
     if (group != nullptr) DescribeCopy(source, *group, copy);
     if (record.is_shard() || (!sharded && !placement::HasEtcdApi(record.kind))) continue;
     if (group != nullptr) copy->set_users(group->directory().enabled());
-    for (const std::string& url : source.carrier.ClientUrlsOf(record.name))
+    for (const std::string& url : source.port.ClientUrlsOf(record.name))
       copy->add_client_urls(monitor::Printable(url));
   }
 }

@@ -8,10 +8,10 @@
 #include "src/cluster/member/host.h"
 #include "src/cluster/monitor/observation.h"
 #include "src/env/executor.h"
-#include "src/program/admin/backup_book.h"
+#include "src/program/admin/backup_times.h"
+#include "src/program/admin/client_port.h"
 #include "src/program/admin/lookout.h"
 #include "src/program/config/config.h"
-#include "src/services/etcd/wiring/carrier.h"
 
 namespace cairn::admin {
 
@@ -19,10 +19,10 @@ struct StatusSource {
   const env::Executor& executor;
   member::Host& host;
   std::span<const std::unique_ptr<frontend::Running>> services;
-  const etcd::Carrier& carrier;  // one of them
+  const ClientPort& port;
   const config::Config& config;
   const Lookout& lookout;
-  const BackupBook& backups;
+  const BackupTimes& backups;
   std::string name;
   env::Time began;
 

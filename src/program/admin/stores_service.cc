@@ -11,7 +11,7 @@
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/program/admin/balancer.h"
-#include "src/services/etcd/api/message.h"
+#include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/restore/seeder.h"
 #include "src/services/sharding/order/sequencer.h"
 

@@ -1,7 +1,6 @@
-cairn_library(cli SOURCES backup_command.cc backup_output.cc command_line.cc member_flags.cc
-  restore_command.cc restore_flags.cc root_client.cc services.cc store_backup.cc store_command.cc store_flags.cc
-  volume_command.cc
-  DEPS cairn_volumes_link cairn_config cairn_etcd_client cairn_etcd_restore cairn_new_member cairn_offline cairn_services)
+cairn_library(cli SOURCES backup_command.cc backup_output.cc command_line.cc member_flags.cc offline_flags.cc
+  restore_command.cc root_client.cc services.cc
+  DEPS cairn_config cairn_etcd_client cairn_etcd_restore cairn_new_member cairn_offline cairn_services)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 cairn_library(status_command SOURCES status_command.cc DEPS cairn_etcd_client cairn_monitor)
 target_link_libraries(cairn_cli PUBLIC cairn_status_command)

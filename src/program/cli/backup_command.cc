@@ -13,6 +13,7 @@
 #include "src/program/cli/backup_output.h"
 #include "src/program/cli/root_client.h"
 #include "src/program/cli/services.h"
+#include "src/services/common/client/output.h"
 
 namespace cairn::cli {
 namespace {
@@ -24,10 +25,9 @@ constexpr env::Duration kBetweenProgressLines = env::seconds(2);
 // In command timeouts: how long a store's copies are tried, and how long one may take for a piece.
 constexpr int kStorePatience = 2, kPiecePatience = 12;
 
-class BackupCommand {
+class BackupRun {
  public:
-  BackupCommand(ClusterClient& cluster, BackupOutput& output)
-      : cluster_(cluster), output_(output) {}
+  BackupRun(ClusterClient& cluster, BackupOutput& output) : cluster_(cluster), output_(output) {}
 
   // Returns the kinds of the stores that it has saved.
   Result<std::vector<std::string>> Run() {
@@ -168,54 +168,41 @@ class BackupCommand {
   env::Time next_line_ = Now() + kBetweenProgressLines;
 };
 
-Result<std::string> BackupPathOf(const std::vector<std::string>& words) {
-  for (const std::string& word : words) {
-    if (word.starts_with('-') && word != "-")
-      return Invalid("no flag " + Quoted(word) + "; see `cairn help backup`");
-  }
-  if (words.size() == 1 && !words.front().empty()) return words.front();
-  return Invalid("give one file to write, or - for the standard output; see `cairn help backup`");
+Result<int> RunBackup(const frontend::Invocation& call) {
+  const std::string& path = call.operands.front();
+  if (path.empty()) return Invalid("give one file to write, or - for the standard output");
+  const auto cluster = ClusterClient::Make(call);
+  if (!cluster.ok()) return cluster.status();
+  BackupOutput output((*cluster)->real().env().files);
+  const Status opened = output.Open(path);
+  const Result<std::vector<std::string>> stores =
+      opened.ok() ? BackupRun(**cluster, output).Run() : opened;
+  if (!stores.ok()) return client::Failed(stores.status());
+  std::fprintf(output.is_pipe() ? stderr : stdout, "saved %s in %s: %s\n%s",
+               monitor::Counted(stores->size(), "store", "stores").c_str(), Quoted(path).c_str(),
+               monitor::Size(output.size()).c_str(),
+               NotesOn(*stores, &frontend::OutsideData::after_backup).c_str());
+  return 0;
 }
 
 }  // namespace
 
-std::string BackupUsage() {
-  return "usage: cairn backup FILE [flags]\n"
-         "\n"
-         "Saves a running cluster in one file: the default store, all named stores and\n"
-         "ZooKeeper's tree, with their users, quotas and copies. The file has every write that\n"
-         "was acknowledged before the command began. With - as FILE, it goes to the standard\n"
-         "output. With users on, this needs the role root of the default store. `cairn restore`\n"
-         "reads the file. It has the names of S3's objects, but not their bytes. See\n"
-         "docs/operating/backup.md.\n"
-         "\n"
-         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
-         std::string(client::kOptionsHelp) +
-         "\n"
-         "Exit status: 0 if all stores are saved. 1 if not; the message says why, and an older\n"
-         "FILE stays as it was. 2 if a flag is wrong.\n";
-}
+frontend::Command BackupCommand() {
+  return {
+      "backup",
+      frontend::Task::kRecovery,
+      "save all stores of a running cluster in one file",
+      R"(Saves the default store, all named stores and ZooKeeper's tree, with their users, quotas
+and copies. The file has every write that was acknowledged before the command began. It has the
+names of S3's objects, but not their bytes. `cairn restore` reads it.
 
-Result<int> RunBackup(std::span<const std::string> arguments,
-                      std::span<const std::string> environment) {
-  std::vector<std::string> rest;
-  const auto cluster = ClusterClient::Make(arguments, environment, &rest);
-  if (!cluster.ok()) return cluster.status();
-  const Result<std::string> path = BackupPathOf(rest);
-  if (!path.ok()) return path.status();
-  BackupOutput output((*cluster)->real().env().files);
-  const Status opened = output.Open(*path);
-  const Result<std::vector<std::string>> stores =
-      opened.ok() ? BackupCommand(**cluster, output).Run() : opened;
-  if (!stores.ok()) {
-    std::fprintf(stderr, "cairn: %s\n", monitor::Printable(stores.status().message()).c_str());
-    return 1;
-  }
-  std::fprintf(output.is_pipe() ? stderr : stdout, "saved %s in %s: %s\n%s",
-               monitor::Counted(stores->size(), "store", "stores").c_str(), Quoted(*path).c_str(),
-               monitor::Size(output.size()).c_str(),
-               NotesOn(*stores, &frontend::OutsideData::after_backup).c_str());
-  return 0;
+With - as FILE, it goes to the standard output. With users on, this needs the role root of the
+default store. See docs/operating/backup.md.)",
+      {{"", "FILE", "", RunBackup}},
+      {client::ConnectionFlags()},
+      "cairn backup monday.cairn --user=root --password-file=root.password",
+      R"(0 if all stores are saved. 1 if not; the message says why, and an older FILE stays as it
+was. 2 if a flag is wrong.)"};
 }
 
 }  // namespace cairn::cli

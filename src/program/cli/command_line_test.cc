@@ -4,9 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "src/base/text.h"
 #include "src/env/posix/file.h"
 #include "src/program/config/data_dir.h"
 
@@ -17,6 +19,7 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 using ::testing::StartsWith;
 
 using Strings = std::vector<std::string>;
@@ -120,8 +123,8 @@ TEST_F(CommandLineTest, RestoreTakesTheFlagsOfEtcdctl) {
   EXPECT_EQ(second->config.self, server->config.self);
 
   for (const auto& [arguments, says] : std::vector<std::pair<Strings, std::string>>{
-           {{}, "the file to restore is missing"},
-           {{"a", "b"}, "two files"},
+           {{}, "needs FILE"},
+           {{"a", "b"}, "one word too many"},
            {{"a", "--bump-revision=5"}, "--mark-compacted"},
            {{"a", "--mark-compacted"}, "--bump-revision"},
            {{"a", "--bump-revision=-5", "--mark-compacted"}, "whole number"},
@@ -147,6 +150,49 @@ TEST_F(CommandLineTest, HelpAndVersionArePrinted) {
   EXPECT_THAT(Read({"cairn", "server", "--help"})->text, HasSubstr("--initial-cluster"));
   EXPECT_THAT(Read({"cairn", "--version"})->text, HasSubstr("cairn " CAIRN_VERSION));
   EXPECT_THAT(Read({"cairn", "server", "--version"})->text, HasSubstr("cairn " CAIRN_VERSION));
+}
+
+TEST_F(CommandLineTest, AHelpShowsOnlyItsCommand) {
+  const std::string help = Read({"cairn", "help", "key"})->text;
+  EXPECT_THAT(help, HasSubstr("Example:\n  cairn key create"));
+  EXPECT_THAT(help, Not(HasSubstr("drain")));
+}
+
+TEST_F(CommandLineTest, EachDeclarationIsConsistent) {
+  for (const frontend::Command& command : AllCommands()) {
+    SCOPED_TRACE(command.name);
+    EXPECT_EQ(std::ranges::count(AllCommands(), command.name, &frontend::Command::name), 1);
+    std::set<std::string_view> verbs = {"", command.name}, flags;
+    for (const frontend::Verb& verb : command.verbs) verbs.insert(Split(verb.names, '|').front());
+    for (const frontend::FlagGroup& group : command.flags) {
+      for (const std::string_view verb : Split(group.verbs, ' '))
+        EXPECT_TRUE(verbs.contains(verb)) << verb;
+      for (const frontend::Flag& flag : group.flags) {
+        for (const std::string_view name : Split(flag.names, '|'))
+          EXPECT_TRUE(flags.insert(name).second) << name;
+      }
+    }
+    EXPECT_THAT(std::string(command.example), HasSubstr("cairn " + std::string(command.name)));
+    if (flags.contains("user")) {
+      EXPECT_TRUE(flags.contains("password-file"));
+    }
+    if (verbs.contains("ls")) {
+      EXPECT_TRUE(flags.contains("json") && verbs.contains("status") && verbs.contains("rm"));
+    }
+  }
+}
+
+TEST_F(CommandLineTest, EachExampleFitsItsCommand) {
+  for (const frontend::Command& command : AllCommands()) {
+    if (command.flags.empty() || command.name == "witness")
+      continue;  // the server's reader has them
+    for (std::string_view line : Split(command.example, '\n')) {
+      line = line.substr(0, line.find(" > ")).substr(line.find("cairn "));
+      const std::vector<std::string_view> words = Split(line, ' ');
+      EXPECT_EQ(Parse(command, Strings(words.begin() + 2, words.end())).status(), OkStatus())
+          << line;
+    }
+  }
 }
 
 TEST_F(CommandLineTest, ATopicWithoutHelpIsAnError) {

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/env/posix/file.h"
+#include "src/program/cli/command_line.h"
 #include "src/program/cli/services.h"
 #include "src/services/common/config/values.h"
 
@@ -69,9 +71,14 @@ TEST(Flags, DefaultsWhereNothingIsGiven) {
   EXPECT_THAT(values.warnings, IsEmpty());
 }
 
+std::string ServerHelp() {
+  env::posix::PosixFileSystem files;
+  return cli::ReadCommandLine(Strings{"cairn", "help", "server"}, {}, files)->text;
+}
+
 // Where omitting a flag differs from every value of it, the help must not name a default.
 TEST(Flags, TheHelpShowsTheDefaultsThatAreOurs) {
-  const std::string help = AllFlags().Help();
+  const std::string help = ServerHelp();
   EXPECT_THAT(help, HasSubstr("  --election-timeout=1000\n"));
   for (const char* flag : {"cors", "snapshot-count", "snapshot-catchup-entries"}) {
     EXPECT_THAT(help, HasSubstr(std::string("  --") + flag + "\n"));
@@ -79,7 +86,7 @@ TEST(Flags, TheHelpShowsTheDefaultsThatAreOurs) {
 }
 
 TEST(Flags, TheHelpHasEveryFlagAndFitsATerminal) {
-  const std::string help = AllFlags().Help();
+  const std::string help = ServerHelp();
   size_t flags = 0;
   for (const std::string_view line : Split(help, '\n')) {
     EXPECT_LE(line.size(), 80u) << line;

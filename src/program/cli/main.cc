@@ -20,32 +20,33 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/log_folder.h"
+#include "src/cluster/monitor/words.h"
 #include "src/cluster/version/version.h"
 #include "src/env/disk_reads.h"
 #include "src/env/posix/address.h"
 #include "src/env/posix/file.h"
 #include "src/env/posix/limits.h"
+#include "src/env/posix/question.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/net/tls/network.h"
 #include "src/program/admin/lookout.h"
-#include "src/program/cli/backup_command.h"
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/member_flags.h"
 #include "src/program/cli/restore_command.h"
 #include "src/program/cli/root_client.h"
 #include "src/program/cli/services.h"
-#include "src/program/cli/status_command.h"
-#include "src/program/cli/store_command.h"
 #include "src/program/config/data_dir.h"
 #include "src/program/config/descriptors.h"
 #include "src/program/logging/log_sink.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
+#include "src/program/offline/old_stores.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
+#include "src/program/server/old_members.h"
 #include "src/program/server/server.h"
 #include "src/program/witness/process.h"
 #include "src/services/common/command.h"
@@ -66,27 +67,30 @@ constexpr int kBeginAnew = -1;
 // Does the same as `cairn recover`, but keeps the cluster's id and asks for no confirmation. Does
 // nothing if there is no member yet. It also does nothing if the previous start had the flag too. A
 // supervisor or this process itself may repeat the start, and by then the members added since are
-// the majority.
-Status ForceNewCluster(const config::Config& config) {
+// the majority. True: the flag has counted, and the old stores are checked.
+Result<bool> ForceNewCluster(const config::Config& config) {
   env::posix::RealEnv real;
   const offline::OfflineFolder folder =
       offline::RealFolder(config.data_dir, config.wal_dir, config.memory_limit);
   auto identity = datadir::ReadIdentity(real.env().files, config.data_dir);
-  if (identity.status().code() == StatusCode::kNotFound) return OkStatus();
+  if (identity.status().code() == StatusCode::kNotFound) return false;
   if (!identity.ok()) return identity.status();
   // The very first start was interrupted and continues now. There are no other members to remove.
-  if (!identity->identity.complete) return OkStatus();
+  if (!identity->identity.complete) return false;
   if (identity->identity.forced) {
     log::Warn(
         "--force-new-cluster is ignored, because the previous start had it too. Remove the flag. "
         "It takes effect again after a start without it");
-    return OkStatus();
+    return false;
   }
+  // A refusal must come before any change. The plan itself looks for damage.
+  const Result<bool> old = offline::CheckOldStores(real.env().files, folder, /*alone=*/false);
+  if (!old.ok()) return old.status();
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
-  if (plan->alone_already) return OkStatus();
+  if (plan->alone_already) return true;
   plan->stores.commands = RecoverCommands();
   Status outcome;
   const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/false,
@@ -95,7 +99,8 @@ Status ForceNewCluster(const config::Config& config) {
                                                 real.loop().Stop();
                                               });
   real.loop().Run();
-  return outcome;
+  if (!outcome.ok()) return outcome;
+  return true;
 }
 
 // Does nothing unless the data directory holds files of etcd.
@@ -158,6 +163,7 @@ class Life {
     Begin();
     if (failure_.ok()) loop().Run();
     joining_.reset();
+    old_members_.reset();
     belonging_.reset();
     first_start_.reset();
     probes_.reset();
@@ -221,8 +227,13 @@ class Life {
   Status PrepareDirectory() {
     if (config_.witness) return OkStatus();
     if (Status s = ConvertEtcdsData(config_); !s.ok()) return s;
-    const Status forced = config_.force_new_cluster ? ForceNewCluster(config_) : OkStatus();
-    if (!forced.ok()) return {forced.code(), "--force-new-cluster: " + forced.message()};
+    if (config_.force_new_cluster) {
+      const Result<bool> forced = ForceNewCluster(config_);
+      if (!forced.ok()) {
+        return {forced.status().code(), "--force-new-cluster: " + forced.status().message()};
+      }
+      forced_ = *forced;
+    }
     NameSelf();
     return OkStatus();
   }
@@ -234,7 +245,7 @@ class Life {
     const Result<bool> is_new =
         (config_.witness ? witness::MustJoin : config::DataDir::IsNew)(real_.env().files, config_);
     if (!is_new.ok()) return Fail(is_new.status());
-    if (!*is_new) return GoOn();
+    if (!*is_new) return CheckUpgrade();
     auto probes = server::AnswerProbes(clients(), config_);
     if (!probes.ok()) return Fail(probes.status());
     probes_ = *std::move(probes);
@@ -244,7 +255,10 @@ class Life {
           std::make_unique<server::FirstStart>(peers(), config_, [this](Result<bool> begun) {
             if (!begun.ok()) return Fail(begun.status());
             config_.others_have_begun = *begun;
-            if (!stopping_) StartServer();
+            if (stopping_) return;
+            if (!*begun) return StartServer();
+            first_start_.reset();  // frees the peer ports
+            AfterOldMembers(config_.cluster, /*has_data=*/false);
           });
       return;
     }
@@ -254,9 +268,33 @@ class Life {
           config_.joined = *std::move(joined);
           loop().Post([this] {
             joining_.reset();
-            if (!stopping_) StartServer();
+            if (!stopping_) AfterOldMembers(config_.joined->cluster, /*has_data=*/false);
           });
         });
+  }
+
+  // The first start on the stores of an earlier release cannot be undone, so it is checked first.
+  // A forced member was checked already, and has left the others.
+  void CheckUpgrade() {
+    env::FileSystem& files = real_.env().files;
+    const auto found = datadir::ReadIdentity(files, config_.data_dir);
+    if (!found.ok() || config_.witness || forced_) return GoOn();
+    const Result<bool> old = offline::CheckOldStores(
+        files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit),
+        found->identity.alone());
+    if (!old.ok()) return Fail(old.status());
+    *old ? AfterOldMembers(found->identity.cluster, /*has_data=*/true) : GoOn();
+  }
+
+  // A witness sends no snapshots.
+  void AfterOldMembers(ClusterId cluster, bool has_data) {
+    const auto next = has_data ? &Life::GoOn : &Life::StartServer;
+    if (config_.witness) return (this->*next)();
+    old_members_ = std::make_unique<server::OldMembers>(peers(), config_, cluster, has_data,
+                                                        [this, next](const Status& found) {
+                                                          if (!found.ok()) return Fail(found);
+                                                          if (!stopping_) (this->*next)();
+                                                        });
   }
 
   // Starts with the existing data. If nothing was ever written to this cluster, it may exist by
@@ -328,12 +366,14 @@ class Life {
   std::unique_ptr<env::Network> peer_network_;
   std::unique_ptr<admin::Lookout> lookout_;
   std::unique_ptr<server::Joining> joining_;
+  std::unique_ptr<server::OldMembers> old_members_;
   std::unique_ptr<server::Belonging> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
   std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
   std::unique_ptr<server::Server> server_;
   Status failure_;
   int status_ = 0;
+  bool forced_ = false;  // --force-new-cluster has counted in this run
   bool stopping_ = false;
 };
 
@@ -365,7 +405,7 @@ int Recover(const FolderFlags& flags) {
   env::posix::RealEnv real;
   const offline::OfflineFolder folder =
       offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
-  auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls);
+  auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls, flags.skip_sharded);
   if (!plan.ok()) return CannotLookAt(plan.status());
   std::fputs(offline::Describe(*plan).c_str(), stdout);
   const std::string place = offline::DescribePlace(*plan);
@@ -373,7 +413,8 @@ int Recover(const FolderFlags& flags) {
     std::fputs(place.c_str(), stdout);
     return 0;
   }
-  if (!flags.yes) {
+  std::fflush(stdout);
+  if (!flags.yes && !(env::posix::CanAsk() && env::posix::Agrees("Do it?"))) {
     std::fputs("Nothing was changed. Give --yes to do it.\n", stdout);
     return kCannotStart;
   }
@@ -440,16 +481,18 @@ Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
   return frontend::NewMember{NewIdentity(*config, real.loop().random()), NewFolder(*config)};
 }
 
-int RunOfService(const frontend::Command& command, std::span<const std::string> arguments,
-                 std::span<const std::string> environment) {
-  using Connected = Result<std::unique_ptr<frontend::RootClient>>;
-  const auto connect = [&](std::vector<std::string>* rest) -> Connected {
-    auto cluster = ClusterClient::Make(arguments, environment, rest);
+int RunVerb(frontend::Invocation call) {
+  call.read_member = ReadNewMember;
+  call.connect = [&call]() -> Result<std::unique_ptr<frontend::RootClient>> {
+    auto cluster = ClusterClient::Make(call);
     if (!cluster.ok()) return cluster.status();
     (*cluster)->BePatient();
     return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
   };
-  return command.run({arguments, environment, ReadNewMember, connect});
+  const Result<int> status = call.verb->run(call);
+  if (status.ok()) return *status;
+  const Status mistake = WithHelp(status.status(), *call.command);
+  return Complain(monitor::Printable(mistake.message()), kBadCommandLine);
 }
 
 // A member ignores these signals. People send the first three to have files read again or logs
@@ -468,17 +511,10 @@ Result<Request> ReadRequest(const std::vector<std::string>& arguments,
   return request;
 }
 
-int Main(std::vector<std::string> arguments, std::vector<std::string> environment) {
+int Main(const std::vector<std::string>& arguments, const std::vector<std::string>& environment) {
   auto request = ReadRequest(arguments, environment);
   if (!request.ok()) return Complain(request.status().message(), kBadCommandLine);
-  const auto run = request->action == Action::kStatus   ? RunStatus
-                   : request->action == Action::kStore  ? RunStore
-                   : request->action == Action::kBackup ? RunBackup
-                                                        : nullptr;
-  if (run != nullptr) {
-    const Result<int> status = run(std::span(arguments).subspan(2), environment);
-    return status.ok() ? *status : Complain(status.status().message(), kBadCommandLine);
-  }
+  if (request->action == Action::kRun) return RunVerb(std::move(request->call));
   const bool serve = request->action == Action::kServe;
   const bool restore = request->action == Action::kRestore;
   const Status places = serve || restore
@@ -493,8 +529,6 @@ int Main(std::vector<std::string> arguments, std::vector<std::string> environmen
   if (restore) return Restore(request->config, request->restore);
   if (request->action == Action::kVerify) return Verify(request->folder);
   if (request->action == Action::kRecover) return Recover(request->folder);
-  if (request->action == Action::kOfService)
-    return RunOfService(*request->command, std::span(arguments).subspan(2), environment);
   std::fputs(request->text.c_str(), stdout);
   return 0;
 }
@@ -513,7 +547,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable)
     environment.emplace_back(*variable);
-  const int status = cairn::cli::Main({argv, argv + argc}, std::move(environment));
+  const int status = cairn::cli::Main({argv, argv + argc}, environment);
   if (status != cairn::cli::kBeginAnew) return status;
   // exec keeps the process id, so a supervisor does not notice. Nothing of the previous run
   // remains.

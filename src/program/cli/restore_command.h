@@ -6,7 +6,7 @@
 #include "src/base/status.h"
 #include "src/cluster/datadir/new_member.h"
 #include "src/env/posix/real_env.h"
-#include "src/program/cli/restore_flags.h"
+#include "src/program/cli/offline_flags.h"
 
 namespace cairn::cli {
 

@@ -3,22 +3,18 @@
 
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
-#include <vector>
 
 #include "src/env/posix/real_env.h"
 #include "src/services/common/command.h"
-#include "src/services/etcd/client/client.h"
+#include "src/services/etcd/client/endpoint_list.h"
 
 namespace cairn::cli {
 
 class ClusterClient final : public frontend::RootClient {
  public:
   // See frontend::Invocation::connect.
-  static Result<std::unique_ptr<ClusterClient>> Make(std::span<const std::string> arguments,
-                                                     std::span<const std::string> environment,
-                                                     std::vector<std::string>* rest);
+  static Result<std::unique_ptr<ClusterClient>> Make(const frontend::Invocation& call);
 
   env::posix::RealEnv& real() { return real_; }
   const client::Options& options() const { return dialer_->options(); }
@@ -36,8 +32,7 @@ class ClusterClient final : public frontend::RootClient {
  private:
   env::posix::RealEnv real_;
   std::unique_ptr<client::Dialer> dialer_;
-  std::optional<etcd::Client> client_;
-  size_t endpoint_ = 0;
+  std::optional<etcd::EndpointList> members_;
   env::Duration patience_{0};
 };
 

@@ -1,10 +1,10 @@
 #include "src/program/cli/services.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 #include <vector>
 
-#include "src/program/cli/volume_command.h"
-#include "src/program/config/config.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
@@ -18,31 +18,47 @@
 namespace cairn::cli {
 namespace {
 
-frontend::Service S3WithJobsAndMounts() {
-  frontend::Service service = s3::AsService();
-  service.configure = [](const config::FlagValues& values, config::TextOfFile,
-                         config::Common* member) -> Result<std::unique_ptr<frontend::Setup>> {
-    const auto mounts = mount::Configure(values, member);
-    if (!mounts.ok()) return mounts.status();
-    return s3::Configure(values, member, {jobs::ApiPath({})}, *mounts);
-  };
-  return service;
+// Before main, constants of other files may not be ready. So their services are made later.
+std::vector<frontend::Service (*)()>& AddedServices() {
+  static std::vector<frontend::Service (*)()> added;
+  return added;
 }
 
 }  // namespace
 
+bool AddService(frontend::Service (*make)()) {
+  AddedServices().push_back(make);
+  return true;
+}
+
 std::span<const frontend::Service> AllServices() {
-  static const std::vector<frontend::Service> kServices = {
-      etcd::AsService(),
-      zookeeper::AsService(),
-      S3WithJobsAndMounts(),
-      mount::AsService(),
-      volumes::AsService(VolumeCommand()),
-      jobs::AsService(),
-      primary::AsService(),
-      sharding::AsService(),
-  };
+  static const std::vector<frontend::Service> kServices = [] {
+    std::vector<frontend::Service> all = {
+        etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
+        mount::AsService(),   volumes::AsService(),   jobs::AsService(),
+        primary::AsService(), sharding::AsService()};
+    for (const auto make : AddedServices()) all.push_back(make());
+    return all;
+  }();
   return kServices;
+}
+
+Status ConfigureServices(const config::FlagValues& values, config::TextOfFile read,
+                         config::Config* member) {
+  auto port = config::ReadEtcd(values, member);
+  if (!port.ok()) return port.status();
+  member->etcd = *std::move(port);
+  member->services = {std::make_shared<frontend::Setup>(etcd::SetupOf(member->etcd))};
+  member->writes_objects = std::ranges::any_of(AllServices(), [&](const frontend::Service& each) {
+    return each.writes_objects != nullptr && each.writes_objects(values);
+  });
+  for (const frontend::Service& service : AllServices()) {
+    if (!service.configure) continue;
+    auto setup = service.configure(values, read, member);
+    if (!setup.ok()) return setup.status();
+    member->services.push_back(std::make_shared<frontend::Setup>(*std::move(setup)));
+  }
+  return OkStatus();
 }
 
 const config::FlagTable& AllFlags() {

@@ -6,12 +6,18 @@
 #include <string>
 #include <string_view>
 
+#include "src/program/config/config.h"
 #include "src/services/common/service.h"
 
 namespace cairn::cli {
 
-// In the order of the help. The first is etcd's: see etcd::Carrier.
+// For a program with one more service, such as examples/queue_service. Call it before main. Returns true.
+bool AddService(frontend::Service (*make)());
+// In the order of the help, in which they also start. Each comes after those that it builds on.
 std::span<const frontend::Service> AllServices();
+// Checks their flags, and fills in Config::etcd and Config::services.
+Status ConfigureServices(const config::FlagValues& values, config::TextOfFile read,
+                         config::Config* member);
 // Those of the process and of all services.
 const config::FlagTable& AllFlags();
 

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/diagnosis.h"
 #include "src/cluster/monitor/json.h"
@@ -29,24 +30,6 @@ struct Flags {
   bool watch = false;
   bool json = false;
 };
-
-Result<Flags> ReadFlags(const std::vector<std::string>& arguments) {
-  Flags flags;
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    std::string flag = arguments[i];
-    const bool takes_value = flag == "-w" || flag == "--write-out";  // as etcdctl spells it
-    if (takes_value && i + 1 < arguments.size()) flag += "=" + arguments[++i];
-    if (flag == "--watch") {
-      flags.watch = true;
-    } else if (flag == "--json" || flag == "-w=json" || flag == "--write-out=json") {
-      flags.json = true;
-    } else if (flag != "-w=table" && flag != "--write-out=table") {
-      return Status(StatusCode::kInvalidArgument,
-                    "no flag " + Quoted(flag) + "; see `cairn help status`");
-    }
-  }
-  return flags;
-}
 
 // Asks all endpoints at the same time, because any of them may hang or be cut off.
 class Inquiry {
@@ -179,30 +162,12 @@ int ExitStatus(const Report& report) {
   return report.health() == Report::FAILING ? kFailing : kNoReport;
 }
 
-}  // namespace
-
-std::string StatusUsage() {
-  return "usage: cairn status [flags]\n"
-         "\n"
-         "Shows the members, the leader, data and alarms, what is wrong and what to do.\n"
-         "One running member is enough, also without a majority. See docs/operating/status.md.\n"
-         "\n"
-         "  --watch            show it again every second, until Ctrl-C\n"
-         "  --json             print the report as one line of JSON\n"
-         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
-         std::string(client::kOptionsHelp) +
-         "\n"
-         "Exit status: 0 if the cluster is healthy. 1 if it serves, but needs attention.\n"
-         "2 if a flag is wrong. 3 if writes fail. 4 if no member gave a report.\n";
-}
-
-Result<int> RunStatus(std::span<const std::string> arguments,
-                      std::span<const std::string> environment) {
-  std::vector<std::string> rest;
-  auto options = client::ReadOptions(arguments, environment, &rest);
+Result<int> RunStatus(const frontend::Invocation& call) {
+  const std::string form = call.Get("write-out");
+  if (form != "json" && form != "table") return Invalid("--write-out is json or table");
+  const Flags flags{.watch = call.On("watch"), .json = call.On("json") || form == "json"};
+  auto options = client::ReadOptions(call);
   if (!options.ok()) return options.status();
-  const Result<Flags> flags = ReadFlags(rest);
-  if (!flags.ok()) return flags.status();
   // The client's own login would need a majority.
   cairnpb::ReportRequest request;
   request.set_user(std::exchange(options->user, {}));
@@ -216,10 +181,30 @@ Result<int> RunStatus(std::span<const std::string> arguments,
   while (true) {
     const env::Time next = loop.Now() + monitor::Monitor::kTick;
     const Report report = inquiry.Ask();
-    std::fputs(Output(report, *flags, environment).c_str(), stdout);
-    if (std::fflush(stdout) != 0 || !flags->watch || inquiry.refused()) return ExitStatus(report);
+    std::fputs(Output(report, flags, call.environment).c_str(), stdout);
+    if (std::fflush(stdout) != 0 || !flags.watch || inquiry.refused()) return ExitStatus(report);
     while (loop.Now() < next) loop.RunTurn(next - loop.Now());
   }
+}
+
+}  // namespace
+
+frontend::Command StatusCommand() {
+  return {
+      "status",
+      frontend::Task::kCluster,
+      "show the members, what is wrong and what to do",
+      R"(Shows the members, the leader, data and alarms, what is wrong and what to do. One running
+member is enough, also without a majority. See docs/operating/status.md.)",
+      {{"", "", "", RunStatus}},
+      {{"",
+        {{"watch", "", "show it again every second, until Ctrl-C"},
+         {"json", "", "print the report as one line of JSON"},
+         {"write-out|w", "json|table", "as etcdctl spells that", "table"}}},
+       client::ConnectionFlags()},
+      "cairn status --watch --endpoints=m1:2379,m2:2379,m3:2379",
+      R"(0 if the cluster is healthy. 1 if it serves, but needs attention. 2 if a flag is wrong.
+3 if writes fail. 4 if no member gave a report.)"};
 }
 
 }  // namespace cairn::cli

@@ -17,9 +17,10 @@
 #include "src/program/config/log_flags.h"
 #include "src/services/common/config/common.h"
 #include "src/services/common/config/flags.h"
+#include "src/services/etcd/config/etcd_flags.h"
 
 namespace cairn::frontend {
-class Setup;
+struct Setup;
 }
 
 namespace cairn::config {
@@ -104,7 +105,8 @@ struct Config : Common {
   // FlagValues::doubts.
   std::vector<std::string> doubts;
 
-  // One for each service, etcd's first. MakeConfig leaves this empty.
+  // MakeConfig leaves these two empty.
+  EtcdConfig etcd;  // of the client port
   std::vector<std::shared_ptr<const frontend::Setup>> services;
 };
 

@@ -56,7 +56,7 @@ bool IsAnonymous(const Identity& found) {
 // What to do for a member whose log is gone for good, if the others cannot simply send it another.
 std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
   const std::string note = "write why into " +
-                           Quoted(config.wal_dir + "/" + std::string(member::kPleaName)) +
+                           Quoted(config.wal_dir + "/" + std::string(member::kRejoinName)) +
                            " (make the folder if need be)";
   if (!found.alone()) return note + ": then the others restore the member";
   return "restore a backup. Or, to lose only the last writes, " + note +
@@ -167,8 +167,8 @@ Status DataDir::Load(Random& random, const Config& config) {
   return Begin(random, config, std::nullopt);
 }
 
-// A crash right after a restore may leave its mark. Later, it would permit another restore to remove
-// this member's data if the identity were missing.
+// A crash right after a restore may leave its mark. Later, it would permit another restore to
+// remove this member's data if the identity were missing.
 Status DataDir::ForgetRestore() {
   const std::string mark = member_dir_ + "/" + std::string(datadir::kRestoreMark);
   if (!files_.Exists(mark)) return OkStatus();
@@ -217,13 +217,13 @@ Status DataDir::Begin(Random& random, const Config& config,
   // An interrupted start left this folder for another member, or did not record for which one.
   if (!unfinished || unfinished->self != identity_.self ||
       unfinished->cluster != identity_.cluster) {
-    if (Status s = member::ForgetPlea(files_, wal_dir_); !s.ok()) return s;
+    if (Status s = member::ForgetRejoin(files_, wal_dir_); !s.ok()) return s;
   }
   if (config.others_have_begun || config.joined) {
     // This must precede anything that marks the folder as used.
-    const Status s = member::NotePlea(files_, wal_dir_,
-                                      "it started without data after the others had begun, and "
-                                      "they cannot tell for certain whether it took part");
+    const Status s = member::NoteRejoin(files_, wal_dir_,
+                                        "it started without data after the others had begun, and "
+                                        "they cannot tell for certain whether it took part");
     if (!s.ok()) return s;
   }
   if (Status s = Save(); !s.ok()) return s;
@@ -298,9 +298,9 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
   // (docs/internals/damage.md). If the log has a directory of its own, the flag may be wrong and
   // the log may still exist.
   const bool own_place = wal_dir_ == member_dir_ + "/wal";
-  const auto plea = member::FindPlea(files_, wal_dir_);
-  if (!plea.ok()) return plea.status();
-  const bool may_lose_log = (own_place || plea->has_value()) && !found.alone();
+  const auto rejoin = member::FindRejoin(files_, wal_dir_);
+  if (!rejoin.ok()) return rejoin.status();
+  const bool may_lose_log = (own_place || rejoin->has_value()) && !found.alone();
   if (found.complete && !look->has_log() && !may_lose_log) {
     return Refused(whose + " but its log in " + Quoted(wal_dir_) +
                    " is missing; is --wal-dir right? If the log is gone for good, " +

@@ -405,14 +405,14 @@ TEST_F(DataDirTest, AFolderOfAnEarlierProgramAdoptsTheExistingLog) {
 
 TEST_F(DataDirTest, AMemberThatOthersBeganWithoutMustBeReadmitted) {
   Config config = Make("m1", {kTwoMembers});
-  const auto pleads = [&] { return member::FindPlea(files_, config.wal_dir)->has_value(); };
+  const auto rejoins = [&] { return member::FindRejoin(files_, config.wal_dir)->has_value(); };
   config.others_have_begun = true;
   StartOnce(config);
-  EXPECT_TRUE(pleads());
-  ASSERT_TRUE(member::ForgetPlea(files_, config.wal_dir).ok());
+  EXPECT_TRUE(rejoins());
+  ASSERT_TRUE(member::ForgetRejoin(files_, config.wal_dir).ok());
   // This is no longer a first start, so the configuration's values do not count.
   ASSERT_TRUE(Open(config).ok());
-  EXPECT_FALSE(pleads());
+  EXPECT_FALSE(rejoins());
 }
 
 // If a write fails (the disk was full), the next call writes the value.
@@ -522,17 +522,17 @@ TEST_F(DataDirTest, AMemberThatNeverTookPartMayChangeItsIdentity) {
   EXPECT_EQ(identity.self, other.self);
   EXPECT_NE(identity.cluster, first.cluster);
   EXPECT_EQ(identity.log, 7u) << "it is empty, and its own";
-  EXPECT_FALSE(member::FindPlea(files_, other.wal_dir)->has_value()) << "nobody could admit it";
+  EXPECT_FALSE(member::FindRejoin(files_, other.wal_dir)->has_value()) << "nobody could admit it";
   EXPECT_FALSE(*DataDir::IsNew(files_, other));
   EXPECT_EQ(ErrorOf(first).code(), StatusCode::kFailedPrecondition);
 }
 
 // The power failed after the request was recorded and before the identity was written.
-TEST_F(DataDirTest, APleaWithoutAnIdentityIsForgotten) {
+TEST_F(DataDirTest, ARejoinWithoutAnIdentityIsForgotten) {
   const Config config = Make("m1");
-  ASSERT_TRUE(member::NotePlea(files_, config.wal_dir, "the others have begun").ok());
+  ASSERT_TRUE(member::NoteRejoin(files_, config.wal_dir, "the others have begun").ok());
   StartOnce(config);
-  EXPECT_FALSE(member::FindPlea(files_, config.wal_dir)->has_value()) << "nobody could admit it";
+  EXPECT_FALSE(member::FindRejoin(files_, config.wal_dir)->has_value()) << "nobody could admit it";
 }
 
 TEST_F(DataDirTest, ALogWithoutIdentityIsRefused) {
@@ -553,7 +553,7 @@ TEST_F(DataDirTest, AJoiningMemberGetsItsIdentityFromTheCluster) {
     EXPECT_EQ((*dir)->identity().cluster, ClusterId(7));
     EXPECT_EQ((*dir)->identity().self, NodeId(8));
     EXPECT_EQ((*dir)->identity().first_members, config.joined->first_members);
-    EXPECT_TRUE(member::FindPlea(files_, config.wal_dir)->has_value())
+    EXPECT_TRUE(member::FindRejoin(files_, config.wal_dir)->has_value())
         << "who has told may not know that it has run before";
   }
   StartOnce(config);

@@ -8,7 +8,7 @@
 #include "src/program/config/memory.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/command_tag.h"
-#include "src/replication/wal/recovery.h"
+#include "src/services/etcd/state/machine.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/no_files.h"
 
@@ -21,6 +21,8 @@ constexpr size_t kEndless = size_t{1} << 40;
 // costs as much as applying a small entry.
 constexpr uint64_t kBetweenLooks = 1 << 20;
 constexpr uint64_t kEntryBytes = 100;  // overhead of an entry besides its data
+// Many copies may be open at once.
+constexpr size_t kCopyCacheBytes = 1 << 20;
 
 Result<std::unique_ptr<mvcc::SortedFiles>> OpenFiles(env::Env env, const OfflineFolder& folder,
                                                      const Inspection& found) {
@@ -36,13 +38,34 @@ std::string_view CommandIn(const SharedBytes& data) {
   return tag ? replica::CommandOf(data.view()) : std::string_view();
 }
 
+mvcc::StoreOptions OnlyInMemory(size_t key_table_bytes, size_t value_cache_bytes) {
+  return {.window_bytes = kEndless,
+          .key_table_bytes = key_table_bytes,
+          .value_cache_bytes = value_cache_bytes,
+          .rebuilds_latest = false};  // nothing may be written before the operator has agreed
+}
+
+Result<std::unique_ptr<apply::KindApplier>> MakeDefaultMachine(const member::MachineParts& parts) {
+  return std::unique_ptr<apply::KindApplier>(new etcd::Machine(
+      parts.store, parts.cluster, parts.alarms, parts.directory, parts.lessor, parts.versions));
+}
+
 }  // namespace
 
+Result<std::unique_ptr<mvcc::SortedFiles>> OpenCopyFiles(env::Env env, const OfflineFolder& folder,
+                                                         const Inspection& found, GroupId group) {
+  if (!found.copies.at(group).store.ok())
+    return std::unique_ptr<mvcc::SortedFiles>(new mvcc::NoFiles);
+  auto home = mvcc::FilesHome::Open(env.files, StoreFolder(folder, group));
+  if (!home.ok()) return home.status();
+  return folder.files.open_to_read(env.files, home->current());
+}
+
 KeptState::KeptState(env::Env env, const OfflineFolder& folder, const datadir::Identity& identity,
-                     std::unique_ptr<mvcc::Store> store)
+                     GroupId group, std::unique_ptr<mvcc::Store> store)
     : env_(env),
       log_folder_(LogFolder(folder)),
-      group_(folder.group),
+      group_(group),
       most_bytes_(folder.memory / 4),
       store_(std::move(store)),
       cluster_(identity.cluster, *store_, identity.first_members),
@@ -50,57 +73,98 @@ KeptState::KeptState(env::Env env, const OfflineFolder& folder, const datadir::I
       directory_(*store_),
       lessor_(*store_),
       // Also accepts a version that members only rehearse.
-      versions_(*store_, {version::kFirst, version::kRehearsal}),
-      machine_(*store_, cluster_, alarms_, directory_, lessor_, versions_),
-      applier_(*store_, cluster_, machine_, identity.self) {}
+      versions_(*store_, {version::kFirst, version::kRehearsal}) {}
 
 Result<std::unique_ptr<KeptState>> KeptState::Open(env::Env env, const OfflineFolder& folder,
                                                    const Inspection& found) {
   auto files = OpenFiles(env, folder, found);
   if (!files.ok()) return files.status();
-  mvcc::StoreOptions options;
-  options.window_bytes = kEndless;
   const config::Memory memory = config::ShareMemory(folder.memory);
-  options.key_table_bytes = memory.key_table;
-  options.value_cache_bytes = memory.value_cache;
-  options.rebuilds_latest = false;  // nothing may be written before the operator has agreed
-  auto store = mvcc::Store::Open(env.executor, *std::move(files), options);
+  auto store = mvcc::Store::Open(env.executor, *std::move(files),
+                                 OnlyInMemory(memory.key_table, memory.value_cache));
   if (!store.ok()) return store.status();
-  std::unique_ptr<KeptState> state(new KeptState(env, folder, found.identity, *std::move(store)));
-  if (Status s = state->lessor_.Load(); !s.ok()) return s;
+  std::unique_ptr<KeptState> state(
+      new KeptState(env, folder, found.identity, folder.group, *std::move(store)));
+  if (Status s = state->Load(found.identity.self, MakeDefaultMachine); !s.ok()) return s;
   return state;
 }
 
+Result<std::unique_ptr<KeptState>> KeptState::OpenCopy(env::Env env, const OfflineFolder& folder,
+                                                       const Inspection& found, GroupId group,
+                                                       const MakeMachine& make) {
+  auto files = OpenCopyFiles(env, folder, found, group);
+  if (!files.ok()) return files.status();
+  auto store = mvcc::Store::Open(env.executor, *std::move(files),
+                                 OnlyInMemory(kCopyCacheBytes, kCopyCacheBytes));
+  if (!store.ok()) return store.status();
+  std::unique_ptr<KeptState> state(
+      new KeptState(env, folder, found.identity, group, *std::move(store)));
+  if (Status s = state->Load(found.identity.self, make); !s.ok()) return s;
+  return state;
+}
+
+Status KeptState::Load(NodeId self, const MakeMachine& make) {
+  if (Status s = lessor_.Load(); !s.ok()) return s;
+  auto machine = make({group_, *store_, lessor_, alarms_, directory_, cluster_, versions_, [] {}});
+  if (!machine.ok()) return machine.status();
+  machine_ = *std::move(machine);
+  applier_.emplace(*store_, cluster_, *machine_, self, apply::Applier::kSliceKeys, group_);
+  return OkStatus();
+}
+
 void KeptState::Apply(LogIndex last) {
-  const LogIndex first = store_->applied().index.Next();
-  if (first > last) return;
+  if (store_->applied().index >= last) return;
   const auto log = wal::Recover(env_.files, log_folder_, /*without_data=*/true);
-  if (!log.ok()) return;
+  if (log.ok()) (void)Apply(*log, last, 0);
+}
+
+Status KeptState::Apply(const wal::RecoveredLog& log, LogIndex last, uint64_t others_bytes) {
+  const LogIndex first = store_->applied().index.Next();
+  if (first > last) return OkStatus();
+  const uint64_t most_bytes = most_bytes_ - std::min(most_bytes_, others_bytes);
   uint64_t since_look = 0;
-  (void)wal::VisitEntries(env_.files, log_folder_, *log, group_, first, last,
-                          [&](const raft::Entry& entry) {
-                            since_look += entry.data.size() + kEntryBytes;
-                            if (since_look >= std::min(kBetweenLooks, most_bytes_)) {
-                              if (store_->stats().window_bytes >= most_bytes_) return false;
-                              since_look = 0;
-                            }
-                            ApplyOne(entry);
-                            return store_->applied().index == entry.index;
-                          });
+  Status stopped;
+  const auto apply = [&](const raft::Entry& entry) {
+    since_look += entry.data.size() + kEntryBytes;
+    if (since_look >= std::min(kBetweenLooks, most_bytes)) {
+      if (store_->stats().window_bytes >= most_bytes) {
+        stopped = {StatusCode::kResourceExhausted, "applying it needs more memory"};
+        return false;
+      }
+      since_look = 0;
+    }
+    ApplyOne(entry);
+    if (store_->applied().index == entry.index) return true;
+    stopped = {StatusCode::kInternal,
+               "entry " + std::to_string(entry.index.value) + " cannot be applied"};
+    return false;
+  };
+  const Status read = wal::VisitEntries(env_.files, log_folder_, log, group_, first, last, apply);
+  return read.ok() ? stopped : read;
+}
+
+Status KeptState::ApplyNext(std::string_view command) {
+  const raft::EntryId last = store_->applied();
+  return ApplyCommand({last.term, last.index.Next()}, command);
 }
 
 void KeptState::ApplyOne(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kConfChange) {
     const auto change = raft::conf_change::Decode(entry.data);
     if (!change.ok()) return;
-    (void)applier_.ApplyConf(entry.id(), change->conf, CommandIn(change->context), false);
+    (void)applier_->ApplyConf(entry.id(), change->conf, CommandIn(change->context), false);
     return;
   }
   const std::string_view command =
       entry.type == raft::EntryType::kNormal ? CommandIn(entry.data) : std::string_view();
-  if (command.empty()) return applier_.Skip(entry.id());
-  auto reply = applier_.Apply(entry.id(), command, false);
-  while (!reply.has_value()) reply = applier_.Continue();
+  if (command.empty()) return applier_->Skip(entry.id());
+  (void)ApplyCommand(entry.id(), command);
+}
+
+Status KeptState::ApplyCommand(raft::EntryId id, std::string_view command) {
+  auto reply = applier_->Apply(id, command, false);
+  while (!reply.has_value()) reply = applier_->Continue();
+  return reply->status();
 }
 
 }  // namespace cairn::offline

@@ -83,7 +83,7 @@ Status AddMembersOfLog(const LoneMemberPlan& plan, Members* members) {
   raft::ConfState alone;
   alone.voters = {self};
   const bool nothing_lost = found.lost.empty() || found.lost.back() <= found.point->applied.index;
-  if (*last == alone && last_at <= found.hard_state.commit && nothing_lost && !found.plea) {
+  if (*last == alone && last_at <= found.hard_state.commit && nothing_lost && !found.rejoin) {
     std::erase_if(*members, [self](const auto& m) { return m.first != self; });
   }
   return raft::conf_change::Holds(*last, self) ? OkStatus() : WasRemoved("its log");
@@ -145,7 +145,7 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
 // Whether lost entries may have added members. Nobody could tell those that they were removed, so
 // they and this member would still take each other for peers.
 bool MayHaveLostMembers(const LoneMemberPlan& plan) {
-  return plan.log_anew || plan.keep < plan.found.shape.last || plan.found.plea;
+  return plan.log_anew || plan.keep < plan.found.shape.last || plan.found.rejoin;
 }
 
 // Other members know this cluster too, or this is a copy and the original still runs.
@@ -224,7 +224,7 @@ Status MayBeSurvivor(const Inspection& i, const std::string& log_folder) {
             "there is no log in " + Quoted(log_folder) +
                 "; is --wal-dir missing or wrong, or its disk not mounted? (If the log is gone for "
                 "good, write the reason into a file " +
-                std::string(member::kPleaName) + " there: then it counts as lost.)"};
+                std::string(member::kRejoinName) + " there: then it counts as lost.)"};
   }
   if (!i.store.ok() && !i.log_holds_all()) {
     return {StatusCode::kFailedPrecondition,
@@ -236,27 +236,28 @@ Status MayBeSurvivor(const Inspection& i, const std::string& log_folder) {
 
 // The state of one call of MakeLoneMember.
 struct Work {
-  Work(env::Env e, LoneMemberPlan p, absl::AnyInvocable<void(const Status&)> d)
-      : env(e), plan(std::move(p)), done(std::move(d)) {}
+  Work(env::Env e, OfflineFolder f, LoneMemberPlan p, absl::AnyInvocable<void(const Status&)> d)
+      : env(e), folder(std::move(f)), plan(std::move(p)), done(std::move(d)) {}
 
   env::Env env;
+  const OfflineFolder folder;
   LoneMemberPlan plan;  // holds the folder's lock
+  env::Routine<Status> rebuilding = Rebuild(env, folder, plan.found, plan.stores.rebuilt);
   std::unique_ptr<wal::Wal> log;
   absl::AnyInvocable<void(const Status&)> done;
 };
 
-std::shared_ptr<void> Finish(const std::shared_ptr<Work>& work, const Status& status) {
+void Finish(const std::shared_ptr<Work>& work, const Status& status) {
   work->env.executor.Post([work, status] {
     work->log.reset();
     work->plan.lock.reset();
     work->done(status);
   });
-  return work;
 }
 
 // Also plans what the member will serve, and where.
 Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::string> peer_urls,
-                 LoneMemberPlan* plan) {
+                 bool skip_sharded, LoneMemberPlan* plan) {
   const NodeId self = plan->found.identity.self;
   auto opened = KeptState::Open(env, folder, plan->found);
   if (!opened.ok()) return opened.status();
@@ -274,8 +275,8 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
     plan->others.push_back(std::move(member));
   }
   plan->counted = state.store().applied().index;
-  auto stores = PlanStores(placement::MapRecords(state.store()).Read(),
-                           plan->keep.value - plan->counted.value, &plan->found);
+  auto stores = PlanStores(env, folder, placement::MapRecords(state.store()).Read(),
+                           plan->keep.value - plan->counted.value, skip_sharded, &plan->found);
   if (!stores.ok()) return stores.status();
   plan->stores = *std::move(stores);
   plan->revision = state.store().revision();
@@ -309,10 +310,53 @@ Status UpgradeLogBesideTables(env::Env env, const OfflineFolder& folder) {
   return wal::UpgradeIdentity(env.files, LogFolder(folder));
 }
 
+// Ok: the new cluster's first entries are being written, and Finish follows.
+Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
+  const env::Env env = work->env;
+  const OfflineFolder& folder = work->folder;
+  const LoneMemberPlan& plan = work->plan;
+  if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
+    if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return s;
+  }
+  if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return s;
+  wal::Options options;
+  options.directory = LogFolder(folder);
+  // A log that the default store cannot use may still hold the entries of other stores.
+  if (plan.log_anew && (!plan.found.log_readable || plan.found.copies.empty())) {
+    if (Status s = PutAside(env, folder, &work->plan, &options); !s.ok()) return s;
+  }
+  options.segment_bytes = folder.segment_bytes;
+  options.go_on_without_data = true;
+  auto log = wal::Wal::Open(env, options);
+  if (!log.ok()) return log.status();
+  work->log = *std::move(log);
+  AppendToStores(*work->log, plan.stores, plan.found);
+  std::vector<raft::Entry> entries = FirstEntries(plan);
+  const LogIndex last = entries.back().index;
+  const auto check_and_save = [folder, last](const std::shared_ptr<Work>& w) {
+    w->log.reset();
+    if (Status s = CheckLog(w->env, folder, w->plan, last); !s.ok()) return s;
+    if (Status s = UpgradeLogBesideTables(w->env, folder); !s.ok()) return s;
+    if (Status s = SaveCatalog(w->env, folder, w->plan); !s.ok()) return s;
+    if (Status s = SaveIdentity(w->env, folder, w->plan); !s.ok()) return s;
+    return member::ForgetRejoin(w->env.files, LogFolder(folder));
+  };
+  AppendFirst(*work->log, folder.group, plan.found, plan, plan.found.identity.self,
+              std::move(entries),
+              [check_and_save, weak = std::weak_ptr<Work>(work)](const Status& written) {
+                const auto w = weak.lock();
+                if (w == nullptr) return;
+                if (!written.ok()) return Finish(w, written);
+                // The log must not be destroyed inside its own completion.
+                w->env.executor.Post([check_and_save, w] { Finish(w, check_and_save(w)); });
+              });
+  return OkStatus();
+}
+
 }  // namespace
 
 Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
-                                      std::vector<std::string> peer_urls) {
+                                      std::vector<std::string> peer_urls, bool skip_sharded) {
   auto lock = LockFolder(env.files, folder);
   if (!lock.ok()) return lock.status();
   auto found = Inspect(env, folder);
@@ -324,9 +368,12 @@ Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
   if (Status s = MayBeSurvivor(i, LogFolder(folder)); !s.ok()) return s;
   if (!i.store.ok()) i.point.emplace();  // it is rebuilt from the log
   static_cast<LogPlan&>(plan) = PlanLog(i);
-  if (Status s = PlanState(env, folder, std::move(peer_urls), &plan); !s.ok()) return s;
+  if (Status s = PlanState(env, folder, std::move(peer_urls), skip_sharded, &plan); !s.ok())
+    return s;
   plan.witnessed = witness::ReadLastWord(env.files, folder.data_dir + "/member");
-  plan.alone_already = plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves;
+  const bool stores_due = !plan.stores.rebuilt.empty() || !plan.stores.sharded_waiting.empty();
+  plan.alone_already =
+      plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves && !stores_due;
   return plan;
 }
 
@@ -374,7 +421,7 @@ std::string Describe(const LoneMemberPlan& plan) {
            std::to_string(i.shape.last.value - plan.keep.value - 1) +
            " entries after it are lost here.\n";
   }
-  if (i.plea) {
+  if (i.rejoin) {
     out +=
         "  So may be what this member itself acknowledged before: no leader has admitted it "
         "since.\n";
@@ -401,42 +448,17 @@ std::string DescribePlace(const LoneMemberPlan& plan) {
 std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
                                      const LoneMemberPlan& plan, bool new_cluster,
                                      absl::AnyInvocable<void(const Status&)> done) {
-  auto work = std::make_shared<Work>(env, plan, std::move(done));
-  if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
-    if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return Finish(work, s);
+  auto work = std::make_shared<Work>(env, folder, plan, std::move(done));
+  if (Status s = RemoveLeftovers(env.files, folder, plan.stores); !s.ok()) {
+    Finish(work, s);
+    return work;
   }
-  if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return Finish(work, s);
-  wal::Options options;
-  options.directory = LogFolder(folder);
-  // A log that the default store cannot use may still hold the entries of other stores.
-  if (plan.log_anew && (!plan.found.log_readable || plan.found.copies.empty())) {
-    if (Status s = PutAside(env, folder, &work->plan, &options); !s.ok()) return Finish(work, s);
-  }
-  options.segment_bytes = folder.segment_bytes;
-  options.go_on_without_data = true;
-  auto log = wal::Wal::Open(env, options);
-  if (!log.ok()) return Finish(work, log.status());
-  work->log = *std::move(log);
-  AppendToStores(*work->log, plan.stores, plan.found);
-  std::vector<raft::Entry> entries = FirstEntries(plan);
-  const LogIndex last = entries.back().index;
-  const auto check_and_save = [folder, last](const std::shared_ptr<Work>& w) {
-    w->log.reset();
-    if (Status s = CheckLog(w->env, folder, w->plan, last); !s.ok()) return s;
-    if (Status s = UpgradeLogBesideTables(w->env, folder); !s.ok()) return s;
-    if (Status s = SaveCatalog(w->env, folder, w->plan); !s.ok()) return s;
-    if (Status s = SaveIdentity(w->env, folder, w->plan); !s.ok()) return s;
-    return member::ForgetPlea(w->env.files, LogFolder(folder));
-  };
-  AppendFirst(*work->log, folder.group, plan.found, plan, plan.found.identity.self,
-              std::move(entries),
-              [check_and_save, weak = std::weak_ptr<Work>(work)](const Status& written) {
-                const auto w = weak.lock();
-                if (w == nullptr) return;
-                if (!written.ok()) return void(Finish(w, written));
-                // The log must not be destroyed inside its own completion.
-                w->env.executor.Post([check_and_save, w] { Finish(w, check_and_save(w)); });
-              });
+  work->rebuilding.Start([new_cluster, weak = std::weak_ptr<Work>(work)] {
+    const auto w = weak.lock();
+    Status status = w->rebuilding.result();
+    if (status.ok()) status = BeginCluster(w, new_cluster);
+    if (!status.ok()) Finish(w, status);
+  });
   return work;
 }
 

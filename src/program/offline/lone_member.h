@@ -40,9 +40,10 @@ struct LoneMemberPlan : LogPlan {
 
 // `peer_urls`: the member's new URLs; empty: they stay the same. Changes nothing (but see
 // Inspection). FailedPrecondition: the member cannot be the survivor, and why. Other errors are
-// those of LockFolder and Inspect.
+// those of LockFolder, Inspect and PlanStores, which also explains `skip_sharded`.
 Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
-                                      std::vector<std::string> peer_urls = {});
+                                      std::vector<std::string> peer_urls = {},
+                                      bool skip_sharded = false);
 // What the member holds, what will become of it, and what may be lost. For people.
 std::string Describe(const LoneMemberPlan& plan);
 // What an operator must know before adding members to the new cluster. For people.

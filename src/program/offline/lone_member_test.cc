@@ -288,7 +288,7 @@ TEST_F(SurvivorTest, WhoHasLostItsLogMayHaveLostWhatItAcknowledgedItself) {
   ASSERT_TRUE(Plan(0).ok());
   EXPECT_THAT(told_, Not(HasSubstr("this member itself acknowledged")));
   Offline(0, [](env::sim::Process& process) {
-    EXPECT_TRUE(member::NotePlea(process.env().files, kWal, "the disk is gone").ok());
+    EXPECT_TRUE(member::NoteRejoin(process.env().files, kWal, "the disk is gone").ok());
   });
   ASSERT_TRUE(Plan(0).ok());
   EXPECT_THAT(told_, HasSubstr("this member itself acknowledged"));
@@ -391,7 +391,7 @@ TEST_F(SurvivorTest, ALogThatIsNotThereMayBeElsewhere) {
   EXPECT_EQ(Recover(0).code(), StatusCode::kFailedPrecondition);
   // The operator has recorded that the log is lost.
   Offline(0, [](env::sim::Process& process) {
-    EXPECT_TRUE(member::NotePlea(process.env().files, kWal, "the disk is gone").ok());
+    EXPECT_TRUE(member::NoteRejoin(process.env().files, kWal, "the disk is gone").ok());
   });
   EXPECT_TRUE(Recover(0).ok());
   EXPECT_TRUE(Look(0).whole());
@@ -483,7 +483,7 @@ TEST_F(SurvivorTest, ADamagedLogIsKeptWhereverRecoveryIsInterrupted) {
 
 // A member that waits to be readmitted still receives entries, and it may hold the last copy of
 // them.
-TEST_F(SurvivorTest, ALogThatWasBegunByAPleaIsKeptToo) {
+TEST_F(SurvivorTest, ALogThatWasBegunByARejoinIsKeptToo) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   Offline(0, [](env::sim::Process& process) {
     env::FileSystem& files = process.env().files;

@@ -1,5 +1,6 @@
 // What `cairn recover` does with named stores. Each usable copy becomes the only one of its store. All
 // other stores stay in the map without serving, and their files stay too, until somebody removes them.
+// The copies of a sharded store may disagree, so it gets new groups (lone_shards.h).
 #pragma once
 
 #include <map>
@@ -7,6 +8,7 @@
 #include <vector>
 
 #include "src/cluster/placement/store_map.h"
+#include "src/program/offline/lone_shards.h"
 #include "src/program/offline/offline.h"
 #include "src/replication/wal/wal.h"
 
@@ -29,6 +31,12 @@ void AppendFirst(wal::Wal& log, GroupId group, const GroupInspection& found, con
 struct StoresPlan {
   member::Catalog catalog;  // the new one; its map has the version 0 if there never were stores
   std::map<GroupId, LogPlan> kept;
+  std::vector<RebuildPlan> rebuilt;
+  // What interrupted runs have left: seeds that no map names, and empty copies in the way of seeds.
+  std::vector<std::string> unused_seeds;
+  std::vector<GroupId> empty_copies;
+  // For people: the lines about sharded stores that go on, that wait for a later run, and the rest.
+  std::string sharded_kept, sharded_waiting, sharded_lost;
   // By kind: a command that such a store applies before any new one. The caller may set this.
   std::map<std::string, std::string> commands;
 
@@ -36,9 +44,13 @@ struct StoresPlan {
 };
 
 // `applied` is the map in the default store's state, after all but `unapplied` of the entries that are
-// kept. FailedPrecondition: there are files of a store that no map names.
-Result<StoresPlan> PlanStores(const placement::StoreMap& applied, uint64_t unapplied,
-                              Inspection* found);
+// kept. FailedPrecondition: there are files of a store that no map names. `skip_sharded`: no store
+// is written anew now.
+Result<StoresPlan> PlanStores(env::Env env, const OfflineFolder& folder,
+                              const placement::StoreMap& applied, uint64_t unapplied,
+                              bool skip_sharded, Inspection* found);
+// Call it before anything is written.
+Status RemoveLeftovers(env::FileSystem& files, const OfflineFolder& folder, const StoresPlan& plan);
 // For people.
 std::string Describe(const StoresPlan& plan, const Inspection& found);
 // Gives each kept copy a configuration with this member alone. A later write of the log fails if one

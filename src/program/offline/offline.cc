@@ -73,7 +73,7 @@ Status LookAtCatalog(env::FileSystem& files, const OfflineFolder& folder, Inspec
     if (!store.HasCopyOn(found->identity.self)) continue;
     CopyInspection& copy = found->copies[group];
     copy.name = store.name;
-    if (found->catalog.pleading.contains(group)) copy.plea = "no leader has admitted it yet";
+    if (found->catalog.rejoining.contains(group)) copy.rejoin = "no leader has admitted it yet";
   }
   // Other folders up to the catalog's last group are the remains of deleted copies.
   const auto folders = member::FindGroupFolders(files, groups);
@@ -100,7 +100,7 @@ std::string DescribeCopies(const Inspection& i) {
              std::to_string(copy.store_bytes) + " bytes";
     out += "\n";
     for (const std::string& why :
-         {copy.log.message(), copy.store.message(), copy.plea.value_or("")}) {
+         {copy.log.message(), copy.store.message(), copy.rejoin.value_or("")}) {
       if (!why.empty()) out += "       " + why + "\n";
     }
   }
@@ -110,16 +110,14 @@ std::string DescribeCopies(const Inspection& i) {
   return out;
 }
 
-// Opening a missing database would create an empty one, and an inspection must not do that.
+// An inspection must neither create a missing set nor convert an old one.
 member::FilesKind FilesThatExist(member::FilesKind kind) {
-  kind.open = [open = std::move(kind.open)](
-                  env::FileSystem& files,
-                  const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
+  kind.open = [kind](env::FileSystem& files,
+                     const std::string& folder) -> Result<std::unique_ptr<mvcc::SortedFiles>> {
+    if (mvcc::tables::IsIn(files, folder)) return kind.open(files, folder);
     const std::string data = mvcc::DataFolder(folder);
-    if (!mvcc::tables::IsIn(files, folder) && !files.Exists(data + "/CURRENT")) {
-      return Status(StatusCode::kDataLoss, "store damaged: there is no manifest in " + data);
-    }
-    return open(files, folder);
+    if (files.Exists(data + "/CURRENT")) return kind.open_to_read(files, folder);
+    return Status(StatusCode::kDataLoss, "store damaged: there is no manifest in " + data);
   };
   return kind;
 }
@@ -189,14 +187,14 @@ Result<FolderLock> LockFolder(env::FileSystem& files, const OfflineFolder& folde
 
 Status InspectLog(env::FileSystem& files, const OfflineFolder& folder, Inspection* found) {
   const std::string log_folder = LogFolder(folder);
-  auto plea = member::FindPlea(files, log_folder);
-  if (!plea.ok()) return plea.status();
-  found->plea = *std::move(plea);
+  auto rejoin = member::FindRejoin(files, log_folder);
+  if (!rejoin.ok()) return rejoin.status();
+  found->rejoin = *std::move(rejoin);
   const auto look = member::LookAtLogFolder(files, log_folder);
   if (!look.ok()) return look.status();
   if (!look->has_head) {
     const bool another = look->has_others && !look->has_log();
-    found->log_may_be_elsewhere = !found->plea && (!look->exists || look->empty || another);
+    found->log_may_be_elsewhere = !found->rejoin && (!look->exists || look->empty || another);
     found->log = {
         StatusCode::kDataLoss,
         "log damaged: there is none in " + log_folder +
@@ -321,8 +319,8 @@ std::string Describe(const Inspection& i) {
     out += "       the data of " + std::to_string(i.lost.size()) +
            " entries is lost, the first is " + number(i.lost.front()) + "\n";
   }
-  if (i.plea) {
-    out += "       no leader has admitted this member since: " + *i.plea + "\n";
+  if (i.rejoin) {
+    out += "       no leader has admitted this member since: " + *i.rejoin + "\n";
   }
   out += "store: " + std::string(i.store.ok() ? "whole" : "DAMAGED") + "\n";
   if (!i.store.ok()) out += "       " + i.store.message() + "\n";
@@ -342,7 +340,7 @@ std::string Describe(const Inspection& i) {
   const bool alone = i.identity.alone();
   const bool nothing_needed =
       i.lost.empty() || (i.point && i.lost.back() <= i.point->applied.index);
-  if (i.log_readable && nothing_needed && i.store.ok() && !i.plea) {
+  if (i.log_readable && nothing_needed && i.store.ok() && !i.rejoin) {
     out += "repair: start the member; it needs nothing from anybody\n";
   } else if (i.log_holds_all()) {
     // A start may only find the damage later, when the log is cut.

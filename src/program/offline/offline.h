@@ -43,7 +43,7 @@ struct GroupInspection {
   raft::LogShape shape;
   std::vector<LogIndex> lost;             // entries whose data is damaged
   std::map<LogIndex, raft::Entry> confs;  // membership changes whose data is intact
-  std::optional<std::string> plea;
+  std::optional<std::string> rejoin;
   // ---- The store ----
   Status store;  // DataLoss: damage
   std::optional<mvcc::DurablePoint> point;
@@ -51,9 +51,9 @@ struct GroupInspection {
 
   // The state can be rebuilt from the log, without other members.
   bool log_holds_all() const {
-    return log_readable && lost.empty() && shape.base.index.value == 0 && !plea;
+    return log_readable && lost.empty() && shape.base.index.value == 0 && !rejoin;
   }
-  bool intact() const { return log.ok() && store.ok() && !plea; }
+  bool intact() const { return log.ok() && store.ok() && !rejoin; }
   // The highest entry up to which this member has the effects or the data of every entry.
   LogIndex usable() const;
 };
@@ -63,8 +63,8 @@ struct CopyInspection : GroupInspection {
   std::string name;  // empty: the catalog is lost
 };
 
-// What a member's folder holds; the base is about the default store. The inspection changes nothing,
-// except that a store's database may clean up after its last shutdown, as at any start.
+// What a member's folder holds; the base is about the default store. The inspection changes
+// nothing, except that a store's database may clean up after its last shutdown, as at any start.
 struct Inspection : GroupInspection {
   datadir::Identity identity;
   Status identity_files;  // DataLoss: one of the two is damaged

@@ -1,6 +1,6 @@
-# A member without data asks the others who it is, or whether it has run before.
+# What a member learns from the others before it starts: who it is, whether it has run before, and what they run.
 cairn_library(first_start
-  SOURCES first_start.cc joining.cc
+  SOURCES first_start.cc joining.cc old_members.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
 # The process: a member with its services.

@@ -23,15 +23,15 @@ http::Options HttpWithin(const config::Config& config, size_t connections, size_
 }  // namespace
 
 config::Memory MemoryOf(const config::Config& config) {
-  const bool buffers = std::ranges::any_of(
-      config.services, [](const auto& setup) { return setup->needs_buffers(); });
+  const bool buffers =
+      std::ranges::any_of(config.services, [](const auto& setup) { return setup->needs_buffers; });
   return config::ShareMemory(
       config::MemoryGiven(config.memory_limit, config::PhysicalMemoryBytes()), buffers);
 }
 
 frontend::Budget BudgetOf(const config::Config& config, size_t weight) {
   size_t all = 0;
-  for (const auto& setup : config.services) all += setup->weight();
+  for (const auto& setup : config.services) all += setup->weight;
   CHECK(all >= weight && all > 0);
   const size_t connections = config::ShareDescriptors(config.open_files).clients;
   const config::Memory memory = MemoryOf(config);

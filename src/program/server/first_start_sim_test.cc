@@ -38,10 +38,11 @@ class Beginners : private member::TrioBase {
             ASSERT_TRUE(begun.ok()) << begun.status();
             if (*begun) {
               ASSERT_TRUE(
-                  member::NotePlea(process.env().files, "/data/wal", "the others have begun").ok());
+                  member::NoteRejoin(process.env().files, "/data/wal", "the others have begun")
+                      .ok());
             }
             has_data_[i] = true;
-            pleaded_[i] = *begun;
+            rejoined_[i] = *begun;
             const auto listen = [&] {
               return process.env().network.Listen({"m" + std::to_string(i) + ":2380"}, [](auto) {});
             };
@@ -90,7 +91,7 @@ class Beginners : private member::TrioBase {
   bool AllWhole() {
     return std::ranges::all_of(members_, [](const auto& m) { return m != nullptr && m->whole(); });
   }
-  bool pleaded(size_t i) const { return pleaded_[i]; }
+  bool rejoined(size_t i) const { return rejoined_[i]; }
   member::GroupMember* member(size_t i) { return members_[i]; }
 
   bool Put(size_t i) {
@@ -116,7 +117,7 @@ class Beginners : private member::TrioBase {
   }
 
   std::array<std::unique_ptr<FirstStart>, kMembers> first_starts_;
-  std::array<bool, kMembers> has_data_{}, pleaded_{}, down_{};
+  std::array<bool, kMembers> has_data_{}, rejoined_{}, down_{};
 };
 
 TEST(FirstStartSim, ThreeThatStartAtAboutTheSameTimeBegin) {
@@ -145,12 +146,12 @@ TEST(FirstStartSim, AMajorityBeginsAndOneAloneWaits) {
   EXPECT_EQ(said, 3) << "once a minute";
   trio.Start(2);
   ASSERT_TRUE(trio.Until(seconds(10), [&] { return trio.Leader().has_value(); }));
-  EXPECT_FALSE(trio.pleaded(0) || trio.pleaded(2));
+  EXPECT_FALSE(trio.rejoined(0) || trio.rejoined(2));
   EXPECT_TRUE(trio.Put(0));
   // A member that comes later cannot know that it has never run, so it is readmitted.
   trio.Start(1);
   ASSERT_TRUE(trio.Until(seconds(10), [&] { return trio.AllWhole(); }));
-  EXPECT_TRUE(trio.pleaded(1));
+  EXPECT_TRUE(trio.rejoined(1));
 }
 
 // Two members acknowledged an entry, and one of them lost its directory. The third member's log

@@ -48,7 +48,7 @@ Result<config::Joined> FindSelf(const config::Config& config,
   // needed.
   const bool has_voted =
       first > 0 ? told.first_members.size() <= 2 : !self->is_learner && !self->joining;
-  // A witness can plead in every group, also in those that it does not remember.
+  // A witness can ask to rejoin in every group, also in those that it does not remember.
   const bool may_return = config.witness && self->is_witness;
   if ((!self->name.empty() || has_voted) && !may_return) {
     return Refused("member " + log::Hex(self->id.value) + " of the cluster, with the peer URLs " +

@@ -1,6 +1,6 @@
+#include "src/program/admin/client_port.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/server.h"
-#include "src/services/etcd/wiring/carrier.h"
 
 namespace cairn::server {
 
@@ -17,8 +17,7 @@ Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::C
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,
                                                    const etcd::Probes& probes) {
-  http::Options options =
-      etcd::ToHttpOptions(etcd::ConfigOf(*config.services.front()), HttpForMetrics(config));
+  http::Options options = admin::ToHttpOptions(config.etcd, HttpForMetrics(config));
   options.http2 = false;
   auto server = http::Server::Create(env, options);
   etcd::ServeProbes(*server, probes);

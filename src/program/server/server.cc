@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,9 +13,10 @@
 #include "src/cluster/member/reserve_file.h"
 #include "src/cluster/membership/commands.h"
 #include "src/net/http/server.h"
+#include "src/objects/node/node.h"
 #include "src/program/admin/backup_service.h"
+#include "src/program/admin/client_port.h"
 #include "src/program/admin/lookout.h"
-#include "src/program/admin/root_calls.h"
 #include "src/program/admin/status_service.h"
 #include "src/program/admin/stores_service.h"
 #include "src/program/config/data_dir.h"
@@ -27,7 +27,7 @@
 #include "src/program/server/hand_over.h"
 #include "src/services/common/service.h"
 #include "src/services/etcd/api/version.h"
-#include "src/services/etcd/wiring/carrier.h"
+#include "src/services/etcd/wiring/service.h"
 
 namespace cairn::server {
 namespace {
@@ -60,8 +60,8 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.apply_answer_bytes = std::min(options.apply_answer_bytes, memory.answers);
   size_t commands = memory.commands;
   for (const auto& setup : config.services) {
-    setup->AddStoreKinds(options);
-    commands = std::max(commands, 2 * (setup->largest_request() + kCommandSlack));
+    setup->add_store_kinds(options);
+    commands = std::max(commands, 2 * (setup->largest_request + kCommandSlack));
   }
   options.replica.max_pending_bytes = commands;
   raft::Config& raft = options.replica.raft;
@@ -117,18 +117,19 @@ class ServerImpl final : public Server {
         restart_(std::move(restart)),
         removed_(std::move(removed)),
         ready_(std::move(ready)) {}
-  ~ServerImpl() override { env_.executor.Cancel(publish_timer_); }
+  ~ServerImpl() override {
+    env_.executor.Cancel(publish_timer_);
+    if (objects_.node) objects_.node->Stop();
+  }
 
   Status Start();
   void Stop(env::Task done) override;
 
  private:
-  // It starts last and stops last: see etcd::Carrier.
-  etcd::Carrier& carrier() { return etcd::Carrier::Of(*services_.back()); }
   Status OpenMember();
+  Status OpenClientPort();
   Status StartServices();
   Result<std::unique_ptr<http::Server>> NewHttpServer(const http::Options& options);
-  env::Time ReadUntil();
   void StartAdmin();
   void LogTroubles();
   void HandOverAndStop();
@@ -140,7 +141,7 @@ class ServerImpl final : public Server {
   env::Env env_;
   env::Env client_env_;
   const http::ConnectionLoops loops_;
-  std::vector<http::LoopServer*> loop_servers_;  // of services_
+  http::LoopServer* loop_server_ = nullptr;  // of the client port, if it has connection loops
   config::Config config_;
   logging::LogNames& names_;
   admin::Lookout& lookout_;
@@ -151,6 +152,8 @@ class ServerImpl final : public Server {
   std::unique_ptr<config::DataDir> dir_;
   std::optional<member::ReserveFile> reserve_;
   std::unique_ptr<member::Host> host_;
+  std::optional<admin::ClientPort> port_;
+  frontend::ObjectStore objects_;
   std::vector<std::unique_ptr<frontend::Running>> services_;
   std::unique_ptr<admin::StatusService> status_;
   std::unique_ptr<admin::StoresService> stores_;
@@ -169,10 +172,10 @@ class ServerImpl final : public Server {
 Status ServerImpl::Start() {
   if (Status s = OpenMember(); !s.ok()) return s;
   lookout_.WatchDisks(env::ParentOf(dir_->store_dir()), dir_->wal_dir());
+  if (Status s = OpenClientPort(); !s.ok()) return s;
   if (Status s = StartServices(); !s.ok()) return s;
   StartAdmin();
-  Status metrics = carrier().ServeMetrics(config_.listen_metrics_urls, HttpForMetrics(config_));
-  if (!metrics.ok()) return metrics;
+  if (Status s = port_->ServeMetrics(HttpForMetrics(config_)); !s.ok()) return s;
   // From the next turn on the member may vote and acknowledge. If it loses its log later, the
   // folder must already show that it took part.
   if (Status s = dir_->MarkComplete(); !s.ok()) return s;
@@ -181,7 +184,7 @@ Status ServerImpl::Start() {
                                {"cluster-id", dir_->identity().cluster},
                                {"applied-index", host_->group().store().applied().index}});
   // Also after a snapshot or a repair, so that the log says when the member serves again.
-  carrier().front_end().ExtendFirst([this](etcd::StoreApi&) {
+  port_->front_end().ExtendFirst([this](etcd::StoreApi&) {
     if (stopping_) return;
     LogTroubles();
     // Scheduled in its own turn: this one began before the files were read, so a deadline counted
@@ -202,7 +205,9 @@ Status ServerImpl::OpenMember() {
   member::MemberOptions options = ToMemberOptions(config_, *dir_);
   options.free_ports = [this] { free_ports_(); };
   options.restart = [this] { restart_(); };
-  options.read_until = [this] { return ReadUntil(); };
+  options.read_until = [this] {
+    return loop_server_ != nullptr ? loop_server_->ReadUntil() : env::Time::Never();
+  };
   files_ = options.files;
   kinds_ = options.kinds;
   options.removed = [this] { OnRemoved(); };
@@ -218,24 +223,38 @@ Status ServerImpl::OpenMember() {
   return OkStatus();
 }
 
+Status ServerImpl::OpenClientPort() {
+  const frontend::Budget budget = BudgetOf(config_, etcd::SetupOf(config_.etcd).weight);
+  auto http = NewHttpServer(admin::ToHttpOptions(config_.etcd, HttpForClients(config_, budget)));
+  if (!http.ok()) return http.status();
+  port_.emplace(client_env_, config_, *std::move(http));
+  return port_->Open(
+      *host_, budget,
+      {[this](NodeId member, GroupId store) { return status_->ClientUrls(member, store); },
+       [this](GroupId store) { status_->OnStoreBackupSent(store); },
+       [this](frontend::MetricsText* page) { status_->AddMetrics(page); }});
+}
+
 Status ServerImpl::StartServices() {
-  for (auto setup = config_.services.rbegin(); setup != config_.services.rend(); ++setup) {
-    const frontend::Budget budget = BudgetOf(config_, (*setup)->weight());
-    auto running = (*setup)->Start(
-        {.env = client_env_,
-         .loops = *loops_.source,
-         .host = *host_,
-         .self = dir_->identity().self,
-         .name = dir_->identity().name,
-         .config = config_,
-         .budget = budget,
-         .http = HttpForClients(config_, budget),
-         .new_http_server = std::bind_front(&ServerImpl::NewHttpServer, this),
-         .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); }});
+  for (const auto& setup : config_.services) {
+    if (!setup->start) continue;
+    const frontend::Budget budget = BudgetOf(config_, setup->weight);
+    auto running =
+        setup->start({.env = client_env_,
+                      .loops = *loops_.source,
+                      .host = *host_,
+                      .clients = port_->front_end(),
+                      .objects = objects_,
+                      .self = dir_->identity().self,
+                      .name = dir_->identity().name,
+                      .config = config_,
+                      .budget = budget,
+                      .http = HttpForClients(config_, budget),
+                      .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); }});
     if (!running.ok()) return running.status();
-    if (*running != nullptr) services_.push_back(*std::move(running));
+    services_.push_back(*std::move(running));
   }
-  for (const auto& service : services_) service->OnCarrierStarted(carrier());
+  if (objects_.node) objects_.node->Start();
   return OkStatus();
 }
 
@@ -243,36 +262,27 @@ Result<std::unique_ptr<http::Server>> ServerImpl::NewHttpServer(const http::Opti
   if (loops_.count == 0) return http::Server::Create(client_env_, options);
   auto server = http::LoopServer::Create(loops_, options);
   if (!server.ok()) return server.status();
-  loop_servers_.push_back(server->get());
+  loop_server_ = server->get();
   log::Info("serving clients on further loops", {{"connection-loops", loops_.count}});
   return std::unique_ptr<http::Server>(*std::move(server));
 }
 
-env::Time ServerImpl::ReadUntil() {
-  env::Time until = env::Time::Never();
-  for (http::LoopServer* server : loop_servers_) until = std::min(until, server->ReadUntil());
-  return until;
-}
-
 void ServerImpl::StartAdmin() {
-  etcd::EtcdFrontEnd& front_end = carrier().front_end();
-  const env::Duration timeout = carrier().limits().request_timeout;
-  status_ =
-      admin::StatusService::Make(env_, *host_, services_, carrier(), lookout_, *dir_, config_);
-  carrier().SetHooks({std::bind_front(&admin::StatusService::ClientUrls, status_.get()),
-                      std::bind_front(&admin::StatusService::AddMetrics, status_.get())});
+  etcd::EtcdFrontEnd& front_end = port_->front_end();
+  const env::Duration timeout = config_.etcd.limits.request_timeout;
+  status_ = admin::StatusService::Make(env_, *host_, services_, *port_, lookout_, *dir_, config_);
   stores_ = admin::StoresService::Make(env_, *host_, front_end, *status_,
                                        {member::GroupsFolder(dir_->store_dir()), files_, timeout});
   backups_ = admin::BackupService::Make(
       env_.executor, *host_, front_end,
       {dir_->identity().self, kinds_, timeout, [this] { status_->OnClusterBackupSent(); }});
-  for (const auto& service : services_) admin::ServeRootCalls(front_end, service->RootCalls());
+  for (const auto& service : services_) port_->Serve(service->RootCalls());
 }
 
 void ServerImpl::LogTroubles() {
   logging::TroubleLog::Options options{.election_timeout = config_.election_timeout};
   if (config_.initial_cluster_given) options.listed = config_.initial_cluster;
-  if (const int64_t quota = carrier().limits().quota_backend_bytes; quota > 0) {
+  if (const int64_t quota = config_.etcd.limits.quota_backend_bytes; quota > 0) {
     options.quota_used = [this, quota] {
       return static_cast<double>(frontend::DataBytes(host_->group().store().stats())) /
              static_cast<double>(quota);
@@ -286,7 +296,7 @@ void ServerImpl::LogTroubles() {
 // and a majority, so tools that wait for the member watch for the log lines below.
 void ServerImpl::Publish() {
   const std::vector<std::string> urls = TextsOf(config_.advertise_client_urls);
-  const env::Time deadline = env_.executor.Now() + carrier().limits().request_timeout;
+  const env::Time deadline = env_.executor.Now() + config_.etcd.limits.request_timeout;
   host_->group().replica().Propose(
       membership::PublishCommand(dir_->identity().self, dir_->identity().name, urls), deadline,
       [this](const Result<std::string>& outcome) { OnPublished(outcome); });
@@ -323,25 +333,25 @@ void ServerImpl::OnRemoved() {
 
 void ServerImpl::Stop(env::Task done) {
   stopped_ = std::move(done);
-  services_stopping_ = services_.size() - 1;
+  services_stopping_ = services_.size();
   // Without the first group, nothing may run any more.
-  if (services_stopping_ == 0 || carrier().front_end().first() == nullptr) return HandOverAndStop();
-  for (const auto& service : std::span(services_).first(services_stopping_)) {
+  if (services_stopping_ == 0 || port_->front_end().first() == nullptr) return HandOverAndStop();
+  for (const auto& service : services_) {
     service->Stop(kShutdownGrace, [this] {
-      if (--services_stopping_ == 0) HandOverAndStop();
+      if (--services_stopping_ == 0) host_->executor().Post([this] { HandOverAndStop(); });
     });
   }
 }
 
-// Leadership is handed over while the carrier still works.
+// Leadership is handed over while the client port still works.
 void ServerImpl::HandOverAndStop() {
   stopping_ = true;
   troubles_.reset();
   env_.executor.Cancel(publish_timer_);
   // The first group could not be opened again, and nothing works without it.
-  if (carrier().front_end().first() == nullptr) return stopped_();
+  if (port_->front_end().first() == nullptr) return stopped_();
   hand_over_.emplace(env_.executor, *host_, dir_->identity().self, !dir_->identity().alone(),
-                     [this] { carrier().Stop(kShutdownGrace, [this] { SyncLog(); }); });
+                     [this] { port_->Stop(kShutdownGrace, [this] { SyncLog(); }); });
 }
 
 // A cut of the log becomes durable with the next write. Without this one, damage that a cut has just

@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "src/env/env.h"
-#include "src/net/http/loop_server.h"
+#include "src/net/http/loops/loop_server.h"
 #include "src/program/config/config.h"
 #include "src/program/logging/log_names.h"
-#include "src/services/etcd/api/probes.h"
+#include "src/services/etcd/api/health/probes.h"
 
 namespace cairn::admin {
 class Lookout;

@@ -11,8 +11,8 @@
 #include "src/program/admin/lookout.h"
 #include "src/program/witness/directory.h"
 #include "src/services/common/metrics_text.h"
-#include "src/services/etcd/api/endpoints.h"
-#include "src/services/etcd/api/metrics.h"
+#include "src/services/etcd/api/health/endpoints.h"
+#include "src/services/etcd/api/health/metrics.h"
 #include "src/services/etcd/api/version.h"
 
 namespace cairn::witness {
@@ -82,7 +82,7 @@ class Process final : public server::Server {
   std::string Trouble() const {
     if (!witness_->stopped().ok()) return "STOPPED:" + witness_->stopped().message();
     const VotersStatus status = witness_->status();
-    if (status.pleading > 0) {
+    if (status.rejoining > 0) {
       return "this witness may not vote until a majority of the others has admitted it";
     }
     return status.leader == kNobody ? "RAFT NO LEADER" : "";
@@ -95,7 +95,8 @@ class Process final : public server::Server {
       page.Gauge(name, help, static_cast<double>(value));
     };
     gauge("cairn_raft_term", "The current term", status.term.value);
-    gauge("cairn_pleading", "1: some store has not admitted this witness yet", status.pleading > 0);
+    gauge("cairn_pleading", "1: some store has not admitted this witness yet",
+          status.rejoining > 0);
     gauge("cairn_witness_stores", "Stores in which this witness may vote", status.groups);
     gauge("cairn_witness_last_term", "Term of the last entry noted", status.noted.term.value);
     gauge("cairn_witness_last_index", "Index of the last entry noted", status.noted.index.value);
@@ -125,7 +126,7 @@ class Process final : public server::Server {
     vitals.set_commit_index(status.noted.index.value);
     vitals.set_log_bytes(witness_->log_stats().retained_bytes);
     vitals.set_stopped(monitor::Printable(witness_->stopped().message()));
-    vitals.set_pleading(status.pleading > 0);
+    vitals.set_rejoining(status.rejoining > 0);
     vitals.set_time_ms(env_.executor.UnixNanos() / 1'000'000);
     *vitals.mutable_machine() = lookout_.machine();
     for (const transport::PeerStats& peer : witness_->transport().stats()) {

@@ -106,7 +106,7 @@ void Cluster::StartRaw(Node& n) {
                     n.disk.Shape(),
                     n.applied_durable,
                     {},
-                    n.plea,
+                    n.rejoin_nonce,
                     n.clock};
   for (const Entry& e : n.disk.entries) {
     if (e.index > n.applied_durable && e.type == EntryType::kConfChange)
@@ -183,7 +183,7 @@ void Cluster::Accept(Node& n, Ready ready) {
   }
   if (ready.readmitted) {
     if (trace_) trace_(who + " is readmitted");
-    n.plea = 0;
+    n.rejoin_nonce = 0;
     n.forgotten = Disk();
   }
   CHECK(!ready.promises_lost, "no disk lies here");
@@ -324,7 +324,7 @@ void Cluster::Crash(NodeId id, size_t writes_kept) {
 void Cluster::Forget(NodeId id) {
   Node& n = node(id);
   CHECK(n.raw == nullptr);
-  n.plea = 100 + n.lives;
+  n.rejoin_nonce = 100 + n.lives;
   const bool later =
       n.witness ? n.disk.base > n.forgotten.base : n.disk.last_index() > n.forgotten.last_index();
   if (later) n.forgotten = n.disk;

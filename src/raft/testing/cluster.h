@@ -40,7 +40,7 @@ struct Node {
   Disk written;                  // the disk after all pending writes
   // Not 0: the node lost its disk and was not readmitted since. `forgotten` is what the disk held,
   // because other nodes may still rely on it.
-  uint64_t plea = 0;
+  uint64_t rejoin_nonce = 0;
   Disk forgotten;
   std::deque<Persist> pending;
   std::deque<LogRead> log_reads;

@@ -26,7 +26,9 @@ struct BodyDescriber {
   void operator()(const InstallSnapshotReply& r) {
     os << "InstallSnapshotReply " << r.index << (r.accepted ? " accepted" : " refused");
   }
-  void operator()(const Plea& p) { os << "Plea " << p.number << " match " << p.match; }
+  void operator()(const RejoinRequest& p) {
+    os << "RejoinRequest " << p.number << " match " << p.match;
+  }
   void operator()(const Readmission& r) { os << "Readmission " << r.number << " at " << r.index; }
   void Note(const AppendEntries& a) {
     os << "NoteEntry " << a.prev.index;

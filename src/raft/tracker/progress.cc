@@ -32,7 +32,7 @@ void Progress::SetWitness(bool is_witness) {
 }
 
 LogIndex Progress::Counted() const {
-  return plea == 0 || MUTATION("plea-counted") ? match : LogIndex();
+  return rejoin_nonce == 0 || MUTATION("rejoin-counted") ? match : LogIndex();
 }
 
 void Progress::BecomeProbe(LogIndex next_index) {
@@ -60,7 +60,7 @@ void Progress::BeginRound(LogIndex end, uint64_t now) {
 
 void Progress::UpdateCaughtUp(LogIndex last, uint64_t now, uint32_t election_ticks) {
   if (witness) {  // it has nothing to fetch, so an answer is enough
-    caught_up = plea == 0 && round_acked > 0 && now - last_heard <= election_ticks;
+    caught_up = rejoin_nonce == 0 && round_acked > 0 && now - last_heard <= election_ticks;
     return;
   }
   const bool in_time = now - round_began <= election_ticks;

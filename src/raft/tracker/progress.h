@@ -84,12 +84,12 @@ struct Progress {
   bool leaving = false;
   uint64_t left_at = 0;  // tick
 
-  // The node has lost its promises and reports this with the number `plea` (0: it has not), so it
-  // counts for nothing. `plea_after` is where our log ended when we first heard the plea. Answers
-  // to rounds from `plea_round` on were sent after the loss. See plea.cc.
-  uint64_t plea = 0;
-  LogIndex plea_after;
-  uint64_t plea_round = 0;
+  // The node has lost its promises and reports this with the number `rejoin_nonce` (0: it has not),
+  // so it counts for nothing. `rejoin_after` is where our log ended when we first heard the rejoin
+  // request. Answers to rounds from `rejoin_round` on were sent after the loss. See rejoin.cc.
+  uint64_t rejoin_nonce = 0;
+  LogIndex rejoin_after;
+  uint64_t rejoin_round = 0;
   // Resets everything known about the node, except its kind, its pace and that it is leaving.
   void BeginAnew(LogIndex next_index, uint64_t now, const Config& config);
   // The index up to which this member counts towards a commit.

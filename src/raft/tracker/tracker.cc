@@ -67,7 +67,7 @@ LogIndex ProgressTracker::CommittedIndex() const {
 LogIndex ProgressTracker::CommittedIfNoted(LogIndex index) const {
   return voters_.CommittedIndex([&](NodeId id) {
     const Progress& p = *Find(id);
-    return p.witness && p.plea == 0 ? index : p.Counted();
+    return p.witness && p.rejoin_nonce == 0 ? index : p.Counted();
   });
 }
 

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "src/raft/raw_node.h"
-#include "src/replication/replica/client_commands.h"
-#include "src/replication/replica/conf_applier.h"
+#include "src/replication/replica/commands/client_commands.h"
+#include "src/replication/replica/membership/conf_applier.h"
 #include "src/replication/replica/options.h"
 #include "src/replication/replica/state_machine.h"
 #include "src/replication/replica/turns.h"

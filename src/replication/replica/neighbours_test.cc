@@ -7,7 +7,7 @@
 #include <set>
 
 #include "src/replication/replica/command_tag.h"
-#include "src/replication/replica/forward.h"
+#include "src/replication/replica/commands/forward.h"
 #include "src/replication/replica/frames_harness.h"
 #include "src/replication/replica/machine_harness.h"
 #include "src/replication/wal/testing/wal_fixture.h"
@@ -56,7 +56,7 @@ class NeighboursTest : public ::testing::Test, public wal::testing::LogFixture, 
   }
   void Flush() override {}
 
-  // The first group follows the other member for long enough to doze.
+  // The first group follows the other member for long enough to quiesce.
   Group& AddFollower() {
     settings.conf.voters = {kSelf, kOther};
     Group& group = Add();
@@ -89,7 +89,7 @@ TEST_F(NeighboursTest, IdleLeadersSendTheirHeartbeatsTogether) {
   for (const env::Time at : heartbeats) EXPECT_EQ(heartbeats.count(at), 8u);
 }
 
-TEST_F(NeighboursTest, ADozingFollowerNoticesSilenceInTime) {
+TEST_F(NeighboursTest, AQuiescedFollowerNoticesSilenceInTime) {
   AddFollower();
   const env::Time last = loop.Now();
   loop.Pass(milliseconds(1500));
@@ -97,7 +97,7 @@ TEST_F(NeighboursTest, ADozingFollowerNoticesSilenceInTime) {
   EXPECT_GE(campaigns[0] - last, milliseconds(900));
 }
 
-TEST_F(NeighboursTest, ADozingFollowerCountsFromTheLossOfItsLeader) {
+TEST_F(NeighboursTest, AQuiescedFollowerCountsFromTheLossOfItsLeader) {
   AddFollower().replica->OnPeerDisconnected(kOther, OkStatus());
   const env::Time lost = loop.Now();
   loop.Pass(milliseconds(300));

@@ -90,14 +90,14 @@ struct Options {
   // replica votes and acknowledges, but does not campaign, apply or answer, and health() says why.
   // The machine must remain `overloaded`.
   Status damage = {};
-  // Not 0: this replica has lost the promises that it made before the restart. It pleads with this
-  // random number until a leader has readmitted it (raft/plea.cc). Then `readmitted` runs, and
-  // later starts need not plead again.
+  // Not 0: this replica has lost the promises that it made before the restart. It asks to rejoin
+  // with this random number until a leader has readmitted it (raft/rejoin.cc). Then `readmitted`
+  // runs, and later starts need not ask to rejoin again.
   uint64_t plea = 0;
   std::function<void()> readmitted = {};
   // The disk has silently lost data that this replica had acknowledged, so the next start must
-  // plead. The replica stops for `why` when this returns. The callback may have stopped it for
-  // another reason before, for instance because the plea cannot be written.
+  // ask to rejoin. The replica stops for `why` when this returns. The callback may have stopped it
+  // for another reason before, for instance because the rejoin request cannot be written.
   std::function<void(const Status& why)> promises_lost = {};
 
   // Tuning describes these.

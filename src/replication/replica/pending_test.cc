@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "src/replication/replica/pending_commands.h"
-#include "src/replication/replica/pending_reads.h"
+#include "src/replication/replica/commands/pending_commands.h"
+#include "src/replication/replica/reads/pending_reads.h"
 
 namespace cairn::replica::pending_test {
 namespace {

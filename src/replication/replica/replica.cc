@@ -20,8 +20,9 @@ constexpr int kReadysPerTurn = 16;
 constexpr uint64_t kTicksBetweenCuts = 10;
 // Another member is asked for lost entries once in this many heartbeats.
 constexpr uint64_t kHeartbeatsBetweenQuestions = 5;
-// A dozing replica's timeouts may be off by a heartbeat, so an election timeout must have this many.
-constexpr int kHeartbeatsToDoze = 5;
+// A quiesced replica's timeouts may be off by a heartbeat, so an election timeout must have this
+// many.
+constexpr int kHeartbeatsToQuiesce = 5;
 // While other groups write too, a leader has at most this much uncommitted. Their entries would
 // wait behind it, in the log and in the connections. Its further commands wait in its own queue.
 constexpr size_t kUncommittedBesideOthers = 1 << 20;
@@ -243,7 +244,7 @@ void ReplicaImpl::OnTick() {
     }
     log_reads_.RetryStarved();
   }
-  ticks_.ConsiderDozing(IsIdle(), node_.role() == raft::Role::kLeader);
+  ticks_.ConsiderQuiescing(IsIdle(), node_.role() == raft::Role::kLeader);
   ScheduleTick();
   turns_.Request();
 }
@@ -255,14 +256,14 @@ void ReplicaImpl::ScheduleTick() {
 bool ReplicaImpl::IsIdle() const {
   return !neighbour_.alone() && node_.leader() != kNobody && commands_.count() == 0 &&
          !apply_queue_.waiting() &&
-         options_.election_timeout >= kHeartbeatsToDoze * options_.heartbeat_interval;
+         options_.election_timeout >= kHeartbeatsToQuiesce * options_.heartbeat_interval;
 }
 
 // Call it before handling an event, so that the missed ticks do not age that event.
 void ReplicaImpl::Wake() {
-  const bool dozed = ticks_.dozing();
+  const bool was_quiesced = ticks_.quiesced();
   const uint64_t missed = ticks_.Wake(executor_.Now());
-  if (!dozed) return;
+  if (!was_quiesced) return;
   for (uint64_t i = 0; i < missed; ++i) node_.Step(raft::Tick{});
   executor_.Cancel(tick_timer_);
   ScheduleTick();

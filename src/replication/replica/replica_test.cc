@@ -15,9 +15,9 @@
 
 #include "src/base/log.h"
 #include "src/replication/replica/command_tag.h"
-#include "src/replication/replica/forward.h"
+#include "src/replication/replica/commands/forward.h"
 #include "src/replication/replica/frames_harness.h"
-#include "src/replication/replica/lost_entry_frames.h"
+#include "src/replication/replica/log/lost_entry_frames.h"
 #include "src/replication/replica/machine_harness.h"
 #include "src/replication/wal/testing/wal_fixture.h"
 

@@ -1,7 +1,7 @@
 // Ticks: the core's time, counted by its owner.
 //
-// An idle replica among others may *doze*: it takes the ticks of a whole heartbeat at once. It still
-// sends and answers every heartbeat, so other members need not know.
+// An idle replica among others may *quiesce*: it takes the ticks of a whole heartbeat at once. It
+// still sends and answers every heartbeat, so other members need not know.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ class Ticks {
   // returns at most one heartbeat. The process received nothing meanwhile, and would otherwise
   // mistake that for silence of the leader.
   uint64_t Advance(env::Time now) {
-    const uint64_t number = std::max(last_, dozing_ ? HeartbeatOf(NumberAt(now)) : NumberAt(now));
+    const uint64_t number = std::max(last_, quiesced_ ? HeartbeatOf(NumberAt(now)) : NumberAt(now));
     passed_ = std::clamp<uint64_t>(number - last_, 1, per_heartbeat_);
     last_ = number;
     count_ += passed_;
@@ -34,26 +34,29 @@ class Ticks {
   uint64_t count() const { return count_; }
   env::Duration length() const { return length_; }
   env::Time next() const {
-    const uint64_t number = dozing_ ? HeartbeatOf(last_) + per_heartbeat_ : last_ + 1;
+    const uint64_t number = quiesced_ ? HeartbeatOf(last_) + per_heartbeat_ : last_ + 1;
     return origin_ + static_cast<int64_t>(number) * length_;
   }
 
-  // ---- Dozing ----
-  bool dozing() const { return dozing_; }
+  // ---- Quiescing ----
+  bool quiesced() const { return quiesced_; }
   void NoteHeartbeat() { heard_ = count_; }
-  // Something else has happened. Returns the ticks that a dozing replica has missed so far.
+  // Something else has happened. Returns the ticks that a quiesced replica has missed so far.
   uint64_t Wake(env::Time now) {
-    const bool missed = std::exchange(dozing_, false) && NumberAt(now) > last_;
+    const bool missed = std::exchange(quiesced_, false) && NumberAt(now) > last_;
     const uint64_t passed = missed ? Advance(now) : 0;
     woken_ = count_;
     return passed;
   }
   // After each Advance. A follower that misses its leader needs single ticks, which keep the
   // members' elections apart.
-  void ConsiderDozing(bool idle, bool leads) {
-    dozing_ = idle && count_ - woken_ >= per_heartbeat_ &&
-              (leads || count_ - heard_ <= 2 * per_heartbeat_);
+  void ConsiderQuiescing(bool idle, bool leads) {
+    quiesced_ = idle && count_ - woken_ >= per_heartbeat_ &&
+                (leads || count_ - heard_ <= 2 * per_heartbeat_);
   }
+  // The released names.
+  bool dozing() const { return quiesced(); }
+  void ConsiderDozing(bool idle, bool leads) { ConsiderQuiescing(idle, leads); }
 
  private:
   uint64_t NumberAt(env::Time at) const { return static_cast<uint64_t>((at - origin_) / length_); }
@@ -65,7 +68,7 @@ class Ticks {
   uint64_t last_;  // the number of the last tick since origin_
   uint64_t count_ = 0;
   uint64_t passed_ = 0;
-  bool dozing_ = false;
+  bool quiesced_ = false;
   uint64_t heard_ = 0, woken_ = 0;  // count_ at the time
 };
 

@@ -3,28 +3,15 @@
 #include <set>
 
 #include "src/base/checksum.h"
-#include "src/base/wire.h"
+#include "src/base/file_fields.h"
 
 namespace cairn::snapshot {
 namespace {
 
 constexpr uint8_t kFormat = 1;
-// The least that a name takes besides its text: an id and a size.
-constexpr size_t kLeastFileBytes = 3;
 
 Status Malformed(std::string_view what) {
   return {StatusCode::kInvalidArgument, "malformed snapshot " + std::string(what)};
-}
-
-void PutId(WireWriter& w, GroupId group, raft::EntryId id) {
-  w.Varint(group.value);
-  w.Varint(id.term.value);
-  w.Varint(id.index.value);
-}
-
-raft::EntryId TakeId(WireReader& r) {
-  const Term term(r.Varint());
-  return {term, LogIndex(r.Varint())};
 }
 
 // Whether the name means a file in the folder itself, and is not the manifest.
@@ -35,142 +22,80 @@ bool IsPlainName(std::string_view name) {
 
 }  // namespace
 
+void Fields(auto& io, Is<FileInfo> auto& v) {
+  io(v.name, v.bytes);
+  io.Check(IsPlainName(v.name) && v.bytes <= INT64_MAX);
+}
+void Fields(auto& io, Is<Manifest> auto& v) {
+  io(codec::Always(kFormat), v.id.term, v.id.index, v.since, v.files);
+  io.Check(v.files.size() <= kMaxFiles);
+}
+void Fields(auto& io, Is<Request> auto& v) {
+  io(v.group, v.id.term, v.id.index, codec::Fixed(v.identity), v.file, v.offset, v.length, v.have);
+  io.Check(v.file <= kMaxFiles && v.offset <= INT64_MAX);
+  io.Check(v.length > 0 && v.length <= kMaxPieceBytes);
+}
+void Fields(auto& io, Is<Wanted> auto& v) { io(v.group, v.least); }
+void Fields(auto& io, Is<Offered> auto& v) { io(v.group, v.id.term, v.id.index); }
+// The checksum of its bytes follows, and then they do.
+void Fields(auto& io, Is<Piece> auto& v) {
+  io(v.group, v.id.term, v.id.index, codec::Fixed(v.identity), v.file, v.offset,
+     codec::Fixed(v.state));
+  io.Check(v.file <= kMaxFiles && v.state <= PieceState::kLater);
+}
+
 uint64_t Manifest::TotalBytes() const {
   uint64_t total = 0;
   for (const FileInfo& file : files) total += file.bytes;
   return total;
 }
 
-std::string EncodeManifest(const Manifest& manifest) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.U8(kFormat);
-  w.Varint(manifest.id.term.value);
-  w.Varint(manifest.id.index.value);
-  w.Varint(manifest.since);
-  w.Varint(manifest.files.size());
-  for (const FileInfo& file : manifest.files) {
-    w.String(file.name);
-    w.Varint(file.bytes);
-  }
-  return bytes;
-}
+std::string EncodeManifest(const Manifest& manifest) { return codec::Encode(manifest); }
 
 Result<Manifest> DecodeManifest(std::string_view bytes) {
-  WireReader r(bytes);
-  if (r.U8() != kFormat) return Malformed("manifest: not of this version");
+  if (WireReader(bytes).U8() != kFormat) return Malformed("manifest: not of this version");
   Manifest manifest;
-  manifest.id = TakeId(r);
-  manifest.since = r.Varint();
-  const uint64_t count = r.Varint();
-  if (!r.ok() || count > kMaxFiles || count > r.rest().size() / kLeastFileBytes) {
-    return Malformed("manifest");
-  }
+  if (!codec::Decode(bytes, manifest)) return Malformed("manifest");
   std::set<std::string_view> names;
-  for (uint64_t i = 0; i < count; ++i) {
-    const std::string_view name = r.String();
-    const uint64_t size = r.Varint();
-    if (!r.ok()) return Malformed("manifest: cut short");
-    if (!IsPlainName(name) || !names.insert(name).second) return Malformed("manifest: file names");
-    if (size > INT64_MAX) return Malformed("manifest: file size");
-    manifest.files.push_back({std::string(name), size});
+  for (const FileInfo& file : manifest.files) {
+    if (!names.insert(file.name).second) return Malformed("manifest: file names");
   }
-  if (!r.done()) return Malformed("manifest: more than it should hold");
   return manifest;
 }
 
 uint64_t IdentityOf(std::string_view encoded_manifest) { return Checksum(encoded_manifest); }
 
-std::string EncodeRequest(const Request& request) {
-  std::string payload;
-  WireWriter w(&payload);
-  PutId(w, request.group, request.id);
-  w.U64(request.identity);
-  w.Varint(request.file);
-  w.Varint(request.offset);
-  w.Varint(request.length);
-  w.Varint(request.have);
-  return payload;
-}
+std::string EncodeRequest(const Request& request) { return codec::Encode(request); }
 
 Result<Request> DecodeRequest(std::string_view payload) {
-  WireReader r(payload);
-  Request request;
-  request.group = GroupId(r.Varint());
-  request.id = TakeId(r);
-  request.identity = r.U64();
-  const uint64_t file = r.Varint();
-  request.offset = r.Varint();
-  const uint64_t length = r.Varint();
-  request.have = r.Varint();
-  if (!r.done() || file > kMaxFiles || length == 0 || length > kMaxPieceBytes ||
-      request.offset > INT64_MAX) {
-    return Malformed("request");
-  }
-  request.file = static_cast<uint32_t>(file);
-  request.length = static_cast<uint32_t>(length);
-  return request;
+  if (Request request; codec::Decode(payload, request)) return request;
+  return Malformed("request");
 }
 
-std::string EncodeWanted(const Wanted& wanted) {
-  std::string payload;
-  WireWriter w(&payload);
-  w.Varint(wanted.group.value);
-  w.Varint(wanted.least.value);
-  return payload;
-}
+std::string EncodeWanted(const Wanted& wanted) { return codec::Encode(wanted); }
 
 Result<Wanted> DecodeWanted(std::string_view payload) {
-  WireReader r(payload);
-  const GroupId group(r.Varint());
-  const LogIndex least(r.Varint());
-  if (!r.done()) return Malformed("wish");
-  return Wanted{group, least};
+  if (Wanted wanted; codec::Decode(payload, wanted)) return wanted;
+  return Malformed("offer request");
 }
 
-std::string EncodeOffered(const Offered& offered) {
-  std::string payload;
-  WireWriter w(&payload);
-  PutId(w, offered.group, offered.id);
-  return payload;
-}
+std::string EncodeOffered(const Offered& offered) { return codec::Encode(offered); }
 
 Result<Offered> DecodeOffered(std::string_view payload) {
-  WireReader r(payload);
-  Offered offered;
-  offered.group = GroupId(r.Varint());
-  offered.id = TakeId(r);
-  if (!r.done()) return Malformed("offer");
-  return offered;
+  if (Offered offered; codec::Decode(payload, offered)) return offered;
+  return Malformed("offer");
 }
 
 std::string EncodePieceHead(const Piece& piece) {
-  std::string head;
-  WireWriter w(&head);
-  PutId(w, piece.group, piece.id);
-  w.U64(piece.identity);
-  w.Varint(piece.file);
-  w.Varint(piece.offset);
-  w.U8(static_cast<uint8_t>(piece.state));
-  w.U64(Checksum(piece.bytes.view()));
-  return head;
+  return codec::Encode(piece, codec::Fixed(Checksum(piece.bytes.view())));
 }
 
 Result<Piece> DecodePiece(const SharedBytes& payload) {
-  WireReader r(payload.view());
   Piece piece;
-  piece.group = GroupId(r.Varint());
-  piece.id = TakeId(r);
-  piece.identity = r.U64();
-  const uint64_t file = r.Varint();
-  piece.offset = r.Varint();
-  const uint8_t state = r.U8();
-  const uint64_t checksum = r.U64();
-  if (!r.ok() || file > kMaxFiles || state > static_cast<uint8_t>(PieceState::kLater))
+  uint64_t checksum = 0;
+  std::string_view bytes;
+  if (!codec::Decode(payload.view(), piece, codec::Fixed(checksum), codec::Rest(bytes)))
     return Malformed("piece");
-  piece.file = static_cast<uint32_t>(file);
-  piece.state = static_cast<PieceState>(state);
-  const std::string_view bytes = r.rest();
   if (Checksum(bytes) != checksum) {
     return Status(StatusCode::kDataLoss, "a piece of a snapshot was altered in transit");
   }

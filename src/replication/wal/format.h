@@ -27,7 +27,7 @@ inline constexpr uint32_t kMagic = 0x4c415743;  // "CWAL"
 // segments have version 1.
 inline constexpr uint8_t kOneGroupVersion = 1;
 inline constexpr uint8_t kVersion = 2;
-// The file `log` has version 1 until Wal::Upgrade gives it this one.
+// The file `log` has version 1 until UpgradeIdentity gives it this one.
 inline constexpr uint8_t kUpgradedVersion = 3;
 
 // The first read at the place of a record: its head and usually its whole meta.

@@ -160,6 +160,8 @@ class Wal {
   // up to 0.2 refuse it from then on. Once `done` gets Ok, that holds for ever.
   virtual void Upgrade(Done /*done*/) { CHECK(false, "this log has no newer format"); }
 
+  // Why it takes no more writes. Ok while it works.
+  virtual Status failure() const { return OkStatus(); }
   virtual Stats stats() const = 0;
   virtual void SetSyncObserver(SyncObserver observer) = 0;
 };

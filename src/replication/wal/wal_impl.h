@@ -49,6 +49,7 @@ class WalImpl final : public Wal {
   uint64_t RetainedBytes(GroupId group) const override;
   Reach ReachOf(GroupId group) const override;
   void Upgrade(Done done) override { segments_.Upgrade(std::move(done)); }
+  Status failure() const override { return failed_; }
   Stats stats() const override;
   void SetSyncObserver(SyncObserver observer) override { observer_ = std::move(observer); }
 

@@ -5,12 +5,13 @@ cairn_library(frontend
 
 # The interface of a service.
 add_subdirectory(config)
-cairn_library(service SOURCES command.cc DEPS cairn_settings cairn_membership)
-cairn_library(new_member SOURCES new_member.cc DEPS cairn_datadir)
+cairn_library(service SOURCES command.cc help.cc DEPS cairn_settings cairn_membership)
+cairn_library(new_member SOURCES new_member.cc DEPS cairn_datadir cairn_service)
 add_subdirectory(client)
 
 cairn_library(boost_json SOURCES boost_json.cc)
 
+cairn_test(command_test SOURCES command_test.cc DEPS cairn_client)
 cairn_test(frontend_test
   SOURCES sliced_work_test.cc
   DEPS cairn_frontend cairn_env_sim)

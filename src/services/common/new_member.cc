@@ -1,32 +1,26 @@
 #include "src/services/common/new_member.h"
 
-#include <algorithm>
-#include <array>
-
 namespace cairn::frontend {
-namespace {
 
-constexpr std::array<std::string_view, 6> kMemberFlags = {"name",
-                                                          "data-dir",
-                                                          "wal-dir",
-                                                          "initial-cluster",
-                                                          "initial-cluster-token",
-                                                          "initial-advertise-peer-urls"};
+FlagGroup MemberFlags() {
+  return {"",
+          {{"data-dir", "DIR", "its data directory, which must be empty; default: NAME.etcd"},
+           {"wal-dir", "DIR", "the directory of its log, if the member uses this flag"},
+           {"name", "NAME", "its name", "default"},
+           {"initial-cluster", "NAME=URL,...", "all members; default: this one alone"},
+           {"initial-advertise-peer-urls", "URLS", "its peer URLs", "http://localhost:2380"},
+           {"initial-cluster-token", "TOKEN", "the same for all members", "etcd-cluster"}},
+          "The new member",
+          /*lenient=*/true};
+}
 
-}  // namespace
-
-const std::string_view kMemberFlagsHelp =
-    "  --data-dir DIR     the new member's data directory, which must be empty; default:\n"
-    "                     NAME.etcd\n"
-    "  --wal-dir DIR      the directory of its log, if the member uses this flag\n"
-    "  --name NAME        the member's name; default: default\n"
-    "  --initial-cluster NAME=URL,...\n"
-    "                     all members of the new cluster; default: this one alone\n"
-    "  --initial-advertise-peer-urls URLS\n"
-    "                     this member's peer URLs; default: http://localhost:2380\n"
-    "  --initial-cluster-token TOKEN\n"
-    "                     default: etcd-cluster\n";
-
-bool IsMemberFlag(std::string_view name) { return std::ranges::count(kMemberFlags, name) > 0; }
+std::vector<std::string> MemberWords(const Invocation& call) {
+  std::vector<std::string> words;
+  for (const Flag& flag : MemberFlags().flags) {
+    if (call.Has(flag.names))
+      words.push_back(Invocation::Given{flag.names, call.Get(flag.names)}.Word());
+  }
+  return words;
+}
 
 }  // namespace cairn::frontend

@@ -1,10 +1,12 @@
 // For commands that make a member: the flags of `cairn server` that say who it is, and their result.
 #pragma once
 
-#include <string_view>
+#include <string>
+#include <vector>
 
 #include "src/cluster/datadir/folder.h"
 #include "src/cluster/datadir/identity.h"
+#include "src/services/common/command.h"
 
 namespace cairn::frontend {
 
@@ -14,7 +16,8 @@ struct NewMember {
   datadir::OfflineFolder folder;  // its files may be created
 };
 
-extern const std::string_view kMemberFlagsHelp;
-bool IsMemberFlag(std::string_view name);
+FlagGroup MemberFlags();
+// Those that are given, for Invocation::read_member.
+std::vector<std::string> MemberWords(const Invocation& call);
 
 }  // namespace cairn::frontend

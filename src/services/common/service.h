@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "src/base/status.h"
@@ -27,16 +28,21 @@ class Vitals;
 namespace cairn::env {
 class Loops;
 }
+namespace cairn::etcd {
+class EtcdFrontEnd;
+}
 namespace cairn::http {
 struct Options;
-class Server;
-}  // namespace cairn::http
+}
 namespace cairn::member {
-class Host;
+class HostView;
 struct HostOptions;
 }  // namespace cairn::member
 namespace cairn::monitor {
 struct Risk;
+}
+namespace cairn::objects {
+class Node;
 }
 
 namespace cairn::frontend {
@@ -54,19 +60,28 @@ struct Budget {
   uint64_t memory_limit = 0;  // or else the machine's memory
 };
 
+// The member's part of the object store. S3's service has its flags, and fills this in when it starts.
+// The process starts the data loop after all services, and stops it before it destroys any.
+struct ObjectStore {
+  std::shared_ptr<objects::Node> node;
+  Budget budget;  // its users share it
+  env::Duration trash_time{0};
+  // Not Ok: `cairn objects resume` could free bytes that a service needs.
+  std::vector<std::function<Status()>> resume_checks;
+};
+
 // What the process gives a service. The references outlive it, except `http`.
 struct Process {
   env::Env env;       // its network has the TLS of clients
   env::Loops& loops;  // for bulk data, which must stay off the main loop
-  member::Host& host;
+  member::HostView& host;
+  etcd::EtcdFrontEnd& clients;  // the client port, with its users and their login
+  ObjectStore& objects;
   NodeId self;
   const std::string& name;  // by the data directory; `config` may lack it
   const config::Common& config;
   Budget budget;
   const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it
-  // Makes the server for the service's main port. It has connection loops if the member does, so
-  // call it only once, and only during Start.
-  std::function<Result<std::unique_ptr<http::Server>>(const http::Options&)> new_http_server;
   // Call this when a client has got a whole backup of a store.
   std::function<void(GroupId)> backup_sent;
 };
@@ -84,39 +99,39 @@ class Running {
  public:
   virtual ~Running() = default;
 
-  // Takes no more clients, and lets their requests finish for about `grace`. `done` runs in a later
-  // turn.
-  virtual void Stop(env::Duration grace, env::Task done) = 0;
+  // Takes no more clients, and lets their requests finish for about `grace`. Calls on the client
+  // port end later, by themselves.
+  virtual void Stop(env::Duration /*grace*/, env::Task done) { done(); }
   // Adds what this member tells the others for `cairn status` and the page: see monitor::AddRow. It
   // runs at least once a second, so it must be cheap.
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;
   // Adds to /metrics.
-  virtual void AddMetrics(MetricsText* page) const = 0;
+  virtual void AddMetrics(MetricsText* /*page*/) const {}
   virtual std::vector<RootCall> RootCalls() { return {}; }
-  // For a service on etcd's port: `carrier` has started (etcd::Carrier), and may outlive this object.
-  virtual void OnCarrierStarted(Running& /*carrier*/) {}
 };
 
 // A service with checked settings. Every member has one of each service, also if it opens no port
 // for it: it may still hold a copy of its store, or be asked for the status.
-class Setup {
- public:
-  virtual ~Setup() = default;
-
+struct Setup {
   // Its part of the connections and memory for clients, relative to the other services. 0: it
-  // takes no clients.
-  virtual size_t weight() const = 0;
+  // has no port of its own.
+  size_t weight = 0;
   // Whether it needs Budget::buffer_bytes. All else then gets less memory.
-  virtual bool needs_buffers() const { return false; }
+  bool needs_buffers = false;
   // In bytes. The member keeps room for two such writes.
-  virtual size_t largest_request() const = 0;
-  virtual void AddStoreKinds(member::HostOptions& options) const = 0;
-  // Adds its warnings about the whole cluster, for the status and the log.
-  virtual void AddRisks(const cairnpb::Report& report, std::vector<monitor::Risk>* risks) const = 0;
-  // Opens its ports. An error says what to do. This object outlives the result, which is null if the
-  // service has nothing to do on this member.
-  virtual Result<std::unique_ptr<Running>> Start(const Process& process) const = 0;
+  size_t largest_request = 0;
+  std::function<void(member::HostOptions&)> add_store_kinds = [](member::HostOptions&) {};
+  // Adds its warnings about the whole cluster, for the status and the log. May be null.
+  void (*add_risks)(const cairnpb::Report&, std::vector<monitor::Risk>*) = nullptr;
+  // Opens its ports. An error says what to do. Null: it has nothing to do on this member.
+  std::function<Result<std::unique_ptr<Running>>(const Process&)> start = {};
 };
+
+// The Setup::start for a service that is made of the process alone.
+template <class ItsRunning>
+Result<std::unique_ptr<Running>> Start(const Process& process) {
+  return std::unique_ptr<Running>(std::make_unique<ItsRunning>(process));
+}
 
 // A kind of store whose records name data outside it. A backup lacks that data, and after a restore or
 // `cairn recover` the records may be older than it.
@@ -131,16 +146,24 @@ struct OutsideData {
 };
 
 struct Service {
-  config::FlagSet flags;
+  config::FlagSet flags = {};
   std::vector<Command> commands = {};
   std::vector<OutsideData> outside_data = {};
   // Turns its own files of settings into flags, which may also be those of the process. It runs
   // before any flag is checked. May be null.
   Status (*add_files)(config::TextOfFile read, config::FlagValues* values) = nullptr;
+  // Whether it needs Node::writer() with these flags. The member then has a disk. May be null.
+  bool (*writes_objects)(const config::FlagValues& values) = nullptr;
   // Checks its flags, and adds to the warnings of `member`. InvalidArgument has one line that says
   // what to do. Null for a service that has only commands.
-  Result<std::unique_ptr<Setup>> (*configure)(const config::FlagValues& values,
-                                              config::TextOfFile read, config::Common* member);
+  std::function<Result<Setup>(const config::FlagValues& values, config::TextOfFile read,
+                              config::Common* member)>
+      configure = {};
 };
+
+// The Service::configure for a service without flags.
+inline auto WithoutFlags(Setup setup) {
+  return [fixed = std::move(setup)](const auto&...) { return fixed; };
+}
 
 }  // namespace cairn::frontend

@@ -1,3 +1,3 @@
-foreach(folder bolt state backup restore api client config json migration wiring)
+foreach(folder bolt state backup restore api client config json migration stores wiring)
   add_subdirectory(${folder})
 endforeach()

@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/base/checksum.h"
+#include "src/base/file_fields.h"
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
 #include "src/store/auth/records.h"
@@ -82,14 +83,13 @@ std::string Directory::Export() const {
   };
   write(users_);
   write(roles_);
-  writer.U64(Checksum(bytes));  // the records' decoders trust their input
-  return bytes;
+  return codec::WithChecksum(std::move(bytes));  // the records' decoders trust their input
 }
 
 bool Directory::Replace(mvcc::WriteTxn* txn, std::string_view exported) {
-  const size_t size = exported.size() - std::min(exported.size(), sizeof(uint64_t));
-  if (WireReader(exported.substr(size)).U64() != Checksum(exported.substr(0, size))) return false;
-  WireReader reader(exported.substr(0, size));
+  const std::optional<std::string_view> body = codec::WithoutChecksum(exported);
+  if (!body) return false;
+  WireReader reader(*body);
   State state = DecodeState(reader.String());
   enabled_ = state.enabled;
   revision_ = state.revision;

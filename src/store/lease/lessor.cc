@@ -6,6 +6,7 @@
 
 #include "src/base/check.h"
 #include "src/base/checksum.h"
+#include "src/base/ordered_key.h"
 #include "src/base/wire.h"
 
 namespace cairn::lease {
@@ -21,17 +22,9 @@ constexpr size_t kLeasesForAKey = 4;
 constexpr size_t kKeysForALookUp = 16;
 
 // Big endian, so that the records sort by id.
-void AppendId(int64_t id, std::string* to) {
-  for (int shift = 56; shift >= 0; shift -= 8) {
-    to->push_back(static_cast<char>(static_cast<uint64_t>(id) >> shift));
-  }
-}
+void AppendId(int64_t id, std::string* to) { *to += OrderedKey(static_cast<uint64_t>(id)); }
 
-int64_t ReadId(std::string_view from) {
-  uint64_t id = 0;
-  for (size_t i = 0; i < kIdBytes; ++i) id = id << 8 | static_cast<uint8_t>(from[i]);
-  return static_cast<int64_t>(id);
-}
+int64_t ReadId(std::string_view from) { return static_cast<int64_t>(NumberInKey(from, 0)); }
 
 void LeaseRecordKey(int64_t id, std::string* key) {
   key->assign(kLeasePrefix);

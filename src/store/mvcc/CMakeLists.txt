@@ -10,10 +10,9 @@ cairn_library(mvcc
     tables/block.cc tables/commons.cc tables/conversion.cc tables/cursors.cc tables/folder.cc tables/manifest.cc tables/merge.cc
     tables/merge_plan.cc tables/merges.cc tables/run_writer.cc tables/stored_file.cc tables/sweep.cc tables/table.cc tables/table_files.cc
   DEPS cairn_base cairn_env absl::btree absl::inlined_vector)
-# The files of earlier releases.
+# Reads the files of earlier releases.
 cairn_library(mvcc_rocksdb
-  SOURCES rocksdb/manifest_guard.cc rocksdb/rocksdb_batch.cc rocksdb/rocksdb_families.cc rocksdb/rocksdb_files.cc rocksdb/rocksdb_merges.cc rocksdb/rocksdb_status.cc rocksdb/torn_manifest.cc rocksdb/unwaiting_reads.cc
-    rocksdb/merge_priority.cc rocksdb/shared_folders.cc
+  SOURCES rocksdb/rocksdb_files.cc rocksdb/torn_manifest.cc
   DEPS cairn_mvcc RocksDB::rocksdb-shared)
 
 cairn_test(mvcc_test BACKGROUND
@@ -24,20 +23,17 @@ cairn_test(mvcc_watch_test BACKGROUND
   SOURCES watch/linear_table_test.cc watch/point_slab_test.cc watch/watch_index_test.cc watch/watch_hub_test.cc watch/watch_twin_test.cc
   DEPS cairn_mvcc cairn_env_sim cairn_proto)
 cairn_test(mvcc_files_test
-  SOURCES files/increment_test.cc rocksdb/rocksdb_files_test.cc files/sorted_files_test.cc rocksdb/store_rocksdb_test.cc
+  SOURCES files/increment_test.cc rocksdb/rocksdb_files_test.cc files/sorted_files_test.cc store_on_disk_test.cc
   DEPS cairn_mvcc_rocksdb cairn_env_sim cairn_env_posix)
 cairn_test(mvcc_tables_test BACKGROUND
   SOURCES tables/block_test.cc tables/faults_test.cc tables/table_files_test.cc
   DEPS cairn_mvcc cairn_env_sim)
-cairn_test(mvcc_sharing_test SOURCES memory/memory_budget_test.cc rocksdb/rocksdb_commons_test.cc DEPS cairn_mvcc_rocksdb cairn_env_sim)
-# A program of its own, because it replaces preadv2.
-cairn_test(mvcc_unwaiting_reads_test SOURCES rocksdb/unwaiting_reads_test.cc DEPS cairn_mvcc_rocksdb)
-cairn_test(mvcc_rocksdb_faults_test SOURCES rocksdb/rocksdb_faults_test.cc DEPS cairn_mvcc_rocksdb)
+cairn_test(mvcc_sharing_test SOURCES memory/memory_budget_test.cc DEPS cairn_mvcc cairn_env_sim)
 
 add_executable(mvcc_bench mvcc_bench.cc)
-target_link_libraries(mvcc_bench PRIVATE cairn_mvcc_rocksdb cairn_env_posix cairn_flags)
+target_link_libraries(mvcc_bench PRIVATE cairn_mvcc cairn_env_posix cairn_flags)
 
 # With the allocator of the product: it tells what a watch takes.
 find_library(JEMALLOC jemalloc REQUIRED)
 add_executable(watch_bench watch/watch_bench.cc)
-target_link_libraries(watch_bench PRIVATE cairn_etcd_state cairn_mvcc_rocksdb cairn_env_posix cairn_flags ${JEMALLOC})
+target_link_libraries(watch_bench PRIVATE cairn_etcd_state cairn_mvcc cairn_env_posix cairn_flags ${JEMALLOC})

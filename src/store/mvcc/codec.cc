@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "src/base/check.h"
+#include "src/base/fields.h"
 #include "src/base/wire.h"
 #include "src/store/mvcc/files/sorted_files.h"
 
@@ -87,11 +88,6 @@ void EncodeKeyEnd(std::string_view key, std::string* to) {
   to->clear();
   AppendEscaped(key, to);
   to->append("\0\1", 2);
-}
-
-void EncodeBehindVersions(std::string_view encoded_version_key, std::string* to) {
-  to->assign(VersionKeyPrefix(encoded_version_key));
-  to->back() = '\1';
 }
 
 void EncodeRevision(Revision revision, std::string* to) {
@@ -198,30 +194,17 @@ std::optional<LatestMeta> DecodeLatest(std::string_view encoded) {
   return latest;
 }
 
-std::string EncodeDurablePoint(const DurablePoint& point) {
-  std::string to;
-  WireWriter w(&to);
-  w.U8(kPointFormat);
-  w.Varint(point.applied.term.value);
-  w.Varint(point.applied.index.value);
-  w.Varint(static_cast<uint64_t>(point.revision));
-  w.Varint(static_cast<uint64_t>(point.compacted_revision));
-  w.Varint(static_cast<uint64_t>(point.keys));
-  return to;
+void Fields(auto& io, Is<DurablePoint> auto& v) {
+  uint8_t format = kPointFormat;
+  io(codec::Fixed(format), v.applied.term, v.applied.index, v.revision, v.compacted_revision,
+     v.keys);
+  io.Check(format >= kOldestPointFormat && format <= kPointFormat);
 }
 
+std::string EncodeDurablePoint(const DurablePoint& point) { return codec::Encode(point); }
+
 std::optional<DurablePoint> DecodeDurablePoint(std::string_view encoded) {
-  WireReader r(encoded);
-  const uint8_t format = r.U8();
-  if (format < kOldestPointFormat || format > kPointFormat) return {};
-  DurablePoint point;
-  point.applied.term = Term(r.Varint());
-  point.applied.index = LogIndex(r.Varint());
-  point.revision = static_cast<int64_t>(r.Varint());
-  point.compacted_revision = static_cast<int64_t>(r.Varint());
-  point.keys = static_cast<int64_t>(r.Varint());
-  if (!r.done()) return {};
-  return point;
+  return codec::Parse<DurablePoint>(encoded);
 }
 
 Result<std::optional<DurablePoint>> ReadDurablePoint(SortedFiles& files) {

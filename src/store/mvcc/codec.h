@@ -43,8 +43,6 @@ void EncodeVersionKey(std::string_view key, Revision revision, std::string* to);
 void EncodeKeyStart(std::string_view key, std::string* to);
 // Sorts after every version of `key` and before those of all greater keys.
 void EncodeKeyEnd(std::string_view key, std::string* to);
-// The same for the key of an encoded version.
-void EncodeBehindVersions(std::string_view encoded_version_key, std::string* to);
 void EncodeRevision(Revision revision, std::string* to);
 
 // The part of an encoded version key that all versions of the key share: the escaped key and the

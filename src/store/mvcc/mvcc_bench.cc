@@ -13,8 +13,7 @@
 // every N puts. 0: none. The total cost of these puts is printed when no background work is left.
 //
 // Puts choose among `keys` keys at random. CPU time is given by thread: the loop (apply), the flush
-// worker, and RocksDB's compaction. The latter runs at low priority and does not count towards a
-// put.
+// worker, and the merges. The latter run at low priority and do not count towards a put.
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -32,8 +31,8 @@
 #include "src/base/check.h"
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -65,7 +64,7 @@ Cpu CpuByThread() {
       cpu.loop += seconds;
     } else if (name.starts_with("flush")) {
       cpu.flush += seconds;
-    } else if (name.starts_with("rocksdb")) {
+    } else if (name.starts_with("merge") || name.starts_with("reclaim")) {
       cpu.compaction += seconds;
     } else {
       cpu.other += seconds;
@@ -175,7 +174,7 @@ class Bench {
     CHECK_EQ(store_->stats().keys, 0);
   }
   void Open() {
-    auto files = OpenRocksDbFiles(folder_ + "/store", {});
+    auto files = tables::Open(env_.env().files, folder_ + "/store", tables::Options());
     CHECK(files.ok(), files.status().ToString());
     auto store = Store::Open(
         env_.loop(), std::move(*files),

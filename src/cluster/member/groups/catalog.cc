@@ -25,8 +25,8 @@ std::string EncodeCatalog(const Catalog& catalog) {
   w.U8(kCatalogFormat);
   w.U8(catalog.doubtful ? 1 : 0);
   w.String(placement::EncodeMap(catalog.map));
-  w.Varint(catalog.pleading.size());
-  for (const GroupId group : catalog.pleading) w.Varint(group.value);
+  w.Varint(catalog.rejoining.size());
+  for (const GroupId group : catalog.rejoining) w.Varint(group.value);
   w.U64(Checksum(bytes));
   bytes.resize((bytes.size() + kCatalogBlock - 1) / kCatalogBlock * kCatalogBlock);
   return bytes + bytes;
@@ -41,7 +41,8 @@ std::optional<Catalog> DecodeCatalog(std::string_view bytes) {
   Catalog catalog;
   catalog.doubtful = r.U8() != 0;
   auto map = placement::DecodeMap(r.String());
-  for (uint64_t left = r.Varint(); left > 0 && r.ok(); --left) catalog.pleading.emplace(r.Varint());
+  for (uint64_t left = r.Varint(); left > 0 && r.ok(); --left)
+    catalog.rejoining.emplace(r.Varint());
   const std::string_view body = bytes.substr(0, bytes.size() - r.rest().size());
   if (r.U64() != Checksum(body) || !r.ok() || !map) return std::nullopt;
   catalog.map = *std::move(map);
@@ -52,25 +53,25 @@ std::optional<Catalog> DecodeCatalog(std::string_view bytes) {
 
 void Catalog::Doubt(NodeId self) {
   doubtful = true;
-  if (MUTATION("plea-in-first-group-only")) return;
+  if (MUTATION("rejoin-in-first-group-only")) return;
   for (const auto& [group, store] : map.all()) {
-    if (store.HasCopyOn(self)) pleading.insert(group);
+    if (store.HasCopyOn(self)) rejoining.insert(group);
   }
 }
 
-// Only a first member that has certainly never had a copy begins without a plea. Any other copy
-// might have forgotten a vote or an acknowledgement.
+// Only a first member that has certainly never had a copy begins without a rejoin request. Any
+// other copy might have forgotten a vote or an acknowledgement.
 void Catalog::Advance(placement::StoreMap newer, NodeId self) {
-  std::set<GroupId> pleas;
+  std::set<GroupId> rejoins;
   for (const auto& [group, store] : newer.all()) {
     if (!store.HasCopyOn(self)) continue;
     const placement::StoreRecord* before = map.Find(group);
     const bool had = before != nullptr && before->HasCopyOn(self);
     const bool founds = store.first.Has(self) && !doubtful &&
                         (group > map.last_group() || MUTATION("returning-copy-votes"));
-    if (had ? pleading.contains(group) : !founds) pleas.insert(group);
+    if (had ? rejoining.contains(group) : !founds) rejoins.insert(group);
   }
-  *this = {std::move(newer), std::move(pleas), false};
+  *this = {std::move(newer), std::move(rejoins), false};
 }
 
 Result<Catalog> ReadCatalog(env::FileSystem& files, const std::string& groups, bool* whole) {

@@ -1,6 +1,7 @@
-// Catalog: a member's durable copy of the map of stores, and which of its copies must plead. A
-// member opens and deletes copies only by what its catalog says. The first group's state would not
-// do for that: it goes back to its durable point at each start, and is empty while it is damaged.
+// Catalog: a member's durable copy of the map of stores, and which of its copies must ask to
+// rejoin. A member opens and deletes copies only by what its catalog says. The first group's state
+// would not do for that: it goes back to its durable point at each start, and is empty while it is
+// damaged.
 #pragma once
 
 #include <set>
@@ -14,7 +15,7 @@ namespace cairn::member {
 struct Catalog {
   placement::StoreMap map;
   // These copies neither vote nor acknowledge until their leaders have readmitted them.
-  std::set<GroupId> pleading;
+  std::set<GroupId> rejoining;
   // The member is new or has lost data. It may have had copies of groups that `map` does not know.
   bool doubtful = false;
 

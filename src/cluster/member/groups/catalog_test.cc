@@ -24,26 +24,26 @@ StoreMap MapWith(uint64_t version, NodeId first, NodeId now) {
   return map;
 }
 
-TEST(Catalog, OnlyTheFirstCopyOfAFirstMemberNeedsNoPlea) {
+TEST(Catalog, OnlyTheFirstCopyOfAFirstMemberNeedsNoRejoin) {
   Catalog founder;
   founder.Advance(MapWith(1, kSelf, kSelf), kSelf);
-  EXPECT_TRUE(founder.pleading.empty());
+  EXPECT_TRUE(founder.rejoining.empty());
   founder.Advance(MapWith(2, kSelf, kOther), kSelf);
   founder.Advance(MapWith(3, kSelf, kSelf), kSelf);
-  EXPECT_TRUE(founder.pleading.contains(kGroup));
+  EXPECT_TRUE(founder.rejoining.contains(kGroup));
   founder.Advance(MapWith(4, kSelf, kSelf), kSelf);
-  EXPECT_TRUE(founder.pleading.contains(kGroup)) << "only a leader ends a plea";
+  EXPECT_TRUE(founder.rejoining.contains(kGroup)) << "only a leader ends a rejoin request";
 
   Catalog later;
   later.Advance(MapWith(1, kOther, kSelf), kSelf);
-  EXPECT_TRUE(later.pleading.contains(kGroup));
+  EXPECT_TRUE(later.rejoining.contains(kGroup));
 }
 
-TEST(Catalog, AfterALossEvenUnknownGroupsPlead) {
+TEST(Catalog, AfterALossEvenUnknownGroupsRejoin) {
   Catalog catalog;
   catalog.Doubt(kSelf);
   catalog.Advance(MapWith(1, kSelf, kSelf), kSelf);
-  EXPECT_TRUE(catalog.pleading.contains(kGroup));
+  EXPECT_TRUE(catalog.rejoining.contains(kGroup));
   EXPECT_FALSE(catalog.doubtful);
 }
 

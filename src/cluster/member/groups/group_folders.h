@@ -1,6 +1,6 @@
 // Where a member keeps the groups other than the first (docs/reference/formats/groups.md):
 //
-//   groups/catalog      the newest map that the member knows, and which copies plead
+//   groups/catalog      the newest map that the member knows, and which copies ask to rejoin
 //   groups/ID           the state of a group, laid out like the first group's folder
 //   groups/ID.removed   a state that is being deleted
 //   groups/seed.NUMBER  the prepared state of a store that is being made

@@ -51,7 +51,9 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
       o.replica.flush_entries = 5;
       o.replica.max_entries_behind = 0;
       o.replica.least_cut_entries = 1;
-      o.kinds["odd"].make = [](const MachineParts& parts) {
+      o.kinds["odd"].make =
+          [this](const MachineParts& parts) -> Result<std::unique_ptr<apply::KindApplier>> {
+        if (odd_fails_) return Status(StatusCode::kInternal, "input/output error");
         return std::unique_ptr<apply::KindApplier>(std::make_unique<NoPuts>(parts));
       };
     });
@@ -132,6 +134,7 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   bool had_log_ = false;
   bool began_alone_ = false;
   bool open_calls_ = false;
+  bool odd_fails_ = false;
   int restarts_ = 0;
   int closed_ = 0;
 };
@@ -182,7 +185,7 @@ TEST_F(Groups, AMemberThatWasAwayFollowsBySnapshots) {
   EXPECT_TRUE(Deletes(2, old) && Deletes(2, Record("moved").group));
 }
 
-TEST_F(Groups, AMoveWaitsForOpenCallsAndAReturningCopyPleads) {
+TEST_F(Groups, AMoveWaitsForOpenCallsAndAReturningCopyRejoins) {
   ASSERT_TRUE(Create({.name = "a", .where = On({0})}).ok() && Put(0, "a", 20).ok());
   open_calls_ = true;
   ASSERT_TRUE(BeginMove("a", On({1, 2})).ok());
@@ -196,7 +199,7 @@ TEST_F(Groups, AMoveWaitsForOpenCallsAndAReturningCopyPleads) {
   EXPECT_TRUE(Deletes(0, Record("a").group));
 
   ASSERT_TRUE(BeginMove("a", On({0})).ok() && Until([&] { return Copy(0, "a") != nullptr; }));
-  EXPECT_TRUE(Copy(0, "a")->pleading());
+  EXPECT_TRUE(Copy(0, "a")->rejoining());
   EXPECT_TRUE(Gets(0, "a", 21) && Deletes(1, Record("a").group) && Deletes(2, Record("a").group));
 }
 
@@ -232,6 +235,21 @@ TEST_F(Groups, DamageDoesNotRestartAMemberThatWasAloneAtItsStart) {
   EXPECT_TRUE(Until([&] { return closed_ == before + 2; }) && Gets(1, "default", 20));
 }
 
+TEST_F(Groups, AnIdleMemberRestartsIfItsLogFailsWhileAStoreCannotBeOpened) {
+  ASSERT_TRUE(Create({"odd", "odd"}).ok() && Gets(1, "odd", 0));
+  const GroupId odd = Record("odd").group;
+  Kill(1);
+  odd_fails_ = true;
+  Run(1);
+  world_.RunFor(seconds(5));
+  hosts_[1]->disk().faults().sync_error = 1;
+  hosts_[1]->process()->Post([&] { processes_[1]->wal().End(odd, [](const Status&) {}); });
+  ASSERT_TRUE(Until([&] { return !processes_[1]->wal().failure().ok(); }));
+  hosts_[1]->disk().faults() = {};
+  EXPECT_TRUE(Until([&] { return restarts_ > 0; }));
+  restarts_ = 0;
+}
+
 TEST_F(Groups, AnOnlyCopyThatIsDamagedSaysWhatToDo) {
   ASSERT_TRUE(Create({.name = "a", .where = On({1})}).ok() && Put(1, "a", 20).ok());
   world_.RunFor(seconds(3));
@@ -244,14 +262,14 @@ TEST_F(Groups, AnOnlyCopyThatIsDamagedSaysWhatToDo) {
   EXPECT_TRUE(Remove("a").ok() && Deletes(1, id) && Put(1, "default").ok());
 }
 
-TEST_F(Groups, ALostLogOrCatalogMeansAPleaInEveryGroup) {
+TEST_F(Groups, ALostLogOrCatalogMeansARejoinInEveryGroup) {
   ASSERT_TRUE(Create({"a"}).ok() && Put(2, "a", 20).ok());
   for (const char* lost : {"/data/wal", "/data/groups/catalog", "/data/groups", "/data"}) {
     Kill(2);
     ASSERT_TRUE(hosts_[2]->disk().Lose(lost));
     Run(2);
     ASSERT_TRUE(Until([&] { return Copy(2, "a") != nullptr; })) << lost;
-    EXPECT_TRUE(Copy(2, "a")->pleading()) << lost;
+    EXPECT_TRUE(Copy(2, "a")->rejoining()) << lost;
     EXPECT_TRUE(Gets(2, "a", 20) && Until([&] { return members_[2]->whole(); })) << lost;
   }
 }

@@ -142,8 +142,9 @@ void LocalGroups::Open(GroupId id) {
   const auto kind = host_.options.kinds.find(store.kind);
   if (kind != host_.options.kinds.end() && kind->second.adjust) kind->second.adjust(*options);
   if (host_.options.adjust) host_.options.adjust(store, *options);
-  // A copy that pleads, or whose log has begun, can only get a missing state from another member.
-  const bool takes_seed = store.seed != 0 && !host_.map.Pleads(id) &&
+  // A copy that asks to rejoin, or whose log has begun, can only get a missing state from another
+  // member.
+  const bool takes_seed = store.seed != 0 && !host_.map.Rejoins(id) &&
                           host_.log.wal().Recovered(id).log.last == LogIndex();
   const auto files = std::make_shared<GroupFiles>();
   queue_.Add(
@@ -204,6 +205,8 @@ void LocalGroups::Fail(GroupId id, const Status& why) {
     }
     host_.serving_changed();
   }
+  // No try succeeds once the log has failed, and on an idle member nobody else notices that.
+  if (Status s = host_.log.wal().failure(); !s.ok()) return OnLogFailed(s);
   env::Executor& executor = host_.env.executor;
   executor.Schedule(executor.Now() + kRetryAfter * options_.replica.election_timeout,
                     [this, id] { Continue(id); });
@@ -258,7 +261,7 @@ void LocalGroups::OnLogFailed(const Status& why) {
 
 // ---- Returning after a failure of the disks ----
 
-// A member that was halted for another reason stays so. It may have a plea to record.
+// A member that was halted for another reason stays so. It may have a rejoin request to record.
 Status LocalGroups::DiskFailure() const {
   if (halted_) return log_failure_;
   for (const auto& [id, copy] : copies_) {
@@ -313,7 +316,8 @@ env::Worker& LocalGroups::worker() {
 }
 
 // The catalog is durable without this copy. So a crash at any point leaves only remains, which the
-// next start deletes. If the member gets a new copy before that, it pleads, whatever is left.
+// next start deletes. If the member gets a new copy before that, it asks to rejoin, whatever is
+// left.
 void LocalGroups::Delete(GroupId id) {
   copies_[id].stage = Stage::kDeleting;
   copies_[id].unwanted = true;

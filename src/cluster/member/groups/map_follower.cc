@@ -36,8 +36,8 @@ Status MapFollower::Load(const MemberLog& log) {
   }
   if (!read.ok()) return read.status();
   catalog_ = *std::move(read);
-  if (log.pleading()) catalog_.Doubt(options_.self);
-  if (log.pleading() || !whole) return WriteCatalog(files_, folder_, catalog_);
+  if (log.rejoining()) catalog_.Doubt(options_.self);
+  if (log.rejoining() || !whole) return WriteCatalog(files_, folder_, catalog_);
   // What was read may only be in the page cache. So may the names of the groups' folders.
   return files_.SyncDirectory(folder_);
 }
@@ -76,8 +76,8 @@ void MapFollower::Confirm() {
 
 // ---- Writing the catalog ----
 
-void MapFollower::EndPlea(GroupId group, env::Task done) {
-  ended_pleas_.emplace_back(group, std::move(done));
+void MapFollower::EndRejoin(GroupId group, env::Task done) {
+  ended_rejoins_.emplace_back(group, std::move(done));
   write_.Request();
 }
 
@@ -85,17 +85,18 @@ void MapFollower::MaybeWrite() {
   if (writing_) return;
   bool advance = catalog_.doubtful ? confirmed_ : AppliedVersion() > map().version();
   if (MUTATION("map-goes-back") && first_ != nullptr) advance |= AppliedVersion() < map().version();
-  if (!advance && ended_pleas_.empty()) return;
+  if (!advance && ended_rejoins_.empty()) return;
   const auto next = std::make_shared<Catalog>(catalog_);
-  // These come first: the newer map may bring another copy of the same group, with its own plea.
-  for (const auto& [group, done] : ended_pleas_) next->pleading.erase(group);
+  // These come first: the newer map may bring another copy of the same group, with its own rejoin
+  // request.
+  for (const auto& [group, done] : ended_rejoins_) next->rejoining.erase(group);
   if (advance) Advance(next.get());
   writing_ = true;
   if (worker_ == nullptr) worker_ = executor_.NewWorker("catalog", env::Priority::kOrdinary);
   const auto written = std::make_shared<Status>();
   worker_->Run(
       [this, next, written] { *written = WriteCatalog(files_, folder_, *next); },
-      [this, next, written, ended = ended_pleas_.size()] {
+      [this, next, written, ended = ended_rejoins_.size()] {
         if (written->ok()) return OnWritten(std::move(*next), ended);
         log::Error("the catalog of stores cannot be written; will retry", {{"error", *written}});
         executor_.Schedule(executor_.Now() + options_.replica.election_timeout, [this] {
@@ -110,18 +111,18 @@ void MapFollower::Advance(Catalog* catalog) const {
   catalog->Advance(placement::MapRecords(first_->store()).Read(), options_.self);
   if (!catalog_lost || !options_.alone_at_start) return;
   // A member that is alone does not start without its log, so the log still has all promises.
-  std::erase_if(catalog->pleading, [&](GroupId group) {
+  std::erase_if(catalog->rejoining, [&](GroupId group) {
     return catalog->map.Find(group)->holders == std::vector{options_.self};
   });
 }
 
-void MapFollower::OnWritten(Catalog catalog, size_t ended_pleas) {
+void MapFollower::OnWritten(Catalog catalog, size_t ended_rejoins) {
   writing_ = false;
   write_.Request();
-  catalog_.pleading = std::move(catalog.pleading);
-  for (size_t i = 0; i < ended_pleas; ++i) ended_pleas_[i].second();
-  ended_pleas_.erase(ended_pleas_.begin(),
-                     ended_pleas_.begin() + static_cast<std::ptrdiff_t>(ended_pleas));
+  catalog_.rejoining = std::move(catalog.rejoining);
+  for (size_t i = 0; i < ended_rejoins; ++i) ended_rejoins_[i].second();
+  ended_rejoins_.erase(ended_rejoins_.begin(),
+                       ended_rejoins_.begin() + static_cast<std::ptrdiff_t>(ended_rejoins));
   if (catalog.map.version() == map().version() && catalog.doubtful == doubtful()) return;
   catalog_.map = std::move(catalog.map);
   catalog_.doubtful = catalog.doubtful;

@@ -33,7 +33,7 @@ class MapFollower {
 
   // `options` outlives it. `on_change` runs when the map has changed or is no longer doubtful.
   MapFollower(env::Env env, const MemberOptions& options, std::function<void()> on_change);
-  // Reads the catalog. Call it before the first group can end the plea of `log`.
+  // Reads the catalog. Call it before the first group can end the rejoin request of `log`.
   Status Load(const MemberLog& log);
 
   // Null: the first group closes.
@@ -43,9 +43,9 @@ class MapFollower {
 
   const placement::StoreMap& map() const { return catalog_.map; }
   bool doubtful() const { return catalog_.doubtful; }
-  bool Pleads(GroupId group) const { return catalog_.pleading.contains(group); }
+  bool Rejoins(GroupId group) const { return catalog_.rejoining.contains(group); }
   // A leader has readmitted the copy. `done` runs when that is durable.
-  void EndPlea(GroupId group, env::Task done);
+  void EndRejoin(GroupId group, env::Task done);
 
   // Ok: map() shows all changes that any member acknowledged before this call.
   void Refresh(env::Time deadline, Done done);
@@ -63,7 +63,7 @@ class MapFollower {
   void Confirm();
   void MaybeWrite();
   void Advance(Catalog* catalog) const;
-  void OnWritten(Catalog catalog, size_t ended_pleas);
+  void OnWritten(Catalog catalog, size_t ended_rejoins);
   void AwaitApplied(env::Time deadline, Done done);
 
   GroupScope executor_;  // ends all tasks with this object
@@ -75,7 +75,7 @@ class MapFollower {
   Catalog catalog_;         // as the disk holds it
   bool confirmed_ = false;  // the first group's map is newer than any that the catalog has lost
   bool writing_ = false;    // or waiting to try again
-  std::vector<std::pair<GroupId, env::Task>> ended_pleas_;
+  std::vector<std::pair<GroupId, env::Task>> ended_rejoins_;
   std::list<Waiter> waiters_;
   env::TurnTask write_;
   std::unique_ptr<env::Worker> worker_;  // made for the first write

@@ -7,7 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/witness_changes.h"
+#include "src/replication/replica/membership/witness_changes.h"
 
 namespace cairn::member {
 namespace {

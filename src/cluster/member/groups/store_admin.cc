@@ -66,7 +66,7 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
     if (Status s = group.versions().Check(version::kObjects); !s.ok()) return s;
   }
   for (const NodeId id : store.where.members) {
-    // Its copy would plead, and a new group may have no majority without it.
+    // Its copy would ask to rejoin, and a new group may have no majority without it.
     if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
         !group.versions().Of(id)) {
       return Status(

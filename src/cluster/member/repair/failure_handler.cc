@@ -51,10 +51,11 @@ void FailureHandler::OnReadFailed(const Status& why) {
 }
 
 // The log stays, because its contents are correct. It may have lost promises of any group, so all
-// stop at once. A restarted member that does not find the plea would vote. So if the plea cannot be
-// written (the disk may be full), the member stays stopped and tries again.
+// stop at once. A restarted member that does not find the rejoin request would vote. So if the
+// rejoin request cannot be written (the disk may be full), the member stays stopped and tries
+// again.
 void FailureHandler::OnPromisesLost(const std::string& why) {
-  const Status s = host_.log.PleadAtNextStart(why);
+  const Status s = host_.log.RejoinAtNextStart(why);
   const Status stop =
       s.ok()
           ? Status(StatusCode::kDataLoss, why)

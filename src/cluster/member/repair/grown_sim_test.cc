@@ -139,7 +139,7 @@ class GrownTest : public ::testing::Test, public TrioBase {
              std::to_string(status.stable_index.value) + ", committed " +
              std::to_string(status.commit_index.value) + ", applied " +
              std::to_string(members_[i]->store().applied().index.value) +
-             (members_[i]->pleading() ? ", pleads" : "") +
+             (members_[i]->rejoining() ? ", asks to rejoin" : "") +
              (members_[i]->damage().ok() ? "" : ", damaged") + ", " +
              members_[i]->replica().health().ToString() + "\n";
     }
@@ -200,7 +200,7 @@ class GrownTest : public ::testing::Test, public TrioBase {
     }));
   }
   void ExpectReadmitted(size_t i) {
-    ASSERT_TRUE(Until([&] { return Level() && !members_[i]->pleading(); })) << Describe();
+    ASSERT_TRUE(Until([&] { return Level() && !members_[i]->rejoining(); })) << Describe();
     Put(i, 10);
     ASSERT_TRUE(BecomeLevel());
   }
@@ -346,10 +346,10 @@ TEST_F(GrownTest, AMemberWhoseDiskLiedIsReadmitted) {
   ASSERT_NO_FATAL_FAILURE(LoseAnEntry(&liar, &lost));
   ASSERT_NO_FATAL_FAILURE(Restart(liar));
   ASSERT_LT(members_[liar]->replica().status().stable_index, lost);
-  EXPECT_FALSE(members_[liar]->pleading()) << "only the leader knows";
+  EXPECT_FALSE(members_[liar]->rejoining()) << "only the leader knows";
   ASSERT_TRUE(Until([&] {
     if (hosts_[liar]->process() == nullptr) Start(liar);  // it restarted
-    return members_[liar] != nullptr && members_[liar]->pleading();
+    return members_[liar] != nullptr && members_[liar]->rejoining();
   })) << Describe();
   ExpectReadmitted(liar);
 }
@@ -372,12 +372,12 @@ TEST_F(GrownTest, AMemberWhoseDiskLiedRecordsThatBeforeItRestarts) {
   ASSERT_TRUE(Until([&] { return hosts_[liar]->process() == nullptr; })) << Describe();
   Start(liar);
   ASSERT_TRUE(opened_[liar].ok()) << opened_[liar];
-  EXPECT_TRUE(members_[liar]->pleading());
+  EXPECT_TRUE(members_[liar]->rejoining());
   ExpectReadmitted(liar);
 }
 
 // Its state holds entries that its log lacks, so a start notices the loss immediately.
-TEST_F(GrownTest, AMemberWhoseStateIsAheadOfItsLogPleads) {
+TEST_F(GrownTest, AMemberWhoseStateIsAheadOfItsLogRejoins) {
   ASSERT_NO_FATAL_FAILURE(Grow());
   size_t liar = 0;
   LogIndex lost;
@@ -386,7 +386,7 @@ TEST_F(GrownTest, AMemberWhoseStateIsAheadOfItsLogPleads) {
   hosts_[liar]->process()->Post([&] { members_[liar]->store().Flush(); });
   ASSERT_TRUE(Until([&] { return members_[liar]->store().durable().index >= lost; }));
   ASSERT_NO_FATAL_FAILURE(Restart(liar));
-  EXPECT_TRUE(members_[liar]->pleading());
+  EXPECT_TRUE(members_[liar]->rejoining());
   ExpectReadmitted(liar);
 }
 

@@ -119,7 +119,7 @@ TEST(LoneDamageTest, AMemberAloneKeepsAllOrKnowsWhatItLacksOrIsLeftAsItIs) {
       continue;
     }
     ASSERT_NE(lone.member(), nullptr);
-    EXPECT_FALSE(lone.member()->pleading());
+    EXPECT_FALSE(lone.member()->rejoining());
     EXPECT_GE(lone.status().term, was.term);
     EXPECT_GE(lone.status().stable_index, was.stable_index);
     if (lone.status().role != raft::Role::kLeader) {

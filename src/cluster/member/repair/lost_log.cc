@@ -8,8 +8,8 @@
 namespace cairn::member {
 namespace {
 
-std::string PleaPath(const std::string& log_folder) {
-  return log_folder + "/" + std::string(kPleaName);
+std::string RejoinPath(const std::string& log_folder) {
+  return log_folder + "/" + std::string(kRejoinName);
 }
 std::string AsidePath(const std::string& log_folder) {
   return log_folder + "/" + std::string(kAsideName);
@@ -51,8 +51,9 @@ Status RemoveLog(env::FileSystem& files, const std::string& log_folder, const Lo
 
 }  // namespace
 
-Result<std::optional<std::string>> FindPlea(env::FileSystem& files, const std::string& log_folder) {
-  const std::string path = PleaPath(log_folder);
+Result<std::optional<std::string>> FindRejoin(env::FileSystem& files,
+                                              const std::string& log_folder) {
+  const std::string path = RejoinPath(log_folder);
   if (const std::string beside = log_folder + ".plea"; files.Exists(beside)) {
     return Status(StatusCode::kFailedPrecondition,
                   "an earlier version of cairn has noted in " + Quoted(beside) +
@@ -67,31 +68,32 @@ Result<std::optional<std::string>> FindPlea(env::FileSystem& files, const std::s
 }
 
 // An empty folder would be mistaken for a disk that is not mounted. So the folder gets its name
-// only when the plea is in it.
-Status BeginWithPlea(env::FileSystem& files, const std::string& log_folder, std::string_view why) {
+// only when the rejoin request is in it.
+Status BeginWithRejoin(env::FileSystem& files, const std::string& log_folder,
+                       std::string_view why) {
   const std::string fresh = log_folder + ".new";
   if (Status s = files.CreateDirectories(fresh); !s.ok()) return s;
-  if (Status s = env::ReplaceFile(files, PleaPath(fresh), why); !s.ok()) return s;
+  if (Status s = env::ReplaceFile(files, RejoinPath(fresh), why); !s.ok()) return s;
   if (Status s = files.Rename(fresh, log_folder); !s.ok()) return s;
   return env::SyncFoldersAbove(files, log_folder);
 }
 
-// While there is a plea, the log under the first name belongs to it. So a log that an earlier plea
-// put aside is renamed first.
-Status NotePlea(env::FileSystem& files, const std::string& log_folder, std::string_view why) {
-  if (!files.Exists(log_folder)) return BeginWithPlea(files, log_folder, why);
+// While there is a rejoin request, the log under the first name belongs to it. So a log that an
+// earlier rejoin request put aside is renamed first.
+Status NoteRejoin(env::FileSystem& files, const std::string& log_folder, std::string_view why) {
+  if (!files.Exists(log_folder)) return BeginWithRejoin(files, log_folder, why);
   const std::string aside = AsidePath(log_folder);
-  if (!files.Exists(PleaPath(log_folder)) && files.Exists(aside)) {
+  if (!files.Exists(RejoinPath(log_folder)) && files.Exists(aside)) {
     const Status s = files.Rename(aside, FreeAsidePath(files, log_folder));
     if (!s.ok()) return s;
     if (Status synced = files.SyncDirectory(log_folder); !synced.ok()) return synced;
   }
-  return env::ReplaceFile(files, PleaPath(log_folder), why);
+  return env::ReplaceFile(files, RejoinPath(log_folder), why);
 }
 
 Status PutLogAside(env::FileSystem& files, const std::string& log_folder, std::string_view why,
                    FurtherLog further) {
-  if (Status s = NotePlea(files, log_folder, why); !s.ok()) return s;
+  if (Status s = NoteRejoin(files, log_folder, why); !s.ok()) return s;
   if (Status s = FinishPuttingAside(files, log_folder); !s.ok()) return s;
   const auto look = LookAtLogFolder(files, log_folder);
   if (!look.ok()) return look.status();
@@ -106,9 +108,9 @@ Status FinishPuttingAside(env::FileSystem& files, const std::string& log_folder)
   return look.ok() ? MoveAside(files, log_folder, *look) : look.status();
 }
 
-Status ForgetPlea(env::FileSystem& files, const std::string& log_folder) {
-  if (!files.Exists(PleaPath(log_folder))) return OkStatus();
-  if (Status s = files.Remove(PleaPath(log_folder)); !s.ok()) return s;
+Status ForgetRejoin(env::FileSystem& files, const std::string& log_folder) {
+  if (!files.Exists(RejoinPath(log_folder))) return OkStatus();
+  if (Status s = files.Remove(RejoinPath(log_folder)); !s.ok()) return s;
   return files.SyncDirectory(log_folder);
 }
 

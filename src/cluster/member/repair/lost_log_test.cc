@@ -36,10 +36,10 @@ class LostLogTest : public ::testing::Test {
   }
   std::string Aside() { return Contents(log_ + "/wal.damaged"); }
   Status Put(std::string_view why) { return PutLogAside(files_, log_, why, FurtherLog::kRemove); }
-  std::optional<std::string> Plea() {
-    auto plea = FindPlea(files_, log_);
-    EXPECT_TRUE(plea.ok()) << plea.status();
-    return plea.ok() ? *plea : std::nullopt;
+  std::optional<std::string> Rejoin() {
+    auto rejoin = FindRejoin(files_, log_);
+    EXPECT_TRUE(rejoin.ok()) << rejoin.status();
+    return rejoin.ok() ? *rejoin : std::nullopt;
   }
   bool HasLog() { return LookAtLogFolder(files_, log_)->has_log(); }
 
@@ -53,7 +53,7 @@ TEST_F(LostLogTest, TheLogThatHeldWhatWasPromisedIsKept) {
   Make("promises");
   ASSERT_TRUE(Put("why").ok());
   EXPECT_FALSE(HasLog());
-  EXPECT_EQ(Plea(), "why");
+  EXPECT_EQ(Rejoin(), "why");
   EXPECT_EQ(Aside(), "promises");
 
   // The new log is damaged before the member is readmitted.
@@ -63,8 +63,8 @@ TEST_F(LostLogTest, TheLogThatHeldWhatWasPromisedIsKept) {
   EXPECT_EQ(Aside(), "promises");
 
   Make("readmitted");
-  ASSERT_TRUE(ForgetPlea(files_, log_).ok());
-  EXPECT_EQ(Plea(), std::nullopt);
+  ASSERT_TRUE(ForgetRejoin(files_, log_).ok());
+  EXPECT_EQ(Rejoin(), std::nullopt);
   EXPECT_EQ(Aside(), "promises") << "for whoever wants to look at it";
   ASSERT_TRUE(Put("later").ok());
   EXPECT_EQ(Aside(), "readmitted");
@@ -105,7 +105,7 @@ TEST_F(LostLogTest, WhoKeepsAllKeepsTheLogThatWasBegunSinceToo) {
 TEST_F(LostLogTest, ALogThatIsBeingMovedAsideDoesNotCountAsNew) {
   Make("promises");
   ASSERT_TRUE(ReplaceFile(files_, log_ + "/log", "head").ok());
-  ASSERT_TRUE(NotePlea(files_, log_, "why").ok());
+  ASSERT_TRUE(NoteRejoin(files_, log_, "why").ok());
   // As after a crash.
   ASSERT_TRUE(files_.CreateDirectories(log_ + "/wal.damaged.new").ok());
   ASSERT_TRUE(files_.Rename(log_ + "/" + Segment(), log_ + "/wal.damaged.new/" + Segment()).ok());
@@ -124,8 +124,8 @@ TEST_F(LostLogTest, AnUnreadableLogDoesNotCountAsMissing) {
   std::filesystem::remove(log_);
   ASSERT_TRUE(ReplaceFile(files_, log_, "a file").ok());
   EXPECT_FALSE(LookAtLogFolder(files_, log_).ok());
-  const auto plea = FindPlea(files_, log_ + "/wal");
-  EXPECT_FALSE(plea.ok()) << "whether one is there is not known";
+  const auto rejoin = FindRejoin(files_, log_ + "/wal");
+  EXPECT_FALSE(rejoin.ok()) << "whether one is there is not known";
 }
 
 TEST_F(LostLogTest, WhereALogMayLie) {
@@ -138,12 +138,12 @@ TEST_F(LostLogTest, WhereALogMayLie) {
   EXPECT_FALSE(CheckLogPlace("/data/m1", "/data").ok());
 }
 
-TEST_F(LostLogTest, ALogThatStaysWhenAPleaBeginsIsKeptWhenItIsDamagedLater) {
+TEST_F(LostLogTest, ALogThatStaysWhenARejoinBeginsIsKeptWhenItIsDamagedLater) {
   Make("old");
   ASSERT_TRUE(Put("once").ok());
-  ASSERT_TRUE(ForgetPlea(files_, log_).ok());
+  ASSERT_TRUE(ForgetRejoin(files_, log_).ok());
   Make("promises");
-  ASSERT_TRUE(NotePlea(files_, log_, "the disk has lost some of it").ok());
+  ASSERT_TRUE(NoteRejoin(files_, log_, "the disk has lost some of it").ok());
   EXPECT_TRUE(files_.Exists(log_));
   ASSERT_TRUE(Put("and the rest").ok());
   EXPECT_EQ(Aside(), "promises");
@@ -161,29 +161,29 @@ TEST_F(LostLogTest, AllOfALostLogStaysInItsFolder) {
   ASSERT_TRUE(look.ok());
   EXPECT_FALSE(look->has_log());
   EXPECT_FALSE(look->has_others);
-  ASSERT_TRUE(ForgetPlea(files_, log_).ok());
-  EXPECT_EQ(Plea(), std::nullopt);
+  ASSERT_TRUE(ForgetRejoin(files_, log_).ok());
+  EXPECT_EQ(Rejoin(), std::nullopt);
 }
 
 // The member must still be readmitted.
-TEST_F(LostLogTest, APleaThatAnEarlierProgramHasNotedBesideTheFolderIsNotPassedOver) {
+TEST_F(LostLogTest, ARejoinThatAnEarlierProgramHasNotedBesideTheFolderIsNotPassedOver) {
   Make("promises");
   ASSERT_TRUE(ReplaceFile(files_, log_ + ".plea", "why").ok());
-  const Status found = FindPlea(files_, log_).status();
+  const Status found = FindRejoin(files_, log_).status();
   EXPECT_EQ(found.code(), StatusCode::kFailedPrecondition);
   EXPECT_THAT(found.message(), ::testing::HasSubstr("move that file to"));
   ASSERT_TRUE(files_.Rename(log_ + ".plea", log_ + "/wal.plea").ok());
-  EXPECT_EQ(Plea(), "why");
+  EXPECT_EQ(Rejoin(), "why");
 }
 
-TEST_F(LostLogTest, WhereThereIsNoLogThereIsOnlyThePlea) {
+TEST_F(LostLogTest, WhereThereIsNoLogThereIsOnlyTheRejoin) {
   ASSERT_TRUE(Put("why").ok());
-  EXPECT_EQ(Plea(), "why");
+  EXPECT_EQ(Rejoin(), "why");
   EXPECT_EQ(Aside(), "nothing");
 }
 
 // Otherwise the next start mistakes the folder for a disk that is not mounted.
-TEST(NotePlea, WhereverItIsInterruptedThereIsNoFolderWithoutAPlea) {
+TEST(NoteRejoin, WhereverItIsInterruptedThereIsNoFolderWithoutARejoin) {
   const std::string log_folder = "/data/member/wal";
   bool whole = false;
   for (uint64_t operation = 1; !whole; ++operation) {
@@ -192,16 +192,16 @@ TEST(NotePlea, WhereverItIsInterruptedThereIsNoFolderWithoutAPlea) {
     env::sim::Host& host = world.AddHost("m");
     host.Start([&](env::sim::Process& process) {
       process.CrashAtFileOperation(operation, env::sim::CrashKind::kPower);
-      whole = NotePlea(process.env().files, log_folder, "why").ok() && process.alive();
+      whole = NoteRejoin(process.env().files, log_folder, "why").ok() && process.alive();
     });
     world.RunFor(env::seconds(1));
     host.Kill(env::sim::CrashKind::kPower);
     host.Start([&](env::sim::Process& process) {
       env::FileSystem& files = process.env().files;
-      const auto plea = FindPlea(files, log_folder);
-      ASSERT_TRUE(plea.ok()) << plea.status();
-      EXPECT_EQ(plea->has_value(), files.Exists(log_folder));
-      EXPECT_TRUE(plea->has_value() || !whole);
+      const auto rejoin = FindRejoin(files, log_folder);
+      ASSERT_TRUE(rejoin.ok()) << rejoin.status();
+      EXPECT_EQ(rejoin->has_value(), files.Exists(log_folder));
+      EXPECT_TRUE(rejoin->has_value() || !whole);
     });
     world.RunFor(env::seconds(1));
     ASSERT_LT(operation, 100u);

@@ -136,7 +136,7 @@ TEST_F(PassingFailureTest, NothingIsJudgedWhileNoReadWorks) {
   for (size_t i = 0; i < kMembers; ++i) disk(i).faults() = {};
   Start(0);
   ASSERT_EQ(opened_[0], OkStatus());
-  EXPECT_FALSE(members_[0]->pleading());
+  EXPECT_FALSE(members_[0]->rejoining());
   for (const size_t i : {1, 2}) ASSERT_NO_FATAL_FAILURE(ExpectRestart(i));
   ExpectAllServe();
 }

@@ -141,7 +141,7 @@ TEST_F(ScrubberTest, AFollowerAndALeaderStayWhatTheyAre) {
   for (size_t i = 0; i < kMembers; ++i) Kill(i);
   for (size_t i = 0; i < kMembers; ++i) {
     Start(i, 3);
-    EXPECT_FALSE(members_[i]->pleading());
+    EXPECT_FALSE(members_[i]->rejoining());
   }
   ASSERT_TRUE(Until([&] { return Puts(0) == 110 && Puts(1) == 110 && Puts(2) == 110; }));
 }

@@ -22,13 +22,11 @@ struct FilesKind {
   Open open;
   // Changes none of the files, so others may read them at the same time.
   Open open_to_read;
-  // From now on, sets may have a format that earlier releases cannot read. It holds for all copies
-  // of this object.
-  std::function<void()> upgrade = [] {};
 };
 
-// The files of a real member: RocksDB until the upgrade, and tables after it. (In a file of its own,
-// so that the simulator need not link RocksDB.) All sets share the descriptors and the cache.
+// The files of a real member: tables. `open` first converts a set of RocksDB, which takes long. (In a
+// file of its own, so that the simulator need not link RocksDB.) All sets share the descriptors and
+// the cache.
 FilesKind RealFilesKind(int descriptors = 512, size_t block_cache_bytes = 32 << 20);
 // For the simulator and tests: always tables, in files of about this size.
 FilesKind SimFilesKind(uint64_t file_bytes = 1 << 20);

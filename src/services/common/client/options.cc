@@ -3,86 +3,33 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <array>
-#include <map>
 #include <optional>
 #include <utility>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/env/posix/pipe.h"
 #include "src/env/posix/terminal.h"
+#include "src/services/common/command.h"
 #include "src/services/common/config/values.h"
 
 namespace cairn::client {
 namespace {
 
-struct Flag {
-  std::string_view name;
-  std::string_view fallback;
-  bool is_bool() const { return fallback == "true" || fallback == "false"; }
-};
-constexpr std::array<Flag, 12> kFlags = {{
-    {"endpoints", "127.0.0.1:2379"},
-    {"cacert", ""},
-    {"cert", ""},
-    {"key", ""},
-    {"insecure-skip-tls-verify", "false"},
-    {"insecure-transport", "true"},
-    {"user", ""},
-    {"password", ""},
-    {"dial-timeout", "2s"},
-    {"command-timeout", "5s"},
-    // Without effect, because timeouts find dead connections.
-    {"keepalive-time", ""},
-    {"keepalive-timeout", ""},
-}};
-
 struct Value {
   std::string text;
   std::string shown;  // the name of the flag or the variable
 };
-using Values = std::map<std::string_view, Value>;  // has every flag
 
-Values ReadEnvironment(std::span<const std::string> environment) {
-  Values values;
-  for (const Flag& flag : kFlags) {
-    values[flag.name] = {std::string(flag.fallback), "--" + std::string(flag.name)};
-    std::string name = "ETCDCTL_" + absl::AsciiStrToUpper(std::string(flag.name));
-    std::ranges::replace(name, '-', '_');
-    for (const std::string& variable : environment) {
-      if (variable.starts_with(name + "=") && variable.size() > name.size() + 1) {
-        values[flag.name] = {variable.substr(name.size() + 1), name};
-      }
-    }
-  }
-  return values;
-}
-
-Status ReadArguments(std::span<const std::string> arguments, Values& values,
-                     std::vector<std::string>* rest) {
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& argument = arguments[i];
-    const size_t equals = argument.find('=');
-    std::string_view name = std::string_view(argument).substr(0, equals);
-    name.remove_prefix(std::min(name.size(), name.find_first_not_of('-')));
-    const auto* flag = std::ranges::find(kFlags, name, &Flag::name);
-    if (flag == kFlags.end() || !argument.starts_with('-')) {
-      rest->push_back(argument);
-      continue;
-    }
-    Value value{"true", "--" + std::string(name)};
-    if (equals != std::string::npos) {
-      value.text = argument.substr(equals + 1);
-    } else if (!flag->is_bool()) {
-      if (++i == arguments.size()) return Invalid(value.shown + " needs a value");
-      value.text = arguments[i];
-    }
-    values[flag->name] = std::move(value);
-  }
-  return OkStatus();
+Value ValueOf(const frontend::Invocation& call, const std::string& flag) {
+  std::string variable = "ETCDCTL_" + absl::AsciiStrToUpper(flag);
+  std::ranges::replace(variable, '-', '_');
+  if (call.Has(flag) || call.Variable(variable).empty()) return {call.Get(flag), "--" + flag};
+  return {call.Variable(variable), variable};
 }
 
 Result<bool> ReadBool(const Value& value) {
+  if (value.text.empty()) return false;
   if (const std::optional<bool> on = config::ParseBool(value.text)) return *on;
   return Invalid(value.shown + " is true or false");
 }
@@ -97,20 +44,21 @@ Status ReadTimeout(const Value& value, env::Duration* to) {
   return OkStatus();
 }
 
-Status ReadEndpoints(const Values& values, Options* to) {
-  to->ca_file = values.at("cacert").text;
-  to->cert_file = values.at("cert").text;
-  to->key_file = values.at("key").text;
+Status ReadEndpoints(const frontend::Invocation& call, Options* to) {
+  to->ca_file = ValueOf(call, "cacert").text;
+  to->cert_file = ValueOf(call, "cert").text;
+  to->key_file = ValueOf(call, "key").text;
   if (to->cert_file.empty() != to->key_file.empty()) {
     return Invalid("--cert and --key go together; give both or none");
   }
-  const Result<bool> unverified = ReadBool(values.at("insecure-skip-tls-verify"));
+  const Result<bool> unverified = ReadBool(ValueOf(call, "insecure-skip-tls-verify"));
   if (!unverified.ok()) return unverified.status();
   to->verify_server = !*unverified;
-  const Result<bool> plain = ReadBool(values.at("insecure-transport"));
+  const Result<bool> plain = ReadBool(ValueOf(call, "insecure-transport"));
   if (!plain.ok()) return plain.status();
   const bool tls = !*plain || *unverified || !to->ca_file.empty() || !to->cert_file.empty();
-  for (const std::string_view endpoint : SplitList(values.at("endpoints").text)) {
+  const std::string endpoints = ValueOf(call, "endpoints").text;
+  for (const std::string_view endpoint : SplitList(endpoints)) {
     std::string text(endpoint);
     if (text.starts_with(':')) text = "127.0.0.1" + text;
     if (text.find("://") == std::string::npos) text = (tls ? "https://" : "http://") + text;
@@ -121,9 +69,20 @@ Status ReadEndpoints(const Values& values, Options* to) {
   return to->endpoints.empty() ? Invalid("the list of endpoints is empty") : OkStatus();
 }
 
-Status ReadUser(const Values& values, Options* to) {
-  to->user = values.at("user").text;
-  to->password = values.at("password").text;
+Status ReadUser(const frontend::Invocation& call, Options* to) {
+  to->user = ValueOf(call, "user").text;
+  to->password = ValueOf(call, "password").text;
+  bool from_file = false;  // the last of the two flags wins
+  for (const frontend::Invocation::Given& flag : call.flags) {
+    if (flag.name == "password" || flag.name == "password-file")
+      from_file = flag.name != "password";
+  }
+  if (from_file) {
+    to->password_file = call.Get("password-file");
+    const Result<std::string> read = ReadPassword(to->password_file);
+    if (!read.ok()) return Invalid("--password-file: " + read.status().message());
+    to->password = *read;
+  }
   if (to->user.empty() || !to->password.empty()) return OkStatus();
   if (const size_t colon = to->user.find(':'); colon != std::string::npos) {
     to->password = to->user.substr(colon + 1);
@@ -133,7 +92,7 @@ Status ReadUser(const Values& values, Options* to) {
   std::optional<std::string> typed = env::posix::AskForSecret("Password: ");
   if (!typed) {
     return Invalid("the password of " + Quoted(to->user) +
-                   " is missing; set ETCDCTL_PASSWORD, or give --user=NAME:PASSWORD");
+                   " is missing; give --password-file, or set ETCDCTL_PASSWORD");
   }
   to->password = *std::move(typed);
   return OkStatus();
@@ -141,32 +100,47 @@ Status ReadUser(const Values& values, Options* to) {
 
 }  // namespace
 
-const std::string_view kOptionsHelp =
-    "  --cacert FILE      the authority that signed the servers' certificates\n"
-    "  --cert FILE --key FILE\n"
-    "                     this client's certificate and key\n"
-    "  --insecure-skip-tls-verify\n"
-    "                     accept any certificate of a server\n"
-    "  --user NAME[:PASSWORD]\n"
-    "                     log in; without a password, ask for it\n"
-    "  --password PASSWORD\n"
-    "  --dial-timeout TIME --command-timeout TIME\n"
-    "                     how long to wait for a connection and an answer; default: 2s and 5s\n"
-    "\n"
-    "As for etcdctl, these flags can be set as variables: ETCDCTL_CACERT for --cacert.\n";
+frontend::FlagGroup ConnectionFlags(std::string_view verbs) {
+  return {verbs,
+          {{"endpoints", "URLS", "the members to ask, with commas", "127.0.0.1:2379"},
+           {"cacert", "FILE", "the authority that signed the servers' certificates"},
+           {"cert", "FILE", "this client's certificate"},
+           {"key", "FILE", "the key of that"},
+           {"insecure-skip-tls-verify", "", "accept any certificate of a server"},
+           {"user", "NAME[:PASSWORD]", "log in; without a password, ask for it"},
+           {"password", "PASSWORD", "the user's password; `ps` shows it to everybody"},
+           {"password-file", "FILE", "take the password from its first line; it may be a pipe"},
+           {"dial-timeout", "TIME", "how long to wait for a connection", "2s"},
+           {"command-timeout", "TIME", "how long to wait for an answer", "5s"},
+           {"insecure-transport", "", "", "true"},
+           // Without effect, because timeouts find dead connections.
+           {"keepalive-time", "TIME", ""},
+           {"keepalive-timeout", "TIME", ""}},
+          "To reach the cluster (etcdctl's variables work too, such as ETCDCTL_CACERT)",
+          /*lenient=*/true};
+}
 
-Result<Options> ReadOptions(std::span<const std::string> arguments,
-                            std::span<const std::string> environment,
-                            std::vector<std::string>* rest) {
-  Values values = ReadEnvironment(environment);
+Result<std::string> ReadPassword(const std::string& path) {
+  constexpr size_t kMostBytes = 4096;
+  const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
+  if (!pipe.ok()) return pipe.status();
+  std::string text(kMostBytes, '\0');
+  const Result<size_t> size = (*pipe)->Read(text);
+  if (!size.ok()) return size.status();
+  text.resize(std::min(*size, text.find_first_of("\r\n")));
+  if (!text.empty()) return text;
+  return Invalid("the first line of " + Quoted(path) + " is empty; write the password there");
+}
+
+Result<Options> ReadOptions(const frontend::Invocation& call) {
   Options options;
-  if (Status s = ReadArguments(arguments, values, rest); !s.ok()) return s;
-  if (Status s = ReadEndpoints(values, &options); !s.ok()) return s;
-  if (Status s = ReadTimeout(values.at("dial-timeout"), &options.dial_timeout); !s.ok()) return s;
-  if (Status s = ReadTimeout(values.at("command-timeout"), &options.command_timeout); !s.ok()) {
+  if (Status s = ReadEndpoints(call, &options); !s.ok()) return s;
+  if (Status s = ReadTimeout(ValueOf(call, "dial-timeout"), &options.dial_timeout); !s.ok())
+    return s;
+  if (Status s = ReadTimeout(ValueOf(call, "command-timeout"), &options.command_timeout); !s.ok()) {
     return s;
   }
-  if (Status s = ReadUser(values, &options); !s.ok()) return s;
+  if (Status s = ReadUser(call, &options); !s.ok()) return s;
   return options;
 }
 

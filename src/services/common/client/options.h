@@ -1,7 +1,6 @@
 // How a command reaches a cluster: etcdctl's connection flags and ETCDCTL_* variables.
 #pragma once
 
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,6 +8,11 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/url.h"
 #include "src/env/time.h"
+
+namespace cairn::frontend {
+struct FlagGroup;
+struct Invocation;
+}  // namespace cairn::frontend
 
 namespace cairn::client {
 
@@ -22,18 +26,18 @@ struct Options {
   std::string password;
   env::Duration dial_timeout = env::seconds(2);
   env::Duration command_timeout = env::seconds(5);
-  std::string store = {};  // the named store that gRPC calls are for; no flag sets it
+  std::string store = {};          // the named store that gRPC calls are for; no flag sets it
+  std::string password_file = {};  // empty: `password` is not from a file
 };
 
-// The lines of a command's help for all flags but --endpoints.
-extern const std::string_view kOptionsHelp;
+// For these verbs, or for all. --endpoints is the first.
+frontend::FlagGroup ConnectionFlags(std::string_view verbs = "");
 
-// Reads the connection flags among `arguments`, and appends all other arguments to `rest`.
-// `environment` has "NAME=value"; flags take precedence. An endpoint without a scheme gets TLS if
-// any flag for TLS is given. If a user has no password, this asks for it on the terminal.
-// InvalidArgument: one line that says what to do.
-Result<Options> ReadOptions(std::span<const std::string> arguments,
-                            std::span<const std::string> environment,
-                            std::vector<std::string>* rest);
+// Flags take precedence over variables. An endpoint without a scheme gets TLS if any flag for TLS is
+// given. If a user has no password, this asks for it on the terminal. InvalidArgument: one line that
+// says what to do.
+Result<Options> ReadOptions(const frontend::Invocation& call);
+// The first line of a file. It may be a pipe, so that a secret need not be on a disk.
+Result<std::string> ReadPassword(const std::string& path);
 
 }  // namespace cairn::client

@@ -36,6 +36,7 @@ struct Common {
   env::Duration heartbeat_interval{0};
   env::Duration election_timeout{0};  // at least 5 heartbeat intervals, at most 50 s
   int64_t quota_backend_bytes = 0;    // 0: etcd's default of 2 GiB; below 0: no limit
+  bool writes_objects = false;        // some service does: see frontend::Service
 
   // One line each, logged once the log is open.
   std::vector<std::string> warnings;

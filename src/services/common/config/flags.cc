@@ -13,19 +13,6 @@ namespace {
 
 constexpr std::string_view kPrefix = "ETCD_";
 
-// Indented lines that fit a terminal of 80 columns.
-std::string Wrapped(std::string_view text) {
-  constexpr size_t kColumns = 80;
-  const std::string indent(7, ' ');
-  std::string lines, line = indent;
-  for (const std::string_view word : Split(text, ' ')) {
-    if (line.size() + 1 + word.size() > kColumns) lines += std::exchange(line, indent) + '\n';
-    line += ' ';
-    line += word;
-  }
-  return lines + line + '\n';
-}
-
 std::string_view KindName(FlagKind kind) {
   switch (kind) {
     case FlagKind::kText:
@@ -249,21 +236,12 @@ const FlagSpec* FlagTable::Find(std::string_view name) const {
   return at != all_.end() && at->name == name ? &*at : nullptr;
 }
 
-std::string FlagTable::Help() const {
-  std::string text;
+std::vector<FlagTable::Section> FlagTable::Sections() const {
+  std::vector<Section> sections;
   const auto section = [&](std::string_view title, FlagTopic topic, const FlagSet* own = nullptr) {
-    text += '\n';
-    text += title;
-    text += '\n';
+    sections.push_back({title, {}});
     for (const FlagSpec& flag : own != nullptr ? own->rows : all()) {
-      if (flag.topic != topic) continue;
-      text += "  --";
-      text += flag.name;
-      if (!flag.fallback.empty()) {
-        text += "=";
-        text += flag.fallback;
-      }
-      text += '\n' + Wrapped(flag.help);
+      if (flag.topic == topic) sections.back().flags.push_back(flag);
     }
   };
   section("This member:", FlagTopic::kMember);
@@ -279,7 +257,7 @@ std::string FlagTable::Help() const {
     if (!set.heading.empty()) section(set.heading, FlagTopic::kOwn, &set);
   }
   section("Accepted for compatibility, with a warning and without effect:", FlagTopic::kNoEffect);
-  return text;
+  return sections;
 }
 
 }  // namespace cairn::config

@@ -79,8 +79,12 @@ class FlagTable {
   std::span<const FlagSpec> all() const { return all_; }
   const FlagSpec* Find(std::string_view name) const;
   std::span<const FlagSet> sets() const { return sets_; }
-  // For `cairn help server`.
-  std::string Help() const;
+  // For `cairn help server`. The last section has the flags without effect.
+  struct Section {
+    std::string_view heading;
+    std::vector<FlagSpec> flags;
+  };
+  std::vector<Section> Sections() const;
 
  private:
   std::vector<FlagSet> sets_;

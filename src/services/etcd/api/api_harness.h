@@ -15,7 +15,7 @@
 #include "src/cluster/leader/lease_duties.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/services/etcd/etcd_api.h"
 #include "src/services/etcd/json/json_gateway.h"
 #include "src/services/etcd/state/machine.h"

@@ -5,11 +5,11 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/check.h"
+#include "src/services/etcd/api/calls/message.h"
+#include "src/services/etcd/api/calls/propose.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/api/message.h"
-#include "src/services/etcd/api/propose.h"
-#include "src/services/etcd/state/auth_applier.h"
-#include "src/services/etcd/state/membership_applier.h"
+#include "src/services/etcd/state/appliers/auth_applier.h"
+#include "src/services/etcd/state/appliers/membership_applier.h"
 
 namespace cairn::etcd {
 

@@ -9,9 +9,9 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/agreement.h"
-#include "src/services/etcd/api/callers.h"
-#include "src/services/etcd/api/methods.h"
+#include "src/services/etcd/api/calls/agreement.h"
+#include "src/services/etcd/api/calls/callers.h"
+#include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/this_member.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/login/login.h"

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "src/services/etcd/api/limits.h"
-#include "src/services/etcd/state/range_answer.h"
+#include "src/services/etcd/state/range/range_answer.h"
 
 namespace cairn::etcd {
 

@@ -7,11 +7,11 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/cluster/membership/url.h"
+#include "src/services/etcd/api/calls/message.h"
+#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/etcd/api/calls/propose.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/api/message.h"
-#include "src/services/etcd/api/metadata.h"
-#include "src/services/etcd/api/propose.h"
-#include "src/services/etcd/state/membership_applier.h"
+#include "src/services/etcd/state/appliers/membership_applier.h"
 
 namespace cairn::etcd {
 namespace {

@@ -12,8 +12,8 @@
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
-#include "src/services/etcd/api/callers.h"
-#include "src/services/etcd/api/methods.h"
+#include "src/services/etcd/api/calls/callers.h"
+#include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/this_member.h"
 #include "src/store/command/command.h"
 

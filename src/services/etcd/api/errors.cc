@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "src/base/check.h"
-#include "src/services/etcd/api/metadata.h"
+#include "src/services/etcd/api/calls/metadata.h"
 
 namespace cairn::etcd {
 namespace {

@@ -9,12 +9,12 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/proto.h"
+#include "src/services/etcd/api/calls/message.h"
+#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/etcd/api/calls/propose.h"
+#include "src/services/etcd/api/calls/sliced_answer.h"
+#include "src/services/etcd/api/calls/stream_caller.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/api/message.h"
-#include "src/services/etcd/api/metadata.h"
-#include "src/services/etcd/api/propose.h"
-#include "src/services/etcd/api/sliced_answer.h"
-#include "src/services/etcd/api/stream_caller.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/space_cost.h"
 #include "src/store/command/command.h"
@@ -166,7 +166,7 @@ class LeaseService::ListJob final : public SlicedAnswer {
   }
 
  private:
-  Result<bool> Gather(Slice& slice, Pieces* answer) override {
+  Result<bool> Gather(TimeSlice& slice, Pieces* answer) override {
     constexpr size_t kLeasesAtOnce = 64;
     if (!header_.empty()) answer->Add(std::exchange(header_, {}));
     do {
@@ -214,7 +214,7 @@ class LeaseService::KeysJob final : public SlicedAnswer {
         head_(std::move(head)) {}
 
  private:
-  Result<bool> Gather(Slice& slice, Pieces* answer) override {
+  Result<bool> Gather(TimeSlice& slice, Pieces* answer) override {
     constexpr size_t kKeysAtOnce = 64;
     if (Status s = callers_.MayReadKeysOf(id_, caller_); !s.ok()) return s;
     if (!head_.empty()) answer->Add(std::exchange(head_, {}));

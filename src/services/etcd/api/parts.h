@@ -17,7 +17,7 @@
 #include "src/replication/replica/replica.h"
 #include "src/services/common/proposer.h"
 #include "src/services/etcd/api/budgets.h"
-#include "src/services/etcd/api/lock_claims.h"
+#include "src/services/etcd/api/locks/lock_claims.h"
 #include "src/services/etcd/backup/backups.h"
 #include "src/services/etcd/state/machine.h"
 #include "src/store/alarm/alarms.h"

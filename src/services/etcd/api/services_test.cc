@@ -588,14 +588,14 @@ TEST(DeleteLimit, WhatIsCountedHasItsPartOfTheMemory) {
 // Operators who restart members one by one rely on these answers.
 TEST(Endpoints, AMemberThatMayNotVoteIsAliveAndNotReady) {
   ApiHarness h;
-  h.damage().pleading = true;
+  h.damage().rejoining = true;
   EXPECT_THAT(h.Http("/health"), StartsWith("HTTP/1.1 503"));
   EXPECT_THAT(h.Http("/health"), HasSubstr("may not vote until a leader has readmitted it"));
   EXPECT_THAT(h.Http("/readyz"), HasSubstr("[-]may_vote failed: this member may not vote"));
   EXPECT_THAT(h.Http("/readyz?exclude=may_vote"), StartsWith("HTTP/1.1 200"));
   EXPECT_THAT(h.Http("/health?serializable=true"), StartsWith("HTTP/1.1 200"));
   EXPECT_THAT(h.Http("/livez"), StartsWith("HTTP/1.1 200"));
-  h.damage().pleading = false;
+  h.damage().rejoining = false;
   EXPECT_THAT(h.Http("/health"), StartsWith("HTTP/1.1 200"));
   EXPECT_THAT(h.Http("/readyz"), StartsWith("HTTP/1.1 200"));
 }

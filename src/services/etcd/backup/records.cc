@@ -2,6 +2,7 @@
 
 #include "proto/etcd/auth.pb.h"
 #include "proto/etcd/rpc.pb.h"
+#include "src/base/ordered_key.h"
 #include "src/base/proto.h"
 
 namespace cairn::etcd::backup {
@@ -12,34 +13,19 @@ constexpr char kSeparator = '_';
 constexpr size_t kRevisionBytes = 17;
 constexpr char kTombstone = 't';
 
-void AppendBigEndian(uint64_t v, std::string* to) {
-  for (int shift = 56; shift >= 0; shift -= 8) to->push_back(static_cast<char>(v >> shift));
-}
-
-uint64_t ReadBigEndian(std::string_view bytes) {
-  uint64_t v = 0;
-  for (const char c : bytes.substr(0, 8)) v = v << 8 | static_cast<uint8_t>(c);
-  return v;
-}
-
 void AppendRevision(mvcc::Revision revision, bool deletion, std::string* to) {
-  AppendBigEndian(static_cast<uint64_t>(revision.main), to);
-  to->push_back(kSeparator);
-  AppendBigEndian(static_cast<uint64_t>(revision.sub), to);
+  *to += OrderedKey(static_cast<uint64_t>(revision.main), kSeparator);
+  *to += OrderedKey(static_cast<uint64_t>(revision.sub));
   if (deletion) to->push_back(kTombstone);
 }
 
 }  // namespace
 
-std::string EncodeNumber(uint64_t number) {
-  std::string value;
-  AppendBigEndian(number, &value);
-  return value;
-}
+std::string EncodeNumber(uint64_t number) { return OrderedKey(number); }
 
 std::optional<uint64_t> DecodeNumber(std::string_view value) {
   if (value.size() != 8) return std::nullopt;
-  return ReadBigEndian(value);
+  return NumberInKey(value, 0);
 }
 
 std::string EncodeFlag(bool flag) { return {flag ? '\1' : '\0'}; }
@@ -58,8 +44,8 @@ std::string EncodeRevision(mvcc::Revision revision, bool deletion) {
 std::optional<mvcc::Revision> DecodeRevision(std::string_view value) {
   const bool marked = value.size() == kRevisionBytes + 1 && value.back() == kTombstone;
   if ((value.size() != kRevisionBytes && !marked) || value[8] != kSeparator) return std::nullopt;
-  const mvcc::Revision revision{static_cast<int64_t>(ReadBigEndian(value)),
-                                static_cast<int64_t>(ReadBigEndian(value.substr(9)))};
+  const mvcc::Revision revision{static_cast<int64_t>(NumberInKey(value, 0)),
+                                static_cast<int64_t>(NumberInKey(value, 9))};
   if (revision.main < 0 || revision.sub < 0) return std::nullopt;
   return revision;
 }

@@ -6,7 +6,7 @@
 #include <span>
 #include <utility>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 
 namespace cairn::etcd::backup {
 namespace {
@@ -14,34 +14,19 @@ namespace {
 constexpr size_t kBlockBytes = 64 << 10;
 using BlockSize = uint32_t;
 
-void Encode(const ListedVersion& version, std::string* to) {
-  WireWriter w(to);
-  w.Varint(static_cast<uint64_t>(version.revision.main));
-  w.Varint(static_cast<uint64_t>(version.revision.sub));
-  w.U8(version.deleted ? 1 : 0);
-  w.Varint(version.value_bytes);
-  w.String(version.key);
-}
-
-ListedVersion Decode(WireReader& r) {
-  ListedVersion version;
-  version.revision.main = static_cast<int64_t>(r.Varint());
-  version.revision.sub = static_cast<int64_t>(r.Varint());
-  version.deleted = r.U8() != 0;
-  version.value_bytes = r.Varint();
-  version.key = r.String();
-  return version;
-}
-
 Status Unreadable() {
   return {StatusCode::kInternal, "backup: a temporary file does not hold what was written"};
 }
 
 }  // namespace
 
+void Fields(auto& io, Is<ListedVersion> auto& v) {
+  io(v.revision.main, v.revision.sub, v.deleted, v.value_bytes, v.key);
+}
+
 Status RevisionOrder::Add(const ListedVersion& version) {
   collected_.push_back({version.revision, encoded_.size()});
-  Encode(version, &encoded_);
+  codec::Append(&encoded_, version);
   const size_t used = encoded_.size() + collected_.size() * sizeof(Collected);
   return used < memory_bytes_ ? OkStatus() : EndRun(/*to_file=*/true);
 }
@@ -76,7 +61,7 @@ Status RevisionOrder::EndRun(bool to_file) {
   block.resize(sizeof(BlockSize));
   for (const Collected& each : collected_) {
     WireReader reader(std::string_view(encoded_).substr(each.at));
-    Encode(Decode(reader), &block);
+    codec::Append(&block, codec::Take<ListedVersion>(reader));
     if (block.size() < kBlockBytes) continue;
     if (Status s = end_block(); !s.ok()) return s;
   }
@@ -128,8 +113,7 @@ Result<bool> RevisionOrder::Cursor::Advance(RunReader& reader) {
     if (!more.ok() || !*more) return more;
   }
   WireReader r(reader.rest);
-  reader.version = Decode(r);
-  if (!r.ok()) return Unreadable();
+  if (!codec::Read(r, reader.version)) return Unreadable();
   reader.rest = r.rest();
   return true;
 }

@@ -37,9 +37,6 @@ inline constexpr uint16_t kFreelistPage = 0x10;
 // LeafElement::flags: the value is a Bucket.
 inline constexpr uint32_t kBucketElement = 0x01;
 
-// Meta::freelist if the file has no list of free pages. Whoever opens it then looks for them.
-inline constexpr PageId kNoFreelist = UINT64_MAX;
-
 struct PageHeader {
   PageId id;
   uint16_t flags;

@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/services/common/command.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/login_messages.h"

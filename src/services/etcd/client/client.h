@@ -1,4 +1,4 @@
-// Client: calls one endpoint of Cairn or etcd. To ask several members, make one for each.
+// Client: calls one endpoint of Cairn or etcd. EndpointList asks several.
 //
 // It connects when a call needs it, also after a lost connection. If the options name a user, it
 // logs in first. A request whose token is refused had no effect, so it is repeated once after a new

@@ -4,35 +4,10 @@
 
 #include "src/base/proto.h"
 #include "src/net/http/test_server.h"
+#include "src/services/etcd/client/endpoint_list.h"
 
 namespace cairn::etcd::client_test {
 namespace {
-
-using Words = std::vector<std::string>;
-
-TEST(Options, FlagsWinOverVariablesAndOthersAreLeft) {
-  Words rest;
-  const auto options = client::ReadOptions(
-      Words{"-w", "key", "--user", "ann:a:b", "--endpoints=a:1, http://b:2", "--yes"},
-      Words{"ETCDCTL_USER=bob:x", "ETCDCTL_CACERT=ca.pem", "ETCDCTL_DIAL_TIMEOUT=7s",
-            "ETCDCTL_COMMAND_TIMEOUT="},
-      &rest);
-  ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(rest, (Words{"-w", "key", "--yes"}));
-  EXPECT_EQ(options->user + " " + options->password, "ann a:b");
-  EXPECT_EQ(options->endpoints.at(0).text, "https://a:1");
-  EXPECT_EQ(options->endpoints.at(1).text, "http://b:2");
-  EXPECT_EQ(options->dial_timeout, env::seconds(7));
-  EXPECT_EQ(options->command_timeout, env::seconds(5));
-}
-
-TEST(Options, MistakesAreRefused) {
-  for (const char* flag : {"--cert=c.pem", "--user", "--endpoints=", "--endpoints=ftp://a:1",
-                           "--dial-timeout=5", "--insecure-transport=maybe"}) {
-    Words rest;
-    EXPECT_FALSE(client::ReadOptions(Words{flag}, {}, &rest).ok()) << flag;
-  }
-}
 
 // The server gives out the tokens "1", "2" and so on, and accepts only `valid_`.
 class ClientTest : public http::testing::ServerTest {
@@ -146,6 +121,64 @@ TEST_F(ClientTest, AStreamOutlivesItsTokenAndEndsWithTheServer) {
   server_.reset();
   ASSERT_TRUE(Until([&] { return end.has_value(); }));
   EXPECT_EQ(end->code(), StatusCode::kUnavailable);
+}
+
+// All three endpoints lead to the one server, which gives the answers in `script_` in turn.
+class EndpointListTest : public ClientTest {
+ protected:
+  void SetUp() override {
+    ClientTest::SetUp();
+    server_->HandleUnary(
+        "/t.T/Script", [this](const http::CallInfo&, std::string_view, http::UnaryCall call) {
+          const StatusCode code = calls_ < script_.size() ? script_[calls_] : StatusCode::kAborted;
+          const std::string number = std::to_string(++calls_);
+          code == StatusCode::kOk ? call.Reply(number) : call.Fail({code, number});
+        });
+    client::Options options = dialer_->options();
+    options.endpoints.assign(3, client_->endpoint());
+    to_three_ = *client::Dialer::Create(world_.env(), options);
+    endpoints_.emplace(*to_three_);
+  }
+
+  std::string Search(size_t rounds, env::Duration patience = {}) {
+    const auto final_error = [](const Status& why) {
+      return why.code() == StatusCode::kNotFound ? std::optional(why) : std::nullopt;
+    };
+    std::string got;
+    endpoints_->Ask("/t.T/Script", "", {final_error, rounds, patience},
+                    [&](const Result<std::string>& answer) {
+                      got = answer.ok() ? *answer : answer.status().message();
+                    });
+    EXPECT_TRUE(Until([&] { return !got.empty(); }));
+    return got;
+  }
+
+  std::vector<StatusCode> script_;
+  size_t calls_ = 0;
+  std::unique_ptr<client::Dialer> to_three_;
+  std::optional<EndpointList> endpoints_;
+};
+
+TEST_F(EndpointListTest, ItStaysWithTheEndpointThatAnswers) {
+  script_ = {StatusCode::kUnavailable, StatusCode::kOk, StatusCode::kNotFound, StatusCode::kOk};
+  EXPECT_EQ(Search(1), "2");
+  EXPECT_EQ(Search(1), "3");
+  EXPECT_EQ(Search(1), "4");
+  EXPECT_TRUE(endpoints_->has_current());
+  EXPECT_EQ(logins_, 2);
+}
+
+TEST_F(EndpointListTest, ItGivesUpAfterItsRoundsWithEachLastError) {
+  const std::string url = client_->endpoint().text;
+  EXPECT_EQ(Search(2), url + ": 4; " + url + ": 5; " + url + ": 6");
+  EXPECT_FALSE(endpoints_->has_current());
+}
+
+TEST_F(EndpointListTest, WithPatienceItGoesOnAfterAPause) {
+  script_ = {StatusCode::kAborted, StatusCode::kAborted, StatusCode::kAborted, StatusCode::kOk};
+  const env::Time began = world_.env().executor.NowExact();
+  EXPECT_EQ(Search(1, env::seconds(60)), "4");
+  EXPECT_GE(world_.env().executor.NowExact() - began, env::milliseconds(250));
 }
 
 TEST_F(ClientTest, AMissingCertificateIsNamedByItsFlag) {

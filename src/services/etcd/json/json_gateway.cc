@@ -12,9 +12,9 @@
 #include "src/base/check.h"
 #include "src/base/proto.h"
 #include "src/base/quoted.h"
-#include "src/services/etcd/api/metadata.h"
+#include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/json/json_decoder.h"
-#include "src/services/etcd/state/range_answer.h"
+#include "src/services/etcd/state/range/range_answer.h"
 
 namespace cairn::etcd {
 namespace {
@@ -243,7 +243,7 @@ class JsonGateway::Call final : public http::AnswerMaker,
   }
 
   bool RunSlice() override {
-    Slice slice(queue().executor(), frontend::SliceQueue::kSlice);
+    TimeSlice slice(queue().executor(), frontend::SliceQueue::kSlice);
     bool more = true;
     while (more && !slice.Over()) more = ReadOn();
     return more;

@@ -9,7 +9,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/random.h"
 #include "src/net/http/test_server.h"
-#include "src/services/etcd/api/metadata.h"
+#include "src/services/etcd/api/calls/metadata.h"
 
 namespace cairn::etcd::json_gateway_test {
 namespace {

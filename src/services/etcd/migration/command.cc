@@ -17,86 +17,30 @@ namespace cairn::etcd::migration {
 namespace {
 
 using frontend::Complain;
-using frontend::IsMemberFlag;
 using frontend::Say;
 
 struct MigrateFlags {
   client::Options etcd;
   std::string etcd_data_dir;
-  env::Duration timeout = env::seconds(60);
+  env::Duration timeout{0};
   bool freeze = false;  // makes no member
   frontend::NewMember member;
 };
 
-// --from is the client's --endpoints without a default: nobody should freeze a cluster that only a
-// variable names.
-Result<client::Options> ReadEtcd(std::vector<std::string> arguments,
-                                 std::span<const std::string> environment,
-                                 std::vector<std::string>* rest) {
-  bool named = false;
-  for (std::string& argument : arguments) {
-    const frontend::Flag flag = frontend::SplitFlag(argument);
-    if (!argument.starts_with('-') || (flag.name != "from" && flag.name != "endpoints")) continue;
-    named = flag.value || &argument != &arguments.back();
-    argument = flag.value ? "--endpoints=" + *flag.value : "--endpoints";
-  }
-  if (!named) return Invalid("give etcd's client URLs with --from; see `cairn help migrate`");
-  return client::ReadOptions(arguments, environment, rest);
-}
-
-std::string MigrateUsage() {
-  return "usage: cairn migrate --from ENDPOINTS [flags]\n"
-         "       cairn migrate --from ENDPOINTS --freeze\n"
-         "\n"
-         "Makes a member of a new cluster from a running etcd. Run the first form for each new\n"
-         "member. It copies etcd and follows its changes. When all have caught up, run the second\n"
-         "form once. Then they finish, and you stop etcd and start cairn. See "
-         "docs/operating/migration.md.\n"
-         "\n"
-         "  --from ENDPOINTS   client URLs of etcd, with commas\n"
-         "  --etcd-data-dir DIR\n"
-         "                     the data directory of etcd on this machine, which is only read;\n"
-         "                     without it, writes pause while a second snapshot is sent\n"
-         "  --timeout TIME     give up if etcd is out of reach for this long; default: 1m\n"
-         "  --freeze           make etcd refuse writes, until `etcdctl alarm disarm`\n" +
-         std::string(frontend::kMemberFlagsHelp) + "\nTo reach etcd:\n" +
-         std::string(client::kOptionsHelp) +
-         "\n"
-         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
-}
-
 // InvalidArgument: one line that says what to do.
 Result<MigrateFlags> ReadMigrateFlags(const frontend::Invocation& call) {
-  std::vector<std::string> rest, of_member;
-  auto etcd = ReadEtcd({call.arguments.begin(), call.arguments.end()}, call.environment, &rest);
+  auto etcd = client::ReadOptions(call);
   if (!etcd.ok()) return etcd.status();
   MigrateFlags flags;
   flags.etcd = *std::move(etcd);
-  for (size_t i = 0; i < rest.size(); ++i) {
-    const bool dashed = rest[i].starts_with('-');
-    auto [name, value] = frontend::SplitFlag(rest[i]);
-    if (dashed && name == "freeze" && value.value_or("true") == "true") {
-      flags.freeze = true;
-      continue;
-    }
-    if (!dashed || (name != "etcd-data-dir" && name != "timeout" && !IsMemberFlag(name))) {
-      return Invalid("no flag " + Quoted(rest[i]) + "; see `cairn help migrate`");
-    }
-    if (!value && ++i < rest.size()) value = rest[i];
-    if (!value || value->empty()) return Invalid("--" + name + " needs a value");
-    if (IsMemberFlag(name)) {
-      of_member.push_back("--" + name + "=" + *value);
-    } else if (name == "timeout") {
-      const std::optional<env::Duration> time = config::ParseDuration(*value);
-      if (!time || *time <= env::Duration(0) || *time > std::chrono::hours(24)) {
-        return Invalid("--timeout=" + Quoted(*value) + " is not a time of up to 24h, such as 10m");
-      }
-      flags.timeout = *time;
-    } else {
-      flags.etcd_data_dir = env::NormalPath(*value);
-    }
-  }
-  if (flags.freeze && rest.size() > 1) {
+  flags.freeze = call.On("freeze");
+  if (call.Has("etcd-data-dir")) flags.etcd_data_dir = env::NormalPath(call.Get("etcd-data-dir"));
+  const std::string timeout = call.Get("timeout");
+  flags.timeout = config::ParseDuration(timeout).value_or(env::Duration(0));
+  if (flags.timeout <= env::Duration(0) || flags.timeout > std::chrono::hours(24))
+    return Invalid("--timeout=" + Quoted(timeout) + " is not a time of up to 24h, such as 10m");
+  const std::vector<std::string> of_member = frontend::MemberWords(call);
+  if (flags.freeze && (!of_member.empty() || call.Has("etcd-data-dir") || call.Has("timeout"))) {
     return Invalid("--freeze makes no member; give only --from and the flags to reach etcd");
   }
   auto made = call.read_member(of_member);
@@ -108,12 +52,12 @@ Result<MigrateFlags> ReadMigrateFlags(const frontend::Invocation& call) {
   return flags;
 }
 
-int RunMigrate(const frontend::Invocation& call) {
+Result<int> RunMigrate(const frontend::Invocation& call) {
   const auto flags = ReadMigrateFlags(call);
-  if (!flags.ok()) return Complain(flags.status().message(), frontend::kBadCommandLine);
+  if (!flags.ok()) return flags.status();
   env::posix::RealEnv real;
   const auto dialer = client::Dialer::Create(real.env(), flags->etcd);
-  if (!dialer.ok()) return Complain(dialer.status().message(), frontend::kBadCommandLine);
+  if (!dialer.ok()) return dialer.status();
   if (flags->freeze) {
     const auto source = Source::Find(real.loop(), **dialer);
     const Status frozen = source.ok() ? source->Freeze() : source.status();
@@ -136,12 +80,29 @@ int RunMigrate(const frontend::Invocation& call) {
 }  // namespace
 
 frontend::Command MigrateCommand() {
-  return {.name = "migrate",
-          .summary =
-              "  migrate --from ENDPOINTS [flags]\n"
-              "                   make a member of a new cluster from a running etcd\n",
-          .usage = MigrateUsage,
-          .run = RunMigrate};
+  // --from takes the place of --endpoints: nobody should freeze a cluster that only a variable names.
+  frontend::FlagGroup connection = client::ConnectionFlags();
+  connection.flags.erase(connection.flags.begin());
+  frontend::FlagGroup member = frontend::MemberFlags();
+  member.lenient = false;
+  return {"migrate",
+          frontend::Task::kRecovery,
+          "make a member of a new cluster from a running etcd",
+          R"(Run this for each new member. It copies etcd and follows its changes. When all have
+caught up, run it once more with --freeze. Then they finish, and you stop etcd and start cairn.
+See docs/operating/migration.md.)",
+          {{"", "--from=ENDPOINTS", "", RunMigrate}},
+          {{"",
+            {{"from|endpoints", "ENDPOINTS", "client URLs of etcd, with commas"},
+             {"etcd-data-dir", "DIR",
+              "the data directory of etcd on this machine, which is only read; without it, writes "
+              "pause while a second snapshot is sent"},
+             {"timeout", "TIME", "give up if etcd is out of reach for this long", "1m"},
+             {"freeze", "", "make etcd refuse writes, until `etcdctl alarm disarm`"}}},
+           member,
+           connection},
+          "cairn migrate --from=etcd1:2379 --data-dir=/var/lib/cairn\n"
+          "cairn migrate --from=etcd1:2379 --freeze"};
 }
 
 }  // namespace cairn::etcd::migration

@@ -9,9 +9,11 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/archive/state.h"
+#include "src/cluster/background/worker.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/backup_history.h"
+#include "src/services/etcd/restore/close_store.h"
 #include "src/services/etcd/restore/freezer.h"
 #include "src/services/etcd/restore/without_keys.h"
 #include "src/store/mvcc/files/files_home.h"
@@ -128,12 +130,11 @@ struct Seeder::Job {
   uint64_t upload = 0, seed = 0, root_seed = 0, size = 0;
   std::string folder;
   bool busy = false;
-  Built done;
   BackupRecords records;
   std::optional<mvcc::FilesHome> home;
   std::unique_ptr<mvcc::SortedFiles> files;  // until the store owns them
-  std::unique_ptr<mvcc::Store> store;
   std::optional<History> history;
+  std::optional<env::Routine<Status>> making;
 };
 
 Seeder::Seeder(env::Env env, std::string groups_folder, member::FilesKind kind)
@@ -157,11 +158,9 @@ bool Seeder::Awaits(uint64_t upload) const {
   return job_ != nullptr && job_->upload == upload && !job_->busy;
 }
 
-void Seeder::Run(absl::AnyInvocable<Status()> step, Written then) {
+env::Worker& Seeder::worker() {
   if (worker_ == nullptr) worker_ = env_.executor.NewWorker("restore", env::Priority::kOrdinary);
-  const auto status = std::make_shared<Status>();
-  worker_->Run([status, work = std::move(step)]() mutable { *status = work(); },
-               [status, next = std::move(then)]() mutable { next(*status); });
+  return *worker_;
 }
 
 void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written done) {
@@ -169,7 +168,8 @@ void Seeder::Write(uint64_t upload, uint64_t offset, std::string bytes, Written 
   if (!Awaits(upload) || offset != job_->size) return done(UnknownUpload());
   job_->busy = true;
   env_.executor.Cancel(timer_);
-  Run([this, piece = std::move(bytes)] { return job_->Append(env_.files, piece); },
+  background::OnWorker(
+      worker(), [this, piece = std::move(bytes)] { return job_->Append(env_.files, piece); },
       [this, upload, tell = std::move(done)](const Status& status) mutable {
         job_->busy = false;
         timer_ = env_.executor.Schedule(env_.executor.Now() + kUploadPatience,
@@ -183,38 +183,29 @@ void Seeder::Build(uint64_t upload, const Options& options, Built done) {
   if (Status s = upload == 0 ? Begin(upload) : OkStatus(); !s.ok()) return done(s);
   if (!Awaits(upload)) return done(UnknownUpload());
   job_->busy = true;
-  job_->done = std::move(done);
   if (options.sharded) job_->root_seed = env_.executor.random().Next() | 1;
   env_.executor.Cancel(timer_);
-  Run([this, options] { return job_->WriteKeys(env_.files, kind_, options); },
-      [this, root_hash = options.root_hash](const Status& status) {
-        if (!status.ok()) return Finish(status);
-        if (!root_hash.empty()) CloseWithRoot(root_hash, &job_->records);
-        WriteRest();
-      });
+  job_->making.emplace(MakeSeed(options)).Start([this, tell = std::move(done)]() mutable {
+    Finish(std::move(tell));
+  });
 }
 
-// Leases, alarms and users.
-void Seeder::WriteRest() {
+env::Routine<Status> Seeder::MakeSeed(Options options) {
+  const auto write_keys = [this, options] { return job_->WriteKeys(env_.files, kind_, options); };
+  const Status written = co_await background::OnWorker(worker(), write_keys);
+  if (!written.ok()) co_return written;
+
+  // Leases, alarms and users.
+  if (!options.root_hash.empty()) CloseWithRoot(options.root_hash, &job_->records);
   auto store = mvcc::Store::Open(env_.executor, std::move(job_->files), {});
-  if (!store.ok()) return Finish(store.status());
-  job_->store = *std::move(store);
+  if (!store.ok()) co_return store.status();
   const LeasedKeys none;
-  WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, *job_->store);
+  WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, **store);
   job_->history.reset();
-  job_->store->observers().flush.Add(this, [this](const Status& flushed) {
-    const raft::EntryId last = job_->store->applied();
-    if (flushed.ok() && job_->store->durable() != last) return;
-    // The store must not be destroyed within its own observer.
-    env_.executor.Cancel(timer_);
-    timer_ = env_.executor.Schedule(env_.executor.Now(), [this, flushed, last] {
-      job_->store.reset();
-      if (!flushed.ok()) return Finish(flushed);
-      Run([this, last] { return PutInPlace(last); },
-          [this](const Status& status) { Finish(status); });
-    });
-  });
-  job_->store->Flush();
+  const auto put_in_place = [this, last = (*store)->applied()] { return PutInPlace(last); };
+  const Status flushed = co_await FlushAndClose(env_.executor, *std::move(store));
+  if (!flushed.ok()) co_return flushed;
+  co_return co_await background::OnWorker(worker(), put_in_place);
 }
 
 Status Seeder::PutInPlace(raft::EntryId last) {
@@ -224,8 +215,8 @@ Status Seeder::PutInPlace(raft::EntryId last) {
   return job_->FillRoot(env_.files, kind_, last, root);
 }
 
-void Seeder::Finish(const Status& status) {
-  Built done = std::move(job_->done);
+void Seeder::Finish(Built done) {
+  const Status status = job_->making->result();
   const Seed seed{job_->seed, job_->records.auth.enabled, job_->root_seed};
   // The user knows the file by another name.
   const std::string why =
@@ -245,8 +236,11 @@ void Seeder::Drop(uint64_t upload) {
 
 void Seeder::Remove(uint64_t seed) {
   if (seed == 0) return;
-  Run([this,
-       seed] { return env::RemoveTree(env_.files, member::SeedFolder(groups_folder_, seed)); },
+  background::OnWorker(
+      worker(),
+      [this, seed] {
+        return env::RemoveTree(env_.files, member::SeedFolder(groups_folder_, seed));
+      },
       [](const Status& status) {
         if (!status.ok()) log::Warn("cannot remove an unused backup", {{"error", status}});
       });

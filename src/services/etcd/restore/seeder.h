@@ -14,6 +14,7 @@
 #include "src/cluster/member/snapshots/file_sets.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/env.h"
+#include "src/env/routine.h"
 
 namespace cairn::etcd::restore {
 
@@ -58,10 +59,10 @@ class Seeder {
 
   Status Begin(uint64_t upload);
   bool Awaits(uint64_t upload) const;
-  void Run(absl::AnyInvocable<Status()> step, Written then);
-  void WriteRest();
+  env::Worker& worker();
+  env::Routine<Status> MakeSeed(Options options);
   Status PutInPlace(raft::EntryId last);
-  void Finish(const Status& status);
+  void Finish(Built done);
 
   const env::Env env_;
   const std::string groups_folder_;

@@ -9,7 +9,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/cluster/apply/applier.h"
 #include "src/services/etcd/state/machine.h"
-#include "src/services/etcd/state/txn_answer.h"
+#include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::etcd {

@@ -3,14 +3,14 @@
 #include "src/base/check.h"
 #include "src/cluster/apply/map_applier.h"
 #include "src/cluster/apply/version_applier.h"
-#include "src/services/etcd/state/alarm_applier.h"
-#include "src/services/etcd/state/auth_applier.h"
+#include "src/services/etcd/state/appliers/alarm_applier.h"
+#include "src/services/etcd/state/appliers/auth_applier.h"
+#include "src/services/etcd/state/appliers/guard_applier.h"
+#include "src/services/etcd/state/appliers/kv_applier.h"
+#include "src/services/etcd/state/appliers/lease_applier.h"
+#include "src/services/etcd/state/appliers/membership_applier.h"
+#include "src/services/etcd/state/appliers/once_applier.h"
 #include "src/services/etcd/state/expected_keys.h"
-#include "src/services/etcd/state/guard_applier.h"
-#include "src/services/etcd/state/kv_applier.h"
-#include "src/services/etcd/state/lease_applier.h"
-#include "src/services/etcd/state/membership_applier.h"
-#include "src/services/etcd/state/once_applier.h"
 
 namespace cairn::etcd {
 

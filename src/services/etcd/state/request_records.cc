@@ -9,6 +9,7 @@
 #include "src/base/check.h"
 #include "src/base/checksum.h"
 #include "src/base/wire.h"
+#include "src/services/etcd/state/exported_requests.h"
 
 namespace cairn::etcd {
 namespace {
@@ -166,6 +167,15 @@ uint64_t RequestRecords::Export(uint64_t after, mvcc::KeyFilter wanted, size_t a
     if (wanted(DecodeRequest(bytes).value().record.key)) WireWriter(to).String(bytes);
   }
   return after;
+}
+
+std::string RequestsUpTo(std::string_view exported, int64_t revision) {
+  std::string kept;
+  for (WireReader reader(exported); !reader.rest().empty();) {
+    const std::string_view bytes = reader.String();
+    if (DecodeRequest(bytes).value().record.past.after <= revision) WireWriter(&kept).String(bytes);
+  }
+  return kept;
 }
 
 bool RequestRecords::Import(mvcc::WriteTxn& txn, std::string_view exported) {

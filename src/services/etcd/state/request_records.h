@@ -15,8 +15,8 @@
 
 #include "src/base/status.h"
 #include "src/services/etcd/state/guard.h"
-#include "src/services/etcd/state/late_txn.h"
 #include "src/services/etcd/state/requests.h"
+#include "src/services/etcd/state/txn/late_txn.h"
 #include "src/store/mvcc/observer_list.h"
 #include "src/store/mvcc/store.h"
 

@@ -8,5 +8,5 @@ cairn_library(etcd_wiring
 
 # The service, as the process sees it.
 cairn_library(etcd_service
-  SOURCES carrier.cc service.cc
-  DEPS cairn_etcd_config cairn_etcd_migration cairn_etcd_wiring cairn_monitor cairn_service)
+  SOURCES service.cc
+  DEPS cairn_etcd_config cairn_etcd_migration cairn_etcd_stores cairn_etcd_wiring cairn_monitor cairn_service)

@@ -7,11 +7,11 @@
 namespace cairn::etcd {
 namespace {
 
-Damage DamageOf(const member::Host& host, const member::GroupMember& group) {
+Damage DamageOf(const member::HostView& host, const member::GroupMember& group) {
   const member::ScrubStats& scrub = host.scrub_stats();
   return {.store = !group.damage().ok(),
           .entries_lost = group.lost_entries().size(),
-          .pleading = group.pleading(),
+          .rejoining = group.rejoining(),
           .scrub_rounds = scrub.rounds,
           .scrub_bytes = scrub.bytes,
           .scrub_damages = scrub.damages,
@@ -25,8 +25,8 @@ std::string RealmOf(const member::GroupMember& group) {
 
 }  // namespace
 
-Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env, member::Host& host,
-                                                         http::Server& http,
+Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env,
+                                                         member::HostView& host, http::Server& http,
                                                          const EtcdFrontEndOptions& options) {
   auto logins = auth::Logins::Make(env, options.login);
   if (!logins.ok()) return logins.status();
@@ -36,7 +36,7 @@ Result<std::unique_ptr<EtcdFrontEnd>> EtcdFrontEnd::Make(const env::Env& env, me
   return made;
 }
 
-EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
+EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::HostView& host, http::Server& http,
                            const EtcdFrontEndOptions& options)
     : env_(env),
       host_(host),
@@ -46,7 +46,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
       router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
       slices_(std::make_shared<frontend::SliceQueue>(env.executor)) {
   if (options.json_gateway) gateway_.emplace(http, slices_);
-  host.wal().SetSyncObserver([this](env::Duration took) {
+  host.SetSyncObserver([this](env::Duration took) {
     syncs_.Observe(took);
     if (StoreApi* const api = first()) api->services().OnWalSync(took);
   });
@@ -55,7 +55,7 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server
 EtcdFrontEnd::~EtcdFrontEnd() {
   env_.executor.Cancel(stop_timer_);
   host_.RemoveObserver(this);
-  host_.wal().SetSyncObserver([](env::Duration) {});
+  host_.SetSyncObserver([](env::Duration) {});
   slices_->Close();
   apis_.clear();
 }
@@ -123,8 +123,8 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
     }
     return around;
   }
-  around.monitored.wal = [this] { return host_.wal().stats(); };
-  around.monitored.peers = [this] { return host_.transport().stats(); };
+  around.monitored.wal = [this] { return host_.log_stats(); };
+  around.monitored.peers = [this] { return host_.peer_stats(); };
   around.monitored.more = [this](frontend::MetricsText* page) {
     AddStoreMetrics(host_, std::bind_front(&EtcdFrontEnd::QuotaOf, this), page);
     options_.more_metrics(page);

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "src/cluster/member/group_observer.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/version/version.h"
 #include "src/env/env.h"
 #include "src/net/http/server.h"
@@ -44,7 +44,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
  public:
   // Registers the services with `http`. `host` and `http` must outlive this object, and the loop must
   // not run in between. Fails if the options for logins name files that cannot be used.
-  static Result<std::unique_ptr<EtcdFrontEnd>> Make(const env::Env& env, member::Host& host,
+  static Result<std::unique_ptr<EtcdFrontEnd>> Make(const env::Env& env, member::HostView& host,
                                                     http::Server& http,
                                                     const EtcdFrontEndOptions& options);
   EtcdFrontEnd(const EtcdFrontEnd&) = delete;
@@ -91,7 +91,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   void Stop(env::Time deadline, env::Task done);
 
  private:
-  EtcdFrontEnd(const env::Env& env, member::Host& host, http::Server& http,
+  EtcdFrontEnd(const env::Env& env, member::HostView& host, http::Server& http,
                const EtcdFrontEndOptions& options);
 
   void OnOpened(member::GroupMember& group) override;
@@ -103,7 +103,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   std::vector<membership::Member> CopiesOf(member::GroupMember& group) const;
 
   const env::Env env_;
-  member::Host& host_;
+  member::HostView& host_;
   http::Server& http_;
   const EtcdFrontEndOptions options_;
   std::unique_ptr<auth::Logins> logins_;

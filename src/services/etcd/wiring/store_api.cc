@@ -9,7 +9,7 @@
 namespace cairn::etcd {
 namespace {
 
-std::string OtherStores(const member::Host& host, GroupId own) {
+std::string OtherStores(const member::HostView& host, GroupId own) {
   constexpr size_t kMostNames = 20;
   std::vector<std::string> names;
   if (own != kFirstGroup) names.emplace_back(placement::kDefaultStore);
@@ -21,7 +21,7 @@ std::string OtherStores(const member::Host& host, GroupId own) {
   return Join(names, ", ");
 }
 
-backup::Source BackupSourceOf(const member::Host& host, member::GroupMember& group,
+backup::Source BackupSourceOf(const member::HostView& host, member::GroupMember& group,
                               std::function<void()> sent) {
   backup::Source source{.files = &group.env().files,
                         .folder = group.ScratchFolder("backup"),

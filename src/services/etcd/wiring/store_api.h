@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/net/http/sites.h"
 #include "src/services/etcd/etcd_api.h"
 #include "src/store/auth/login/login.h"
@@ -20,7 +20,7 @@ class StoreApi {
  public:
   // What the process gives it.
   struct Surroundings {
-    const member::Host& host;
+    const member::HostView& host;
     http::Sites& sites;
     NodeId self;
     std::shared_ptr<Budgets> budgets;
@@ -72,7 +72,7 @@ class StoreApi {
   void OnReplicaChanged();
   void Settle();
 
-  const member::Host& host_;
+  const member::HostView& host_;
   member::GroupMember& group_;
   const std::unique_ptr<auth::Login> login_;
   const std::function<void()> replica_changed_, leaving_;

@@ -6,7 +6,7 @@
 
 namespace cairn::etcd {
 
-void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
+void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId)>& quota_of,
                      frontend::MetricsText* page) {
   page->Gauge("cairn_stores", "Named stores in the cluster",
               static_cast<double>(host.stores().all().size()));

@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <functional>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/services/common/metrics_text.h"
 
 namespace cairn::etcd {
 
-void AddStoreMetrics(member::Host& host, const std::function<int64_t(GroupId)>& quota_of,
+void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId)>& quota_of,
                      frontend::MetricsText* page);
 
 }  // namespace cairn::etcd

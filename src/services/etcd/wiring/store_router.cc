@@ -56,7 +56,7 @@ class HealthByDetour final : public http::AnswerMaker, private http::LocalReceiv
 
 }  // namespace
 
-StoreRouter::StoreRouter(env::Executor& executor, member::Host& host, http::Server& http,
+StoreRouter::StoreRouter(env::Executor& executor, member::HostView& host, http::Server& http,
                          StoreApis& apis, NodeId self, env::Duration patience)
     : executor_(executor),
       host_(host),
@@ -179,7 +179,8 @@ StoreRouter::Started StoreRouter::Take(GroupId group, const http::CallInfo& info
 
 // Nobody can repair or readmit the only copy. It can still say what is wrong, or give a backup.
 bool StoreRouter::IsLastResort(member::GroupMember& group) const {
-  return (!group.damage().ok() || group.pleading()) && group.record().holders == std::vector{self_};
+  return (!group.damage().ok() || group.rejoining()) &&
+         group.record().holders == std::vector{self_};
 }
 
 // After a start, a copy takes over no calls from another one.

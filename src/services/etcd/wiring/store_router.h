@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/net/http/sites.h"
 #include "src/net/relay/detour.h"
 #include "src/net/relay/relay.h"
@@ -21,7 +21,7 @@ namespace cairn::etcd {
 class StoreRouter final : private relay::Guide, private relay::Destination {
  public:
   // The references must outlive this object. `patience`: how long a call may wait for its store.
-  StoreRouter(env::Executor& executor, member::Host& host, http::Server& http, StoreApis& apis,
+  StoreRouter(env::Executor& executor, member::HostView& host, http::Server& http, StoreApis& apis,
               NodeId self, env::Duration patience);
   StoreRouter(const StoreRouter&) = delete;
   StoreRouter& operator=(const StoreRouter&) = delete;
@@ -75,7 +75,7 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   NodeId Choose(const placement::StoreRecord& store, NodeId failed);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   http::Server& http_;
   StoreApis& apis_;
   const NodeId self_;

@@ -48,38 +48,45 @@ jobspb::Trouble TroubleOfStore(const Status& error) {
   return TroubleOf(jobspb::Trouble::UNAVAILABLE, error.message());
 }
 
-void AskPlanner(s3::Call& call, jobspb::Inquiry inquiry,
-                absl::AnyInvocable<void(jobspb::Answer&)> then) {
+env::Future<jobspb::Answer> AskPlanner(s3::Call& call, jobspb::Inquiry inquiry) {
   *inquiry.mutable_caller() = call.NewRead().caller();
-  auto on_answer = [&call, then = std::move(then)](const Result<std::string>& bytes) mutable {
+  env::Future<jobspb::Answer> answered;
+  auto on_answer = [&call, set = answered.Setter()](const Result<std::string>& bytes) {
     Result<jobspb::Answer> answer = DecodeAnswer(bytes);
     if (!answer.ok()) return ReplyWith(call, TroubleOfStore(answer.status()));
     if (IsTrouble(answer->trouble())) return ReplyWith(call, *answer);
-    then(*answer);
+    set(*std::move(answer));
   };
   call.context().client.AskLeader(EncodeInquiry(inquiry), call.Guard(std::move(on_answer)));
+  return answered;
 }
 
-void ReplyWithJob(s3::Call& call, std::string id, bool wait) {
+env::Future<jobspb::Answer> AskAboutJob(s3::Call& call, std::string id) {
   jobspb::Inquiry inquiry;
   inquiry.set_job(std::move(id));
-  inquiry.set_wait(wait);
-  AskPlanner(call, std::move(inquiry),
-             [&call](jobspb::Answer& answer) { ReplyWith(call, answer); });
+  inquiry.set_wait(false);  // this chooses the kind of the answer
+  return AskPlanner(call, std::move(inquiry));
 }
 
-void ProposeForCall(s3::Call& call, jobspb::Command command,
-                    absl::AnyInvocable<void(jobspb::Reply&)> then) {
-  auto on_reply = [&call, then = std::move(then)](const Result<std::string>& bytes) mutable {
+env::Future<jobspb::Answer> AskAboutToken(s3::Call& call, std::string token) {
+  jobspb::Inquiry inquiry;
+  inquiry.set_token(std::move(token));
+  return AskPlanner(call, std::move(inquiry));
+}
+
+env::Future<jobspb::Reply> ProposeForCall(s3::Call& call, jobspb::Command command) {
+  env::Future<jobspb::Reply> replied;
+  auto on_reply = [&call, set = replied.Setter()](const Result<std::string>& bytes) {
     Result<jobspb::Reply> reply = DecodeJobsReply(bytes);
     if (!reply.ok()) return ReplyWith(call, TroubleOfStore(reply.status()));
-    then(*reply);
+    set(*std::move(reply));
   };
   const int64_t now = call.context().executor.UnixNanos() / 1'000'000;
   const auto propose =
       command.has_prepare() ? &objects::Client::ProposeNewData : &objects::Client::Propose;
   (call.context().client.*propose)(EncodeJobsCommand(std::move(command), now),
                                    call.Guard(std::move(on_reply)));
+  return replied;
 }
 
 }  // namespace cairn::jobs

@@ -10,6 +10,7 @@
 #include "src/services/jobs/api/answers.h"
 #include "src/services/jobs/api/submitter.h"
 #include "src/services/jobs/records/records.h"
+#include "src/services/s3/gateway/object_reader.h"
 #include "src/services/s3/gateway/operations.h"
 
 namespace cairn::jobs {
@@ -27,79 +28,49 @@ uint32_t TaskNumberOf(const s3::Call& call, std::string_view parameter) {
   return static_cast<uint32_t>(std::min<uint64_t>(NumberOf(call, parameter), UINT32_MAX));
 }
 
-// Turns the log of an answer into `data` alone.
-class LogReader final : public s3::Progress {
- public:
-  LogReader(s3::Call& call, jobspb::Answer answer)
-      : call_(call),
-        answer_(std::move(answer)),
-        found_(AsFound(answer_.log())),
-        reader_(call.context(), found_) {
-    answer_.mutable_log()->Clear();
-  }
-
-  void Read() {
-    if (reader_.at_end()) return ReplyWith(call_, answer_);
-    reader_.Next(call_.Guard([this](const Result<s3::ObjectReader::Pieces>& pieces) {
-      if (!pieces.ok()) return ReplyWith(call_, TroubleOfStore(pieces.status()));
-      for (const SharedBytes& piece : *pieces) {
-        answer_.mutable_log()->mutable_data()->append(piece.view());
-      }
-      Read();
-    }));
-  }
-
- private:
-  static catalogpb::ReadReply AsFound(const jobspb::Content& content) {
-    catalogpb::ReadReply found;
-    found.set_data(content.data());
-    *found.mutable_range() = content.range();
-    found.set_length(content.data().size() + content.range().length());
-    return found;
-  }
-
-  s3::Call& call_;
-  jobspb::Answer answer_;
-  const catalogpb::ReadReply found_;
-  s3::ObjectReader reader_;
-};
-
 // The planner first says whether the whole id is right.
-void ServeKill(s3::Call& call, const std::string& id) {
+env::Routine<> ServeKill(s3::Call& call, std::string id) {
   jobspb::Inquiry inquiry;
   inquiry.set_job(id);
-  AskPlanner(call, std::move(inquiry), [&call, id](jobspb::Answer&) {
-    jobspb::Command command;
-    *command.mutable_kill()->mutable_caller() = call.NewRead().caller();
-    command.mutable_kill()->set_job(JobOfText(id).value_or(0));
-    ProposeForCall(call, std::move(command), [&call, id](jobspb::Reply& reply) {
-      IsTrouble(reply.trouble()) ? ReplyWith(call, reply.trouble()) : ReplyWithJob(call, id);
-    });
-  });
+  co_await AskPlanner(call, std::move(inquiry));
+  jobspb::Command command;
+  *command.mutable_kill()->mutable_caller() = call.NewRead().caller();
+  command.mutable_kill()->set_job(JobOfText(id).value_or(0));
+  const jobspb::Reply reply = co_await ProposeForCall(call, std::move(command));
+  if (IsTrouble(reply.trouble())) co_return ReplyWith(call, reply.trouble());
+  const jobspb::Answer killed = co_await AskAboutJob(call, std::move(id));
+  ReplyWith(call, killed);
 }
 
-// The gateway holds a copy of `open`, and so does each submission whose body has arrived.
-void ReceiveSubmission(s3::Call& call, const ApiOptions& options, const std::weak_ptr<bool>& open) {
-  auto submit = [&call, options, open, held = std::shared_ptr<bool>(),
-                 submitter = std::make_unique<Submitter>(call, options)](
-                    std::string_view submission, catalogpb::Body bundle) mutable {
-    if (static_cast<size_t>(open.use_count()) > options.max_submissions) {
-      return ReplyWith(call, TroubleOf(jobspb::Trouble::UNAVAILABLE,
-                                       "the gateway is busy with the inputs of other jobs"));
-    }
-    held = open.lock();
-    submitter->Start(submission, std::move(bundle));
-  };
-  s3::ReceiveBody(call, NumberOf(call, "bundle"), std::move(submit));
+// The gateway holds `open`, and each submission whose body has arrived holds a copy.
+env::Routine<> ServeSubmit(s3::Call& call, const ApiOptions& options,
+                           const std::shared_ptr<bool>& open) {
+  const uint64_t bundle_bytes = NumberOf(call, "bundle");
+  // No byte goes to the disks for a key that may not use jobs.
+  if (bundle_bytes > 0) co_await AskAboutToken(call, "");
+  const s3::ReceivedBody body = co_await s3::ReceiveBody(call, bundle_bytes);
+  if (static_cast<size_t>(open.use_count()) > options.max_submissions) {
+    co_return ReplyWith(call, TroubleOf(jobspb::Trouble::UNAVAILABLE,
+                                        "the gateway is busy with the inputs of other jobs"));
+  }
+  const std::shared_ptr<bool> held = open;
+  co_await SubmitJob(call, options, body.head, body.stored);
 }
 
-// No byte goes to the disks for a key that may not use jobs.
-void ServeSubmit(s3::Call& call, const ApiOptions& options, const std::weak_ptr<bool>& open) {
-  if (NumberOf(call, "bundle") == 0) return ReceiveSubmission(call, options, open);
-  jobspb::Inquiry inquiry;
-  inquiry.set_token("");
-  AskPlanner(call, std::move(inquiry),
-             [&call, options, open](jobspb::Answer&) { ReceiveSubmission(call, options, open); });
+// Its answer has a log as `data` alone.
+env::Routine<> ServeInquiry(s3::Call& call, jobspb::Inquiry inquiry) {
+  jobspb::Answer answer = co_await AskPlanner(call, std::move(inquiry));
+  if (!answer.log().has_range()) co_return ReplyWith(call, answer);
+  const catalogpb::ReadReply found = PartOfContent(answer.log(), 0, SizeOfContent(answer.log()));
+  answer.mutable_log()->Clear();
+  s3::ObjectReader reader(call.context(), found);
+  while (!reader.at_end()) {
+    const Result<s3::ObjectReader::Pieces> pieces = co_await reader.Next();
+    if (!pieces.ok()) co_return ReplyWith(call, TroubleOfStore(pieces.status()));
+    for (const SharedBytes& piece : *pieces)
+      answer.mutable_log()->mutable_data()->append(piece.view());
+  }
+  ReplyWith(call, answer);
 }
 
 void ServeJobs(s3::Call& call, const ApiOptions& options, const std::shared_ptr<bool>& open) {
@@ -107,17 +78,18 @@ void ServeJobs(s3::Call& call, const ApiOptions& options, const std::shared_ptr<
   std::vector<std::string_view> path = cairn::Split(call.request().key, '/');
   if (path.back().empty()) path.pop_back();
   const std::string id(path.size() > 1 ? path[1] : "");
-  if (path.size() == 1 && method == "POST") return ServeSubmit(call, options, open);
-  if (path.size() == 2 && method == "DELETE") return ServeKill(call, id);
+  if (path.size() == 1 && method == "POST") return call.Run(ServeSubmit(call, options, open));
+  if (path.size() == 2 && method == "DELETE") return call.Run(ServeKill(call, id));
   if (method != "GET") {
     return call.Fail(s3::ErrorCode::kMethodNotAllowed,
                      "this path of jobs does not take the method");
   }
-  if (path.size() == 2) return ReplyWithJob(call, id, call.request().Query("wait").has_value());
   jobspb::Inquiry inquiry;
   inquiry.set_job(id);
   if (path.size() == 1) {
     inquiry.set_list(true);
+  } else if (path.size() == 2) {
+    inquiry.set_wait(call.request().Query("wait").has_value());
   } else if (path.size() == 3 && path[2] == "tasks") {
     inquiry.mutable_tasks()->set_first(TaskNumberOf(call, "first"));
     inquiry.mutable_tasks()->set_limit(UINT32_MAX);
@@ -127,10 +99,7 @@ void ServeJobs(s3::Call& call, const ApiOptions& options, const std::shared_ptr<
   } else {
     return call.Fail(s3::ErrorCode::kNoSuchKey, "a job has the paths /tasks and /log");
   }
-  AskPlanner(call, std::move(inquiry), [&call](jobspb::Answer& answer) {
-    if (!answer.log().has_range()) return ReplyWith(call, answer);
-    call.Keep<LogReader>(std::move(answer)).Read();
-  });
+  call.Run(ServeInquiry(call, std::move(inquiry)));
 }
 
 }  // namespace

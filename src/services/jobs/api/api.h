@@ -26,7 +26,7 @@ inline constexpr std::string_view kApiContentType = "application/x-protobuf";
 
 struct ApiOptions {
   // A job fails when machines or the network have set one of its tasks back so often.
-  uint32_t max_setbacks = 12;
+  uint32_t max_machine_failures = 12;
   // Each holds the names of its inputs in memory. Further ones get 503.
   size_t max_submissions = 4;
 };

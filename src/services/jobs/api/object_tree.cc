@@ -5,7 +5,6 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/objects/catalog/limits.h"
-#include "src/services/jobs/api/answers.h"
 #include "src/services/jobs/records/records.h"
 #include "src/services/jobs/records/rights.h"
 
@@ -48,52 +47,51 @@ Result<std::vector<InputTree::Entry>> ObjectTree::List(const std::string& folder
   return std::vector<Entry>();
 }
 
-void ObjectTree::Fetch(env::Task then) {
-  then_ = std::move(then);
-  FetchNext();
+env::Routine<jobspb::Trouble> ObjectTree::Fetch() {
+  while (!wanted_.empty()) {
+    const auto next = wanted_.extract(wanted_.begin());
+    const ObjectName name(next.key());
+    if (next.mapped() && !name.key.empty()) {
+      catalogpb::Read read = call_.NewRead();
+      read.set_bucket(name.bucket);
+      read.set_key(name.key);
+      read.mutable_get()->set_head(true);
+      const catalogpb::ReadReply reply = co_await call_.TryRead(std::move(read));
+      // Any other may be a folder: a key that may only read "logs/" is refused the object "logs".
+      if (reply.outcome() == catalogpb::OK) {
+        AddFile(name.bucket, name.key, reply.object());
+        continue;
+      }
+    }
+    const jobspb::Trouble trouble = co_await FetchFolder(next.key());
+    if (IsTrouble(trouble)) co_return trouble;
+  }
+  co_return jobspb::Trouble();
 }
 
-void ObjectTree::FetchNext() {
-  if (wanted_.empty()) return std::exchange(then_, nullptr)();
-  const auto next = wanted_.extract(wanted_.begin());
-  const ObjectName name(next.key());
-  if (!next.mapped() || name.key.empty()) return FetchPage(next.key(), "");
-  catalogpb::Read read = call_.NewRead();
-  read.set_bucket(name.bucket);
-  read.set_key(name.key);
-  read.mutable_get()->set_head(true);
-  call_.TryRead(std::move(read),
-                [this, name, path = next.key()](const catalogpb::ReadReply& reply) {
-                  // A key that may only read "logs/" is refused the object "logs".
-                  if (reply.outcome() != catalogpb::OK) return FetchPage(path, "");
-                  AddFile(name.bucket, name.key, reply.object());
-                  FetchNext();
-                });
-}
-
-void ObjectTree::FetchPage(const std::string& folder, const std::string& after) {
+env::Routine<jobspb::Trouble> ObjectTree::FetchFolder(const std::string& folder) {
   const ObjectName name(folder);
   catalogpb::Read read = call_.NewRead();
   read.set_bucket(name.bucket);
   catalogpb::List& list = *read.mutable_list_objects();
   list.set_prefix(name.AsPrefix());
   list.set_delimiter("/");
-  list.set_after(after);
   list.set_limit(objects::kMaxListed);
-  call_.TryRead(std::move(read), [this, folder](const catalogpb::ReadReply& page) {
+  for (;;) {
+    const catalogpb::ReadReply page = co_await call_.TryRead(read);
     if (page.outcome() != catalogpb::OK && page.outcome() != catalogpb::NO_SUCH_BUCKET) {
-      return ReplyWith(call_, TroubleOfReading(page.outcome(), folder));
+      co_return TroubleOfReading(page.outcome(), folder);
     }
     listed_ += page.objects().size() + page.prefixes().size();
     if (listed_ > kMaxListedNames) {
-      return ReplyWith(
-          call_, TroubleOf(jobspb::Trouble::INVALID,
-                           "the folders of the input have over " + std::to_string(kMaxListedNames) +
-                               " names; run a job for each part of them"));
+      co_return TroubleOf(jobspb::Trouble::INVALID, "the folders of the input have over " +
+                                                        std::to_string(kMaxListedNames) +
+                                                        " names; run a job for each part of them");
     }
     AddPage(folder, page);
-    page.truncated() ? FetchPage(folder, page.next()) : FetchNext();
-  });
+    if (!page.truncated()) co_return jobspb::Trouble();
+    list.set_after(page.next());
+  }
 }
 
 void ObjectTree::AddPage(const std::string& folder, const catalogpb::ReadReply& page) {

@@ -3,8 +3,6 @@
 // user has it fetch those paths, and begins again until nothing is missing.
 #pragma once
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -37,14 +35,12 @@ class ObjectTree final : public InputTree {
 
   // Whether answers since the last Fetch were pretended.
   bool lacks() const { return !wanted_.empty(); }
-  // If it cannot, the call fails, and `then` does not run.
-  void Fetch(env::Task then);
+  env::Routine<jobspb::Trouble> Fetch();
   // For a file that it has named.
   const jobspb::Prepare::Source& SourceOf(const std::string& path) const { return files_.at(path); }
 
  private:
-  void FetchNext();
-  void FetchPage(const std::string& folder, const std::string& after);
+  env::Routine<jobspb::Trouble> FetchFolder(const std::string& folder);
   void AddPage(const std::string& folder, const catalogpb::ReadReply& page);
   void AddFile(const std::string& bucket, const std::string& key, const catalogpb::Object& object);
 
@@ -54,7 +50,6 @@ class ObjectTree final : public InputTree {
   std::map<std::string, std::optional<std::vector<Entry>>> folders_;
   std::map<std::string, bool> wanted_;  // true: it may be a file
   size_t listed_ = 0;
-  env::Task then_;
 };
 
 }  // namespace cairn::jobs

@@ -21,9 +21,13 @@ bool HasFailedOn(const PlannedTask& task, const LiveWorker& worker) {
 
 class Dispatcher {
  public:
-  Dispatcher(env::Time now, const PlannerOptions& options, Board& board, Crew& crew,
-             PlannerCounts* counts)
-      : now_(now), options_(options), board_(board), crew_(crew), counts_(*counts) {}
+  Dispatcher(env::Time now, const PlannerOptions& options, TaskTable& task_table,
+             WorkerTable& worker_table, PlannerCounts* counts)
+      : now_(now),
+        options_(options),
+        task_table_(task_table),
+        worker_table_(worker_table),
+        counts_(*counts) {}
 
   void Run() {
     Survey();
@@ -53,12 +57,12 @@ class Dispatcher {
   bool WaitsForMaps(const LiveAttempt& attempt) {
     return attempt.wanted() && attempt.task().reduce() &&
            attempt.told.phase() == jobspb::Beat::Running::FETCHING &&
-           board_.Find(attempt.task().job())->stage(false).open > 0;
+           task_table_.Find(attempt.task().job())->stage(false).open > 0;
   }
 
   void Survey() {
     std::map<uint64_t, uint32_t> running;
-    for (auto& [session, worker] : crew_.workers()) {
+    for (auto& [session, worker] : worker_table_.workers()) {
       Seat& seat = seats_.emplace_back(Seat{&worker});
       const uint32_t slots = worker.beat.slots();
       if (worker.answer) seat.free = slots - std::min(slots, worker.BusySlots());
@@ -70,8 +74,8 @@ class Dispatcher {
       waiting_ += seat.waiting;
     }
     std::ranges::stable_sort(seats_, std::ranges::greater(), &Seat::free);
-    for (auto& [id, job] : board_.live()) {
-      if (!job.loaded || (job.inherited && crew_.counting())) continue;
+    for (auto& [id, job] : task_table_.live()) {
+      if (!job.loaded || (job.inherited && worker_table_.counting())) continue;
       const bool waits = job.stage(false).has_waiting() || job.stage(true).has_waiting();
       if (waits) contenders_.push_back({&job, running[id]});
     }
@@ -136,7 +140,7 @@ class Dispatcher {
   }
 
   bool Start(Seat& seat, PlannedJob& job, bool reduce, uint32_t index) {
-    crew_.Assign(*seat.worker, job, reduce, index);
+    worker_table_.Assign(*seat.worker, job, reduce, index);
     --seat.free;
     ++counts_.attempts;
     if (reduce && job.stage(false).open > 0) {
@@ -161,7 +165,7 @@ class Dispatcher {
     }
     std::ranges::stable_sort(waiting, {},
                              [](const LiveAttempt* attempt) { return attempt->began; });
-    for (size_t i = slots_ / 2; i < waiting.size(); ++i) crew_.Cancel(*waiting[i]);
+    for (size_t i = slots_ / 2; i < waiting.size(); ++i) worker_table_.Cancel(*waiting[i]);
   }
 
   // Whether a new attempt would probably end first. Progress counts input, so one that hangs may
@@ -189,7 +193,7 @@ class Dispatcher {
     for (const Seat& seat : seats_) {
       for (const auto& [id, attempt] : seat.worker->attempts) {
         if (!attempt.wanted()) continue;
-        PlannedJob& job = *board_.Find(attempt.task().job());
+        PlannedJob& job = *task_table_.Find(attempt.task().job());
         const PlannedTask& task = job.task(attempt.task());
         if (task.running > 1) {
           ++doubled;
@@ -202,7 +206,7 @@ class Dispatcher {
     for (const auto& [worker, attempt] : slow) {
       if (seconds >= std::max(slots_ / 10, 1U)) return;
       const jobspb::TaskId& id = attempt->task();
-      PlannedJob& job = *board_.Find(id.job());
+      PlannedJob& job = *task_table_.Find(id.job());
       for (Seat& seat : seats_) {
         if (seat.free == 0 || seat.worker == worker || HasFailedOn(job.task(id), *seat.worker)) {
           continue;
@@ -218,8 +222,8 @@ class Dispatcher {
 
   const env::Time now_;
   const PlannerOptions& options_;
-  Board& board_;
-  Crew& crew_;
+  TaskTable& task_table_;
+  WorkerTable& worker_table_;
   PlannerCounts& counts_;
   std::vector<Seat> seats_;  // one for each worker
   std::vector<Contender> contenders_;
@@ -229,9 +233,9 @@ class Dispatcher {
 
 }  // namespace
 
-void Dispatch(env::Time now, const PlannerOptions& options, Board& board, Crew& crew,
-              PlannerCounts* counts) {
-  Dispatcher(now, options, board, crew, counts).Run();
+void Dispatch(env::Time now, const PlannerOptions& options, TaskTable& task_table,
+              WorkerTable& worker_table, PlannerCounts* counts) {
+  Dispatcher(now, options, task_table, worker_table, counts).Run();
 }
 
 }  // namespace cairn::jobs

@@ -3,8 +3,8 @@
 
 #include <cstdint>
 
-#include "src/services/jobs/planner/board.h"
-#include "src/services/jobs/planner/crew.h"
+#include "src/services/jobs/planner/task_table.h"
+#include "src/services/jobs/planner/worker_table.h"
 
 namespace cairn::jobs {
 
@@ -17,7 +17,7 @@ struct PlannerCounts {
 };
 
 // Only workers whose beats are held get attempts.
-void Dispatch(env::Time now, const PlannerOptions& options, Board& board, Crew& crew,
-              PlannerCounts* counts);
+void Dispatch(env::Time now, const PlannerOptions& options, TaskTable& task_table,
+              WorkerTable& worker_table, PlannerCounts* counts);
 
 }  // namespace cairn::jobs

@@ -14,20 +14,20 @@ namespace {
 
 constexpr size_t kListedAtOnce = 1000;
 
-jobspb::JobInfo::Progress ProgressOf(const jobspb::Job& record, bool reduce, const Board& board,
-                                     const Crew& crew) {
+jobspb::JobInfo::Progress ProgressOf(const jobspb::Job& record, bool reduce,
+                                     const TaskTable& task_table, const WorkerTable& worker_table) {
   const jobspb::Stage& stage = StageOf(record, reduce);
   jobspb::JobInfo::Progress progress;
   progress.set_tasks(stage.tasks());
   // A task that has made the job fail is not done.
   progress.set_done(stage.done() - (record.state() == jobspb::Job::FAILED ? stage.given_up() : 0));
   progress.set_given_up(stage.given_up());
-  const auto live = board.live().find(record.id());
+  const auto live = task_table.live().find(record.id());
   float begun = 0;
-  if (live != board.live().end() && live->second.loaded) {
+  if (live != task_table.live().end() && live->second.loaded) {
     const PlannedStage& planned = live->second.stage(reduce);
     progress.set_done(stage.tasks() - planned.open);
-    for (const auto& [session, worker] : crew.workers()) {
+    for (const auto& [session, worker] : worker_table.workers()) {
       for (const auto& [id, attempt] : worker.attempts) {
         const jobspb::TaskId& task = attempt.task();
         if (!attempt.wanted() || task.job() != record.id() || task.reduce() != reduce) continue;
@@ -43,27 +43,30 @@ jobspb::JobInfo::Progress ProgressOf(const jobspb::Job& record, bool reduce, con
 
 class Inquirer {
  public:
-  Inquirer(const jobspb::Inquiry& inquiry, const Board& board, const Crew& crew, mvcc::Store& store)
+  Inquirer(const jobspb::Inquiry& inquiry, const TaskTable& task_table,
+           const WorkerTable& worker_table, mvcc::Store& store)
       : inquiry_(inquiry),
-        board_(board),
-        crew_(crew),
+        task_table_(task_table),
+        worker_table_(worker_table),
         records_(store, /*waits=*/true),
-        judge_(records_, inquiry.caller()) {}
+        preconditions_(records_, inquiry.caller()) {}
 
   Result<jobspb::Answer> Answer() {
-    jobspb::Trouble trouble = AdmitToJobs(judge_);
+    jobspb::Trouble trouble = AdmitToJobs(preconditions_);
     if (!IsTrouble(trouble) && !Fill()) trouble = NoSuchJob();
     if (!records_.failure().ok()) return records_.failure();
     if (IsTrouble(trouble)) {
       *answer_.mutable_trouble() = std::move(trouble);
-    } else if (!crew_.counting()) {
-      answer_.set_slots(crew_.Slots());
+    } else if (!worker_table_.counting()) {
+      answer_.set_slots(worker_table_.Slots());
     }
     return std::move(answer_);
   }
 
  private:
-  bool Find(uint64_t id) { return records_.Find(keys::Job(id), &job_) && MaySee(judge_, job_); }
+  bool Find(uint64_t id) {
+    return records_.Find(keys::Job(id), &job_) && MaySee(preconditions_, job_);
+  }
 
   // False: there is no such job.
   bool Fill() {
@@ -73,7 +76,7 @@ class Inquirer {
     }
     if (inquiry_.has_token()) {
       jobspb::Job token;
-      const std::string key = keys::Token(judge_.access_key.account(), inquiry_.token());
+      const std::string key = keys::Token(preconditions_.access_key.account(), inquiry_.token());
       if (records_.Find(key, &token) && Find(token.id())) AddJob();
       return true;
     }
@@ -88,23 +91,23 @@ class Inquirer {
   }
 
   void List() {
-    const std::string& account = judge_.access_key.account();
+    const std::string& account = preconditions_.access_key.account();
     std::vector<uint64_t> ids;
-    for (const auto& [id, job] : board_.ended()) {
+    for (const auto& [id, job] : task_table_.ended()) {
       if (job.account == account) ids.push_back(id);
     }
     ids.erase(ids.begin(), ids.end() - static_cast<ptrdiff_t>(std::min(ids.size(), kListedAtOnce)));
-    for (const auto& [id, job] : board_.live()) {
+    for (const auto& [id, job] : task_table_.live()) {
       if (job.record.account() == account) ids.push_back(id);
     }
     std::ranges::sort(ids, std::greater());
     for (const uint64_t id : ids) {
-      if (Find(id)) *answer_.add_jobs() = InfoOf(job_, board_, crew_);
+      if (Find(id)) *answer_.add_jobs() = InfoOf(job_, task_table_, worker_table_);
     }
   }
 
   void AddJob() {
-    jobspb::JobInfo& info = *answer_.add_jobs() = InfoOf(job_, board_, crew_);
+    jobspb::JobInfo& info = *answer_.add_jobs() = InfoOf(job_, task_table_, worker_table_);
     if (job_.has_trouble()) *info.mutable_trouble() = job_.trouble();
     *info.mutable_warnings() = job_.warnings();
     *info.mutable_counters() = job_.maps().counters();
@@ -142,7 +145,7 @@ class Inquirer {
         attempt.set_log_bytes(ended.log_data().size() + ended.log_list().bytes());
       }
     }
-    for (const auto& [session, worker] : crew_.workers()) {
+    for (const auto& [session, worker] : worker_table_.workers()) {
       for (const auto& [id, live] : worker.attempts) {
         const uint32_t n = live.task().index() + (live.task().reduce() ? maps : 0);
         if (!live.wanted() || live.task().job() != job_.id() || n < first || n >= end) continue;
@@ -166,17 +169,18 @@ class Inquirer {
   }
 
   const jobspb::Inquiry& inquiry_;
-  const Board& board_;
-  const Crew& crew_;
+  const TaskTable& task_table_;
+  const WorkerTable& worker_table_;
   objects::CatalogRecords records_;
-  objects::Judge judge_;
+  objects::Preconditions preconditions_;
   jobspb::Job job_;
   jobspb::Answer answer_;
 };
 
 }  // namespace
 
-jobspb::JobInfo InfoOf(const jobspb::Job& record, const Board& board, const Crew& crew) {
+jobspb::JobInfo InfoOf(const jobspb::Job& record, const TaskTable& task_table,
+                       const WorkerTable& worker_table) {
   jobspb::JobInfo info;
   info.set_id(JobIdText(record.id(), record.submitted()));
   info.set_name(record.name());
@@ -184,14 +188,14 @@ jobspb::JobInfo InfoOf(const jobspb::Job& record, const Board& board, const Crew
   info.set_output(OutputOf(record));
   info.set_submitted(record.submitted());
   info.set_ended(record.ended());
-  *info.mutable_maps() = ProgressOf(record, false, board, crew);
-  *info.mutable_reduces() = ProgressOf(record, true, board, crew);
+  *info.mutable_maps() = ProgressOf(record, false, task_table, worker_table);
+  *info.mutable_reduces() = ProgressOf(record, true, task_table, worker_table);
   return info;
 }
 
-Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const Board& board,
-                                     const Crew& crew, mvcc::Store& store) {
-  return Inquirer(inquiry, board, crew, store).Answer();
+Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const TaskTable& task_table,
+                                     const WorkerTable& worker_table, mvcc::Store& store) {
+  return Inquirer(inquiry, task_table, worker_table, store).Answer();
 }
 
 }  // namespace cairn::jobs

@@ -4,15 +4,16 @@
 #include <cstdint>
 
 #include "proto/cairn/jobs.pb.h"
-#include "src/services/jobs/planner/board.h"
-#include "src/services/jobs/planner/crew.h"
+#include "src/services/jobs/planner/task_table.h"
+#include "src/services/jobs/planner/worker_table.h"
 
 namespace cairn::jobs {
 
 // Without trouble, counters and warnings.
-jobspb::JobInfo InfoOf(const jobspb::Job& record, const Board& board, const Crew& crew);
+jobspb::JobInfo InfoOf(const jobspb::Job& record, const TaskTable& task_table,
+                       const WorkerTable& worker_table);
 // It judges the caller. An error comes from the store's files.
-Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const Board& board,
-                                     const Crew& crew, mvcc::Store& store);
+Result<jobspb::Answer> AnswerInquiry(const jobspb::Inquiry& inquiry, const TaskTable& task_table,
+                                     const WorkerTable& worker_table, mvcc::Store& store);
 
 }  // namespace cairn::jobs

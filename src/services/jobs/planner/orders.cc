@@ -72,14 +72,15 @@ void AddPlaces(const PlannedJob& job, const jobspb::Beat::Known& known, jobspb::
 
 }  // namespace
 
-Result<jobspb::Orders> OrdersFor(const LiveWorker& worker, Board& board, mvcc::Store& store) {
+Result<jobspb::Orders> OrdersFor(const LiveWorker& worker, TaskTable& task_table,
+                                 mvcc::Store& store) {
   using Running = jobspb::Beat::Running;
   objects::CatalogRecords records(store, /*waits=*/true);
   jobspb::Orders orders;
   std::map<uint64_t, jobspb::Beat::Known> known;
   for (const jobspb::Beat::Known& job : worker.beat.jobs()) {
     known[job.job()] = job;
-    if (!board.live().contains(job.job())) orders.add_ended_jobs(job.job());
+    if (!task_table.live().contains(job.job())) orders.add_ended_jobs(job.job());
   }
   std::set<uint64_t> reducing;
   for (const auto& [id, attempt] : worker.attempts) {
@@ -91,13 +92,13 @@ Result<jobspb::Orders> OrdersFor(const LiveWorker& worker, Board& board, mvcc::S
     if (!known.contains(job)) {
       // A briefing may be large, so the next job waits for the next beat.
       if (attempt.seen || !orders.briefings().empty()) continue;
-      Brief(records, board.Find(job)->record, orders.add_briefings());
+      Brief(records, task_table.Find(job)->record, orders.add_briefings());
       known.try_emplace(job);
     }
     if (!attempt.seen) DescribeAttempt(records, attempt.told.attempt(), orders.add_start());
     if (attempt.task().reduce() && works) reducing.insert(job);
   }
-  for (const uint64_t job : reducing) AddPlaces(*board.Find(job), known[job], &orders);
+  for (const uint64_t job : reducing) AddPlaces(*task_table.Find(job), known[job], &orders);
   if (!records.failure().ok()) return records.failure();
   return orders;
 }

@@ -28,8 +28,8 @@ int64_t MillisOf(env::Duration duration) {
 Planner::Planner(Parts parts, const PlannerOptions& options)
     : parts_(std::move(parts)),
       options_(options),
-      board_(parts_.executor, parts_.store),
-      crew_(parts_.executor, board_, options),
+      task_table_(parts_.executor, parts_.store),
+      worker_table_(parts_.executor, task_table_, options),
       plan_(parts_.executor, [this] { Plan(); }) {
   plan_.Request();
 }
@@ -37,7 +37,7 @@ Planner::Planner(Parts parts, const PlannerOptions& options)
 Planner::~Planner() { parts_.executor.Cancel(timer_); }
 
 void Planner::OnChange(const RecordChange& change) {
-  board_.Note(change);
+  task_table_.Note(change);
   plan_.Request();
 }
 
@@ -46,7 +46,7 @@ void Planner::OnQuery(std::string_view query, QueryAnswer answer) {
   if (command::QueryKind(query.front()) == kBeatQuery) {
     jobspb::Beat beat;
     if (!objects::ParseRecord(query.substr(1), &beat)) return answer(command::Malformed());
-    return crew_.OnBeat(std::move(beat), std::move(answer));
+    return worker_table_.OnBeat(std::move(beat), std::move(answer));
   }
   jobspb::Inquiry inquiry;
   if (!objects::ParseRecord(query.substr(1), &inquiry)) return answer(command::Malformed());
@@ -59,23 +59,24 @@ void Planner::OnQuery(std::string_view query, QueryAnswer answer) {
 
 void Planner::Plan() {
   const env::Time now = parts_.executor.Now();
-  const Result<bool> loads = board_.Follow();
+  const Result<bool> loads = task_table_.Follow();
   if (!loads.ok()) {
     if (errors_.Allow(now)) log::Error("jobs cannot be planned", {{"error", loads.status()}});
     return WakeAt(now + options_.hold);
   }
   if (*loads) WakeAt(now + kPauseInLongWork);
-  if (!board_.ready()) return;
-  crew_.Review();
+  if (!task_table_.ready()) return;
+  worker_table_.Review();
   std::erase_if(barred_, [now](const auto& bar) { return bar.second <= now; });
-  for (auto& [id, job] : board_.live()) {
+  for (auto& [id, job] : task_table_.live()) {
     if (!barred_.contains(id)) MoveOn(job);
   }
   if (!barred_.contains(0)) Sweep();
-  Dispatch(now, options_, board_, crew_, &counts_);
+  Dispatch(now, options_, task_table_, worker_table_, &counts_);
   AnswerBeats();
   AnswerInquiries();
-  if (!board_.live().empty() || !board_.ended().empty() || !crew_.workers().empty()) {
+  if (!task_table_.live().empty() || !task_table_.ended().empty() ||
+      !worker_table_.workers().empty()) {
     WakeAt(now + options_.hold);
   }
 }
@@ -121,11 +122,11 @@ jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
     jobspb::Command::Lose::Map& map = *lose.add_maps();
     map.set_index(index);
     map.set_attempt(maps[index].attempt);
-    if (!crew_.IsGone(maps[index].session))
+    if (!worker_table_.IsGone(maps[index].session))
       map.set_complaint(complaint.substr(0, kMaxMessageBytes));
   };
   std::set<uint32_t> supplied;  // reduces that have fetched all
-  for (const auto& [session, worker] : crew_.workers()) {
+  for (const auto& [session, worker] : worker_table_.workers()) {
     for (const auto& [id, attempt] : worker.attempts) {
       if (!attempt.wanted() || attempt.task().job() != lose.job() || !attempt.task().reduce())
         continue;
@@ -146,7 +147,7 @@ jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
   // A file that nobody needs is not made again, because a random mapper would undo all reduces.
   if (supplied.size() == job.stage(true).open) return lose;
   for (const auto& [session, indexes] : job.files_of) {
-    if (!crew_.IsGone(session)) continue;
+    if (!worker_table_.IsGone(session)) continue;
     for (const uint32_t index : indexes) add(index, "");
   }
   return lose;
@@ -154,11 +155,11 @@ jobspb::Command::Lose Planner::FindLostMaps(const PlannedJob& job) const {
 
 void Planner::Sweep() {
   jobspb::Command command;
-  if (!board_.unclean().empty()) {
-    command.set_clean(*board_.unclean().begin());
-  } else if (!board_.by_age().empty()) {
-    const auto [ended, id] = *board_.by_age().begin();
-    const bool crowded = board_.by_age().size() > options_.max_kept;
+  if (!task_table_.unclean().empty()) {
+    command.set_clean(*task_table_.unclean().begin());
+  } else if (!task_table_.by_age().empty()) {
+    const auto [ended, id] = *task_table_.by_age().begin();
+    const bool crowded = task_table_.by_age().size() > options_.max_kept;
     const int64_t age = parts_.clock.ReachedMs().value_or(0) - ended;
     if (age < MillisOf(crowded ? options_.keep_at_least : options_.keep)) return;
     command.set_forget(id);
@@ -170,19 +171,23 @@ void Planner::Sweep() {
 
 void Planner::Propose(uint64_t subject, jobspb::Command command) {
   barred_[subject] = env::Time::Never();
+  const auto on_reply = [this, subject](const Result<std::string>& reply) {
+    const env::Time now = parts_.executor.Now();
+    if (!reply.ok() && failed_commands_.Allow(now)) {
+      log::Info("a command of the planner has failed", {{"error", reply.status()}});
+    }
+    WakeAt(barred_[subject] = now + (reply.ok() ? kPauseInLongWork : options_.hold));
+  };
   parts_.propose(EncodeJobsCommand(std::move(command), parts_.clock.NowMs()),
-                 lifetime_.Guard([this, subject](const Result<std::string>& reply) {
-                   const env::Duration pause = reply.ok() ? kPauseInLongWork : options_.hold;
-                   WakeAt(barred_[subject] = parts_.executor.Now() + pause);
-                 }));
+                 lifetime_.Guard(on_reply));
 }
 
 // ---- Queries
 
 void Planner::AnswerBeats() {
-  for (auto& [session, worker] : crew_.workers()) {
+  for (auto& [session, worker] : worker_table_.workers()) {
     if (!worker.answer) continue;
-    const Result<jobspb::Orders> orders = OrdersFor(worker, board_, parts_.store);
+    const Result<jobspb::Orders> orders = OrdersFor(worker, task_table_, parts_.store);
     std::string bytes = orders.ok() ? orders->SerializeAsString() : "";
     const env::Time until = worker.heard + options_.hold;
     if (bytes.empty() && until > parts_.executor.Now()) {
@@ -197,13 +202,14 @@ void Planner::AnswerBeats() {
 
 void Planner::AnswerInquiries() {
   for (Asked& asked : std::exchange(asked_, {})) {
-    const bool runs = board_.live().contains(JobOfText(asked.inquiry.job()).value_or(0));
+    const bool runs = task_table_.live().contains(JobOfText(asked.inquiry.job()).value_or(0));
     if (runs && asked.until > parts_.executor.Now()) {
       WakeAt(asked.until);
       asked_.push_back(std::move(asked));
       continue;
     }
-    const Result<jobspb::Answer> answer = AnswerInquiry(asked.inquiry, board_, crew_, parts_.store);
+    const Result<jobspb::Answer> answer =
+        AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store);
     if (answer.ok()) {
       asked.answer(answer->SerializeAsString());
     } else {

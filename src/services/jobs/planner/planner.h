@@ -13,10 +13,10 @@
 #include "src/base/lifetime.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/env/log_limit.h"
-#include "src/services/jobs/planner/board.h"
-#include "src/services/jobs/planner/crew.h"
 #include "src/services/jobs/planner/dispatch.h"
 #include "src/services/jobs/planner/options.h"
+#include "src/services/jobs/planner/task_table.h"
+#include "src/services/jobs/planner/worker_table.h"
 
 namespace cairn::jobs {
 
@@ -43,8 +43,8 @@ class Planner {
   void OnQuery(std::string_view query, QueryAnswer answer);
 
   mvcc::Store& store() const { return parts_.store; }
-  const Board& board() const { return board_; }
-  const Crew& crew() const { return crew_; }
+  const TaskTable& task_table() const { return task_table_; }
+  const WorkerTable& worker_table() const { return worker_table_; }
   const PlannerCounts& counts() const { return counts_; }
 
  private:
@@ -65,8 +65,8 @@ class Planner {
 
   const Parts parts_;
   const PlannerOptions options_;
-  Board board_;
-  Crew crew_;
+  TaskTable task_table_;
+  WorkerTable worker_table_;
   PlannerCounts counts_;
   std::vector<Asked> asked_;
   // When the next command for a job may be proposed; Never while one is on its way. The job 0 stands
@@ -74,7 +74,7 @@ class Planner {
   std::map<uint64_t, env::Time> barred_;
   env::TimerId timer_;
   env::Time wake_ = env::Time::Never();
-  env::LogLimit errors_;
+  env::LogLimit errors_, failed_commands_;
   env::TurnTask plan_;
   Lifetime lifetime_;
 };

@@ -247,7 +247,7 @@ TEST_F(Planning, LostMapsRunAgainAndAWaitingReduceGivesWay) {
 
 TEST_F(Planning, ATaskThatTakesItsWorkersDownFailsItsJob) {
   const uint64_t job = Submit(1, 0);
-  for (uint32_t i = 0; i < Job(job).max_setbacks(); ++i) {
+  for (uint32_t i = 0; i < Job(job).max_machine_failures(); ++i) {
     FakeWorker& worker = AddWorker(1);
     Pass(options_.grace + options_.hold);
     EXPECT_THAT(worker.Tasks(), ElementsAre("m0"));

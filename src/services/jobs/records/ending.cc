@@ -28,14 +28,14 @@ class Publisher final : public apply::LongWork {
     if (!entry_.FindJob(id, &job_) || job_.state() != jobspb::Job::RUNNING || !IsComplete(job_)) {
       return;
     }
-    objects::Judge judge(entry_.records, job_.caller());
-    jobspb::Trouble trouble = CheckOutput(judge, entry_.records, entry_.store, job_);
+    objects::Preconditions preconditions(entry_.records, job_.caller());
+    jobspb::Trouble trouble = CheckOutput(preconditions, entry_.records, entry_.store, job_);
     if (IsTrouble(trouble)) {
       entry_.EndJob(jobspb::Job::FAILED, std::move(trouble), &job_);
       entry_.SaveJob(job_);
       return;
     }
-    bucket_ = std::move(judge.bucket);
+    bucket_ = std::move(preconditions.bucket);
     next_ = job_.maps().outputs() == 0 ? job_.splits() : 0;
   }
 
@@ -91,11 +91,11 @@ std::unique_ptr<apply::LongWork> Publish(JobEntry& entry, uint64_t id) {
 }
 
 jobspb::Trouble KillJob(JobEntry& entry, const jobspb::Command::Kill& kill) {
-  objects::Judge judge(entry.records, kill.caller());
-  if (jobspb::Trouble trouble = AdmitToJobs(judge); IsTrouble(trouble)) return trouble;
+  objects::Preconditions preconditions(entry.records, kill.caller());
+  if (jobspb::Trouble trouble = AdmitToJobs(preconditions); IsTrouble(trouble)) return trouble;
   jobspb::Job job;
-  if (!entry.FindJob(kill.job(), &job) || !MaySee(judge, job)) return NoSuchJob();
-  if (judge.access_key.read_only()) {
+  if (!entry.FindJob(kill.job(), &job) || !MaySee(preconditions, job)) return NoSuchJob();
+  if (preconditions.access_key.read_only()) {
     return TroubleOf(jobspb::Trouble::DENIED, "the access key may only read; see `cairn key ls`");
   }
   if (HasEnded(job)) return {};

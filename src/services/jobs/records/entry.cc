@@ -75,7 +75,7 @@ void JobEntry::DropParts(jobspb::Task* task) {
 }
 
 void JobEntry::Finish() {
-  records.Fail(ledger.End());
+  records.Note(ledger.End());
   context_.store_failure = records.End();
 }
 

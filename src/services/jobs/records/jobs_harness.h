@@ -42,7 +42,7 @@ class JobsHarness : public objects::CatalogHarness {
     job.set_token(output);
     job.set_bucket("b");
     job.set_prefix(output + "/");
-    job.set_max_setbacks(3);
+    job.set_max_machine_failures(3);
     for (jobspb::Stage* stage : {job.mutable_maps(), job.mutable_reduces()}) {
       stage->set_tasks(stage == &job.maps() ? maps : reduces);
       stage->set_max_attempts(2);

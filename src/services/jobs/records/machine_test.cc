@@ -19,7 +19,7 @@ constexpr bool kMap = false, kReduce = true;
 
 class JobRecords : public ::testing::Test, public JobsHarness {
  protected:
-  ~JobRecords() override { CheckBooks(); }
+  ~JobRecords() override { CheckAccounting(); }
 
   using JobsHarness::Run;
 
@@ -210,7 +210,7 @@ TEST_F(JobRecords, SomeTasksMayBeGivenUp) {
   EXPECT_THAT(Job(job_).warnings(), ElementsAre(HasSubstr("given up: it broke")));
 }
 
-TEST_F(JobRecords, SetbacksAndCountersAreBounded) {
+TEST_F(JobRecords, MachineFailuresAndCountersAreBounded) {
   job_ = Submit(1, 1);
   for (uint32_t round = 0; round < 3; ++round) {
     const jobspb::Attempt attempt = Attempt(kMap, 0, round);

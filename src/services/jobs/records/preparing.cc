@@ -20,7 +20,7 @@ bool IsWellFormedStage(const jobspb::Stage& stage, uint32_t max_tasks) {
 
 bool IsWellFormedJob(const jobspb::Job& job) {
   return !job.token().empty() && job.token().size() <= kMaxLabelBytes &&
-         job.name().size() <= kMaxLabelBytes && job.max_setbacks() > 0 &&
+         job.name().size() <= kMaxLabelBytes && job.max_machine_failures() > 0 &&
          job.prefix().size() + kMaxPartNameBytes <= objects::kMaxKeyBytes &&
          (job.prefix().empty() || job.prefix().ends_with('/')) &&
          IsWellFormedStage(job.maps(), kMaxJobMaps) &&
@@ -37,10 +37,10 @@ void CopySettings(const jobspb::Stage& from, jobspb::Stage* to) {
 class PreparingStep {
  public:
   PreparingStep(JobEntry& entry, const jobspb::Prepare& step, bool full)
-      : entry_(entry), step_(step), full_(full), judge_(entry.records, step.caller()) {}
+      : entry_(entry), step_(step), full_(full), preconditions_(entry.records, step.caller()) {}
 
   jobspb::Reply Do() {
-    Trouble trouble = AdmitToJobs(judge_);
+    Trouble trouble = AdmitToJobs(preconditions_);
     if (!IsTrouble(trouble)) trouble = step_.has_begin() ? Begin(step_.begin()) : Resume();
     if (!IsTrouble(trouble) && job_.state() == jobspb::Job::PREPARING) {
       trouble = Extend();
@@ -68,7 +68,8 @@ class PreparingStep {
   }
 
   Trouble Resume() {
-    if (entry_.FindJob(step_.job(), &job_) && job_.account() == judge_.access_key.account() &&
+    if (entry_.FindJob(step_.job(), &job_) &&
+        job_.account() == preconditions_.access_key.account() &&
         job_.state() != jobspb::Job::ABANDONED) {
       return {};
     }
@@ -76,10 +77,10 @@ class PreparingStep {
   }
 
   Trouble Begin(const jobspb::Job& wanted) {
-    const std::string token_key = keys::Token(judge_.access_key.account(), wanted.token());
+    const std::string token_key = keys::Token(preconditions_.access_key.account(), wanted.token());
     jobspb::Job token;
     if (entry_.records.Find(token_key, &token) && entry_.FindJob(token.id(), &job_)) {
-      if (MaySee(judge_, job_)) return {};
+      if (MaySee(preconditions_, job_)) return {};
       // Its gateway has perhaps died, and this one may have found other inputs.
       AbandonJob(entry_, token.id());
       job_.Clear();
@@ -87,14 +88,14 @@ class PreparingStep {
     job_.set_name(wanted.name());
     job_.set_token(wanted.token());
     *job_.mutable_caller() = step_.caller();
-    job_.set_account(judge_.access_key.account());
+    job_.set_account(preconditions_.access_key.account());
     job_.set_bucket(wanted.bucket());
     job_.set_prefix(wanted.prefix());
     job_.set_submitted(entry_.now);
-    job_.set_max_setbacks(wanted.max_setbacks());
+    job_.set_max_machine_failures(wanted.max_machine_failures());
     CopySettings(wanted.maps(), job_.mutable_maps());
     CopySettings(wanted.reduces(), job_.mutable_reduces());
-    Trouble trouble = CheckOutput(judge_, entry_.records, entry_.store, job_);
+    Trouble trouble = CheckOutput(preconditions_, entry_.records, entry_.store, job_);
     if (!IsTrouble(trouble)) trouble = TakeRoom();
     if (IsTrouble(trouble)) return trouble;
     token.set_id(job_.id());
@@ -145,10 +146,10 @@ class PreparingStep {
   // Sets the judge's object to the bytes of the source.
   catalogpb::Outcome FindSource(const jobspb::Prepare::Source& source) {
     const catalogpb::Outcome outcome =
-        judge_.Enter(source.bucket(), source.key(), objects::Judge::Use::kRead);
+        preconditions_.Enter(source.bucket(), source.key(), objects::Preconditions::Use::kRead);
     if (outcome != catalogpb::OK) return outcome;
-    const bool same =
-        judge_.FindObject(source.key()) && judge_.object.object().id() == source.object();
+    const bool same = preconditions_.FindObject(source.key()) &&
+                      preconditions_.object.object().id() == source.object();
     return same ? catalogpb::OK : catalogpb::CHANGED;
   }
 
@@ -181,13 +182,13 @@ class PreparingStep {
     if (!entry_.records.Find(key, &file)) {
       file.set_path(path);
       file.set_size(source.size());
-      file.set_data(judge_.object.data().substr(0, source.size()));
+      file.set_data(preconditions_.object.data().substr(0, source.size()));
     }
     const uint64_t listed = file.size() - file.data().size();
     const objects::ListRange rest{file.list().bytes(), listed - file.list().bytes()};
     const uint32_t slices = file.list().count();
     const Result<uint64_t> copied =
-        entry_.ledger.Copy(judge_.object.list(), rest, budget_, file.mutable_list());
+        entry_.ledger.Copy(preconditions_.object.list(), rest, budget_, file.mutable_list());
     if (!copied.ok()) return TroubleOfReading(catalogpb::CHANGED, path);
     entry_.records.Put(key, file);
     budget_ -= std::min<size_t>(budget_, 1 + file.list().count() - slices);
@@ -208,7 +209,7 @@ class PreparingStep {
   JobEntry& entry_;
   const jobspb::Prepare& step_;
   const bool full_;
-  objects::Judge judge_;
+  objects::Preconditions preconditions_;
   jobspb::Job job_;
   size_t budget_ = objects::kSlicesAtOnce;  // for slices and files
 };

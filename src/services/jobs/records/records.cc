@@ -7,16 +7,13 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/base/ordered_key.h"
+#include "src/base/text.h"
 #include "src/objects/catalog/listing.h"
 #include "src/objects/catalog/records.h"
 
 namespace cairn::jobs {
 namespace {
-
-std::string WithNumber(std::string key, uint64_t number, int bytes) {
-  while (bytes-- > 0) key.push_back(static_cast<char>(number >> (8 * bytes)));
-  return key;
-}
 
 // Returns the counter of that name in `to`, after adding `amount` to it.
 CounterList::iterator AddToCounter(const jobspb::Counter& named, uint64_t amount, CounterList* to) {
@@ -38,16 +35,14 @@ CounterList::iterator AddToCounter(const jobspb::Counter& named, uint64_t amount
 
 namespace keys {
 
-std::string Job(uint64_t job) { return WithNumber("Jj", job, 8); }
+std::string Job(uint64_t job) { return OrderedKey("Jj", job); }
 std::string Token(std::string_view account, std::string_view token) {
-  return WithNumber("Jt", account.size(), 1).append(account).append(token);
+  return OrderedKey("Jt", static_cast<uint8_t>(account.size()), account, token);
 }
-std::string Description(uint64_t job) { return WithNumber("Jd", job, 8); }
-std::string File(uint64_t job, uint32_t file) {
-  return WithNumber(WithNumber("Jf", job, 8), file, 4);
-}
+std::string Description(uint64_t job) { return OrderedKey("Jd", job); }
+std::string File(uint64_t job, uint32_t file) { return OrderedKey("Jf", job, file); }
 std::string Task(uint64_t job, bool reduce, uint32_t index) {
-  return WithNumber(WithNumber(reduce ? "Jr" : "Jm", job, 8), index, 4);
+  return OrderedKey(reduce ? "Jr" : "Jm", job, index);
 }
 
 }  // namespace keys
@@ -106,6 +101,24 @@ jobspb::Content ContentOf(const std::string& data, const objects::pb::SliceList&
   range.set_offset(offset + content.data().size() - data.size());
   range.set_length(length - content.data().size());
   return content;
+}
+
+catalogpb::ReadReply PartOfContent(const jobspb::Content& content, uint64_t offset,
+                                   uint64_t length) {
+  catalogpb::ReadReply found;
+  found.set_length(length);
+  const uint64_t skipped = std::min<uint64_t>(offset, content.data().size());
+  found.set_data(content.data().substr(skipped, length));
+  catalogpb::Range& range = *found.mutable_range() = content.range();
+  range.set_offset(range.offset() + offset - skipped);
+  range.set_length(length - found.data().size());
+  return found;
+}
+
+bool StaysInFolder(std::string_view path) {
+  return std::ranges::none_of(cairn::Split(path, '/'), [](std::string_view name) {
+    return name.empty() || name == "." || name == ".." || name.find('\0') != std::string_view::npos;
+  });
 }
 
 void AddCounters(const CounterList& from, CounterList* to) {

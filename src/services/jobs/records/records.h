@@ -52,6 +52,14 @@ inline bool IsTrouble(const jobspb::Trouble& trouble) {
 // A range of the bytes that are `data`, and then those of `list`. It is cut at their end.
 jobspb::Content ContentOf(const std::string& data, const objects::pb::SliceList& list,
                           uint64_t offset = 0, uint64_t length = UINT64_MAX);
+inline uint64_t SizeOfContent(const jobspb::Content& content) {
+  return content.data().size() + content.range().length();
+}
+// For an objects::RangeReader.
+catalogpb::ReadReply PartOfContent(const jobspb::Content& content, uint64_t offset,
+                                   uint64_t length);
+// Whether a worker may make this path below one of its folders.
+bool StaysInFolder(std::string_view path);
 // Adds to counters that are sorted, and keeps them so. Sums wrap around.
 using CounterList = google::protobuf::RepeatedPtrField<jobspb::Counter>;
 void AddCounters(const CounterList& from, CounterList* to);

@@ -37,12 +37,13 @@ void FailJob(JobEntry& entry, std::string message, jobspb::Job* job) {
   entry.EndJob(jobspb::Job::FAILED, TroubleOf(jobspb::Trouble::FAILED, std::move(message)), job);
 }
 
-void SetBack(JobEntry& entry, const std::string& why, jobspb::Job* job, jobspb::Task* task) {
-  task->set_setbacks(task->setbacks() + 1);
-  if (task->setbacks() < job->max_setbacks()) return;
+void CountMachineFailure(JobEntry& entry, const std::string& why, jobspb::Job* job,
+                         jobspb::Task* task) {
+  task->set_machine_failures(task->machine_failures() + 1);
+  if (task->machine_failures() < job->max_machine_failures()) return;
   FailJob(entry,
-          "machines or the network have set a task back " + std::to_string(task->setbacks()) +
-              " times. The last time: " + why,
+          "machines or the network have set a task back " +
+              std::to_string(task->machine_failures()) + " times. The last time: " + why,
           job);
 }
 
@@ -202,7 +203,8 @@ class ReportTaker {
   void Fail(const jobspb::Report::Failure& failure) {
     using Failure = jobspb::Report::Failure;
     const std::string& message = failure.message();
-    if (failure.blame() == Failure::MACHINE) return SetBack(entry_, message, &job_, &task_);
+    if (failure.blame() == Failure::MACHINE)
+      return CountMachineFailure(entry_, message, &job_, &task_);
     task_.set_failures(task_.failures() + 1);
     if (failure.blame() != Failure::JOB && task_.failures() < stage().max_attempts()) return;
     Close(Task::GIVEN_UP, /*same_output=*/false);
@@ -275,7 +277,7 @@ void LoseMaps(JobEntry& entry, const jobspb::Command::Lose& lose) {
     if (task.state() != jobspb::Task::DONE || task.attempt() != map.attempt()) continue;
     task.set_state(jobspb::Task::LOST);
     task.set_round(task.round() + 1);
-    if (!map.complaint().empty()) SetBack(entry, map.complaint(), &job, &task);
+    if (!map.complaint().empty()) CountMachineFailure(entry, map.complaint(), &job, &task);
     id.set_index(map.index());
     entry.SaveTask(id, task);
   }

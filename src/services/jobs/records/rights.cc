@@ -22,10 +22,10 @@ bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
     return objects::Listing::Verdict::kEnough;
   };
   const auto listing = objects::Listing::Begin(store, {prefix, prefix, 1}, take);
-  records.Fail(listing.status());
+  records.Note(listing.status());
   for (bool more = listing.ok(); more;) {
     const Result<bool> stepped = (*listing)->Step();
-    records.Fail(stepped.status());
+    records.Note(stepped.status());
     more = stepped.ok() && *stepped;
   }
   return found;
@@ -33,17 +33,17 @@ bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
 
 }  // namespace
 
-jobspb::Trouble AdmitToJobs(objects::Judge& judge) {
-  if (judge.Identify() != catalogpb::OK) return KeyIsGone();
-  if (judge.access_key.jobs()) return {};
+jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions) {
+  if (preconditions.Identify() != catalogpb::OK) return KeyIsGone();
+  if (preconditions.access_key.jobs()) return {};
   return TroubleOf(jobspb::Trouble::DENIED,
-                   "the access key " + Quoted(judge.access_key.name()) +
+                   "the access key " + Quoted(preconditions.access_key.name()) +
                        " may not use jobs; make one with `cairn key add NAME --jobs`");
 }
 
-bool MaySee(const objects::Judge& judge, const jobspb::Job& job) {
-  return job.account() == judge.access_key.account() && job.state() != jobspb::Job::PREPARING &&
-         job.state() != jobspb::Job::ABANDONED;
+bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job) {
+  return job.account() == preconditions.access_key.account() &&
+         job.state() != jobspb::Job::PREPARING && job.state() != jobspb::Job::ABANDONED;
 }
 
 jobspb::Trouble NoSuchJob() {
@@ -60,11 +60,12 @@ jobspb::Trouble TroubleOfReading(catalogpb::Outcome outcome, std::string_view pa
   return TroubleOf(jobspb::Trouble::CHANGED, Quoted(path) + " has changed meanwhile");
 }
 
-jobspb::Trouble CheckOutput(objects::Judge& judge, objects::CatalogRecords& records,
+jobspb::Trouble CheckOutput(objects::Preconditions& preconditions, objects::CatalogRecords& records,
                             mvcc::Store& store, const jobspb::Job& job) {
   using jobspb::Trouble;
   const std::string_view prefix = job.prefix();
-  const catalogpb::Outcome outcome = judge.Enter(job.bucket(), prefix, objects::Judge::Use::kWrite);
+  const catalogpb::Outcome outcome =
+      preconditions.Enter(job.bucket(), prefix, objects::Preconditions::Use::kWrite);
   if (outcome == catalogpb::NO_SUCH_ACCESS_KEY) return KeyIsGone();
   if (outcome == catalogpb::NO_SUCH_BUCKET) {
     return TroubleOf(Trouble::DENIED, "there is no bucket " + Quoted(job.bucket()) +
@@ -74,13 +75,15 @@ jobspb::Trouble CheckOutput(objects::Judge& judge, objects::CatalogRecords& reco
     return TroubleOf(Trouble::DENIED, "the access key may not write to " + Quoted(OutputOf(job)) +
                                           "; see `cairn key ls`");
   }
-  const bool is_object = !prefix.empty() && judge.FindObject(prefix.substr(0, prefix.size() - 1));
+  const bool is_object =
+      !prefix.empty() && preconditions.FindObject(prefix.substr(0, prefix.size() - 1));
   if (is_object ||
-      HasRecordBelow(records, store, objects::catalog_keys::Object(judge.bucket.id(), prefix))) {
+      HasRecordBelow(records, store,
+                     objects::catalog_keys::Object(preconditions.bucket.id(), prefix))) {
     return TroubleOf(Trouble::OUTPUT_EXISTS, "the output " + Quoted(OutputOf(job)) +
                                                  " exists; remove it, or choose another");
   }
-  return CheckQuota(judge.bucket, job);
+  return CheckQuota(preconditions.bucket, job);
 }
 
 jobspb::Trouble CheckQuota(const catalogpb::Bucket& bucket, const jobspb::Job& job) {

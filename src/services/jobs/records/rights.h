@@ -4,20 +4,20 @@
 #include <string_view>
 
 #include "proto/cairn/jobs.pb.h"
-#include "src/objects/catalog/judge.h"
+#include "src/objects/catalog/preconditions.h"
 
 namespace cairn::jobs {
 
 // Identifies the caller, whose key must have `jobs`.
-jobspb::Trouble AdmitToJobs(objects::Judge& judge);
+jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions);
 // After that. Another account's job looks like none.
-bool MaySee(const objects::Judge& judge, const jobspb::Job& job);
+bool MaySee(const objects::Preconditions& preconditions, const jobspb::Job& job);
 jobspb::Trouble NoSuchJob();
 
 // For an outcome other than OK, when `path` is read.
 jobspb::Trouble TroubleOfReading(catalogpb::Outcome outcome, std::string_view path);
-// Whether the job may write its output now, and nothing is there. It sets the judge's bucket.
-jobspb::Trouble CheckOutput(objects::Judge& judge, objects::CatalogRecords& records,
+// Whether the job may write its output now, and nothing is there. It sets the bucket of `preconditions`.
+jobspb::Trouble CheckOutput(objects::Preconditions& preconditions, objects::CatalogRecords& records,
                             mvcc::Store& store, const jobspb::Job& job);
 // Whether the parts that the job has so far fit.
 jobspb::Trouble CheckQuota(const catalogpb::Bucket& bucket, const jobspb::Job& job);

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "src/base/invalid.h"
+#include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/signals.h"
@@ -161,12 +163,14 @@ int RunOnCluster(const frontend::Invocation& invocation, const RunOptions& optio
   return ClusterRun(options, spec).Run(invocation.environment);
 }
 
-int ManageJobs(const frontend::Invocation& invocation) {
+Result<int> ManageJobs(const frontend::Invocation& invocation) {
   const auto complain = [](const std::string& text, int status) {
     return frontend::Complain(monitor::Printable(text), status);
   };
-  if (const Status s = CheckJobVerb(invocation.arguments); !s.ok()) {
-    return complain(s.message() + "; see `cairn help job`", frontend::kBadCommandLine);
+  if (!invocation.operands.empty()) {
+    const std::string& id = invocation.operands.front();
+    if (!JobOfText(id) || id.find('/') != std::string::npos)
+      return Invalid(Quoted(id) + " is neither a job's id nor the number at its end");
   }
   env::posix::RealEnv real;
   const auto gateway =
@@ -178,7 +182,7 @@ int ManageJobs(const frontend::Invocation& invocation) {
   const auto print = [](std::string_view text) {
     std::fwrite(text.data(), 1, text.size(), stdout);
   };
-  const Status done = DoJobVerb(**gateway, invocation.arguments, print);
+  const Status done = DoJobVerb(**gateway, invocation, print);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     return complain("the output cannot be written", frontend::kFailed);
   }

@@ -10,7 +10,7 @@ namespace cairn::jobs {
 // `cairn job run` with s3:// paths. Shipped files may be local, relative to the current folder.
 int RunOnCluster(const frontend::Invocation& invocation, const RunOptions& options,
                  const Spec& spec);
-// `cairn job ls`, `log` and `kill`. The first argument is one of these verbs.
-int ManageJobs(const frontend::Invocation& invocation);
+// The other verbs.
+Result<int> ManageJobs(const frontend::Invocation& invocation);
 
 }  // namespace cairn::jobs

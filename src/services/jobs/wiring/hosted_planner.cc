@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/jobs/planner/planner.h"
 #include "src/services/jobs/records/calls.h"
@@ -83,7 +83,7 @@ class HostedPlanner::Copy {
   std::optional<Planner> planner_;
 };
 
-HostedPlanner::HostedPlanner(env::Executor& executor, member::Host& host, NodeId self,
+HostedPlanner::HostedPlanner(env::Executor& executor, member::HostView& host, NodeId self,
                              const PlannerOptions& options) {
   member::ServiceStore::Options store;
   store.name = objects::kStoreName;
@@ -91,8 +91,6 @@ HostedPlanner::HostedPlanner(env::Executor& executor, member::Host& host, NodeId
     copy_ = std::make_unique<Copy>(group, self, options);
   };
   store.closing = [this] { copy_.reset(); };
-  store.attach = [](member::GroupMember&) {};
-  store.detach = [] {};
   store_.emplace(executor, host, std::move(store));
 }
 

@@ -27,7 +27,7 @@ void AddToStoreKind(member::HostOptions& options);
 class HostedPlanner {
  public:
   // `host` must outlive this object, but no further turn.
-  HostedPlanner(env::Executor& executor, member::Host& host, NodeId self,
+  HostedPlanner(env::Executor& executor, member::HostView& host, NodeId self,
                 const PlannerOptions& options);
   ~HostedPlanner();
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
+#include "src/services/common/client/output.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/notes.h"
 #include "src/services/jobs/records/limits.h"
@@ -43,21 +43,26 @@ std::string SecondsText(uint64_t millis) {
   return monitor::Rounded(static_cast<double>(millis) / 1000) + "s";
 }
 
-std::string JobsTable(const google::protobuf::RepeatedPtrField<jobspb::JobInfo>& jobs) {
+client::Listing JobsListing(const google::protobuf::RepeatedPtrField<jobspb::JobInfo>& jobs) {
+  using Cell = client::Listing::Cell;
   const auto done = [](const jobspb::JobInfo::Progress& progress) {
-    return std::to_string(progress.done()) + "/" + std::to_string(progress.tasks());
+    const std::string part = std::to_string(progress.done()),
+                      all = std::to_string(progress.tasks());
+    return Cell(part + "/" + all, R"({"done":)" + part + R"(,"tasks":)" + all + "}");
   };
-  TableRows rows = {{"JOB", "STATE", "MAPS", "REDUCES", "SUBMITTED", "TOOK", "OUTPUT", "NAME"}};
+  client::Listing list({"JOB", "STATE", "MAPS", "REDUCES", "SUBMITTED", "TOOK", "OUTPUT", "NAME"});
   for (const jobspb::JobInfo& job : jobs) {
-    rows.push_back(
-        {job.id(), StateWord(jobspb::Job::State_Name(job.state())), done(job.maps()),
-         done(job.reduces()),
-         absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(job.submitted()),
-                          absl::UTCTimeZone()),
-         job.ended() == 0 ? "-" : SecondsText(std::max<int64_t>(job.ended() - job.submitted(), 0)),
-         job.output(), job.name().empty() ? "-" : job.name()});
+    const int64_t millis = std::max<int64_t>(job.ended() - job.submitted(), 0);
+    const Cell took(SecondsText(millis), std::to_string(static_cast<double>(millis) / 1000));
+    const Cell none("-", "null");
+    list.Add({job.id(), StateWord(jobspb::Job::State_Name(job.state())), done(job.maps()),
+              done(job.reduces()),
+              absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMillis(job.submitted()),
+                               absl::UTCTimeZone()),
+              job.ended() == 0 ? none : took, job.output(),
+              job.name().empty() ? none : job.name()});
   }
-  return monitor::Table(rows);
+  return list;
 }
 
 // The job, with all its tasks.
@@ -156,7 +161,7 @@ Status ShowJob(GatewayLink& gateway, const std::string& id, const PrintText& pri
   for (const std::string& warning : job.warnings()) notes += "warning: " + warning + "\n";
   if (job.state() == jobspb::Job::SUCCEEDED) notes += Join(NotesOnJob(gateway, job), "\n");
   notes += job.trouble().message();
-  print(JobsTable(answer->jobs()) + "\n" + monitor::Table(rows));
+  print(JobsListing(answer->jobs()).Table() + "\n" + monitor::Table(rows));
   if (!job.counters().empty()) print("\n" + CountersText(CountersOf(job)));
   if (!notes.empty()) print("\n");
   for (const std::string_view line : cairn::Split(notes, '\n')) {
@@ -200,30 +205,20 @@ Status ShowLogs(GatewayLink& gateway, const std::string& id, const std::string& 
 
 }  // namespace
 
-Status CheckJobVerb(std::span<const std::string> words) {
-  const std::string& verb = words.front();
-  const std::string command = "`cairn job " + verb + "`";
-  for (const std::string& word : words) {
-    if (word.starts_with('-')) return Invalid(command + " has no flag " + Quoted(word));
-  }
-  if (verb != "ls" && words.size() < 2) return Invalid(command + " needs a job");
-  if (words.size() > (verb == "log" ? 3U : 2U)) return Invalid(command + " has too many words");
-  if (words.size() < 2 || (JobOfText(words[1]) && words[1].find('/') == std::string::npos)) {
-    return OkStatus();
-  }
-  return Invalid(Quoted(words[1]) + " is neither a job's id nor the number at its end");
-}
-
-Status DoJobVerb(GatewayLink& gateway, std::span<const std::string> words, const PrintText& print) {
-  if (words[0] == "log")
-    return ShowLogs(gateway, words[1], words.size() > 2 ? words[2] : "", print);
-  if (words[0] == "ls" && words.size() > 1) return ShowJob(gateway, words[1], print);
-  const bool kills = words[0] == "kill";
+Status DoJobVerb(GatewayLink& gateway, const frontend::Invocation& call, const PrintText& print) {
+  const std::vector<std::string>& words = call.operands;
+  if (call.Is("log")) return ShowLogs(gateway, words[0], words.size() > 1 ? words[1] : "", print);
+  const bool kills = call.Is("rm"), json = call.On("json");
+  if (!kills && !json && !words.empty()) return ShowJob(gateway, words[0], print);
   const Result<jobspb::Answer> answer =
-      kills ? AskGateway(gateway, "DELETE", "/" + words[1]) : AskGateway(gateway, "GET", "");
+      AskGateway(gateway, kills ? "DELETE" : "GET", words.empty() ? "" : "/" + words[0]);
   if (!answer.ok()) return answer.status();
   if (!kills) {
-    print(JobsTable(answer->jobs()));
+    const client::Listing list = JobsListing(answer->jobs());
+    const std::vector<std::string>& objects = list.objects();
+    print(!json           ? list.Table()
+          : call.Is("ls") ? client::JsonList("jobs", objects)
+                          : objects[0] + "\n");
     return OkStatus();
   }
   const jobspb::JobInfo& job = answer->jobs(0);

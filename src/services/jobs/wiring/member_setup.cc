@@ -34,7 +34,7 @@ Shown::State ShownStateOf(const jobspb::JobInfo& job) {
 }
 
 Shown::Job& ShowRecord(const jobspb::Job& record, const Planner& planner, Shown* to) {
-  const jobspb::JobInfo info = InfoOf(record, planner.board(), planner.crew());
+  const jobspb::JobInfo info = InfoOf(record, planner.task_table(), planner.worker_table());
   Shown::Job& job = *to->add_jobs();
   job.set_id(info.id());
   job.set_name(monitor::Printable(info.name()));
@@ -51,9 +51,10 @@ Shown::Job& ShowRecord(const jobspb::Job& record, const Planner& planner, Shown*
 }
 
 // Those that run get room first, and then the others in their order.
-void ShowTasks(const PlannedJob& job, const Crew& crew, size_t room, Shown::Job* to) {
+void ShowTasks(const PlannedJob& job, const WorkerTable& worker_table, size_t room,
+               Shown::Job* to) {
   std::map<std::pair<bool, uint32_t>, Shown::Task> tasks;
-  for (const auto& [session, worker] : crew.workers()) {
+  for (const auto& [session, worker] : worker_table.workers()) {
     for (const auto& [id, attempt] : worker.attempts) {
       if (!attempt.wanted() || attempt.task().job() != job.record.id() || tasks.size() == room)
         continue;
@@ -84,25 +85,25 @@ void ShowTasks(const PlannedJob& job, const Crew& crew, size_t room, Shown::Job*
 }
 
 void ShowJobs(const Planner& planner, Shown* to) {
-  const Board& board = planner.board();
-  const size_t room = kShownTasks / std::clamp<size_t>(board.live().size(), 1, kShownJobs);
-  for (const auto& [id, job] : board.live()) {
+  const TaskTable& task_table = planner.task_table();
+  const size_t room = kShownTasks / std::clamp<size_t>(task_table.live().size(), 1, kShownJobs);
+  for (const auto& [id, job] : task_table.live()) {
     if (job.record.state() != jobspb::Job::RUNNING) continue;
     to->set_running_jobs(to->running_jobs() + 1);
     if (to->jobs_size() == kShownJobs) continue;
     Shown::Job& shown = ShowRecord(job.record, planner, to);
-    if (job.loaded) ShowTasks(job, planner.crew(), room, &shown);
+    if (job.loaded) ShowTasks(job, planner.worker_table(), room, &shown);
   }
   objects::CatalogRecords records(planner.store(), /*waits=*/true);
-  for (auto job = board.by_age().rbegin(); job != board.by_age().rend(); ++job) {
+  for (auto job = task_table.by_age().rbegin(); job != task_table.by_age().rend(); ++job) {
     jobspb::Job record;
     if (to->jobs_size() >= kShownWithEnded || !records.Find(keys::Job(job->second), &record)) break;
     if (record.state() != jobspb::Job::ABANDONED) ShowRecord(record, planner, to);
   }
 }
 
-void ShowWorkers(const Crew& crew, Shown* to) {
-  for (const auto& [session, live] : crew.workers()) {
+void ShowWorkers(const WorkerTable& worker_table, Shown* to) {
+  for (const auto& [session, live] : worker_table.workers()) {
     if (live.beat.slots() == 0) continue;
     Shown::Worker& worker = *to->add_workers();
     worker.set_name(monitor::Printable(live.beat.name()));
@@ -111,21 +112,19 @@ void ShowWorkers(const Crew& crew, Shown* to) {
   }
   std::sort(to->mutable_workers()->pointer_begin(), to->mutable_workers()->pointer_end(),
             [](const auto* a, const auto* b) { return a->name() < b->name(); });
-  to->set_counting(crew.counting());
+  to->set_counting(worker_table.counting());
 }
 
 class RunningJobs final : public frontend::Running {
  public:
   explicit RunningJobs(const frontend::Process& process)
-      : executor_(process.env.executor), hosted_(executor_, process.host, process.self, {}) {}
-
-  void Stop(env::Duration, env::Task done) override { executor_.Post(std::move(done)); }
+      : hosted_(process.env.executor, process.host, process.self, {}) {}
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (hosted_.planner() == nullptr) return;
     Shown shown;
     ShowJobs(*hosted_.planner(), &shown);
-    ShowWorkers(hosted_.planner()->crew(), &shown);
+    ShowWorkers(hosted_.planner()->worker_table(), &shown);
     shown.set_term(hosted_.term().value);
     if (!shown.jobs().empty() || !shown.workers().empty())
       *vitals->mutable_jobs() = std::move(shown);
@@ -135,18 +134,19 @@ class RunningJobs final : public frontend::Running {
     const Planner* planner = hosted_.planner();
     if (planner == nullptr) return;
     uint64_t busy = 0, waiting = 0;
-    for (const auto& [session, worker] : planner->crew().workers()) busy += worker.BusySlots();
-    for (const auto& [id, job] : planner->board().live()) {
+    for (const auto& [session, worker] : planner->worker_table().workers())
+      busy += worker.BusySlots();
+    for (const auto& [id, job] : planner->task_table().live()) {
       for (const PlannedStage& stage : job.stages)
         waiting += stage.fresh.size() + stage.again.size();
     }
     const auto gauge = [page](const std::string& name, const char* help, uint64_t value) {
       page->Gauge("cairn_jobs_" + name, help, static_cast<double>(value));
     };
-    gauge("running", "Jobs that have not ended", planner->board().live().size());
+    gauge("running", "Jobs that have not ended", planner->task_table().live().size());
     gauge("waiting_tasks", "Tasks that wait for a slot or for maps", waiting);
-    gauge("workers", "Workers that beat", planner->crew().workers().size());
-    gauge("slots", "Slots of all workers", planner->crew().Slots());
+    gauge("workers", "Workers that beat", planner->worker_table().workers().size());
+    gauge("slots", "Slots of all workers", planner->worker_table().Slots());
     gauge("busy_slots", "Slots with an attempt", busy);
     const auto count = [page](const std::string& name, const char* help, uint64_t value) {
       page->Counter("cairn_jobs_" + name + "_total", help, static_cast<double>(value));
@@ -159,36 +159,27 @@ class RunningJobs final : public frontend::Running {
   }
 
  private:
-  env::Executor& executor_;
   HostedPlanner hosted_;
 };
 
-class JobsSetup final : public frontend::Setup {
- public:
-  size_t weight() const override { return 0; }
-  size_t largest_request() const override { return 0; }  // S3's is larger
-  void AddStoreKinds(member::HostOptions& options) const override { AddToStoreKind(options); }
-  void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
-    const Shown& jobs = report.jobs();
-    if (jobs.running_jobs() == 0 || !jobs.workers().empty() || jobs.counting()) return;
-    risks->push_back({"jobs wait, because there is no worker",
-                      "jobs",
-                      {cairnpb::Problem::NOTE, "jobs_no_worker",
-                       monitor::Counted(jobs.running_jobs(), "job waits", "jobs wait") +
-                           ", because there is no worker.",
-                       "Start one with `cairn worker`.", "docs/using/jobs.md#on-a-cluster"}});
-  }
-  Result<std::unique_ptr<frontend::Running>> Start(
-      const frontend::Process& process) const override {
-    return std::unique_ptr<frontend::Running>(std::make_unique<RunningJobs>(process));
-  }
-};
+void AddRisksOfJobs(const cairnpb::Report& report, monitor::Risks* risks) {
+  const Shown& jobs = report.jobs();
+  if (jobs.running_jobs() == 0 || !jobs.workers().empty() || jobs.counting()) return;
+  risks->push_back({"jobs wait, because there is no worker",
+                    "jobs",
+                    {cairnpb::Problem::NOTE, "jobs_no_worker",
+                     monitor::Counted(jobs.running_jobs(), "job waits", "jobs wait") +
+                         ", because there is no worker.",
+                     "Start one with `cairn worker`.", "docs/using/jobs.md#on-a-cluster"}});
+}
 
 }  // namespace
 
-Result<std::unique_ptr<frontend::Setup>> ConfigureMember(const config::FlagValues&,
-                                                         config::TextOfFile, config::Common*) {
-  return std::unique_ptr<frontend::Setup>(std::make_unique<JobsSetup>());
+// S3's requests are larger than its own.
+frontend::Setup MemberSetup() {
+  return {.add_store_kinds = AddToStoreKind,
+          .add_risks = AddRisksOfJobs,
+          .start = frontend::Start<RunningJobs>};
 }
 
 }  // namespace cairn::jobs

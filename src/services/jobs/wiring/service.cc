@@ -7,7 +7,8 @@
 namespace cairn::jobs {
 
 frontend::Service AsService() {
-  return {.flags = {}, .commands = {JobCommand(), WorkerCommand()}, .configure = ConfigureMember};
+  return {.commands = {JobCommand(), WorkerCommand()},
+          .configure = frontend::WithoutFlags(MemberSetup())};
 }
 
 }  // namespace cairn::jobs

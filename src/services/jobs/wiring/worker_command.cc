@@ -61,7 +61,7 @@ class WorkerProcess {
     // This must come before any thread starts. A lost terminal ends it in order too.
     const env::posix::SignalWatcher signals(real_.loop(), {SIGTERM, SIGINT, SIGHUP},
                                             [this](int signal) { Stop(signal); });
-    if (Status s = outsider_.Open(); !s.ok()) return s;
+    if (Status s = external_client_.Open(); !s.ok()) return s;
     Connect();
     Watch();
     real_.loop().Run();
@@ -72,26 +72,26 @@ class WorkerProcess {
   env::FileSystem& files() { return real_.env().files; }
 
   void Connect() {
-    objects::RemoteOptions options{.token = outsider_.token()};
+    objects::RemoteOptions options{.token = external_client_.token()};
     options.session.ttl = flags_.lost_after;
     options.session.keep_alive = env::Duration(flags_.lost_after) / 10;
     options.on_contact = [this](const objects::Contact& contact) {
       failure_ = OnContact(contact);
       if (!failure_.ok()) real_.loop().Stop();
     };
-    remote_ = objects::Remote::Make(outsider_.env(), std::move(options));
+    remote_ = objects::Remote::Make(external_client_.env(), std::move(options));
   }
 
   void Watch() {
-    watch_.After(s3::Outsider::kWatchInterval, [this] {
+    watch_.After(s3::ExternalClient::kWatchInterval, [this] {
       Watch();
-      if (failure_.ok()) failure_ = outsider_.Judge(remote_->status(), worker_ != nullptr);
+      if (failure_.ok()) failure_ = external_client_.Judge(remote_->status(), worker_ != nullptr);
       if (!failure_.ok()) real_.loop().Stop();
     });
   }
 
   Status OnContact(const objects::Contact& contact) {
-    outsider_.NoteMembers(contact.members);
+    external_client_.NoteMembers(contact.members);
     const bool first = worker_ == nullptr;
     if (Status s = first ? Begin(contact) : OkStatus(); !s.ok()) return s;
     worker_->SetPlace(advertised_, contact.near);
@@ -106,7 +106,7 @@ class WorkerProcess {
 
   Status Begin(const objects::Contact& contact) {
     const Result<env::Address> address =
-        outsider_.Listen(server_.emplace(remote_->port()), contact.own_host);
+        external_client_.Listen(server_.emplace(remote_->port()), contact.own_host);
     if (!address.ok()) return address.status();
     advertised_ = *address;
     WorkerOptions options{.name = token_.name,
@@ -145,7 +145,7 @@ class WorkerProcess {
   bool stopping_ = false;
   // Each uses only those above it.
   env::posix::RealEnv real_;
-  s3::Outsider outsider_{real_.env(), flags_.port, token_, flags_.scratch};
+  s3::ExternalClient external_client_{real_.env(), flags_.port, token_, flags_.scratch};
   std::unique_ptr<objects::Remote> remote_;
   std::optional<objects::DataNode> server_;
   std::unique_ptr<Worker> worker_;
@@ -172,9 +172,9 @@ Status RunWorker(WorkerFlags flags) {
   return WorkerProcess(std::move(flags), *std::move(token), **sandbox).Run();
 }
 
-int RunWorkerCommand(const frontend::Invocation& call) {
-  Result<WorkerFlags> flags = ReadWorkerFlags(call.arguments);
-  if (!flags.ok()) return frontend::Complain(flags.status().message(), frontend::kBadCommandLine);
+Result<int> RunWorkerCommand(const frontend::Invocation& call) {
+  Result<WorkerFlags> flags = ReadWorkerFlags(call);
+  if (!flags.ok()) return flags.status();
   std::signal(SIGPIPE, SIG_IGN);
   const bool checks = flags->check;
   const bool isolates = flags->sandbox.isolates;
@@ -188,8 +188,15 @@ int RunWorkerCommand(const frontend::Invocation& call) {
 }  // namespace
 
 frontend::Command WorkerCommand() {
-  return {"worker", "  worker           run the tasks of a cluster's jobs\n", WorkerUsage,
-          RunWorkerCommand};
+  return {"worker",
+          frontend::Task::kPrograms,
+          "run the tasks of a cluster's jobs",
+          R"(Each task runs in a sandbox. SIGTERM or Ctrl-C stops the worker, and others take its
+tasks. See docs/operating/workers.md.)",
+          {{"", "", "", RunWorkerCommand}},
+          WorkerFlagGroups(),
+          "cairn worker --token=w1.token --slots=4",
+          "0 after a signal, or if --check succeeds. 1 if it cannot start. 2 if a flag is wrong."};
 }
 
 }  // namespace cairn::jobs

@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
+#include <vector>
 
 #include "src/base/status.h"
 #include "src/env/time.h"
 #include "src/services/jobs/sandbox/sandbox.h"
-#include "src/services/s3/wiring/outsider.h"
+#include "src/services/s3/wiring/external_client.h"
 
 namespace cairn::jobs {
 
@@ -20,12 +20,12 @@ struct WorkerFlags {
   uint32_t slots = 0;
   uint64_t max_disk = 0;
   env::seconds lost_after{0};
-  s3::OutsiderFlags port;
+  s3::ExternalClientFlags port;
   SandboxOptions sandbox;
 };
 
-std::string WorkerUsage();
+std::vector<frontend::FlagGroup> WorkerFlagGroups();
 // InvalidArgument has one line that says what to do.
-Result<WorkerFlags> ReadWorkerFlags(std::span<const std::string> arguments);
+Result<WorkerFlags> ReadWorkerFlags(const frontend::Invocation& call);
 
 }  // namespace cairn::jobs

@@ -10,23 +10,23 @@
 #include "src/base/text.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
+#include "src/services/jobs/records/records.h"
 
 namespace cairn::jobs {
 namespace {
 
 using Failure = jobspb::Report::Failure;
 
-bool StaysInFolder(std::string_view path) {
-  return std::ranges::none_of(cairn::Split(path, '/'), [](std::string_view name) {
-    return name.empty() || name == "." || name == ".." || name.find('\0') != std::string_view::npos;
-  });
-}
-
 // It keeps the last name, whose suffix tells the kind of an archive.
 std::string PathOfCopy(const std::string& folder, const Spec& spec, size_t index) {
   const Shipped& item = spec.shipped[index];
   const std::string last = item.path.substr(item.path.rfind('/') + 1);
   return absl::StrCat(folder, "/", index, "/", StaysInFolder(last) ? last : item.name);
+}
+
+// The attempt does not fail for that.
+void NoteLostLog(const TaskIdentity& task, const Status& why) {
+  log::Warn("the stderr of an attempt is lost", {{"task", TaskName(task)}, {"error", why}});
 }
 
 }  // namespace
@@ -50,20 +50,44 @@ WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
                 .input_start = assignment_.offset(),
                 .input_length = assignment_.length()},
       files_(context.writer.env.files, context.disk),
-      tools_{context, thread, files_},
-      retry_(context.executor) {
+      tools_{context, thread, files_} {
   *report_.mutable_attempt() = assignment_.attempt();
   report_.set_session(session);
   report_.set_worker(context.options.name);
+  working_.emplace(Work()).Start([this] { Stop(Stage::kReporting); });
+}
+
+env::Routine<> WorkerAttempt::Work() {
   const auto make_folders = [this] {
     const Status made = files_.CreateDirectories(job_->folder());
     return made.ok() ? files_.CreateDirectories(folder_) : made;
   };
-  Run(make_folders, [this](const Status& made) {
-    if (!job_->spec().ok()) return Fail(Failure::JOB, job_->spec().status().message());
-    if (!made.ok()) return Fail(Failure::MACHINE, made.message());
-    Ship();
-  });
+  Status status = co_await tools_.Run(make_folders);
+  if (!job_->spec().ok()) co_return Fail(Failure::JOB, job_->spec().status().message());
+  if (!status.ok()) co_return Fail(Failure::MACHINE, status.message());
+  if (HasPrograms()) co_await Ship();
+  if (report_.has_failure()) co_return;
+
+  // A reduce begins again after a damaged range.
+  for (;;) {
+    status = co_await GetInput();
+    if (!status.ok()) co_return Fail(Failure::MACHINE, "cannot get its input: " + status.message());
+    if (HasPrograms()) status = co_await MakeItsPrograms();
+    if (!status.ok()) {
+      const bool no_room = status.code() == StatusCode::kResourceExhausted;
+      co_return Fail(no_room ? Failure::MACHINE : Failure::TASK, status.message());
+    }
+    step_ = Stage::kTask;
+    const Outcome outcome = co_await RunTask();
+    if (!outcome.result.damaged_input) {
+      step_ = Stage::kUploading;
+      co_await UploadOutputs(outcome);
+      co_return;
+    }
+    step_ = Stage::kInput;
+    on_change_(true);
+    shuffle_->Discard(static_cast<uint32_t>(*outcome.result.damaged_input), outcome.result.status);
+  }
 }
 
 bool WorkerAttempt::HasPrograms() const {
@@ -79,13 +103,12 @@ void WorkerAttempt::Cancel() {
 
 void WorkerAttempt::Abandon() {
   Cancel();
-  answered_ = true;
-  retry_.Cancel();
+  reporting_.reset();
   on_change_(false);
 }
 
 void WorkerAttempt::OnPlaces() {
-  if (shuffle_ != nullptr) shuffle_->Look();
+  if (shuffle_) shuffle_->Look();
 }
 
 void WorkerAttempt::Describe(jobspb::Beat::Running* to) const {
@@ -99,15 +122,14 @@ void WorkerAttempt::Describe(jobspb::Beat::Running* to) const {
   if (step_ == Stage::kTask && programs_ != nullptr) {
     to->set_status(programs_->ReportedStatus().substr(0, kMaxStatusBytes));
   }
-  if (shuffle_ != nullptr) shuffle_->AddComplaints(to);
+  if (shuffle_) shuffle_->AddComplaints(to);
 }
 
 double WorkerAttempt::Fraction() const {
   const double input_share = is_map() ? 0.1 : 0.3;
   if (step_ > Stage::kInput) return input_share + (0.95 - input_share) * progress_.fraction();
-  if (shuffle_ != nullptr) return input_share * shuffle_->fraction();
-  if (download_ == nullptr || !shipping_to_.empty()) return 0;
-  return input_share * std::min(1.0, static_cast<double>(download_->written()) /
+  if (shuffle_) return input_share * shuffle_->fraction();
+  return input_share * std::min(1.0, static_cast<double>(downloaded_) /
                                          static_cast<double>(assignment_.length() + 1));
 }
 
@@ -117,38 +139,37 @@ uint64_t WorkerAttempt::Millis() const {
 
 // ---- Input
 
-void WorkerAttempt::Ship() {
+env::Routine<> WorkerAttempt::Ship() {
   ShippedCopies& shipped = job_->shipped();
-  if (shipped.items || !HasPrograms()) return GetInput();
-  if (std::exchange(shipped.downloading, true)) {
-    shipped.waiting.emplace_back(working_->Guard([this] { Ship(); }));
-    return;
+  while (shipped.downloading) {
+    const env::Future<> ended;
+    shipped.waiting.emplace_back(ended.Setter());
+    co_await ended;
   }
+  if (shipped.items) co_return;
+  shipped.downloading = true;
   shipping_to_ = absl::StrCat(job_->folder(), "/shipped-", ++tools_.context.folders);
-  ShipFile(0);
-}
-
-void WorkerAttempt::ShipFile(int index) {
-  const auto& all = job_->briefing().description().shipped();
-  if (index == all.size()) {
-    std::vector<Shipped>& items = job_->shipped().items.emplace(spec().shipped);
-    for (size_t i = 0; i < items.size(); ++i) items[i].path = PathOfCopy(shipping_to_, spec(), i);
-    EndShipping();
-    return GetInput();
+  for (const jobspb::ShippedFile& file : job_->briefing().description().shipped()) {
+    if (file.item() >= spec().shipped.size() ||
+        !(file.path().empty() || StaysInFolder(file.path()))) {
+      co_return Fail(Failure::JOB,
+                     "the shipped file " + Quoted(file.path()) + " has an invalid name");
+    }
+    const std::string path = absl::StrCat(PathOfCopy(shipping_to_, spec(), file.item()),
+                                          file.path().empty() ? "" : "/", file.path());
+    Status got;
+    if (file.folder()) {
+      const auto make = [this, path] { return files_.CreateDirectories(path); };
+      got = co_await tools_.Run(make);
+    } else {
+      uint64_t written = 0;
+      got = co_await DownloadContent(tools_, file.content(), nullptr, path, written);
+    }
+    if (!got.ok()) co_return Fail(Failure::MACHINE, "cannot get a shipped file: " + got.message());
   }
-  const jobspb::ShippedFile& file = all[index];
-  if (file.item() >= spec().shipped.size() ||
-      !(file.path().empty() || StaysInFolder(file.path()))) {
-    return Fail(Failure::JOB, "the shipped file " + Quoted(file.path()) + " has an invalid name");
-  }
-  const std::string path = absl::StrCat(PathOfCopy(shipping_to_, spec(), file.item()),
-                                        file.path().empty() ? "" : "/", file.path());
-  const auto next = [this, index](const Status& status) {
-    if (status.ok()) return ShipFile(index + 1);
-    Fail(Failure::MACHINE, "cannot get a shipped file: " + status.message());
-  };
-  if (file.folder()) return Run([this, path] { return files_.CreateDirectories(path); }, next);
-  download_ = std::make_unique<ContentDownload>(tools_, file.content(), std::nullopt, path, next);
+  std::vector<Shipped>& items = shipped.items.emplace(spec().shipped);
+  for (size_t i = 0; i < items.size(); ++i) items[i].path = PathOfCopy(shipping_to_, spec(), i);
+  EndShipping();
 }
 
 void WorkerAttempt::EndShipping() {
@@ -159,16 +180,12 @@ void WorkerAttempt::EndShipping() {
   }
 }
 
-void WorkerAttempt::GetInput() {
-  const auto got = [this](const Status& status) {
-    if (status.ok()) return MakeItsPrograms();
-    Fail(Failure::MACHINE, "cannot get its input: " + status.message());
-  };
+env::Routine<Status> WorkerAttempt::GetInput() {
   const std::string path = folder_ + (is_map() ? "/split" : "/fetched");
   if (!is_map()) {
-    shuffle_ = std::make_unique<Shuffle>(tools_, *job_, assignment_.attempt(), path,
-                                         Shuffle::Hooks{got, [this] { on_change_(true); }});
-    return shuffle_->Look();
+    if (!shuffle_)
+      shuffle_.emplace(tools_, *job_, assignment_.attempt(), path, [this] { on_change_(true); });
+    co_return co_await shuffle_->Gather();
   }
   map_.file = {assignment_.path(), SizeOfContent(assignment_.content())};
   map_.split = {0, assignment_.offset(), assignment_.length()};
@@ -178,17 +195,14 @@ void WorkerAttempt::GetInput() {
   map_.output = output_;
   map_.scratch = folder_ + "/spill";
   if (MaySkip(spec(), assignment_.failures())) map_.skipped = folder_ + "/skipped";
-  download_ =
-      std::make_unique<ContentDownload>(tools_, assignment_.content(), std::move(split), path, got);
+  co_return co_await DownloadContent(tools_, assignment_.content(), &split, path, downloaded_);
 }
 
 // ---- The task
 
-// A reduce comes here again after a damaged range, and then gets an empty folder again.
-void WorkerAttempt::MakeItsPrograms() {
-  download_.reset();
-  if (!HasPrograms()) return RunTask();
-  auto make = [this, shipped = *job_->shipped().items]() mutable {
+// Each call gives them an empty folder.
+env::Future<Status> WorkerAttempt::MakeItsPrograms() {
+  return tools_.Run([this, shipped = *job_->shipped().items]() mutable {
     programs_.reset();
     if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
     setup_.emplace(AttemptSetup{spec(), identity_, programs_folder_, std::move(shipped), progress_,
@@ -200,19 +214,13 @@ void WorkerAttempt::MakeItsPrograms() {
     const Status status = made.status();
     if (made.ok()) programs_ = *std::move(made);
     return status;
-  };
-  Run(std::move(make), [this](const Status& status) {
-    if (status.ok()) return RunTask();
-    const bool no_room = status.code() == StatusCode::kResourceExhausted;
-    Fail(no_room ? Failure::MACHINE : Failure::TASK, status.message());
   });
 }
 
-void WorkerAttempt::RunTask() {
-  step_ = Stage::kTask;
+env::Future<WorkerAttempt::Outcome> WorkerAttempt::RunTask() {
   std::vector<ReduceInput> inputs = is_map() ? std::vector<ReduceInput>() : shuffle_->inputs();
-  Run([this, inputs = std::move(inputs)]() mutable { return RunTaskOnThread(std::move(inputs)); },
-      [this](const Outcome& outcome) { OnOutcome(outcome); });
+  return tools_.Run(
+      [this, inputs = std::move(inputs)]() mutable { return RunTaskOnThread(std::move(inputs)); });
 }
 
 WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> inputs) {
@@ -237,8 +245,12 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
   const std::string text = programs_->Stderr();
   const SharedBytes tail = SharedBytes::Copy(
       std::string_view(text).substr(text.size() - std::min(text.size(), kMaxLogBytes)));
-  if (!tail.empty() && WritePieces(files_, folder_ + "/log", 0, {&tail, 1}).ok()) {
+  if (tail.empty()) return outcome;
+  const Status written = WritePieces(files_, folder_ + "/log", 0, {&tail, 1});
+  if (written.ok()) {
     outcome.log_bytes = tail.size();
+  } else {
+    NoteLostLog(identity_, written);
   }
   return outcome;
 }
@@ -247,32 +259,35 @@ KeptMapFile WorkerAttempt::MapFileOf(const TaskResult& result) const {
   return {output_, result.checksum, result.output_bytes, spec().reducers};
 }
 
-void WorkerAttempt::OnOutcome(const Outcome& outcome) {
-  const TaskResult& result = outcome.result;
-  if (result.damaged_input) {
-    step_ = Stage::kInput;
-    on_change_(true);
-    return shuffle_->Replace(static_cast<uint32_t>(*result.damaged_input), result.status);
-  }
-  step_ = Stage::kUploading;
-  if (result.status.ok()) {
-    Succeed(result);
-  } else {
-    const bool hopeless = result.status.code() == StatusCode::kUnimplemented ||
-                          (result.status.code() == StatusCode::kInvalidArgument &&
-                           (is_map() ? spec().map : spec().reduce).max_failed_percent == 0);
-    const bool machine = outcome.machine_failed || result.status.code() == StatusCode::kDataLoss;
-    std::string cause = result.status.message();
-    for (const std::string& warning : result.warnings) absl::StrAppend(&cause, "\n", warning);
-    Blamed(machine ? Failure::MACHINE : hopeless ? Failure::JOB : Failure::TASK, cause);
-  }
-  if (outcome.log_bytes > 0) outputs_.push_back({"", folder_ + "/log", outcome.log_bytes});
-  UploadNext();
-}
-
 // ---- The report
 
-void WorkerAttempt::Succeed(const TaskResult& result) {
+env::Routine<> WorkerAttempt::UploadOutputs(const Outcome& outcome) {
+  std::vector<Output> outputs;
+  if (outcome.result.status.ok()) {
+    outputs = Succeed(outcome.result);
+  } else {
+    FailTask(outcome);
+  }
+  for (const Output& output : outputs) {
+    UploadedFile& file = uploads_.emplace_back();
+    const Status stored = co_await UploadFile(tools_, output.path, output.bytes, file);
+    if (!stored.ok())
+      co_return Fail(Failure::MACHINE, "cannot store " + output.name + ": " + stored.message());
+    jobspb::Report::Part& part = *report_.mutable_success()->add_parts();
+    part.set_name(output.name);
+    *part.mutable_body() = file.body;
+    part.set_etag(file.etag);
+  }
+  if (outcome.log_bytes == 0) co_return;
+  const std::string path = folder_ + "/log";
+  UploadedFile& file = uploads_.emplace_back();
+  const Status stored = co_await UploadFile(tools_, path, outcome.log_bytes, file);
+  if (!stored.ok()) co_return NoteLostLog(identity_, stored);
+  *report_.mutable_log() = file.body;
+}
+
+// Returns the files that become parts.
+std::vector<WorkerAttempt::Output> WorkerAttempt::Succeed(const TaskResult& result) {
   jobspb::Report::Success& success = *report_.mutable_success();
   for (const auto& [name, value] : result.counters.all()) {
     jobspb::Counter& counter = *success.add_counters();
@@ -282,19 +297,32 @@ void WorkerAttempt::Succeed(const TaskResult& result) {
   }
   for (const std::string& warning : result.warnings) success.add_warnings(warning);
   if (MUTATION("jobs-warning-lost")) success.clear_warnings();
+  std::vector<Output> outputs;
   if (MakesMapFile()) {
     map_file_ = MapFileOf(result);
     success.set_address(tools_.context.address.text);
     success.set_checksum(result.checksum);
   } else if (result.has_output) {
-    outputs_.push_back({PartName(spec(), identity_.index), output_, result.output_bytes});
+    outputs.push_back({PartName(spec(), identity_.index), output_, result.output_bytes});
   }
   if (result.skipped_bytes > 0) {
-    outputs_.push_back({SkippedName(identity_.index), map_.skipped, result.skipped_bytes});
+    outputs.push_back({SkippedName(identity_.index), map_.skipped, result.skipped_bytes});
   }
+  return outputs;
 }
 
-void WorkerAttempt::Blamed(Blame blame, const std::string& cause) {
+void WorkerAttempt::FailTask(const Outcome& outcome) {
+  const Status& status = outcome.result.status;
+  const bool hopeless = status.code() == StatusCode::kUnimplemented ||
+                        (status.code() == StatusCode::kInvalidArgument &&
+                         (is_map() ? spec().map : spec().reduce).max_failed_percent == 0);
+  const bool machine = outcome.machine_failed || status.code() == StatusCode::kDataLoss;
+  std::string cause = status.message();
+  for (const std::string& warning : outcome.result.warnings) absl::StrAppend(&cause, "\n", warning);
+  Fail(machine ? Failure::MACHINE : hopeless ? Failure::JOB : Failure::TASK, cause);
+}
+
+void WorkerAttempt::Fail(Blame blame, const std::string& cause) {
   std::string task = TaskName(identity_);
   if (is_map()) {
     absl::StrAppend(&task, " (", identity_.input_file, ", ", identity_.input_length, " bytes at ",
@@ -306,37 +334,10 @@ void WorkerAttempt::Blamed(Blame blame, const std::string& cause) {
       absl::StrCat(task, " failed on ", tools_.context.options.name, ": ", cause));
 }
 
-void WorkerAttempt::Fail(Blame blame, const std::string& cause) {
-  Blamed(blame, cause);
-  Stop(Stage::kReporting);
-}
-
-void WorkerAttempt::UploadNext() {
-  if (outputs_.empty()) return Stop(Stage::kReporting);
-  const Output output = std::move(outputs_.front());
-  outputs_.pop_front();
-  const auto uploaded = [this, name = output.name](const Status& status) {
-    const FileUpload& upload = uploads_.back();
-    if (name.empty()) {
-      if (status.ok()) *report_.mutable_log() = upload.body();
-    } else if (status.ok()) {
-      jobspb::Report::Part& part = *report_.mutable_success()->add_parts();
-      part.set_name(name);
-      *part.mutable_body() = upload.body();
-      part.set_etag(upload.etag());
-    } else {
-      return Fail(Failure::MACHINE, "cannot store " + name + ": " + status.message());
-    }
-    UploadNext();
-  };
-  uploads_.emplace_back(tools_, output.path, output.bytes, uploaded);
-}
-
 void WorkerAttempt::Stop(Stage stage) {
   step_ = stage;
   working_.reset();
   progress_.Cancel();
-  download_.reset();
   shuffle_.reset();
   if (stage == Stage::kCancelled) uploads_.clear();
   if (stage == Stage::kCancelled || !report_.has_success()) map_file_.reset();
@@ -345,7 +346,7 @@ void WorkerAttempt::Stop(Stage stage) {
   Clean();
   if (stage == Stage::kCancelled) return;
   report_.set_millis(Millis());
-  SendReport();
+  reporting_.emplace(SendReport()).Start();
 }
 
 // The slot's next attempt waits behind this on the thread.
@@ -367,19 +368,22 @@ void WorkerAttempt::Clean() {
   if (!shipping_to_.empty()) EndShipping();
 }
 
-void WorkerAttempt::SendReport() {
+env::Routine<> WorkerAttempt::SendReport() {
   WorkerContext& context = tools_.context;
-  const auto on_reply = [this](const Result<std::string>& bytes) {
-    if (answered_) return;
+  for (;;) {
+    const env::Future<Result<std::string>> proposed;
+    context.writer.client.Propose(EncodeReport(report_, context.executor.UnixNanos() / 1'000'000),
+                                  proposed.Setter());
+    const Result<std::string> bytes = co_await proposed;
     const Result<jobspb::Reply> reply = DecodeJobsReply(bytes);
-    if (!reply.ok()) return retry_.After(tools_.context.options.retry, [this] { SendReport(); });
-    const bool accepted = reply->verdict() == jobspb::Reply::ACCEPTED;
-    if (!accepted) job_->RemoveMapFile(assignment_.attempt().id());
-    answered_ = true;
-    on_change_(!accepted);
-  };
-  context.writer.client.Propose(EncodeReport(report_, context.executor.UnixNanos() / 1'000'000),
-                                lifetime_.Guard(on_reply));
+    if (reply.ok()) {
+      const bool accepted = reply->verdict() == jobspb::Reply::ACCEPTED;
+      if (!accepted) job_->RemoveMapFile(assignment_.attempt().id());
+      co_return on_change_(!accepted);
+    }
+    context.NoteOutage("a report does not reach the store", reply.status());
+    co_await env::Sleep(context.executor, context.options.retry);
+  }
 }
 
 }  // namespace cairn::jobs

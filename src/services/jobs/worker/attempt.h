@@ -10,9 +10,9 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "proto/cairn/jobs.pb.h"
-#include "src/base/lifetime.h"
 #include "src/services/jobs/worker/job.h"
 #include "src/services/jobs/worker/shuffle.h"
 #include "src/services/jobs/worker/transfers.h"
@@ -37,14 +37,14 @@ class WorkerAttempt {
   const env::Worker& thread() const { return tools_.thread; }
   uint64_t job() const { return assignment_.attempt().task().job(); }
   bool takes_slot() const { return step_ != Stage::kReporting && !ended(); }
-  bool ended() const { return cleaned_ && (step_ == Stage::kCancelled || answered_); }
+  bool ended() const { return cleaned_ && (!reporting_ || reporting_->done()); }
   void Describe(jobspb::Beat::Running* to) const;
 
  private:
   enum class Stage { kInput, kTask, kUploading, kReporting, kCancelled };
   using Blame = jobspb::Report::Failure::Blame;
   struct Output {
-    std::string name;  // empty: the log
+    std::string name;
     std::string path;
     uint64_t bytes = 0;
   };
@@ -60,28 +60,24 @@ class WorkerAttempt {
   bool MakesMapFile() const { return is_map() && job_->spec().ok() && spec().reducers > 0; }
   double Fraction() const;
   uint64_t Millis() const;
-  // Runs `then` on the loop, unless the attempt has stopped by then.
-  template <class Work, class Then>
-  void Run(Work work, Then then) {
-    RunOnThread(tools_.thread, std::move(work), working_->Guard(std::move(then)));
-  }
 
-  void Ship();
-  void ShipFile(int index);
+  // Each of these routines that fails says so in the report.
+  env::Routine<> Work();
+  env::Routine<> Ship();
+  env::Routine<> UploadOutputs(const Outcome& outcome);
+
   void EndShipping();
-  void GetInput();
-  void MakeItsPrograms();
-  void RunTask();
+  env::Routine<Status> GetInput();
+  env::Future<Status> MakeItsPrograms();
+  env::Future<Outcome> RunTask();
   Outcome RunTaskOnThread(std::vector<ReduceInput> inputs);
   KeptMapFile MapFileOf(const TaskResult& result) const;
-  void OnOutcome(const Outcome& outcome);
-  void Succeed(const TaskResult& result);
-  void Blamed(Blame blame, const std::string& cause);
+  std::vector<Output> Succeed(const TaskResult& result);
+  void FailTask(const Outcome& outcome);
   void Fail(Blame blame, const std::string& cause);
-  void UploadNext();
   void Stop(Stage stage);
   void Clean();
-  void SendReport();
+  env::Routine<> SendReport();
 
   const std::shared_ptr<WorkerJob> job_;
   const jobspb::Assignment assignment_;
@@ -101,18 +97,15 @@ class WorkerAttempt {
 
   const AttemptTools tools_;
   Stage step_ = Stage::kInput;
-  std::optional<Lifetime> working_{std::in_place};
   std::string shipping_to_;  // a folder, while this attempt downloads the job's shipped files
-  std::unique_ptr<ContentDownload> download_;
-  std::unique_ptr<Shuffle> shuffle_;
-  std::deque<Output> outputs_;  // that are still to be uploaded
-  std::deque<FileUpload> uploads_;
+  uint64_t downloaded_ = 0;  // of the split
+  std::optional<Shuffle> shuffle_;
+  std::deque<UploadedFile> uploads_;
   std::optional<KeptMapFile> map_file_;
   jobspb::Report report_;
-  node::Timer retry_;
   bool cleaned_ = false;
-  bool answered_ = false;
-  Lifetime lifetime_;
+  std::optional<env::Routine<>> working_;
+  std::optional<env::Routine<>> reporting_;
 };
 
 }  // namespace cairn::jobs

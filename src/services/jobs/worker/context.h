@@ -2,13 +2,17 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 
-#include "src/env/executor.h"
+#include "src/base/log.h"
+#include "src/env/log_limit.h"
+#include "src/env/routine.h"
 #include "src/objects/chain/caller.h"
 #include "src/objects/client/writer.h"
 #include "src/services/jobs/worker/scratch.h"
@@ -28,10 +32,17 @@ struct WorkerContext {
   std::unique_ptr<env::Worker> keeper = executor.NewWorker("map-files", env::Priority::kOrdinary);
   env::Address address = {};
   uint64_t folders = 0;
+  std::map<std::string_view, env::LogLimit> log_limits = {};  // by message
 
   // No name is used twice, so a late removal cannot hit a newer folder.
   std::string NewFolder(const char* kind) {
     return root + "/" + kind + "-" + std::to_string(++folders);
+  }
+  // For a request that will be repeated.
+  void NoteOutage(std::string_view message, const Status& why) {
+    if (const auto left_out = log_limits[message].Allow(executor.Now())) {
+      log::Info(message, {{"error", why}, {"left_out", *left_out}});
+    }
   }
 };
 
@@ -45,6 +56,14 @@ void RunOnThread(env::Worker& thread, Work work, Then then) {
 
 // Shared by the steps of one attempt. Only `thread` uses `files`, which outlive all its work.
 struct AttemptTools {
+  // `work` may outlive the routine that waits for it, so it must not refer to that one's variables.
+  template <class Work>
+  auto Run(Work&& work) const {
+    env::Future<std::invoke_result_t<Work&>> result;
+    RunOnThread(thread, std::forward<Work>(work), result.Setter());
+    return result;
+  }
+
   WorkerContext& context;
   env::Worker& thread;
   ScratchFiles& files;

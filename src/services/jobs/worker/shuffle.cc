@@ -13,16 +13,23 @@ constexpr int kComplaintsInBeat = 64;
 }  // namespace
 
 Shuffle::Shuffle(const AttemptTools& tools, WorkerJob& job, const jobspb::Attempt& attempt,
-                 std::string path, Hooks hooks)
+                 std::string path, env::Task on_complaint)
     : tools_(tools),
       job_(job),
       reducer_(attempt.task().index()),
       round_(attempt.round()),
       path_(std::move(path)),
-      hooks_(std::move(hooks)),
+      on_complaint_(std::move(on_complaint)),
       inputs_(job.briefing().maps()),
       missing_(inputs_.size()),
       rest_(tools.context.executor) {}
+
+env::Future<Status> Shuffle::Gather() {
+  env::Future<Status> gathered;
+  gathered_ = gathered.Setter();
+  Look();
+  return gathered;
+}
 
 void Shuffle::Look() {
   const MapPlaces& places = job_.places();
@@ -32,16 +39,14 @@ void Shuffle::Look() {
 }
 
 // The first damage may have happened on the way, or on this disk.
-void Shuffle::Replace(uint32_t map, const Status& why) {
+void Shuffle::Discard(uint32_t map, const Status& why) {
   Input& input = inputs_.at(map);
   if (!input.own_path.empty() || std::exchange(input.damaged, input.attempt) == input.attempt) {
     Complain(map, {input.attempt, why.message(), true});
   }
   input = {.attempt = input.attempt, .damaged = input.damaged, .own_path = {}, .range = {}};
   ++missing_;
-  done_ = false;
   Consider(map);
-  Proceed();
 }
 
 double Shuffle::fraction() const {
@@ -97,88 +102,86 @@ void Shuffle::Proceed() {
     const auto complaint = complaints_.find(map);
     if (complaint == complaints_.end() || !complaint->second.final) Begin(*place);
   }
-  if (missing_ == 0 && !std::exchange(done_, true)) hooks_.done(OkStatus());
+  if (missing_ == 0 && gathered_) std::exchange(gathered_, nullptr)(OkStatus());
 }
 
 void Shuffle::Begin(const MapPlaces::Place& place) {
-  inputs_[place.map()].attempt = place.attempt();
+  const uint32_t map = place.map();
+  inputs_[map].attempt = place.attempt();
   const KeptMapFile* kept = job_.FindMapFile(place.attempt());
-  if (kept != nullptr && kept->checksum == place.checksum()) return UseOwn(place.map(), *kept);
+  const bool own = kept != nullptr && kept->checksum == place.checksum();
   const auto source = unreachable_.find(place.address());
-  if (source != unreachable_.end() && source->second.resting) {
+  if (!own && source != unreachable_.end() && source->second.resting) {
     return Postpone(place, source->second);
   }
-  Fetch(place);
+  fetching_.emplace(map, own ? UseOwn(map, *kept) : Fetch(place)).first->second.Start([this, map] {
+    const Status status = fetching_.extract(map).mapped().result();
+    status.ok() ? Proceed() : std::exchange(gathered_, nullptr)(status);
+  });
 }
 
-void Shuffle::UseOwn(uint32_t map, const KeptMapFile& kept) {
+env::Routine<Status> Shuffle::UseOwn(uint32_t map, const KeptMapFile& kept) {
+  const std::string path = kept.path;  // `kept` may go during the wait
   const auto read = [&files = tools_.files, kept, reducer = reducer_]() -> Result<MapRange> {
     const Result<std::unique_ptr<env::File>> file = files.Open(kept.path, env::OpenMode::kRead);
     return file.ok() ? kept.ReadRange(**file, reducer) : file.status();
   };
-  const auto use = [this, map, path = kept.path](const Result<MapRange>& range) {
-    Input& input = inputs_[map];
-    fetching_.erase(map);
-    if (range.ok()) {
-      input.own_path = path;
-      input.range = *range;
-      Complete(map);
-    } else {
-      Complain(map, {input.attempt, range.status().message(), true});
-    }
-    Proceed();
-  };
-  RunOnThread(tools_.thread, read, fetching_[map].Guard(use));
-}
-
-void Shuffle::Fetch(const MapPlaces::Place& place) {
-  WorkerContext& context = tools_.context;
-  const std::string fields =
-      objects::EncodeFields(job_.briefing().job(), place.attempt(), place.checksum(), reducer_,
-                            inputs_[place.map()].copied);
-  const auto on_reply =
-      [this, place, began = context.executor.Now()](const Result<objects::Caller::Reply>& reply) {
-        reply.ok() ? OnPiece(place, *reply) : OnFailure(place, began, reply.status());
-      };
-  context.caller.Call({place.address()}, {}, kFetchFrame, fields,
-                      fetching_[place.map()].Guard(on_reply));
-}
-
-void Shuffle::OnPiece(const MapPlaces::Place& place, const objects::Caller::Reply& reply) {
-  const uint32_t map = place.map();
+  const Result<MapRange> range = co_await tools_.Run(read);
   Input& input = inputs_[map];
-  unreachable_.erase(place.address());
-  complaints_.erase(map);
-  MapRange range{input.range.offset};
-  const bool valid = objects::DecodeFields(reply.fields, &range.bytes, &range.checksum);
-  if (!valid || (input.copied > 0 && range != input.range) ||
-      (reply.blocks.empty() && range.bytes > 0)) {
-    input.copied = 0;
-    return OnFailure(place, {}, {StatusCode::kDataLoss, "its worker's answer does not fit"});
+  if (range.ok()) {
+    input.own_path = path;
+    input.range = *range;
+    Complete(map);
+  } else {
+    Complain(map, {input.attempt, range.status().message(), true});
   }
-  if (range != input.range) {
-    range.offset = std::exchange(copy_bytes_, copy_bytes_ + range.bytes);
-    input.range = range;
-  }
-  const size_t size = std::min<uint64_t>(reply.blocks.size(), range.bytes - input.copied);
-  auto stored = [this, place, size](const Status& status) {
-    if (!status.ok()) return hooks_.done(status);
-    Input& grown = inputs_[place.map()];
-    grown.copied += size;
-    if (grown.copied < grown.range.bytes) return Fetch(place);
-    Complete(place.map());
-    Proceed();
-  };
-  if (size == 0) return stored(OkStatus());
-  auto write = [&files = tools_.files, path = path_, offset = range.offset + input.copied,
-                piece = reply.blocks.Slice(0, size)] {
-    return WritePieces(files, path, offset, {&piece, 1});
-  };
-  RunOnThread(tools_.thread, std::move(write), fetching_[map].Guard(std::move(stored)));
+  co_return OkStatus();
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the job's places may change during a wait
+env::Routine<Status> Shuffle::Fetch(MapPlaces::Place place) {
+  Input& input = inputs_[place.map()];
+  do {
+    const env::Time began = tools_.context.executor.Now();
+    const env::Future<Result<objects::Caller::Reply>> called;
+    tools_.context.caller.Call({place.address()}, {}, kFetchFrame,
+                               objects::EncodeFields(job_.briefing().job(), place.attempt(),
+                                                     place.checksum(), reducer_, input.copied),
+                               called.Setter());
+    const Result<objects::Caller::Reply> reply = co_await called;
+    if (!reply.ok()) {
+      OnFailure(place, began, reply.status());
+      co_return OkStatus();
+    }
+    unreachable_.erase(place.address());
+    complaints_.erase(place.map());
+    MapRange range{input.range.offset};
+    const bool valid = objects::DecodeFields(reply->fields, &range.bytes, &range.checksum);
+    if (!valid || (input.copied > 0 && range != input.range) ||
+        (reply->blocks.empty() && range.bytes > 0)) {
+      input.copied = 0;
+      Complain(place.map(), {place.attempt(), "its worker's answer does not fit", true});
+      co_return OkStatus();
+    }
+    if (range != input.range) {
+      range.offset = std::exchange(copy_bytes_, copy_bytes_ + range.bytes);
+      input.range = range;
+    }
+    const size_t size = std::min<uint64_t>(reply->blocks.size(), range.bytes - input.copied);
+    if (size == 0) break;
+    auto write = [&files = tools_.files, path = path_, offset = range.offset + input.copied,
+                  piece = reply->blocks.Slice(0, size)] {
+      return WritePieces(files, path, offset, {&piece, 1});
+    };
+    const Status written = co_await tools_.Run(std::move(write));
+    if (!written.ok()) co_return written;
+    input.copied += size;
+  } while (input.copied < input.range.bytes);
+  Complete(place.map());
+  co_return OkStatus();
 }
 
 void Shuffle::OnFailure(const MapPlaces::Place& place, env::Time began, const Status& why) {
-  fetching_.erase(place.map());
   if (why.code() == StatusCode::kNotFound || why.code() == StatusCode::kDataLoss) {
     Complain(place.map(), {place.attempt(), why.message(), true});
   } else {
@@ -188,7 +191,6 @@ void Shuffle::OnFailure(const MapPlaces::Place& place, env::Time began, const St
     source.resting = true;
     Postpone(place, source);
   }
-  Proceed();
 }
 
 // A dead worker may have thousands of files, so all of them wait when one has failed.
@@ -208,11 +210,10 @@ void Shuffle::Postpone(const MapPlaces::Place& place, const Unreachable& source)
 }
 
 void Shuffle::Complain(uint32_t map, Complaint complaint) {
-  if (complaints_.insert_or_assign(map, std::move(complaint)).second) hooks_.complained();
+  if (complaints_.insert_or_assign(map, std::move(complaint)).second) on_complaint_();
 }
 
 void Shuffle::Complete(uint32_t map) {
-  fetching_.erase(map);
   complaints_.erase(map);
   inputs_[map].complete = true;
   --missing_;

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "src/base/lifetime.h"
 #include "src/library/node/timer.h"
 #include "src/services/jobs/worker/job.h"
 
@@ -18,20 +17,15 @@ namespace cairn::jobs {
 
 class Shuffle {
  public:
-  struct Hooks {
-    // It has all ranges, or this machine has failed. It may destroy the shuffle.
-    absl::AnyInvocable<void(Status)> done;
-    env::Task complained;
-  };
-
-  // It does nothing before Look.
   Shuffle(const AttemptTools& tools, WorkerJob& job, const jobspb::Attempt& attempt,
-          std::string path, Hooks hooks);
+          std::string path, env::Task on_complaint);
 
+  // It ends when all ranges are here, or this machine has failed. The waiter may destroy the shuffle.
+  env::Future<Status> Gather();
   // Call it whenever the job's places have changed.
   void Look();
-  // After `done`: that range is damaged. `done` runs again when it has been replaced.
-  void Replace(uint32_t map, const Status& why);
+  // That range is damaged, so the next Gather gets it again.
+  void Discard(uint32_t map, const Status& why);
 
   double fraction() const;
   std::vector<ReduceInput> inputs() const;
@@ -62,9 +56,9 @@ class Shuffle {
   void Consider(uint32_t map);
   void Proceed();
   void Begin(const MapPlaces::Place& place);
-  void UseOwn(uint32_t map, const KeptMapFile& kept);
-  void Fetch(const MapPlaces::Place& place);
-  void OnPiece(const MapPlaces::Place& place, const objects::Caller::Reply& reply);
+  // An error of these two is one of this machine.
+  env::Routine<Status> UseOwn(uint32_t map, const KeptMapFile& kept);
+  env::Routine<Status> Fetch(MapPlaces::Place place);
   void OnFailure(const MapPlaces::Place& place, env::Time began, const Status& why);
   void Postpone(const MapPlaces::Place& place, const Unreachable& source);
   void Complain(uint32_t map, Complaint complaint);
@@ -75,17 +69,17 @@ class Shuffle {
   const uint32_t reducer_;
   const uint32_t round_;
   const std::string path_;
-  Hooks hooks_;
+  env::Task on_complaint_;
+  absl::AnyInvocable<void(Status)> gathered_;  // set while somebody waits
 
   uint64_t epoch_ = 0;
   size_t seen_changes_ = 0;
   std::vector<Input> inputs_;
   size_t missing_;
-  bool done_ = false;
   uint64_t copy_bytes_ = 0;
   std::set<uint32_t> wanted_;
   std::set<uint32_t> postponed_;
-  std::map<uint32_t, Lifetime> fetching_;  // erasing one drops its answers
+  std::map<uint32_t, env::Routine<Status>> fetching_;
   std::map<uint32_t, Complaint> complaints_;
   std::map<std::string, Unreachable> unreachable_;  // by address
   node::Timer rest_;

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "src/objects/catalog/limits.h"
 #include "src/objects/chain/frames.h"
+#include "src/objects/client/range_reader.h"
 #include "src/objects/ledger/slices.h"
+#include "src/services/jobs/records/records.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/hashes.h"
 
@@ -15,145 +18,110 @@ namespace {
 // It fills one append.
 constexpr uint64_t kUploadStepBytes = uint64_t{objects::kMaxFrameBlocks} * objects::kBlockDataBytes;
 
-catalogpb::ReadReply PartOfContent(const jobspb::Content& content, ByteRange part) {
-  catalogpb::ReadReply found;
-  found.set_length(part.bytes);
-  const uint64_t skipped = std::min<uint64_t>(part.offset, content.data().size());
-  found.set_data(content.data().substr(skipped, part.bytes));
-  catalogpb::Range& range = *found.mutable_range() = content.range();
-  range.set_offset(range.offset() + part.offset - skipped);
-  range.set_length(part.bytes - found.data().size());
-  return found;
+// The first failure of an outage sets `give_up_at`.
+bool MayTransferAgain(const WorkerContext& context, const Status& why, env::Time& give_up_at) {
+  const env::Time now = context.executor.Now();
+  give_up_at = std::min(give_up_at, now + context.options.patience);
+  return why.code() == StatusCode::kUnavailable && now < give_up_at;
+}
+
+env::Future<Status> StorePieces(const AttemptTools& tools, const std::string& path, uint64_t offset,
+                                std::vector<SharedBytes> pieces) {
+  return tools.Run([&files = tools.files, path, offset, pieces = std::move(pieces)] {
+    const Status made = offset == 0 ? files.CreateDirectories(env::ParentOf(path)) : OkStatus();
+    return made.ok() ? WritePieces(files, path, offset, pieces) : made;
+  });
+}
+
+// The thread and the loop have it in turns.
+struct UploadStep {
+  std::string buffer;
+  s3::Hasher md5{s3::Algorithm::kMd5};  // of this step and all before it
+};
+
+env::Future<Status> ReadStep(const AttemptTools& tools, const std::string& path, uint64_t offset,
+                             uint64_t end, const std::shared_ptr<UploadStep>& step) {
+  return tools.Run([&files = tools.files, path, offset, end, step] {
+    const Result<std::unique_ptr<env::File>> file = files.Open(path, env::OpenMode::kRead);
+    if (!file.ok()) return file.status();
+    step->buffer.resize(std::min(kUploadStepBytes, end - offset));
+    const Status status = ReadPiece(**file, offset, step->buffer);
+    step->md5.Update(step->buffer);
+    return status;
+  });
 }
 
 }  // namespace
 
-bool TransferRetry::MaybeRetry(const Status& why, env::Task again) {
-  const env::Time now = context_.executor.Now();
-  give_up_at_ = std::min(give_up_at_, now + context_.options.patience);
-  if (why.code() != StatusCode::kUnavailable || now >= give_up_at_) return false;
-  timer_.After(context_.options.retry, std::move(again));
-  return true;
-}
-
-// ---- Downloads
-
-ContentDownload::ContentDownload(const AttemptTools& tools, const jobspb::Content& content,
-                                 std::optional<SplitDownload> split, std::string path,
-                                 OnTransferred done)
-    : tools_(tools),
-      content_(content),
-      split_(std::move(split)),
-      path_(std::move(path)),
-      done_(std::move(done)),
-      retry_(tools.context) {
-  BeginRange();
-}
-
-void ContentDownload::BeginRange() {
-  reader_.reset();
-  const ByteRange next =
-      split_ ? split_->Next() : ByteRange{written_, SizeOfContent(content_) - written_};
-  if (next.bytes == 0) return created_ ? std::exchange(done_, nullptr)(OkStatus()) : Store({});
-  range_ = PartOfContent(content_, next);
-  reader_.emplace(tools_.context.writer.client, tools_.context.writer.extents, range_);
-  Pull();
-}
-
-// The reader fetches the next pieces while the thread writes these.
-void ContentDownload::Pull() {
-  if (!reader_ || reader_->at_end()) return BeginRange();
-  reader_->Next([this](Result<std::vector<SharedBytes>> pieces) {
-    if (pieces.ok()) return Store(*std::move(pieces));
-    if (retry_.MaybeRetry(pieces.status(), [this] { BeginRange(); })) return;
-    std::exchange(done_, nullptr)(pieces.status());
-  });
-}
-
-void ContentDownload::Store(std::vector<SharedBytes> pieces) {
-  retry_.NoteProgress();
-  const uint64_t offset = written_;
-  for (const SharedBytes& piece : pieces) {
-    if (split_) split_->Got(piece.view());
-    written_ += piece.size();
-  }
-  auto write = [&files = tools_.files, path = path_, offset, pieces = std::move(pieces)] {
-    const Status made = offset == 0 ? files.CreateDirectories(env::ParentOf(path)) : OkStatus();
-    return made.ok() ? WritePieces(files, path, offset, pieces) : made;
-  };
-  RunOnThread(tools_.thread, std::move(write), lifetime_.Guard([this](const Status& status) {
-    if (!status.ok()) return std::exchange(done_, nullptr)(status);
-    created_ = true;
-    Pull();
-  }));
-}
-
-// ---- Uploads
-
-// The thread and the loop have it in turns.
-struct FileUpload::Reading {
-  std::string buffer;
-  s3::Hasher md5{s3::Algorithm::kMd5};
-};
-
-FileUpload::FileUpload(const AttemptTools& tools, std::string path, uint64_t bytes,
-                       OnTransferred done)
-    : tools_(tools),
-      path_(std::move(path)),
-      bytes_(bytes),
-      done_(std::move(done)),
-      retry_(tools.context) {
-  Begin();
-}
-
-void FileUpload::Begin() {
-  sent_ = 0;
-  reading_ = std::make_shared<Reading>();
-  if (bytes_ > objects::kMaxInlineBytes) {
-    upload_ = tools_.context.writer.extents.BeginUpload(bytes_);
-  }
-  ReadNext();
-}
-
-void FileUpload::ReadNext() {
-  auto read = [&files = tools_.files, path = path_, reading = reading_, offset = sent_,
-               size = std::min(kUploadStepBytes, bytes_ - sent_)] {
-    const Result<std::unique_ptr<env::File>> file = files.Open(path, env::OpenMode::kRead);
-    if (!file.ok()) return file.status();
-    reading->buffer.resize(size);
-    const Status status = ReadPiece(**file, offset, reading->buffer);
-    reading->md5.Update(reading->buffer);
-    return status;
-  };
-  RunOnThread(tools_.thread, std::move(read), lifetime_.Guard([this](const Status& status) {
-    if (!status.ok()) return std::exchange(done_, nullptr)(status);
-    Send();
-  }));
-}
-
-void FileUpload::Send() {
-  if (upload_ == nullptr) {
-    body_.set_data(reading_->buffer);
-    return Finish();
-  }
-  if (upload_->status().ok() && !upload_->HasRoom()) return upload_->AwaitRoom([this] { Send(); });
-  upload_->Write(reading_->buffer, nullptr);
-  sent_ += reading_->buffer.size();
-  if (sent_ < bytes_ && upload_->status().ok()) return ReadNext();
-  upload_->Finish([this](const Result<std::vector<objects::Slice>>& slices) {
-    if (slices.ok()) {
-      for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body_.add_slices());
-      return Finish();
+env::Routine<Status> DownloadContent(const AttemptTools& tools, const jobspb::Content& content,
+                                     SplitDownload* split, const std::string& path,
+                                     uint64_t& written) {
+  const WorkerContext& context = tools.context;
+  for (env::Time give_up_at = env::Time::Never();;) {
+    const ByteRange next =
+        split != nullptr ? split->Next() : ByteRange{written, SizeOfContent(content) - written};
+    if (next.bytes == 0) break;
+    const catalogpb::ReadReply range = PartOfContent(content, next.offset, next.bytes);
+    // It fetches the next pieces while the thread writes these.
+    objects::RangeReader reader(context.writer.client, context.writer.extents, range);
+    while (!reader.at_end()) {
+      const env::Future<Result<std::vector<SharedBytes>>> read;
+      reader.Next(read.Setter());
+      Result<std::vector<SharedBytes>> pieces = co_await read;
+      if (!pieces.ok()) {
+        if (!MayTransferAgain(context, pieces.status(), give_up_at)) co_return pieces.status();
+        co_await env::Sleep(context.executor, context.options.retry);
+        break;
+      }
+      give_up_at = env::Time::Never();
+      const uint64_t offset = written;
+      for (const SharedBytes& piece : *pieces) {
+        if (split != nullptr) split->Got(piece.view());
+        written += piece.size();
+      }
+      const Status stored = co_await StorePieces(tools, path, offset, *std::move(pieces));
+      if (!stored.ok()) co_return stored;
     }
-    if (retry_.MaybeRetry(slices.status(), [this] { Begin(); })) return;
-    std::exchange(done_, nullptr)(slices.status());
-  });
+  }
+  if (written > 0) co_return OkStatus();
+  co_return co_await StorePieces(tools, path, 0, std::vector<SharedBytes>());
 }
 
-void FileUpload::Finish() {
-  etag_ = s3::Hex(reading_->md5.Finish().view());
-  reading_.reset();
-  std::exchange(done_, nullptr)(OkStatus());
+env::Routine<Status> UploadFile(const AttemptTools& tools, const std::string& path, uint64_t bytes,
+                                UploadedFile& file) {
+  const WorkerContext& context = tools.context;
+  if (bytes <= objects::kMaxInlineBytes) {
+    const auto step = std::make_shared<UploadStep>();
+    const Status read = co_await ReadStep(tools, path, 0, bytes, step);
+    file.body.set_data(step->buffer);
+    file.etag = s3::Hex(step->md5.Finish().view());
+    co_return read;
+  }
+  for (env::Time give_up_at = env::Time::Never();;) {
+    const auto step = std::make_shared<UploadStep>();
+    file.upload = context.writer.extents.BeginUpload(bytes);
+    objects::Upload& upload = *file.upload;
+    for (uint64_t sent = 0; sent < bytes && upload.status().ok(); sent += step->buffer.size()) {
+      const Status read = co_await ReadStep(tools, path, sent, bytes, step);
+      if (!read.ok()) co_return read;
+      while (upload.status().ok() && !upload.HasRoom()) {
+        const env::Future<> room;
+        upload.AwaitRoom(room.Setter());
+        co_await room;
+      }
+      upload.Write(step->buffer, nullptr);
+    }
+    const env::Future<Result<std::vector<objects::Slice>>> synced;
+    upload.Finish(synced.Setter());
+    const Result<std::vector<objects::Slice>> slices = co_await synced;
+    if (slices.ok()) {
+      for (const objects::Slice& slice : *slices) objects::SetSlice(slice, file.body.add_slices());
+      file.etag = s3::Hex(step->md5.Finish().view());
+      co_return OkStatus();
+    }
+    if (!MayTransferAgain(context, slices.status(), give_up_at)) co_return slices.status();
+    co_await env::Sleep(context.executor, context.options.retry);
+  }
 }
 
 }  // namespace cairn::jobs

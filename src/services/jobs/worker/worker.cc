@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
-#include "src/base/log.h"
-#include "src/env/log_limit.h"
+#include "src/base/lifetime.h"
 #include "src/services/jobs/records/calls.h"
 #include "src/services/jobs/records/limits.h"
 #include "src/services/jobs/worker/attempt.h"
@@ -28,7 +28,6 @@ class BeatingWorker final : public Worker {
                  objects::Caller(port)},
         server_(port, server, writer.env.files, *context_.keeper,
                 std::bind_front(&BeatingWorker::FindMapFile, this)),
-        pause_(context_.executor),
         review_(context_.executor, [this] { Review(); }) {
     slots_.reserve(options.slots);
     while (slots_.size() < options.slots) {
@@ -70,7 +69,7 @@ class BeatingWorker final : public Worker {
 
   void Review() {
     std::erase_if(attempts_, [](const auto& attempt) { return attempt.second->ended(); });
-    if (std::exchange(beat_due_, false)) SendBeat();
+    if (std::exchange(beat_due_, false)) beat_.emplace(SendBeat()).Start();
   }
 
   // Returns whether the session is another than before.
@@ -86,21 +85,28 @@ class BeatingWorker final : public Worker {
     jobs_.clear();
   }
 
-  void SendBeat() {
-    pause_.Cancel();
+  // The next beat cancels this one, so only the orders for the latest are obeyed.
+  env::Routine<> SendBeat() {
     FollowSession();
-    const uint64_t sequence = ++sequence_;
-    if (session_ == 0 || context_.address.text.empty()) return BeatLater();
-    context_.writer.client.AskLeader(
-        EncodeBeat(MakeBeat()), lifetime_.Guard([this, sequence](const Result<std::string>& bytes) {
-          if (sequence == sequence_) OnAnswer(DecodeOrders(bytes));
-        }));
-  }
-
-  // A worker that leaves has then done all that it can.
-  void BeatLater() {
-    if (!leaving_) return pause_.After(context_.options.retry, [this] { BeatSoon(); });
-    if (left_ != nullptr) context_.executor.Post(lifetime_.Guard(std::exchange(left_, nullptr)));
+    ++sequence_;
+    if (session_ != 0 && !context_.address.text.empty()) {
+      const env::Future<Result<std::string>> answered;
+      context_.writer.client.AskLeader(EncodeBeat(MakeBeat()), answered.Setter());
+      const Result<std::string> bytes = co_await answered;
+      const Result<jobspb::Orders> orders = DecodeOrders(bytes);
+      if (!orders.ok()) context_.NoteOutage("the planner does not answer", orders.status());
+      if (orders.ok() && !leaving_) {
+        if (!FollowSession()) Obey(*orders);
+        co_return BeatSoon();
+      }
+    }
+    if (!leaving_) {
+      co_await env::Sleep(context_.executor, context_.options.retry);
+      BeatSoon();
+    } else if (!beat_due_ && left_ != nullptr) {
+      // A worker that leaves has now done all that it can.
+      context_.executor.Post(lifetime_.Guard(std::exchange(left_, nullptr)));
+    }
   }
 
   jobspb::Beat MakeBeat() const {
@@ -120,19 +126,6 @@ class BeatingWorker final : public Worker {
       known.set_next(job->places().next);
     }
     return beat;
-  }
-
-  void OnAnswer(const Result<jobspb::Orders>& orders) {
-    if (leaving_) return beat_due_ ? void() : BeatLater();
-    if (!orders.ok()) {
-      if (const auto left_out = log_limit_.Allow(context_.executor.Now())) {
-        log::Info("the planner does not answer",
-                  {{"error", orders.status()}, {"left_out", *left_out}});
-      }
-      return BeatLater();
-    }
-    if (!FollowSession()) Obey(*orders);
-    BeatSoon();
   }
 
   void Obey(const jobspb::Orders& orders) {
@@ -193,8 +186,7 @@ class BeatingWorker final : public Worker {
   bool beat_due_ = false;
   bool leaving_ = false;
   env::Task left_;
-  env::LogLimit log_limit_;
-  node::Timer pause_;
+  std::optional<env::Routine<>> beat_;
   env::TurnTask review_;
   Lifetime lifetime_;
 };

@@ -2,9 +2,7 @@
 #pragma once
 
 #include <string>
-#include <utility>
 
-#include "src/base/lifetime.h"
 #include "src/services/mount/cleaner/collector.h"
 #include "src/services/mount/cleaner/compactor.h"
 
@@ -13,24 +11,19 @@ namespace cairn::mount {
 class Cleaner {
  public:
   // `urls` are those of this member's gateway, with commas.
-  Cleaner(CleanerParts parts, std::string urls)
-      : parts_(std::move(parts)), urls_(std::move(urls)) {}
-  Cleaner(const Cleaner&) = delete;
-  Cleaner& operator=(const Cleaner&) = delete;
+  Cleaner(CleanerParts parts, std::string urls);
 
-  // Call it every CleanerOptions::tick while the copy serves.
-  void Tick();
+  void AddReports(background::JobReports* reports) const { runner_.AddReports(reports); }
 
  private:
-  void Announce();
-  bool IsCopier() const;
+  env::Routine<Status> Announce();
 
   const CleanerParts parts_;
   const std::string urls_;
-  bool announcing_ = false;
-  Collector collector_{parts_};
-  Compactor compactor_{parts_};
-  Lifetime lifetime_;
+  background::Runner runner_{parts_.executor, parts_.name, parts_.options.tick};
+  background::Job announce_;
+  Collector collector_{parts_, runner_};
+  Compactor compactor_{parts_, runner_};
 };
 
 }  // namespace cairn::mount

@@ -1,6 +1,7 @@
 #include "src/services/mount/cleaner/collector.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -11,163 +12,169 @@ namespace {
 
 constexpr size_t kInodesAtOnce = 128;
 
-}  // namespace
-
-CleanerParts::Done Collector::Then(bool& busy, env::Task next) {
-  busy = true;
-  return lifetime_.Guard([&busy, next = std::move(next)](const Status& status) mutable {
-    busy = false;
-    if (status.ok() && next) next();
-  });
+Status NoFilesHere() {
+  return {StatusCode::kUnavailable, "the store `files` does not serve on this member"};
 }
 
-void Collector::Tick() {
-  if (!parts_.machine.IsOpenIn(parts_.cluster)) {
-    if (!opening_) Open();
-    return;
-  }
-  if (!upgrading_) Upgrade();
-  const Head& head = parts_.machine.head();
-  // An orphan goes with its last release. So only the end of a session leaves one behind.
-  const uint64_t ended = head.last_session - parts_.machine.sessions().size();
-  if (head.counts.orphans == 0) ended_sessions_ = ended;
-  if (!visiting_ && ended_sessions_ != ended) ReapOrphans(KeyOf(Table::kOrphans), ended);
-  if (!reaping_) ReapRemains(KeyOf(Table::kRemains));
-  if (!freeing_) FreeDead(KeyOf(Table::kDead));
-  if (!raising_ && parts_.executor.Now() >= next_raise_) RaiseFloor();
-  if (!sweeping_ && parts_.executor.Now() >= next_sweep_) Sweep();
-  if (!ending_) EndLapsed();
+}  // namespace
+
+background::Job Collector::Make(const char* name, const char* unit, Pass (Collector::*pass)(Job&),
+                                bool open) {
+  return {runner_, name, unit, std::bind_front(pass, this), [this, open] {
+            return parts_.replica.leader() == parts_.self && parts_.IsOpen() == open &&
+                   parts_.serves();
+          }};
 }
 
 // After a restore, `files` is of another moment. It may have dropped segments that these records name.
-void Collector::Open() {
-  parts_.replica.ReadIndex(parts_.Deadline(),
-                           Then(opening_, [this] { ReclaimFrom(KeyOf(Table::kSegments)); }));
-}
-
-void Collector::ReclaimFrom(const std::string& key) {
-  if (parts_.machine.IsOpenIn(parts_.cluster)) return;
-  std::vector<NewSegment> segments;
-  bool whole = true;
-  const auto rest = ReadPage(parts_.store, key, EndOf(Table::kSegments), kSegmentsAtOnce,
-                             [&](const mvcc::KeyValue& kv) {
-                               Segment segment;
-                               whole = DecodeRecord(kv.value, &segment) && whole;
-                               segments.push_back({NumberIn(kv.key, 0), segment.slice});
-                             });
-  if (!rest.ok() || !whole) return;
-  if (segments.empty()) {
-    const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
-                         parts_.executor.UnixNanos()};
-    return parts_.Propose(open, Then(opening_));
+Collector::Pass Collector::Open(Job& job) {
+  const Status fresh = co_await background::ReadIndex(parts_.replica, parts_.Deadline());
+  if (!fresh.ok()) co_return fresh;
+  background::Pages records = parts_.Read(Table::kSegments, kSegmentsAtOnce, /*values=*/true);
+  for (;;) {
+    co_await records.Next();
+    if (!records.status().ok() || parts_.IsOpen()) co_return records.status();
+    if (records.empty()) break;
+    std::vector<NewSegment> segments;
+    for (const auto& record : records) {
+      Segment segment;
+      if (!DecodeRecord(record.value, &segment)) co_return DamagedRecord();
+      segments.push_back({NumberIn(record.key, 0), segment.slice});
+    }
+    const std::optional<FilesCopy> files = parts_.files();
+    if (!files) co_return NoFilesHere();
+    const Status reclaimed =
+        co_await Reclaim(*files, parts_.cluster, parts_.group, segments, parts_.Deadline());
+    if (!reclaimed.ok()) co_return reclaimed;
+    job.Advance(segments.size());
   }
-  const std::optional<FilesCopy> files = parts_.files();
-  if (!files) return;
-  Reclaim(*files, parts_.cluster, parts_.group, segments, parts_.Deadline(),
-          Then(opening_,
-               [this, next = rest->value_or(EndOf(Table::kSegments))] { ReclaimFrom(next); }));
+  const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
+                       parts_.executor.UnixNanos()};
+  co_return co_await parts_.Propose(open);
 }
 
-void Collector::Upgrade() {
-  if (parts_.machine.head().counted == UINT64_MAX || !parts_.may_upgrade()) return;
-  parts_.Propose(cmd::Upgrade(), Then(upgrading_, [this] { Upgrade(); }));
+Collector::Pass Collector::Upgrade(Job& job) {
+  const cmd::Upgrade upgrade;
+  for (; parts_.machine.head().counted != UINT64_MAX && parts_.may_upgrade(); job.Advance()) {
+    const Status counted = co_await parts_.Propose(upgrade);
+    if (!counted.ok()) co_return counted;
+  }
+  co_return OkStatus();
 }
 
-// A page that began at the table's beginning would walk the tombstones of all earlier pages.
-void Collector::FreeDead(const std::string& from) {
-  if (parts_.machine.head().counts.dead == 0) return;
-  const std::optional<FilesCopy> files = parts_.files();
-  if (!files) return;
-  cmd::Forget forget;
-  const auto rest =
-      ReadPage(parts_.store, from, EndOf(Table::kDead), kSegmentsAtOnce,
-               [&](const mvcc::KeyValue& kv) { forget.segments.push_back(NumberIn(kv.key, 0)); });
-  if (!rest.ok() || forget.segments.empty()) return;
-  Disclaim(*files, parts_.group, forget.segments, parts_.Deadline(),
-           Then(freeing_, [this, forget, next = *rest] {
-             parts_.Propose(forget, Then(freeing_, [this, next] {
-                              if (next) FreeDead(*next);
-                            }));
-           }));
+// An orphan goes with its last release. So only the end of a session leaves one behind.
+Collector::Pass Collector::ReapOrphans(Job& job) {
+  const uint64_t ended = parts_.machine.head().last_session - parts_.machine.sessions().size();
+  if (parts_.machine.head().counts.orphans == 0) ended_sessions_ = ended;
+  if (ended_sessions_ == ended) co_return OkStatus();
+  background::Pages orphans = parts_.Read(Table::kOrphans, kInodesAtOnce);
+  for (;;) {
+    co_await orphans.Next();
+    if (orphans.empty()) break;
+    cmd::Reap reap;
+    for (const auto& orphan : orphans) {
+      const uint64_t ino = NumberIn(orphan.key, 0);
+      Node node;
+      const Result<bool> found = ReadRecord(parts_.store, KeyOf(Table::kNodes, ino), &node);
+      if (!found.ok() || !IsHeld(node, parts_.machine.sessions())) reap.orphans.emplace_back(ino);
+    }
+    if (reap.orphans.empty()) continue;
+    const Status reaped = co_await parts_.Propose(reap);
+    if (!reaped.ok()) co_return reaped;
+    job.Advance(reap.orphans.size());
+  }
+  if (orphans.status().ok()) ended_sessions_ = ended;
+  co_return orphans.status();
 }
 
-// A large file takes several entries, so the next page begins where this one did.
-void Collector::ReapRemains(const std::string& from) {
-  if (parts_.machine.head().counts.remains == 0) return;
-  cmd::Reap reap;
-  const auto rest =
-      ReadPage(parts_.store, from, EndOf(Table::kRemains), kInodesAtOnce,
-               [&](const mvcc::KeyValue& kv) { reap.remains.emplace_back(NumberIn(kv.key, 0)); });
-  if (!rest.ok() || reap.remains.empty()) return;
-  const std::string first = KeyOf(Table::kRemains, reap.remains.front().value);
-  parts_.Propose(reap, Then(reaping_, [this, first] { ReapRemains(first); }));
+Collector::Pass Collector::ReapRemains(Job& job) {
+  if (parts_.machine.head().counts.remains == 0) co_return OkStatus();
+  background::Pages remains = parts_.Read(Table::kRemains, kInodesAtOnce);
+  for (;; job.Advance()) {
+    co_await remains.Next();
+    if (remains.empty()) co_return remains.status();
+    cmd::Reap reap;
+    for (const auto& record : remains) reap.remains.emplace_back(NumberIn(record.key, 0));
+    const Status reaped = co_await parts_.Propose(reap);
+    if (!reaped.ok()) co_return reaped;
+    remains.MoveTo(remains.front().key);  // a large file takes several entries
+  }
 }
 
-void Collector::ReapOrphans(const std::string& from, uint64_t ended_sessions) {
-  cmd::Reap reap;
-  const auto rest =
-      ReadPage(parts_.store, from, EndOf(Table::kOrphans), kInodesAtOnce,
-               [&](const mvcc::KeyValue& kv) { reap.orphans.emplace_back(NumberIn(kv.key, 0)); });
-  if (!rest.ok()) return;
-  std::erase_if(reap.orphans, [this](Ino ino) {
-    Node node;
-    const Result<bool> found = ReadRecord(parts_.store, KeyOf(Table::kNodes, ino.value), &node);
-    return found.ok() && IsHeld(node, parts_.machine.sessions());
-  });
-  CleanerParts::Done next = Then(visiting_, [this, key = *rest, ended_sessions] {
-    if (key) return ReapOrphans(*key, ended_sessions);
-    ended_sessions_ = ended_sessions;
-  });
-  if (!reap.orphans.empty()) return parts_.Propose(reap, std::move(next));
-  parts_.executor.Post([next = std::move(next)]() mutable { next(OkStatus()); });
+Collector::Pass Collector::FreeDead(Job& job) {
+  if (parts_.machine.head().counts.dead == 0) co_return OkStatus();
+  background::Pages dead = parts_.Read(Table::kDead, kSegmentsAtOnce);
+  for (;;) {
+    co_await dead.Next();
+    if (dead.empty()) co_return dead.status();
+    cmd::Forget forget;
+    for (const auto& record : dead) forget.segments.push_back(NumberIn(record.key, 0));
+    const std::optional<FilesCopy> files = parts_.files();
+    if (!files) co_return NoFilesHere();
+    Status status = co_await Disclaim(*files, parts_.group, forget.segments, parts_.Deadline());
+    if (status.ok()) status = co_await parts_.Propose(forget);
+    if (!status.ok()) co_return status;
+    job.Advance(forget.segments.size());
+  }
 }
 
 // The clock only decides when. A segment that comes later is refused, and written again.
-void Collector::RaiseFloor() {
+Collector::Pass Collector::RaiseFloor(Job& job) {
   const std::optional<FilesCopy> files = parts_.files();
-  if (!files) return;
-  next_raise_ = parts_.executor.Now() + parts_.options.sweep_delay;
-  const uint64_t floor = std::exchange(next_floor_, LastSegmentNumber(*files));
-  const auto claimed = ListSegments(*files, parts_.group, parts_.machine.head().floor, floor);
-  if (!claimed.ok() || claimed->empty()) return;
-  parts_.Propose(cmd::Sweep{.floor = floor}, Then(raising_, [this] { next_sweep_ = {}; }));
+  if (!files) co_return NoFilesHere();
+  job.PauseFor(parts_.options.sweep_delay);
+  const cmd::Sweep raise{.floor = std::exchange(next_floor_, LastSegmentNumber(*files))};
+  const auto claimed = ListSegments(*files, parts_.group, parts_.machine.head().floor, raise.floor);
+  if (!claimed.ok() || claimed->empty()) co_return claimed.status();
+  const Status raised = co_await parts_.Propose(raise);
+  if (raised.ok()) sweep_.Hurry();
+  co_return raised;
 }
 
 // Below the floor, a segment that has no record now will never get one.
-void Collector::Sweep() {
-  const Head& head = parts_.machine.head();
-  const std::optional<FilesCopy> files = head.swept < head.floor ? parts_.files() : std::nullopt;
-  if (!files) return;
-  next_sweep_ = parts_.executor.Now() + parts_.options.sweep_delay;
-  const uint64_t last = std::min(head.floor, LastSegmentNumber(*files));
-  Result<std::vector<uint64_t>> numbers = ListSegments(*files, parts_.group, head.swept, last);
-  if (!numbers.ok() || last <= head.swept) return;
-  const cmd::Sweep sweep{.swept = numbers->size() == kSegmentsAtOnce ? numbers->back() : last};
-  std::vector<uint64_t> unnamed;
-  for (const uint64_t number : *numbers) {
-    Segment segment;
-    const Result<bool> named = ReadRecord(parts_.store, KeyOf(Table::kSegments, number), &segment);
-    if (!named.ok()) return;
-    if (!*named) unnamed.push_back(number);
+Collector::Pass Collector::Sweep(Job& job) {
+  while (parts_.machine.head().swept < parts_.machine.head().floor) {
+    const std::optional<FilesCopy> files = parts_.files();
+    if (!files) co_return NoFilesHere();
+    job.PauseFor(parts_.options.sweep_delay);
+    const uint64_t swept = parts_.machine.head().swept;
+    const uint64_t last = std::min(parts_.machine.head().floor, LastSegmentNumber(*files));
+    const Result<std::vector<uint64_t>> numbers = ListSegments(*files, parts_.group, swept, last);
+    if (!numbers.ok() || last <= swept) co_return numbers.status();
+    const cmd::Sweep sweep{.swept = numbers->size() == kSegmentsAtOnce ? numbers->back() : last};
+    std::vector<uint64_t> unnamed;
+    for (const uint64_t number : *numbers) {
+      Segment segment;
+      const Result<bool> named =
+          ReadRecord(parts_.store, KeyOf(Table::kSegments, number), &segment);
+      if (!named.ok()) co_return named.status();
+      if (!*named) unnamed.push_back(number);
+    }
+    Status status;
+    if (!unnamed.empty())
+      status = co_await Disclaim(*files, parts_.group, unnamed, parts_.Deadline());
+    if (status.ok()) status = co_await parts_.Propose(sweep);
+    if (!status.ok()) co_return status;
+    job.Advance(unnamed.size());
   }
-  const auto go_on = [this, sweep] { parts_.Propose(sweep, Then(sweeping_, [this] { Sweep(); })); };
-  if (unnamed.empty()) return go_on();
-  Disclaim(*files, parts_.group, unnamed, parts_.Deadline(), Then(sweeping_, go_on));
+  co_return OkStatus();
 }
 
-void Collector::EndLapsed() {
+Collector::Pass Collector::EndLapsed(Job& job) {
+  job.PauseFor({});  // it must see each session that returns
   // While another member led, a session may have returned and lapsed again.
   if (std::exchange(term_, parts_.replica.term()) != parts_.replica.term()) lapsed_since_.clear();
   const env::Time now = parts_.executor.Now();
   std::map<SessionId, env::Time> lapsed;
+  std::optional<cmd::Evict> evict;
   for (const auto& [id, session] : parts_.machine.sessions()) {
     if (!session.lapsed) continue;
-    const env::Time since = lapsed_since_.try_emplace(id, now).first->second;
-    lapsed[id] = since;
-    if (ending_ || now - since < parts_.options.end_lapsed_after) continue;
-    parts_.Propose(cmd::Evict{id}, Then(ending_));
+    lapsed[id] = lapsed_since_.try_emplace(id, now).first->second;
+    if (!evict && now - lapsed[id] >= parts_.options.end_lapsed_after) evict = cmd::Evict{id};
   }
   lapsed_since_ = std::move(lapsed);
+  if (!evict) co_return OkStatus();
+  co_return co_await parts_.Propose(*evict);
 }
 
 }  // namespace cairn::mount

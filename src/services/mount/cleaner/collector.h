@@ -1,48 +1,52 @@
-// Collector: the chores beside a file system's leader. It opens the file system, deletes what nobody
+// Collector: the jobs beside a file system's leader. It opens the file system, deletes what nobody
 // can reach any more, and gives segments back to the store `files`. It moves no bytes.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string>
 
-#include "src/base/lifetime.h"
 #include "src/services/mount/cleaner/parts.h"
 
 namespace cairn::mount {
 
 class Collector {
  public:
-  // `parts` outlives it.
-  explicit Collector(const CleanerParts& parts) : parts_(parts) {}
-  // Call it while this member leads.
-  void Tick();
+  // Both outlive it.
+  Collector(const CleanerParts& parts, background::Runner& runner)
+      : parts_(parts), runner_(runner) {}
 
  private:
-  // Each chore has one command in flight at most. If that fails, the next tick begins again.
-  // Ends the chore's command. After a success, `next` runs if there is one.
-  CleanerParts::Done Then(bool& busy, env::Task next = nullptr);
+  using Job = background::Job;
+  using Pass = env::Routine<Status>;
 
-  void Open();
-  void ReclaimFrom(const std::string& key);
-  void Upgrade();
-  void FreeDead(const std::string& from);
-  void ReapRemains(const std::string& from);
-  void ReapOrphans(const std::string& from, uint64_t ended_sessions);
-  void RaiseFloor();
-  void Sweep();
-  void EndLapsed();
+  // It runs while this member leads, and the file system is `open` or not.
+  Job Make(const char* name, const char* unit, Pass (Collector::*pass)(Job&), bool open = true);
+
+  Pass Open(Job& job);
+  Pass Upgrade(Job& job);
+  Pass ReapOrphans(Job& job);
+  Pass ReapRemains(Job& job);
+  Pass FreeDead(Job& job);
+  Pass RaiseFloor(Job& job);
+  Pass Sweep(Job& job);
+  Pass EndLapsed(Job& job);
 
   const CleanerParts& parts_;
-  bool opening_ = false, freeing_ = false, reaping_ = false, visiting_ = false;
-  bool raising_ = false, sweeping_ = false, ending_ = false, upgrading_ = false;
+  background::Runner& runner_;
   std::optional<uint64_t> ended_sessions_;  // when it last looked at all orphans
   uint64_t next_floor_ = 0;                 // the last segment's number, a sweep's delay ago
-  env::Time next_raise_, next_sweep_;
-  Term term_;  // in which it has watched these:
+  Term term_;                               // in which it has watched these:
   std::map<SessionId, env::Time> lapsed_since_;
-  Lifetime lifetime_;
+
+  Job open_ = Make("open the file system", "segments", &Collector::Open, /*open=*/false);
+  Job upgrade_ = Make("upgrade the records", "batches", &Collector::Upgrade);
+  Job orphans_ = Make("delete orphans", "inodes", &Collector::ReapOrphans);
+  Job remains_ = Make("delete removed files", "batches", &Collector::ReapRemains);
+  Job dead_ = Make("free dead segments", "segments", &Collector::FreeDead);
+  Job floor_ = Make("look for unnamed segments", "", &Collector::RaiseFloor);
+  Job sweep_ = Make("free unnamed segments", "segments", &Collector::Sweep);
+  Job lapsed_ = Make("end lapsed sessions", "", &Collector::EndLapsed);
 };
 
 }  // namespace cairn::mount

@@ -89,10 +89,10 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
       }
       return whole && !xattrs.empty();
     }
-    case Table::kStashes: {
+    case Table::kInlineData: {
       std::string_view bytes;
       const bool whole = DecodeRecord(kv.value, &bytes);
-      stashes_.emplace(kv.key, bytes.size());
+      inline_data_.emplace(kv.key, bytes.size());
       return whole;
     }
     case Table::kChunks:
@@ -142,18 +142,19 @@ bool Fsck::VisitChunk(Ino ino, uint64_t index, std::string_view value) {
   Chunk chunk;
   if (!DecodeRecord(value, &chunk) || chunk.empty()) return false;
   Seen& seen = inodes_[ino];
-  std::set<std::string> used_stashes;
+  std::set<std::string> used_inline;
   uint64_t end = 0;
   for (const Piece& piece : chunk) {
     if (piece.start < end || piece.length == 0) return false;
     end = uint64_t{piece.start} + piece.length;
     seen.bytes += piece.length;
     uint64_t size = 0;
-    if (piece.stashed) {
-      report_.counts.stashed_bytes += piece.length;
-      const auto stash = stashes_.find(KeyOf(Table::kStashes, ino.value, index, piece.source));
-      if (stash != stashes_.end()) used_stashes.insert(stash->first);
-      if (stash != stashes_.end()) size = stash->second;
+    if (piece.inlined) {
+      report_.counts.inline_bytes += piece.length;
+      const auto data =
+          inline_data_.find(KeyOf(Table::kInlineData, ino.value, index, piece.source));
+      if (data != inline_data_.end()) used_inline.insert(data->first);
+      if (data != inline_data_.end()) size = data->second;
     } else if (const auto tally = segments_.find(piece.source); tally != segments_.end()) {
       report_.counts.live_bytes += piece.length;
       tally->second.named += piece.length;
@@ -162,7 +163,7 @@ bool Fsck::VisitChunk(Ino ino, uint64_t index, std::string_view value) {
     }
     if (uint64_t{piece.offset} + piece.length > size) seen.lost_bytes += piece.length;
   }
-  for (const std::string& key : used_stashes) stashes_.erase(key);
+  for (const std::string& key : used_inline) inline_data_.erase(key);
   seen.end = index * kChunkBytes + end;
   const size_t seams = CountSeams(chunk);
   if (seams > kUntidySeams) marks_.insert(KeyOf(Table::kUntidy, ino.value, index));
@@ -281,7 +282,8 @@ void Fsck::Conclude() {
     if (tally.named == tally.segment.live) continue;
     Complain("the segment " + std::to_string(number) + " has a wrong count of live bytes");
   }
-  if (!stashes_.empty()) Complain(std::to_string(stashes_.size()) + " stashes belong to no chunk");
+  if (!inline_data_.empty())
+    Complain(std::to_string(inline_data_.size()) + " records of inline data belong to no chunk");
   if (!marks_.empty()) Complain(std::to_string(marks_.size()) + " keys of indexes are missing");
   const auto lacks_records = [](const auto& session) { return session.second != 0; };
   if (head_.counts != report_.counts || head_.record_bytes != record_bytes_ ||

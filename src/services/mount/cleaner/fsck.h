@@ -97,7 +97,7 @@ class Fsck {
   std::map<SessionId, uint64_t> sessions_;  // their taken locks that have not come yet
   std::map<uint64_t, Tally> segments_;
   std::vector<uint64_t> unasked_;
-  std::map<std::string, size_t> stashes_;                    // their sizes, until their chunks come
+  std::map<std::string, size_t> inline_data_;                // their sizes, until their chunks come
   std::set<std::string> marks_;                              // index keys that must come
   std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live
   std::set<Ino> remains_;

@@ -9,8 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "src/env/executor.h"
-#include "src/replication/replica/replica.h"
+#include "src/cluster/background/pages.h"
+#include "src/cluster/background/proposal.h"
+#include "src/cluster/background/runner.h"
 #include "src/services/mount/machine/machine.h"
 #include "src/services/mount/machine/sources.h"
 
@@ -21,10 +22,10 @@ struct CleanerOptions {
   env::Duration request_timeout = env::seconds(10);
   // A claimed segment must be named within this time, or its bytes are written again.
   env::Duration sweep_delay = env::seconds(30);
-  // Stashes are moved, untidy chunks rewritten and dead bytes counted at this interval.
+  // Inline data is moved, untidy chunks rewritten and dead bytes counted at this interval.
   env::Duration quiet = env::seconds(60);
   env::Duration end_lapsed_after = std::chrono::hours(24);
-  uint64_t drain_bytes = 32 << 20;      // of stashes; more are moved at once
+  uint64_t drain_bytes = 32 << 20;      // of inline data; more is moved at once
   uint64_t least_dead_bytes = 4 << 20;  // fewer are not worth a scan
   size_t copy_bytes = 4 << 20;          // at a time
 };
@@ -38,7 +39,6 @@ struct FilesCopy {
 // The references outlive the cleaner. No callback runs inside the call that takes it.
 struct CleanerParts {
   using Copied = absl::AnyInvocable<void(Result<std::vector<NewSegment>>)>;
-  using Done = absl::AnyInvocable<void(const Status&)>;
 
   env::Executor& executor;
   mvcc::Store& store;
@@ -46,8 +46,10 @@ struct CleanerParts {
   const Machine& machine;
   ClusterId cluster;
   GroupId group;
+  std::string name;
   NodeId self;
   CleanerOptions options;
+  std::function<bool()> serves;
   std::function<std::optional<FilesCopy>()> files;  // nothing: it does not serve now
   // Stores the bytes of the sources as segments above `floor`. Null on a member without a gateway.
   std::function<void(std::vector<Source>, uint64_t floor, Copied)> copy;
@@ -55,11 +57,12 @@ struct CleanerParts {
   std::function<bool()> may_upgrade;  // the cluster has agreed on the version of cmd::Upgrade
 
   env::Time Deadline() const { return executor.Now() + options.request_timeout; }
-  void Propose(const Command& command, Done done) const {
-    replica.Propose(EncodeCommand(command), Deadline(),
-                    [done = std::move(done)](const Result<std::string>& reply) mutable {
-                      done(reply.status());
-                    });
+  bool IsOpen() const { return machine.IsOpenIn(cluster); }
+  env::Future<Status> Propose(const Command& command) const {
+    return background::Propose(replica, EncodeCommand(command), Deadline());
+  }
+  background::Pages Read(Table table, size_t page_size, bool values = false) const {
+    return {executor, store, {KeyOf(table), EndOf(table), page_size, values}};
   }
 };
 

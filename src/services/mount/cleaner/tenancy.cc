@@ -15,13 +15,6 @@ using objects::LedgerKey;
 
 static_assert(kSegmentsAtOnce <= objects::kSlicesAtOnce);
 
-void ProposeToLedger(const FilesCopy& files, const objects::pb::LedgerCommand& command,
-                     env::Time deadline, CleanerParts::Done done) {
-  files.replica.Propose(
-      objects::EncodeCommand(command), deadline,
-      [done = std::move(done)](const Result<std::string>& reply) mutable { done(reply.status()); });
-}
-
 }  // namespace
 
 uint64_t LastSegmentNumber(const FilesCopy& files) {
@@ -52,16 +45,16 @@ Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segmen
   return read.contains(segment.slice.extent.number) || objects::GoodCopies(extent) > 0;
 }
 
-void Disclaim(const FilesCopy& files, GroupId tenant, std::span<const uint64_t> segments,
-              env::Time deadline, CleanerParts::Done done) {
+env::Future<Status> Disclaim(const FilesCopy& files, GroupId tenant,
+                             std::span<const uint64_t> segments, env::Time deadline) {
   objects::pb::LedgerCommand command;
   command.mutable_disclaim()->set_tenant(tenant.value);
   for (const uint64_t number : segments) command.mutable_disclaim()->add_segments(number);
-  ProposeToLedger(files, command, deadline, std::move(done));
+  return background::Propose(files.replica, objects::EncodeCommand(command), deadline);
 }
 
-void Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
-             std::span<const NewSegment> segments, env::Time deadline, CleanerParts::Done done) {
+env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
+                            std::span<const NewSegment> segments, env::Time deadline) {
   objects::pb::LedgerCommand command;
   objects::pb::LedgerCommand::Reclaim& reclaim = *command.mutable_reclaim();
   reclaim.set_cluster(cluster.value);
@@ -70,35 +63,34 @@ void Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
     reclaim.add_segments(segment.number);
     objects::SetSlice(segment.slice, reclaim.add_slices());
   }
-  ProposeToLedger(files, command, deadline, std::move(done));
+  return background::Propose(files.replica, objects::EncodeCommand(command), deadline);
 }
 
-// It looks again and again, because a gateway's claim may come after the removal.
-void Undertaker::Tick() {
-  if (parts_.executor.Now() >= next_) Look(0, 0);
-}
-
-void Undertaker::Look(uint64_t first_tenant, uint64_t after) {
-  next_ = parts_.executor.Now() + options_.sweep_delay;
-  const std::optional<FilesCopy> files = parts_.files();
-  for (uint64_t from = first_tenant; files; after = 0) {
+env::Routine<Status> FreeFormerTenants(const FormerTenants& parts, background::Job& job) {
+  // The next segment to look at is the first behind `after` of `from`, or of a later tenant.
+  for (uint64_t from = 0, after = 0;;) {
+    const std::optional<FilesCopy> files = parts.files();
+    if (!files) co_return OkStatus();
     GroupId tenant;
     const auto read = ReadPage(
-        files->store, LedgerKey::Segment(from, after).view(),
+        files->store, LedgerKey::Segment(from, after + 1).view(),
         LedgerKey::Segment(UINT64_MAX, 0).view(), 1,
         [&](const mvcc::KeyValue& kv) { tenant = GroupId(LedgerKey::FirstNumber(kv.key)); });
-    if (!read.ok() || tenant == GroupId()) return;
-    if (tenant.value != from) after = 0;
-    from = tenant.value + 1;
-    if (!parts_.is_removed(tenant)) continue;
-    const Result<std::vector<uint64_t>> numbers =
-        ListSegments(*files, tenant, after, UINT64_MAX - 1);
-    if (!numbers.ok()) return;
-    if (numbers->empty()) continue;
-    return Disclaim(*files, tenant, *numbers, parts_.executor.Now() + options_.request_timeout,
-                    lifetime_.Guard([this, tenant, last = numbers->back()](const Status& status) {
-                      if (status.ok()) Look(tenant.value, last);
-                    }));
+    if (!read.ok() || tenant == GroupId()) co_return read.status();
+    if (std::exchange(from, tenant.value) != tenant.value) after = 0;
+    Result<std::vector<uint64_t>> numbers = std::vector<uint64_t>();
+    if (parts.is_removed(tenant)) numbers = ListSegments(*files, tenant, after, UINT64_MAX - 1);
+    if (!numbers.ok()) co_return numbers.status();
+    if (numbers->empty()) {
+      ++from;
+      after = 0;
+      continue;
+    }
+    const env::Time deadline = parts.executor.Now() + parts.request_timeout;
+    const Status freed = co_await Disclaim(*files, tenant, *numbers, deadline);
+    if (!freed.ok()) co_return freed;
+    job.Advance(numbers->size());
+    after = numbers->back();
   }
 }
 

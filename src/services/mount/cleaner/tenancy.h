@@ -7,7 +7,6 @@
 #include <span>
 #include <vector>
 
-#include "src/base/lifetime.h"
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/cleaner/parts.h"
 
@@ -26,31 +25,19 @@ Result<std::vector<uint64_t>> ListSegments(const FilesCopy& files, GroupId tenan
 Result<bool> IsKept(mvcc::Store& files, GroupId tenant, const NewSegment& segment,
                     const LostBlocks& read = {});
 
-void Disclaim(const FilesCopy& files, GroupId tenant, std::span<const uint64_t> segments,
-              env::Time deadline, CleanerParts::Done done);
-void Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
-             std::span<const NewSegment> segments, env::Time deadline, CleanerParts::Done done);
+env::Future<Status> Disclaim(const FilesCopy& files, GroupId tenant,
+                             std::span<const uint64_t> segments, env::Time deadline);
+env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
+                            std::span<const NewSegment> segments, env::Time deadline);
 
-// Gives back the segments of file systems that were removed. It runs beside the leader of `files`.
-class Undertaker {
- public:
-  struct Parts {
-    env::Executor& executor;
-    std::function<std::optional<FilesCopy>()> files;  // nothing unless this member leads it
-    std::function<bool(GroupId)> is_removed;          // for good
-  };
-
-  Undertaker(Parts parts, const CleanerOptions& options)
-      : parts_(std::move(parts)), options_(options) {}
-  void Tick();
-
- private:
-  void Look(uint64_t first_tenant, uint64_t after);  // after this segment of that tenant
-
-  const Parts parts_;
-  const CleanerOptions options_;
-  env::Time next_;
-  Lifetime lifetime_;
+struct FormerTenants {
+  env::Executor& executor;
+  env::Duration request_timeout;
+  std::function<std::optional<FilesCopy>()> files;  // nothing unless this member leads it
+  std::function<bool(GroupId)> is_removed;          // for good
 };
+// Gives back the segments of file systems that were removed. Run it again and again, because a
+// gateway's claim may come after the removal.
+env::Routine<Status> FreeFormerTenants(const FormerTenants& parts, background::Job& job);
 
 }  // namespace cairn::mount

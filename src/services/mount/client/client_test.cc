@@ -50,8 +50,8 @@ struct ScriptedGateway final : wire::Channel::Handler {
   void Answer(const wire::Change& change) {
     if (confirms) Send(wire::Confirmed{applied = change.number});
   }
-  void Answer(const wire::Want& want) {
-    for (const wire::Want::Lock& lock : want.locks) {
+  void Answer(const wire::LockRequest& request) {
+    for (const wire::LockRequest::Lock& lock : request.locks) {
       Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1, .size = 1 << 20};
       if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
       Send(wire::Granted{lock.id, lock.mode, ++grant, false, inode});
@@ -205,7 +205,7 @@ TEST_F(Mount, MergesAdjacentWritesAndSyncsThem) {
   for (uint64_t i = 0; i < 20; ++i) ASSERT_EQ(Write(10 * i), 0);
   EXPECT_EQ(Sync(), 0);
   EXPECT_EQ(gateway_->applied, 2u);
-  EXPECT_EQ(gateway_->Count<wire::Want>(), 1u);
+  EXPECT_EQ(gateway_->Count<wire::LockRequest>(), 1u);
 }
 
 TEST_F(Mount, ReportsALossUntilTheHandleIsClosed) {
@@ -317,6 +317,19 @@ TEST_F(Mount, CreateChecksTheModeOfAFileThatExistsByNow) {
   EXPECT_EQ(Create(NameOf(0), kOpenReadOnly | kOpenTruncate, 2), EACCES);
 }
 
+// The kernel sends these only if its cached names are stale.
+TEST_F(Mount, RenamingAFileOntoItselfMakesTheKernelLookAgain) {
+  gateway_->files = 1;
+  ASSERT_TRUE(Start().ok());
+  const auto rename = [&](item::Rename::How how) {
+    const auto flags = static_cast<uint32_t>(how);
+    return Do([&] { client_->Rename(kRequest, kRootIno, NameOf(0), kRootIno, NameOf(0), flags); });
+  };
+  EXPECT_EQ(rename(item::Rename::How::kReplace), ESTALE);
+  EXPECT_EQ(rename(item::Rename::How::kExchange), ESTALE);
+  EXPECT_EQ(rename(item::Rename::How::kNoReplace), EEXIST);
+}
+
 TEST_F(Mount, KeepsTheNameOfANewDirectoryAfterARevocation) {
   ASSERT_TRUE(Start().ok());
   EXPECT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, "new"); }), 0);
@@ -356,10 +369,10 @@ TEST_F(Mount, AsksAheadInAListing) {
   ASSERT_EQ(Do([&] { client_->OpenDirectory(kRequest, kRootIno); }), 0);
   ListFrom(0, 500);
   ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(300)); }), 0);
-  EXPECT_EQ(client_->stats().wants, 2u) << "one file in the middle";
+  EXPECT_EQ(client_->stats().lock_requests, 2u) << "one file in the middle";
   for (uint64_t i = 0; i < gateway_->files; ++i)
     ASSERT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, NameOf(i)); }), 0);
-  EXPECT_EQ(gateway_->Count<wire::Want>(), 5u);
+  EXPECT_EQ(gateway_->Count<wire::LockRequest>(), 5u);
 }
 
 TEST_F(Mount, ReadsAheadOnlyInOrder) {

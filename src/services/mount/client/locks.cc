@@ -101,7 +101,7 @@ bool LockCache::Hold(Call& call, LockId id, LockMode mode) {
   }
   call.keeps_below = MUTATION("mount-locks-out-of-order") ? LockId{Ino(UINT64_MAX)} : id;
   waiters_[id].push_back({call.id, mode});
-  Want(lock, mode);
+  RequestLock(lock, mode);
   return false;
 }
 
@@ -135,7 +135,7 @@ void LockCache::HoldNew(Call& call, Ino ino) {
   Touch(lock);
 }
 
-// ---- Wants ----
+// ---- Lock requests ----
 
 bool LockCache::IsMissing(LockId id, LockMode mode) const {
   const CachedLock* lock = Find(id);
@@ -144,34 +144,34 @@ bool LockCache::IsMissing(LockId id, LockMode mode) const {
 }
 
 void LockCache::AskAhead(LockId id, LockMode mode) {
-  if (IsMissing(id, mode)) Want(Get(id), mode);
+  if (IsMissing(id, mode)) RequestLock(Get(id), mode);
 }
 
-void LockCache::Want(CachedLock& lock, LockMode mode) {
-  // A Want follows the Release, so that it cannot undo it.
+void LockCache::RequestLock(CachedLock& lock, LockMode mode) {
+  // A LockRequest follows the Release, so that it cannot undo it.
   if (lock.step != CachedLock::Step::kOpen || lock.wanted >= mode) return;
   lock.wanted = lock.changed_before ? LockMode::kExclusive : mode;
   waiters_.try_emplace(lock.id);
-  wants_.push_back({lock.id, lock.wanted});
-  ++context_.stats.wants;
+  lock_requests_.push_back({lock.id, lock.wanted});
+  ++context_.stats.lock_requests;
   send_batches_.Request();
 }
 
-void LockCache::WantForWaiters(CachedLock& lock) {
+void LockCache::RequestForWaiters(CachedLock& lock) {
   const auto it = waiters_.find(lock.id);
   if (it == waiters_.end()) return;
   LockMode mode = LockMode::kNone;
   for (const Waiter& waiter : it->second)
     if (calls_.Find(waiter.call) != nullptr) mode = std::max(mode, waiter.mode);
-  if (mode != LockMode::kNone) return Want(lock, mode);
+  if (mode != LockMode::kNone) return RequestLock(lock, mode);
   if (lock.wanted == LockMode::kNone) waiters_.erase(it);
 }
 
 void LockCache::OnLinked() {
-  wants_.clear();
+  lock_requests_.clear();
   for (const auto& [id, waiters] : waiters_)
     if (const LockMode mode = Find(id)->wanted; mode != LockMode::kNone)
-      wants_.push_back({id, mode});
+      lock_requests_.push_back({id, mode});
   send_batches_.Request();
 }
 
@@ -196,7 +196,7 @@ void LockCache::OnGranted(const wire::Granted& granted) {
       return true;
     });
   }
-  WantForWaiters(lock);
+  RequestForWaiters(lock);
   EraseIfUnused(lock);
 }
 
@@ -273,7 +273,7 @@ void LockCache::Release(CachedLock& lock) {
   lock.step = CachedLock::Step::kOpen;
   lock.revoked = false;
   Touch(lock);
-  WantForWaiters(lock);
+  RequestForWaiters(lock);
   EraseIfUnused(lock);
 }
 
@@ -297,7 +297,8 @@ void LockCache::SendBatches() {
   in_frames(releases_, [this](auto locks) {
     link_.Ask<wire::Released>(wire::Release{.locks = std::move(locks)}, [](auto&...) {});
   });
-  in_frames(wants_, [this](auto locks) { link_.Send(wire::Want{std::move(locks)}); });
+  in_frames(lock_requests_,
+            [this](auto locks) { link_.Send(wire::LockRequest{std::move(locks)}); });
 }
 
 void LockCache::GiveUp(LockId id) {
@@ -351,7 +352,7 @@ void LockCache::OnSessionEnded() {
   locks_.clear();
   waiters_.clear();
   awaiting_item_.clear();
-  wants_.clear();
+  lock_requests_.clear();
   releases_.clear();
   std::sort(lost.begin(), lost.end());
   for (const LockId id : lost) events_.OnLost(id, [] {});

@@ -74,7 +74,7 @@ class LockCache {
   void HoldNew(Call& call, Ino ino);
 
   const CachedLock* Find(LockId id) const;
-  // Whether Hold would send a Want.
+  // Whether Hold would send a LockRequest.
   bool IsMissing(LockId id, LockMode mode) const;
   void AskAhead(LockId id, LockMode mode);
   // Releases the lock, except for a pin while that is needed.
@@ -107,8 +107,8 @@ class LockCache {
   static CachedLock* Oldest(LockRing& ring);
   void AddHold(Call& call, CachedLock& lock, LockMode mode);
   void EraseIfUnused(CachedLock& lock);
-  void Want(CachedLock& lock, LockMode mode);
-  void WantForWaiters(CachedLock& lock);
+  void RequestLock(CachedLock& lock, LockMode mode);
+  void RequestForWaiters(CachedLock& lock);
 
   // These may erase the lock.
   void Close(CachedLock& lock, LockMode keep);
@@ -134,7 +134,7 @@ class LockCache {
   Waiters awaiting_lease_;
   absl::btree_set<std::pair<uint64_t, LockId>> awaiting_item_;
 
-  std::vector<wire::Want::Lock> wants_;
+  std::vector<wire::LockRequest::Lock> lock_requests_;
   std::vector<wire::Release::Lock> releases_;
   env::TurnTask send_batches_;
 };

@@ -71,8 +71,8 @@ int ApplyRename(ClientParts& p, Call& call, const item::Rename& rename, Aftermat
   }
   // A file that is written and then renamed must not appear without its bytes.
   if (from && from->type == FileType::kRegular && p.handles.TakeLoss(from->ino)) return EIO;
-  // The kernel would move its name, but both stay. With new lookups it does nothing itself.
-  if (from && from == to && rename.how == item::Rename::How::kReplace) return ESTALE;
+  // The kernel would move or swap its names, but both stay. With new lookups it does nothing itself.
+  if (from && from == to && rename.how != item::Rename::How::kNoReplace) return ESTALE;
   if (const int error = p.Change(call, rename, ClientParts::Adds::kNothing)) return error;
   const Ino replaced = to ? to->ino : Ino();
   p.gate.OnRenamed(rename, from->ino, replaced);

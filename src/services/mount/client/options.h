@@ -59,7 +59,7 @@ struct ClientStats {
   uint64_t calls = 0;
   uint64_t calls_that_waited = 0;
   uint64_t items = 0;
-  uint64_t wants = 0;
+  uint64_t lock_requests = 0;
   uint64_t revocations = 0;
   uint64_t links = 0;  // that were welcomed
   uint64_t sessions_lost = 0;

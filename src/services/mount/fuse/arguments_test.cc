@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "src/env/posix/file.h"
+#include "src/services/mount/fuse/mount_command.h"
 
 namespace cairn::mount::arguments_test {
 
@@ -10,8 +10,9 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 Result<MountArguments> Read(const std::vector<std::string>& arguments) {
-  env::posix::PosixFileSystem files;
-  return ReadMountArguments(arguments, {}, files);
+  static const frontend::Command kCommand = MountCommand();
+  const Result<frontend::Invocation> call = frontend::Parse(kCommand, arguments);
+  return call.ok() ? ReadMountArguments(*call) : call.status();
 }
 
 TEST(MountArguments, TakesOptionsAsFstabHasThem) {
@@ -46,7 +47,7 @@ TEST(MountArguments, ErrorsNameTheMistake) {
   };
   EXPECT_THAT(error({"home"}), HasSubstr("NAME DIR"));
   EXPECT_THAT(error({"home", "/mnt", "-o"}), HasSubstr("-o needs a value"));
-  EXPECT_THAT(error({"home", "/mnt", "-o", "uid=5"}), HasSubstr("no flag or option \"uid\""));
+  EXPECT_THAT(error({"home", "/mnt", "-o", "uid=5"}), HasSubstr("no flag \"--uid\""));
   EXPECT_THAT(error({"home", "/mnt", "--read-only=perhaps"}), HasSubstr("true or false"));
   EXPECT_THAT(error({"home", "/mnt", "--password-file", "/none"}), HasSubstr("--password-file"));
 }

@@ -40,42 +40,18 @@ std::optional<Status> FinalError(const Status& error) {
 }  // namespace
 
 void GatewayFinder::Find(Done done) {
-  done_ = std::move(done);
-  until_ = dialer_.env().executor.NowExact() + dialer_.options().command_timeout;
-  Ask(0);
-}
-
-void GatewayFinder::Ask(size_t endpoint) {
-  errors_.resize(endpoint);
-  member_.emplace(dialer_, dialer_.options().endpoints[endpoint]);
-  member_->Call(wire::kGatewaysCall, name_, [this, endpoint](Result<std::string> answer) {
-    env::Executor& executor = dialer_.env().executor;
-    // A callback must not destroy its client.
-    timer_ = executor.Schedule(executor.Now(), [this, endpoint, answer = std::move(answer)] {
-      member_.reset();
-      OnAnswer(endpoint, answer);
-    });
-  });
-}
-
-void GatewayFinder::OnAnswer(size_t endpoint, const Result<std::string>& answer) {
-  const std::vector<membership::Url>& endpoints = dialer_.options().endpoints;
-  if (answer.ok())
-    return std::exchange(done_, {})(ReadGateways(*answer, endpoints[endpoint].tls()));
-  if (const auto error = FinalError(answer.status())) return std::exchange(done_, {})(*error);
-  errors_.push_back(endpoints[endpoint].text +
-                    (answer.status().code() == StatusCode::kUnimplemented
-                         ? " is the address of a named store, of etcd, or of an older Cairn"
-                         : ": " + answer.status().message()));
-  if (endpoint + 1 < endpoints.size()) return Ask(endpoint + 1);
-  env::Executor& executor = dialer_.env().executor;
-  if (executor.Now() < until_) {
-    timer_ = executor.Schedule(executor.Now() + env::milliseconds(250), [this] { Ask(0); });
-    return;
-  }
-  std::exchange(done_, {})(
-      Status(StatusCode::kUnavailable,
-             Join(errors_, "; ") + ". Name the client ports of running members with --endpoints"));
+  auto found = [this, done = std::move(done)](const Result<std::string>& answer) mutable {
+    const bool tls = answer.ok() && members_->current().endpoint().tls();
+    members_.reset();
+    if (answer.ok()) return done(ReadGateways(*answer, tls));
+    const Status why = answer.status();
+    if (why.code() != StatusCode::kUnavailable) return done(why);
+    done(Status(why.code(),
+                why.message() + ". Name the client ports of running members with --endpoints"));
+  };
+  members_.emplace(dialer_).Ask(wire::kGatewaysCall, name_,
+                                {FinalError, /*rounds=*/1, dialer_.options().command_timeout},
+                                std::move(found));
 }
 
 }  // namespace cairn::mount

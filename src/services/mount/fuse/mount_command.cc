@@ -90,9 +90,9 @@ class MountProcess {
   std::string RereadPassword() {
     std::error_code ignored;
     // A pipe has nothing more to give, and would block.
-    if (std::filesystem::is_regular_file(arguments_.password_file, ignored)) {
-      const Result<std::string> read = ReadPassword(real_.env().files, arguments_.password_file);
-      if (read.ok() && !read->empty()) arguments_.cluster.password = *read;
+    if (std::filesystem::is_regular_file(arguments_.cluster.password_file, ignored)) {
+      const Result<std::string> read = client::ReadPassword(arguments_.cluster.password_file);
+      if (read.ok()) arguments_.cluster.password = *read;
     }
     return arguments_.cluster.password;
   }
@@ -190,17 +190,15 @@ void LeaveWorkingFolder(MountArguments& arguments) {
   client::Options& cluster = arguments.cluster;
   std::error_code ignored;
   for (std::string* file :
-       {&cluster.ca_file, &cluster.cert_file, &cluster.key_file, &arguments.password_file}) {
+       {&cluster.ca_file, &cluster.cert_file, &cluster.key_file, &cluster.password_file}) {
     if (!file->empty()) *file = std::filesystem::absolute(*file, ignored);
   }
   std::filesystem::current_path("/", ignored);
 }
 
-int RunMount(const frontend::Invocation& invocation) {
-  env::posix::PosixFileSystem files;
-  auto arguments = ReadMountArguments(invocation.arguments, invocation.environment, files);
-  if (!arguments.ok())
-    return frontend::Complain(arguments.status().message(), frontend::kBadCommandLine);
+Result<int> RunMount(const frontend::Invocation& call) {
+  auto arguments = ReadMountArguments(call);
+  if (!arguments.ok()) return arguments.status();
   const Result<Libfuse> libfuse = LoadLibfuse();
   if (!libfuse.ok()) return frontend::Complain(libfuse.status().message(), frontend::kFailed);
   Result<std::string> path = PrepareMountPoint(arguments->folder);
@@ -220,10 +218,27 @@ int RunMount(const frontend::Invocation& invocation) {
 }  // namespace
 
 frontend::Command MountCommand() {
-  return {.name = "mount",
-          .summary = "  mount NAME DIR   mount a shared file system on this machine\n",
-          .usage = MountUsage,
-          .run = RunMount};
+  return {
+      "mount",
+      frontend::Task::kData,
+      "mount a shared file system on this machine",
+      R"(Mounts the file system NAME, which `cairn fs create` has made, on the folder DIR. The
+command returns once DIR is ready, and the mount then logs to syslog. `umount DIR` or SIGTERM ends
+it. It reads --password-file anew after each refusal. See docs/using/mount.md.)",
+      {{"", "NAME DIR", "", RunMount}},
+      {{"",
+        {{"foreground|f", "", "do not return, and log to stderr"},
+         {"read-only", "", "refuse all changes; also chosen if the user may only read"},
+         {"sync-close", "", "let `close` wait until the file's writes are durable"},
+         {"options|o", "LIST",
+          "as in fstab: these flags without their dashes, and ro, rw, suid, nosuid, dev, nodev, "
+          "exec, noexec, sync and allow_other"}},
+        "",
+        /*lenient=*/true},
+       client::ConnectionFlags()},
+      "cairn mount home /mnt/home --endpoints=m1:2379,m2:2379",
+      R"(0 if it is mounted; in the foreground, if it has ended with all changes durable. 1 if
+not. 2 if a flag is wrong.)"};
 }
 
 }  // namespace cairn::mount

@@ -3,16 +3,17 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/services/mount/tree/record_fields.h"
 
 namespace cairn::mount {
 namespace {
 
 // A batch ends with the item that passes one of these, so its entry stays below 1.5 MiB.
 constexpr size_t kBatchFieldBytes = 128 << 10;
-constexpr size_t kStashedBatchBytes = 128 << 10;
+constexpr size_t kInlineBatchBytes = 128 << 10;
 
 constexpr env::Duration kStuckAfter = env::seconds(5);
-// By then the ledger knows that the disks are full, and the desk says so.
+// By then the ledger knows that the disks are full, and the coordinator says so.
 constexpr env::Duration kRefusalCountsFor = env::seconds(10);
 
 }  // namespace
@@ -25,14 +26,14 @@ Intake::Intake(PortCommons& port, LinkId link, Tenant tenant, uint64_t applied, 
       last_number_(applied),
       advance_(port.writer.env.executor, [this] { Advance(); }) {}
 
-bool Intake::MustStash() const {
-  return stashing_ == Stashing::kAll || port_.writer.env.executor.Now() < port_.full_until;
+bool Intake::MustInline() const {
+  return inlining_ == Inlining::kAll || port_.writer.env.executor.Now() < port_.full_until;
 }
 
 bool Intake::IsFull(const Draft& draft) const {
   return draft.batch.items.size() >= port_.options.batch_items ||
          draft.field_bytes >= kBatchFieldBytes ||
-         draft.data_bytes >= (MustStash() ? kStashedBatchBytes : port_.options.batch_data_bytes);
+         draft.data_bytes >= (MustInline() ? kInlineBatchBytes : port_.options.batch_data_bytes);
 }
 
 bool Intake::HasRoom() const {
@@ -47,8 +48,7 @@ bool Intake::IsStuck() const {
 bool Intake::Add(wire::Change change, SharedBytes data) {
   if (change.number != ++last_number_) return false;
   encoded_.clear();
-  WireWriter to(&encoded_);
-  Encode(change.item, to);
+  codec::Append(&encoded_, change.item);
   if (encoded_.size() > kBatchFieldBytes) return false;
   if (drafts_.empty() || drafts_.back().begun() || IsFull(drafts_.back())) {
     drafts_.push_back({.batch = {change.number}, .began = port_.writer.env.executor.Now()});
@@ -73,27 +73,27 @@ void Intake::Advance() {
     Draft& draft = drafts_.front();
     held_bytes_ -= draft.field_bytes + draft.data_bytes;
     port_.held_bytes -= draft.field_bytes + draft.data_bytes;
-    const size_t weight = draft.field_bytes + draft.batch.stash.size();
-    port_.desk.Call(&DeskSide::Submit, link_, std::move(draft.batch), weight);
+    const size_t weight = draft.field_bytes + draft.batch.inline_data.size();
+    port_.coordinator.Call(&CoordinatorSide::Submit, link_, std::move(draft.batch), weight);
   }
   hooks_.progress();
 }
 
 bool Intake::Begin(Draft& draft) {
   // Beside an upload it would have to wait anyway.
-  const bool small = stashing_ == Stashing::kSmall && uploads_ == 0 &&
-                     draft.data_bytes <= port_.options.stash_bytes;
-  const bool forced = MustStash() && draft.data_bytes <= kStashedBatchBytes + kMaxWriteBytes;
+  const bool small = inlining_ == Inlining::kSmall && uploads_ == 0 &&
+                     draft.data_bytes <= port_.options.inline_batch_bytes;
+  const bool forced = MustInline() && draft.data_bytes <= kInlineBatchBytes + kMaxWriteBytes;
   if (draft.data_bytes == 0 || small || forced) {
-    draft.batch.stash.reserve(draft.data_bytes);
-    for (const SharedBytes& piece : draft.data) draft.batch.stash.append(piece.view());
+    draft.batch.inline_data.reserve(draft.data_bytes);
+    for (const SharedBytes& piece : draft.data) draft.batch.inline_data.append(piece.view());
     draft.ready = true;
   } else {
     if (uploads_ == port_.options.max_uploads) return false;
     ++uploads_;
     if (MUTATION("mount-item-before-bytes")) {
       const wire::Confirmed early{draft.batch.first + draft.batch.items.size() - 1};
-      port_.desk.Call(&DeskSide::Serve, link_, wire::Frame(early), false);
+      port_.coordinator.Call(&CoordinatorSide::Serve, link_, wire::Frame(early), false);
     }
     draft.write =
         std::make_unique<SegmentWrite>(port_.writer, draft.data, tenant_,
@@ -110,7 +110,7 @@ void Intake::OnWritten(Draft& draft, Result<std::vector<NewSegment>> segments) {
     if (segments.status().code() == StatusCode::kResourceExhausted) {
       port_.full_until = port_.writer.env.executor.Now() + kRefusalCountsFor;
     } else {
-      port_.desk.Call(&DeskSide::CountFailure);
+      port_.coordinator.Call(&CoordinatorSide::CountFailure);
     }
     const auto failed = hooks_.failed;
     return failed(segments.status());

@@ -21,7 +21,7 @@ namespace cairn::mount {
 struct PortCommons {
   objects::Writer writer;
   GatewayOptions options;
-  Bridge<DeskSide>& desk;
+  Bridge<CoordinatorSide>& coordinator;
   size_t held_bytes = 0;   // of all intakes
   env::Time full_until{};  // the disks have just refused an upload
 };
@@ -41,7 +41,7 @@ class Intake {
 
   // False: it is not the next item, or it is too large.
   bool Add(wire::Change change, SharedBytes data);
-  void SetStashing(Stashing stashing) { stashing_ = stashing; }
+  void SetInlining(Inlining inlining) { inlining_ = inlining; }
   bool HasRoom() const;
   // Whether a batch has waited for the disks for seconds.
   bool IsStuck() const;
@@ -59,7 +59,7 @@ class Intake {
     bool begun() const { return ready || write != nullptr; }
   };
 
-  bool MustStash() const;
+  bool MustInline() const;
   bool IsFull(const Draft& draft) const;
   void Advance();
   // Returns false if it has to wait.
@@ -71,7 +71,7 @@ class Intake {
   const Tenant tenant_;
   const Hooks hooks_;
   uint64_t last_number_;
-  Stashing stashing_ = Stashing::kSmall;
+  Inlining inlining_ = Inlining::kSmall;
   std::deque<Draft> drafts_;
   size_t uploads_ = 0;
   size_t held_bytes_ = 0;

@@ -23,9 +23,9 @@ struct GatewayOptions {
   size_t memory_bytes = 64 << 20;
 
   // A batch with no more data than this takes it along in its entry. That is one sync in place of
-  // three. It ends when the file system has `max_stashed_bytes` that the cleaner has not moved.
-  size_t stash_bytes = 32 << 10;
-  uint64_t max_stashed_bytes = 256 << 20;
+  // three. It ends when the file system has `max_inline_bytes` that the cleaner has not moved.
+  size_t inline_batch_bytes = 32 << 10;
+  uint64_t max_inline_bytes = 256 << 20;
 };
 
 // They only rise.
@@ -35,7 +35,7 @@ struct GatewayStats {
   uint64_t failures = 0;  // requests that failed through no fault of the mount
   uint64_t items = 0;
   uint64_t written_bytes = 0;
-  uint64_t stashed_bytes = 0;  // a part of the written ones
+  uint64_t inline_bytes = 0;  // a part of the written ones
   uint64_t read_bytes = 0;
   uint64_t grants = 0;
   uint64_t revocations = 0;

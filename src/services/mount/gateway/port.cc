@@ -16,7 +16,7 @@ constexpr size_t kTicketSecretBytes = 16;
 
 bool IsControlRequest(const wire::Frame& frame) {
   return std::holds_alternative<wire::KeepAlive>(frame) ||
-         std::holds_alternative<wire::Want>(frame) ||
+         std::holds_alternative<wire::LockRequest>(frame) ||
          std::holds_alternative<wire::Release>(frame) ||
          std::holds_alternative<wire::List>(frame) || std::holds_alternative<wire::Probe>(frame) ||
          std::holds_alternative<wire::Goodbye>(frame);
@@ -76,8 +76,8 @@ class MountPort::Connection final : public wire::Channel::Handler {
 };
 
 MountPort::MountPort(const objects::Writer& writer, env::Network& network,
-                     const GatewayOptions& options, Bridge<DeskSide>& desk)
-    : commons_{writer, options, desk}, network_(network), tick_(writer.env.executor) {}
+                     const GatewayOptions& options, Bridge<CoordinatorSide>& coordinator)
+    : commons_{writer, options, coordinator}, network_(network), tick_(writer.env.executor) {}
 
 MountPort::~MountPort() = default;
 
@@ -114,8 +114,8 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
   }
   auto* hello = std::get_if<wire::Hello>(&frame);
   if (hello == nullptr) return;
-  commons_.desk.Call(&DeskSide::Open, id, std::move(*hello),
-                     connection->channel.stream().PeerCommonName());
+  commons_.coordinator.Call(&CoordinatorSide::Open, id, std::move(*hello),
+                            connection->channel.stream().PeerCommonName());
   links_[id].control = std::move(connection);
   if (2 * links_.size() > commons_.options.max_connections) {
     End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});
@@ -133,7 +133,7 @@ void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& 
 
 bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
   if (!link.intake || !IsControlRequest(frame)) return false;
-  commons_.desk.Call(&DeskSide::Serve, id, std::move(frame), link.intake->IsStuck());
+  commons_.coordinator.Call(&CoordinatorSide::Serve, id, std::move(frame), link.intake->IsStuck());
   return true;
 }
 
@@ -154,7 +154,7 @@ MountPort::Link* MountPort::Find(LinkId id) {
 
 void MountPort::Drop(LinkId id) {
   greeting_.erase(id);
-  if (links_.erase(id) > 0) commons_.desk.Call(&DeskSide::Close, id);
+  if (links_.erase(id) > 0) commons_.coordinator.Call(&CoordinatorSide::Close, id);
 }
 
 void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant) {
@@ -179,8 +179,8 @@ void MountPort::Send(LinkId link, wire::Frame frame) {
   if (found->control->channel.unsent_bytes() > kMaxUnsentControlBytes) Drop(link);
 }
 
-void MountPort::SetStashing(LinkId link, Stashing stashing) {
-  if (Link* found = Find(link)) found->intake->SetStashing(stashing);
+void MountPort::SetInlining(LinkId link, Inlining inlining) {
+  if (Link* found = Find(link)) found->intake->SetInlining(inlining);
 }
 
 void MountPort::Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) {

@@ -16,9 +16,9 @@ namespace cairn::mount {
 
 class MountPort final : public PortSide {
  public:
-  // `network` and `desk` outlive it.
+  // `network` and `coordinator` outlive it.
   MountPort(const objects::Writer& writer, env::Network& network, const GatewayOptions& options,
-            Bridge<DeskSide>& desk);
+            Bridge<CoordinatorSide>& coordinator);
   ~MountPort();
 
   Result<env::Address> Listen(const env::Address& address);
@@ -29,7 +29,7 @@ class MountPort final : public PortSide {
 
   void Admit(LinkId link, wire::Welcome welcome, Tenant tenant) override;
   void Send(LinkId link, wire::Frame frame) override;
-  void SetStashing(LinkId link, Stashing stashing) override;
+  void SetInlining(LinkId link, Inlining inlining) override;
   void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) override;
   void End(LinkId link, wire::Farewell farewell) override;
 

@@ -1,4 +1,4 @@
-// Reads: answers the reads of one link, on the data loop. The desk says where their bytes are.
+// Reads: answers the reads of one link, on the data loop. The coordinator says where their bytes are.
 #pragma once
 
 #include <cstdint>

@@ -85,7 +85,7 @@ void SessionLink::Serve(const wire::Frame& request, bool stuck) {
     for (auto& [id, revocation] : revocations_) revocation.since = parts_.executor.Now();
   }
   const auto serve = [this]<class T>(const T& frame) {
-    if constexpr (std::is_same_v<T, wire::KeepAlive> || std::is_same_v<T, wire::Want> ||
+    if constexpr (std::is_same_v<T, wire::KeepAlive> || std::is_same_v<T, wire::LockRequest> ||
                   std::is_same_v<T, wire::Release> || std::is_same_v<T, wire::List> ||
                   std::is_same_v<T, wire::Probe> || std::is_same_v<T, wire::Goodbye> ||
                   std::is_same_v<T, wire::Confirmed>) {
@@ -129,8 +129,9 @@ void SessionLink::TakeBlocked() {
   for (const LockId id : std::exchange(blocked_, {})) Queue(op::Take{id});
 }
 
-void SessionLink::Do(const wire::Want& want) {
-  for (const wire::Want::Lock& lock : want.locks) Queue(op::Want{lock.id, lock.mode});
+void SessionLink::Do(const wire::LockRequest& request) {
+  for (const wire::LockRequest::Lock& lock : request.locks)
+    Queue(op::LockRequest{lock.id, lock.mode});
 }
 
 void SessionLink::Do(const wire::Release& release) {
@@ -184,7 +185,7 @@ void SessionLink::Do(const wire::Confirmed& confirmed) {
 
 void SessionLink::Submit(op::Batch batch, size_t weight) {
   parts_.stats.items += batch.items.size();
-  parts_.stats.stashed_bytes += batch.stash.size();
+  parts_.stats.inline_bytes += batch.inline_data.size();
   for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);
   Queue(batches_, {std::move(batch), weight});
 }

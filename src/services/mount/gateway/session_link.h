@@ -97,7 +97,7 @@ class SessionLink {
   };
 
   void Do(const wire::KeepAlive& keep_alive);
-  void Do(const wire::Want& want);
+  void Do(const wire::LockRequest& request);
   void Do(const wire::Release& release);
   void Do(const wire::List& list);
   void Do(const wire::Probe& probe);
@@ -135,7 +135,7 @@ class SessionLink {
   size_t queued_weight_ = 0;
   std::deque<SentStep> sent_;
   std::map<LockId, Revocation> revocations_;  // that the mount has not answered
-  std::set<LockId> blocked_;                  // wants that wait until it may take
+  std::set<LockId> blocked_;                  // requests that wait until it may take
   bool kept_alive_ = false;                   // so the mount has got the Welcome
   bool repeating_ = false;
   bool ended_ = false;

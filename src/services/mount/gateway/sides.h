@@ -1,5 +1,6 @@
 // A gateway has two sides. The *port* is on the data loop, and has the connections and the bytes of
-// files. The *desk* is on the main loop, and has the stores. They share nothing but these calls.
+// files. The *coordinator* is on the main loop, and has the stores. They share nothing but these
+// calls.
 //
 // Either side may end a link, and ignores what still comes for it.
 #pragma once
@@ -28,13 +29,13 @@ struct Tenant {
   uint64_t floor = 0;  // its Head's, at any time since it has opened
 };
 
-enum class Stashing : uint8_t {
-  kSmall,    // batches within GatewayOptions::stash_bytes
+enum class Inlining : uint8_t {
+  kSmall,    // batches within GatewayOptions::inline_batch_bytes
   kNothing,  // the cleaner is behind
   kAll,      // the disks are full, but accepted writes must not be lost
 };
 
-class DeskSide {
+class CoordinatorSide {
  public:
   virtual void Open(LinkId link, wire::Hello hello, std::string common_name) = 0;
   // A frame of the control connection. `stuck`: the journal has waited long for the disks.
@@ -48,14 +49,14 @@ class DeskSide {
   virtual void CountFailure() = 0;
 
  protected:
-  ~DeskSide() = default;
+  ~CoordinatorSide() = default;
 };
 
 class PortSide {
  public:
   virtual void Admit(LinkId link, wire::Welcome welcome, Tenant tenant) = 0;
   virtual void Send(LinkId link, wire::Frame frame) = 0;
-  virtual void SetStashing(LinkId link, Stashing stashing) = 0;
+  virtual void SetInlining(LinkId link, Inlining inlining) = 0;
   virtual void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) = 0;
   virtual void End(LinkId link, wire::Farewell farewell) = 0;
 

@@ -101,7 +101,7 @@ void SourceRead::Finish() {
   auto next = downloaded_.begin();
   for (const Source& source : sources_) {
     if (const auto* zeros = std::get_if<Zeros>(&source)) AddZeros(zeros->length, &all);
-    if (const auto* stashed = std::get_if<SharedBytes>(&source)) all.push_back(*stashed);
+    if (const auto* inlined = std::get_if<SharedBytes>(&source)) all.push_back(*inlined);
     const auto* slice = std::get_if<objects::Slice>(&source);
     for (size_t left = slice != nullptr ? slice->length : 0; left > 0; left -= all.back().size()) {
       CHECK(next != downloaded_.end(), "a download gives all of its slices");

@@ -15,7 +15,7 @@ Chunk::const_iterator FirstEndingAfter(const Chunk& chunk, uint32_t position) {
 
 Piece Piece::Within(uint32_t from, uint32_t to) const {
   const uint32_t first = std::max(start, from);
-  return {first, std::min(end(), to) - first, stashed, source, offset + (first - start)};
+  return {first, std::min(end(), to) - first, inlined, source, offset + (first - start)};
 }
 
 Chunk PiecesWithin(const Chunk& chunk, uint32_t from, uint32_t to) {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "src/services/mount/tree/fields.h"
+#include "src/base/fields.h"
 
 namespace cairn::mount {
 
@@ -15,12 +15,13 @@ inline constexpr size_t kUntidySeams = 64;
 inline constexpr size_t kShreddedSeams = 512;
 
 // A range of a chunk. Its bytes are in a *segment*, which is a slice in the object store, or in a
-// *stash*, which is a record beside the chunk. Neither ever changes a byte, nor reuses its number.
+// *inline data*, which is a record beside the chunk. Neither ever changes a byte, nor reuses its
+// number.
 struct Piece {
   uint32_t start = 0;  // in the chunk
   uint32_t length = 0;
-  bool stashed = false;
-  uint64_t source = 0;  // the number of the segment or stash
+  bool inlined = false;
+  uint64_t source = 0;  // the number of the segment or inline data
   uint32_t offset = 0;  // in the source
 
   uint32_t end() const { return start + length; }
@@ -28,12 +29,12 @@ struct Piece {
   Piece Within(uint32_t from, uint32_t to) const;
   // Whether both would take each byte of the chunk from the same place.
   bool IsAlignedWith(const Piece& other) const {
-    return stashed == other.stashed && source == other.source &&
+    return inlined == other.inlined && source == other.source &&
            offset + other.start == other.offset + start;
   }
   friend bool operator==(const Piece&, const Piece&) = default;
 };
-void Fields(auto& io, Is<Piece> auto& v) { io(v.start, v.length, v.stashed, v.source, v.offset); }
+void Fields(auto& io, Is<Piece> auto& v) { io(v.start, v.length, v.inlined, v.source, v.offset); }
 
 // Sorted, and without overlaps. Gaps are holes.
 using Chunk = std::vector<Piece>;

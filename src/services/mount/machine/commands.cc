@@ -7,27 +7,33 @@
 namespace cairn::mount {
 
 void Fields(auto& io, Is<NewSegment> auto& v) { io(v.number, v.slice); }
-void Fields(auto& io, Is<op::Batch> auto& v) { io(v.first, v.items, v.segments, v.stash); }
-void Fields(auto& io, Is<op::Want> auto& v) { io(v.id, v.mode); }
-void Fields(auto& io, Is<op::Release> auto& v) { io(v.id, v.grant, v.keep); }
-void Fields(auto& io, Is<op::Probe> auto& v) { io(v.session); }
-void Fields(auto&, Is<op::Renew> auto&) {}
-void Fields(auto&, Is<op::Goodbye> auto&) {}
-void Fields(auto& io, Is<op::Take> auto& v) { io(v.id); }
-void Fields(auto& io, Is<cmd::Open> auto& v) { io(v.cluster, v.life, v.time); }
-void Fields(auto&, Is<cmd::Suspend> auto&) {}
-void Fields(auto& io, Is<cmd::Announce> auto& v) { io(v.member, v.urls); }
-void Fields(auto& io, Is<cmd::Attach> auto& v) {
+
+namespace op {
+void Fields(auto& io, Is<Batch> auto& v) { io(v.first, v.items, v.segments, v.inline_data); }
+void Fields(auto& io, Is<LockRequest> auto& v) { io(v.id, v.mode); }
+void Fields(auto& io, Is<Release> auto& v) { io(v.id, v.grant, v.keep); }
+void Fields(auto& io, Is<Probe> auto& v) { io(v.session); }
+void Fields(auto&, Is<Renew> auto&) {}
+void Fields(auto&, Is<Goodbye> auto&) {}
+void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
+}  // namespace op
+
+namespace cmd {
+void Fields(auto& io, Is<Open> auto& v) { io(v.cluster, v.life, codec::Fixed(v.time)); }
+void Fields(auto&, Is<Suspend> auto&) {}
+void Fields(auto& io, Is<Announce> auto& v) { io(v.member, v.urls); }
+void Fields(auto& io, Is<Attach> auto& v) {
   io(v.cluster, v.life, v.session, v.user, v.host, v.lease_seconds, v.read_only);
 }
-void Fields(auto& io, Is<cmd::Step> auto& v) { io(v.session, v.link, v.number, v.ops); }
-void Fields(auto& io, Is<cmd::Evict> auto& v) { io(v.session); }
-void Fields(auto& io, Is<cmd::Sweep> auto& v) { io(v.floor, v.swept); }
-void Fields(auto& io, Is<cmd::Forget> auto& v) { io(v.segments); }
-void Fields(auto& io, Is<cmd::Reap> auto& v) { io(v.orphans, v.remains); }
-void Fields(auto& io, Is<cmd::Relocate::Moves> auto& v) { io(v.ino, v.chunk, v.pieces); }
-void Fields(auto& io, Is<cmd::Relocate> auto& v) { io(v.moves, v.segments); }
-void Fields(auto&, Is<cmd::Upgrade> auto&) {}
+void Fields(auto& io, Is<Step> auto& v) { io(v.session, v.link, v.number, v.ops); }
+void Fields(auto& io, Is<Evict> auto& v) { io(v.session); }
+void Fields(auto& io, Is<Sweep> auto& v) { io(v.floor, v.swept); }
+void Fields(auto& io, Is<Forget> auto& v) { io(v.segments); }
+void Fields(auto& io, Is<Reap> auto& v) { io(v.orphans, v.remains); }
+void Fields(auto& io, Is<Relocate::Moves> auto& v) { io(v.ino, v.chunk, v.pieces); }
+void Fields(auto& io, Is<Relocate> auto& v) { io(v.moves, v.segments); }
+void Fields(auto&, Is<Upgrade> auto&) {}
+}  // namespace cmd
 
 namespace {
 
@@ -50,12 +56,12 @@ struct Soundness {
   bool operator()(const op::Batch& batch) const {
     uint64_t bytes = 0;
     for (const Item& item : batch.items) bytes += DataBytes(item);
-    return batch.segments.empty() ? batch.stash.size() == bytes
-                                  : batch.stash.empty() && HoldExactly(batch.segments, bytes);
+    return batch.segments.empty() ? batch.inline_data.size() == bytes
+                                  : batch.inline_data.empty() && HoldExactly(batch.segments, bytes);
   }
-  bool operator()(const op::Want& want) const {
-    return want.id.part <= LockPart::kFileLocks &&
-           (want.mode == LockMode::kShared || want.mode == LockMode::kExclusive);
+  bool operator()(const op::LockRequest& request) const {
+    return request.id.part <= LockPart::kFileLocks &&
+           (request.mode == LockMode::kShared || request.mode == LockMode::kExclusive);
   }
   bool operator()(const op::Release& release) const {
     return release.id.part <= LockPart::kFileLocks && release.keep <= LockMode::kExclusive;
@@ -83,10 +89,7 @@ struct Soundness {
 }  // namespace
 
 std::string EncodeCommand(const Command& command) {
-  std::string bytes(1, static_cast<char>(kMountCommand));
-  WireWriter to(&bytes);
-  WriteFields(command, to);
-  return bytes;
+  return codec::Encode(codec::Fixed(kMountCommand), command);
 }
 
 std::optional<Command> DecodeCommand(std::string_view body) {

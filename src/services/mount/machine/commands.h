@@ -29,15 +29,15 @@ struct NewSegment {
 // The parts of a Step.
 namespace op {
 
-// Items of the journal. The bytes of their writes follow each other in the segments, or in `stash`.
-// It is skipped unless `first` is the session's next number.
+// Items of the journal. The bytes of their writes follow each other in the segments, or in
+// `inline_data`. It is skipped unless `first` is the session's next number.
 struct Batch {
   uint64_t first = 0;
   std::vector<Item> items{};
   std::vector<NewSegment> segments{};
-  std::string stash{};
+  std::string inline_data{};
 };
-struct Want {
+struct LockRequest {
   LockId id{};
   LockMode mode = LockMode::kShared;
 };
@@ -53,15 +53,15 @@ struct Probe {
 // Gives the session a lease again if it has lapsed.
 struct Renew {};
 struct Goodbye {};
-// If the session's want is next, it takes the lock from holders that cannot be asked.
+// If the session's lock request is next, it takes the lock from holders that cannot be asked.
 struct Take {
   LockId id{};
 };
 
 }  // namespace op
 
-using Op =
-    std::variant<op::Batch, op::Want, op::Release, op::Probe, op::Renew, op::Goodbye, op::Take>;
+using Op = std::variant<op::Batch, op::LockRequest, op::Release, op::Probe, op::Renew, op::Goodbye,
+                        op::Take>;
 
 namespace cmd {
 
@@ -130,8 +130,8 @@ struct Relocate {
   std::vector<Moves> moves{};
   std::vector<NewSegment> segments{};
 };
-// Needs version::kFifth. From the first one on, a want ends no session. Each also adds some more
-// inodes to Head::record_bytes.
+// Needs version::kFifth. From the first one on, a lock request ends no session. Each also adds some
+// more inodes to Head::record_bytes.
 struct Upgrade {};
 
 }  // namespace cmd

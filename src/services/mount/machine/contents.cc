@@ -10,30 +10,30 @@ namespace {
 
 // So many are looked up one by one, which is cheaper than a scan.
 constexpr uint64_t kFewChunks = 8;
-// Up to this size a stash grows with its file, so that a log of short lines has few pieces.
-constexpr size_t kGrowingStashBytes = 4096;
+// Up to this size inline data grows with its file, so that a log of short lines has few pieces.
+constexpr size_t kGrowingInlineBytes = 4096;
 constexpr size_t kMaxUnsavedSegments = 1024;
 
 }  // namespace
 
 // Each segment counts one byte more until EndPayload, so it does not pass for dead before its turn.
-bool Contents::BeginPayload(std::span<const NewSegment> segments, std::string_view stash) {
-  if (!segments.empty() && segments.front().number <= books_.head().floor &&
+bool Contents::BeginPayload(std::span<const NewSegment> segments, std::string_view inline_data) {
+  if (!segments.empty() && segments.front().number <= metadata_.head().floor &&
       !MUTATION("mount-floor-ignored")) {
     return false;
   }
   payload_ = segments;
   payload_at_ = 0;
   payload_offset_ = 0;
-  stash_ = stash;
+  inline_data_ = inline_data;
   for (const NewSegment& segment : segments) {
     const auto [at, added] = segments_.try_emplace(segment.number);
-    if (added && !books_.Get(KeyOf(Table::kSegments, segment.number), &at->second)) {
+    if (added && !metadata_.Get(KeyOf(Table::kSegments, segment.number), &at->second)) {
       at->second.slice = segment.slice;
-      books_.counts().segment_bytes += segment.slice.length;
+      metadata_.counts().segment_bytes += segment.slice.length;
     }
     ++at->second.live;
-    books_.head().last_segment = std::max(books_.head().last_segment, segment.number);
+    metadata_.head().last_segment = std::max(metadata_.head().last_segment, segment.number);
   }
   return true;
 }
@@ -55,23 +55,24 @@ Piece Contents::TakeFromSegments(uint32_t start, uint32_t max) {
   return piece;
 }
 
-Piece Contents::TakeIntoStash(const Draft& draft, uint32_t start, uint32_t length) {
-  const std::string_view bytes = stash_.substr(0, length);
-  stash_.remove_prefix(length);
+Piece Contents::TakeInline(const Draft& draft, uint32_t start, uint32_t length) {
+  const std::string_view bytes = inline_data_.substr(0, length);
+  inline_data_.remove_prefix(length);
   const auto key_of = [&](uint64_t number) {
-    return KeyOf(Table::kStashes, draft.ino.value, draft.index, number);
+    return KeyOf(Table::kInlineData, draft.ino.value, draft.index, number);
   };
-  if (start > 0 && length < kGrowingStashBytes) {
+  if (start > 0 && length < kGrowingInlineBytes) {
     const Chunk before = PiecesWithin(draft.pieces, start - 1, start);
-    std::string stash;
-    if (!before.empty() && before[0].stashed && before[0].offset + length < kGrowingStashBytes &&
-        books_.Get(key_of(before[0].source), &stash) && stash.size() == before[0].offset + 1) {
-      books_.Put(key_of(before[0].source), stash.append(bytes));
+    std::string inline_data;
+    if (!before.empty() && before[0].inlined && before[0].offset + length < kGrowingInlineBytes &&
+        metadata_.Get(key_of(before[0].source), &inline_data) &&
+        inline_data.size() == before[0].offset + 1) {
+      metadata_.Put(key_of(before[0].source), inline_data.append(bytes));
       return {start, length, true, before[0].source, before[0].offset + 1};
     }
   }
-  const uint64_t number = ++books_.head().last_number;
-  books_.Put(key_of(number), bytes, /*fresh=*/true);
+  const uint64_t number = ++metadata_.head().last_number;
+  metadata_.Put(key_of(number), bytes, /*fresh=*/true);
   return {start, length, true, number, 0};
 }
 
@@ -83,7 +84,7 @@ void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {
     Cut(draft, start, end);
     for (uint32_t at = start; at < end;) {
       const Piece piece =
-          payload_.empty() ? TakeIntoStash(draft, at, end - at) : TakeFromSegments(at, end - at);
+          payload_.empty() ? TakeInline(draft, at, end - at) : TakeFromSegments(at, end - at);
       Place(draft, piece);
       at = piece.end();
     }
@@ -131,10 +132,10 @@ Erasure Contents::Erase(Ino ino, uint64_t offset, uint64_t length) {
 size_t Contents::Continue(Erasure& erasure, size_t max) {
   std::vector<uint64_t> found;
   const Result<std::optional<std::string>> rest =
-      ReadPage(books_.store(), KeyOf(Table::kChunks, erasure.ino.value, erasure.next),
+      ReadPage(metadata_.store(), KeyOf(Table::kChunks, erasure.ino.value, erasure.next),
                KeyOf(Table::kChunks, erasure.ino.value, erasure.end), max,
                [&](const mvcc::KeyValue& kv) { found.push_back(NumberIn(kv.key, 1)); });
-  books_.Note(rest.status());
+  metadata_.Note(rest.status());
   erasure.next = rest.ok() && *rest ? NumberIn(**rest, 1) : erasure.end;
   for (const uint64_t index : found) {
     Draft& draft = ChangeChunk(erasure.ino, index);
@@ -150,7 +151,7 @@ Contents::Draft& Contents::ChangeChunk(Ino ino, uint64_t index) {
   const auto [at, added] = drafts_.try_emplace({ino, index}, Draft{ino, index});
   Draft& draft = at->second;
   if (added) {
-    draft.stored = books_.Get(KeyOf(Table::kChunks, ino.value, index), &draft.pieces);
+    draft.stored = metadata_.Get(KeyOf(Table::kChunks, ino.value, index), &draft.pieces);
     draft.stored_seams = CountSeams(draft.pieces);
   }
   return draft;
@@ -160,15 +161,15 @@ void Contents::SaveChunk(Draft& draft) {
   if (!draft.changed) return;
   const std::string key = KeyOf(Table::kChunks, draft.ino.value, draft.index);
   if (draft.pieces.empty()) {
-    books_.Erase(key);
+    metadata_.Delete(key);
   } else {
-    books_.Put(key, draft.pieces, /*fresh=*/!draft.stored);
+    metadata_.Put(key, draft.pieces, /*fresh=*/!draft.stored);
   }
   for (const Piece& piece : draft.pieces) {
-    if (piece.stashed) draft.cut_stashes.erase(piece.source);
+    if (piece.inlined) draft.cut_inline_data.erase(piece.source);
   }
-  for (const uint64_t number : draft.cut_stashes) {
-    books_.Erase(KeyOf(Table::kStashes, draft.ino.value, draft.index, number));
+  for (const uint64_t number : draft.cut_inline_data) {
+    metadata_.Delete(KeyOf(Table::kInlineData, draft.ino.value, draft.index, number));
   }
   Reindex(draft);
 }
@@ -177,20 +178,20 @@ void Contents::Reindex(const Draft& draft) {
   const size_t seams = CountSeams(draft.pieces);
   const auto mark = [&](Table table, size_t limit, uint64_t& size) {
     if ((seams > limit) == (draft.stored_seams > limit)) return;
-    books_.Mark(KeyOf(table, draft.ino.value, draft.index), seams > limit, size);
+    metadata_.Mark(KeyOf(table, draft.ino.value, draft.index), seams > limit, size);
   };
-  mark(Table::kUntidy, kUntidySeams, books_.counts().untidy);
-  mark(Table::kShredded, kShreddedSeams, books_.counts().shredded);
+  mark(Table::kUntidy, kUntidySeams, metadata_.counts().untidy);
+  mark(Table::kShredded, kShreddedSeams, metadata_.counts().shredded);
 }
 
 void Contents::Cut(Draft& draft, uint32_t from, uint32_t to) {
   for (const Piece& piece : CutOut(draft.pieces, from, to)) {
     draft.changed = true;
-    if (piece.stashed) {
-      books_.counts().stashed_bytes -= piece.length;
-      draft.cut_stashes.insert(piece.source);
+    if (piece.inlined) {
+      metadata_.counts().inline_bytes -= piece.length;
+      draft.cut_inline_data.insert(piece.source);
     } else {
-      books_.counts().live_bytes -= piece.length;
+      metadata_.counts().live_bytes -= piece.length;
       ChangeSegment(piece.source).live -= piece.length;
     }
   }
@@ -199,35 +200,35 @@ void Contents::Cut(Draft& draft, uint32_t from, uint32_t to) {
 void Contents::Place(Draft& draft, const Piece& piece) {
   Insert(draft.pieces, piece);
   draft.changed = true;
-  if (piece.stashed) {
-    books_.counts().stashed_bytes += piece.length;
+  if (piece.inlined) {
+    metadata_.counts().inline_bytes += piece.length;
   } else {
-    books_.counts().live_bytes += piece.length;
+    metadata_.counts().live_bytes += piece.length;
     ChangeSegment(piece.source).live += piece.length;
   }
 }
 
 Segment& Contents::ChangeSegment(uint64_t number) {
   const auto [at, added] = segments_.try_emplace(number);
-  if (added && !books_.Get(KeyOf(Table::kSegments, number), &at->second)) {
-    books_.Note(DamagedRecord());
+  if (added && !metadata_.Get(KeyOf(Table::kSegments, number), &at->second)) {
+    metadata_.Note(DamagedRecord());
   }
   return at->second;
 }
 
 // Only one payload names a segment, so one that is dead stays dead.
 void Contents::SaveSegments() {
-  Counts& counts = books_.counts();
+  Counts& counts = metadata_.counts();
   for (const auto& [number, segment] : segments_) {
     const std::string key = KeyOf(Table::kSegments, number);
     if (segment.live > 0) {
-      books_.Put(key, segment);
+      metadata_.Put(key, segment);
       continue;
     }
     counts.segment_bytes -= segment.slice.length;
     // A command that comes twice has marked it already.
-    if (!books_.Erase(key)) books_.Mark(KeyOf(Table::kDead, number), false, counts.dead);
-    books_.Mark(KeyOf(Table::kDead, number), true, counts.dead);
+    if (!metadata_.Delete(key)) metadata_.Mark(KeyOf(Table::kDead, number), false, counts.dead);
+    metadata_.Mark(KeyOf(Table::kDead, number), true, counts.dead);
   }
   segments_.clear();
 }

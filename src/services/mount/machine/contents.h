@@ -1,4 +1,4 @@
-// Contents: the chunks of files, their stashes, and the counts of the segments that they name.
+// Contents: the chunks of files, their inline data, and the counts of the segments that they name.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +9,8 @@
 #include <string_view>
 #include <utility>
 
-#include "src/services/mount/machine/books.h"
 #include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/metadata.h"
 
 namespace cairn::mount {
 
@@ -25,11 +25,11 @@ struct Erasure {
 
 class Contents {
  public:
-  explicit Contents(Books& books) : books_(books) {}
+  explicit Contents(Metadata& metadata) : metadata_(metadata) {}
 
   // Write and Move take their bytes from these, in order, until EndPayload. False: a segment is not
   // above the floor, so it may have been given back. Nothing has begun then.
-  bool BeginPayload(std::span<const NewSegment> segments, std::string_view stash);
+  bool BeginPayload(std::span<const NewSegment> segments, std::string_view inline_data);
   void EndPayload();
   void Write(Ino ino, uint64_t offset, uint32_t length);
   void Move(const cmd::Relocate::Moves& moves);
@@ -39,7 +39,7 @@ class Contents {
   // Deletes up to `max` chunks, and returns how many.
   size_t Continue(Erasure& erasure, size_t max);
 
-  // At the end of an entry, before Books::End.
+  // At the end of an entry, before Metadata::End.
   void Save();
 
  private:
@@ -48,7 +48,7 @@ class Contents {
     Ino ino{};
     uint64_t index = 0;
     Chunk pieces{};
-    std::set<uint64_t> cut_stashes{};
+    std::set<uint64_t> cut_inline_data{};
     size_t stored_seams = 0;
     bool stored = false;
     bool changed = false;
@@ -61,15 +61,15 @@ class Contents {
   void Place(Draft& draft, const Piece& piece);
   // The next bytes of the payload, for the place `start`.
   Piece TakeFromSegments(uint32_t start, uint32_t max);
-  Piece TakeIntoStash(const Draft& draft, uint32_t start, uint32_t length);
+  Piece TakeInline(const Draft& draft, uint32_t start, uint32_t length);
   Segment& ChangeSegment(uint64_t number);
   void SaveSegments();
 
-  Books& books_;
+  Metadata& metadata_;
   std::span<const NewSegment> payload_;
   size_t payload_at_ = 0;
   uint32_t payload_offset_ = 0;
-  std::string_view stash_;
+  std::string_view inline_data_;
   std::map<uint64_t, Segment> segments_;  // changed, and not written yet
   std::map<std::pair<Ino, uint64_t>, Draft> drafts_;
 };

@@ -6,17 +6,18 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/ordered_key.h"
 #include "src/services/mount/tree/records.h"
 
 namespace cairn::mount {
 
 enum class Table : char {
-  kXattrs = 'a',     // inode
-  kStashes = 'b',    // inode, chunk, number
-  kChunks = 'c',     // inode, chunk
-  kEntries = 'd',    // directory, and then the name
-  kFileLocks = 'f',  // inode
-  kGateways = 'g',   // member
+  kXattrs = 'a',      // inode
+  kInlineData = 'b',  // inode, chunk, number
+  kChunks = 'c',      // inode, chunk
+  kEntries = 'd',     // directory, and then the name
+  kFileLocks = 'f',   // inode
+  kGateways = 'g',    // member
   kHead = 'h',
   kNodes = 'i',     // inode
   kOrphans = 'o',   // inode: it has no name, but a holder
@@ -32,29 +33,20 @@ enum class Table : char {
 
 template <class... Numbers>
 std::string KeyOf(Table table, Numbers... numbers) {
-  std::string key(1, static_cast<char>(table));
-  [[maybe_unused]] const auto add = [&key](uint64_t number) {
-    for (int shift = 56; shift >= 0; shift -= 8) key.push_back(static_cast<char>(number >> shift));
-  };
-  (add(numbers), ...);
-  return key;
+  return OrderedKey(table, static_cast<uint64_t>(numbers)...);
 }
 
 // The first key behind the table.
 inline std::string EndOf(Table table) { return {static_cast<char>(static_cast<char>(table) + 1)}; }
 
 inline std::string EntryKey(Ino directory, std::string_view name) {
-  return KeyOf(Table::kEntries, directory.value).append(name);
+  return OrderedKey(Table::kEntries, directory.value, name);
 }
 inline std::string_view NameIn(std::string_view entry_key) { return entry_key.substr(9); }
 
 // Counts from 0. The key must have that many numbers.
 inline uint64_t NumberIn(std::string_view key, size_t place) {
-  uint64_t number = 0;
-  for (const char byte : key.substr(1 + 8 * place, 8)) {
-    number = number << 8 | static_cast<uint8_t>(byte);
-  }
-  return number;
+  return NumberInKey(key, 1 + 8 * place);
 }
 
 inline std::string QueueKey(LockId id) {

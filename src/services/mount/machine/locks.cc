@@ -46,7 +46,7 @@ void AddWaiter(LockState& lock, const Holder& waiter) {
 }  // namespace
 
 Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
-  Head& head = books_.head();
+  Head& head = metadata_.head();
   const auto refuse = [](StatusCode code, const char* why) {
     return Status(code, Reason::kOther, why);
   };
@@ -63,10 +63,10 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
       return refuse(StatusCode::kResourceExhausted, "the file system has too many sessions");
     }
     id = SessionId(++head.last_session);
-    books_.ChangeSession(id).lapsed = true;
+    metadata_.ChangeSession(id).lapsed = true;
   }
-  const auto found = books_.sessions().find(id);
-  if (found == books_.sessions().end() || found->second.evicted) {
+  const auto found = metadata_.sessions().find(id);
+  if (found == metadata_.sessions().end() || found->second.evicted) {
     return refuse(StatusCode::kAborted, "the session has ended");
   }
   // Without users a session has none, and it outlasts their being switched on or off.
@@ -74,7 +74,7 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   if (!owner.empty() && !attach.user.empty() && owner != attach.user) {
     return refuse(StatusCode::kPermissionDenied, "the session belongs to another user");
   }
-  Session& session = books_.ChangeSession(id);
+  Session& session = metadata_.ChangeSession(id);
   if (!attach.user.empty()) session.user = attach.user;
   if (session.link == 0) session.lease_seconds = attach.lease_seconds;
   session.host = attach.host;
@@ -82,12 +82,12 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   ++session.link;
   session.step = 0;
   Renew(id);
-  books_.events().push_back({Event::Kind::kSuperseded, id});
+  metadata_.events().push_back({Event::Kind::kSuperseded, id});
   return id;
 }
 
 bool Locks::MakeRoomForSession() {
-  const auto& sessions = books_.sessions();
+  const auto& sessions = metadata_.sessions();
   if (sessions.size() < kMaxSessions) return true;
   const auto oldest =
       std::ranges::find_if(sessions, [](const auto& each) { return each.second.lapsed; });
@@ -97,15 +97,16 @@ bool Locks::MakeRoomForSession() {
 }
 
 void Locks::Renew(SessionId id) {
-  Session& session = books_.ChangeSession(id);
+  Session& session = metadata_.ChangeSession(id);
   const bool returning = session.taken > 0;
   if (!session.lapsed && session.returning == returning) return;
-  if (!session.lapsed) books_.Note(lessor_.Remove(books_.txn(), LeaseOf(id, session)).status());
+  if (!session.lapsed)
+    metadata_.Note(lessor_.Remove(metadata_.raw(), LeaseOf(id, session)).status());
   session.lapsed = false;
   session.returning = returning;
-  books_.Note(lessor_.Grant(books_.txn(), LeaseOf(id, session), session.lease_seconds));
-  // Its wants may be next again.
-  if (books_.head().upgraded()) unsettled_ = true;
+  metadata_.Note(lessor_.Grant(metadata_.raw(), LeaseOf(id, session), session.lease_seconds));
+  // Its lock requests may be next again.
+  if (metadata_.head().upgraded()) unsettled_ = true;
 }
 
 SessionId Locks::OwnerOfLease(int64_t lease) {
@@ -113,36 +114,36 @@ SessionId Locks::OwnerOfLease(int64_t lease) {
 }
 
 void Locks::Lapse(SessionId id) {
-  Session& session = books_.ChangeSession(id);
+  Session& session = metadata_.ChangeSession(id);
   if (session.evicted) return End(id);
-  books_.Note(lessor_.Remove(books_.txn(), LeaseOf(id, session)).status());
+  metadata_.Note(lessor_.Remove(metadata_.raw(), LeaseOf(id, session)).status());
   session.lapsed = true;
   session.returning = false;
   unsettled_ = true;
 }
 
 void Locks::Probe(SessionId id) {
-  if (books_.IsAlive(id) && books_.sessions().at(id).lapsed) End(id);
+  if (metadata_.IsAlive(id) && metadata_.sessions().at(id).lapsed) End(id);
 }
 
 // Its mount may use its cache until the lease ends.
 void Locks::Evict(SessionId id) {
-  Session& session = books_.ChangeSession(id);
+  Session& session = metadata_.ChangeSession(id);
   if (session.lapsed) return End(id);
   session.evicted = true;
-  books_.events().push_back({Event::Kind::kEnded, id});
+  metadata_.events().push_back({Event::Kind::kEnded, id});
 }
 
 void Locks::End(SessionId id) {
-  const Session& session = books_.sessions().at(id);
-  books_.Note(lessor_.Remove(books_.txn(), LeaseOf(id, session)).status());
+  const Session& session = metadata_.sessions().at(id);
+  metadata_.Note(lessor_.Remove(metadata_.raw(), LeaseOf(id, session)).status());
   if (session.taken > 0) {
     const std::string from = KeyOf(Table::kTaken, id.value),
                       to = KeyOf(Table::kTaken, id.value + 1);
-    books_.Note(books_.txn().DeleteRange({from, to}).status());
+    metadata_.Note(metadata_.raw().DeleteRange({from, to}).status());
   }
-  books_.EraseSession(id);
-  books_.events().push_back({Event::Kind::kEnded, id});
+  metadata_.EraseSession(id);
+  metadata_.events().push_back({Event::Kind::kEnded, id});
   unsettled_ = true;
 }
 
@@ -151,16 +152,17 @@ bool Locks::Holds(const LockState& lock, SessionId session, LockMode mode) {
   return holder != lock.holders.end() && holder->mode >= mode;
 }
 
-void Locks::Want(SessionId session, const op::Want& want) {
+void Locks::RequestLock(SessionId session, const op::LockRequest& request) {
   // A grant now would leave the mount with its stale records.
-  if (std::optional<TakenLock> taken = FindTaken(session, want.id)) {
-    taken->wanted = std::max(taken->wanted, want.mode);
-    return books_.Put(TakenKey(session, want.id), *taken);
+  if (std::optional<TakenLock> taken = FindTaken(session, request.id)) {
+    taken->wanted = std::max(taken->wanted, request.mode);
+    return metadata_.Put(TakenKey(session, request.id), *taken);
   }
-  Node* node = nodes_.Change(want.id.ino);
-  if (node == nullptr) return books_.events().push_back({Event::Kind::kGone, session, want.id});
-  AddWaiter(node->lock(want.id.part), {session, want.mode});
-  Settle(want.id);
+  Node* node = nodes_.Change(request.id.ino);
+  if (node == nullptr)
+    return metadata_.events().push_back({Event::Kind::kGone, session, request.id});
+  AddWaiter(node->lock(request.id.part), {session, request.mode});
+  Settle(request.id);
 }
 
 void Locks::Release(SessionId session, const op::Release& release) {
@@ -182,29 +184,29 @@ bool Locks::ClearWay(LockId id, LockState& lock, const Holder& waiter, bool take
   bool clear = true, blocked = false;
   for (Holder& holder : lock.holders) {
     if (!StandsInWay(holder, waiter)) continue;
-    if (!books_.head().upgraded() || (takes && MUTATION("mount-take-ends-session")))
+    if (!metadata_.head().upgraded() || (takes && MUTATION("mount-take-ends-session")))
       Probe(holder.session);
-    if (!books_.IsAlive(holder.session)) continue;
-    const bool yields = Yields(books_.sessions().at(holder.session), id);
+    if (!metadata_.IsAlive(holder.session)) continue;
+    const bool yields = Yields(metadata_.sessions().at(holder.session), id);
     if (yields && takes) {
       TakeFrom(holder, id, lock);
       continue;
     }
-    books_.events().push_back(
+    metadata_.events().push_back(
         {Event::Kind::kRevoke, holder.session, id, ModeBeside(waiter), holder.grant});
     clear = false;
     blocked = blocked || yields;
   }
   std::erase_if(lock.holders, [](const Holder& holder) { return holder.mode == LockMode::kNone; });
-  if (blocked) books_.events().push_back({Event::Kind::kBlocked, waiter.session, id});
+  if (blocked) metadata_.events().push_back({Event::Kind::kBlocked, waiter.session, id});
   return clear;
 }
 
 void Locks::Grant(LockId id, LockState& lock, const Holder& waiter) {
   if (const std::optional<TakenLock> taken = FindTaken(waiter.session, id)) {
-    if (books_.sessions().at(waiter.session).awaited == id) {
-      books_.ChangeSession(waiter.session).awaited.reset();
-      books_.events().push_back({Event::Kind::kResend, waiter.session});
+    if (metadata_.sessions().at(waiter.session).awaited == id) {
+      metadata_.ChangeSession(waiter.session).awaited.reset();
+      metadata_.events().push_back({Event::Kind::kResend, waiter.session});
     }
     if (taken->changes != lock.changes && !MUTATION("mount-replay-over-change")) return;
     // The mount's cache is right again, so it need not hear of this.
@@ -216,20 +218,22 @@ void Locks::Grant(LockId id, LockState& lock, const Holder& waiter) {
   auto holder = std::ranges::find(lock.holders, waiter.session, &Holder::session);
   if (holder == lock.holders.end()) holder = lock.holders.insert(holder, waiter);
   holder->mode = std::max(holder->mode, waiter.mode);
-  holder->grant = ++books_.head().last_number;
-  books_.events().push_back(
+  holder->grant = ++metadata_.head().last_number;
+  metadata_.events().push_back(
       {Event::Kind::kGranted, holder->session, id, holder->mode, holder->grant});
 }
 
 void Locks::Settle(LockId id, SessionId taker) {
   Node* node = nodes_.Change(id.ino);
-  if (node == nullptr) return books_.Note(DamagedRecord());
+  if (node == nullptr) return metadata_.Note(DamagedRecord());
   LockState& lock = node->lock(id.part);
-  const auto has_ended = [this](const Holder& holder) { return !books_.IsAlive(holder.session); };
+  const auto has_ended = [this](const Holder& holder) {
+    return !metadata_.IsAlive(holder.session);
+  };
   // A lapsed waiter takes nothing, so it must not hold up those that can.
-  if (books_.head().upgraded() && lock.waiters.size() > 1) {
+  if (metadata_.head().upgraded() && lock.waiters.size() > 1) {
     const auto is_back = [&](const Holder& waiter) {
-      return has_ended(waiter) || !books_.sessions().at(waiter.session).lapsed;
+      return has_ended(waiter) || !metadata_.sessions().at(waiter.session).lapsed;
     };
     std::ranges::stable_sort(lock.waiters, std::greater(), is_back);
   }
@@ -251,11 +255,12 @@ void Locks::SettleAll() {
 // ---- Taken locks ----
 
 void Locks::Take(SessionId session, LockId id) {
-  if (nodes_.Find(id.ino) != nullptr && !books_.sessions().at(session).lapsed) Settle(id, session);
+  if (nodes_.Find(id.ino) != nullptr && !metadata_.sessions().at(session).lapsed)
+    Settle(id, session);
 }
 
 void Locks::TakeFrom(Holder& holder, LockId id, LockState& lock) {
-  Session& session = books_.ChangeSession(holder.session);
+  Session& session = metadata_.ChangeSession(holder.session);
   if (session.taken == kMaxTakenLocks) return End(holder.session);
   ++session.taken;
   lock.changes = std::max<uint64_t>(lock.changes, 1);
@@ -265,21 +270,21 @@ void Locks::TakeFrom(Holder& holder, LockId id, LockState& lock) {
     taken.wanted = waiting->mode;
     lock.waiters.erase(waiting);
   }
-  books_.Put(TakenKey(holder.session, id), taken);
-  books_.events().push_back(
+  metadata_.Put(TakenKey(holder.session, id), taken);
+  metadata_.events().push_back(
       {Event::Kind::kRevoke, holder.session, id, LockMode::kPin, holder.grant});
 }
 
 std::optional<TakenLock> Locks::FindTaken(SessionId session, LockId id) {
   TakenLock taken;
-  if (books_.sessions().at(session).taken > 0 && books_.Get(TakenKey(session, id), &taken))
+  if (metadata_.sessions().at(session).taken > 0 && metadata_.Get(TakenKey(session, id), &taken))
     return taken;
   return std::nullopt;
 }
 
 void Locks::ForgetTaken(SessionId session, LockId id) {
-  books_.Erase(TakenKey(session, id));
-  Session& record = books_.ChangeSession(session);
+  metadata_.Delete(TakenKey(session, id));
+  Session& record = metadata_.ChangeSession(session);
   --record.taken;
   if (record.awaited == id) record.awaited.reset();
 }
@@ -288,7 +293,7 @@ void Locks::ReleaseTaken(SessionId session, const op::Release& release, TakenLoc
   if (taken.grant != release.grant) return;
   if (release.keep >= LockMode::kShared) {
     taken.mode = std::min(taken.mode, release.keep);
-    return books_.Put(TakenKey(session, release.id), taken);
+    return metadata_.Put(TakenKey(session, release.id), taken);
   }
   ForgetTaken(session, release.id);
   if (Node* node = nodes_.Find(release.id.ino)) {
@@ -298,10 +303,10 @@ void Locks::ReleaseTaken(SessionId session, const op::Release& release, TakenLoc
       lock.holders.push_back({session, release.keep, taken.grant});
     Settle(release.id);
   }
-  if (taken.wanted != LockMode::kNone) Want(session, {release.id, taken.wanted});
+  if (taken.wanted != LockMode::kNone) RequestLock(session, {release.id, taken.wanted});
 }
 
-Locks::Regain Locks::WantBack(SessionId session, LockId id) {
+Locks::Regain Locks::RequestBack(SessionId session, LockId id) {
   const std::optional<TakenLock> taken = FindTaken(session, id);
   if (!taken) return Regain::kDone;
   Node* node = nodes_.Find(id.ino);
@@ -315,18 +320,18 @@ Locks::Regain Locks::WantBack(SessionId session, LockId id) {
 }
 
 Locks::Regain Locks::RegainIfTaken(SessionId session, LockId id) {
-  const Regain regain = WantBack(session, id);
+  const Regain regain = RequestBack(session, id);
   if (regain != Regain::kWaits) return regain;
   // After each wait the mount sends its whole journal again. So later items share this wait.
   std::vector<LockId> others;
   const auto add = [&](const mvcc::KeyValue& kv) { others.push_back(LockIn(kv.key)); };
-  books_.Note(ReadPage(books_.store(), KeyOf(Table::kTaken, session.value),
-                       KeyOf(Table::kTaken, session.value + 1), kLocksWantedBackAtOnce, add)
-                  .status());
+  metadata_.Note(ReadPage(metadata_.store(), KeyOf(Table::kTaken, session.value),
+                          KeyOf(Table::kTaken, session.value + 1), kLocksWantedBackAtOnce, add)
+                     .status());
   for (const LockId other : others) {
-    if (other != id) WantBack(session, other);
+    if (other != id) RequestBack(session, other);
   }
-  books_.ChangeSession(session).awaited = id;
+  metadata_.ChangeSession(session).awaited = id;
   unsettled_ = true;
   return Regain::kWaits;
 }

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "src/services/mount/machine/books.h"
 #include "src/services/mount/machine/commands.h"
+#include "src/services/mount/machine/metadata.h"
 #include "src/services/mount/machine/nodes.h"
 
 namespace cairn::lease {
@@ -21,8 +21,8 @@ namespace cairn::mount {
 
 class Locks {
  public:
-  Locks(Books& books, Nodes& nodes, lease::Lessor& lessor)
-      : books_(books), nodes_(nodes), lessor_(lessor) {}
+  Locks(Metadata& metadata, Nodes& nodes, lease::Lessor& lessor)
+      : metadata_(metadata), nodes_(nodes), lessor_(lessor) {}
 
   // ---- Sessions. These must exist, except for Probe.
 
@@ -37,7 +37,7 @@ class Locks {
 
   // ---- Locks
 
-  void Want(SessionId session, const op::Want& want);
+  void RequestLock(SessionId session, const op::LockRequest& request);
   void Release(SessionId session, const op::Release& release);
   void Take(SessionId session, LockId id);
   // For an item. kDone also if the lock was not taken. After kWaits, an event kResend follows.
@@ -60,9 +60,9 @@ class Locks {
   std::optional<TakenLock> FindTaken(SessionId session, LockId id);
   void ForgetTaken(SessionId session, LockId id);
   void ReleaseTaken(SessionId session, const op::Release& release, TakenLock taken);
-  Regain WantBack(SessionId session, LockId id);
+  Regain RequestBack(SessionId session, LockId id);
 
-  Books& books_;
+  Metadata& metadata_;
   Nodes& nodes_;
   lease::Lessor& lessor_;
   bool unsettled_ = false;

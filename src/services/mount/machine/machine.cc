@@ -40,7 +40,7 @@ class Machine::LongStep final : public apply::LongWork {
 Result<std::unique_ptr<apply::KindApplier>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
                                                           alarm::Alarms& alarms) {
   std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
-  if (Status s = machine->tables_.books.Load(); !s.ok()) return s;
+  if (Status s = machine->tables_.metadata.Load(); !s.ok()) return s;
   store.ExpectReadsBeforeWrites();
   return std::unique_ptr<apply::KindApplier>(std::move(machine));
 }
@@ -66,7 +66,7 @@ Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
       return Do(short_command);
     }
   };
-  tables_.books.Begin(context.txn());
+  tables_.metadata.Begin(context.txn());
   Result<std::string> reply =
       expires ? Expire(context.entry().term, body) : std::visit(run, *command);
   context.store_failure = tables_.End();
@@ -74,7 +74,7 @@ Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
 }
 
 void Machine::Committed() {
-  std::vector<Event>& events = tables_.books.events();
+  std::vector<Event>& events = tables_.metadata.events();
   if (!events.empty() && observer_) observer_(events);
   events.clear();
 }
@@ -91,9 +91,9 @@ Result<std::string> Machine::Expire(Term term, std::string_view body) {
 }
 
 Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) {
-  Books& books = tables_.books;
-  if (MUTATION("mount-session-unchecked") && !books.IsAlive(step.session)) {
-    Session& ghost = books.ChangeSession(step.session);
+  Metadata& metadata = tables_.metadata;
+  if (MUTATION("mount-session-unchecked") && !metadata.IsAlive(step.session)) {
+    Session& ghost = metadata.ChangeSession(step.session);
     ghost = {.user = {},
              .host = {},
              .lease_seconds = 1,
@@ -113,14 +113,14 @@ Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) 
   const uint64_t last = session->second.step;
   if (step.number <= last && !MUTATION("mount-item-applied-twice")) return std::string();
   if (step.number > last + 1) return Refusal(StatusCode::kOutOfRange, "an earlier step is missing");
-  books.Begin(context.txn());
-  books.ChangeSession(step.session).step = std::max(last, step.number);
-  books.events().push_back({Event::Kind::kStep, step.session});
+  metadata.Begin(context.txn());
+  metadata.ChangeSession(step.session).step = std::max(last, step.number);
+  metadata.events().push_back({Event::Kind::kStep, step.session});
   return context.Do(std::make_unique<LongStep>(tables_, std::move(step)));
 }
 
 Result<std::string> Machine::Do(const cmd::Open& open) {
-  Head& now = tables_.books.head();
+  Head& now = tables_.metadata.head();
   if (now.cluster == open.cluster) return std::string();
   if (now.life == 0) {
     // As in a new tmpfs, everybody can begin to work.
@@ -142,12 +142,12 @@ Result<std::string> Machine::Do(const cmd::Open& open) {
 }
 
 Result<std::string> Machine::Do(const cmd::Suspend&) {
-  tables_.books.head().cluster = 0;
+  tables_.metadata.head().cluster = 0;
   return std::string();
 }
 
 Result<std::string> Machine::Do(const cmd::Announce& announce) {
-  tables_.books.SetGateway(announce.member, announce.urls);
+  tables_.metadata.SetGateway(announce.member, announce.urls);
   return std::string();
 }
 
@@ -160,7 +160,7 @@ Result<std::string> Machine::Do(const cmd::Attach& attach) {
 }
 
 Result<std::string> Machine::Do(const cmd::Evict& evict) {
-  if (!tables_.books.IsAlive(evict.session)) {
+  if (!tables_.metadata.IsAlive(evict.session)) {
     return Refusal(StatusCode::kNotFound, "there is no such session; see `cairn fs status`");
   }
   tables_.locks.Evict(evict.session);
@@ -168,7 +168,7 @@ Result<std::string> Machine::Do(const cmd::Evict& evict) {
 }
 
 Result<std::string> Machine::Do(const cmd::Sweep& sweep) {
-  Head& now = tables_.books.head();
+  Head& now = tables_.metadata.head();
   if (now.cluster == 0) return NotOpen();
   now.floor = std::max(now.floor, sweep.floor);
   now.swept = std::clamp(sweep.swept, now.swept, now.floor);
@@ -177,7 +177,7 @@ Result<std::string> Machine::Do(const cmd::Sweep& sweep) {
 
 Result<std::string> Machine::Do(const cmd::Forget& forget) {
   for (const uint64_t number : forget.segments) {
-    tables_.books.Mark(KeyOf(Table::kDead, number), false, tables_.books.counts().dead);
+    tables_.metadata.Mark(KeyOf(Table::kDead, number), false, tables_.metadata.counts().dead);
   }
   return std::string();
 }
@@ -202,15 +202,16 @@ Result<std::string> Machine::Do(const cmd::Relocate& relocate) {
 }
 
 Result<std::string> Machine::Do(const cmd::Upgrade&) {
-  Books& books = tables_.books;
-  Head& now = books.head();
-  const auto rest = ReadPage(books.store(), KeyOf(Table::kNodes, now.counted), EndOf(Table::kNodes),
-                             kInodesPerUpgrade, [&](const mvcc::KeyValue& kv) {
-                               Node node;
-                               if (!DecodeRecord(kv.value, &node)) books.Note(DamagedRecord());
-                               now.record_bytes += RecordBytes(node.inode);
-                             });
-  books.Note(rest.status());
+  Metadata& metadata = tables_.metadata;
+  Head& now = metadata.head();
+  const auto rest =
+      ReadPage(metadata.store(), KeyOf(Table::kNodes, now.counted), EndOf(Table::kNodes),
+               kInodesPerUpgrade, [&](const mvcc::KeyValue& kv) {
+                 Node node;
+                 if (!DecodeRecord(kv.value, &node)) metadata.Note(DamagedRecord());
+                 now.record_bytes += RecordBytes(node.inode);
+               });
+  metadata.Note(rest.status());
   now.counted = rest.ok() && *rest ? NumberIn(**rest, 0) : UINT64_MAX;
   return std::string();
 }

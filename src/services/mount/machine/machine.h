@@ -33,10 +33,10 @@ class Machine final : public apply::KindApplier {
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
   // While a long entry is being applied, these already show a part of it.
-  const Head& head() const { return tables_.books.head(); }
-  const std::map<SessionId, Session>& sessions() const { return tables_.books.sessions(); }
+  const Head& head() const { return tables_.metadata.head(); }
+  const std::map<SessionId, Session>& sessions() const { return tables_.metadata.sessions(); }
   // By member: its URLs, with commas. They are empty if it has no gateway.
-  const std::map<uint64_t, std::string>& gateways() const { return tables_.books.gateways(); }
+  const std::map<uint64_t, std::string>& gateways() const { return tables_.metadata.gateways(); }
   bool IsOpenIn(ClusterId cluster) const { return head().cluster == cluster.value; }
 
  private:

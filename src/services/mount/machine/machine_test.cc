@@ -109,8 +109,8 @@ class MachineTest : public testing::Test {
   Status Step(Mount& mount, std::vector<Op> ops) {
     return Run(cmd::Step{mount.session, mount.link, ++mount.step, std::move(ops)});
   }
-  void Want(Mount& mount, LockId id, LockMode mode) {
-    EXPECT_EQ(Step(mount, {op::Want{id, mode}}), OkStatus());
+  void RequestLock(Mount& mount, LockId id, LockMode mode) {
+    EXPECT_EQ(Step(mount, {op::LockRequest{id, mode}}), OkStatus());
   }
   void Release(Mount& mount, LockId id, uint64_t grant, LockMode keep) {
     EXPECT_EQ(Step(mount, {op::Release{id, grant, keep}}), OkStatus());
@@ -125,7 +125,7 @@ class MachineTest : public testing::Test {
 
   // As a gateway does it.
   void Take(Mount& mount, LockId id, LockMode mode) {
-    Want(mount, id, mode);
+    RequestLock(mount, id, mode);
     EXPECT_THAT(Heard(), Contains(std::to_string(mount.session.value) + " blocked"));
     EXPECT_EQ(Step(mount, {op::Take{id}}), OkStatus());
   }
@@ -154,23 +154,23 @@ class MachineTest : public testing::Test {
     return segments;
   }
   op::Batch Batch(Mount& mount, std::vector<Change> changes, const std::string& bytes = "",
-                  bool stash = false) {
-    op::Batch batch{.first = mount.items + 1, .stash = stash ? bytes : ""};
+                  bool inline_data = false) {
+    op::Batch batch{.first = mount.items + 1, .inline_data = inline_data ? bytes : ""};
     for (Change& change : changes) batch.items.push_back({1, std::move(change)});
-    if (!stash) batch.segments = Upload(bytes);
+    if (!inline_data) batch.segments = Upload(bytes);
     mount.items += changes.size();
     return batch;
   }
   void Journal(Mount& mount, std::vector<Change> changes, const std::string& bytes = "",
-               bool stash = false) {
-    EXPECT_EQ(Step(mount, {Batch(mount, std::move(changes), bytes, stash)}), OkStatus());
+               bool inline_data = false) {
+    EXPECT_EQ(Step(mount, {Batch(mount, std::move(changes), bytes, inline_data)}), OkStatus());
   }
   static item::Make NewFile(Mount& mount, const std::string& name) {
     return {kRootIno, name, MakeIno(mount.session, ++mount.inodes),
             ModeOf(FileType::kRegular, 0644)};
   }
   Ino MakeFile(Mount& mount, const std::string& name) {
-    Want(mount, kRoot, kExclusive);
+    RequestLock(mount, kRoot, kExclusive);
     const item::Make make = NewFile(mount, name);
     Journal(mount, {make});
     Heard();
@@ -180,7 +180,7 @@ class MachineTest : public testing::Test {
     std::string bytes;
     for (const Source& source : sources) {
       if (const auto* zeros = std::get_if<Zeros>(&source)) bytes.append(zeros->length, '\0');
-      if (const auto* stashed = std::get_if<SharedBytes>(&source)) bytes += stashed->view();
+      if (const auto* inlined = std::get_if<SharedBytes>(&source)) bytes += inlined->view();
       if (const auto* slice = std::get_if<objects::Slice>(&source)) {
         bytes.append(extents_.at(slice->extent.number), slice->offset, slice->length);
       }
@@ -220,28 +220,28 @@ class MachineTest : public testing::Test {
 
 TEST_F(MachineTest, WaitersAreServedInOrderAndOnlyTheLastGrantCanBeReleased) {
   Mount a = Attach(), b = Attach(), c = Attach();
-  Want(a, kRoot, kShared);
+  RequestLock(a, kRoot, kShared);
   const uint64_t old_grant = grants_[a.session];
-  Want(a, kRoot, kShared);
-  Want(b, kRoot, kExclusive);
+  RequestLock(a, kRoot, kShared);
+  RequestLock(b, kRoot, kExclusive);
   EXPECT_THAT(Heard(), ElementsAre("1 granted shared", "1 granted shared", "1 revoke pin"));
-  Want(c, kRoot, kShared);
+  RequestLock(c, kRoot, kShared);
   Release(a, kRoot, old_grant, kNone);
   EXPECT_THAT(Heard(), ElementsAre("1 revoke pin"));
   Release(a, kRoot, grants_[a.session], kPin);
   EXPECT_THAT(Heard(), ElementsAre("2 granted exclusive", "2 revoke shared"));
   Release(b, kRoot, grants_[b.session], kShared);
-  Want(c, {Ino(99)}, kShared);
+  RequestLock(c, {Ino(99)}, kShared);
   EXPECT_THAT(Heard(), ElementsAre("3 granted shared", "3 gone"));
   EXPECT_EQ(counts().queues, 0u);
 }
 
-TEST_F(MachineTest, BeforeTheUpgradeAWantEndsALapsedSession) {
+TEST_F(MachineTest, BeforeTheUpgradeALockRequestEndsALapsedSession) {
   Mount a = Attach(), b = Attach();
   MakeFile(a, "f");
   Expire(a);
   EXPECT_EQ(Step(a, {op::Renew()}), OkStatus());
-  Want(b, kRoot, kShared);
+  RequestLock(b, kRoot, kShared);
   EXPECT_THAT(Heard(), ElementsAre("1 revoke shared"));
   Expire(a);
   EXPECT_THAT(Heard(), ElementsAre("1 ended", "2 granted shared"));
@@ -307,7 +307,7 @@ TEST_F(MachineTest, AChangedInodeEndsTheSessionOnlyIfItsJournalUsesIt) {
   Release(b, kRoot, grants_[b.session], kNone);
   Resend(a, {item::SetAttributes{.ino = file, .size = 1}});
   Heard();
-  Want(a, kRoot, kShared);
+  RequestLock(a, kRoot, kShared);
   EXPECT_THAT(Heard(), IsEmpty()) << "its mount still has the old records";
   EXPECT_FALSE(HasLease(a));
   Release(a, kRoot, grant, kPin);
@@ -326,7 +326,7 @@ TEST_F(MachineTest, AnUnsentFileLockIsNotReplayedAfterAnother) {
   EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
   Mount a = Attach(), b = Attach();
   const LockId record{MakeFile(a, "f"), LockPart::kFileLocks};
-  Want(a, record, kExclusive);
+  RequestLock(a, record, kExclusive);
   Expire(a);
   Take(b, record, kExclusive);
   Journal(b, {item::SetFileLock{record.ino, {.session = b.session}},
@@ -353,7 +353,7 @@ TEST_F(MachineTest, ALapsedWaiterTakesNothingAndHoldsUpNobody) {
   EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
   Mount a = Attach(), b = Attach(), c = Attach();
   MakeFile(a, "f");
-  Want(b, kRoot, kExclusive);
+  RequestLock(b, kRoot, kExclusive);
   Expire(a);
   Expire(b);
   EXPECT_EQ(Step(b, {op::Take{kRoot}}), OkStatus());
@@ -381,7 +381,7 @@ TEST_F(MachineTest, TheUpgradeCountsRecordsWhileTheyChange) {
 TEST_F(MachineTest, AStepCountsOnceInOrderAndOnlyOnTheLastLink) {
   Mount a;
   EXPECT_EQ(Resume(a, "ann"), OkStatus());
-  Want(a, kRoot, kExclusive);
+  RequestLock(a, kRoot, kExclusive);
   const cmd::Step second{a.session, 1, 2, {Batch(a, {NewFile(a, "f")})}};
   const cmd::Step third{a.session, 1, 3, {Batch(a, {NewFile(a, "g")})}};
   EXPECT_EQ(Run(third).code(), StatusCode::kOutOfRange);
@@ -401,7 +401,7 @@ TEST_F(MachineTest, AFailedItemEvictsButTheLocksLastAsLongAsTheLease) {
   Journal(a, {NewFile(a, "kept"), item::Write{file, 0, 5}, NewFile(a, "lost")}, "hello");
   EXPECT_EQ(counts().inodes, 3u);
   EXPECT_EQ(counts().dead, 2u);
-  Want(b, kRoot, kShared);
+  RequestLock(b, kRoot, kShared);
   EXPECT_THAT(Heard(), ElementsAre("1 ended", "1 revoke shared"));
   Expire(a);
   EXPECT_THAT(Heard(), Contains("2 granted shared"));
@@ -413,9 +413,9 @@ TEST_F(MachineTest, AnUnlinkedFileStaysWhileItIsPinned) {
   for (uint64_t i = 0; i < 300; ++i)
     Journal(a, {item::Write{file, i * kChunkBytes, 1}}, "x", i % 2 == 0);
   Release(a, {file}, kBirthGrant, kNone);
-  Want(b, {file}, kShared);
+  RequestLock(b, {file}, kShared);
   Release(b, {file}, grants_[b.session], kPin);
-  Want(a, {file}, kExclusive);
+  RequestLock(a, {file}, kExclusive);
   Journal(a, {item::Unlink{kRootIno, "f"}});
   Release(a, {file}, grants_[a.session], kNone);
   EXPECT_EQ(Run(cmd::Reap{{file}}), OkStatus());
@@ -528,7 +528,7 @@ TEST_F(MachineTest, RandomChangesAndCopiesAgreeWithAPlainString) {
 TEST_F(MachineTest, AfterARecoveryItEndsAllSessionsAndHasAnotherLife) {
   Mount a = Attach(), b = Attach();
   MakeFile(a, "f");
-  Want(b, kRoot, kShared);
+  RequestLock(b, kRoot, kShared);
   EXPECT_EQ(Run(cmd::Open{kCluster, 2}), OkStatus());
   EXPECT_EQ(machine().sessions().size(), 2u);
   EXPECT_EQ(Run(cmd::Suspend()), OkStatus());
@@ -553,9 +553,10 @@ TEST_F(MachineTest, AfterARecoveryNewSegmentsLieAboveTheDeadOnes) {
 TEST_F(MachineTest, CommandsWhosePartsDoNotFitAreRefused) {
   Mount a = Attach();
   const Ino file = MakeFile(a, "f");
-  for (const Op& op : std::vector<Op>{Batch(a, {item::Write{file, 0, 4}}, "abc"),
-                                      Batch(a, {item::Write{file, 0, 2}}, "abc", true),
-                                      op::Want{kRoot, kPin}, op::Want{{kRootIno, LockPart{2}}}}) {
+  for (const Op& op :
+       std::vector<Op>{Batch(a, {item::Write{file, 0, 4}}, "abc"),
+                       Batch(a, {item::Write{file, 0, 2}}, "abc", true),
+                       op::LockRequest{kRoot, kPin}, op::LockRequest{{kRootIno, LockPart{2}}}}) {
     EXPECT_EQ(Run(cmd::Step{a.session, a.link, a.step + 1, {op}}), command::Malformed());
   }
 }

@@ -22,7 +22,7 @@ Nodes::Marks Nodes::MarksOf(const Node& node) {
 Nodes::Cached* Nodes::Load(Ino ino) {
   const auto [at, added] = cached_.try_emplace(ino);
   if (!added) return &at->second;
-  if (!books_.Get(KeyOf(Table::kNodes, ino.value), &at->second.node)) {
+  if (!metadata_.Get(KeyOf(Table::kNodes, ino.value), &at->second.node)) {
     cached_.erase(at);
     return nullptr;
   }
@@ -45,15 +45,15 @@ Node* Nodes::Change(Ino ino) {
 
 void Nodes::Add(Ino ino, Node node) {
   cached_[ino] = {.node = std::move(node), .fresh = true, .changed = true};
-  ++books_.counts().inodes;
+  ++metadata_.counts().inodes;
 }
 
 std::set<LockId> Nodes::Queues() {
   std::set<LockId> queues;
-  if (books_.counts().queues > 0 && !books_.failed()) {
+  if (metadata_.counts().queues > 0 && !metadata_.failed()) {
     const std::string from = KeyOf(Table::kQueues), to = EndOf(Table::kQueues);
     const auto add = [&](const mvcc::KeyValue& kv) { queues.insert(LockIn(kv.key)); };
-    books_.Note(books_.txn().Range({.keys = {from, to}}, add).status());
+    metadata_.Note(metadata_.raw().Range({.keys = {from, to}}, add).status());
   }
   for (const auto& [ino, cached] : cached_) {
     if (!cached.node.content.waiters.empty()) queues.insert({ino, LockPart::kContent});
@@ -65,8 +65,8 @@ std::set<LockId> Nodes::Queues() {
 void Nodes::Save() {
   for (const auto& [ino, cached] : cached_) {
     if (!cached.changed) continue;
-    const bool goes = cached.node.inode.links == 0 && !IsHeld(cached.node, books_.sessions());
-    if (Head& head = books_.head(); ino.value < head.counted) {
+    const bool goes = cached.node.inode.links == 0 && !IsHeld(cached.node, metadata_.sessions());
+    if (Head& head = metadata_.head(); ino.value < head.counted) {
       head.record_bytes += (goes ? 0 : RecordBytes(cached.node.inode)) - cached.stored_bytes;
     }
     if (goes) {
@@ -74,49 +74,49 @@ void Nodes::Save() {
       Destroy(ino, cached.node);
     } else {
       Reindex(ino, cached.stored, MarksOf(cached.node));
-      books_.Put(KeyOf(Table::kNodes, ino.value), cached.node, cached.fresh);
+      metadata_.Put(KeyOf(Table::kNodes, ino.value), cached.node, cached.fresh);
     }
   }
   cached_.clear();
 }
 
 void Nodes::Reindex(Ino ino, const Marks& from, const Marks& to) {
-  Counts& counts = books_.counts();
+  Counts& counts = metadata_.counts();
   if (from.orphan != to.orphan) {
-    books_.Mark(KeyOf(Table::kOrphans, ino.value), to.orphan, counts.orphans);
+    metadata_.Mark(KeyOf(Table::kOrphans, ino.value), to.orphan, counts.orphans);
   }
   if (from.content_queue != to.content_queue) {
-    books_.Mark(QueueKey({ino, LockPart::kContent}), to.content_queue, counts.queues);
+    metadata_.Mark(QueueKey({ino, LockPart::kContent}), to.content_queue, counts.queues);
   }
   if (from.file_lock_queue != to.file_lock_queue) {
-    books_.Mark(QueueKey({ino, LockPart::kFileLocks}), to.file_lock_queue, counts.queues);
+    metadata_.Mark(QueueKey({ino, LockPart::kFileLocks}), to.file_lock_queue, counts.queues);
   }
 }
 
 void Nodes::Destroy(Ino ino, const Node& node) {
-  --books_.counts().inodes;
-  books_.Erase(KeyOf(Table::kNodes, ino.value));
-  books_.Erase(KeyOf(Table::kFileLocks, ino.value));
-  if (node.inode.xattr_bytes > 0) books_.Erase(KeyOf(Table::kXattrs, ino.value));
+  --metadata_.counts().inodes;
+  metadata_.Delete(KeyOf(Table::kNodes, ino.value));
+  metadata_.Delete(KeyOf(Table::kFileLocks, ino.value));
+  if (node.inode.xattr_bytes > 0) metadata_.Delete(KeyOf(Table::kXattrs, ino.value));
   for (const Holder& waiter : node.file_locks.waiters) {
-    books_.events().push_back({Event::Kind::kGone, waiter.session, {ino, LockPart::kFileLocks}});
+    metadata_.events().push_back({Event::Kind::kGone, waiter.session, {ino, LockPart::kFileLocks}});
   }
   if (node.inode.stored == 0) return;
   const Erasure rest = contents_.Erase(ino, 0, node.inode.size);
   if (rest.done()) return;
-  books_.Put(KeyOf(Table::kRemains, ino.value), rest.next);
-  ++books_.counts().remains;
+  metadata_.Put(KeyOf(Table::kRemains, ino.value), rest.next);
+  ++metadata_.counts().remains;
 }
 
 size_t Nodes::ReapRemains(Ino ino, size_t max) {
   const std::string key = KeyOf(Table::kRemains, ino.value);
   Erasure erasure{ino, 0, UINT64_MAX};
-  if (!books_.Get(key, &erasure.next)) return 0;
+  if (!metadata_.Get(key, &erasure.next)) return 0;
   const size_t deleted = contents_.Continue(erasure, max);
   if (erasure.done()) {
-    books_.Mark(key, false, books_.counts().remains);
+    metadata_.Mark(key, false, metadata_.counts().remains);
   } else {
-    books_.Put(key, erasure.next);
+    metadata_.Put(key, erasure.next);
   }
   return std::max<size_t>(deleted, 1);
 }

@@ -6,14 +6,14 @@
 #include <map>
 #include <set>
 
-#include "src/services/mount/machine/books.h"
 #include "src/services/mount/machine/contents.h"
+#include "src/services/mount/machine/metadata.h"
 
 namespace cairn::mount {
 
 class Nodes {
  public:
-  Nodes(Books& books, Contents& contents) : books_(books), contents_(contents) {}
+  Nodes(Metadata& metadata, Contents& contents) : metadata_(metadata), contents_(contents) {}
 
   // Null: there is no such inode. Valid until Save.
   Node* Find(Ino ino);
@@ -47,7 +47,7 @@ class Nodes {
   void Reindex(Ino ino, const Marks& from, const Marks& to);
   void Destroy(Ino ino, const Node& node);
 
-  Books& books_;
+  Metadata& metadata_;
   Contents& contents_;
   std::map<Ino, Cached> cached_;  // of this entry
 };

@@ -9,17 +9,17 @@ Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const P
                   std::vector<Source>* to) {
   for (const Piece& piece : pieces) {
     const uint64_t end = uint64_t{piece.offset} + piece.length;
-    std::string stash;
+    std::string inline_data;
     Segment segment;
     const Result<bool> found =
-        piece.stashed
-            ? ReadRecord(store, KeyOf(Table::kStashes, ino.value, chunk, piece.source), &stash)
-            : ReadRecord(store, KeyOf(Table::kSegments, piece.source), &segment);
+        piece.inlined ? ReadRecord(store, KeyOf(Table::kInlineData, ino.value, chunk, piece.source),
+                                   &inline_data)
+                      : ReadRecord(store, KeyOf(Table::kSegments, piece.source), &segment);
     if (!found.ok()) return found.status();
-    if (end > (piece.stashed ? stash.size() : segment.slice.length)) return DamagedRecord();
-    if (piece.stashed) {
+    if (end > (piece.inlined ? inline_data.size() : segment.slice.length)) return DamagedRecord();
+    if (piece.inlined) {
       to->emplace_back(
-          SharedBytes::Copy(std::string_view(stash).substr(piece.offset, piece.length)));
+          SharedBytes::Copy(std::string_view(inline_data).substr(piece.offset, piece.length)));
     } else {
       to->emplace_back(
           objects::Slice{segment.slice.extent, segment.slice.offset + piece.offset, piece.length});

@@ -16,9 +16,9 @@ constexpr size_t kChunksPerTurn = 256;
 }  // namespace
 
 bool StepWork::MayGoOn() const {
-  const auto& sessions = tables_.books.sessions();
+  const auto& sessions = tables_.metadata.sessions();
   const auto session = sessions.find(step_.session);
-  return session != sessions.end() && !session->second.evicted && !tables_.books.failed();
+  return session != sessions.end() && !session->second.evicted && !tables_.metadata.failed();
 }
 
 bool StepWork::Go() {
@@ -30,10 +30,10 @@ bool StepWork::Go() {
 
 bool StepWork::Do(const op::Batch& batch) {
   if (!item_) {
-    const uint64_t applied = tables_.books.sessions().at(step_.session).applied;
+    const uint64_t applied = tables_.metadata.sessions().at(step_.session).applied;
     if (batch.first != applied + 1 && !MUTATION("mount-item-applied-twice")) return true;
-    if (!tables_.contents.BeginPayload(batch.segments, batch.stash)) {
-      tables_.books.events().push_back({Event::Kind::kTooLate, step_.session});
+    if (!tables_.contents.BeginPayload(batch.segments, batch.inline_data)) {
+      tables_.metadata.events().push_back({Event::Kind::kTooLate, step_.session});
       return true;
     }
     item_ = 0;
@@ -44,7 +44,7 @@ bool StepWork::Do(const op::Batch& batch) {
       return false;
     }
     if (*item_ == batch.items.size() || !MayGoOn() || !ApplyItem(batch.items[*item_])) break;
-    tables_.books.ChangeSession(step_.session).applied = batch.first + *item_;
+    tables_.metadata.ChangeSession(step_.session).applied = batch.first + *item_;
     ++*item_;
   }
   tables_.contents.EndPayload();
@@ -53,7 +53,7 @@ bool StepWork::Do(const op::Batch& batch) {
 }
 
 bool StepWork::ApplyItem(const Item& item) {
-  const Session& session = tables_.books.sessions().at(step_.session);
+  const Session& session = tables_.metadata.sessions().at(step_.session);
   const auto* make = std::get_if<item::Make>(&item.change);
   making_ = make != nullptr;
   if (session.read_only) {
@@ -86,19 +86,20 @@ bool StepWork::Has(LockId id, LockMode mode) {
 }
 
 void StepWork::Punish(const char* offence, int error) {
-  if (tables_.books.failed()) return;
+  if (tables_.metadata.failed()) return;
   log::Warn("a mount is evicted", {{"session", step_.session.value},
-                                   {"host", tables_.books.sessions().at(step_.session).host},
+                                   {"host", tables_.metadata.sessions().at(step_.session).host},
                                    {"cause", offence},
                                    {"errno", error}});
   tables_.locks.Evict(step_.session);
 }
 
-bool StepWork::Do(const op::Want& want) {
-  if (want.mode == LockMode::kExclusive && tables_.books.sessions().at(step_.session).read_only) {
+bool StepWork::Do(const op::LockRequest& request) {
+  if (request.mode == LockMode::kExclusive &&
+      tables_.metadata.sessions().at(step_.session).read_only) {
     Punish("it may only read", EROFS);
   } else {
-    tables_.locks.Want(step_.session, want);
+    tables_.locks.RequestLock(step_.session, request);
   }
   return true;
 }
@@ -135,17 +136,17 @@ const Inode* StepWork::GetInode(Ino ino, LockMode mode) {
 }
 
 bool StepWork::GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) {
-  if (!tables_.books.Get(EntryKey(directory, name), &entry->emplace())) entry->reset();
-  return !tables_.books.failed();
+  if (!tables_.metadata.Get(EntryKey(directory, name), &entry->emplace())) entry->reset();
+  return !tables_.metadata.failed();
 }
 
 const Xattrs* StepWork::GetXattrs(Ino ino) {
-  return tables_.books.Get(KeyOf(Table::kXattrs, ino.value), &xattrs_) ? &xattrs_ : nullptr;
+  return tables_.metadata.Get(KeyOf(Table::kXattrs, ino.value), &xattrs_) ? &xattrs_ : nullptr;
 }
 
 const FileLocks* StepWork::GetFileLocks(Ino ino) {
   if (!Has({ino, LockPart::kFileLocks}, LockMode::kExclusive)) return nullptr;
-  if (!tables_.books.Get(KeyOf(Table::kFileLocks, ino.value), &file_locks_)) file_locks_.clear();
+  if (!tables_.metadata.Get(KeyOf(Table::kFileLocks, ino.value), &file_locks_)) file_locks_.clear();
   return &file_locks_;
 }
 
@@ -153,7 +154,7 @@ void StepWork::AddInode(Ino ino, Inode inode) {
   Node node{std::move(inode)};
   node.content.holders.push_back({step_.session, LockMode::kExclusive, kBirthGrant});
   tables_.nodes.Add(ino, std::move(node));
-  tables_.books.ChangeSession(step_.session).last_ino = ino;
+  tables_.metadata.ChangeSession(step_.session).last_ino = ino;
 }
 
 void StepWork::PutInode(Ino ino, Inode inode) {
@@ -164,22 +165,22 @@ void StepWork::PutInode(Ino ino, Inode inode) {
 
 void StepWork::PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) {
   const std::string key = EntryKey(directory, name);
-  if (entry) return tables_.books.Put(key, *entry, /*fresh=*/making_);
-  tables_.books.Erase(key);
+  if (entry) return tables_.metadata.Put(key, *entry, /*fresh=*/making_);
+  tables_.metadata.Delete(key);
 }
 
 void StepWork::PutXattrs(Ino ino, Xattrs xattrs) {
   const std::string key = KeyOf(Table::kXattrs, ino.value);
-  if (!xattrs.empty()) return tables_.books.Put(key, xattrs);
-  tables_.books.Erase(key);
+  if (!xattrs.empty()) return tables_.metadata.Put(key, xattrs);
+  tables_.metadata.Delete(key);
 }
 
 void StepWork::PutFileLocks(Ino ino, FileLocks locks) {
   if (tables_.nodes.Find(ino)->file_locks.changes > 0)
     ++tables_.nodes.Change(ino)->file_locks.changes;
   const std::string key = KeyOf(Table::kFileLocks, ino.value);
-  if (!locks.empty()) return tables_.books.Put(key, locks);
-  tables_.books.Erase(key);
+  if (!locks.empty()) return tables_.metadata.Put(key, locks);
+  tables_.metadata.Delete(key);
 }
 
 void StepWork::WriteBytes(Ino ino, uint64_t offset, uint32_t length) {

@@ -15,19 +15,19 @@ namespace cairn::mount {
 
 struct MachineTables {
   MachineTables(mvcc::Store& store, lease::Lessor& lessor)
-      : books(store), locks(books, nodes, lessor) {}
+      : metadata(store), locks(metadata, nodes, lessor) {}
 
   // Writes all that the entry has changed. Its error is a failure of the store.
   Status End() {
     locks.SettleAll();
     nodes.Save();
     contents.Save();
-    return books.End();
+    return metadata.End();
   }
 
-  Books books;
-  Contents contents{books};
-  Nodes nodes{books, contents};
+  Metadata metadata;
+  Contents contents{metadata};
+  Nodes nodes{metadata, contents};
   Locks locks;
 };
 
@@ -42,7 +42,7 @@ class StepWork final : private Records {
  private:
   bool MayGoOn() const;
   bool Do(const op::Batch& batch);
-  bool Do(const op::Want& want);
+  bool Do(const op::LockRequest& request);
   bool Do(const op::Release& release);
   bool Do(const op::Probe& probe);
   bool Do(const op::Renew& renew);
@@ -58,7 +58,7 @@ class StepWork final : private Records {
   bool GetEntry(Ino directory, std::string_view name, std::optional<Entry>* entry) override;
   const Xattrs* GetXattrs(Ino ino) override;
   const FileLocks* GetFileLocks(Ino ino) override;
-  bool HasEnded(SessionId session) override { return !tables_.books.IsAlive(session); }
+  bool HasEnded(SessionId session) override { return !tables_.metadata.IsAlive(session); }
   void AddInode(Ino ino, Inode inode) override;
   void PutInode(Ino ino, Inode inode) override;
   void PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) override;

@@ -6,11 +6,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/objects/extent.h"
+#include "src/cluster/apply/records.h"
+#include "src/objects/extent_fields.h"
 #include "src/services/mount/machine/chunk.h"
 #include "src/services/mount/machine/keys.h"
 #include "src/services/mount/tree/record_fields.h"
@@ -23,7 +23,7 @@ struct Counts {
   uint64_t inodes = 0;
   uint64_t live_bytes = 0;     // that chunks name in segments
   uint64_t segment_bytes = 0;  // of all segments that chunks name, with their dead parts
-  uint64_t stashed_bytes = 0;  // that chunks name in stashes
+  uint64_t inline_bytes = 0;   // that chunks name in inline data
   // The sizes of tables, so that nobody scans an empty one.
   uint64_t orphans = 0;
   uint64_t remains = 0;
@@ -32,12 +32,12 @@ struct Counts {
   uint64_t queues = 0;
   uint64_t dead = 0;
 
-  uint64_t data_bytes() const { return live_bytes + stashed_bytes; }
+  uint64_t data_bytes() const { return live_bytes + inline_bytes; }
   uint64_t dead_bytes() const { return segment_bytes - live_bytes; }
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 void Fields(auto& io, Is<Counts> auto& v) {
-  io(v.inodes, v.live_bytes, v.segment_bytes, v.stashed_bytes, v.orphans, v.remains, v.untidy,
+  io(v.inodes, v.live_bytes, v.segment_bytes, v.inline_bytes, v.orphans, v.remains, v.untidy,
      v.shredded, v.queues, v.dead);
 }
 
@@ -45,7 +45,7 @@ struct Head {
   uint64_t cluster = 0;  // it serves only in this one; 0: in none
   uint64_t life = 0;     // random, and new whenever it opens; 0: it has never opened
   uint64_t last_session = 0;
-  uint64_t last_number = kBirthGrant;  // of grants and stashes
+  uint64_t last_number = kBirthGrant;  // of grants and inline data
   uint64_t last_segment = 0;           // the highest that an entry has named
   uint64_t floor = 0;                  // segments up to this one come too late to be named
   uint64_t swept = 0;  // of those up to this one, all that came too late have been given back
@@ -99,7 +99,7 @@ struct TakenLock {
   LockMode mode = LockMode::kNone;
   uint64_t grant = 0;
   uint64_t changes = 0;               // the lock's, at that time
-  LockMode wanted = LockMode::kNone;  // a want that must wait until this record goes
+  LockMode wanted = LockMode::kNone;  // a request that must wait until this record goes
 };
 void Fields(auto& io, Is<TakenLock> auto& v) { io(v.mode, v.grant, v.changes, v.wanted); }
 
@@ -141,10 +141,6 @@ void Fields(auto& io, Is<Node> auto& v) {
           v.file_locks.changes);
 }
 
-void Fields(auto& io, Is<objects::Slice> auto& v) {
-  io(v.extent.number, v.extent.random, v.offset, v.length);
-}
-
 struct Segment {
   objects::Slice slice;
   uint32_t live = 0;  // bytes that chunks name; never 0 between entries
@@ -155,24 +151,22 @@ Status DamagedRecord();
 
 template <class T>
 bool DecodeRecord(std::string_view bytes, T* record) {
-  WireReader from(bytes);
-  if constexpr (std::is_same_v<T, Xattrs>) {
-    return Decode(from, record) && from.done();
-  } else {
-    return ReadFields(from, record) && from.done();
-  }
+  return codec::Decode(bytes, *record);
 }
 
+// For apply::Records.
+struct RecordFormat {
+  static void Encode(const auto& record, std::string* to) {
+    to->clear();
+    codec::Append(to, record);
+  }
+  static bool Decode(std::string_view bytes, auto* record) { return DecodeRecord(bytes, record); }
+  static Status Damaged() { return DamagedRecord(); }
+};
+
 // `from` is the store or its transaction. False: there is no such record.
-template <class From, class T>
-Result<bool> ReadRecord(From& from, std::string_view key, T* record) {
-  bool whole = true;
-  const Result<mvcc::RangeSummary> read =
-      from.Range({.keys = {key, {}}},
-                 [&](const mvcc::KeyValue& kv) { whole = DecodeRecord(kv.value, record); });
-  if (!read.ok()) return read.status();
-  if (!whole) return DamagedRecord();
-  return read->count > 0;
+Result<bool> ReadRecord(auto& from, std::string_view key, auto* record) {
+  return apply::ReadRecord<RecordFormat>(from, key, record);
 }
 
 // Visits the first `max` records of [from, to). Returns the key from which the next page goes on, or

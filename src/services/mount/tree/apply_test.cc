@@ -9,6 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "src/services/mount/tree/record_fields.h"
+
 namespace cairn::mount::apply_test {
 
 using testing::ElementsAre;
@@ -28,13 +30,10 @@ class TreeTest : public testing::Test, private Records {
   // Each item also goes through its encoding. One that fails must change nothing.
   int Do(decltype(Item::change) change, SessionId session = kSelf) {
     const Item item{++time_, std::move(change)};
-    std::string bytes;
-    WireWriter to(&bytes);
-    Encode(item, to);
+    const std::string bytes = codec::Encode(item);
+    EXPECT_FALSE(codec::Parse<Item>(bytes.substr(0, bytes.size() - 1)));
     Item decoded;
-    WireReader whole(bytes), cut(std::string_view(bytes).substr(0, bytes.size() - 1));
-    EXPECT_FALSE(Decode(cut, &decoded));
-    EXPECT_TRUE(Decode(whole, &decoded) && whole.done() && decoded == item);
+    EXPECT_TRUE(codec::Decode(bytes, decoded) && decoded == item);
     const auto inodes = inodes_;
     const auto entries = entries_;
     shared_.clear();

@@ -7,7 +7,6 @@
 #include <string>
 #include <variant>
 
-#include "src/base/wire.h"
 #include "src/services/mount/tree/records.h"
 
 namespace cairn::mount {
@@ -125,9 +124,5 @@ inline uint32_t DataBytes(const Item& item) {
   const auto* write = std::get_if<item::Write>(&item.change);
   return write != nullptr ? write->length : 0;
 }
-
-void Encode(const Item& item, WireWriter& to);
-// False: the bytes are malformed. It reads no further than the item's end. Apply checks the rules.
-bool Decode(WireReader& from, Item* item);
 
 }  // namespace cairn::mount

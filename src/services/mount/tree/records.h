@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "src/base/types.h"
-#include "src/base/wire.h"
 
 namespace cairn::mount {
 
@@ -132,17 +131,5 @@ inline constexpr uint64_t kBirthGrant = 1;
 
 // Not empty, "." or "..", without '/' and NUL, and at most kMaxNameBytes long.
 bool IsValidName(std::string_view name);
-
-// A Decode returns false if the bytes are malformed. It reads no further than the record's end.
-void Encode(const Inode& inode, WireWriter& to);
-void Encode(const Entry& entry, WireWriter& to);
-void Encode(const Xattrs& xattrs, WireWriter& to);
-void Encode(const FileLock& lock, WireWriter& to);
-void Encode(const FileLocks& locks, WireWriter& to);
-bool Decode(WireReader& from, Inode* inode);
-bool Decode(WireReader& from, Entry* entry);
-bool Decode(WireReader& from, Xattrs* xattrs);
-bool Decode(WireReader& from, FileLock* lock);
-bool Decode(WireReader& from, FileLocks* locks);
 
 }  // namespace cairn::mount

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <span>
@@ -13,6 +12,7 @@
 #include "src/base/status.h"
 #include "src/env/executor.h"
 #include "src/env/network.h"
+#include "src/net/framing/framing.h"
 #include "src/services/mount/wire/frames.h"
 
 namespace cairn::mount::wire {
@@ -54,16 +54,11 @@ class Channel final : private env::StreamHandler {
   void SetReading(bool on);
 
   // The channel sets no limit on them.
-  size_t unsent_bytes() const { return unsent_bytes_; }
+  size_t unsent_bytes() const { return output_.bytes(); }
   // Valid until the channel is destroyed.
   const env::Stream& stream() const { return *stream_; }
 
  private:
-  struct Output {
-    std::string text;
-    SharedBytes data;  // follows the text
-  };
-
   Channel(env::Executor& executor, std::unique_ptr<env::Stream> stream, Handler& handler,
           bool accepted);
 
@@ -72,14 +67,9 @@ class Channel final : private env::StreamHandler {
   void OnWritable() override;
   void OnClosed(const Status& why) override;
 
-  // These take their part of a frame from `bytes`, and return whether it is complete.
-  bool Gather(size_t size, std::string_view& bytes);
+  // Takes a head and fields from `bytes`, and returns whether they are complete.
   bool ReadFields(std::string_view& bytes);
-  bool ReadData(std::string_view& bytes);
-
-  std::string& Text();
   void Attach(std::span<const SharedBytes> data);
-  void DropSent(size_t bytes);
 
   std::unique_ptr<env::Stream> stream_;
   Handler* handler_;
@@ -93,9 +83,7 @@ class Channel final : private env::StreamHandler {
   SharedBytes data_;
   std::span<char> missing_;  // of `data_`
 
-  std::deque<Output> output_;
-  size_t sent_of_first_ = 0;
-  size_t unsent_bytes_ = 0;
+  framing::Outbox<> output_;
   bool writable_;
   env::TurnTask flush_;
 };

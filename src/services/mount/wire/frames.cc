@@ -6,25 +6,21 @@
 #include "src/base/wire.h"
 #include "src/services/mount/tree/record_fields.h"
 
-namespace cairn::mount {
-
-void Fields(auto& io, Is<std::pair<std::string, Entry>> auto& v) { io(v.first, v.second); }
-
-namespace wire {
+namespace cairn::mount::wire {
 
 void Fields(auto& io, Is<Identity> auto& v) { io(v.cluster, v.group); }
 void Fields(auto& io, Is<Space> auto& v) { io(v.total_bytes, v.free_bytes, v.inodes, v.full); }
-void Fields(auto& io, Is<Want::Lock> auto& v) { io(v.id, v.mode); }
+void Fields(auto& io, Is<LockRequest::Lock> auto& v) { io(v.id, v.mode); }
 void Fields(auto& io, Is<Release::Lock> auto& v) { io(v.id, v.grant, v.keep); }
 
 void Fields(auto& io, Is<Hello> auto& v) {
   io(v.version);
-  if (v.version != kProtocolVersion) return;
+  if (v.version != kProtocolVersion) return io.SkipRest();
   io(v.name, v.user, v.password, v.host, v.read_only, v.identity, v.session);
 }
 void Fields(auto& io, Is<Join> auto& v) { io(v.ticket); }
 void Fields(auto& io, Is<KeepAlive> auto& v) { io(v.call); }
-void Fields(auto& io, Is<Want> auto& v) { io(v.locks); }
+void Fields(auto& io, Is<LockRequest> auto& v) { io(v.locks); }
 void Fields(auto& io, Is<Release> auto& v) { io(v.call, v.locks); }
 void Fields(auto& io, Is<List> auto& v) { io(v.call, v.directory, v.from, v.limit); }
 void Fields(auto& io, Is<Probe> auto& v) { io(v.call, v.session); }
@@ -41,7 +37,7 @@ void Fields(auto& io, Is<Granted> auto& v) {
   io(v.id, v.gone);
   if (v.gone) return;
   io(v.mode, v.grant);
-  v.id.part == LockPart::kFileLocks ? io(v.file_locks) : io(v.inode);
+  v.id.part == LockPart::kFileLocks ? io(v.file_locks) : io(v.inode, v.xattrs);
 }
 void Fields(auto& io, Is<Revoke> auto& v) { io(v.id, v.grant, v.keep); }
 void Fields(auto& io, Is<Released> auto& v) { io(v.call); }
@@ -52,19 +48,14 @@ void Fields(auto& io, Is<Data> auto& v) { io(v.call, v.failed); }
 
 namespace {
 
-// They have an encoding of their own, and follow the other fields.
-bool HasXattrs(const Granted* granted) {
-  return granted != nullptr && !granted->gone && granted->id.part == LockPart::kContent;
-}
-
 bool IsSound(LockId id, LockMode mode, LockMode least, LockMode most) {
   return id.part <= LockPart::kFileLocks && least <= mode && mode <= most;
 }
 
 bool IsSound(const auto& /*frame*/) { return true; }
-bool IsSound(const Want& want) {
-  return want.locks.size() <= kMaxLocksPerFrame &&
-         std::ranges::all_of(want.locks, [](const Want::Lock& lock) {
+bool IsSound(const LockRequest& request) {
+  return request.locks.size() <= kMaxLocksPerFrame &&
+         std::ranges::all_of(request.locks, [](const LockRequest::Lock& lock) {
            return IsSound(lock.id, lock.mode, LockMode::kShared, LockMode::kExclusive);
          });
 }
@@ -115,25 +106,16 @@ void Encode(const Frame& frame, size_t data_bytes, std::string* to) {
   WireWriter writer(to);
   writer.U32(0);
   writer.U32(static_cast<uint32_t>(data_bytes));
-  WriteFields(frame, writer);
-  if (const auto* granted = std::get_if<Granted>(&frame); HasXattrs(granted))
-    mount::Encode(granted->xattrs, writer);
+  codec::Append(to, frame);
   const auto field_bytes = static_cast<uint32_t>(to->size() - start - kHeadBytes);
   std::memcpy(to->data() + start, &field_bytes, sizeof field_bytes);
 }
 
 std::optional<Frame> Decode(std::string_view fields, size_t data_bytes) {
-  WireReader from(fields);
-  Frame frame;
-  if (!ReadFields(from, &frame) || !GoesWith(frame, data_bytes)) return std::nullopt;
-  if (auto* granted = std::get_if<Granted>(&frame); HasXattrs(granted)) {
-    if (!mount::Decode(from, &granted->xattrs)) return std::nullopt;
-  }
-  const auto* hello = std::get_if<Hello>(&frame);
-  if (!from.done() && (hello == nullptr || hello->version == kProtocolVersion)) return std::nullopt;
-  if (!std::visit([](const auto& held) { return IsSound(held); }, frame)) return std::nullopt;
+  std::optional<Frame> frame = codec::Parse<Frame>(fields);
+  const auto is_sound = [](const auto& held) { return IsSound(held); };
+  if (frame && !(GoesWith(*frame, data_bytes) && std::visit(is_sound, *frame))) frame.reset();
   return frame;
 }
 
-}  // namespace wire
-}  // namespace cairn::mount
+}  // namespace cairn::mount::wire

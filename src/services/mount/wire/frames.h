@@ -93,10 +93,10 @@ struct KeepAlive {
   uint64_t call = 0;
 };
 
-// Each is answered by a Granted with a new number, also if the session has the lock already. Wants
+// Each is answered by a Granted with a new number, also if the session has the lock already. Requests
 // of one session that wait for the same lock become one, in the higher mode. None passes an earlier
 // waiter that has not lapsed. Only a session that may write wants kExclusive.
-struct Want {
+struct LockRequest {
   struct Lock {
     LockId id{};
     LockMode mode = LockMode::kShared;  // or kExclusive
@@ -105,7 +105,8 @@ struct Want {
 };
 
 // Lowers each lock to at most `keep`, if `grant` is still its number. The number stays, and so does
-// a Want that waits. Answer: Released, once this is applied. Later Wants should be applied later.
+// a LockRequest that waits. Answer: Released, once this is applied. Later requests should be
+// applied later.
 struct Release {
   struct Lock {
     LockId id{};
@@ -228,9 +229,9 @@ struct Data {
 };
 
 // A frame's type is its place here, so new ones go to the end.
-using Frame =
-    std::variant<Hello, Join, KeepAlive, Want, Release, List, Probe, Goodbye, Change, Read, Welcome,
-                 Farewell, Alive, Granted, Revoke, Released, Listed, Probed, Confirmed, Data>;
+using Frame = std::variant<Hello, Join, KeepAlive, LockRequest, Release, List, Probe, Goodbye,
+                           Change, Read, Welcome, Farewell, Alive, Granted, Revoke, Released,
+                           Listed, Probed, Confirmed, Data>;
 
 // A frame is a head, its fields, and its file data.
 inline constexpr size_t kHeadBytes = 8;

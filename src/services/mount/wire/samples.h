@@ -14,7 +14,7 @@ inline std::vector<Frame> SampleFrames() {
   return {Hello{kProtocolVersion, "home", "ann", "secret", "laptop", true, {1, 2}, SessionId(3)},
           Join{"ticket"},
           KeepAlive{1},
-          Want{{{content, LockMode::kShared}, {of_file_locks, LockMode::kExclusive}}},
+          LockRequest{{{content, LockMode::kShared}, {of_file_locks, LockMode::kExclusive}}},
           Release{2, {{content, 9, LockMode::kPin}}},
           List{3, Ino(7), "from", 10},
           Probe{4, SessionId(5)},

@@ -42,9 +42,9 @@ TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
 }
 
 TEST(Frames, LimitsAreChecked) {
-  EXPECT_FALSE(Decodes(Want{{{{Ino(1)}, LockMode::kPin}}}));
-  EXPECT_FALSE(Decodes(Want{{{{Ino(1), LockPart{2}}, LockMode::kShared}}}));
-  EXPECT_FALSE(Decodes(Want{std::vector<Want::Lock>(kMaxLocksPerFrame + 1)}));
+  EXPECT_FALSE(Decodes(LockRequest{{{{Ino(1)}, LockMode::kPin}}}));
+  EXPECT_FALSE(Decodes(LockRequest{{{{Ino(1), LockPart{2}}, LockMode::kShared}}}));
+  EXPECT_FALSE(Decodes(LockRequest{std::vector<LockRequest::Lock>(kMaxLocksPerFrame + 1)}));
   EXPECT_FALSE(Decodes(List{.limit = kMaxListed + 1}));
   EXPECT_FALSE(Decodes(Read{.length = kMaxDataBytes + 1}));
   EXPECT_FALSE(Decodes(Read{.offset = kMaxFileBytes}));

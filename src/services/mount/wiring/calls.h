@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "src/services/mount/tree/fields.h"
+#include "src/base/fields.h"
 
 namespace cairn::mount {
 
@@ -26,7 +26,7 @@ struct OperatorRequest {
 
   Verb verb = Verb::kList;
   std::string name{};
-  // A quota (0: none), a session, the id of a check (0: a new one), or 1 for --force.
+  // A quota (0: none), a session, the id of a check (0: a new one), or 1 for --force and --json.
   uint64_t number = 0;
 };
 void Fields(auto& io, Is<OperatorRequest> auto& v) { io(v.verb, v.name, v.number); }

@@ -1,13 +1,14 @@
 #include "src/services/mount/wiring/hosted_mounts.h"
 
-#include <algorithm>
+#include <functional>
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/service_store.h"
 #include "src/objects/node/node.h"
+#include "src/objects/node/store_kind.h"
 #include "src/services/mount/cleaner/cleaner.h"
 #include "src/services/mount/cleaner/tenancy.h"
 #include "src/services/mount/gateway/port.h"
@@ -15,33 +16,36 @@
 namespace cairn::mount {
 namespace {
 
-// Only a member that catches up by an increment needs history.
-constexpr env::Duration kMountHistory = env::seconds(60);
-constexpr size_t kMountEntryCacheBytes = 16 << 20;
-
 class MountsOnHost final : public HostedMounts, private member::GroupObserver {
  public:
-  MountsOnHost(env::Executor& main, member::Host& host, objects::Node& node,
+  MountsOnHost(env::Executor& main, member::HostView& host, objects::Node& node,
                HostedMountsOptions options)
       : main_(main),
         host_(host),
         node_(node),
         options_(std::move(options)),
-        undertaker_({main, [this] { return LedFiles(); },
-                     [this](GroupId group) { return IsRemoved(group); }},
-                    options_.cleaner),
-        tick_(main) {}
+        runner_(main, std::string(objects::kStoreName), options_.cleaner.sweep_delay),
+        free_removed_(
+            runner_, "free removed file systems", "segments",
+            std::bind_front(
+                FreeFormerTenants,
+                FormerTenants{main, options_.cleaner.request_timeout, [this] { return LedFiles(); },
+                              [this](GroupId group) { return IsRemoved(group); }}),
+            [this] { return LedFiles().has_value(); }) {}
   ~MountsOnHost() override { host_.RemoveObserver(this); }
 
   Status Start() {
     if (Status s = options_.listen.empty() ? OkStatus() : OpenGateway(); !s.ok()) return s;
     host_.AddObserver(this);
-    Tick();
     return OkStatus();
   }
 
-  Desk* desk() override { return desk_ ? &*desk_ : nullptr; }
+  Coordinator* coordinator() override { return coordinator_ ? &*coordinator_ : nullptr; }
   uint64_t copied_bytes() const override { return copied_bytes_; }
+  void AddReports(background::JobReports* reports) const override {
+    runner_.AddReports(reports);
+    for (const auto& [group, cleaner] : cleaners_) cleaner.AddReports(reports);
+  }
 
   void Shutdown(env::Task done) override {
     if (!port_) return main_.Post(std::move(done));
@@ -60,12 +64,14 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
       if (!network.ok()) return network.status();
       network_ = *std::move(network);
     }
-    to_desk_.emplace(*data_, main_);
+    to_coordinator_.emplace(*data_, main_);
     to_port_.emplace(main_, *data_);
-    desk_.emplace(Desk::Parts{main_, host_, *to_port_, [this] { return node_.store(); }},
-                  options_.gateway);
-    port_.emplace(writer, network_ ? *network_ : writer.env.network, options_.gateway, *to_desk_);
-    to_desk_->Connect(*desk_);
+    coordinator_.emplace(
+        Coordinator::Parts{main_, host_, *to_port_, [this] { return node_.store(); }},
+        options_.gateway);
+    port_.emplace(writer, network_ ? *network_ : writer.env.network, options_.gateway,
+                  *to_coordinator_);
+    to_coordinator_->Connect(*coordinator_);
     to_port_->Connect(*port_);
     for (const env::Address& address : options_.listen) {
       const Result<env::Address> bound = port_->Listen(address);
@@ -84,14 +90,15 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
         .machine = Machine::Of(group.kind_applier()),
         .cluster = host_.group().cluster().id(),
         .group = group.id(),
+        .name = group.name(),
         .self = options_.self,
         .options = options_.cleaner,
+        .serves = [&group] { return group.serves(); },
         .files = [this] { return Files(); },
         .copy = nullptr,
         .copied_bytes = copied_bytes_,
         .may_upgrade = [this] { return host_.group().versions().Allows(version::kFifth); }};
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
-    if (cleaners_.empty()) tick_.Soon([this] { Tick(); });
     cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
   }
   void OnClosing(member::GroupMember& group) override { cleaners_.erase(group.id()); }
@@ -126,30 +133,21 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
     return record != nullptr ? record->kind != kStoreKind : group <= host_.stores().last_group();
   }
 
-  void Tick() {
-    tick_.After(cleaners_.empty() ? options_.cleaner.sweep_delay : options_.cleaner.tick,
-                [this] { Tick(); });
-    undertaker_.Tick();
-    for (auto& [group, cleaner] : cleaners_) {
-      if (host_.Find(group)->serves()) cleaner.Tick();
-    }
-  }
-
   env::Executor& main_;
-  member::Host& host_;
+  member::HostView& host_;
   objects::Node& node_;
   const HostedMountsOptions options_;
   uint64_t copied_bytes_ = 0;
-  // The gateway. `network_`, `to_desk_` and `port_` are the data loop's.
+  // The gateway. `network_`, `to_coordinator_` and `port_` are the data loop's.
   env::Executor* data_ = nullptr;
   std::unique_ptr<env::Network> network_;  // null without TLS
-  std::optional<Bridge<DeskSide>> to_desk_;
+  std::optional<Bridge<CoordinatorSide>> to_coordinator_;
   std::optional<Bridge<PortSide>> to_port_;
-  std::optional<Desk> desk_;
+  std::optional<Coordinator> coordinator_;
   std::optional<MountPort> port_;
   std::map<GroupId, Cleaner> cleaners_;
-  Undertaker undertaker_;
-  node::Timer tick_;
+  background::Runner runner_;
+  background::Job free_removed_;
   Lifetime lifetime_;
 };
 
@@ -160,14 +158,11 @@ void AddStoreKind(member::HostOptions& options) {
   kind.make = [](const member::MachineParts& parts) {
     return Machine::Open(parts.store, parts.lessor, parts.alarms);
   };
-  kind.adjust = [](member::GroupOptions& group) {
-    group.auto_compaction = {.period = kMountHistory};
-    size_t& entries = group.replica.raft.max_cache_bytes;
-    entries = std::min(entries, kMountEntryCacheBytes);
-  };
+  kind.adjust = member::KeepShortHistory;
 }
 
-Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(env::Executor& main, member::Host& host,
+Result<std::unique_ptr<HostedMounts>> HostedMounts::Make(env::Executor& main,
+                                                         member::HostView& host,
                                                          objects::Node& node,
                                                          HostedMountsOptions options) {
   auto mounts = std::make_unique<MountsOnHost>(main, host, node, std::move(options));

@@ -14,7 +14,7 @@
 
 #include "src/env/env.h"
 #include "src/services/mount/cleaner/parts.h"
-#include "src/services/mount/gateway/desk.h"
+#include "src/services/mount/gateway/coordinator.h"
 #include "src/services/mount/gateway/options.h"
 
 namespace cairn::member {
@@ -43,15 +43,16 @@ struct HostedMountsOptions {
 class HostedMounts {
  public:
   // `host` must outlive the result, but no further turn.
-  static Result<std::unique_ptr<HostedMounts>> Make(env::Executor& main, member::Host& host,
+  static Result<std::unique_ptr<HostedMounts>> Make(env::Executor& main, member::HostView& host,
                                                     objects::Node& node,
                                                     HostedMountsOptions options);
   virtual ~HostedMounts() = default;
 
   // Null without a gateway.
-  virtual Desk* desk() = 0;
+  virtual Coordinator* coordinator() = 0;
   // By this member's cleaners, since its start.
   virtual uint64_t copied_bytes() const = 0;
+  virtual void AddReports(background::JobReports* reports) const = 0;
   // Sends the mounts to other members. `done` runs in a later turn.
   virtual void Shutdown(env::Task done) = 0;
 };

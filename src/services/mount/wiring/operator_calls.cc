@@ -8,10 +8,11 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/base/text.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/node/node.h"
+#include "src/services/common/client/output.h"
 #include "src/services/mount/cleaner/tenancy.h"
 #include "src/services/mount/machine/machine.h"
 
@@ -75,14 +76,9 @@ OperatorAnswer VerdictOf(const FsckReport& report) {
 
 }  // namespace
 
-void OperatorCalls::Call::Reply(const OperatorAnswer& reply) const {
-  std::string bytes;
-  WireWriter to(&bytes);
-  WriteFields(reply, to);
-  answer(std::move(bytes));
-}
+void OperatorCalls::Call::Reply(const OperatorAnswer& reply) const { answer(codec::Encode(reply)); }
 
-OperatorCalls::OperatorCalls(env::Executor& executor, member::Host& host, objects::Node& node,
+OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node,
                              NodeId self)
     : executor_(executor), host_(host), node_(node), self_(self) {
   host_.AddObserver(this);
@@ -182,24 +178,39 @@ std::function<void(const Status&)> OperatorCalls::Report(const Call& call, std::
   });
 }
 
+// With a name, it gives only that one, in JSON.
 void OperatorCalls::List(const Call& call) {
-  Rows rows = {{"NAME", "STATE", "INODES", "DATA", "QUOTA", "MOUNTS"}};
+  std::map<std::string, GroupId> sorted;
   for (const auto& [id, record] : host_.stores().all()) {
-    if (record.kind != kStoreKind) continue;
+    if (record.kind == kStoreKind &&
+        (call.request.name.empty() || call.request.name == record.name))
+      sorted.emplace(record.name, id);
+  }
+  client::Listing list({"NAME", "STATE", "INODES", "DATA", "QUOTA", "MOUNTS"});
+  for (const auto& [name, id] : sorted) {
+    const auto quota =
+        client::QuotaCell(std::max<int64_t>(host_.stores().Find(name)->quota_bytes, 0));
     member::GroupMember* group = host_.Find(id);
     if (group == nullptr || !group->serves()) {
-      rows.push_back({record.name, "not here", "-", "-", QuotaText(record), "-"});
+      const client::Listing::Cell unknown("-", "null");
+      list.Add({name, std::string("not here"), unknown, unknown, quota, unknown});
       continue;
     }
     const Machine& machine = MachineIn(*group);
-    const char* state = machine.IsOpenIn(host_.group().cluster().id()) ? "open" : "opening";
-    rows.push_back({record.name, group->replica().leader() == kNobody ? "no leader" : state,
-                    monitor::Grouped(machine.head().counts.inodes),
-                    monitor::Size(machine.head().counts.data_bytes()), QuotaText(record),
-                    std::to_string(CountMounts(machine))});
+    const std::string state = machine.IsOpenIn(host_.group().cluster().id()) ? "open" : "opening";
+    const std::string mounts = std::to_string(CountMounts(machine));
+    list.Add({name,
+              group->replica().leader() == kNobody ? "no leader" : state,
+              client::CountCell(machine.head().counts.inodes),
+              client::SizeCell(machine.head().counts.data_bytes()),
+              quota,
+              {mounts, mounts}});
   }
-  std::sort(rows.begin() + 1, rows.end());
-  call.Reply({monitor::Table(rows)});
+  const bool json = call.request.number != 0;
+  if (call.request.name.empty())
+    return call.Reply({json ? client::JsonList("file_systems", list.objects()) : list.Table()});
+  if (sorted.empty()) return call.Refuse(NoSuchFileSystem(call.request.name));
+  call.Reply({list.objects().front() + "\n"});
 }
 
 void OperatorCalls::Create(const Call& call) {
@@ -265,7 +276,7 @@ void OperatorCalls::Show(const Call& call, member::GroupMember& group) {
                {"records", monitor::Size(machine.head().record_bytes)},
                {"quota", QuotaText(group.record())},
                {"dead", monitor::Size(counts.dead_bytes())},
-               {"in the store", monitor::Size(counts.stashed_bytes)},
+               {"in the store", monitor::Size(counts.inline_bytes)},
                {"waited locks", monitor::Grouped(counts.queues)}};
   for (const auto& [member, urls] : machine.gateways()) {
     const std::string name = name_of(NodeId(member));

@@ -26,7 +26,7 @@ class OperatorCalls final : private member::GroupObserver {
   using Answer = frontend::RootCall::Answer;
 
   // All outlive it.
-  OperatorCalls(env::Executor& executor, member::Host& host, objects::Node& node, NodeId self);
+  OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node, NodeId self);
   OperatorCalls(const OperatorCalls&) = delete;
   OperatorCalls& operator=(const OperatorCalls&) = delete;
   ~OperatorCalls();
@@ -84,7 +84,7 @@ class OperatorCalls final : private member::GroupObserver {
   void PollCheck(const Call& call, uint64_t id);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   objects::Node& node_;
   const NodeId self_;
   std::map<uint64_t, Check> checks_;

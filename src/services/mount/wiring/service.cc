@@ -6,12 +6,14 @@
 #include <vector>
 
 #include "src/base/quoted.h"
-#include "src/cluster/member/host.h"
+#include "src/base/text.h"
+#include "src/cluster/member/store_handle.h"
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/net/tls/network.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/common/metrics_text.h"
-#include "src/services/etcd/wiring/carrier.h"
+#include "src/services/etcd/wiring/etcd_front_end.h"
 #include "src/services/mount/fuse/mount_command.h"
 #include "src/services/mount/wire/discovery.h"
 #include "src/services/mount/wiring/fs_command.h"
@@ -24,25 +26,27 @@ namespace {
 
 constexpr env::Duration kDiscoveryTimeout = env::seconds(3);
 
-class RunningMounts final : public s3::Guest::Running {
+class RunningMounts final : public frontend::Running {
  public:
-  RunningMounts(const frontend::Process& process, objects::Node& node,
-                std::unique_ptr<HostedMounts> hosted)
+  RunningMounts(const frontend::Process& process, std::unique_ptr<HostedMounts> hosted)
       : executor_(process.env.executor),
         host_(process.host),
         hosted_(std::move(hosted)),
-        calls_(executor_, host_, node, process.self) {}
+        calls_(executor_, host_, *process.objects.node, process.self) {
+    ServeOn(process.clients);
+    process.objects.resume_checks.emplace_back([this] { return MayResume(); });
+  }
 
-  void OnCarrierStarted(frontend::Running& carrier) override;
   void Stop(env::Duration, env::Task done) override { hosted_->Shutdown(std::move(done)); }
   void Describe(cairnpb::Vitals* vitals) const override;
   void AddMetrics(frontend::MetricsText* page) const override;
   std::vector<frontend::RootCall> RootCalls() override {
     return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)}};
   }
-  Status MayResume() const override;
 
  private:
+  void ServeOn(etcd::EtcdFrontEnd& front_end);
+  Status MayResume() const;
   void FindGateways(const etcd::Callers& callers, const http::CallInfo& info, std::string_view name,
                     http::UnaryCall call);
   uint64_t count() const {
@@ -51,27 +55,26 @@ class RunningMounts final : public s3::Guest::Running {
   }
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const std::unique_ptr<HostedMounts> hosted_;
   OperatorCalls calls_;
 };
 
-void RunningMounts::OnCarrierStarted(frontend::Running& carrier) {
-  etcd::EtcdFrontEnd& front_end = etcd::Carrier::Of(carrier).front_end();
+void RunningMounts::ServeOn(etcd::EtcdFrontEnd& front_end) {
   front_end.ExtendFirst([this](etcd::StoreApi& api) {
     api.site().HandleUnary(
         wire::kGatewaysCall,
         std::bind_front(&RunningMounts::FindGateways, this, std::cref(api.services().callers())));
   });
-  if (hosted_->desk() == nullptr) return;
-  hosted_->desk()->SetPasswordCheck([&front_end](const std::string& user,
-                                                 const std::string& password,
-                                                 const std::function<void(const Status&)>& done) {
-    if (front_end.first() == nullptr)
-      return done({StatusCode::kUnavailable, "the member restarts"});
-    front_end.first()->login().LogIn(
-        user, password, [done](const Result<std::string>& token) { done(token.status()); });
-  });
+  if (hosted_->coordinator() == nullptr) return;
+  hosted_->coordinator()->SetPasswordCheck(
+      [&front_end](const std::string& user, const std::string& password,
+                   const std::function<void(const Status&)>& done) {
+        if (front_end.first() == nullptr)
+          return done({StatusCode::kUnavailable, "the member restarts"});
+        front_end.first()->login().LogIn(
+            user, password, [done](const Result<std::string>& token) { done(token.status()); });
+      });
 }
 
 void RunningMounts::FindGateways(const etcd::Callers& callers, const http::CallInfo& info,
@@ -87,13 +90,16 @@ void RunningMounts::FindGateways(const etcd::Callers& callers, const http::CallI
 }
 
 void RunningMounts::Describe(cairnpb::Vitals* vitals) const {
-  const Desk* desk = hosted_->desk();
-  if (desk == nullptr || count() == 0) return;
+  background::JobReports jobs;
+  hosted_->AddReports(&jobs);
+  monitor::AddBackground(jobs, vitals);
+  const Coordinator* coordinator = hosted_->coordinator();
+  if (coordinator == nullptr || count() == 0) return;
   monitor::AddRow({.service = "Mounts",
-                   .requests = desk->stats().steps + desk->stats().failures,
-                   .failed = desk->stats().failures,
-                   .time = desk->stats().step_time,
-                   .own = {{"mounts", desk->links()}},
+                   .requests = coordinator->stats().steps + coordinator->stats().failures,
+                   .failed = coordinator->stats().failures,
+                   .time = coordinator->stats().step_time,
+                   .own = {{"mounts", coordinator->links()}},
                    .shared = {{"file systems", count()}}},
                   vitals);
 }
@@ -113,7 +119,7 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   gauge("dead_bytes", "Overwritten bytes that the cleaner has not freed",
         [](Of fs) { return fs.head().counts.dead_bytes(); });
   gauge("stashed_bytes", "Bytes of files that are still in the store",
-        [](Of fs) { return fs.head().counts.stashed_bytes; });
+        [](Of fs) { return fs.head().counts.inline_bytes; });
   gauge("inodes", "Files and directories", [](Of fs) { return fs.head().counts.inodes; });
   gauge("sessions", "Sessions, also lapsed ones", [](Of fs) { return fs.sessions().size(); });
   gauge("waited_locks", "Locks for which a mount waits",
@@ -122,16 +128,17 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
     page->Counter("cairn_fs_" + name + "_total", help, static_cast<double>(value));
   };
   counter("copied_bytes", "Bytes that this member's cleaners have moved", hosted_->copied_bytes());
-  const Desk* desk = hosted_->desk();
-  if (desk == nullptr) return;
+  const Coordinator* coordinator = hosted_->coordinator();
+  if (coordinator == nullptr) return;
   page->Gauge("cairn_fs_links", "Mounts that this member serves",
-              static_cast<double>(desk->links()));
-  counter("steps", "Commits for those mounts", desk->stats().steps);
-  counter("items", "Changes that they have sent", desk->stats().items);
-  counter("grants", "Locks that they have got", desk->stats().grants);
-  counter("revocations", "Locks that they were asked to give back", desk->stats().revocations);
-  counter("read_bytes", "Bytes that they have asked for", desk->stats().read_bytes);
-  counter("written_bytes", "Bytes that they have written", desk->stats().written_bytes);
+              static_cast<double>(coordinator->links()));
+  counter("steps", "Commits for those mounts", coordinator->stats().steps);
+  counter("items", "Changes that they have sent", coordinator->stats().items);
+  counter("grants", "Locks that they have got", coordinator->stats().grants);
+  counter("revocations", "Locks that they were asked to give back",
+          coordinator->stats().revocations);
+  counter("read_bytes", "Bytes that they have asked for", coordinator->stats().read_bytes);
+  counter("written_bytes", "Bytes that they have written", coordinator->stats().written_bytes);
 }
 
 Status RunningMounts::MayResume() const {
@@ -150,80 +157,81 @@ Status RunningMounts::MayResume() const {
   return OkStatus();
 }
 
-class MountGuest final : public s3::Guest {
- public:
-  explicit MountGuest(config::MountConfig settings) : config_(std::move(settings)) {}
-
-  bool writes() const override { return !config_.listen.empty(); }
-  void AddStoreKinds(member::HostOptions& options) const override;
-  Result<std::unique_ptr<Running>> Start(const frontend::Process& process, objects::Node& node,
-                                         env::Duration trash_time) const override;
-
- private:
-  const config::MountConfig config_;
-  // The kinds are made before their host.
-  const std::shared_ptr<member::Host*> host_ = std::make_shared<member::Host*>();
-};
-
-// Bytes that the saved records name may be dropped before `files` is saved. The hold keeps them.
-void MountGuest::AddStoreKinds(member::HostOptions& options) const {
-  AddStoreKind(options);
-  options.kinds.at(std::string(kStoreKind)).before_save =
-      [host = host_, hold = options.kinds.at(std::string(objects::kStoreName)).before_save](
-          member::GroupMember& group, env::Time deadline, member::BeforeSaveDone done) {
-        auto catch_up = [host, id = group.id(), deadline, done = std::move(done)](
-                            const Status& held, const member::AfterSave& after) {
-          member::GroupMember* saved = (*host)->Find(id);
-          if (!held.ok()) return done(held, after);
-          if (saved == nullptr) return;
-          saved->replica().ReadIndex(deadline, [done, after](const Status& s) { done(s, after); });
-        };
-        const placement::StoreRecord* record = (*host)->stores().Find(objects::kStoreName);
-        if (record == nullptr) return catch_up(OkStatus(), {});
-        if (member::GroupMember* files = (*host)->Find(record->group)) {
-          return hold(*files, deadline, std::move(catch_up));
-        }
-        group.env().executor.Post(std::bind_front(
-            std::move(catch_up), Status(StatusCode::kUnavailable, "the store `files` is not open"),
-            member::AfterSave()));
-      };
+// Bytes that the saved records name may be dropped before `files` is saved. Its `hold` keeps them.
+void HoldAndCatchUp(member::HostView& host, const decltype(member::StoreKind::before_save)& hold,
+                    GroupId saved, env::Time deadline, const member::BeforeSaveDone& done) {
+  using Held = std::pair<Status, member::AfterSave>;
+  const auto catch_up = [&host, saved, deadline, done](const Result<Held>& held) {
+    if (!held.ok())
+      return done({StatusCode::kUnavailable, "the store `files`: " + held.status().message()}, {});
+    if (!held->first.ok()) return done(held->first, held->second);
+    member::GroupMember* copy = host.Find(saved);
+    if (copy == nullptr) return;
+    copy->replica().ReadIndex(deadline,
+                              [done, after = held->second](const Status& s) { done(s, after); });
+  };
+  const placement::StoreRecord* record = host.stores().Find(objects::kStoreName);
+  if (record == nullptr) return catch_up(Held());
+  const auto work = [hold, deadline](member::GroupMember& files, const auto& back) {
+    hold(files, deadline,
+         [back](const Status& s, const member::AfterSave& after) { back(Held(s, after)); });
+  };
+  member::StoreHandle(host, record->group).Post<Held>(deadline, work, catch_up);
 }
 
-Result<std::unique_ptr<s3::Guest::Running>> MountGuest::Start(const frontend::Process& process,
-                                                              objects::Node& node,
-                                                              env::Duration trash_time) const {
-  *host_ = &process.host;
+Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig& mounts,
+                                                       const frontend::Process& process) {
+  const frontend::Budget& budget = process.objects.budget;
+  const env::Duration trash_time = process.objects.trash_time;
   HostedMountsOptions options{
-      .self = process.self, .listen = config_.listen, .urls = config_.advertised};
+      .self = process.self, .listen = mounts.listen, .urls = mounts.advertised};
   tls::Settings settings = process.config.client_tls;
   settings.protocols = {"cairn-mount"};
-  options.gateway.max_connections = std::max<size_t>(process.budget.connections / 4, 8);
+  options.gateway.max_connections = std::max<size_t>(budget.connections / 4, 8);
   // Handshakes that never end must not take the descriptors of the other ports.
   tls::Limits limits;
   limits.handshakes = std::min(options.gateway.max_connections / 4, limits.handshakes);
   options.wrap = [settings, limits](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
   };
-  options.gateway.memory_bytes = std::max<size_t>(process.budget.buffer_bytes / 5, 4 << 20);
+  options.gateway.memory_bytes = std::max<size_t>(budget.buffer_bytes / 5, 4 << 20);
   // An operator who wants deleted bytes back sooner wants the same of overwritten ones.
   CleanerOptions& cleaner = options.cleaner;
   cleaner.quiet = std::clamp<env::Duration>(trash_time / 2, env::seconds(1), cleaner.quiet);
   cleaner.sweep_delay =
       std::clamp<env::Duration>(trash_time / 4, env::seconds(2), cleaner.sweep_delay);
-  auto hosted = HostedMounts::Make(process.env.executor, process.host, node, std::move(options));
+  auto hosted = HostedMounts::Make(process.env.executor, process.host, *process.objects.node,
+                                   std::move(options));
   if (!hosted.ok()) return hosted.status();
-  return std::unique_ptr<Running>(
-      std::make_unique<RunningMounts>(process, node, *std::move(hosted)));
+  return std::unique_ptr<frontend::Running>(
+      std::make_unique<RunningMounts>(process, *std::move(hosted)));
+}
+
+Result<frontend::Setup> ConfigureMounts(const config::FlagValues& values, config::TextOfFile,
+                                        config::Common* member) {
+  const auto checked = config::ReadMount(values, member);
+  if (!checked.ok()) return checked.status();
+  const auto host = std::make_shared<member::HostView*>();  // the kinds are made before it
+  const auto add_kind = [host](member::HostOptions& options) {
+    AddStoreKind(options);
+    options.kinds.at(std::string(kStoreKind)).before_save =
+        [host, hold = options.kinds.at(std::string(objects::kStoreName)).before_save](
+            member::GroupMember& group, env::Time deadline, const member::BeforeSaveDone& done) {
+          HoldAndCatchUp(**host, hold, group.id(), deadline, done);
+        };
+  };
+  const auto start = [host, mounts = *checked](const frontend::Process& process) {
+    *host = &process.host;
+    return StartMounts(mounts, process);
+  };
+  return frontend::Setup{.add_store_kinds = add_kind, .start = start};
+}
+
+bool ListensForMounts(const config::FlagValues& values) {
+  return !SplitList(values.Get("listen-mount-urls")).empty();
 }
 
 }  // namespace
-
-Result<std::shared_ptr<const s3::Guest>> Configure(const config::FlagValues& values,
-                                                   config::Common* member) {
-  auto settings = config::ReadMount(values, member);
-  if (!settings.ok()) return settings.status();
-  return std::shared_ptr<const s3::Guest>(std::make_shared<MountGuest>(*std::move(settings)));
-}
 
 frontend::Service AsService() {
   const frontend::OutsideData bytes{
@@ -235,7 +243,8 @@ frontend::Service AsService() {
   return {.flags = config::MountFlags(),
           .commands = {FsCommand(), MountCommand()},
           .outside_data = {bytes},
-          .configure = nullptr};
+          .writes_objects = ListensForMounts,
+          .configure = ConfigureMounts};
 }
 
 }  // namespace cairn::mount

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "src/base/checksum.h"
+#include "src/base/fields.h"
 #include "src/base/mutation.h"
-#include "src/base/wire.h"
 
 namespace cairn::primary {
 namespace {
@@ -63,21 +63,14 @@ void Memory::Remember(Remembered entry) {
   remembered_bytes_ += SizeOf(kept);
 }
 
+void Fields(auto& io, Is<Memory::Remembered> auto& v) {
+  io(v.key, codec::Fixed(v.time), codec::Fixed(v.input_hash), v.failed, v.text);
+}
+
 std::string Memory::Save(const Checkpoint& checkpoint) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  writer.Bytes({checkpoint.seed.data(), checkpoint.seed.size()});
-  writer.U64(static_cast<uint64_t>(time_));
-  writer.Varint(requests_);
-  writer.String(checkpoint.state);
-  for (const Remembered& entry : remembered_) {
-    if (MUTATION("pair-keys-not-saved")) break;
-    writer.String(entry.key);
-    writer.U64(static_cast<uint64_t>(entry.time));
-    writer.U64(entry.input_hash);
-    writer.U8(entry.failed ? 1 : 0);
-    writer.String(entry.text);
-  }
+  std::string bytes(checkpoint.seed.data(), checkpoint.seed.size());
+  codec::Append(&bytes, codec::Fixed(time_), requests_, checkpoint.state);
+  if (!MUTATION("pair-keys-not-saved")) codec::Append(&bytes, codec::Rest(remembered_));
   PutOffCheckpoint();
   saved_bytes_ = bytes.size();
   return bytes;
@@ -92,13 +85,8 @@ std::optional<Checkpoint> Memory::Load(std::string_view bytes) {
   WireReader reader(bytes);
   Checkpoint checkpoint;
   std::ranges::copy(reader.Bytes(checkpoint.seed.size()), checkpoint.seed.begin());
-  time_ = static_cast<int64_t>(reader.U64());
-  requests_ = reader.Varint();
-  checkpoint.state = reader.String();
-  while (!reader.rest().empty()) {
-    Remember({std::string(reader.String()), static_cast<int64_t>(reader.U64()), reader.U64(),
-              reader.U8() != 0, std::string(reader.String())});
-  }
+  codec::Read(reader, codec::Fixed(time_), requests_, checkpoint.state);
+  while (!reader.rest().empty()) Remember(codec::Take<Remembered>(reader));
   if (!reader.ok() || time_ < 0) return std::nullopt;
   return checkpoint;
 }

@@ -1,7 +1,6 @@
 #include "src/services/primary/pair/messages.h"
 
 #include "src/base/text.h"
-#include "src/base/wire.h"
 #include "src/services/primary/pair/options.h"
 
 namespace cairn::primary {
@@ -21,39 +20,6 @@ std::optional<Reply> ObjectionTo(std::string_view input, std::string_view save_l
   if (!save_line.empty() && Trim(input) == Trim(save_line))
     return Reply{Outcome::kBadRequest, "this line is reserved for checkpoints"};
   return std::nullopt;
-}
-
-std::string Encode(const Passed& passed) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  writer.String(passed.name);
-  writer.Varint(static_cast<uint64_t>(passed.revision));
-  writer.String(passed.key);
-  writer.String(passed.input);
-  return bytes;
-}
-
-std::string Encode(const Reply& reply) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  writer.Varint(static_cast<uint64_t>(reply.outcome));
-  writer.String(reply.text);
-  return bytes;
-}
-
-std::optional<Passed> DecodePassed(std::string_view bytes) {
-  WireReader reader(bytes);
-  const Passed passed{reader.String(), static_cast<int64_t>(reader.Varint()), reader.String(),
-                      reader.String()};
-  return reader.done() ? std::optional(passed) : std::nullopt;
-}
-
-std::optional<Reply> DecodeReply(std::string_view bytes) {
-  WireReader reader(bytes);
-  const uint64_t status = reader.Varint();
-  const std::string_view text = reader.String();
-  if (!reader.done() || (status != 200 && (status < 400 || status > 599))) return std::nullopt;
-  return Reply{static_cast<Outcome>(status), std::string(text)};
 }
 
 }  // namespace cairn::primary

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/fields.h"
+
 namespace cairn::primary {
 
 // The values are those of HTTP.
@@ -25,6 +27,11 @@ struct Reply {
   Outcome outcome = Outcome::kUnknown;
   std::string text = {};  // without a line break
 };
+void Fields(auto& io, Is<Reply> auto& v) {
+  io(v.outcome, v.text);
+  const auto status = static_cast<uint16_t>(v.outcome);
+  io.Check(status == 200 || (status >= 400 && status <= 599));
+}
 
 // Nothing if the program may get this line. Otherwise it might take it for two, or give away its
 // state.
@@ -40,11 +47,6 @@ struct Passed {
   std::string_view key = {};
   std::string_view input = {};
 };
-
-std::string Encode(const Passed& passed);
-std::string Encode(const Reply& reply);
-// Nothing if the bytes are malformed.
-std::optional<Passed> DecodePassed(std::string_view bytes);
-std::optional<Reply> DecodeReply(std::string_view bytes);
+void Fields(auto& io, Is<Passed> auto& v) { io(v.name, v.revision, v.key, v.input); }
 
 }  // namespace cairn::primary

@@ -154,10 +154,11 @@ void Pair::Finish() {
   if (ended_ != nullptr) std::exchange(ended_, nullptr)(*ending_);
 }
 
+// A copy that ends takes no other role, even if the cluster refuses its last batches.
 void Pair::Soon(env::Task task) {
   env_.executor.Post(
       lifetime_.Guard([this, role = role_changes_, task = std::move(task)]() mutable {
-        if (role == role_changes_) task();
+        if (role == role_changes_ && !ending_) task();
       }));
 }
 

@@ -23,9 +23,9 @@ void Passer::Serve() {
     return;
   }
   while (RequestPtr request = requests_.Take()) {
-    client_->Unary(pass_,
-                   Encode(Passed{options_.name, holder_.revision, request->key, request->input}),
-                   this, ++last_tag_, options_.lease_time + options_.answer_timeout);
+    client_->Unary(
+        pass_, codec::Encode(Passed{options_.name, holder_.revision, request->key, request->input}),
+        this, ++last_tag_, options_.lease_time + options_.answer_timeout);
     sent_.emplace(last_tag_, std::move(request));
   }
 }
@@ -51,12 +51,12 @@ void Passer::Probe() {
     probe_ = client_->AddMethod(kProbePath);
     pass_ = client_->AddMethod(kPassPath);
   }
-  client_->Unary(probe_, Encode(Passed{options_.name, holder_.revision}), this, 0,
+  client_->Unary(probe_, codec::Encode(Passed{options_.name, holder_.revision}), this, 0,
                  options_.lease_time);
 }
 
 void Passer::OnReply(uint64_t tag, const Status& status, std::string_view message) {
-  std::optional<Reply> reply = status.ok() ? DecodeReply(message) : std::nullopt;
+  std::optional<Reply> reply = status.ok() ? codec::Parse<Reply>(message) : std::nullopt;
   const Outcome outcome = reply ? reply->outcome : Outcome::kUnknown;
   if (status.code() == StatusCode::kDeadlineExceeded) silent_ = true;
   if (tag == 0) {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/services/primary/pair/log_reader.h"
 #include "src/services/primary/pair/requests.h"
 

@@ -38,14 +38,14 @@ void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall ca
 }
 
 void ServeBackup(Pair& pair, bool probe, std::string_view message, http::UnaryCall call) {
-  const std::optional<Passed> passed = DecodePassed(message);
+  const std::optional<Passed> passed = codec::Parse<Passed>(message);
   if (!passed) return call.Fail({StatusCode::kInvalidArgument, "the request is malformed"});
-  if (!pair.Serves(*passed)) return call.Reply(Encode(Reply{Outcome::kNotPrimary}));
-  if (probe) return call.Reply(Encode(Reply{Outcome::kAnswered}));
+  if (!pair.Serves(*passed)) return call.Reply(codec::Encode(Reply{Outcome::kNotPrimary}));
+  if (probe) return call.Reply(codec::Encode(Reply{Outcome::kAnswered}));
   pair.Add({.key = std::string(passed->key),
             .input = std::string(passed->input),
             .passed_on = true,
-            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(Encode(reply)); },
+            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(codec::Encode(reply)); },
             .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
 }
 

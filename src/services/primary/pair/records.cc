@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 
 namespace cairn::primary {
 namespace {
@@ -29,40 +29,26 @@ std::optional<uint64_t> Keys::NumberOf(std::string_view key) const {
   return number;
 }
 
+void Fields(auto& io, Is<Record> auto& v) {
+  io(codec::Fixed(v.time), v.key, v.input, v.failure, codec::Fixed(v.answer_hash));
+  io.Check(v.time >= 0);
+}
+void Fields(auto& io, Is<Piece> auto& v) { io(v.index, v.last, codec::Rest(v.bytes)); }
+
 void AppendRecord(const Record& record, std::string* batch) {
-  WireWriter writer(batch);
-  if (batch->empty()) writer.U8(kRecordsBatch);
-  writer.U64(static_cast<uint64_t>(record.time));
-  writer.String(record.key);
-  writer.String(record.input);
-  writer.String(record.failure);
-  writer.U64(record.answer_hash);
+  if (batch->empty()) batch->push_back(kRecordsBatch);
+  codec::Append(batch, record);
 }
 
-std::string EncodePiece(const Piece& piece) {
-  std::string batch;
-  WireWriter writer(&batch);
-  writer.U8(kPieceBatch);
-  writer.Varint(piece.index);
-  writer.U8(piece.last ? 1 : 0);
-  writer.Bytes(piece.bytes);
-  return batch;
-}
+std::string EncodePiece(const Piece& piece) { return codec::Encode(kPieceBatch, piece); }
 
 std::optional<Batch> DecodeBatch(std::string_view bytes) {
   WireReader reader(bytes);
   const uint8_t kind = reader.U8();
-  if (kind == kPieceBatch) {
-    const Piece piece{reader.Varint(), reader.U8() != 0, reader.rest()};
-    return reader.ok() ? std::optional<Batch>(piece) : std::nullopt;
-  }
-  if (kind != kRecordsBatch) return std::nullopt;
+  if (kind == kPieceBatch) return codec::Parse<Piece>(reader.rest());
   std::vector<Record> records;
-  do {
-    records.push_back({static_cast<int64_t>(reader.U64()), reader.String(), reader.String(),
-                       reader.String(), reader.U64()});
-    if (!reader.ok() || records.back().time < 0) return std::nullopt;
-  } while (!reader.done());
+  if (kind != kRecordsBatch || !codec::Read(reader, codec::Rest(records)) || records.empty())
+    return std::nullopt;
   return records;
 }
 

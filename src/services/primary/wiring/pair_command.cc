@@ -16,6 +16,7 @@
 #include "src/env/posix/replay/replayable.h"
 #include "src/env/posix/replay/replayed_child.h"
 #include "src/env/posix/signals.h"
+#include "src/services/common/client/output.h"
 #include "src/services/common/config/values.h"
 #include "src/services/primary/pair/port.h"
 #include "src/services/primary/wiring/arguments.h"
@@ -28,41 +29,6 @@ namespace {
 // POSIX fixes these numbers.
 constexpr int kSigint = 2;
 constexpr int kSigterm = 15;
-
-constexpr std::string_view kPairUsageHead = R"(usage: cairn pair NAME [flags] -- PROGRAM
-       cairn pair log NAME [flags]
-       cairn pair skip NAME NUMBER [flags]
-
-Runs a program so that its memory survives its machine. Start this on two machines or more.
-The program answers each line on stdin with one line on stdout. Clients POST a line to any
-copy. The primary logs each line with its time, and the backups replay them. The program
-must be linked dynamically, and use no threads, timers, files or sockets. See
-docs/using/pair.md.
-
-`log` prints the requests since the last checkpoint, with their numbers. `skip` takes back one
-that ends every copy. No copy may run meanwhile, and the request's effect is lost.
-
-  --listen-urls URLS
-                     where clients and other copies connect; default: http://127.0.0.1:7000
-  --advertise-url URL
-                     where the other copies reach this one; default: the first of
-                     --listen-urls, with this machine's name for 0.0.0.0
-  --save-line LINE   the line that the program answers with its state; its first line is
-                     then such a state, or empty. Without this, the log is never cut
-  --save-every N     the requests between two checkpoints; default: 100000
-  --answer-timeout TIME
-                     how long the program may take for a line; default: 5s
-  --ttl TIME         how long a backup waits after a crash of the primary; default: 5s
-)";
-constexpr std::string_view kPairUsageTail = R"(
-Exit status: 0 after SIGTERM or SIGINT. 1 if this copy cannot go on, for example because it
-answers differently. 126 if the program cannot be replayed. 127 if it is not found. 2 if a
-flag is wrong.
-)";
-
-std::string PairUsage() {
-  return std::string(kPairUsageHead) + ClusterHelp() + std::string(kPairUsageTail);
-}
 
 class ChildProgram final : public Program {
  public:
@@ -92,15 +58,16 @@ Result<membership::Url> ReadPlainUrl(std::string_view text) {
   return Invalid(Quoted(text) + ": the port of a pair has no TLS; put a proxy in front of it");
 }
 
-Status ReadUrls(const Arguments& arguments, PairSettings* to) {
-  const std::string list = arguments.Flag("listen-urls", "http://127.0.0.1:7000");
+Status ReadUrls(const frontend::Invocation& call, PairSettings* to) {
+  const std::string list = call.Get("listen-urls");
   for (const std::string_view text : SplitList(list)) {
     auto url = ReadPlainUrl(text);
     if (!url.ok()) return url.status();
     to->listen.push_back(*std::move(url));
   }
   if (to->listen.empty()) return Invalid("--listen-urls names no URL");
-  const auto advertised = ReadPlainUrl(arguments.Flag("advertise-url", to->listen.front().text));
+  const auto advertised =
+      ReadPlainUrl(call.Has("advertise-url") ? call.Get("advertise-url") : to->listen.front().text);
   if (!advertised.ok()) return advertised.status();
   if (advertised->port == "0") return Invalid("the other copies cannot find port 0; choose a port");
   const bool any = advertised->host == "0.0.0.0" || advertised->host == "::";
@@ -109,11 +76,11 @@ Status ReadUrls(const Arguments& arguments, PairSettings* to) {
   return OkStatus();
 }
 
-Result<PairSettings> ReadPairSettings(const Arguments& arguments) {
-  if (arguments.words.size() != 1) return Invalid("write: cairn pair NAME [flags] -- PROGRAM");
+Result<PairSettings> ReadPairSettings(const frontend::Invocation& call,
+                                      const Arguments& arguments) {
   PairSettings to;
   PairOptions& options = to.options;
-  options.name = arguments.words.front();
+  options.name = call.operands.front();
   const auto plain = [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_' || c == '.';
   };
@@ -121,21 +88,21 @@ Result<PairSettings> ReadPairSettings(const Arguments& arguments) {
       !std::ranges::all_of(options.name, plain))
     return Invalid("the name of a pair has 1 to 200 letters, digits, dots, dashes and underscores");
   options.lease_time = arguments.lease_time;
-  options.save_line = arguments.Flag("save-line");
-  if (arguments.flags.contains("save-line") &&
+  options.save_line = call.Get("save-line");
+  if (call.Has("save-line") &&
       (Trim(options.save_line).empty() || ObjectionTo(options.save_line, ""))) {
     return Invalid("--save-line must be one line of text, such as SAVE");
   }
-  if (arguments.flags.contains("save-every")) {
-    const std::optional<int64_t> count = config::ParseInteger(arguments.Flag("save-every"));
+  if (call.Has("save-every")) {
+    const std::optional<int64_t> count = config::ParseInteger(call.Get("save-every"));
     if (!count || *count < 1) return Invalid("--save-every is a number of requests, at least 1");
     if (options.save_line.empty()) return Invalid("--save-every needs --save-line");
     options.save_every = static_cast<uint64_t>(*count);
   }
-  const auto timeout = arguments.Time("answer-timeout", options.answer_timeout);
+  const auto timeout = ReadTime(call, "answer-timeout");
   if (!timeout.ok()) return timeout.status();
   options.answer_timeout = *timeout;
-  if (Status s = ReadUrls(arguments, &to); !s.ok()) return s;
+  if (Status s = ReadUrls(call, &to); !s.ok()) return s;
   return to;
 }
 
@@ -175,19 +142,15 @@ int ServePair(const Arguments& arguments, const PairSettings& settings,
   return outcome.ok() ? 0 : Complain(outcome.message(), frontend::kFailed);
 }
 
-int RunPair(const frontend::Invocation& invocation) {
+Result<int> RunPair(const frontend::Invocation& invocation) {
   using frontend::Complain;
-  if (IsAboutLog(invocation)) return RunLogVerb(invocation);
-  const Result<Arguments> arguments =
-      ReadArguments(invocation, "pair",
-                    {"advertise-url", "answer-timeout", "listen-urls", "save-every", "save-line"},
-                    PairOptions().lease_time);
-  if (!arguments.ok()) return Complain(arguments.status().message(), frontend::kBadCommandLine);
-  const Result<PairSettings> settings = ReadPairSettings(*arguments);
-  if (!settings.ok()) return Complain(settings.status().message(), frontend::kBadCommandLine);
+  const Result<Arguments> arguments = ReadArguments(invocation);
+  if (!arguments.ok()) return arguments.status();
+  const Result<PairSettings> settings = ReadPairSettings(invocation, *arguments);
+  if (!settings.ok()) return settings.status();
 
   const auto program =
-      env::posix::FindExecutable(arguments->command.front(), arguments->search_path);
+      env::posix::FindExecutable(invocation.program.front(), arguments->search_path);
   if (!program.ok()) return CannotStart(program.status());
   if (Status s = env::posix::CheckReplayable(*program, arguments->search_path); !s.ok())
     return CannotStart(s);
@@ -198,7 +161,7 @@ int RunPair(const frontend::Invocation& invocation) {
 
   env::posix::ChildOptions child;
   child.program = *program;
-  child.argv = arguments->command;
+  child.argv = invocation.program;
   child.environment = env::posix::ReplayEnvironment(invocation.environment);
   child.guardian = guardian->get();
   return ServePair(*arguments, *settings, child);
@@ -207,12 +170,41 @@ int RunPair(const frontend::Invocation& invocation) {
 }  // namespace
 
 frontend::Command PairCommand() {
-  return {.name = "pair",
-          .summary =
-              "  pair NAME -- PROGRAM\n"
-              "                   run a program with backups that have the same memory\n",
-          .usage = PairUsage,
-          .run = RunPair};
+  return {
+      "pair",
+      frontend::Task::kPrograms,
+      "run a program with backups that have the same memory",
+      R"(Runs a program so that its memory survives its machine. Start this on two machines or
+more, with all members in --endpoints. The program answers each line on stdin with one line on
+stdout. Clients POST a line to any copy.
+
+The primary logs each line with its time, and the backups replay them. The program must be linked
+dynamically, and use no threads, timers, files or sockets. See docs/using/pair.md.)",
+      {{"", "NAME -- PROGRAM", "", RunPair},
+       {"log", "NAME", "print the requests since the last checkpoint, with numbers", RunLogVerb},
+       {"skip", "NAME NUMBER",
+        "take back a request that ends every copy, and lose its effect; no copy may run meanwhile",
+        RunLogVerb}},
+      {{"",
+        {{"ttl", "TIME", "how long a backup waits after a crash of the primary", "5s"},
+         kStoreFlag}},
+       {"pair",
+        {{"listen-urls", "URLS", "where clients and other copies connect", "http://127.0.0.1:7000"},
+         {"advertise-url", "URL",
+          "where the other copies reach this one; default: the first of --listen-urls, with this "
+          "machine's name for 0.0.0.0"},
+         {"save-line", "LINE",
+          "the line that the program answers with its state; its first line is then such a state, "
+          "or empty. Without this, the log is never cut"},
+         {"save-every", "N", "the requests between two checkpoints", "100000"},
+         {"answer-timeout", "TIME", "how long the program may take for a line", "5s"}},
+        "With a program"},
+       {"log", {client::kJsonFlag}},
+       {"skip", {client::kYesFlag}},
+       client::ConnectionFlags()},
+      "cairn pair tickets --listen-urls=http://0.0.0.0:7000 -- python3 tickets.py",
+      R"(0 after SIGTERM or SIGINT. 1 if this copy cannot go on, for example because it answers
+differently. 126 if the program cannot be replayed. 127 if it is not found. 2 if a flag is wrong.)"};
 }
 
 }  // namespace cairn::primary

@@ -2,15 +2,17 @@
 
 #include <absl/functional/function_ref.h>
 
-#include <algorithm>
+#include <cstdio>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "src/base/checksum.h"
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/real_env.h"
+#include "src/services/common/client/output.h"
 #include "src/services/common/config/values.h"
 #include "src/services/primary/operations.h"
 #include "src/services/primary/pair/memory.h"
@@ -26,6 +28,11 @@ bool IsFailedCheckpoint(const Record& record) {
   return record.failure.starts_with(kSavingFailed) || record.failure.starts_with(kLoadingFailed);
 }
 
+std::string JsonOf(uint64_t number, const Record& record) {
+  return R"({"number":)" + std::to_string(number) + R"(,"input":)" + Quoted(record.input) +
+         R"(,"failure":)" + (record.failure.empty() ? "null" : Quoted(record.failure)) + "}";
+}
+
 Status CannotEdit(std::string why) { return {StatusCode::kFailedPrecondition, std::move(why)}; }
 
 class StoredLog {
@@ -36,14 +43,18 @@ class StoredLog {
         store_(dialer, timeout_, TellUser),
         keys_(name) {}
 
-  Status Print() {
-    return ForEachRequest(
-        [](uint64_t number, const Record& record, const mvccpb::KeyValue&, size_t) {
+  Status Print(bool json) {
+    std::vector<std::string> objects;
+    const Status read =
+        ForEachRequest([&](uint64_t number, const Record& record, const mvccpb::KeyValue&, size_t) {
+          if (json) return objects.push_back(JsonOf(number, record));
           frontend::Say(std::to_string(number) + " " + Quoted(record.input) +
                         (record.failure.empty()
                              ? ""
                              : " has no effect: the program " + std::string(record.failure)));
         });
+    if (read.ok() && json) std::fputs(client::JsonList("requests", objects).c_str(), stdout);
+    return read;
   }
 
   // Gives the record a failure. Copies of any release pass over such a one.
@@ -153,30 +164,24 @@ class StoredLog {
 
 }  // namespace
 
-bool IsAboutLog(const frontend::Invocation& invocation) {
-  const auto has = [&invocation](const char* word) {
-    return std::ranges::count(invocation.arguments, word) > 0;
-  };
-  return !has("--") && (has("log") || has("skip"));
-}
-
-int RunLogVerb(const frontend::Invocation& invocation) {
+Result<int> RunLogVerb(const frontend::Invocation& call) {
   using frontend::Complain;
-  using frontend::kBadCommandLine;
-  const Result<Arguments> arguments =
-      ReadFlags(invocation.arguments, invocation.environment, "pair", {});
-  if (!arguments.ok()) return Complain(arguments.status().message(), kBadCommandLine);
-  const std::vector<std::string>& words = arguments->words;
-  const bool prints = words.size() == 2 && words[0] == "log";
-  const int64_t number =
-      words.size() == 3 && words[0] == "skip" ? config::ParseInteger(words[2]).value_or(0) : 0;
+  const Result<Arguments> arguments = ReadArguments(call);
+  if (!arguments.ok()) return arguments.status();
+  const bool prints = call.Is("log");
+  const int64_t number = prints ? 0 : config::ParseInteger(call.operands[1]).value_or(0);
   if (!prints && number < 1)
-    return Complain("write: cairn pair log NAME, or: cairn pair skip NAME NUMBER", kBadCommandLine);
+    return Invalid("give a request's number, as `cairn pair log` shows it");
+  const std::string question =
+      "Take back request " + std::to_string(number) + ", and lose its effect?";
+  if (Status s = prints ? OkStatus() : client::Confirm(call, question); !s.ok())
+    return client::Failed(s);
   env::posix::RealEnv real;
   const auto dialer = client::Dialer::Create(real.env(), arguments->cluster);
-  if (!dialer.ok()) return Complain(dialer.status().message(), kBadCommandLine);
-  StoredLog stored(real, **dialer, words[1]);
-  const Status done = prints ? stored.Print() : stored.Skip(static_cast<uint64_t>(number));
+  if (!dialer.ok()) return dialer.status();
+  StoredLog stored(real, **dialer, call.operands[0]);
+  const Status done =
+      prints ? stored.Print(call.On("json")) : stored.Skip(static_cast<uint64_t>(number));
   return done.ok() ? 0 : Complain(done.message(), frontend::kFailed);
 }
 

@@ -5,9 +5,6 @@
 
 namespace cairn::primary {
 
-// A pair may have the name of a verb. Its command then names a program.
-bool IsAboutLog(const frontend::Invocation& invocation);
-// Returns the exit status.
-int RunLogVerb(const frontend::Invocation& invocation);
+Result<int> RunLogVerb(const frontend::Invocation& call);
 
 }  // namespace cairn::primary

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/guard/guarded_command.h"
 #include "src/env/posix/guard/names.h"
@@ -21,34 +22,10 @@ constexpr int kLockLost = 75;  // EX_TEMPFAIL
 constexpr int kRunFailed = 125;
 constexpr size_t kMaxLockNameBytes = 1024;
 
-constexpr std::string_view kRunUsageHead = R"(usage: cairn run --lock NAME [flags] -- COMMAND
-
-Waits for the lock, and runs the command while it holds it. Start this on several machines:
-one runs the command, and the others stand by. The command and all its children are killed
-before the lock can be lost, so it must stay in the foreground. It gets signals, the
-terminal, and the fencing token in CAIRN_FENCE, ETCD_LOCK_KEY and ETCD_LOCK_REV. See
-docs/using/run.md.
-
-  --lock NAME        the lock; `etcdctl lock NAME` takes the same one
-  --ttl TIME         how long a standby waits after a crash; default: 10s. The command may
-                     be killed if the cluster does not answer for 80% of this
-  --stop-timeout TIME
-                     how long processes that outlive the command have between SIGTERM and
-                     SIGKILL, while the lock is kept; default: 10s
-)";
-constexpr std::string_view kRunUsageTail = R"(
-Exit status: the command's, or 128 plus the signal that ended it. 75 if it was killed
-because the lock could not be kept. 125 if the cluster refuses the lock. 126 or 127 if the
-command cannot be started or found. 2 if a flag is wrong.
-)";
-
-std::string RunUsage() {
-  return std::string(kRunUsageHead) + ClusterHelp() + std::string(kRunUsageTail);
-}
-
 class LockedRun {
  public:
-  explicit LockedRun(Arguments arguments) : arguments_(std::move(arguments)) {}
+  LockedRun(Arguments arguments, std::string name)
+      : arguments_(std::move(arguments)), name_(std::move(name)) {}
 
   int Run(env::posix::ChildOptions command, env::Duration stop_timeout) {
     auto guarded = env::posix::GuardedCommand::Prepare(
@@ -134,7 +111,7 @@ class LockedRun {
   }
 
   const Arguments arguments_;
-  const std::string name_ = arguments_.Flag("lock");
+  const std::string name_;
   env::posix::RealEnv real_;
   std::unique_ptr<env::posix::GuardedCommand> command_;
   std::unique_ptr<client::Dialer> dialer_;
@@ -145,38 +122,54 @@ class LockedRun {
   std::optional<int> status_;
 };
 
-int RunWithLock(const frontend::Invocation& invocation) {
-  using frontend::Complain;
-  using frontend::kBadCommandLine;
-  Result<Arguments> arguments =
-      ReadArguments(invocation, "run", {"lock", "stop-timeout"}, env::seconds(10));
-  if (!arguments.ok()) return Complain(arguments.status().message(), kBadCommandLine);
-  if (!arguments->flags.contains("lock") || !arguments->words.empty())
-    return Complain("write: cairn run --lock NAME [flags] -- COMMAND", kBadCommandLine);
-  if (arguments->Flag("lock").size() > kMaxLockNameBytes)
-    return Complain("the name of a lock has at most 1024 bytes", kBadCommandLine);
-  const Result<env::Duration> stop_timeout = arguments->Time("stop-timeout", env::seconds(10));
-  if (!stop_timeout.ok()) return Complain(stop_timeout.status().message(), kBadCommandLine);
+Result<int> RunWithLock(const frontend::Invocation& invocation) {
+  Result<Arguments> arguments = ReadArguments(invocation);
+  if (!arguments.ok()) return arguments.status();
+  const std::string lock = invocation.Get("lock");
+  if (lock.size() > kMaxLockNameBytes) return Invalid("the name of a lock has at most 1024 bytes");
+  const Result<env::Duration> stop_timeout = ReadTime(invocation, "stop-timeout");
+  if (!stop_timeout.ok()) return stop_timeout.status();
   // A standby must not find this out only when it is needed.
   const auto program =
-      env::posix::FindExecutable(arguments->command.front(), arguments->search_path);
+      env::posix::FindExecutable(invocation.program.front(), arguments->search_path);
   if (!program.ok()) return CannotStart(program.status());
   env::posix::ChildOptions command;
   command.program = *program;
-  command.argv = arguments->command;
+  command.argv = invocation.program;
   command.environment.assign(invocation.environment.begin(), invocation.environment.end());
-  return LockedRun(*std::move(arguments)).Run(std::move(command), *stop_timeout);
+  return LockedRun(*std::move(arguments), lock).Run(std::move(command), *stop_timeout);
 }
 
 }  // namespace
 
 frontend::Command RunCommand() {
-  return {.name = "run",
-          .summary =
-              "  run --lock NAME -- COMMAND\n"
-              "                   run any daemon on one machine at a time, with standbys\n",
-          .usage = RunUsage,
-          .run = RunWithLock};
+  return {
+      "run",
+      frontend::Task::kPrograms,
+      "run any daemon on one machine at a time, with standbys",
+      R"(Waits for the lock, and runs the command while it holds it. Start this on several
+machines, with all members in --endpoints: one runs the command, and the others stand by.
+
+The command and all its children are killed before the lock can be lost, so it must stay in the
+foreground. It gets signals, the terminal, and the fencing token in CAIRN_FENCE, ETCD_LOCK_KEY and
+ETCD_LOCK_REV. See docs/using/run.md.)",
+      {{"", "--lock=NAME -- COMMAND", "", RunWithLock}},
+      {{"",
+        {{"lock", "NAME", "the lock; `etcdctl lock NAME` takes the same one"},
+         {"ttl", "TIME",
+          "how long a standby waits after a crash; the command may be killed if the cluster does "
+          "not answer for 80% of this",
+          "10s"},
+         {"stop-timeout", "TIME",
+          "how long processes that outlive the command have between SIGTERM and SIGKILL, while "
+          "the lock is kept",
+          "10s"},
+         kStoreFlag}},
+       client::ConnectionFlags()},
+      "cairn run --lock=cron --endpoints=m1:2379,m2:2379,m3:2379 -- cron -f",
+      R"(the command's, or 128 plus the signal that ended it. 75 if it was killed because the
+lock could not be kept. 125 if the cluster refuses the lock. 126 or 127 if the command cannot be
+started or found. 2 if a flag is wrong.)"};
 }
 
 }  // namespace cairn::primary

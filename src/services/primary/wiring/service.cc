@@ -2,8 +2,6 @@
 
 namespace cairn::primary {
 
-frontend::Service AsService() {
-  return {.flags = {}, .commands = {RunCommand(), PairCommand()}, .configure = nullptr};
-}
+frontend::Service AsService() { return {.commands = {RunCommand(), PairCommand()}}; }
 
 }  // namespace cairn::primary

@@ -34,37 +34,36 @@ MaybeError CheckPolicy(std::string_view document, std::string_view account) {
 
 }  // namespace
 
-void GetAcl(Call& call) {
-  const auto answer = [&call](const catalogpb::ReadReply& reply) {
-    XmlWriter xml("AccessControlPolicy");
-    AddAccount("Owner", reply.account(), xml);
-    xml.Open("AccessControlList").Open("Grant");
-    xml.Open("Grantee",
-             R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
-    xml.Text("ID", reply.account()).Text("DisplayName", reply.account()).Close();
-    xml.Text("Permission", "FULL_CONTROL");
-    call.ReplyXml(xml);
-  };
-  if (call.operation() == Operation::kGetObjectAcl) return ReadHead(call, answer);
-  catalogpb::Read read = call.NewRead();
-  read.set_get_bucket(true);
-  call.Read(std::move(read), answer);
+env::Routine<> GetAcl(Call& call) {
+  const auto find = call.operation() == Operation::kGetObjectAcl ? ReadHead : ReadBucket;
+  const catalogpb::ReadReply reply = co_await find(call);
+  XmlWriter xml("AccessControlPolicy");
+  AddAccount("Owner", reply.account(), xml);
+  xml.Open("AccessControlList").Open("Grant");
+  xml.Open("Grantee",
+           R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
+  xml.Text("ID", reply.account()).Text("DisplayName", reply.account()).Close();
+  xml.Text("Permission", "FULL_CONTROL");
+  call.ReplyXml(xml);
 }
 
 // It changes nothing, but the caller needs the right to change the bucket or the object.
-void PutAcl(Call& call) {
-  ReadDocument(call, [&call](std::string_view body) {
-    catalogpb::Read read;
-    (*read.mutable_check()->mutable_write() = call.NewWrite()).mutable_set_tags();
-    call.Read(std::move(read), [&call, document = std::string(body)](const auto& reply) {
-      // Dispatch has refused any other value of the header.
-      if (!document.empty() || !call.request().Header("x-amz-acl")) {
-        if (auto error = CheckPolicy(document, reply.account())) return call.Fail(*error);
-      }
-      if (call.operation() == Operation::kPutBucketAcl) return call.Reply(200);
-      ReadHead(call, [&call](const catalogpb::ReadReply&) { call.Reply(200); });
-    });
-  });
+env::Routine<> PutAcl(Call& call) {
+  std::string document;
+  const auto keep = [&document](std::string_view body) {
+    document = body;
+    return MaybeError();
+  };
+  co_await ReadDocument(call, keep);
+  catalogpb::Read read;
+  (*read.mutable_check()->mutable_write() = call.NewWrite()).mutable_set_tags();
+  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
+  // Dispatch has refused any other value of the header.
+  if (!document.empty() || !call.request().Header("x-amz-acl")) {
+    if (auto error = CheckPolicy(document, reply.account())) co_return call.Fail(*error);
+  }
+  if (call.operation() == Operation::kPutObjectAcl) co_await ReadHead(call);
+  call.Reply(200);
 }
 
 }  // namespace cairn::s3

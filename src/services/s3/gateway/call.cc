@@ -13,6 +13,11 @@ namespace {
 
 constexpr int kBrokenOff = 499;  // as in nginx's log
 
+template <class Reply>
+auto MoveInto(const env::Future<Reply>& future) {
+  return [set = future.Setter()](Reply& reply) { set(std::move(reply)); };
+}
+
 }  // namespace
 
 http::AnswerFields& BeginFields(GatewayContext& context, std::string_view request_id) {
@@ -166,6 +171,31 @@ void Call::Admit(size_t bytes, env::Task then) {
                 }));
 }
 
+env::Future<catalogpb::ReadReply> Call::TryRead(catalogpb::Read read) {
+  env::Future<catalogpb::ReadReply> reply;
+  TryRead(std::move(read), MoveInto(reply));
+  return reply;
+}
+
+env::Future<catalogpb::WriteReply> Call::TryWrite(catalogpb::Write write,
+                                                  std::shared_ptr<objects::Upload> upload) {
+  env::Future<catalogpb::WriteReply> reply;
+  TryWrite(std::move(write), std::move(upload), MoveInto(reply));
+  return reply;
+}
+
+env::Future<catalogpb::ReadReply> Call::Read(catalogpb::Read read) {
+  env::Future<catalogpb::ReadReply> reply;
+  Read(std::move(read), MoveInto(reply));
+  return reply;
+}
+
+env::Future<catalogpb::WriteReply> Call::Write(catalogpb::Write write) {
+  env::Future<catalogpb::WriteReply> reply;
+  TryWrite(std::move(write), nullptr, IfOk(MoveInto(reply)));
+  return reply;
+}
+
 void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
                   objects::Done<catalogpb::WriteReply> done) {
   if (exchange_.ClientMayHaveLeft() && !MUTATION("s3-abandoned-write-lands")) {
@@ -221,7 +251,7 @@ void Call::End(int status) {
   --context_.totals.requests_in_flight;
   GatewayStats::Operation& counts = context_.counts[operation_];
   ++counts.answers[status];
-  // 501 answers a wish for a missing feature. Probes of the health get 503 during each start.
+  // 501 answers a request for a missing feature. Probes of the health get 503 during each start.
   const bool failed = status >= 500 && status != 501;
   if (request_.bucket != "_cairn") {
     if (failed) ++context_.totals.failed_requests;

@@ -1,17 +1,22 @@
 // Call: one request, from its head to its answer. It checks the signature, and then runs the
 // operation, which reaches the store and the client through it. The server owns it, and destroys
 // it when the exchange has ended. That stops all its work, except a write that is on its way.
+//
+// Most operations are routines. What they await here fails the call if it goes wrong, and then they
+// never go on. GET, PUT and POST of an object take callbacks instead, which saves allocations.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "proto/cairn/objects.pb.h"
 #include "src/base/lifetime.h"
+#include "src/env/routine.h"
 #include "src/net/http/exchange.h"
 #include "src/objects/client/client.h"
 #include "src/services/s3/gateway/context.h"
@@ -21,7 +26,7 @@
 
 namespace cairn::s3 {
 
-// The state of an operation that takes several steps. It lives as long as its call.
+// The state of a body that comes or goes in pieces. It lives as long as its call.
 class Progress {
  public:
   virtual ~Progress() = default;
@@ -49,9 +54,11 @@ class Call final : public http::AnswerMaker {
   bool ended() const { return ended_; }
   Payload TakePayload() { return std::move(payload_); }
 
+  // Call it once. The routine answers the call, and ends with it at the latest.
+  void Run(env::Routine<> operation) { routine_.emplace(std::move(operation)).Start(); }
   template <class T, class... Arguments>
   T& Keep(Arguments&&... arguments) {
-    CHECK(progress_ == nullptr, "a call has one operation");
+    CHECK(progress_ == nullptr, "a call has one body");
     progress_ = std::make_unique<T>(*this, std::forward<Arguments>(arguments)...);
     return static_cast<T&>(*progress_);
   }
@@ -85,15 +92,17 @@ class Call final : public http::AnswerMaker {
   void TryWrite(catalogpb::Write write, std::shared_ptr<objects::Upload> upload, Then then) {
     Commit(std::move(write), std::move(upload), OnReply<catalogpb::WriteReply>(std::move(then)));
   }
-  // With another outcome than OK, these two fail the call too.
+  // With another outcome than OK, this fails the call too.
   template <class Then>
   void Read(catalogpb::Read read, Then then) {
     TryRead(std::move(read), IfOk(std::move(then)));
   }
-  template <class Then>
-  void Write(catalogpb::Write write, Then then) {
-    TryWrite(std::move(write), nullptr, IfOk(std::move(then)));
-  }
+  // The same for routines. Write judges the outcome as Read does.
+  env::Future<catalogpb::ReadReply> TryRead(catalogpb::Read read);
+  env::Future<catalogpb::WriteReply> TryWrite(catalogpb::Write write,
+                                              std::shared_ptr<objects::Upload> upload = nullptr);
+  env::Future<catalogpb::ReadReply> Read(catalogpb::Read read);
+  env::Future<catalogpb::WriteReply> Write(catalogpb::Write write);
 
   // ---- The answer. All but Fields end the call.
 
@@ -165,6 +174,7 @@ class Call final : public http::AnswerMaker {
   bool ended_ = false;
   Transfers::Ticket ticket_;
   std::unique_ptr<Progress> progress_;
+  std::optional<env::Routine<>> routine_;
   Lifetime lifetime_;
 };
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/objects/ledger/slices.h"
 #include "src/services/s3/gateway/conditions.h"
@@ -27,182 +28,120 @@ struct CopyOrder {
   bool replaces_tags = false;
   bool onto_itself = false;
   std::optional<Algorithm> algorithm;  // of the target's checksum, if one is chosen
+
+  bool is_part() const { return target.has_put_part(); }
 };
 
-class Copier final : public Progress {
- public:
-  Copier(Call& call, CopyOrder order) : call_(call), order_(std::move(order)) {}
+// Of the target.
+struct CopyHashes {
+  std::string etag;
+  catalogpb::Checksum checksum;
+};
 
-  // It asks about the target first, so that a copy that cannot succeed reads no bytes.
-  void Start() {
-    catalogpb::Read read;
-    *read.mutable_check()->mutable_write() = order_.target;
-    call_.Read(std::move(read), [this](const catalogpb::ReadReply& reply) {
-      if (is_part()) {
-        order_.algorithm = AlgorithmOf(reply.upload().checksum()).value_or(Algorithm::kCrc64nvme);
+Error ErrorOfSource(catalogpb::Outcome outcome) {
+  Error error = ErrorOfOutcome(outcome);
+  error.message += " (the source of the copy)";
+  return error;
+}
+
+MaybeError CheckSource(const Request& request, const CopyOrder& order,
+                       const catalogpb::ReadReply& found) {
+  if (found.outcome() == catalogpb::IS_DELETE_MARKER) {
+    return Error{ErrorCode::kInvalidRequest, "the source of the copy is a delete marker"};
+  }
+  if (!found.has_object()) return ErrorOfSource(found.outcome());
+  const catalogpb::Object& object = found.object();
+  if (JudgeRead(request, kSourceConditions, object) != Verdict::kHolds) {
+    return ErrorOfSource(catalogpb::PRECONDITION_FAILED);
+  }
+  const catalogpb::Get& get = order.source.get();
+  if (found.outcome() != catalogpb::OK || (get.has_last() && get.last() >= object.size())) {
+    return Error{ErrorCode::kInvalidRange, "x-amz-copy-source-range goes beyond the source's " +
+                                               std::to_string(object.size()) + " bytes"};
+  }
+  if (order.is_part() && found.length() > kMaxBodyBytes) {
+    return Error{ErrorCode::kEntityTooLarge, "a part has at most 5 GiB"};
+  }
+  return std::nullopt;
+}
+
+bool SourceHasHashes(const CopyOrder& order, const catalogpb::ReadReply& found) {
+  const catalogpb::Object& object = found.object();
+  const bool has_checksum =
+      !order.algorithm ||
+      (AlgorithmOf(object.checksum()) == order.algorithm && !object.checksum().composite());
+  const bool has_md5 =
+      found.length() == object.size() && object.etag().find('-') == std::string::npos;
+  return has_checksum && (has_md5 || !order.is_part());
+}
+
+// Replaces the checksum, and the ETag of a part.
+env::Routine<Status> HashSource(GatewayContext& context, const CopyOrder& order,
+                                ObjectReader& reader, CopyHashes* hashes) {
+  // A worker may still use them when the call has ended.
+  const auto md5 = order.is_part() ? std::make_shared<Hasher>(Algorithm::kMd5) : nullptr;
+  const auto checksum = std::make_shared<Hasher>(*order.algorithm);
+  HashQueue queue(context.hash_workers);
+  while (!reader.at_end()) {
+    while (queue.queued_bytes() >= context.transfers.window()) co_await queue.OneEnded();
+    Result<ObjectReader::Pieces> read = co_await reader.Next();
+    if (!read.ok()) co_return read.status();
+    size_t bytes = 0;
+    for (const SharedBytes& piece : *read) bytes += piece.size();
+    queue.Run(bytes, [md5, checksum, pieces = *std::move(read)] {
+      for (const SharedBytes& piece : pieces) {
+        if (md5) md5->Update(piece.view());
+        checksum->Update(piece.view());
       }
-      // Without an algorithm, no byte is ever read.
-      call_.Admit(order_.algorithm ? kStreamBytes : 0, [this] { FindSource(); });
     });
   }
+  while (!queue.idle()) co_await queue.OneEnded();
+  if (md5) hashes->etag = Hex(md5->Finish().view());
+  hashes->checksum.Clear();
+  SetChecksum(*order.algorithm, checksum->Finish(), &hashes->checksum);
+  co_return OkStatus();
+}
 
- private:
-  // A worker uses it while the loop does not.
-  struct Hashes {
-    Hasher md5;
-    Hasher checksum;
+// That of a part still lacks the bytes that the source's record holds.
+catalogpb::Write WriteOfCopy(const CopyOrder& order, const catalogpb::ReadReply& found,
+                             const CopyHashes& hashes) {
+  catalogpb::Write write = order.target;
+  const auto fill = [&](auto& target) {
+    catalogpb::Body& body = *target.mutable_body();
+    if (found.has_range()) *body.add_shared() = found.range();
+    target.set_etag(hashes.etag);
+    *target.mutable_checksum() = hashes.checksum;
   };
-
-  bool is_part() const { return order_.target.has_put_part(); }
-
-  void FindSource() {
-    call_.TryRead(order_.source, [this](catalogpb::ReadReply& found) {
-      reader_.reset();
-      found_ = std::move(found);
-      if (auto error = CheckSource()) return call_.Fail(*error);
-      const catalogpb::Object& object = found_.object();
-      etag_ = object.etag();
-      checksum_ = object.checksum();
-      const bool has_checksum = !order_.algorithm || (AlgorithmOf(checksum_) == order_.algorithm &&
-                                                      !checksum_.composite());
-      const bool has_md5 = found_.length() == object.size() && etag_.find('-') == std::string::npos;
-      if (has_checksum && (has_md5 || !is_part())) return StoreData();
-      HashSource();
-    });
+  if (order.is_part()) {
+    fill(*write.mutable_put_part());
+    return write;
   }
-
-  MaybeError CheckSource() const {
-    if (found_.outcome() == catalogpb::IS_DELETE_MARKER) {
-      return Error{ErrorCode::kInvalidRequest, "the source of the copy is a delete marker"};
-    }
-    if (!found_.has_object()) return ErrorOfSource(found_.outcome());
-    const catalogpb::Object& object = found_.object();
-    if (JudgeRead(call_.request(), kSourceConditions, object) != Verdict::kHolds) {
-      return ErrorOfSource(catalogpb::PRECONDITION_FAILED);
-    }
-    const catalogpb::Get& get = order_.source.get();
-    if (found_.outcome() != catalogpb::OK || (get.has_last() && get.last() >= object.size())) {
-      return Error{ErrorCode::kInvalidRange, "x-amz-copy-source-range goes beyond the source's " +
-                                                 std::to_string(object.size()) + " bytes"};
-    }
-    if (is_part() && found_.length() > kMaxBodyBytes) {
-      return Error{ErrorCode::kEntityTooLarge, "a part has at most 5 GiB"};
-    }
-    return std::nullopt;
+  catalogpb::Put& put = *write.mutable_put();
+  fill(put);
+  put.mutable_body()->set_data(found.data());
+  if (!order.replaces_headers) *put.mutable_headers() = found.headers();
+  if (!order.replaces_tags) *put.mutable_tags() = found.tags();
+  // Otherwise a change of the headers could undo a write that came in between.
+  if (order.onto_itself) {
+    put.mutable_conditions()->set_if_id(found.object().id());
+    put.mutable_conditions()->set_if_size(found.object().size());
   }
+  return write;
+}
 
-  static Error ErrorOfSource(catalogpb::Outcome outcome) {
-    Error error = ErrorOfOutcome(outcome);
-    error.message += " (the source of the copy)";
-    return error;
-  }
-
-  void HashSource() {
-    hashes_ = std::make_shared<Hashes>(Hashes{Hasher(Algorithm::kMd5), Hasher(*order_.algorithm)});
-    reader_.emplace(call_.context(), found_);
-    queue_.emplace(call_.context().hash_workers, call_.Guard([this] { HashMore(); }));
-    HashMore();
-  }
-
-  void HashMore() {
-    if (reading_) return;
-    if (reader_->at_end()) {
-      if (queue_->idle()) FinishHashes();
-      return;
-    }
-    if (queue_->queued_bytes() >= call_.context().transfers.window()) return;
-    reading_ = true;
-    reader_->Next(call_.Guard([this](Result<ObjectReader::Pieces>&& read) {
-      reading_ = false;
-      if (!read.ok()) return call_.Fail(ErrorOfBytes(read.status()));
-      size_t bytes = 0;
-      for (const SharedBytes& piece : *read) bytes += piece.size();
-      queue_->Run(bytes, [hashes = hashes_, md5 = is_part(), pieces = std::move(*read)] {
-        for (const SharedBytes& piece : pieces) {
-          if (md5) hashes->md5.Update(piece.view());
-          hashes->checksum.Update(piece.view());
-        }
-      });
-      HashMore();
-    }));
-  }
-
-  void FinishHashes() {
-    if (is_part()) etag_ = Hex(hashes_->md5.Finish().view());
-    checksum_.Clear();
-    SetChecksum(*order_.algorithm, hashes_->checksum.Finish(), &checksum_);
-    StoreData();
-  }
-
-  // The source's record may hold its first bytes. That of a part cannot, so they go to the disks.
-  void StoreData() {
-    catalogpb::Body body;
-    if (found_.has_range()) *body.add_shared() = found_.range();
-    if (!is_part() || found_.data().empty()) {
-      body.set_data(found_.data());
-      return Commit(std::move(body));
-    }
-    upload_ = call_.context().extents.BeginUpload(found_.data().size());
-    upload_->Write(found_.data(), nullptr);
-    upload_->Finish(call_.Guard([this, body](const auto& slices) mutable {
-      if (!slices.ok()) return call_.Fail(ErrorOfBytes(slices.status()));
-      for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
-      Commit(std::move(body));
-    }));
-  }
-
-  void Commit(catalogpb::Body body) {
-    catalogpb::Write write = order_.target;
-    const auto fill = [&](auto& target) {
-      *target.mutable_body() = std::move(body);
-      target.set_etag(etag_);
-      *target.mutable_checksum() = checksum_;
-    };
-    if (is_part()) {
-      fill(*write.mutable_put_part());
-    } else {
-      catalogpb::Put& put = *write.mutable_put();
-      fill(put);
-      if (!order_.replaces_headers) *put.mutable_headers() = found_.headers();
-      if (!order_.replaces_tags) *put.mutable_tags() = found_.tags();
-      // Otherwise a change of the headers could undo a write that came in between.
-      if (order_.onto_itself) {
-        put.mutable_conditions()->set_if_id(found_.object().id());
-        put.mutable_conditions()->set_if_size(found_.object().size());
-      }
-    }
-    call_.TryWrite(std::move(write), upload_, [this](const auto& reply) { OnCommitted(reply); });
-  }
-
-  void OnCommitted(const catalogpb::WriteReply& reply) {
-    const bool raced = reply.outcome() == catalogpb::CHANGED ||
-                       (order_.onto_itself && reply.outcome() == catalogpb::PRECONDITION_FAILED);
-    if (raced && ++attempts_ < kMaxAttempts) return FindSource();
-    if (reply.outcome() != catalogpb::OK) return call_.Fail(reply.outcome());
-    XmlWriter xml(is_part() ? "CopyPartResult" : "CopyObjectResult");
-    xml.Text("LastModified", XmlTime(is_part() ? reply.modified() : reply.object().modified()));
-    xml.Text("ETag", QuotedEtag(etag_));
-    is_part() ? AddChecksumValue(checksum_, {}, xml) : AddChecksumValueAndType(reply.object(), xml);
-    http::AnswerFields& fields = call_.Fields();
-    AddVersionFields(reply.object(), false, fields);
-    AddExpiryField(reply.expiry(), fields);
-    if (found_.versioned())
-      fields.Add("x-amz-copy-source-version-id", VersionText(found_.object()));
-    call_.ReplyXml(xml, fields);
-  }
-
-  Call& call_;
-  CopyOrder order_;
-  catalogpb::ReadReply found_;
-  std::string etag_;  // of the target
-  catalogpb::Checksum checksum_;
-  std::optional<ObjectReader> reader_;  // stays until the end, because it pins the source
-  std::shared_ptr<Hashes> hashes_;
-  std::optional<HashQueue> queue_;
-  bool reading_ = false;
-  std::shared_ptr<objects::Upload> upload_;
-  int attempts_ = 0;
-};
+void AnswerCopied(Call& call, const catalogpb::ReadReply& found, const CopyHashes& hashes,
+                  const catalogpb::WriteReply& reply) {
+  const bool part = call.operation() == Operation::kUploadPartCopy;
+  XmlWriter xml(part ? "CopyPartResult" : "CopyObjectResult");
+  xml.Text("LastModified", XmlTime(part ? reply.modified() : reply.object().modified()));
+  xml.Text("ETag", QuotedEtag(hashes.etag));
+  part ? AddChecksumValue(hashes.checksum, {}, xml) : AddChecksumValueAndType(reply.object(), xml);
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(reply.object(), false, fields);
+  AddExpiryField(reply.expiry(), fields);
+  if (found.versioned()) fields.Add("x-amz-copy-source-version-id", VersionText(found.object()));
+  call.ReplyXml(xml, fields);
+}
 
 MaybeError OrderPartCopy(const Request& request, CopyOrder* order) {
   if (auto error = DescribePart(request, order->target.mutable_put_part())) return error;
@@ -247,30 +186,73 @@ MaybeError OrderObjectCopy(const Request& request, CopyOrder* order) {
   return order->replaces_headers ? StoreHeaders(request, put.mutable_headers()) : std::nullopt;
 }
 
-}  // namespace
-
-void CopyObject(Call& call) {
+MaybeError OrderCopy(const Call& call, CopyOrder* order) {
   const Request& request = call.request();
   CopySource source;
   if (auto error = ParseCopySource(request.Header("x-amz-copy-source").value_or(""), &source)) {
-    return call.Fail(*error);
+    return error;
   }
-  CopyOrder order;
-  order.source = call.NewRead();
-  order.source.mutable_caller()->set_expected_owner(
+  order->source = call.NewRead();
+  order->source.mutable_caller()->set_expected_owner(
       std::string(request.Header("x-amz-source-expected-bucket-owner").value_or("")));
-  order.source.set_bucket(std::move(source.bucket));
-  order.source.set_key(std::move(source.key));
-  catalogpb::Get* get = order.source.mutable_get();
+  order->source.set_bucket(std::move(source.bucket));
+  order->source.set_key(std::move(source.key));
+  catalogpb::Get* get = order->source.mutable_get();
   if (!source.version.empty()) {
-    if (auto error = ReadVersion(source.version, get)) return call.Fail(*error);
+    if (auto error = ReadVersion(source.version, get)) return error;
   }
-  order.target = call.NewWrite();
+  order->target = call.NewWrite();
   const bool part = call.operation() == Operation::kUploadPartCopy;
-  if (auto error = part ? OrderPartCopy(request, &order) : OrderObjectCopy(request, &order)) {
-    return call.Fail(*error);
+  return part ? OrderPartCopy(request, order) : OrderObjectCopy(request, order);
+}
+
+}  // namespace
+
+env::Routine<> CopyObject(Call& call) {
+  CopyOrder order;
+  if (auto error = OrderCopy(call, &order)) co_return call.Fail(*error);
+  // It asks about the target first, so that a copy that cannot succeed reads no bytes.
+  catalogpb::Read check;
+  *check.mutable_check()->mutable_write() = order.target;
+  const catalogpb::ReadReply target = co_await call.Read(std::move(check));
+  if (order.is_part()) {
+    order.algorithm = AlgorithmOf(target.upload().checksum()).value_or(Algorithm::kCrc64nvme);
   }
-  call.Keep<Copier>(std::move(order)).Start();
+  // Without an algorithm, no byte is ever read.
+  const env::Future<> admitted;
+  call.Admit(order.algorithm ? kStreamBytes : 0, admitted.Setter());
+  co_await admitted;
+
+  for (int attempt = 1;; ++attempt) {
+    const catalogpb::ReadReply found = co_await call.TryRead(order.source);
+    if (auto error = CheckSource(call.request(), order, found)) co_return call.Fail(*error);
+    CopyHashes hashes{found.object().etag(), found.object().checksum()};
+    std::optional<ObjectReader> reader;  // stays during the write, because it pins the source
+    if (!SourceHasHashes(order, found)) {
+      reader.emplace(call.context(), found);
+      const Status hashed = co_await HashSource(call.context(), order, *reader, &hashes);
+      if (!hashed.ok()) co_return call.Fail(ErrorOfBytes(hashed));
+    }
+    catalogpb::Write write = WriteOfCopy(order, found, hashes);
+    // The source's record may hold its first bytes. That of a part cannot, so they go to the disks.
+    std::shared_ptr<objects::Upload> upload;
+    if (order.is_part() && !found.data().empty()) {
+      upload = call.context().extents.BeginUpload(found.data().size());
+      upload->Write(found.data(), nullptr);
+      const env::Future<Result<std::vector<objects::Slice>>> synced;
+      upload->Finish(synced.Setter());
+      const Result<std::vector<objects::Slice>> slices = co_await synced;
+      if (!slices.ok()) co_return call.Fail(ErrorOfBytes(slices.status()));
+      catalogpb::Body& body = *write.mutable_put_part()->mutable_body();
+      for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
+    }
+    const catalogpb::WriteReply reply = co_await call.TryWrite(std::move(write), upload);
+    const bool raced = reply.outcome() == catalogpb::CHANGED ||
+                       (order.onto_itself && reply.outcome() == catalogpb::PRECONDITION_FAILED);
+    if (raced && attempt < kMaxAttempts) continue;
+    if (reply.outcome() != catalogpb::OK) co_return call.Fail(reply.outcome());
+    co_return AnswerCopied(call, found, hashes, reply);
+  }
 }
 
 }  // namespace cairn::s3

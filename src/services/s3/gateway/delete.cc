@@ -75,8 +75,40 @@ MaybeError ReadDeletions(const XmlElement& root, std::vector<Deletion>* deletion
   return std::nullopt;
 }
 
-void AnswerDeletions(Call& call, const std::vector<Deletion>& deletions, bool quiet,
-                     const catalogpb::WriteReply& reply) {
+}  // namespace
+
+env::Routine<> DeleteObject(Call& call) {
+  const Request& request = call.request();
+  catalogpb::Write write = call.NewWrite();
+  catalogpb::Delete::Target& target = *write.mutable_delete_objects()->add_targets();
+  target.mutable_key()->swap(*write.mutable_key());
+  if (auto error = ReadVersion(request.Query("versionId"), &target)) co_return call.Fail(*error);
+  ReadWriteConditions(request, target.mutable_conditions());
+  if (auto error = ReadSizeAndTime(request.Header("x-amz-if-match-size"),
+                                   request.Header("x-amz-if-match-last-modified-time"),
+                                   target.mutable_conditions())) {
+    co_return call.Fail(*error);
+  }
+  const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
+  if (reply.deleted(0) != catalogpb::OK) co_return call.Fail(reply.deleted(0));
+  http::AnswerFields& fields = call.Fields();
+  for (const catalogpb::Object& version : reply.versions()) {
+    AddVersionFields(version, version.id() != 0, fields);
+  }
+  call.Reply(204, fields);
+}
+
+env::Routine<> DeleteObjects(Call& call) {
+  catalogpb::Write write = call.NewWrite();
+  std::vector<Deletion> deletions;
+  bool quiet = false;
+  const auto parse = [&](const XmlElement& root) {
+    quiet = Trim(root.TextOf("Quiet").value_or("")) == "true";
+    return ReadDeletions(root, &deletions, write.mutable_delete_objects());
+  };
+  co_await ReadXml(call, "Delete", parse);
+  const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
+
   XmlWriter xml("DeleteResult");
   int next = 0;
   for (const Deletion& deletion : deletions) {
@@ -97,46 +129,6 @@ void AnswerDeletions(Call& call, const std::vector<Deletion>& deletions, bool qu
     xml.Close();
   }
   call.ReplyXml(xml);
-}
-
-}  // namespace
-
-void DeleteObject(Call& call) {
-  const Request& request = call.request();
-  catalogpb::Write write = call.NewWrite();
-  catalogpb::Delete::Target& target = *write.mutable_delete_objects()->add_targets();
-  target.mutable_key()->swap(*write.mutable_key());
-  if (auto error = ReadVersion(request.Query("versionId"), &target)) return call.Fail(*error);
-  ReadWriteConditions(request, target.mutable_conditions());
-  if (auto error = ReadSizeAndTime(request.Header("x-amz-if-match-size"),
-                                   request.Header("x-amz-if-match-last-modified-time"),
-                                   target.mutable_conditions())) {
-    return call.Fail(*error);
-  }
-  call.Write(std::move(write), [&call](const catalogpb::WriteReply& reply) {
-    if (reply.deleted(0) != catalogpb::OK) return call.Fail(reply.deleted(0));
-    http::AnswerFields& fields = call.Fields();
-    for (const catalogpb::Object& version : reply.versions()) {
-      AddVersionFields(version, version.id() != 0, fields);
-    }
-    call.Reply(204, fields);
-  });
-}
-
-void DeleteObjects(Call& call) {
-  ReadDocument(call, [&call](std::string_view document) {
-    XmlElement root;
-    if (auto error = ParseXml(document, "Delete", &root)) return call.Fail(*error);
-    catalogpb::Write write = call.NewWrite();
-    std::vector<Deletion> deletions;
-    if (auto error = ReadDeletions(root, &deletions, write.mutable_delete_objects())) {
-      return call.Fail(*error);
-    }
-    const bool quiet = Trim(root.TextOf("Quiet").value_or("")) == "true";
-    call.Write(std::move(write), [&call, all = std::move(deletions), quiet](const auto& reply) {
-      AnswerDeletions(call, all, quiet, reply);
-    });
-  });
 }
 
 }  // namespace cairn::s3

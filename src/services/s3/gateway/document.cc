@@ -13,8 +13,13 @@ namespace {
 
 class DocumentReader final : public Progress {
  public:
-  DocumentReader(Call& call, const BodyPlan& plan, absl::AnyInvocable<void(std::string_view)> then)
-      : call_(call), decoder_(plan), hasher_(plan), then_(std::move(then)) {}
+  DocumentReader(Call& call, const BodyPlan& plan,
+                 absl::AnyInvocable<MaybeError(std::string_view)> parse, env::Task then)
+      : call_(call),
+        decoder_(plan),
+        hasher_(plan),
+        parse_(std::move(parse)),
+        then_(std::move(then)) {}
 
   void Start(size_t bytes) {
     call_.Admit(bytes, [this, bytes] {
@@ -40,7 +45,8 @@ class DocumentReader final : public Progress {
     pace_.reset();
     BodyDigests digests;
     if (auto error = hasher_.Finish(decoder_, &digests)) return call_.Fail(*error);
-    then_(std::exchange(text_, {}));
+    if (auto error = parse_(std::exchange(text_, {}))) return call_.Fail(*error);
+    then_();
   }
 
  private:
@@ -49,23 +55,37 @@ class DocumentReader final : public Progress {
   BodyHasher hasher_;
   std::string text_;
   std::optional<Pace> pace_;
-  absl::AnyInvocable<void(std::string_view)> then_;
+  absl::AnyInvocable<MaybeError(std::string_view)> parse_;
+  env::Task then_;
 };
 
 }  // namespace
 
-void ReadDocument(Call& call, absl::AnyInvocable<void(std::string_view)> then) {
+env::Future<> ReadDocument(Call& call, absl::AnyInvocable<MaybeError(std::string_view)> parse) {
   const bool completes = call.operation() == Operation::kCompleteMultipartUpload;
   const BodyKind kind = completes ? BodyKind::kCompletion : BodyKind::kXml;
+  env::Future<> parsed;
   BodyPlan plan;
   if (auto error = PlanBody(call.request(), call.TakePayload(), kind, &plan)) {
-    return call.Fail(*error);
+    call.Fail(*error);
+  } else if (call.operation() == Operation::kDeleteObjects && plan.md5.empty() &&
+             !plan.checksum_given()) {
+    call.Fail(ErrorCode::kInvalidRequest,
+              "DeleteObjects needs Content-MD5 or an x-amz-checksum header");
+  } else {
+    call.Keep<DocumentReader>(plan, std::move(parse), parsed.Setter())
+        .Start(plan.size.value_or(kMaxXmlBytes));
   }
-  if (call.operation() == Operation::kDeleteObjects && plan.md5.empty() && !plan.checksum_given()) {
-    return call.Fail(ErrorCode::kInvalidRequest,
-                     "DeleteObjects needs Content-MD5 or an x-amz-checksum header");
-  }
-  call.Keep<DocumentReader>(plan, std::move(then)).Start(plan.size.value_or(kMaxXmlBytes));
+  return parsed;
+}
+
+env::Future<> ReadXml(Call& call, std::string_view root,
+                      absl::AnyInvocable<MaybeError(const XmlElement&)> parse) {
+  return ReadDocument(call, [root, parse = std::move(parse)](std::string_view document) mutable {
+    XmlElement element;
+    const MaybeError error = ParseXml(document, root, &element);
+    return error ? error : parse(element);
+  });
 }
 
 }  // namespace cairn::s3

@@ -9,8 +9,12 @@
 
 namespace cairn::s3 {
 
-// `then` gets the whole body, which may be empty, if all its hashes are right. Otherwise the call
-// fails. This uses Call::Keep and Call::Admit.
-void ReadDocument(Call& call, absl::AnyInvocable<void(std::string_view)> then);
+// `parse` gets the whole body, which may be empty, if all its hashes are right. Otherwise the call
+// fails, as it does with an error of `parse`. Only what `parse` keeps stays in memory. This uses
+// Call::Keep and Call::Admit.
+env::Future<> ReadDocument(Call& call, absl::AnyInvocable<MaybeError(std::string_view)> parse);
+// The same, for a document that must be there, and have this root.
+env::Future<> ReadXml(Call& call, std::string_view root,
+                      absl::AnyInvocable<MaybeError(const XmlElement&)> parse);
 
 }  // namespace cairn::s3

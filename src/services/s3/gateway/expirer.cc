@@ -1,69 +1,58 @@
 #include "src/services/s3/gateway/expirer.h"
 
-#include <algorithm>
+#include <string>
 #include <utility>
 
 #include "src/objects/catalog/lifecycle.h"
 
 namespace cairn::s3 {
+namespace {
 
-Expirer::Expirer(env::Executor& executor, objects::Client& client, env::Duration day)
-    : executor_(executor), client_(client), day_(day) {
-  Rest();
-}
-
-Expirer::~Expirer() {
-  if (timer_ != env::TimerId{}) executor_.Cancel(timer_);
-}
-
-void Expirer::Rest() {
-  const env::Duration pause = std::min<env::Duration>(env::seconds(60), day_ / 10);
-  timer_ = executor_.Schedule(executor_.Now() + pause, [this] {
-    timer_ = {};
-    FindBuckets();
-  });
-}
-
-void Expirer::FindBuckets() {
-  catalogpb::Read read;
+env::Future<Result<catalogpb::ReadReply>> ReadAsOperator(objects::Client& client,
+                                                         catalogpb::Read& read) {
   read.mutable_caller()->set_is_operator(true);
+  env::Future<Result<catalogpb::ReadReply>> reply;
+  client.Read(read, reply.Setter());
+  return reply;
+}
+
+// An outcome other than OK is no error: the bucket is gone, or another gateway is ahead.
+env::Routine<Status> ExpireBucket(objects::Client& client, const std::string& bucket,
+                                  env::Duration day, background::Job& job) {
+  catalogpb::Read read;
+  read.set_bucket(bucket);
+  read.mutable_find_expired()->set_day(day / env::milliseconds(1));
+  for (bool more = true; more; job.Advance()) {
+    Result<catalogpb::ReadReply> found = co_await ReadAsOperator(client, read);
+    if (!found.ok() || found->outcome() != catalogpb::OK) co_return found.status();
+    more = !found->expired().next().empty();
+    catalogpb::Write write;
+    write.mutable_caller()->set_is_operator(true);
+    write.set_bucket(bucket);
+    *write.mutable_expire() = std::move(*found->mutable_expired());
+    const env::Future<Result<catalogpb::WriteReply>> written;
+    client.Write(std::move(write), written.Setter());
+    const Result<catalogpb::WriteReply> reply = co_await written;
+    if (!reply.ok() || reply->outcome() != catalogpb::OK) co_return reply.status();
+  }
+  co_return OkStatus();
+}
+
+}  // namespace
+
+env::Routine<Status> ExpireObjects(env::Executor& executor, objects::Client& client,
+                                   env::Duration day, background::Job& job) {
+  catalogpb::Read read;
   read.set_list_buckets(true);
-  client_.Read(std::move(read), lifetime_.Guard([this](const Result<catalogpb::ReadReply>& reply) {
-    if (!reply.ok()) return Rest();
-    for (const catalogpb::Bucket& bucket : reply->buckets()) {
-      if (objects::IsPassDue(bucket, NowMillis())) due_.push_back(bucket.name());
-    }
-    ReadPage();
-  }));
-}
-
-void Expirer::ReadPage() {
-  if (due_.empty()) return Rest();
-  catalogpb::Read read;
-  read.mutable_caller()->set_is_operator(true);
-  read.set_bucket(due_.back());
-  read.mutable_find_expired()->set_day(day_ / env::milliseconds(1));
-  client_.Read(std::move(read), lifetime_.Guard([this](Result<catalogpb::ReadReply>&& reply) {
-    if (!reply.ok() || reply->outcome() != catalogpb::OK) return NextBucket();
-    Propose(std::move(*reply->mutable_expired()));
-  }));
-}
-
-void Expirer::Propose(catalogpb::Expire page) {
-  const bool last = page.next().empty();
-  catalogpb::Write write;
-  write.mutable_caller()->set_is_operator(true);
-  write.set_bucket(due_.back());
-  *write.mutable_expire() = std::move(page);
-  client_.Write(
-      std::move(write), lifetime_.Guard([this, last](const Result<catalogpb::WriteReply>& reply) {
-        !last&& reply.ok() && reply->outcome() == catalogpb::OK ? ReadPage() : NextBucket();
-      }));
-}
-
-void Expirer::NextBucket() {
-  due_.pop_back();
-  ReadPage();
+  const Result<catalogpb::ReadReply> all = co_await ReadAsOperator(client, read);
+  if (!all.ok()) co_return all.status();
+  for (const catalogpb::Bucket& bucket : all->buckets()) {
+    // This clock only decides when to ask. The store judges by the time that a majority has reached.
+    if (!objects::IsPassDue(bucket, executor.UnixNanos() / 1'000'000)) continue;
+    const Status expired = co_await ExpireBucket(client, bucket.name(), day, job);
+    job.Note(expired);
+  }
+  co_return OkStatus();
 }
 
 }  // namespace cairn::s3

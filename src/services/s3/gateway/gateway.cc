@@ -1,6 +1,7 @@
 #include "src/services/s3/gateway/gateway.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "src/net/http/exchange.h"
@@ -27,7 +28,11 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   ServingGateway(env::Env env, objects::Client& client, objects::Session& session,
                  objects::Extents& extents, const GatewayOptions& options)
       : context_{env.executor, client, session, extents, options},
-        expirer_(env.executor, client, options.lifecycle_day),
+        runner_(env.executor, "",
+                std::min<env::Duration>(env::seconds(60), options.lifecycle_day / 10)),
+        expire_(runner_, "apply lifecycle rules", "pages",
+                std::bind_front(ExpireObjects, std::ref(env.executor), std::ref(client),
+                                options.lifecycle_day)),
         server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
     for (size_t i = 0; i < kOperations; ++i) {
       context_.counts[i].name = NameOf(static_cast<Operation>(i));
@@ -46,6 +51,7 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   GatewayStats stats() const override {
     GatewayStats stats = context_.totals;
     stats.connections = server_->stats().connections;
+    runner_.AddReports(&stats.jobs);
     for (const GatewayStats::Operation& counts : context_.counts) {
       if (!counts.answers.empty()) stats.operations.push_back(counts);
     }
@@ -69,7 +75,8 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
   }
 
   GatewayContext context_;
-  Expirer expirer_;
+  background::Runner runner_;
+  background::Job expire_;
   const std::unique_ptr<http::Server> server_;  // owns the calls, so it goes first
 };
 

@@ -13,6 +13,7 @@
 
 #include "src/base/duration_histogram.h"
 #include "src/base/status.h"
+#include "src/cluster/background/report.h"
 #include "src/env/env.h"
 
 namespace cairn::objects {
@@ -70,6 +71,7 @@ struct GatewayStats {
   uint64_t failed_requests = 0;  // of S3, through no fault of the client
   uint64_t object_bytes_received = 0;
   uint64_t object_bytes_sent = 0;
+  background::JobReports jobs;
 };
 
 class Gateway {

@@ -136,6 +136,19 @@ class ObjectSender final : public Progress {
   bool awaits_client_ = false;
 };
 
+void FailToFind(Call& call, const catalogpb::ReadReply& reply) {
+  if (!reply.has_marker() && reply.outcome() != catalogpb::NO_SUCH_OBJECT) {
+    return call.Fail(reply.outcome());
+  }
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(reply.marker(), reply.has_marker(), fields);
+  if (!reply.has_marker()) fields.Add("x-amz-delete-marker", "false");
+  if (reply.outcome() == catalogpb::IS_DELETE_MARKER) {
+    fields.Add("Last-Modified", HttpTime(reply.marker().modified() / 1000)).Add("Allow", "DELETE");
+  }
+  call.Fail(ErrorOfOutcome(reply.outcome()), fields);
+}
+
 void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t part);
 
 void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool partial) {
@@ -196,7 +209,37 @@ void AddObjectParts(const catalogpb::ReadReply& found, uint64_t after, uint64_t 
   xml.Close();
 }
 
-void AnswerAttributes(Call& call, const catalogpb::ReadReply& found) {
+}  // namespace
+
+env::Future<catalogpb::ReadReply> ReadHead(Call& call) {
+  env::Future<catalogpb::ReadReply> head;
+  catalogpb::Read read = call.NewRead();
+  catalogpb::Get& get = *read.mutable_get();
+  get.set_head(true);
+  get.set_part_sizes(call.operation() == Operation::kGetObjectAttributes);
+  if (auto error = ReadVersion(call.request().Query("versionId"), &get)) {
+    call.Fail(*error);
+    return head;
+  }
+  call.TryRead(std::move(read), [&call, set = head.Setter()](catalogpb::ReadReply& found) {
+    found.outcome() == catalogpb::OK ? set(std::move(found)) : FailToFind(call, found);
+  });
+  return head;
+}
+
+void GetObject(Call& call) {
+  const Request& request = call.request();
+  const auto range = request.Header("range");
+  uint32_t part = 0;
+  if (request.Query("partNumber")) {
+    if (auto error = ReadPartNumber(request, &part)) return call.Fail(*error);
+    if (range) return call.Fail(ErrorCode::kInvalidRequest, "give Range or partNumber, not both");
+  }
+  FindObject(call, range ? ParseRange(*range) : std::nullopt, part);
+}
+
+env::Routine<> GetObjectAttributes(Call& call) {
+  const catalogpb::ReadReply found = co_await ReadHead(call);
   const Request& request = call.request();
   const auto after = ParseNumber(request.Header("x-amz-part-number-marker").value_or("0"));
   const auto limit = ParseNumber(request.Header("x-amz-max-parts").value_or("1000"));
@@ -206,8 +249,9 @@ void AnswerAttributes(Call& call, const catalogpb::ReadReply& found) {
     return MaybeError();
   });
   if (!after || !limit || wanted.empty()) {
-    return call.Fail(ErrorCode::kInvalidArgument,
-                     "x-amz-object-attributes is missing, or a header for the parts is no number");
+    co_return call.Fail(
+        ErrorCode::kInvalidArgument,
+        "x-amz-object-attributes is missing, or a header for the parts is no number");
   }
   const auto wants = [&](const char* name) { return wanted.find(name) != std::string::npos; };
   const catalogpb::Object& object = found.object();
@@ -223,47 +267,6 @@ void AnswerAttributes(Call& call, const catalogpb::ReadReply& found) {
   if (wants("StorageClass")) xml.Text("StorageClass", "STANDARD");
   if (wants("ObjectSize")) xml.Number("ObjectSize", object.size());
   call.ReplyXml(xml, VersionFields(call, found));
-}
-
-}  // namespace
-
-void FailToFind(Call& call, const catalogpb::ReadReply& reply) {
-  if (!reply.has_marker() && reply.outcome() != catalogpb::NO_SUCH_OBJECT) {
-    return call.Fail(reply.outcome());
-  }
-  http::AnswerFields& fields = call.Fields();
-  AddVersionFields(reply.marker(), reply.has_marker(), fields);
-  if (!reply.has_marker()) fields.Add("x-amz-delete-marker", "false");
-  if (reply.outcome() == catalogpb::IS_DELETE_MARKER) {
-    fields.Add("Last-Modified", HttpTime(reply.marker().modified() / 1000)).Add("Allow", "DELETE");
-  }
-  call.Fail(ErrorOfOutcome(reply.outcome()), fields);
-}
-
-void ReadHead(Call& call, absl::AnyInvocable<void(const catalogpb::ReadReply&)> then) {
-  catalogpb::Read read = call.NewRead();
-  catalogpb::Get& get = *read.mutable_get();
-  get.set_head(true);
-  get.set_part_sizes(call.operation() == Operation::kGetObjectAttributes);
-  if (auto error = ReadVersion(call.request().Query("versionId"), &get)) return call.Fail(*error);
-  call.TryRead(std::move(read), [&call, then = std::move(then)](const auto& found) mutable {
-    found.outcome() == catalogpb::OK ? then(found) : FailToFind(call, found);
-  });
-}
-
-void GetObject(Call& call) {
-  const Request& request = call.request();
-  const auto range = request.Header("range");
-  uint32_t part = 0;
-  if (request.Query("partNumber")) {
-    if (auto error = ReadPartNumber(request, &part)) return call.Fail(*error);
-    if (range) return call.Fail(ErrorCode::kInvalidRequest, "give Range or partNumber, not both");
-  }
-  FindObject(call, range ? ParseRange(*range) : std::nullopt, part);
-}
-
-void GetObjectAttributes(Call& call) {
-  ReadHead(call, [&call](const catalogpb::ReadReply& found) { AnswerAttributes(call, found); });
 }
 
 }  // namespace cairn::s3

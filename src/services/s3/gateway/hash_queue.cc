@@ -26,12 +26,19 @@ void HashQueue::Run(size_t bytes, env::Task work) {
   auto report = lifetime_.Guard([this, bytes] {
     --jobs_;
     queued_bytes_ -= bytes;
-    on_progress_();
+    if (on_progress_) on_progress_();
+    if (waiter_) std::exchange(waiter_, nullptr)();
   });
   lane_->worker->Run(std::move(work), [lane = lane_, bytes, report = std::move(report)]() mutable {
     lane->queued_bytes -= bytes;
     report();
   });
+}
+
+env::Future<> HashQueue::OneEnded() {
+  env::Future<> ended;
+  waiter_ = ended.Setter();
+  return ended;
 }
 
 }  // namespace cairn::s3

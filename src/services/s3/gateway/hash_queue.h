@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/env/executor.h"
+#include "src/env/routine.h"
 
 namespace cairn::s3 {
 
@@ -30,16 +30,19 @@ class HashWorkers {
 class HashQueue {
  public:
   // `on_progress` runs on the loop after each job, unless the queue is destroyed.
-  HashQueue(HashWorkers& workers, env::Task on_progress);
+  explicit HashQueue(HashWorkers& workers, env::Task on_progress = nullptr);
 
   // `work` hashes this many bytes. It may outlive the queue, so it must own all that it uses.
   void Run(size_t bytes, env::Task work);
+  // For a routine, in place of `on_progress`.
+  env::Future<> OneEnded();
   size_t queued_bytes() const { return queued_bytes_; }
   bool idle() const { return jobs_ == 0; }
 
  private:
   HashWorkers& workers_;
   env::Task on_progress_;
+  env::Task waiter_;  // may destroy the queue
   HashWorkers::Lane* lane_ = nullptr;
   size_t jobs_ = 0;
   size_t queued_bytes_ = 0;

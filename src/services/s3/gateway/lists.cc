@@ -99,15 +99,16 @@ class ListPage {
 };
 
 // Reads the page after `after`. `fill` writes all but its common prefixes.
-void ListKeys(Call& call, std::string_view root, std::string_view after, void (*fill)(ListPage&)) {
+env::Routine<> ListKeys(Call& call, std::string_view root, std::string_view after,
+                        void (*fill)(ListPage&)) {
   const Request& request = call.request();
   const bool uploads = call.operation() == Operation::kListMultipartUploads;
   uint32_t limit = kMaxListed;
   if (auto error = ReadLimit(request, uploads ? "max-uploads" : "max-keys", &limit)) {
-    return call.Fail(*error);
+    co_return call.Fail(*error);
   }
   if (request.Query("encoding-type").value_or("url") != "url") {
-    return call.Fail(ErrorCode::kInvalidArgument, "the only encoding-type is url");
+    co_return call.Fail(ErrorCode::kInvalidArgument, "the only encoding-type is url");
   }
   catalogpb::Read read = call.NewRead();
   const bool versions = call.operation() == Operation::kListObjectVersions;
@@ -126,17 +127,16 @@ void ListKeys(Call& call, std::string_view root, std::string_view after, void (*
       versions && !marker.value_or("").empty()) {
     const std::optional<uint64_t> version = VersionOfText(*marker);
     if (!version || after.empty()) {
-      return call.Fail(ErrorCode::kInvalidArgument,
-                       "version-id-marker must come from a list, and needs its key-marker");
+      co_return call.Fail(ErrorCode::kInvalidArgument,
+                          "version-id-marker must come from a list, and needs its key-marker");
     }
     list.set_after_version(*version);
   }
-  call.Read(std::move(read), [&call, root, limit, fill](catalogpb::ReadReply& reply) {
-    if (reply.versioned()) objects::JoinVersions(limit, &reply);
-    ListPage page(call, root, reply, limit);
-    fill(page);
-    page.Finish();
-  });
+  catalogpb::ReadReply reply = co_await call.Read(std::move(read));
+  if (reply.versioned()) objects::JoinVersions(limit, &reply);
+  ListPage page(call, root, reply, limit);
+  fill(page);
+  page.Finish();
 }
 
 void FillV1(ListPage& page) {
@@ -190,9 +190,54 @@ void FillUploads(ListPage& page) {
   }
 }
 
-void AnswerParts(Call& call, const catalogpb::ReadReply& reply, uint32_t after, uint32_t limit) {
+}  // namespace
+
+env::Routine<> ListObjects(Call& call) {
+  return ListKeys(call, "ListBucketResult", call.request().Query("marker").value_or(""), FillV1);
+}
+
+// A token is the position in hex, so it works on every member. A letter comes first, so that no
+// client takes it for a number.
+env::Routine<> ListObjectsV2(Call& call) {
+  std::string_view token = call.request().Query("continuation-token").value_or("");
+  if (token.starts_with('t')) token.remove_prefix(1);
+  const auto position = FromHex(token);
+  if (!position) {
+    co_return call.Fail(ErrorCode::kInvalidArgument,
+                        "continuation-token does not come from a list");
+  }
+  std::string_view after = *position;
+  if (after.empty()) after = call.request().Query("start-after").value_or("");
+  co_await ListKeys(call, "ListBucketResult", after, FillV2);
+}
+
+env::Routine<> ListObjectVersions(Call& call) {
+  return ListKeys(call, "ListVersionsResult", call.request().Query("key-marker").value_or(""),
+                  FillVersions);
+}
+
+env::Routine<> ListMultipartUploads(Call& call) {
+  return ListKeys(call, "ListMultipartUploadsResult",
+                  call.request().Query("key-marker").value_or(""), FillUploads);
+}
+
+env::Routine<> ListParts(Call& call) {
+  const Request& request = call.request();
+  uint32_t limit = kMaxListed;
+  if (auto error = ReadLimit(request, "max-parts", &limit)) co_return call.Fail(*error);
+  uint32_t after = 0;
+  if (!request.Query("part-number-marker").value_or("").empty()) {
+    after = kMaxParts;
+    if (auto error = ReadLimit(request, "part-number-marker", &after)) co_return call.Fail(*error);
+  }
+  catalogpb::Read read = call.NewRead();
+  read.mutable_list_parts()->set_upload(UploadIdOf(request));
+  read.mutable_list_parts()->set_after(after);
+  read.mutable_list_parts()->set_limit(limit);
+  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
+
   XmlWriter xml("ListPartsResult");
-  xml.Text("Bucket", call.request().bucket).Text("Key", call.request().key);
+  xml.Text("Bucket", request.bucket).Text("Key", request.key);
   xml.Text("UploadId", UploadIdText(reply.upload().id()));
   AddAccount("Initiator", reply.account(), xml);
   AddAccount("Owner", reply.account(), xml);
@@ -211,54 +256,6 @@ void AnswerParts(Call& call, const catalogpb::ReadReply& reply, uint32_t after, 
     xml.Close();
   }
   call.ReplyXml(xml);
-}
-
-}  // namespace
-
-void ListObjects(Call& call) {
-  ListKeys(call, "ListBucketResult", call.request().Query("marker").value_or(""), FillV1);
-}
-
-// A token is the position in hex, so it works on every member. A letter comes first, so that no
-// client takes it for a number.
-void ListObjectsV2(Call& call) {
-  std::string_view token = call.request().Query("continuation-token").value_or("");
-  if (token.starts_with('t')) token.remove_prefix(1);
-  const auto position = FromHex(token);
-  if (!position) {
-    return call.Fail(ErrorCode::kInvalidArgument, "continuation-token does not come from a list");
-  }
-  std::string_view after = *position;
-  if (after.empty()) after = call.request().Query("start-after").value_or("");
-  ListKeys(call, "ListBucketResult", after, FillV2);
-}
-
-void ListObjectVersions(Call& call) {
-  ListKeys(call, "ListVersionsResult", call.request().Query("key-marker").value_or(""),
-           FillVersions);
-}
-
-void ListMultipartUploads(Call& call) {
-  ListKeys(call, "ListMultipartUploadsResult", call.request().Query("key-marker").value_or(""),
-           FillUploads);
-}
-
-void ListParts(Call& call) {
-  const Request& request = call.request();
-  uint32_t limit = kMaxListed;
-  if (auto error = ReadLimit(request, "max-parts", &limit)) return call.Fail(*error);
-  uint32_t after = 0;
-  if (!request.Query("part-number-marker").value_or("").empty()) {
-    after = kMaxParts;
-    if (auto error = ReadLimit(request, "part-number-marker", &after)) return call.Fail(*error);
-  }
-  catalogpb::Read read = call.NewRead();
-  read.mutable_list_parts()->set_upload(UploadIdOf(request));
-  read.mutable_list_parts()->set_after(after);
-  read.mutable_list_parts()->set_limit(limit);
-  call.Read(std::move(read), [&call, after, limit](const catalogpb::ReadReply& reply) {
-    AnswerParts(call, reply, after, limit);
-  });
 }
 
 }  // namespace cairn::s3

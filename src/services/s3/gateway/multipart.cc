@@ -1,6 +1,5 @@
 // Begins, completes and aborts multipart uploads. Their parts come through put.cc and copy.cc.
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -65,7 +64,6 @@ struct Completing {
   std::optional<uint64_t> size;
   std::optional<ChecksumHeader> checksum;
   std::optional<bool> composite;
-  int attempts = 0;
 };
 
 MaybeError ReadNamedPart(const XmlElement& element, NamedPart* part) {
@@ -248,76 +246,71 @@ catalogpb::Read PartsRead(const Call& call, uint32_t limit) {
   return read;
 }
 
-void TryToComplete(Call& call, const std::shared_ptr<Completing>& order) {
-  call.TryRead(PartsRead(call, kMaxParts), [&call, order](const catalogpb::ReadReply& stored) {
-    // The client has missed the answer, and asks again.
-    const catalogpb::Completion& earlier = stored.completion();
-    if (earlier.digest() == order->digest && earlier.key() == call.request().key) {
-      return AnswerCompleted(call, earlier.object(), {});
-    }
-    if (stored.outcome() != catalogpb::OK) return call.Fail(stored.outcome());
-    catalogpb::Write write = call.NewWrite();
-    if (auto error = JoinParts(*order, stored, write.mutable_complete())) return call.Fail(*error);
-    ReadWriteConditions(call.request(), write.mutable_complete()->mutable_conditions());
-    call.TryWrite(std::move(write), nullptr, [&call, order](const catalogpb::WriteReply& reply) {
-      if (reply.outcome() == catalogpb::CHANGED && ++order->attempts < kMaxAttempts) {
-        return TryToComplete(call, order);
-      }
-      if (reply.outcome() != catalogpb::OK) return call.Fail(reply.outcome());
-      AnswerCompleted(call, reply.object(), reply.expiry());
-    });
-  });
-}
-
-void DropUpload(Call& call) {
-  catalogpb::Write write = call.NewWrite();
-  write.set_abort_upload(UploadIdOf(call.request()));
-  call.Write(std::move(write), [&call](const catalogpb::WriteReply&) { call.Reply(204); });
-}
-
 }  // namespace
 
-void CreateMultipartUpload(Call& call) {
+env::Routine<> CreateMultipartUpload(Call& call) {
+  const Request& request = call.request();
   catalogpb::Write write = call.NewWrite();
   catalogpb::CreateUpload& create = *write.mutable_create_upload();
-  if (auto error = StoreHeaders(call.request(), create.mutable_headers())) return call.Fail(*error);
-  if (auto error = ReadTagHeader(call.request(), create.mutable_tags())) return call.Fail(*error);
+  if (auto error = StoreHeaders(request, create.mutable_headers())) co_return call.Fail(*error);
+  if (auto error = ReadTagHeader(request, create.mutable_tags())) co_return call.Fail(*error);
   catalogpb::Checksum checksum;
-  if (auto error = ChooseUploadChecksum(call.request(), &checksum)) return call.Fail(*error);
+  if (auto error = ChooseUploadChecksum(request, &checksum)) co_return call.Fail(*error);
   *create.mutable_checksum() = checksum;
-  call.Write(std::move(write), [&call, checksum](const catalogpb::WriteReply& reply) {
-    http::AnswerFields& fields = call.Fields();
-    if (const auto algorithm = AlgorithmOf(checksum)) {
-      fields.Add("x-amz-checksum-algorithm", KindOf(*algorithm).name)
-          .Add("x-amz-checksum-type", ChecksumType(checksum));
-    }
-    XmlWriter xml("InitiateMultipartUploadResult");
-    xml.Text("Bucket", call.request().bucket).Text("Key", call.request().key);
-    call.ReplyXml(xml.Text("UploadId", UploadIdText(reply.upload())), fields);
-  });
-}
-
-void CompleteMultipartUpload(Call& call) {
-  ReadDocument(call, [&call](std::string_view document) {
-    auto order = std::make_shared<Completing>();
-    if (auto error = ReadCompleting(call.request(), document, order.get()))
-      return call.Fail(*error);
-    TryToComplete(call, order);
-  });
-}
-
-void AbortMultipartUpload(Call& call) {
-  const auto text = call.request().Header("x-amz-if-match-initiated-time");
-  if (!text) return DropUpload(call);
-  const auto second = ParseHttpTime(*text);
-  if (!second) {
-    return call.Fail(ErrorCode::kInvalidArgument, "x-amz-if-match-initiated-time cannot be read");
+  const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
+  http::AnswerFields& fields = call.Fields();
+  if (const auto algorithm = AlgorithmOf(checksum)) {
+    fields.Add("x-amz-checksum-algorithm", KindOf(*algorithm).name)
+        .Add("x-amz-checksum-type", ChecksumType(checksum));
   }
-  // That time never changes, so it need not be judged with the write.
-  call.Read(PartsRead(call, 0), [&call, second](const catalogpb::ReadReply& reply) {
-    if (reply.upload().created() / 1000 == *second) return DropUpload(call);
-    call.Fail(ErrorCode::kPreconditionFailed, "the upload was begun at another time");
-  });
+  XmlWriter xml("InitiateMultipartUploadResult");
+  xml.Text("Bucket", request.bucket).Text("Key", request.key);
+  call.ReplyXml(xml.Text("UploadId", UploadIdText(reply.upload())), fields);
+}
+
+env::Routine<> CompleteMultipartUpload(Call& call) {
+  const Request& request = call.request();
+  Completing order;
+  const auto parse = [&](std::string_view text) { return ReadCompleting(request, text, &order); };
+  co_await ReadDocument(call, parse);
+  for (int attempt = 1;; ++attempt) {
+    catalogpb::Write write = call.NewWrite();
+    {  // The records of 10,000 parts must not stay in memory during the write.
+      const catalogpb::ReadReply stored = co_await call.TryRead(PartsRead(call, kMaxParts));
+      // The client has missed the answer, and asks again.
+      const catalogpb::Completion& earlier = stored.completion();
+      if (earlier.digest() == order.digest && earlier.key() == request.key) {
+        co_return AnswerCompleted(call, earlier.object(), {});
+      }
+      if (stored.outcome() != catalogpb::OK) co_return call.Fail(stored.outcome());
+      if (auto error = JoinParts(order, stored, write.mutable_complete()))
+        co_return call.Fail(*error);
+    }
+    ReadWriteConditions(request, write.mutable_complete()->mutable_conditions());
+    const catalogpb::WriteReply reply = co_await call.TryWrite(std::move(write));
+    if (reply.outcome() == catalogpb::CHANGED && attempt < kMaxAttempts) continue;
+    if (reply.outcome() != catalogpb::OK) co_return call.Fail(reply.outcome());
+    co_return AnswerCompleted(call, reply.object(), reply.expiry());
+  }
+}
+
+env::Routine<> AbortMultipartUpload(Call& call) {
+  if (const auto text = call.request().Header("x-amz-if-match-initiated-time")) {
+    const auto second = ParseHttpTime(*text);
+    if (!second) {
+      co_return call.Fail(ErrorCode::kInvalidArgument,
+                          "x-amz-if-match-initiated-time cannot be read");
+    }
+    // That time never changes, so it need not be judged with the write.
+    const catalogpb::ReadReply reply = co_await call.Read(PartsRead(call, 0));
+    if (reply.upload().created() / 1000 != *second) {
+      co_return call.Fail(ErrorCode::kPreconditionFailed, "the upload was begun at another time");
+    }
+  }
+  catalogpb::Write write = call.NewWrite();
+  write.set_abort_upload(UploadIdOf(call.request()));
+  co_await call.Write(std::move(write));
+  call.Reply(204);
 }
 
 }  // namespace cairn::s3

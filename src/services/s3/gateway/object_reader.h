@@ -6,6 +6,7 @@
 
 #include "proto/cairn/objects.pb.h"
 #include "src/base/lifetime.h"
+#include "src/env/routine.h"
 #include "src/objects/client/range_reader.h"
 #include "src/objects/client/session.h"
 #include "src/services/s3/gateway/context.h"
@@ -17,6 +18,13 @@ class ObjectReader : public objects::RangeReader {
   // `found` is the reply to a Get, and must outlive the reader.
   ObjectReader(GatewayContext& context, const catalogpb::ReadReply& found);
   ~ObjectReader();
+
+  using RangeReader::Next;
+  env::Future<Result<Pieces>> Next() {
+    env::Future<Result<Pieces>> pieces;
+    Next(pieces.Setter());
+    return pieces;
+  }
 
  private:
   void PinLater(env::Duration delay);

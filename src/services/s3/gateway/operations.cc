@@ -10,50 +10,51 @@ namespace cairn::s3 {
 
 void RunOperation(Call& call) {
   using enum Operation;
+  using catalogpb::Setting;
   switch (call.operation()) {
       // clang-format off
-    case kListBuckets:             return ListBuckets(call);
-    case kCreateBucket:            return CreateBucket(call);
-    case kHeadBucket:              return HeadBucket(call);
-    case kDeleteBucket:            return DeleteBucket(call);
-    case kGetBucketLocation:       return GetBucketLocation(call);
-    case kGetBucketSetting:        return GetBucketSetting(call);
-    case kGetBucketVersioning:     return GetBucketVersioning(call);
-    case kPutBucketVersioning:     return PutBucketVersioning(call);
-    case kGetBucketTagging:        return GetSetting(call, catalogpb::Setting::TAGS);
-    case kPutBucketTagging:        return PutSetting(call, catalogpb::Setting::TAGS);
-    case kDeleteBucketTagging:     return DeleteSetting(call, catalogpb::Setting::TAGS);
-    case kGetBucketCors:           return GetSetting(call, catalogpb::Setting::CORS);
-    case kPutBucketCors:           return PutSetting(call, catalogpb::Setting::CORS);
-    case kDeleteBucketCors:        return DeleteSetting(call, catalogpb::Setting::CORS);
-    case kGetBucketLifecycle:      return GetSetting(call, catalogpb::Setting::LIFECYCLE);
-    case kPutBucketLifecycle:      return PutSetting(call, catalogpb::Setting::LIFECYCLE);
-    case kDeleteBucketLifecycle:   return DeleteSetting(call, catalogpb::Setting::LIFECYCLE);
+    case kListBuckets:             return call.Run(ListBuckets(call));
+    case kCreateBucket:            return call.Run(CreateBucket(call));
+    case kHeadBucket:              return call.Run(HeadBucket(call));
+    case kDeleteBucket:            return call.Run(DeleteBucket(call));
+    case kGetBucketLocation:       return call.Run(GetBucketLocation(call));
+    case kGetBucketSetting:        return call.Run(GetBucketSetting(call));
+    case kGetBucketVersioning:     return call.Run(GetBucketVersioning(call));
+    case kPutBucketVersioning:     return call.Run(PutBucketVersioning(call));
+    case kGetBucketTagging:        return call.Run(GetSetting(call, Setting::TAGS));
+    case kPutBucketTagging:        return call.Run(PutSetting(call, Setting::TAGS));
+    case kDeleteBucketTagging:     return call.Run(DeleteSetting(call, Setting::TAGS));
+    case kGetBucketCors:           return call.Run(GetSetting(call, Setting::CORS));
+    case kPutBucketCors:           return call.Run(PutSetting(call, Setting::CORS));
+    case kDeleteBucketCors:        return call.Run(DeleteSetting(call, Setting::CORS));
+    case kGetBucketLifecycle:      return call.Run(GetSetting(call, Setting::LIFECYCLE));
+    case kPutBucketLifecycle:      return call.Run(PutSetting(call, Setting::LIFECYCLE));
+    case kDeleteBucketLifecycle:   return call.Run(DeleteSetting(call, Setting::LIFECYCLE));
     case kGetBucketAcl:
-    case kGetObjectAcl:            return GetAcl(call);
+    case kGetObjectAcl:            return call.Run(GetAcl(call));
     case kPutBucketAcl:
-    case kPutObjectAcl:            return PutAcl(call);
-    case kListObjects:             return ListObjects(call);
-    case kListObjectsV2:           return ListObjectsV2(call);
-    case kListObjectVersions:      return ListObjectVersions(call);
-    case kListMultipartUploads:    return ListMultipartUploads(call);
-    case kListParts:               return ListParts(call);
+    case kPutObjectAcl:            return call.Run(PutAcl(call));
+    case kListObjects:             return call.Run(ListObjects(call));
+    case kListObjectsV2:           return call.Run(ListObjectsV2(call));
+    case kListObjectVersions:      return call.Run(ListObjectVersions(call));
+    case kListMultipartUploads:    return call.Run(ListMultipartUploads(call));
+    case kListParts:               return call.Run(ListParts(call));
     case kGetObject:
     case kHeadObject:              return GetObject(call);
-    case kGetObjectAttributes:     return GetObjectAttributes(call);
-    case kGetObjectTagging:        return GetObjectTagging(call);
-    case kPutObjectTagging:        return PutObjectTagging(call);
-    case kDeleteObjectTagging:     return DeleteObjectTagging(call);
+    case kGetObjectAttributes:     return call.Run(GetObjectAttributes(call));
+    case kGetObjectTagging:        return call.Run(GetObjectTagging(call));
+    case kPutObjectTagging:        return call.Run(PutObjectTagging(call));
+    case kDeleteObjectTagging:     return call.Run(DeleteObjectTagging(call));
     case kPostObject:              return PostObject(call);
     case kPutObject:
     case kUploadPart:              return PutObject(call);
     case kCopyObject:
-    case kUploadPartCopy:          return CopyObject(call);
-    case kDeleteObject:            return DeleteObject(call);
-    case kDeleteObjects:           return DeleteObjects(call);
-    case kCreateMultipartUpload:   return CreateMultipartUpload(call);
-    case kCompleteMultipartUpload: return CompleteMultipartUpload(call);
-    case kAbortMultipartUpload:    return AbortMultipartUpload(call);
+    case kUploadPartCopy:          return call.Run(CopyObject(call));
+    case kDeleteObject:            return call.Run(DeleteObject(call));
+    case kDeleteObjects:           return call.Run(DeleteObjects(call));
+    case kCreateMultipartUpload:   return call.Run(CreateMultipartUpload(call));
+    case kCompleteMultipartUpload: return call.Run(CompleteMultipartUpload(call));
+    case kAbortMultipartUpload:    return call.Run(AbortMultipartUpload(call));
       // clang-format on
   }
 }

@@ -19,46 +19,49 @@ namespace cairn::s3 {
 void RunOperation(Call& call);
 
 // buckets.cc
-void ListBuckets(Call& call);
-void CreateBucket(Call& call);
-void HeadBucket(Call& call);
-void DeleteBucket(Call& call);
-void GetBucketLocation(Call& call);
-void GetBucketSetting(Call& call);
-void GetBucketVersioning(Call& call);
-void PutBucketVersioning(Call& call);
+env::Routine<> ListBuckets(Call& call);
+env::Routine<> CreateBucket(Call& call);
+env::Routine<> HeadBucket(Call& call);
+env::Routine<> DeleteBucket(Call& call);
+env::Routine<> GetBucketLocation(Call& call);
+env::Routine<> GetBucketSetting(Call& call);
+env::Routine<> GetBucketVersioning(Call& call);
+env::Routine<> PutBucketVersioning(Call& call);
 
 // settings.cc: a bucket's tags, CORS rules and lifecycle rules
-void GetSetting(Call& call, catalogpb::Setting::Kind kind);
-void PutSetting(Call& call, catalogpb::Setting::Kind kind);
-void DeleteSetting(Call& call, catalogpb::Setting::Kind kind);
+env::Routine<> GetSetting(Call& call, catalogpb::Setting::Kind kind);
+env::Routine<> PutSetting(Call& call, catalogpb::Setting::Kind kind);
+env::Routine<> DeleteSetting(Call& call, catalogpb::Setting::Kind kind);
 
 // tags.cc
-void GetObjectTagging(Call& call);
-void PutObjectTagging(Call& call);
-void DeleteObjectTagging(Call& call);
+env::Routine<> GetObjectTagging(Call& call);
+env::Routine<> PutObjectTagging(Call& call);
+env::Routine<> DeleteObjectTagging(Call& call);
 
 // acl.cc
-void GetAcl(Call& call);
-void PutAcl(Call& call);
+env::Routine<> GetAcl(Call& call);
+env::Routine<> PutAcl(Call& call);
 
 // lists.cc
-void ListObjects(Call& call);
-void ListObjectsV2(Call& call);
-void ListObjectVersions(Call& call);
-void ListMultipartUploads(Call& call);
-void ListParts(Call& call);
+env::Routine<> ListObjects(Call& call);
+env::Routine<> ListObjectsV2(Call& call);
+env::Routine<> ListObjectVersions(Call& call);
+env::Routine<> ListMultipartUploads(Call& call);
+env::Routine<> ListParts(Call& call);
 
 // get.cc
 void GetObject(Call& call);  // also HeadObject
-void GetObjectAttributes(Call& call);
+env::Routine<> GetObjectAttributes(Call& call);
 
 // put.cc
 void PutObject(Call& call);  // also UploadPart
 // For an OwnPath. The last `stored_bytes` of the body go to the disks, and those before them stay in
-// memory. `then` runs if all hashes are right. The session holds the slices until the call ends.
-using OnBodyReceived = absl::AnyInvocable<void(std::string_view head, catalogpb::Body stored)>;
-void ReceiveBody(Call& call, uint64_t stored_bytes, OnBodyReceived then);
+// memory. The call fails unless all hashes are right. Both parts stay valid until the call ends.
+struct ReceivedBody {
+  std::string_view head;
+  catalogpb::Body stored;
+};
+env::Future<ReceivedBody> ReceiveBody(Call& call, uint64_t stored_bytes);
 // For a body that the caller takes apart. It passes the content to the result once `on_ready` has run,
 // and calls ReadBody there. `on_stored` answers.
 using OnStored = absl::AnyInvocable<void(const catalogpb::Object&, http::AnswerFields&)>;
@@ -73,25 +76,25 @@ bool IsForm(const Request& request);
 void PostObject(Call& call);  // before the signature is checked
 
 // copy.cc
-void CopyObject(Call& call);  // also UploadPartCopy
+env::Routine<> CopyObject(Call& call);  // also UploadPartCopy
 
 // delete.cc
-void DeleteObject(Call& call);
-void DeleteObjects(Call& call);
+env::Routine<> DeleteObject(Call& call);
+env::Routine<> DeleteObjects(Call& call);
 
 // multipart.cc
-void CreateMultipartUpload(Call& call);
-void CompleteMultipartUpload(Call& call);
-void AbortMultipartUpload(Call& call);
+env::Routine<> CreateMultipartUpload(Call& call);
+env::Routine<> CompleteMultipartUpload(Call& call);
+env::Routine<> AbortMultipartUpload(Call& call);
 
 // ---- What several families need
 
 // How often an operation reads and writes before it gives up, if the outcome is CHANGED.
 inline constexpr int kMaxAttempts = 4;
 
-// Reads the object or version that the request names. `then` gets the reply if it is there.
-void ReadHead(Call& call, absl::AnyInvocable<void(const catalogpb::ReadReply&)> then);
-void FailToFind(Call& call, const catalogpb::ReadReply& reply);
+// These two fail the call unless the bucket, or the object or version that it names, is there.
+env::Future<catalogpb::ReadReply> ReadBucket(Call& call);
+env::Future<catalogpb::ReadReply> ReadHead(Call& call);
 
 // Sets the field `version` of `message`, unless `text` is missing.
 template <class Message>

@@ -27,6 +27,8 @@
 namespace cairn::s3 {
 namespace {
 
+using OnBodyReceived = absl::AnyInvocable<void(ReceivedBody)>;
+
 // A worker uses it while the loop does not.
 struct PutHashes {
   explicit PutHashes(const BodyPlan& plan) : body(plan) {}
@@ -236,7 +238,7 @@ class ObjectReceiver final : public Progress {
   }
 
   void Commit() {
-    if (recipient_) return recipient_(head_, std::move(body()));
+    if (recipient_) return recipient_({head_, std::move(body())});
     if (is_part()) return CommitPart();
     // Only an append may be tried again.
     catalogpb::Write write = appends() ? write_ : std::move(write_);
@@ -383,19 +385,21 @@ std::unique_ptr<Progress> StoreContent(Call& call, catalogpb::Write write, BodyP
   return receiver;
 }
 
-void ReceiveBody(Call& call, uint64_t stored_bytes, OnBodyReceived then) {
+env::Future<ReceivedBody> ReceiveBody(Call& call, uint64_t stored_bytes) {
+  env::Future<ReceivedBody> received;
   BodyPlan plan;
   if (auto error = PlanBody(call.request(), call.TakePayload(), BodyKind::kObject, &plan)) {
-    return call.Fail(*error);
+    call.Fail(*error);
+  } else if (!plan.size || *plan.size < stored_bytes || *plan.size - stored_bytes > kMaxXmlBytes) {
+    call.Fail(ErrorCode::kInvalidRequest, "the body needs a Content-Length, and at most " +
+                                              std::to_string(kMaxXmlBytes >> 20) +
+                                              " MiB before the bytes to store");
+  } else {
+    const size_t head_bytes = *plan.size - stored_bytes;
+    call.Keep<ObjectReceiver>(catalogpb::Write(), std::move(plan))
+        .StartFor(head_bytes, received.Setter());
   }
-  if (!plan.size || *plan.size < stored_bytes || *plan.size - stored_bytes > kMaxXmlBytes) {
-    return call.Fail(ErrorCode::kInvalidRequest, "the body needs a Content-Length, and at most " +
-                                                     std::to_string(kMaxXmlBytes >> 20) +
-                                                     " MiB before the bytes to store");
-  }
-  const size_t head_bytes = *plan.size - stored_bytes;
-  call.Keep<ObjectReceiver>(catalogpb::Write(), std::move(plan))
-      .StartFor(head_bytes, std::move(then));
+  return received;
 }
 
 }  // namespace cairn::s3

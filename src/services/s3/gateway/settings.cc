@@ -35,42 +35,38 @@ constexpr std::array<SettingForm, catalogpb::Setting::Kind_ARRAYSIZE> kSettingFo
      WriteLifecycleRules},
 }};
 
-void SaveSetting(Call& call, catalogpb::Setting::Kind kind, catalogpb::Setting setting,
-                 int status) {
-  catalogpb::Write write = call.NewWrite();
-  setting.set_kind(kind);
-  *write.mutable_set_setting() = std::move(setting);
-  call.Write(std::move(write),
-             [&call, status](const catalogpb::WriteReply&) { call.Reply(status); });
-}
-
 }  // namespace
 
-void GetSetting(Call& call, catalogpb::Setting::Kind kind) {
+env::Routine<> GetSetting(Call& call, catalogpb::Setting::Kind kind) {
   catalogpb::Read read = call.NewRead();
   read.set_get_setting(kind);
-  call.Read(std::move(read), [&call, kind](const catalogpb::ReadReply& reply) {
-    const SettingForm& form = kSettingForms.at(kind);
-    if (reply.setting().ByteSizeLong() == 0) {
-      return call.Fail(form.missing, "the bucket has no " + std::string(form.root));
-    }
-    XmlWriter xml(form.root);
-    form.write(reply.setting(), xml);
-    call.ReplyXml(xml);
-  });
+  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
+  const SettingForm& form = kSettingForms.at(kind);
+  if (reply.setting().ByteSizeLong() == 0) {
+    co_return call.Fail(form.missing, "the bucket has no " + std::string(form.root));
+  }
+  XmlWriter xml(form.root);
+  form.write(reply.setting(), xml);
+  call.ReplyXml(xml);
 }
 
-void PutSetting(Call& call, catalogpb::Setting::Kind kind) {
-  ReadDocument(call, [&call, kind](std::string_view document) {
-    const SettingForm& form = kSettingForms.at(kind);
-    XmlElement root;
-    catalogpb::Setting setting;
-    if (auto error = ParseXml(document, form.root, &root)) return call.Fail(*error);
-    if (auto error = form.read(root, &setting)) return call.Fail(*error);
-    SaveSetting(call, kind, std::move(setting), form.status_of_put);
-  });
+env::Routine<> PutSetting(Call& call, catalogpb::Setting::Kind kind) {
+  const SettingForm& form = kSettingForms.at(kind);
+  catalogpb::Write write = call.NewWrite();
+  write.mutable_set_setting()->set_kind(kind);
+  const auto parse = [&](const XmlElement& root) {
+    return form.read(root, write.mutable_set_setting());
+  };
+  co_await ReadXml(call, form.root, parse);
+  co_await call.Write(std::move(write));
+  call.Reply(form.status_of_put);
 }
 
-void DeleteSetting(Call& call, catalogpb::Setting::Kind kind) { SaveSetting(call, kind, {}, 204); }
+env::Routine<> DeleteSetting(Call& call, catalogpb::Setting::Kind kind) {
+  catalogpb::Write write = call.NewWrite();
+  write.mutable_set_setting()->set_kind(kind);
+  co_await call.Write(std::move(write));
+  call.Reply(204);
+}
 
 }  // namespace cairn::s3

@@ -169,12 +169,13 @@ TEST_F(Streams, AWriteWhoseClientHasLeftIsDropped) {
 
 TEST_F(Streams, SoIsTheBodyForAnotherService) {
   int served = 0;
-  const auto serve = [&served](Call& call) {
-    ReadDocument(call, [&served, &call](std::string_view) {
-      ++served;
-      call.Reply(200);
-    });
+  const auto answer = [&served](Call& call) -> env::Routine<> {
+    const auto accept = [](std::string_view) { return MaybeError(); };
+    co_await ReadDocument(call, accept);
+    ++served;
+    call.Reply(200);
   };
+  const auto serve = [&answer](Call& call) { call.Run(answer(call)); };
   options_.own_paths = {{.name = "other", .serve = serve}};
   Begin();
   const Ask ask{"POST /_cairn/other", {}, "body"};

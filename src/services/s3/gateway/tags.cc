@@ -44,16 +44,14 @@ MaybeError CheckTagCount(size_t count, int max_tags) {
                "there may be " + std::to_string(max_tags) + " tags at most"};
 }
 
-void SaveTags(Call& call, StoredHeaders tags, int status) {
-  catalogpb::Write write = call.NewWrite();
-  catalogpb::SetTags& set = *write.mutable_set_tags();
-  if (auto error = ReadVersion(call.request().Query("versionId"), &set)) return call.Fail(*error);
-  set.mutable_tags()->Swap(&tags);
-  call.Write(std::move(write), [&call, status](const catalogpb::WriteReply& reply) {
-    http::AnswerFields& fields = call.Fields();
-    AddVersionFields(reply.object(), false, fields);
-    call.Reply(status, fields);
-  });
+env::Routine<> SaveTags(Call& call, catalogpb::Write write, int status) {
+  if (auto error = ReadVersion(call.request().Query("versionId"), write.mutable_set_tags())) {
+    co_return call.Fail(*error);
+  }
+  const catalogpb::WriteReply reply = co_await call.Write(std::move(write));
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(reply.object(), false, fields);
+  call.Reply(status, fields);
 }
 
 }  // namespace
@@ -94,26 +92,24 @@ void WriteTags(const StoredHeaders& tags, XmlWriter& xml) {
   }
 }
 
-void GetObjectTagging(Call& call) {
-  ReadHead(call, [&call](const catalogpb::ReadReply& found) {
-    XmlWriter xml("Tagging");
-    WriteTags(found.tags(), xml.Open("TagSet"));
-    http::AnswerFields& fields = call.Fields();
-    AddVersionFields(found.object(), found.versioned(), fields);
-    call.ReplyXml(xml, fields);
-  });
+env::Routine<> GetObjectTagging(Call& call) {
+  const catalogpb::ReadReply found = co_await ReadHead(call);
+  XmlWriter xml("Tagging");
+  WriteTags(found.tags(), xml.Open("TagSet"));
+  http::AnswerFields& fields = call.Fields();
+  AddVersionFields(found.object(), found.versioned(), fields);
+  call.ReplyXml(xml, fields);
 }
 
-void PutObjectTagging(Call& call) {
-  ReadDocument(call, [&call](std::string_view document) {
-    XmlElement root;
-    StoredHeaders tags;
-    if (auto error = ParseXml(document, "Tagging", &root)) return call.Fail(*error);
-    if (auto error = ReadTagging(root, kMaxObjectTags, &tags)) return call.Fail(*error);
-    SaveTags(call, std::move(tags), 200);
-  });
+env::Routine<> PutObjectTagging(Call& call) {
+  catalogpb::Write write = call.NewWrite();
+  const auto parse = [&write](const XmlElement& root) {
+    return ReadTagging(root, kMaxObjectTags, write.mutable_set_tags()->mutable_tags());
+  };
+  co_await ReadXml(call, "Tagging", parse);
+  co_await SaveTags(call, std::move(write), 200);
 }
 
-void DeleteObjectTagging(Call& call) { SaveTags(call, {}, 204); }
+env::Routine<> DeleteObjectTagging(Call& call) { return SaveTags(call, call.NewWrite(), 204); }
 
 }  // namespace cairn::s3

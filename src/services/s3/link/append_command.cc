@@ -11,9 +11,8 @@
 #include <utility>
 
 #include "src/base/invalid.h"
-#include "src/base/quoted.h"
+#include "src/base/text.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/common/command.h"
 #include "src/services/s3/link/gateway_link.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
@@ -24,32 +23,6 @@ namespace {
 constexpr size_t kLineBatchBytes = 1 << 20;
 // Well within the week for which the store remembers a producer.
 constexpr env::Duration kProducerLife = env::seconds(24 * 3600);
-
-struct AppendOrder {
-  std::string path;  // "/bucket/key"
-  std::string endpoints;
-};
-
-Result<AppendOrder> ReadAppendOrder(std::span<const std::string> words) {
-  AppendOrder order;
-  for (size_t i = 0; i < words.size(); ++i) {
-    if (words[i].starts_with("s3://") && order.path.empty()) {
-      order.path = words[i].substr(4);
-      continue;
-    }
-    auto [name, value] = frontend::SplitFlag(words[i]);
-    if (!words[i].starts_with('-') || name != "endpoint-url") {
-      return Invalid("`cairn objects append` takes s3://BUCKET/KEY and --endpoint-url, not " +
-                     Quoted(words[i]));
-    }
-    if (!value && i + 1 < words.size()) value = words[++i];
-    if (value.value_or("").empty()) return Invalid("--endpoint-url needs a value");
-    order.endpoints += (order.endpoints.empty() ? "" : ",") + *value;
-  }
-  const size_t slash = order.path.find('/', 1);
-  if (slash != std::string::npos && slash > 1 && slash + 1 < order.path.size()) return order;
-  return Invalid("`cairn objects append` needs s3://BUCKET/KEY");
-}
 
 class LineReader {
  public:
@@ -157,23 +130,23 @@ Status AppendStdin(GatewayLink& link, LineProducer& producer) {
 
 }  // namespace
 
-int AppendLines(std::span<const std::string> arguments, std::span<const std::string> environment) {
-  const Result<AppendOrder> order = ReadAppendOrder(arguments);
-  if (!order.ok()) {
-    return frontend::Complain(order.status().message() + "; see `cairn help objects`",
-                              frontend::kBadCommandLine);
-  }
+Result<int> AppendLines(const frontend::Invocation& call) {
+  const std::string& url = call.operands.front();
+  const std::string path = url.starts_with("s3://") ? url.substr(4) : "";  // "/bucket/key"
+  const size_t slash = path.find('/', 1);
+  if (slash == std::string::npos || slash == 1 || slash + 1 == path.size())
+    return Invalid("`cairn objects append` needs s3://BUCKET/KEY");
   env::posix::RealEnv real;
   const auto link =
-      GatewayLink::Make(real.env(), environment,
+      GatewayLink::Make(real.env(), call.environment,
                         {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
                          .gives_up = [] { return false; },
                          .note = [](const std::string& text) { frontend::Complain(text, 0); },
-                         .endpoints = order->endpoints,
+                         .endpoints = Join(call.All("endpoint-url"), ","),
                          .patience = kProducerLife,
                          .patience_text = "a day"});
   if (!link.ok()) return frontend::Complain(link.status().message(), frontend::kFailed);
-  LineProducer producer(real.loop(), **link, order->path);
+  LineProducer producer(real.loop(), **link, path);
   const Status done = AppendStdin(**link, producer);
   return done.ok() ? 0 : frontend::Complain(done.message(), frontend::kFailed);
 }

@@ -2,12 +2,12 @@
 cairn_library(s3_wiring SOURCES hosted_gateway.cc DEPS cairn_objects_node cairn_s3_gateway)
 
 # For processes that are not members: data nodes and workers.
-cairn_library(s3_outsider SOURCES outsider.cc DEPS cairn_objects_remote cairn_settings cairn_membership cairn_tls)
+cairn_library(s3_external_client SOURCES external_client.cc DEPS cairn_objects_remote cairn_settings cairn_membership cairn_tls)
 
 # The service, as the process sees it.
 cairn_library(s3_service
   SOURCES data_node_command.cc disk_command.cc disk_orders.cc objects_command.cc operator_calls.cc report.cc service.cc
-  DEPS cairn_s3_config cairn_s3_link cairn_s3_outsider cairn_s3_wiring cairn_client cairn_frontend cairn_monitor
+  DEPS cairn_s3_config cairn_s3_link cairn_s3_external_client cairn_s3_wiring cairn_client cairn_frontend cairn_monitor
     cairn_service absl::time)
 
 cairn_test(s3_wiring_test SOURCES operator_calls_test.cc DEPS cairn_s3_service cairn_etcd_kind cairn_env_sim)

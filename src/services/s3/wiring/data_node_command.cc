@@ -1,9 +1,6 @@
 #include "src/services/s3/wiring/data_node_command.h"
 
-#include <absl/strings/str_replace.h>
-
 #include <algorithm>
-#include <array>
 #include <csignal>
 #include <utility>
 
@@ -16,84 +13,24 @@
 #include "src/objects/node/standalone_node.h"
 #include "src/services/common/config/flag_reader.h"
 #include "src/services/s3/config/s3_flags.h"
-#include "src/services/s3/wiring/outsider.h"
+#include "src/services/s3/wiring/external_client.h"
 
 namespace cairn::s3 {
 namespace {
-
-constexpr config::FlagSpec DataNodeFlag(std::string_view name, config::FlagKind kind) {
-  return {name, kind, "", config::FlagTopic::kOwn, "", kind == config::FlagKind::kPaths};
-}
-
-constexpr std::array kDataNodeFlags = {
-    DataNodeFlag("advertise-data-url", config::FlagKind::kText),
-    DataNodeFlag("data-dir", config::FlagKind::kPath),
-    DataNodeFlag("disk", config::FlagKind::kPaths),
-    DataNodeFlag("listen-data-urls", config::FlagKind::kText),
-    DataNodeFlag("peer-auto-tls", config::FlagKind::kBool),
-    DataNodeFlag("peer-cert-file", config::FlagKind::kPath),
-    DataNodeFlag("peer-key-file", config::FlagKind::kPath),
-    DataNodeFlag("peer-trusted-ca-file", config::FlagKind::kPath),
-    DataNodeFlag("token", config::FlagKind::kPath),
-    DataNodeFlag("zone", config::FlagKind::kText),
-};
 
 struct DataNodeFlags {
   std::string token;  // its file
   std::string data_dir;
   std::string zone;
   std::vector<std::string> disks;
-  OutsiderFlags port;
+  ExternalClientFlags port;
 };
-
-std::string DataNodeUsage() {
-  return R"(usage: cairn data-node --token=FILE --disk=DIR [flags]
-
-Keeps bytes of S3's objects on a machine that is not a member. `cairn node add` makes the token.
-Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See docs/operating/disks.md.
-
-  --token FILE              the file from `cairn node add`; it has this node's name
-  --disk DIR                a folder for the bytes; give it once for each disk
-  --zone NAME               machines that may fail together; default: this node's name
-  --data-dir DIR            for a few notes, outside the disks; default: NAME.data-node
-  --listen-data-urls URL    its data port; default: the address by which it reaches the members,
-                            with any free port
-  --advertise-data-url URL  where other machines reach it; default: where it listens
-
-If the members use TLS among themselves:
-  --peer-cert-file FILE        its certificate, for the address that it advertises
-  --peer-key-file FILE         the key of that
-  --peer-trusted-ca-file FILE  the members' authority
-  --peer-auto-tls              instead of these, if the members have this flag
-
-Exit status: 0 after a signal. 1 if it cannot start. 2 if a flag is wrong.
-)";
-}
-
-Result<DataNodeFlags> ReadDataNodeFlags(std::span<const std::string> arguments) {
-  config::FlagTable table;
-  table.Add({kDataNodeFlags});
-  const Result<config::FlagValues> values = config::ReadFlags(table, arguments, {});
-  if (!values.ok()) {
-    return Invalid(
-        absl::StrReplaceAll(values.status().message(), {{"help server", "help data-node"}}));
-  }
-  std::vector<std::string> warnings;
-  config::Reader reader(*values, &warnings);
-  DataNodeFlags flags{reader.Text("token"), reader.Text("data-dir"), config::ReadZone(&reader),
-                      config::ReadDiskPaths(*values),
-                      ReadOutsiderFlags(reader, "listen-data-urls", "advertise-data-url")};
-  if (flags.token.empty()) reader.Fail("--token is missing; `cairn node add NAME` makes one");
-  if (flags.disks.empty()) reader.Fail("--disk is missing; give an empty folder on each disk");
-  if (!reader.status().ok()) return reader.status();
-  return flags;
-}
 
 class DataNodeProcess {
  public:
   DataNodeProcess(DataNodeFlags flags, objects::Token token)
       : flags_(std::move(flags)),
-        outsider_(real_.env(), flags_.port, std::move(token), flags_.data_dir) {}
+        external_client_(real_.env(), flags_.port, std::move(token), flags_.data_dir) {}
 
   // Until a signal comes, or the start fails.
   Status Run() {
@@ -102,8 +39,8 @@ class DataNodeProcess {
       log::Info("received signal; shutting down", {{"signal", signal}});
       real_.loop().Stop();
     });
-    if (Status s = outsider_.Open(); !s.ok()) return s;
-    node_ = objects::StandaloneNode::Make(outsider_.env(), Options());
+    if (Status s = external_client_.Open(); !s.ok()) return s;
+    node_ = objects::StandaloneNode::Make(external_client_.env(), Options());
     Watch();
     real_.loop().Run();
     return failure_;
@@ -113,7 +50,7 @@ class DataNodeProcess {
   objects::StandaloneOptions Options() {
     const uint64_t files = env::posix::RaiseOpenFileLimit();
     objects::StandaloneOptions options{
-        .token = outsider_.token(),
+        .token = external_client_.token(),
         .zone = flags_.zone,
         .disks = flags_.disks,
         .mounts_folder = flags_.data_dir + "/disks",
@@ -127,21 +64,22 @@ class DataNodeProcess {
   }
 
   void OnContact(const objects::Contact& contact) {
-    outsider_.NoteMembers(contact.members);
+    external_client_.NoteMembers(contact.members);
     if (!address_.text.empty()) return;
-    const Result<env::Address> address = outsider_.Listen(node_->server(), contact.own_host);
+    const Result<env::Address> address = external_client_.Listen(node_->server(), contact.own_host);
     if (!address.ok()) return Fail(address.status());
     address_ = *address;
     node_->Begin(address_);
   }
 
   void Watch() {
-    watch_.After(Outsider::kWatchInterval, [this] {
+    watch_.After(ExternalClient::kWatchInterval, [this] {
       Watch();
-      if (Status s = outsider_.Judge(node_->status(), node_->joined()); !s.ok()) return Fail(s);
+      if (Status s = external_client_.Judge(node_->status(), node_->joined()); !s.ok())
+        return Fail(s);
       if (!node_->joined() || std::exchange(ready_, true)) return;
       log::Info("the data node has joined its cluster",
-                {{"name", outsider_.token().name}, {"address", address_.text}});
+                {{"name", external_client_.token().name}, {"address", address_.text}});
       env::posix::TellSupervisorReady();
     });
   }
@@ -157,7 +95,7 @@ class DataNodeProcess {
   bool ready_ = false;
   // Each uses only those above it.
   env::posix::RealEnv real_;
-  Outsider outsider_;
+  ExternalClient external_client_;
   std::unique_ptr<objects::StandaloneNode> node_;
   node::Timer watch_{real_.loop()};
 };
@@ -181,12 +119,18 @@ Status RunDataNode(DataNodeFlags flags) {
   return DataNodeProcess(std::move(flags), *std::move(token)).Run();
 }
 
-int RunDataNodeCommand(const frontend::Invocation& call) {
-  Result<DataNodeFlags> flags = ReadDataNodeFlags(call.arguments);
-  if (!flags.ok()) return frontend::Complain(flags.status().message(), frontend::kBadCommandLine);
+Result<int> RunDataNodeCommand(const frontend::Invocation& call) {
+  DataNodeFlags flags;
+  const Status read = ReadAsSettings(call, [&](config::Reader& reader, const auto& values) {
+    flags = {reader.Text("token"), reader.Text("data-dir"), config::ReadZone(&reader),
+             config::ReadDiskPaths(values),
+             ReadExternalClientFlags(reader, "listen-data-urls", "advertise-data-url")};
+    if (flags.token.empty() || flags.disks.empty()) reader.Fail("--token or --disk is empty");
+  });
+  if (!read.ok()) return read;
   std::signal(SIGPIPE, SIG_IGN);
   log::SetSink(nullptr, log::Level::kInfo);
-  const Status ran = RunDataNode(*std::move(flags));
+  const Status ran = RunDataNode(std::move(flags));
   return ran.ok() ? 0 : frontend::Complain(ran.message(), frontend::kFailed);
 }
 
@@ -194,8 +138,25 @@ int RunDataNodeCommand(const frontend::Invocation& call) {
 
 frontend::Command DataNodeCommand() {
   return {"data-node",
-          "  data-node        keep bytes of S3's objects on a machine that is no member\n",
-          DataNodeUsage, RunDataNodeCommand};
+          frontend::Task::kObjects,
+          "keep bytes of objects on a machine that is no member",
+          "Its disks get their share by themselves. SIGTERM or Ctrl-C stops it. See "
+          "docs/operating/disks.md.",
+          {{"", "--token=FILE --disk=DIR", "", RunDataNodeCommand}},
+          {{"",
+            {{"token", "FILE", "the file from `cairn node create`; it has this node's name"},
+             {"disk", "DIR...", "an empty folder for the bytes; give it once for each disk"},
+             {"zone", "NAME", "machines that may fail together; default: this node's name"},
+             {"data-dir", "DIR", "for a few notes, outside the disks; default: NAME.data-node"},
+             {"listen-data-urls", "URL",
+              "its data port; default: the address by which it reaches the members, with any free "
+              "port"},
+             {"advertise-data-url", "URL", "where others reach it; default: where it listens"}},
+            "",
+            /*lenient=*/true},
+           PeerTlsFlags()},
+          "cairn data-node --token=d1.token --disk=/mnt/disk1 --disk=/mnt/disk2",
+          "0 after a signal. 1 if it cannot start. 2 if a flag is wrong."};
 }
 
 }  // namespace cairn::s3

@@ -5,8 +5,10 @@
 
 #include "proto/cairn/disks.pb.h"
 #include "src/base/invalid.h"
+#include "src/cluster/monitor/json.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
+#include "src/env/file.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/remote/token.h"
 
@@ -43,13 +45,13 @@ Result<cairnpb::Objects> AskForFigures(RootClient& cluster) {
 }
 
 // An empty path must not pass for all disks: it may come from a variable that is not set.
-Result<diskspb::Choice> ChoiceOf(const Arguments& given) {
-  if (std::ranges::count(given.names, "") > 0) return Invalid("a name or a path is empty");
+Result<diskspb::Choice> ChoiceOf(const Invocation& call) {
+  if (std::ranges::count(call.operands, "") > 0) return Invalid("a name or a path is empty");
   diskspb::Choice choice;
-  choice.set_node(given.names[0]);
-  if (given.names.size() > 1) choice.set_path(given.names[1]);
-  choice.set_cancel(given.flags.contains("cancel"));
-  choice.set_fewer_copies(given.flags.contains("fewer-copies"));
+  choice.set_node(call.operands[0]);
+  if (call.operands.size() > 1) choice.set_path(call.operands[1]);
+  choice.set_cancel(call.On("cancel"));
+  choice.set_fewer_copies(call.On("fewer-copies"));
   return choice;
 }
 
@@ -126,37 +128,49 @@ void SaySummary(const diskspb::CheckReport& report, bool deleted) {
 
 }  // namespace
 
-Printed ListDisks(RootClient& cluster, const Arguments&) {
+Printed ListDisks(RootClient& cluster, const Invocation& call) {
   const Result<cairnpb::Objects> figures = AskForFigures(cluster);
   if (!figures.ok()) return figures.status();
-  return monitor::DisksScreen(*figures);
+  const std::string path = call.operands.size() > 1 ? env::NormalPath(call.operands[1]) : "";
+  cairnpb::Objects chosen;
+  std::vector<std::string> objects;
+  for (const ListedDisk& disk : figures->disks()) {
+    if (!IsChosen(call, 0, disk.member()) ||
+        (!path.empty() && path != env::NormalPath(disk.path())))
+      continue;
+    *chosen.add_disks() = disk;
+    objects.push_back(monitor::ToJson(disk));
+  }
+  return ShowChosen(call, objects, monitor::DisksScreen(chosen));
 }
 
-Printed DrainDisks(RootClient& cluster, const Arguments& given) {
-  const Result<diskspb::Choice> choice = ChoiceOf(given);
+Printed DrainDisks(RootClient& cluster, const Invocation& call) {
+  const Result<diskspb::Choice> choice = ChoiceOf(call);
   if (!choice.ok()) return choice.status();
   const auto chosen = Change<cairnpb::Objects>(cluster, calls::kDrain, choice->SerializeAsString());
   if (!chosen.ok()) return chosen.status();
   if (choice->cancel()) return EachDisk(*chosen, "", " takes copies again");
-  if (given.flags.contains("no-wait")) return EachDisk(*chosen, "", " is being drained");
+  if (call.On("no-wait")) return EachDisk(*chosen, "", " is being drained");
   if (Status s = AwaitDrain(cluster, *chosen); !s.ok()) return s;
   return EachDisk(*chosen, "", " may be taken out");
 }
 
-Printed RemoveDisks(RootClient& cluster, const Arguments& given) {
-  const Result<diskspb::Choice> choice = ChoiceOf(given);
+Printed RemoveDisks(RootClient& cluster, const Invocation& call) {
+  const Result<diskspb::Choice> choice = ChoiceOf(call);
   if (!choice.ok()) return choice.status();
+  const auto show = [&] { return ListDisks(cluster, call); };
+  if (Status s = client::Confirm(call, "Give up all copies there for good?", show); !s.ok())
+    return s;
   const auto chosen =
       Change<cairnpb::Objects>(cluster, calls::kRemoveDisks, choice->SerializeAsString());
   if (!chosen.ok()) return chosen.status();
   return EachDisk(*chosen, "removed ", "");
 }
 
-Printed AddNode(RootClient& cluster, const Arguments& given) {
-  const std::string& name = given.names[0];
+Printed AddNode(RootClient& cluster, const Invocation& call) {
+  const std::string& name = call.operands[0];
   if (Status s = objects::CheckNodeName(name); !s.ok()) return s;
-  const std::string path = given.flags.contains("token") ? given.Flag("token") : name + ".token";
-  if (path.empty()) return Invalid("--token needs the name of a file");
+  const std::string path = call.Has("token") ? call.Get("token") : name + ".token";
   const Result<std::string> token = cluster.Ask(calls::kToken, name);
   if (!token.ok()) return token;
   env::posix::PosixFileSystem files;
@@ -175,25 +189,26 @@ Printed AddNode(RootClient& cluster, const Arguments& given) {
          "Keep it secret. It opens all objects and access keys, and cannot be revoked.\n";
 }
 
-Printed ListNodes(RootClient& cluster, const Arguments&) {
+Printed ListNodes(RootClient& cluster, const Invocation& call) {
   const Result<cairnpb::Objects> figures = AskForFigures(cluster);
   if (!figures.ok()) return figures.status();
-  Rows rows = {{"NODE", "DATA-PORT", "KIND", "ZONE", "DISKS"}};
+  client::Listing nodes({"NODE", "DATA-PORT", "KIND", "ZONE", "DISKS"});
   for (const cairnpb::Objects::Node& node : figures->nodes()) {
+    if (!IsChosen(call, 0, node.name())) continue;
     const auto disks = std::ranges::count(figures->disks(), node.name(), &ListedDisk::member);
-    rows.push_back({node.name(), node.address(), node.member() ? "member" : "data-node",
-                    node.zone(), std::to_string(disks)});
+    nodes.Add({node.name(), node.address(), std::string(node.member() ? "member" : "data-node"),
+               node.zone(), client::CountCell(disks)});
   }
-  return monitor::Table(rows);
+  return ShowChosen(call, nodes.objects(), nodes.Table());
 }
 
-Printed CheckObjects(RootClient& cluster, const Arguments& given) {
+Printed CheckObjects(RootClient& cluster, const Invocation& call) {
   if (const auto found = AskForFigures(cluster); !found.ok()) return found.status();
   diskspb::CheckRequest request;
   request.set_id(env::posix::RealEnv().loop().random().Next());
   request.set_begins(true);
-  request.set_quick(given.flags.contains("quick"));
-  request.set_delete_orphans(given.flags.contains("delete-orphans"));
+  request.set_quick(call.On("quick"));
+  request.set_delete_orphans(call.On("delete-orphans"));
   uint64_t harmed = 0;
   for (Waiting waiting;; request.set_begins(false)) {
     const auto report =

@@ -5,14 +5,14 @@
 
 namespace cairn::s3 {
 
-Printed ListDisks(RootClient& cluster, const Arguments& given);
+Printed ListDisks(RootClient& cluster, const Invocation& call);
 // These two take a node's name, and perhaps the path of one of its disks.
-Printed DrainDisks(RootClient& cluster, const Arguments& given);
-Printed RemoveDisks(RootClient& cluster, const Arguments& given);
+Printed DrainDisks(RootClient& cluster, const Invocation& call);
+Printed RemoveDisks(RootClient& cluster, const Invocation& call);
 
-Printed AddNode(RootClient& cluster, const Arguments& given);
-Printed ListNodes(RootClient& cluster, const Arguments& given);
+Printed AddNode(RootClient& cluster, const Invocation& call);
+Printed ListNodes(RootClient& cluster, const Invocation& call);
 
-Printed CheckObjects(RootClient& cluster, const Arguments& given);
+Printed CheckObjects(RootClient& cluster, const Invocation& call);
 
 }  // namespace cairn::s3

@@ -6,16 +6,23 @@
 
 namespace cairn::s3 {
 
-Result<std::unique_ptr<HostedGateway>> HostedGateway::Make(env::Loops& loops, member::Host& host,
+Result<std::unique_ptr<HostedGateway>> HostedGateway::Make(env::Loops& loops,
+                                                           member::HostView& host,
                                                            HostedGatewayOptions options) {
+  auto made = Build(loops, host, std::move(options));
+  if (made.ok()) (*made)->node_->Start();
+  return made;
+}
+
+Result<std::unique_ptr<HostedGateway>> HostedGateway::Build(env::Loops& loops,
+                                                            member::HostView& host,
+                                                            HostedGatewayOptions options) {
   options.node.writes |= !options.listen.empty();
   auto node = objects::Node::Make(loops, host, options.node);
   if (!node.ok()) return node.status();
   auto made = std::make_unique<HostedGateway>(loops.env().executor, *std::move(node));
-  Status built = options.listen.empty() ? OkStatus() : made->OpenGateway(options);
-  if (built.ok() && options.before_start) built = options.before_start(*made->node_);
-  if (!built.ok()) return built;
-  made->node_->Start();
+  if (Status s = options.listen.empty() ? OkStatus() : made->OpenGateway(options); !s.ok())
+    return s;
   return made;
 }
 

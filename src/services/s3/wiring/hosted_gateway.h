@@ -19,19 +19,21 @@ struct HostedGatewayOptions {
   // Puts the gateway's TLS around the network of the data loop. Null: no TLS.
   std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)> wrap{};
   GatewayOptions gateway{};
-  // Builds more on the node, just before its data loop starts. May be null.
-  std::function<Status(objects::Node&)> before_start{};
 };
 
 class HostedGateway {
  public:
-  // Every member needs one, and objects::AddStoreKind. `loops` is used only during the call. `host`
-  // must outlive the result, but no further turn.
-  static Result<std::unique_ptr<HostedGateway>> Make(env::Loops& loops, member::Host& host,
+  // Makes the node, opens the gateway and starts both. Every member needs objects::AddStoreKind.
+  // `loops` is used only during the call. `host` must outlive the result, but no further turn.
+  static Result<std::unique_ptr<HostedGateway>> Make(env::Loops& loops, member::HostView& host,
                                                      HostedGatewayOptions options);
-  HostedGateway(env::Executor& main, std::unique_ptr<objects::Node> node);  // for Make
+  // The same without the start, so that others can build on the node first.
+  static Result<std::unique_ptr<HostedGateway>> Build(env::Loops& loops, member::HostView& host,
+                                                      HostedGatewayOptions options);
+  HostedGateway(env::Executor& main, std::unique_ptr<objects::Node> node);  // for Build
   ~HostedGateway();
 
+  const std::shared_ptr<objects::Node>& shared_node() { return node_; }
   objects::Node& node() { return *node_; }
   bool has_gateway() const { return gateway_ != nullptr; }
   // About half a second old.
@@ -46,7 +48,7 @@ class HostedGateway {
   env::Executor& main_;
   GatewayStats stats_;
   Lifetime lifetime_;
-  const std::unique_ptr<objects::Node> node_;
+  const std::shared_ptr<objects::Node> node_;
   // These two are the data loop's.
   std::unique_ptr<env::Network> network_;
   std::unique_ptr<Gateway> gateway_;

@@ -3,7 +3,6 @@
 #include <absl/time/time.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <map>
 #include <string>
 #include <utility>
@@ -11,13 +10,14 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
 #include "src/objects/catalog/limits.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
 #include "src/services/s3/link/append_command.h"
+#include "src/services/s3/link/gateway_link.h"
+#include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/data_node_command.h"
 #include "src/services/s3/wiring/disk_command.h"
 
@@ -52,12 +52,12 @@ Status CheckOwnName(const char* what, const std::string& name) {
 }
 
 // An empty list must not pass for no limit: it may come from a variable that is not set.
-Status ReadGrants(const Arguments& given, catalogpb::AccessKey* key) {
-  const std::string buckets = given.Flag("buckets"), prefixes = given.Flag("prefixes");
-  if (!given.flags.contains("buckets"))
-    return given.flags.contains("prefixes") ? Invalid("--prefixes needs --buckets") : OkStatus();
+Status ReadGrants(const Invocation& call, catalogpb::AccessKey* key) {
+  const std::string buckets = Join(call.All("buckets"), ","),
+                    prefixes = Join(call.All("prefixes"), ",");
+  if (buckets.empty()) return prefixes.empty() ? OkStatus() : Invalid("--prefixes needs --buckets");
   const std::vector<std::string_view> parts =
-      given.flags.contains("prefixes") ? SplitList(prefixes) : std::vector<std::string_view>{""};
+      prefixes.empty() ? std::vector<std::string_view>{""} : SplitList(prefixes);
   for (const std::string_view bucket : SplitList(buckets)) {
     if (bucket.find_first_of("/*:") != std::string_view::npos)
       return Invalid(Quoted(bucket) + " is not a bucket's name; limit the keys with --prefixes");
@@ -72,15 +72,15 @@ Status ReadGrants(const Arguments& given, catalogpb::AccessKey* key) {
                  " pairs");
 }
 
-Printed AddKey(RootClient& cluster, const Arguments& given) {
+Printed AddKey(RootClient& cluster, const Invocation& call) {
   catalogpb::Write write;
   catalogpb::AccessKey& key = *write.mutable_add_access_key();
-  key.set_name(given.names[0]);
-  key.set_account(given.flags.contains("account") ? given.Flag("account") : "default");
-  key.set_read_only(given.flags.contains("read-only"));
-  key.set_jobs(given.flags.contains("jobs"));
+  key.set_name(call.operands[0]);
+  key.set_account(call.Get("account"));
+  key.set_read_only(call.On("read-only"));
+  key.set_jobs(call.On("jobs"));
   for (const Status& s : {CheckOwnName("the name", key.name()),
-                          CheckOwnName("--account", key.account()), ReadGrants(given, &key)}) {
+                          CheckOwnName("--account", key.account()), ReadGrants(call, &key)}) {
     if (!s.ok()) return s;
   }
   // Neither needs quotes in a shell, or escapes in a URL.
@@ -102,53 +102,82 @@ std::string DayOf(int64_t unix_ms) {
   return absl::FormatTime("%Y-%m-%d", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
 }
 
-Printed ListKeys(RootClient& cluster, const Arguments&) {
+Printed ListKeys(RootClient& cluster, const Invocation& call) {
   catalogpb::Read read;
   read.set_list_access_keys(true);
   const auto reply =
       ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
   if (!reply.ok()) return reply.status();
-  Rows rows = {{"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"}};
-  for (const catalogpb::AccessKey& key : reply->access_keys()) {
+  std::vector<catalogpb::AccessKey> sorted(reply->access_keys().begin(),
+                                           reply->access_keys().end());
+  std::ranges::sort(sorted, {}, &catalogpb::AccessKey::name);
+  client::Listing keys({"NAME", "ID", "ACCOUNT", "CREATED", "MAY", "WHERE"});
+  for (const catalogpb::AccessKey& key : sorted) {
+    if (!IsChosen(call, 0, key.name()) && !IsChosen(call, 0, key.id())) continue;
     std::vector<std::string> places;
     for (const catalogpb::Grant& grant : key.grants())
       places.push_back(grant.bucket() + "/" + grant.prefix() + "*");
-    rows.push_back({key.name(), key.id(), key.account(), DayOf(key.created()),
-                    std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : ""),
-                    places.empty() ? "*" : Join(places, ",")});
+    keys.Add({key.name(), key.id(), key.account(), DayOf(key.created()),
+              std::string(key.read_only() ? "read" : "write") + (key.jobs() ? ",jobs" : ""),
+              places.empty() ? "*" : Join(places, ",")});
   }
-  std::sort(rows.begin() + 1, rows.end());
-  return monitor::Table(rows);
+  return ShowChosen(call, keys.objects(), keys.Table());
 }
 
-Printed RemoveKey(RootClient& cluster, const Arguments& given) {
+Printed RemoveKey(RootClient& cluster, const Invocation& call) {
+  const auto show = [&] { return ListKeys(cluster, call); };
+  if (Status s = client::Confirm(call, "Remove this key for good?", show); !s.ok()) return s;
   catalogpb::Write write;
-  write.set_remove_access_key(given.names[0]);
-  const std::string unknown = "there is no key " + Quoted(given.names[0]) + "; see `cairn key ls`";
+  write.set_remove_access_key(call.operands[0]);
+  const std::string unknown =
+      "there is no key " + Quoted(call.operands[0]) + "; see `cairn key ls`";
   const Status removed = WriteAsOperator(
       cluster, write, {{catalogpb::NO_SUCH_ACCESS_KEY, unknown}, {catalogpb::MALFORMED, unknown}});
   if (!removed.ok()) return removed;
-  return "removed the key " + given.names[0] + "\n";
+  return "removed the key " + call.operands[0] + "\n";
 }
 
-Printed ListBuckets(RootClient& cluster, const Arguments&) {
+Printed ListBuckets(RootClient& cluster, const Invocation& call) {
   catalogpb::Read read;
   read.set_list_buckets(true);
   const auto reply =
       ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
   if (!reply.ok()) return reply.status();
-  Rows rows = {{"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"}};
+  client::Listing buckets({"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"});
   for (const catalogpb::Bucket& bucket : reply->buckets()) {
-    rows.push_back({bucket.name(), bucket.account(), DayOf(bucket.created()),
-                    monitor::Grouped(bucket.objects()),
-                    monitor::Size(bucket.bytes() + bucket.upload_bytes()),
-                    bucket.quota() == 0 ? "none" : monitor::Size(bucket.quota())});
+    if (!IsChosen(call, 0, bucket.name())) continue;
+    buckets.Add({bucket.name(), bucket.account(), DayOf(bucket.created()),
+                 client::CountCell(bucket.objects()),
+                 client::SizeCell(bucket.bytes() + bucket.upload_bytes()),
+                 client::QuotaCell(bucket.quota())});
   }
-  return monitor::Table(rows);
+  return ShowChosen(call, buckets.objects(), buckets.Table());
 }
 
-Printed SetBucketQuota(RootClient& cluster, const Arguments& given) {
-  const std::string &bucket = given.names[0], &size = given.names[1];
+// A bucket belongs to a key's account, so this is a client of S3.
+Result<int> MakeOrRemoveBucket(const Invocation& call) {
+  const std::string& name = call.operands.front();
+  if (const MaybeError error = CheckBucketName(name))
+    return Invalid(Quoted(name) + ": " + error->message);
+  const bool makes = call.Is("create");
+  const std::string question = "Remove the empty bucket " + name + ", with its open uploads?";
+  if (Status s = makes ? OkStatus() : client::ConfirmAlways(call, question); !s.ok())
+    return client::Failed(s);
+  env::posix::RealEnv real;
+  const auto link =
+      GatewayLink::Make(real.env(), call.environment,
+                        {.run_turn = [&real](env::Duration wait) { real.loop().RunTurn(wait); },
+                         .gives_up = [] { return false; },
+                         .note = [](const std::string& text) { frontend::Complain(text, 0); },
+                         .endpoints = Join(call.All("endpoint-url"), ",")});
+  const Status done =
+      link.ok() ? (*link)->Call({makes ? "PUT" : "DELETE", "/" + name}).status() : link.status();
+  if (!done.ok()) return client::Failed(done);
+  return client::Finish((makes ? "made the bucket " : "removed the bucket ") + name + "\n");
+}
+
+Printed SetBucketQuota(RootClient& cluster, const Invocation& call) {
+  const std::string &bucket = call.operands[0], &size = call.operands[1];
   const std::optional<int64_t> bytes = config::ParseSize(size);
   if (!bytes && size != "none")
     return Invalid(Quoted(size) + " is not a quota; give a size such as 500MB or 8GiB, or none");
@@ -162,192 +191,143 @@ Printed SetBucketQuota(RootClient& cluster, const Arguments& given) {
   return "set the quota of " + bucket + "\n";
 }
 
-Printed ResumeFreeing(RootClient& cluster, const Arguments&) {
+Printed ResumeFreeing(RootClient& cluster, const Invocation&) {
   const auto before = Change<cairnpb::Objects>(cluster, calls::kResume, "");
   if (!before.ok()) return before.status();
   return std::string(before->frozen() ? "the bytes of deleted objects are freed again\n"
                                       : "the bytes of deleted objects were being freed already\n");
 }
 
-Printed ReleaseHolds(RootClient& cluster, const Arguments&) {
+Printed ReleaseHolds(RootClient& cluster, const Invocation& call) {
+  const Status agreed = client::Confirm(call, "Free the deleted bytes that older backups need?");
+  if (!agreed.ok()) return agreed;
   if (const auto done = cluster.Ask(calls::kRelease, ""); !done.ok()) return done.status();
   return std::string(
       "no backup holds the bytes of deleted objects and files now; make a new backup\n");
 }
 
-Printed DisarmFiles(RootClient& cluster, const Arguments&) {
+Printed DisarmFiles(RootClient& cluster, const Invocation&) {
   if (const auto done = cluster.Ask(calls::kDisarm, ""); !done.ok()) return done.status();
   return std::string("the store `files` has no alarm now\n");
 }
 
-struct Verb {
-  std::string_view command, name;
-  Printed (*run)(RootClient&, const Arguments&);
-  std::string_view names = {};  // that follow it, with blanks between; the last may be [OPTIONAL]
-  std::string_view flags = {};  // likewise; one that takes a value ends with '='
-};
-
-constexpr Verb kVerbs[] = {
-    {"key", "add", AddKey, "NAME", "account= read-only jobs buckets= prefixes="},
-    {"key", "ls", ListKeys},
-    {"key", "rm", RemoveKey, "NAME"},
-    {"bucket", "ls", ListBuckets},
-    {"bucket", "quota", SetBucketQuota, "NAME SIZE"},
-    {"disk", "ls", ListDisks},
-    {"disk", "drain", DrainDisks, "NODE [PATH]", "cancel fewer-copies no-wait"},
-    {"disk", "rm", RemoveDisks, "NODE PATH"},
-    {"node", "add", AddNode, "NAME", "token="},
-    {"node", "ls", ListNodes},
-    {"node", "rm", RemoveDisks, "NAME"},
-    {"objects", "check", CheckObjects, "", "quick delete-orphans"},
-    {"objects", "resume", ResumeFreeing},
-    {"objects", "release", ReleaseHolds},
-    {"objects", "disarm", DisarmFiles},
-};
-
-Result<Arguments> ReadArguments(const Verb& verb, std::span<const std::string> words) {
-  const std::string command =
-      "`cairn " + std::string(verb.command) + " " + std::string(verb.name) + "`";
-  const auto has = [&](const std::string& flag) {
-    return !flag.empty() && std::ranges::count(Split(verb.flags, ' '), flag) > 0;
-  };
-  Arguments given;
-  for (size_t i = 0; i < words.size(); ++i) {
-    if (!words[i].starts_with('-')) {
-      given.names.push_back(words[i]);
-      continue;
-    }
-    auto [name, value] = frontend::SplitFlag(words[i]);
-    if (has(name + "=")) {
-      if (!value && i + 1 < words.size() && !words[i + 1].starts_with('-')) value = words[++i];
-      if (!value) return Invalid("--" + name + " needs a value");
-    } else if (!has(name) || value) {
-      return Invalid(command + " has no flag " + Quoted(words[i]));
-    }
-    if (!given.flags.emplace(name, value.value_or("")).second)
-      return Invalid("--" + name + " is given twice");
-  }
-  const size_t most = verb.names.empty() ? 0 : Split(verb.names, ' ').size();
-  const size_t least = most - (verb.names.ends_with(']') ? 1 : 0);
-  if (given.names.size() >= least && given.names.size() <= most) return given;
-  return Invalid(command +
-                 (verb.names.empty() ? " takes no name" : " needs " + std::string(verb.names)));
+template <auto Run>
+Result<int> AsRoot(const Invocation& call) {
+  const auto cluster = call.connect();
+  return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
 }
 
-Printed RunVerb(std::string_view command, const frontend::Invocation& call) {
-  std::vector<std::string> words;
-  const auto cluster = call.connect(&words);
-  if (!cluster.ok()) return cluster.status();
-  std::vector<std::string> known;
-  if (command == "objects") known.emplace_back("append");
-  for (const Verb& verb : kVerbs) {
-    if (verb.command != command) continue;
-    known.emplace_back(verb.name);
-    if (words.empty() || words.front() != verb.name) continue;
-    const Result<Arguments> given = ReadArguments(verb, std::span(words).subspan(1));
-    if (!given.ok()) return given.status();
-    return verb.run(**cluster, *given);
-  }
-  return Invalid("`cairn " + std::string(command) + "` needs a verb: " + Join(known, ", "));
+constexpr frontend::Flag kEndpointUrlFlag = {
+    "endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"};
+
+frontend::Command KeyCommand() {
+  return {"key",
+          frontend::Task::kObjects,
+          "access keys for S3",
+          "With users on, this needs the role root of the default store. See "
+          "docs/operating/objects.md.",
+          {{"create|add", "NAME", "print the two lines that AWS's clients need", AsRoot<AddKey>},
+           {"ls", "", "list all keys, without their secrets", AsRoot<ListKeys>},
+           {"status", "NAME", "show one key", AsRoot<ListKeys>},
+           {"rm", "NAME", "remove a key; its buckets stay", AsRoot<RemoveKey>}},
+          {{"create",
+            {{"account", "NAME", "who owns its buckets", "default"},
+             {"read-only", "", "it may not write"},
+             {"jobs", "", "it may run jobs, and so programs on the workers"},
+             {"buckets", "NAMES", "only these buckets, with commas"},
+             {"prefixes", "LIST", "only objects that begin so, in each of those buckets"}}},
+           {"ls status", {client::kJsonFlag}},
+           {"rm", {client::kYesFlag}},
+           client::ConnectionFlags()},
+          "cairn key create web --read-only --buckets=photos > web.env"};
 }
 
-int RunCommand(const std::string& command, const frontend::Invocation& call) {
-  if (command == "objects" && !call.arguments.empty() && call.arguments[0] == "append")
-    return AppendLines(call.arguments.subspan(1), call.environment);
-  const Printed printed = RunVerb(command, call);
-  const std::string why = monitor::Printable(printed.status().message());
-  if (printed.status().code() == StatusCode::kInvalidArgument)
-    return frontend::Complain(why + "; see `cairn help " + command + "`",
-                              frontend::kBadCommandLine);
-  if (!printed.ok()) return frontend::Complain(why, frontend::kFailed);
-  if (std::fputs(printed->c_str(), stdout) >= 0 && std::fflush(stdout) == 0) return 0;
-  return frontend::Complain("it is done, but its output cannot be written", frontend::kFailed);
+frontend::Command BucketCommand() {
+  return {"bucket",
+          frontend::Task::kObjects,
+          "S3's buckets and their quotas",
+          R"(`create` and `rm` are clients of S3, and need the variables that `cairn key create`
+prints. With users on, the others need the role root of the default store. See
+docs/operating/objects.md.)",
+          {{"create", "NAME", "make a bucket in the key's account", MakeOrRemoveBucket},
+           {"ls", "", "list the buckets of all accounts", AsRoot<ListBuckets>},
+           {"status", "NAME", "show one bucket", AsRoot<ListBuckets>},
+           {"quota", "NAME SIZE", "set it to 500MB or 8GiB, say, or none", AsRoot<SetBucketQuota>},
+           {"rm", "NAME", "remove an empty bucket", MakeOrRemoveBucket}},
+          {{"create rm", {kEndpointUrlFlag}},
+           {"ls status", {client::kJsonFlag}},
+           {"rm", {{"yes", "", "do not ask; scripts need this"}}},
+           client::ConnectionFlags("ls status quota")},
+          "cairn bucket quota photos 100GiB"};
 }
 
-std::string ObjectsUsage() {
-  return "usage: cairn key add NAME [flags]\n"
-         "       cairn key ls [flags]\n"
-         "       cairn key rm NAME [flags]\n"
-         "       cairn bucket ls [flags]\n"
-         "       cairn bucket quota NAME SIZE [flags]\n"
-         "       cairn disk ls [flags]\n"
-         "       cairn disk drain NODE [PATH] [flags]\n"
-         "       cairn disk rm NODE PATH [flags]\n"
-         "       cairn objects check [flags]\n"
-         "       cairn objects append s3://BUCKET/KEY [--endpoint-url URLS]\n"
-         "       cairn objects resume [flags]\n"
-         "       cairn objects release [flags]\n"
-         "       cairn objects disarm [flags]\n"
-         "\n"
-         "These manage the S3 store. `key add` prints the two lines that AWS's clients need.\n"
-         "A SIZE is like 500MB or 8GiB, or none. `disk drain` moves the copies of a disk, or of\n"
-         "all disks of a machine, to others. It waits until they may be taken out. `disk rm`\n"
-         "forgets a disk that does not answer. `objects check` reads all copies, names each\n"
-         "object that has lost bytes, and fails if there is one.\n"
-         "`objects resume` lets bytes be freed again after a restore or a recovery.\n"
-         "`objects release` frees the deleted bytes that backups hold. Those backups then lack "
-         "them.\n"
-         "`objects disarm` ends the alarms of the store `files`. With users on, all need the\n"
-         "role root of the default store. See docs/operating/objects.md and disks.md.\n"
-         "\n"
-         "`objects append` is a client of S3, and needs the variables that `key add` prints. It\n"
-         "appends each line of stdin exactly once, through any of the gateways in --endpoint-url\n"
-         "or AWS_ENDPOINT_URL. See docs/using/s3.md.\n"
-         "\n"
-         "  --account NAME     key add: who owns its buckets; default: default\n"
-         "  --read-only        key add: it may not write\n"
-         "  --jobs             key add: it may run jobs, and so programs on the workers\n"
-         "  --buckets NAMES    key add: only these buckets, with commas\n"
-         "  --prefixes LIST    key add: only objects that begin so, in each of those buckets\n"
-         "  --no-wait          disk drain: only begin it\n"
-         "  --cancel           disk drain: use the disks again, and forget faults and clones\n"
-         "  --fewer-copies     disk drain: even if too few machines stay for all copies\n"
-         "  --quick            objects check: read only the end of copies that count as good\n"
-         "  --delete-orphans   objects check: delete the files that no record names\n"
-         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
-         std::string(client::kOptionsHelp) +
-         "\n"
-         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
+frontend::Command DiskCommand() {
+  return {"disk",
+          frontend::Task::kObjects,
+          "the disks for objects and files",
+          R"(To add a disk, give --disk to `cairn server` or `cairn data-node`. With users on, this
+needs the role root of the default store. See docs/operating/disks.md.)",
+          {{"ls", "", "list all disks", AsRoot<ListDisks>},
+           {"status", "NODE [PATH]", "show one disk, or all of a machine", AsRoot<ListDisks>},
+           {"drain", "NODE [PATH]", "move their copies to others, and wait", AsRoot<DrainDisks>},
+           {"rm", "NODE PATH", "forget a disk that does not answer", AsRoot<RemoveDisks>}},
+          {{"ls status", {client::kJsonFlag}},
+           {"drain",
+            {{"no-wait", "", "only begin it"},
+             {"cancel", "", "use the disks again, and forget faults and clones"},
+             {"fewer-copies", "", "even if too few machines stay for all copies"}}},
+           {"rm", {client::kYesFlag}},
+           client::ConnectionFlags()},
+          "cairn disk drain m2 /mnt/disk1"};
 }
 
-std::string NodeUsage() {
-  return "usage: cairn node add NAME [flags]\n"
-         "       cairn node ls [flags]\n"
-         "       cairn node rm NAME [flags]\n"
-         "\n"
-         "`node add` writes a token, with which `cairn data-node` or `cairn worker` joins the\n"
-         "cluster. `node ls` lists the machines with disks, and their data ports. `node rm` "
-         "forgets\n"
-         "all disks of one that has stopped. With users on, all need the role root of the default\n"
-         "store. See docs/operating/disks.md and workers.md.\n"
-         "\n"
-         "All tokens of a cluster have the same secret. It opens all objects and access keys.\n"
-         "The cluster keeps no list of tokens, and cannot revoke one.\n"
-         "\n"
-         "  --token FILE       node add: a new file for the token; default: NAME.token\n"
-         "  --endpoints URLS   the members to ask, with commas; default: 127.0.0.1:2379\n" +
-         std::string(client::kOptionsHelp) +
-         "\n"
-         "Exit status: 0 if it is done. 1 if not; the message says why. 2 if a flag is wrong.\n";
+frontend::Command NodeCommand() {
+  return {"node",
+          frontend::Task::kObjects,
+          "machines with disks, and tokens for data nodes and workers",
+          R"(With users on, this needs the role root of the default store. See
+docs/operating/disks.md and workers.md.
+
+All tokens of a cluster have the same secret. It opens all objects and access keys. The cluster
+keeps no list of tokens, and cannot revoke one.)",
+          {{"create|add", "NAME", "write a token for a data node or a worker", AsRoot<AddNode>},
+           {"ls", "", "list the machines with disks, and their data ports", AsRoot<ListNodes>},
+           {"status", "NAME", "show one machine", AsRoot<ListNodes>},
+           {"rm", "NAME", "forget all disks of one that has stopped", AsRoot<RemoveDisks>}},
+          {{"create", {{"token", "FILE", "a new file for the token; default: NAME.token"}}},
+           {"ls status", {client::kJsonFlag}},
+           {"rm", {client::kYesFlag}},
+           client::ConnectionFlags()},
+          "cairn node create d1 --token=d1.token"};
+}
+
+frontend::Command ObjectsCommand() {
+  return {"objects",
+          frontend::Task::kObjects,
+          "check objects, append to one, or go on after a restore",
+          R"(`append` is a client of S3, and needs the variables that `cairn key create` prints; see
+docs/using/s3.md. With users on, the others need the role root of the default store. See
+docs/operating/objects.md and disks.md.)",
+          {{"check", "", "read all copies; fail if an object has lost bytes", AsRoot<CheckObjects>},
+           {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
+           {"resume", "", "free bytes again after a restore or a recovery", AsRoot<ResumeFreeing>},
+           {"release", "", "free the deleted bytes that backups hold; those backups then lack them",
+            AsRoot<ReleaseHolds>},
+           {"disarm", "", "end the alarms of the store `files`", AsRoot<DisarmFiles>}},
+          {{"check",
+            {{"quick", "", "read only the end of copies that count as good"},
+             {"delete-orphans", "", "delete the files that no record names"}}},
+           {"append", {kEndpointUrlFlag}},
+           {"release", {client::kYesFlag}},
+           client::ConnectionFlags("check resume release disarm")},
+          "tail -F app.log | cairn objects append s3://logs/app"};
 }
 
 }  // namespace
 
 std::vector<frontend::Command> ObjectsCommands() {
-  using Call = const frontend::Invocation&;
-  return {
-      {"key", "  key VERB         add, list and remove access keys for S3\n", ObjectsUsage,
-       [](Call call) { return RunCommand("key", call); }},
-      {"bucket", "  bucket VERB      list S3's buckets, and set their quotas\n", ObjectsUsage,
-       [](Call call) { return RunCommand("bucket", call); }},
-      {"disk", "  disk VERB        list, drain and remove the disks for S3's objects\n",
-       ObjectsUsage, [](Call call) { return RunCommand("disk", call); }},
-      DataNodeCommand(),
-      {"node", "  node VERB        make tokens for data nodes and workers; list and remove nodes\n",
-       NodeUsage, [](Call call) { return RunCommand("node", call); }},
-      {"objects",
-       "  objects VERB     check S3's objects; go on after a restore, a recovery or an alarm\n",
-       ObjectsUsage, [](Call call) { return RunCommand("objects", call); }}};
+  return {KeyCommand(),  BucketCommand(),   DiskCommand(),
+          NodeCommand(), DataNodeCommand(), ObjectsCommand()};
 }
 
 }  // namespace cairn::s3

@@ -5,7 +5,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/check/checks.h"
@@ -30,7 +30,7 @@ Result<std::string> OnlyReplyOf(const Result<std::string>& applied) {
 
 }  // namespace
 
-OperatorCalls::OperatorCalls(env::Executor& executor, member::Host& host, objects::Node& node)
+OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node)
     : executor_(executor), host_(host), node_(node), cluster_(host.group().cluster().id()) {}
 
 std::vector<frontend::RootCall> OperatorCalls::All() {

@@ -19,7 +19,7 @@ namespace cairn::s3 {
 class OperatorCalls {
  public:
   // The references outlive this object.
-  OperatorCalls(env::Executor& executor, member::Host& host, objects::Node& node);
+  OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node);
 
   std::vector<frontend::RootCall> All();
 
@@ -51,7 +51,7 @@ class OperatorCalls {
                        const cairnpb::Objects& before, const Call& call);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   objects::Node& node_;
   const ClusterId cluster_;
   Lifetime lifetime_;

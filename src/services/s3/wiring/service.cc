@@ -3,12 +3,14 @@
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/words.h"
 #include "src/net/tls/network.h"
@@ -40,6 +42,7 @@ objects::NodeOptions NodeOptionsOf(const S3Config& s3, const frontend::Process& 
   objects::NodeOptions node{.self = process.self,
                             .name = process.name,
                             .zone = s3.zone,
+                            .writes = process.config.writes_objects,
                             .disks = s3.disks,
                             .disk_copies = s3.disk_copies,
                             .mounts_folder = process.config.data_dir + "/member/disks",
@@ -88,35 +91,32 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, const frontend::Process& proc
 class RunningS3 final : public frontend::Running {
  public:
   RunningS3(const frontend::Process& process, std::unique_ptr<HostedGateway> hosted,
-            const S3Config& s3, std::unique_ptr<Guest::Running> guest)
+            const S3Config& s3)
       : cluster_(process.host.group().cluster().id()),
         has_disks_(!s3.disks.empty()),
         url_(s3.url),
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
-        guest_(std::move(guest)) {}
-  ~RunningS3() override { hosted_->node().Stop(); }
+        resume_checks_(process.objects.resume_checks) {}
 
-  void OnCarrierStarted(Running& carrier) override {
-    if (guest_) guest_->OnCarrierStarted(carrier);
-  }
   void Stop(env::Duration grace, env::Task done) override {
-    if (!guest_) return hosted_->Shutdown(grace, std::move(done));
-    guest_->Stop(grace, [this, grace, done = std::move(done)]() mutable {
-      hosted_->Shutdown(grace, std::move(done));
-    });
+    hosted_->Shutdown(grace, std::move(done));
   }
   void Describe(cairnpb::Vitals* vitals) const override {
-    if (guest_) guest_->Describe(vitals);
     vitals->set_s3_url(url_);
-    if (hosted_->has_gateway()) AddGatewayRow(hosted_->stats(), vitals);
+    background::JobReports jobs;
+    if (hosted_->has_gateway()) {
+      AddGatewayRow(hosted_->stats(), vitals);
+      jobs = hosted_->stats().jobs;
+    }
+    hosted_->node().AddReports(&jobs);
+    monitor::AddBackground(jobs, vitals);
     if (member::GroupMember* files = hosted_->node().store())
       *vitals->mutable_objects() = ReportOf(files->store(), cluster_);
     for (const std::string& disk : hosted_->node().unusable_disks())
       vitals->add_unusable_disks(monitor::Printable(disk));
   }
   void AddMetrics(frontend::MetricsText* page) const override {
-    if (guest_) guest_->AddMetrics(page);
     if (hosted_->has_gateway()) AddGatewayMetrics(hosted_->stats(), page);
     if (has_disks_) AddPortMetrics(hosted_->node().counters(), page);
     if (member::GroupMember* files = hosted_->node().store())
@@ -124,14 +124,14 @@ class RunningS3 final : public frontend::Running {
   }
   std::vector<frontend::RootCall> RootCalls() override {
     std::vector<frontend::RootCall> all = calls_.All();
-    if (!guest_) return all;
     auto& resume = std::ranges::find(all, calls::kResume, &frontend::RootCall::path)->handler;
     resume = [this, then = resume](std::string_view request, env::Time deadline,
                                    const frontend::RootCall::Answer& answer) {
-      const Status allowed = guest_->MayResume();
-      allowed.ok() ? then(request, deadline, answer) : answer(allowed);
+      for (const auto& check : resume_checks_) {
+        if (const Status allowed = check(); !allowed.ok()) return answer(allowed);
+      }
+      then(request, deadline, answer);
     };
-    for (frontend::RootCall& call : guest_->RootCalls()) all.push_back(std::move(call));
     return all;
   }
 
@@ -141,73 +141,48 @@ class RunningS3 final : public frontend::Running {
   const std::string url_;
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
-  const std::unique_ptr<Guest::Running> guest_;  // may be null
+  const std::vector<std::function<Status()>>& resume_checks_;
 };
 
-class S3Setup final : public frontend::Setup {
- public:
-  S3Setup(S3Config settings, std::vector<OwnPath> own_paths, std::shared_ptr<const Guest> guest)
-      : config_(std::move(settings)), own_paths_(std::move(own_paths)), guest_(std::move(guest)) {}
+Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
+                                                   const std::vector<OwnPath>& own_paths,
+                                                   const frontend::Process& process) {
+  const auto real_path = process.config.real_path;
+  HostedGatewayOptions options = OptionsOf(s3, process);
+  if (s3.default_disk) {
+    options.node.disks = {config::PlaceDefaultDisk(process.env.files, process.config.data_dir)};
+  }
+  for (const std::string& disk : s3.disks) {
+    const Status place = config::CheckDiskPlace(
+        process.env.files, real_path(process.config.data_dir), real_path(disk));
+    if (!place.ok()) return place;
+  }
+  options.gateway.own_paths = own_paths;
+  auto hosted = HostedGateway::Build(process.loops, process.host, std::move(options));
+  if (!hosted.ok()) return hosted.status();
+  process.objects = {(*hosted)->shared_node(), process.budget, s3.trash_time, {}};
+  return std::unique_ptr<frontend::Running>(
+      std::make_unique<RunningS3>(process, *std::move(hosted), s3));
+}
 
-  size_t weight() const override { return config_.disks.empty() ? 0 : 1; }
-  bool needs_buffers() const override { return !config_.disks.empty(); }
-  // That of DeleteObjects, with 1,000 of the longest keys.
-  size_t largest_request() const override { return config_.disks.empty() ? 0 : 3 << 19; }
-  void AddStoreKinds(member::HostOptions& options) const override {
-    objects::AddStoreKind(options);
-    if (guest_) guest_->AddStoreKinds(options);
-  }
-  void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
-    AddRisksOfObjects(report, risks);
-  }
-  Result<std::unique_ptr<frontend::Running>> Start(
-      const frontend::Process& process) const override {
-    const auto real_path = process.config.real_path;
-    HostedGatewayOptions options = OptionsOf(config_, process);
-    if (config_.default_disk) {
-      options.node.disks = {config::PlaceDefaultDisk(process.env.files, process.config.data_dir)};
-    }
-    for (const std::string& disk : config_.disks) {
-      const Status place = config::CheckDiskPlace(
-          process.env.files, real_path(process.config.data_dir), real_path(disk));
-      if (!place.ok()) return place;
-    }
-    options.gateway.own_paths = own_paths_;
-    std::unique_ptr<Guest::Running> guest;
-    if (guest_) {
-      options.node.writes = guest_->writes();
-      options.before_start = [&](objects::Node& node) {
-        auto started = guest_->Start(process, node, config_.trash_time);
-        if (!started.ok()) return started.status();
-        guest = *std::move(started);
-        return OkStatus();
-      };
-    }
-    auto hosted = HostedGateway::Make(process.loops, process.host, std::move(options));
-    if (!hosted.ok()) return hosted.status();
-    return std::unique_ptr<frontend::Running>(
-        std::make_unique<RunningS3>(process, *std::move(hosted), config_, std::move(guest)));
-  }
-
- private:
-  const S3Config config_;
-  const std::vector<OwnPath> own_paths_;
-  const std::shared_ptr<const Guest> guest_;  // may be null
-};
+Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths,
+                                    const config::FlagValues& values, config::TextOfFile,
+                                    config::Common* member) {
+  const auto s3 = config::ReadS3(values, member, member->writes_objects);
+  if (!s3.ok()) return s3.status();
+  frontend::Setup setup{.add_store_kinds = objects::AddStoreKind,
+                        .add_risks = AddRisksOfObjects,
+                        .start = std::bind_front(StartS3, *s3, own_paths)};
+  if (s3->disks.empty()) return setup;
+  setup.weight = 1;
+  setup.needs_buffers = true;
+  setup.largest_request = 3 << 19;  // that of DeleteObjects, with 1,000 of the longest keys
+  return setup;
+}
 
 }  // namespace
 
-Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues& values,
-                                                   config::Common* member,
-                                                   std::vector<OwnPath> own_paths,
-                                                   std::shared_ptr<const Guest> guest) {
-  auto settings = config::ReadS3(values, member, guest && guest->writes());
-  if (!settings.ok()) return settings.status();
-  return std::unique_ptr<frontend::Setup>(
-      std::make_unique<S3Setup>(*std::move(settings), std::move(own_paths), std::move(guest)));
-}
-
-frontend::Service AsService() {
+frontend::Service AsService(std::vector<OwnPath> own_paths) {
   static_assert(objects::kBackupHoldTime == std::chrono::hours(48), "the text below names it");
   const frontend::OutsideData bytes{
       .kind = objects::kStoreName,
@@ -222,8 +197,7 @@ frontend::Service AsService() {
   return {.flags = config::S3Flags(),
           .commands = ObjectsCommands(),
           .outside_data = {bytes},
-          .configure = [](const config::FlagValues& values, config::TextOfFile,
-                          config::Common* member) { return Configure(values, member, {}); }};
+          .configure = std::bind_front(ConfigureS3, std::move(own_paths))};
 }
 
 }  // namespace cairn::s3

@@ -1,34 +1,34 @@
 // The parts that the verbs of `cairn key`, `bucket`, `disk`, `node` and `objects` have in common.
 #pragma once
 
-#include <functional>
-#include <map>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/base/text.h"
+#include "src/services/common/client/output.h"
 #include "src/services/common/command.h"
 #include "src/services/s3/wiring/calls.h"
 
 namespace cairn::s3 {
 
+using client::Printed;
+using frontend::Invocation;
 using frontend::RootClient;
-using Rows = std::vector<std::vector<std::string>>;
 
-// The words after a command's verb.
-struct Arguments {
-  std::vector<std::string> names;
-  std::map<std::string, std::string, std::less<>> flags;
-
-  std::string Flag(std::string_view name) const {
-    const auto found = flags.find(name);
-    return found == flags.end() ? "" : found->second;
-  }
-};
-
-// The text for stdout. InvalidArgument: the command line is wrong.
-using Printed = Result<std::string>;
+// These serve `ls`, `status` and the question of `rm`. So they show only what the operands name.
+inline bool IsChosen(const Invocation& call, size_t operand, const std::string& name) {
+  return operand >= call.operands.size() || call.operands[operand] == name;
+}
+inline Printed ShowChosen(const Invocation& call, const std::vector<std::string>& objects,
+                          const std::string& table) {
+  const std::string noun(call.command->name);
+  if (call.Is("ls")) return call.On("json") ? client::JsonList(noun + "s", objects) : table;
+  if (!objects.empty()) return call.On("json") ? Join(objects, "\n") + "\n" : table;
+  return Status(StatusCode::kNotFound, "there is no " + noun + " " +
+                                           Quoted(Join(call.operands, " ")) + "; see `cairn " +
+                                           noun + " ls`");
+}
 
 template <class Reply>
 Result<Reply> ParsedReply(const Result<std::string>& bytes) {

@@ -35,13 +35,13 @@ struct ShardServices {
 // handles, which remove them from these maps.
 class AllGateways final : public Gateways, private member::GroupObserver {
  public:
-  AllGateways(env::Executor& executor, member::Host& host, Order& order,
+  AllGateways(env::Executor& executor, member::HostView& host, Order& order,
               etcd::EtcdFrontEnd& front_end)
       : executor_(executor),
         host_(host),
         order_(order),
         front_end_(front_end),
-        self_(host.options().self),
+        self_(host.self()),
         cluster_(host.group().cluster().id()) {
     order.ExtendStores(lifetime_.Guard([this](ShardedStore& store) { Add(store); }));
     order.ExtendShards(lifetime_.Guard([this](ShardCopy& shard) { Add(shard); }));
@@ -119,7 +119,7 @@ class AllGateways final : public Gateways, private member::GroupObserver {
   }
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   Order& order_;
   etcd::EtcdFrontEnd& front_end_;
   const NodeId self_;
@@ -131,8 +131,8 @@ class AllGateways final : public Gateways, private member::GroupObserver {
 
 }  // namespace
 
-std::unique_ptr<Gateways> Gateways::Make(env::Executor& executor, member::Host& host, Order& order,
-                                         etcd::EtcdFrontEnd& front_end) {
+std::unique_ptr<Gateways> Gateways::Make(env::Executor& executor, member::HostView& host,
+                                         Order& order, etcd::EtcdFrontEnd& front_end) {
   return std::make_unique<AllGateways>(executor, host, order, front_end);
 }
 

@@ -20,8 +20,8 @@ class Gateways {
  public:
   // The references must outlive the result. Destroy it, `order` and `front_end` in this order, and in
   // one turn.
-  static std::unique_ptr<Gateways> Make(env::Executor& executor, member::Host& host, Order& order,
-                                        etcd::EtcdFrontEnd& front_end);
+  static std::unique_ptr<Gateways> Make(env::Executor& executor, member::HostView& host,
+                                        Order& order, etcd::EtcdFrontEnd& front_end);
   virtual ~Gateways() = default;
 };
 

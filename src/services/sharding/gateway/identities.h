@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include "src/services/etcd/api/callers.h"
-#include "src/services/etcd/api/inner_call.h"
+#include "src/services/etcd/api/calls/callers.h"
+#include "src/services/etcd/api/locks/inner_call.h"
 
 namespace cairn::etcd {
 class StoreApi;

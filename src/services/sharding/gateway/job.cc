@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "src/services/etcd/api/calls/held_request.h"
+#include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/api/held_request.h"
-#include "src/services/etcd/api/sliced_answer.h"
 #include "src/services/sharding/gateway/protocol.h"
 #include "src/services/sharding/state/commands.h"
 
@@ -22,7 +22,7 @@ class ReadyAnswer final : public etcd::SlicedAnswer {
         gathered_(std::move(gathered)) {}
 
  private:
-  Result<bool> Gather(etcd::Slice&, etcd::Pieces* answer) override {
+  Result<bool> Gather(etcd::TimeSlice&, etcd::Pieces* answer) override {
     *answer = std::move(gathered_->pieces());
     return true;
   }

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <utility>
 
-#include "src/services/etcd/state/pieces.h"
-#include "src/services/etcd/state/range_memory.h"
+#include "src/services/etcd/state/range/pieces.h"
+#include "src/services/etcd/state/range/range_memory.h"
 #include "src/services/sharding/gateway/context.h"
 
 namespace cairn::sharding {

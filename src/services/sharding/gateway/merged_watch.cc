@@ -95,9 +95,7 @@ void MergedWatch::OnNow(const Result<Now>& now) {
     inner->asked = now->revision;
     if (item == 0) continue;
     message.clear();
-    WireWriter writer(&message);
-    writer.Varint(static_cast<uint64_t>(now->revision));
-    writer.Varint(static_cast<uint64_t>(item));
+    codec::Append(&message, now->revision, item);
     inner->stream->Send(message);
   }
   Chase();
@@ -111,10 +109,8 @@ void MergedWatch::OpenInner(const Now& now) {
   for (const Shard& shard : now.list->Owners(keys)) {
     std::string request;
     AppendReadHead(now.ItemOf(shard.group), /*judged=*/false, caller_.get(), &request);
-    WireWriter writer(&request);
-    Write(writer, shard.bounds.Clip(keys).value_or(keys));
-    writer.Varint(static_cast<uint64_t>(next_));
-    writer.U8(spec_.flags);
+    const mvcc::KeyRange own = shard.bounds.Clip(keys).value_or(keys);
+    codec::Append(&request, own.key, own.range_end, next_, codec::Fixed(spec_.flags));
     Inner& inner = *inner_.emplace_back(
         std::make_unique<Inner>(*this, shard.group, std::min(next_ - 1, now.revision)));
     inner.stream = context().calls.Open({shard.group, kWatchStream, Place::kCopy}, request,

@@ -26,39 +26,23 @@ WriteHead ReadWriteHead(WireReader& from) {
   return {.space = both >> 1, .ranges = (both & 1) != 0};
 }
 
+void Fields(auto& io, Is<LateAnswer> auto& v) {
+  io(v.repeated, v.past.before, v.past.after, codec::Rest(v.past.path));
+}
+
 std::string Encode(const LateAnswer& late) {
-  std::string bytes(1, kLateAnswerMark);
-  WireWriter writer(&bytes);
-  writer.U8(late.repeated);
-  writer.Varint(static_cast<uint64_t>(late.past.before));
-  writer.Varint(static_cast<uint64_t>(late.past.after));
-  for (const bool holds : late.past.path) writer.U8(holds);
-  return bytes;
+  return codec::Encode(codec::Fixed(kLateAnswerMark), late);
 }
 
 std::optional<LateAnswer> DecodeLateAnswer(std::string_view reply) {
   if (!reply.starts_with(kLateAnswerMark)) return std::nullopt;
   WireReader reader(reply.substr(1));
-  LateAnswer late;
-  late.repeated = reader.U8() != 0;
-  late.past.before = static_cast<int64_t>(reader.Varint());
-  late.past.after = static_cast<int64_t>(reader.Varint());
-  for (const char holds : reader.rest()) late.past.path.push_back(holds != 0);
-  return late;
+  return codec::Take<LateAnswer>(reader);
 }
 
 void AppendReadHead(int64_t item, bool judged, const auth::Caller* caller, std::string* to) {
-  WireWriter writer(to);
-  writer.Varint(static_cast<uint64_t>(item));
-  writer.U8(judged);
-  writer.String(caller != nullptr ? std::string_view(caller->name) : "");
-  writer.Varint(caller != nullptr ? caller->since : 0);
-}
-
-ReadHead ReadReadHead(WireReader& from) {
-  return {.item = static_cast<int64_t>(from.Varint()),
-          .judged = from.U8() != 0,
-          .caller = {std::string(from.String()), from.Varint()}};
+  codec::Append(to, item, judged, caller != nullptr ? std::string_view(caller->name) : "",
+                caller != nullptr ? caller->since : 0);
 }
 
 void AppendRangeRequest(const etcd::RangeRequest& request, std::string* to) {
@@ -145,12 +129,5 @@ Headed SplitHeader(std::string_view answer) {
   const auto end = static_cast<size_t>(header.data() - answer.data()) + header.size();
   return {NumberField(header, 3), answer.substr(end)};
 }
-
-void Write(WireWriter& to, const mvcc::KeyRange& keys) {
-  to.String(keys.key);
-  to.String(keys.range_end);
-}
-
-mvcc::KeyRange ReadKeyRange(WireReader& from) { return {from.String(), from.String()}; }
 
 }  // namespace cairn::sharding

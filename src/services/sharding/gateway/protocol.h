@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
-#include "src/base/wire.h"
-#include "src/services/etcd/state/late_txn.h"
 #include "src/services/etcd/state/requests.h"
+#include "src/services/etcd/state/txn/late_txn.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/store/auth/directory.h"
 #include "src/store/mvcc/store.h"
@@ -56,9 +56,9 @@ struct ReadHead {
   bool judged = false;  // the caller's permissions have been checked already
   auth::Caller caller = {};
 };
+void Fields(auto& io, Is<ReadHead> auto& v) { io(v.item, v.judged, v.caller.name, v.caller.since); }
 // Appends a ReadHead. `caller` may be null.
 void AppendReadHead(int64_t item, bool judged, const auth::Caller* caller, std::string* to);
-ReadHead ReadReadHead(WireReader& from);
 
 void AppendRangeRequest(const etcd::RangeRequest& request, std::string* to);
 
@@ -89,8 +89,6 @@ Headed SplitHeader(std::string_view answer);
 // The first byte of a shard's message.
 enum class WatchNews : uint8_t { kBegun = 1, kEvents = 2, kCompacted = 3 };
 
-void Write(WireWriter& to, const mvcc::KeyRange& keys);
-mvcc::KeyRange ReadKeyRange(WireReader& from);
 inline constexpr uint8_t kWatchNoPut = 1, kWatchNoDelete = 2, kWatchPrevKv = 4;
 
 // ---- Leases

@@ -4,8 +4,8 @@
 
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
-#include "src/services/etcd/api/sliced_answer.h"
-#include "src/services/etcd/api/validate.h"
+#include "src/services/etcd/api/calls/sliced_answer.h"
+#include "src/services/etcd/api/kv/validate.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/replay.h"
 #include "src/services/sharding/gateway/round.h"
@@ -218,9 +218,7 @@ class ReadingTxnCall final : public CallJob {
         .kind = kVoteCall, .caller = identity().caller, .deadline = deadline()};
     question.shards = [this](const ShardList& list) { return ShardsOf(list, txn_, {}); };
     question.body_for = [this](const Now& now, const Shard& shard) {
-      std::string body;
-      WireWriter(&body).Varint(static_cast<uint64_t>(now.revision));
-      return body + ClipTxn(txn_, shard.bounds);
+      return codec::Encode(now.revision) + ClipTxn(txn_, shard.bounds);
     };
     work_ = Round::Start(context(), std::move(question), Then<&ReadingTxnCall::OnVotes>(this));
   }

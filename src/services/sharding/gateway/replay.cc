@@ -7,7 +7,7 @@
 
 #include "src/base/proto.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/state/txn_answer.h"
+#include "src/services/etcd/state/txn/txn_answer.h"
 #include "src/services/sharding/gateway/protocol.h"
 
 namespace cairn::sharding {

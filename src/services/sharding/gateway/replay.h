@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "src/services/etcd/state/late_txn.h"
+#include "src/services/etcd/state/txn/late_txn.h"
 #include "src/services/sharding/gateway/range_read.h"
 
 namespace cairn::sharding {

@@ -182,9 +182,7 @@ class RootCall final : public CallJob {
   void AskForKeys(std::string_view after) {
     Round::Question question{kLeaseKeysCall, identity().caller,
                              Time() + context().limits.request_timeout};
-    WireWriter writer(&question.body);
-    writer.Varint(static_cast<uint64_t>(lease()));
-    writer.Bytes(after);
+    question.body = codec::Encode(lease(), codec::Rest(after));
     Ask(std::move(question), &RootCall::OnKeys);
   }
   void OnKeys(const Result<Round::Answers>& answers) {

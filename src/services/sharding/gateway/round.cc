@@ -15,9 +15,7 @@ std::shared_ptr<Round> Round::Start(Context& context, Question question, Done do
 Round::Question Round::MayWriteKeysOf(const std::vector<int64_t>& leases, etcd::CallerPtr caller,
                                       env::Time deadline) {
   Question question{.kind = kLeaseRightCall, .caller = std::move(caller), .deadline = deadline};
-  WireWriter writer(&question.body);
-  writer.U8(static_cast<uint8_t>(LeaseRight::kWriteKeys));
-  for (const int64_t lease : leases) writer.Varint(static_cast<uint64_t>(lease));
+  question.body = codec::Encode(codec::Fixed(LeaseRight::kWriteKeys), codec::Rest(leases));
   return question;
 }
 

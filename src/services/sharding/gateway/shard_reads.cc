@@ -8,8 +8,8 @@
 #include "src/cluster/member/group_member.h"
 #include "src/services/common/quota.h"
 #include "src/services/etcd/state/answer.h"
-#include "src/services/etcd/state/guard_applier.h"
-#include "src/services/etcd/state/txn_decision.h"
+#include "src/services/etcd/state/appliers/guard_applier.h"
+#include "src/services/etcd/state/txn/txn_decision.h"
 #include "src/services/sharding/state/parts.h"
 
 namespace cairn::sharding {
@@ -25,7 +25,7 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
   ScanServer(ShardParts& parts, const Request& request, Stream& stream)
       : frontend::SlicedWork(parts.slices), parts_(parts), stream_(stream) {
     WireReader reader(request.body);
-    head_ = ReadReadHead(reader);
+    head_ = codec::Take<ReadHead>(reader);
     request_ = reader.rest();
     parts.Await(head_, request.deadline, lifetime_.Guard([this](const Status& ready) {
       if (over_) return;
@@ -50,7 +50,7 @@ class ScanServer final : public StreamServer, private frontend::SlicedWork {
   }
   bool RunSlice() override {
     if (answer_ == nullptr) return false;
-    etcd::Slice slice(parts_.executor, frontend::SliceQueue::kSlice);
+    etcd::TimeSlice slice(parts_.executor, frontend::SliceQueue::kSlice);
     std::string message;
     const Result<bool> last = answer_->NextMessage(slice, kScanPieceBytes, &message);
     if (!message.empty()) stream_.Send(message);
@@ -138,7 +138,7 @@ class ShardReads::Steps final : public frontend::SlicedWork {
 
  private:
   bool RunSlice() override {
-    etcd::Slice slice(queue().executor(), frontend::SliceQueue::kSlice);
+    etcd::TimeSlice slice(queue().executor(), frontend::SliceQueue::kSlice);
     while (!step_()) {
       if (slice.Over()) return true;
     }
@@ -160,9 +160,7 @@ ShardReads::ShardReads(ShardParts& parts, Calls& calls) : parts_(parts) {
   handle(kLeaseKeysCall, &ShardReads::ListLeaseKeys);
   handle(kRemoveHiddenCall, &ShardReads::RemoveHidden);
   calls.Handle(group, kSizeCall, [this](const Request&, Reply reply) {
-    std::string size;
-    WireWriter(&size).Varint(frontend::DataBytes(parts_.store.stats()));
-    reply.Send(size);
+    reply.Send(codec::Encode(frontend::DataBytes(parts_.store.stats())));
   });
   calls.HandleStream(group, kScanStream, [this](const Request& request, Stream& stream) {
     return std::make_unique<ScanServer>(parts_, request, stream);
@@ -175,7 +173,7 @@ ShardReads::~ShardReads() { parts_.store.observers().removal.Remove(this); }
 void ShardReads::Take(void (ShardReads::*answer)(CallPtr), const Request& request, Reply reply) {
   WireReader reader(request.body);
   auto call = std::make_unique<Call>(
-      Call{ReadReadHead(reader), std::string(reader.rest()), std::move(reply)});
+      Call{codec::Take<ReadHead>(reader), std::string(reader.rest()), std::move(reply)});
   if (!reader.ok()) return call->reply.Fail(command::Malformed());
   const ReadHead& head = call->head;
   parts_.Await(head, request.deadline,
@@ -243,7 +241,7 @@ void ShardReads::JudgeLeases(CallPtr call) {
   WireReader reader(call->body);
   const bool all = LeaseRight{reader.U8()} == LeaseRight::kReadKeysOfAll;
   std::vector<int64_t> ids;
-  while (!reader.rest().empty()) ids.push_back(static_cast<int64_t>(reader.Varint()));
+  codec::Read(reader, codec::Rest(ids));
   auto listing = all ? std::make_unique<lease::LeaseListing>(lessor) : nullptr;
   InSlices([this, &lessor, all, call = std::move(call), ids = std::move(ids),
             listing = std::move(listing)]() mutable {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "src/base/lifetime.h"
-#include "src/services/etcd/state/range_answer.h"
+#include "src/services/etcd/state/range/range_answer.h"
 #include "src/services/etcd/state/view.h"
 #include "src/services/sharding/gateway/shard_parts.h"
 

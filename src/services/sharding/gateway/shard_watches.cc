@@ -24,12 +24,9 @@ class ShardWatches::InnerWatch final : public StreamServer, private mvcc::WatchR
       : owner_(&owner), number_(++owner.last_), stream_(stream), hub_(parts().group.watch_hub()) {
     owner.watches_.emplace(number_, this);
     WireReader reader(request.body);
-    head_ = ReadReadHead(reader);
-    const mvcc::KeyRange keys = ReadKeyRange(reader);
-    key_ = keys.key;
-    range_end_ = keys.range_end;
-    const auto start = static_cast<int64_t>(reader.Varint());
-    const uint8_t flags = reader.U8();
+    int64_t start = 0;
+    uint8_t flags = 0;
+    codec::Read(reader, head_, key_, range_end_, start, codec::Fixed(flags));
     parts().Await(head_, request.deadline,
                   lifetime_.Guard([this, start, flags](const Status& ready) {
                     if (owner_ == nullptr) return;
@@ -87,12 +84,7 @@ class ShardWatches::InnerWatch final : public StreamServer, private mvcc::WatchR
     return may.ok();
   }
   void Tell(WatchNews news, int64_t revision, std::span<const std::string_view> events = {}) {
-    std::string message;
-    WireWriter writer(&message);
-    writer.U8(static_cast<uint8_t>(news));
-    writer.Varint(static_cast<uint64_t>(revision));
-    for (const std::string_view event : events) writer.String(event);
-    stream_.Send(message);
+    stream_.Send(codec::Encode(codec::Fixed(news), revision, codec::Rest(events)));
   }
 
   // ---- From the gateway

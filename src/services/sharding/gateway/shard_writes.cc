@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "src/cluster/member/group_member.h"
-#include "src/services/etcd/state/guard_applier.h"
+#include "src/services/etcd/state/appliers/guard_applier.h"
 #include "src/services/sharding/state/parts.h"
 #include "src/services/sharding/state/shard_machine.h"
 
@@ -16,7 +16,7 @@ namespace {
 // The client's command within a command for the gate.
 std::optional<etcd::GuardedCommand> InnerCommand(std::string_view command) {
   if (command.starts_with(static_cast<char>(kPrepare))) {
-    const std::optional<Prepare> prepare = DecodePrepare(command.substr(1));
+    const std::optional<Prepare> prepare = codec::Parse<Prepare>(command.substr(1));
     if (!prepare) return std::nullopt;
     command = prepare->command;
   }

@@ -8,7 +8,7 @@
 
 #include "src/services/common/proposer.h"
 #include "src/services/common/quota.h"
-#include "src/services/etcd/api/delete_limit.h"
+#include "src/services/etcd/api/kv/delete_limit.h"
 #include "src/services/sharding/gateway/shard_parts.h"
 
 namespace cairn::sharding {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
-#include "src/services/etcd/api/inner_call.h"
+#include "src/services/etcd/api/locks/inner_call.h"
 
 namespace cairn::sharding {
 namespace {

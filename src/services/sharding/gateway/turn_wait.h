@@ -7,7 +7,7 @@
 
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/lock_claims.h"
+#include "src/services/etcd/api/locks/lock_claims.h"
 
 namespace cairn::sharding {
 

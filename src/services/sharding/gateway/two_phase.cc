@@ -62,7 +62,7 @@ void TwoPhase::Decide() {
 
 void TwoPhase::OnCommitted(const Result<std::string_view>& reply) {
   if (reply.ok()) {
-    const std::optional<int64_t> revision = DecodeCommitted(*reply);
+    const std::optional<int64_t> revision = codec::Parse<int64_t>(*reply);
     if (!revision) return done_(Status::OutcomeUnknown(command::Malformed()));
     return done_(
         LateAnswer{{.before = *revision - 1, .after = *revision, .path = std::move(path_)}});

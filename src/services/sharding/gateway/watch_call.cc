@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/errors.h"
-#include "src/services/etcd/api/message.h"
-#include "src/services/etcd/api/watch_responses.h"
+#include "src/services/etcd/api/watch/watch_responses.h"
 #include "src/services/sharding/gateway/job.h"
 #include "src/services/sharding/gateway/merged_watch.h"
 #include "src/services/sharding/gateway/protocol.h"

@@ -2,13 +2,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/services/etcd/api/fence.h"
-#include "src/services/etcd/api/metadata.h"
-#include "src/services/etcd/api/request_id.h"
-#include "src/services/etcd/api/validate.h"
+#include "src/services/etcd/api/calls/fence.h"
+#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/etcd/api/calls/request_id.h"
+#include "src/services/etcd/api/kv/validate.h"
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/etcd/state/space_cost.h"
-#include "src/services/etcd/state/txn.h"
+#include "src/services/etcd/state/txn/txn.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/replay.h"
 #include "src/services/sharding/gateway/round.h"

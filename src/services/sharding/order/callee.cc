@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 
 namespace cairn::sharding {
 namespace {
@@ -90,11 +90,8 @@ class Callee::Incoming final : public CallLink {
   ReplyPath* const path_ = new ReplyPath{this};
 };
 
-Callee::Callee(env::Executor& executor, member::Host& host)
-    : executor_(executor),
-      host_(host),
-      self_(host.options().self),
-      sweep_(executor, [this] { Sweep(); }) {}
+Callee::Callee(env::Executor& executor, member::HostView& host)
+    : executor_(executor), host_(host), self_(host.self()), sweep_(executor, [this] { Sweep(); }) {}
 
 Callee::~Callee() = default;
 

@@ -10,7 +10,7 @@
 
 namespace cairn::member {
 class GroupMember;
-class Host;
+class HostView;
 }  // namespace cairn::member
 
 namespace cairn::sharding {
@@ -26,7 +26,7 @@ bool Leads(member::GroupMember& group, NodeId self);
 
 class Callee {
  public:
-  Callee(env::Executor& executor, member::Host& host);
+  Callee(env::Executor& executor, member::HostView& host);
   ~Callee();
 
   std::unique_ptr<relay::Link> MakeLink(NodeId from, uint64_t id, relay::Link::SendFrame send);
@@ -57,7 +57,7 @@ class Callee {
   void Sweep();
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const NodeId self_;
   env::TurnTask sweep_;
   std::map<GroupId, Group> groups_;

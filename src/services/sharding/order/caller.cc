@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "src/base/slots.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/replication/replica/errors.h"
 
 namespace cairn::sharding {

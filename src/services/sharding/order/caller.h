@@ -16,14 +16,14 @@
 #include "src/services/sharding/order/call_link.h"
 
 namespace cairn::member {
-class Host;
+class HostView;
 }
 
 namespace cairn::sharding {
 
 class Caller {
  public:
-  Caller(env::Executor& executor, member::Host& host, relay::Links& links)
+  Caller(env::Executor& executor, member::HostView& host, relay::Links& links)
       : executor_(executor), host_(host), links_(links) {}
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
@@ -77,7 +77,7 @@ class Caller {
   void Sweep();
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   relay::Links& links_;
   BytesArena arena_;
   std::vector<Pending> calls_;

@@ -8,7 +8,7 @@ namespace cairn::sharding::calls_test {
 using env::seconds;
 
 constexpr CallKind kWho = 100, kHold = 101, kFlood = 102;
-constexpr size_t kOutsider = 3;
+constexpr size_t kAskingMember = 3;
 
 // Sends 100 long messages as fast as they are read.
 class Flood final : public StreamServer {
@@ -58,19 +58,19 @@ class CallsTest : public ::testing::Test, public ClusterHarness {
   }
   ~CallsTest() override { End(); }
 
-  Later<std::string> Ask(const Target& target, size_t i = kOutsider,
+  Later<std::string> Ask(const Target& target, size_t i = kAskingMember,
                          env::Duration patience = seconds(10)) {
     return Begin<std::string>(
         i, [&](env::Time by, const auto& done) { orders_[i]->calls().Call(target, "", by, done); },
         patience);
   }
-  size_t Who(Place place, size_t i = kOutsider) {
+  size_t Who(Place place, size_t i = kAskingMember) {
     return std::stoul(*Wait(Ask({shard_, kWho, place}, i)));
   }
   void Open(Reader& reader) {
-    On(kOutsider, [&] {
-      reader.stream = orders_[kOutsider]->calls().Open({shard_, kFlood, Place::kLeader}, "",
-                                                       env::Time::Never(), &reader);
+    On(kAskingMember, [&] {
+      reader.stream = orders_[kAskingMember]->calls().Open({shard_, kFlood, Place::kLeader}, "",
+                                                           env::Time::Never(), &reader);
       reader.stream->Hold(true);
       reader.stream->Send("go");
     });
@@ -100,7 +100,7 @@ TEST_F(CallsTest, FindTheirPlaceAndFollowTheLeader) {
   const Status why(StatusCode::kNotFound, Reason::kLeaseNotFound, "no such lease");
   On(next, [&] { held_[0].Fail(why); });
   EXPECT_EQ(Wait(failing).status(), why);
-  EXPECT_TRUE(Wait(Ask({shard_, kHold}, kOutsider, seconds(1))).status().outcome_unknown());
+  EXPECT_TRUE(Wait(Ask({shard_, kHold}, kAskingMember, seconds(1))).status().outcome_unknown());
 
   ASSERT_TRUE(Await<placement::StoreRecord>(0, [&](env::Time by, const auto& done) {
                 processes_[0]->admin().Remove("s", by, done);
@@ -129,14 +129,14 @@ TEST_F(CallsTest, AStreamPausesWhileItIsHeldAndEndsWithEitherSide) {
   Open(slow);
   world_.RunFor(env::milliseconds(300));
   EXPECT_EQ(slow.messages, 5);
-  On(kOutsider, [&] { slow.stream->Hold(false); });
+  On(kAskingMember, [&] { slow.stream->Hold(false); });
   ASSERT_TRUE(Until([&] { return slow.end.has_value(); }));
   EXPECT_EQ(slow.end, OkStatus());
   EXPECT_EQ(slow.messages, 100);
 
   Open(leaving);
   EXPECT_EQ(floods_, 1);
-  On(kOutsider, [&] { leaving.stream = nullptr; });
+  On(kAskingMember, [&] { leaving.stream = nullptr; });
   EXPECT_TRUE(Until([&] { return floods_ == 0; }));
 
   Open(orphan);

@@ -2,13 +2,13 @@
 
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 
 namespace cairn::sharding {
 
-MemberCalls::MemberCalls(env::Executor& executor, member::Host& host)
+MemberCalls::MemberCalls(env::Executor& executor, member::HostView& host)
     : host_(host),
-      self_(host.options().self),
+      self_(host.self()),
       deliver_(executor,
                [this] {
                  for (const transport::Frame& frame : std::exchange(own_frames_, {}))

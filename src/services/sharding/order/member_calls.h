@@ -20,7 +20,7 @@ inline constexpr CallKind kNowCall = 6;
 
 class MemberCalls final : public Calls, private relay::Links::Maker, private transport::Sender {
  public:
-  MemberCalls(env::Executor& executor, member::Host& host);
+  MemberCalls(env::Executor& executor, member::HostView& host);
   ~MemberCalls() override;
 
   void Call(const Target& target, std::string_view request, env::Time deadline,
@@ -54,7 +54,7 @@ class MemberCalls final : public Calls, private relay::Links::Maker, private tra
   bool Send(NodeId to, transport::Channel channel, transport::Frame frame) override;
   void Flush() override {}
 
-  member::Host& host_;
+  member::HostView& host_;
   const NodeId self_;
   std::vector<transport::Frame> own_frames_;
   env::TurnTask deliver_;

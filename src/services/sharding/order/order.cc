@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/replication/replica/errors.h"
 #include "src/services/etcd/state/request_expiry.h"
 #include "src/services/sharding/order/member_calls.h"
@@ -144,7 +144,7 @@ class Extended {
 
 class MemberOrder final : public Order, private member::GroupObserver {
  public:
-  MemberOrder(env::Executor& executor, member::Host& host)
+  MemberOrder(env::Executor& executor, member::HostView& host)
       : executor_(executor), host_(host), calls_(executor, host) {
     FollowMap();
     host.AddObserver(this);
@@ -179,9 +179,9 @@ class MemberOrder final : public Order, private member::GroupObserver {
     if (store == nullptr) return;  // it has just been removed
     calls_.OnOpened(group);
     if (is_root) {
-      roots_.Add(group.id(), group, *store, calls_, host_.options().self);
+      roots_.Add(group.id(), group, *store, calls_, host_.self());
     } else {
-      shards_.Add(group.id(), group, *store, calls_, host_.options().self);
+      shards_.Add(group.id(), group, *store, calls_, host_.self());
     }
   }
   void OnClosing(member::GroupMember& group) override {
@@ -220,7 +220,7 @@ class MemberOrder final : public Order, private member::GroupObserver {
   }
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   uint64_t followed_ = 0;  // the map's version
   MemberCalls calls_;
   Extended<ShardedStore, StoreClient> stores_;
@@ -237,7 +237,7 @@ Result<std::unique_ptr<apply::KindApplier>> MakeMachine(const member::MachinePar
 
 }  // namespace
 
-std::unique_ptr<Order> Order::Make(env::Executor& executor, member::Host& host) {
+std::unique_ptr<Order> Order::Make(env::Executor& executor, member::HostView& host) {
   return std::make_unique<MemberOrder>(executor, host);
 }
 

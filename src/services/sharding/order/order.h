@@ -26,7 +26,7 @@
 
 namespace cairn::member {
 class GroupMember;
-class Host;
+class HostView;
 struct HostOptions;
 }  // namespace cairn::member
 
@@ -65,7 +65,7 @@ class ShardCopy : public Copy {
 class Order {
  public:
   // `host` must have the kinds of AddStoreKinds, and outlive the result. Destroy both in one turn.
-  static std::unique_ptr<Order> Make(env::Executor& executor, member::Host& host);
+  static std::unique_ptr<Order> Make(env::Executor& executor, member::HostView& host);
   virtual ~Order() = default;
 
   virtual Calls& calls() = 0;

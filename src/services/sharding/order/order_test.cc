@@ -65,9 +65,7 @@ class OrderTest : public ::testing::Test, public ClusterHarness {
     etcdserverpb::TxnRequest txn;
     txn.add_compare()->set_key(key);
     if (writes) *txn.add_success()->mutable_request_put() = PutOf(key);
-    std::string command(1, static_cast<char>(kPrepare));
-    WireWriter writer(&command);
-    sharding::Write(writer, TryId{age, age, 1});
+    const std::string command = codec::Encode(codec::Fixed(kPrepare), TryId{age, age, 1});
     return Write(key, command + Command(Kind::kTxn, txn));
   }
   Later<std::string> Release(uint64_t age, const std::string& key) {

@@ -2,11 +2,10 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <string>
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/types.h"
 
 namespace cairn::sharding {
@@ -29,8 +28,11 @@ struct TicketQuestion {
   ShardReport report;
   std::vector<int64_t> leases;  // sorted
 };
-std::string Encode(const TicketQuestion& question);
-std::optional<TicketQuestion> DecodeTicketQuestion(std::string_view bytes);
+void Fields(auto& io, Is<TicketQuestion> auto& v) {
+  io(v.shard, v.count, v.after, v.report.item, v.report.oldest_part, v.report.bytes, v.leases);
+  io.Check(v.count <= kMostTicketRevisions);
+  io.SkipRest();
+}
 
 struct Ticket {
   // The first of the revisions. 0: none, because the gate listens or still lacks too many items.
@@ -41,8 +43,9 @@ struct Ticket {
   std::vector<int64_t> leases;
   std::vector<std::string_view> items;  // commands for the shard's log
 };
-std::string Encode(const Ticket& ticket);
-std::optional<Ticket> DecodeTicket(std::string_view bytes);
+void Fields(auto& io, Is<Ticket> auto& v) {
+  io(v.first, v.item, v.root_index, v.leases, codec::Rest(v.items));
+}
 
 // The question for now is the version of the asker's list, as a varint.
 struct NowAnswer {
@@ -52,9 +55,9 @@ struct NowAnswer {
   std::string_view list;  // empty: the asker has it
   std::vector<int64_t> items;
 };
-std::string Encode(const NowAnswer& answer);
-std::optional<NowAnswer> DecodeNowAnswer(std::string_view bytes);
-
-std::string EncodeNumber(int64_t number);
+void Fields(auto& io, Is<NowAnswer> auto& v) {
+  io(v.revision, v.users_changed, v.compacted, v.list, v.items);
+  io.SkipRest();
+}
 
 }  // namespace cairn::sharding

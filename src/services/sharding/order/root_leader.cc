@@ -35,11 +35,7 @@ std::vector<Shard> FirstShards(const placement::StoreRecord& root) {
 }  // namespace
 
 std::string OriginOf(std::span<const std::string> split_at) {
-  std::string origin;
-  WireWriter to(&origin);
-  to.U8(kSplitOrigin);
-  for (const std::string& key : split_at) to.String(key);
-  return origin;
+  return codec::Encode(codec::Fixed(kSplitOrigin), codec::Rest(split_at));
 }
 
 RootLeader::RootLeader(member::GroupMember& group, RootMachine& machine, Calls& calls, NodeId self)
@@ -110,7 +106,7 @@ void RootLeader::Reserve() {
   const auto reserved = [this, term = lead_->term](const Result<std::string>& reply) {
     if (!InTerm(term)) return;
     lead_->reserving = false;
-    const std::optional<Block> block = reply.ok() ? DecodeBlock(*reply) : std::nullopt;
+    const std::optional<Block> block = reply.ok() ? codec::Parse<Block>(*reply) : std::nullopt;
     if (!block) return;
     if (block->first != lead_->last + 1) {
       lead_->next =
@@ -153,14 +149,14 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
 // ---- Questions
 
 void RootLeader::TakeTicket(const Request& request, Reply reply) {
-  std::optional<TicketQuestion> asked = DecodeTicketQuestion(request.body);
+  std::optional<TicketQuestion> asked = codec::Parse<TicketQuestion>(request.body);
   if (!asked) return reply.Fail(command::Malformed());
   if (!CanDraw(asked->count)) return reply.Decline();
   lead_->reports[asked->shard] = asked->report;
   look_.Request();
   if (asked->count == 0) {
     Listener& listener = lead_->listeners[asked->shard];
-    listener.reply.Send(Encode(Ticket()));  // of an earlier leader, or given up
+    listener.reply.Send(codec::Encode(Ticket()));  // of an earlier leader, or given up
     listener = {std::move(reply), asked->after};
     feeds_changed_ = true;
     return;
@@ -230,12 +226,12 @@ void RootLeader::AnswerTicket(Question& question) {
                       std::move(asked.leases),
                       {items.begin(), items.end()}};
   if (MUTATION("shard-feed-forgotten-on-send")) lead_->reports[asked.shard].item = ticket.item;
-  question.reply.Send(Encode(ticket));
+  question.reply.Send(codec::Encode(ticket));
 }
 
 void RootLeader::AnswerNow(Question& question) {
   const ShardList& list = machine_.list();
-  const std::string encoded = list.version == question.list_version ? "" : Encode(list);
+  const std::string encoded = list.version == question.list_version ? "" : codec::Encode(list);
   NowAnswer answer{question.below - 1,
                    machine_.users_changed(),
                    group_.store().compacted_revision(),
@@ -244,7 +240,7 @@ void RootLeader::AnswerNow(Question& question) {
   answer.items.reserve(list.shards.size());
   for (const Shard& shard : list.shards)
     answer.items.push_back(machine_.feeds().Newest(shard.group));
-  question.reply.Send(Encode(answer));
+  question.reply.Send(codec::Encode(answer));
 }
 
 // Applied items are facts, so listeners need no confirmed leader.
@@ -264,7 +260,7 @@ void RootLeader::AnswerListeners() {
     }
     Ticket ticket;
     ticket.items.assign(items.begin(), items.end());
-    listener.reply.Send(Encode(ticket));
+    listener.reply.Send(codec::Encode(ticket));
     at = lead_->listeners.erase(at);
   }
 }
@@ -293,7 +289,7 @@ void RootLeader::Tick() {
   // Their next questions bring new reports.
   for (auto at = lead_->listeners.begin(); at != lead_->listeners.end();) {
     const bool ends = std::exchange(at->second.old, true);
-    if (ends) at->second.reply.Send(Encode(Ticket()));
+    if (ends) at->second.reply.Send(codec::Encode(Ticket()));
     at = ends ? lead_->listeners.erase(at) : std::next(at);
   }
   if (!CanDraw(1)) return;

@@ -61,7 +61,7 @@ ShardLeader::ShardLeader(member::GroupMember& group, ShardMachine& machine, Call
     Close(static_cast<int64_t>(WireReader(request.body).Varint()), request.deadline,
           [reply = std::move(reply)](const Result<LogIndex>& index) mutable {
             if (!index.ok()) return Answer(reply, index.status());
-            reply.Send(EncodeNumber(static_cast<int64_t>(index->value)));
+            reply.Send(codec::Encode(*index));
           });
   });
   group.replica_observers().Add(this, [this] { look_.Request(); });
@@ -108,7 +108,7 @@ void ShardLeader::Submit(std::string_view command, env::Time deadline, Done done
 // A part that is still here would be stored after its release, and block others until the horizon.
 void ShardLeader::Release(std::string_view command, env::Time deadline, Done done) {
   WireReader body(command.substr(1));
-  if (const auto part = parts_.find(ReadTryId(body)); part != parts_.end()) {
+  if (const auto part = parts_.find(codec::Take<TryId>(body)); part != parts_.end()) {
     commands_[part->second].released = parts_changed_ = true;
     look_.Request();
   }
@@ -215,7 +215,7 @@ void ShardLeader::Ask() {
   asking_ = true;
   unsettled_.push_back(1);
   calls_.Call({group_.record().owner, kTicketCall, Place::kLeader, /*repeatable=*/true},
-              Encode(question), executor_.Now() + election_timeout_,
+              codec::Encode(question), executor_.Now() + election_timeout_,
               lifetime_.Guard([this, term = *term_](const Result<std::string_view>& answer) {
                 if (InTerm(term)) OnTicket(answer);
               }));
@@ -230,18 +230,18 @@ void ShardLeader::Listen() {
     listening_ = false;
     parts_changed_ = true;  // for the deadlines of blocked commands
     look_.Request();
-    const std::optional<Ticket> ticket = answer.ok() ? DecodeTicket(*answer) : std::nullopt;
+    const std::optional<Ticket> ticket = answer.ok() ? codec::Parse<Ticket>(*answer) : std::nullopt;
     if (!ticket) pause_until_ = executor_.Now() + kPauseAfterError;
     // An open question may get lower revisions than these items have.
     if (ticket && !asking_ && after <= proposed_item_) ProposeItems(*ticket);
   };
   calls_.Call({group_.record().owner, kTicketCall, Place::kLeader, /*repeatable=*/true},
-              Encode(question), executor_.Now() + election_timeout_, lifetime_.Guard(heard));
+              codec::Encode(question), executor_.Now() + election_timeout_, lifetime_.Guard(heard));
 }
 
 void ShardLeader::OnTicket(const Result<std::string_view>& answer) {
   const uint64_t number = first_ticket_ + unsettled_.size() - 1;
-  const std::optional<Ticket> ticket = answer.ok() ? DecodeTicket(*answer) : std::nullopt;
+  const std::optional<Ticket> ticket = answer.ok() ? codec::Parse<Ticket>(*answer) : std::nullopt;
   if (ticket) ProposeItems(*ticket);
   asking_ = false;
   look_.Request();
@@ -264,7 +264,8 @@ void ShardLeader::OnTicket(const Result<std::string_view>& answer) {
 
 void ShardLeader::ProposeItems(const Ticket& ticket) {
   for (const std::string_view command : ticket.items) {
-    const std::optional<Item> item = command.empty() ? std::nullopt : DecodeItem(command.substr(1));
+    const std::optional<Item> item =
+        command.empty() ? std::nullopt : codec::Parse<Item>(command.substr(1));
     if (!item || item->revision <= proposed_item_) continue;
     proposed_item_ = item->revision;
     replica_.Propose(command, env::Time::Never(), [this](const Result<std::string>& reply) {

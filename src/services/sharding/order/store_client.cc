@@ -57,7 +57,7 @@ void StoreClient::Send() {
       if (!answer.ok()) index = answer.status();
       for (Closed& done : askers) done(index);
     };
-    calls_.Call({shard, kCloseCall, Place::kLeader, /*repeatable=*/true}, EncodeNumber(close.item),
+    calls_.Call({shard, kCloseCall, Place::kLeader, /*repeatable=*/true}, codec::Encode(close.item),
                 close.deadline, lifetime_.Guard(std::move(closed)));
   }
   if (now_.askers.empty()) return;
@@ -68,16 +68,16 @@ void StoreClient::Send() {
     for (NowDone& done : askers) done(now);
   };
   calls_.Call({root_, kNowCall, Place::kLeader, /*repeatable=*/true},
-              EncodeNumber(list_ ? list_->version : -1), asked.deadline,
+              codec::Encode(list_ ? list_->version : -1), asked.deadline,
               lifetime_.Guard(std::move(answered)));
 }
 
 Result<Now> StoreClient::NowOf(const Result<std::string_view>& answer,
                                std::shared_ptr<const ShardList> known) {
   if (!answer.ok()) return answer.status();
-  std::optional<NowAnswer> now = DecodeNowAnswer(*answer);
+  std::optional<NowAnswer> now = codec::Parse<NowAnswer>(*answer);
   if (now && !now->list.empty()) {
-    std::optional<ShardList> list = DecodeShardList(now->list);
+    std::optional<ShardList> list = codec::Parse<ShardList>(now->list);
     known = list ? std::make_shared<const ShardList>(*std::move(list)) : nullptr;
   }
   if (!now || !known || known->shards.empty() || known->shards.size() != now->items.size())

@@ -1,9 +1,12 @@
 #include "src/services/sharding/reshard/copier.h"
 
 #include <algorithm>
+#include <chrono>
+#include <deque>
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/member/group_member.h"
 #include "src/services/sharding/state/root_machine.h"
 
@@ -16,6 +19,9 @@ constexpr env::Duration kShortRound = env::milliseconds(50);
 constexpr uint64_t kRestStepMs = 15, kMostRestMs = 90;
 constexpr int kMostRounds = 100;
 constexpr int kMostRetryMs = 50;
+constexpr env::Duration kUntilDestroyed = std::chrono::hours(24 * 365);
+
+Status Hopeless(const char* why) { return {StatusCode::kAborted, why}; }
 
 }  // namespace
 
@@ -28,58 +34,91 @@ Copier::Copier(RootCopy& root, Calls& calls, const ReshardOptions& options, cons
       election_timeout_(root.group().options().replica.election_timeout),
       plan_(plan),
       gave_up_(std::move(gave_up)),
-      new_(plan.to.size()),
+      imported_(plan.to.size()),
       requests_after_(plan.from.size()),
-      progressed_(executor_.Now()) {
-  Probe();
-  Tick();
+      progressed_(executor_.Now()),
+      runner_(executor_, root.group().name(), kCopierTick, [this] { Tick(); }),
+      copy_(
+          runner_, "copy shards", "bytes", [this](auto&) { return Copy(); },
+          [this] { return !given_up_; }),
+      abandon_(
+          runner_, "give up copying shards", "", [this](auto&) { return Abandon(); },
+          [this] { return given_up_; }) {
+  copy_.Poll();
 }
 
 void Copier::Stop(GroupId shard, const std::string& why) {
   // After the seal, little is left to copy.
-  if (working_ && SealedAt() == 0 && std::ranges::count(plan_.to, shard, &Shard::group) > 0)
-    GiveUp(why);
+  if (SealedAt() != 0 || std::ranges::count(plan_.to, shard, &Shard::group) == 0) return;
+  GiveUp(why);
+  copy_.Poll();
 }
 
-void Copier::Probe() {
-  awaited_ = new_.size();
-  for (size_t to = 0; to < new_.size(); ++to) {
-    Propose(to, ImportCommand({}), [this, to](std::string_view reply) {
-      new_[to].imported = DecodeImported(reply).value_or(Imported());
-      if (--awaited_ == 0) BeginRound();
-    });
+env::Routine<Status> Copier::Copy() {
+  copy_.PauseFor(kUntilDestroyed);
+  const Status copied = co_await CopyRounds();
+  if (!copied.ok()) GiveUp(copied.message());
+  co_return OkStatus();
+}
+
+env::Routine<Status> Copier::Abandon() {
+  abandon_.PauseFor({});
+  co_return co_await Advance(Replacement::Step::kAbandoned);
+}
+
+env::Routine<Status> Copier::CopyRounds() {
+  std::vector<env::Routine<std::string>> probes;
+  probes.reserve(imported_.size());
+  for (size_t to = 0; to < imported_.size(); ++to)
+    probes.emplace_back(Propose(to, ImportCommand({}))).Start();
+  for (size_t to = 0; to < imported_.size(); ++to) {
+    const std::string reply = co_await probes[to];
+    imported_[to] = codec::Parse<Imported>(reply).value_or(Imported());
+  }
+  for (;;) {
+    Status status = co_await CopyVersions();
+    for (size_t from = 0; from < plan_.from.size() && status.ok(); ++from)
+      status = co_await CopyRequests(from);
+    if (!status.ok()) co_return status;
+    if (sealed_ == 0 && !EndRound()) {
+      if (rounds_ < kMostRounds) continue;
+      co_return Hopeless("the new shards do not catch up with the writes");
+    }
+    const auto step = sealed_ == 0 ? Replacement::Step::kSealed : Replacement::Step::kSwitched;
+    status = co_await Advance(step);
+    if (!status.ok()) {
+      co_await AfterTrouble(status);
+      continue;
+    }
+    NoteProgress();
+    if (step == Replacement::Step::kSwitched) co_return OkStatus();
   }
 }
 
-void Copier::BeginRound() {
-  sealed_ = SealedAt();
-  if (sealed_ == 0)
-    return root_.store().AskNow(Deadline(), Step([this](const Result<Now>& now) { OnNow(now); }));
-  if (MUTATION("shard-switch-before-import")) return Advance(Replacement::Step::kSwitched);
+env::Routine<Status> Copier::Aim() {
   std::vector<Position> shards;
-  shards.reserve(plan_.from.size());
-  for (const Shard& shard : plan_.from) shards.push_back({shard.group, sealed_});
-  Aim(sealed_, /*base=*/0, shards);
-}
-
-void Copier::OnNow(const Result<Now>& now) {
-  if (!now.ok()) return Retry(now.status(), [this] { BeginRound(); });
-  std::vector<Position> shards;
-  for (const Shard& shard : plan_.from) {
-    // A successor has switched. Without its item, a sealed shard would pass for complete.
-    if (now->list->Find(shard.group) == nullptr) return;
-    shards.push_back({shard.group, now->ItemOf(shard.group)});
+  int64_t goal = sealed_, base = 0;  // `base` counts only if nothing is imported yet
+  if (sealed_ != 0) {
+    for (const Shard& shard : plan_.from) shards.push_back({shard.group, sealed_});
+  } else {
+    const env::Future<Result<Now>> asked;
+    root_.store().AskNow(Deadline(), asked.Setter());
+    const Result<Now> now = co_await asked;
+    if (!now.ok()) co_return now.status();
+    for (const Shard& shard : plan_.from) {
+      // Without its item, a sealed shard would pass for complete.
+      if (now->list->Find(shard.group) == nullptr)
+        co_return Status(StatusCode::kAborted, "another leader has switched to the new shards");
+      shards.push_back({shard.group, now->ItemOf(shard.group)});
+    }
+    goal = now->revision;
+    base = now->compacted;
   }
-  Aim(now->revision, now->compacted, shards);
-}
-
-// `base` counts only if nothing is imported yet.
-void Copier::Aim(int64_t goal, int64_t base, const std::vector<Position>& shards) {
   if (!tap_) {
     int64_t after = INT64_MAX;
-    for (const NewShard& shard : new_) {
-      after = std::min(after, shard.imported.through);
-      if (shard.imported.through > 1 || shard.imported.kept > 0) base = shard.imported.base;
+    for (const Imported& has : imported_) {
+      after = std::min(after, has.through);
+      if (has.through > 1 || has.kept > 0) base = has.base;
     }
     tap_.emplace(executor_, calls_,
                  Tap::Options{base, after, options_.piece_bytes, 5 * election_timeout_,
@@ -87,127 +126,137 @@ void Copier::Aim(int64_t goal, int64_t base, const std::vector<Position>& shards
   }
   tap_->Aim(goal, shards, /*near=*/rounds_ > 0 || sealed_ != 0);
   if (round_bytes_ == 0) round_began_ = executor_.Now();
-  NextPiece();
+  co_return OkStatus();
 }
 
-void Copier::NextPiece() {
-  if (tap_->reached()) return CopyRequests(0);
-  tap_->Next(Step([this](Result<Tap::Piece> piece) { OnPiece(std::move(piece)); }));
-}
-
-void Copier::OnPiece(Result<Tap::Piece> piece) {
-  if (piece.status().reason() == Reason::kCompacted) {
-    const auto has_some = [](const NewShard& shard) { return shard.imported.through > 1; };
-    if (std::ranges::any_of(new_, has_some)) return GiveUp("a compaction has overtaken the copy");
-    tap_.reset();
+env::Routine<Status> Copier::CopyVersions() {
+  for (;;) {
+    sealed_ = SealedAt();
+    if (sealed_ != 0 && MUTATION("shard-switch-before-import")) co_return OkStatus();
+    Status trouble = co_await Aim();
+    while (trouble.ok() && !tap_->reached()) {
+      const env::Future<Result<Tap::Piece>> next;
+      tap_->Next(next.Setter());
+      const Result<Tap::Piece> piece = co_await next;
+      trouble = piece.status();
+      if (!piece.ok()) break;
+      round_bytes_ += piece->versions.size();
+      std::vector<env::Routine<Status>> imports;
+      for (size_t to = 0; to < imported_.size(); ++to)
+        imports.emplace_back(Import(to, *piece)).Start();
+      for (const env::Routine<Status>& one : imports) {
+        const Status imported = co_await one;
+        if (!imported.ok()) co_return imported;
+      }
+      copy_.Advance(piece->versions.size());
+    }
+    if (trouble.ok()) co_return OkStatus();
+    if (trouble.reason() == Reason::kCompacted) {
+      const auto has_some = [](const Imported& has) { return has.through > 1; };
+      if (std::ranges::any_of(imported_, has_some))
+        co_return Hopeless("a compaction has overtaken the copy");
+      tap_.reset();
+    }
+    co_await AfterTrouble(trouble);
   }
-  if (!piece.ok()) return Retry(piece.status(), [this] { BeginRound(); });
-  piece_ = *std::move(piece);
-  round_bytes_ += piece_.versions.size();
-  awaited_ = new_.size() + 1;
-  for (size_t to = 0; to < new_.size() && working_; ++to) Import(to);
-  if (--awaited_ == 0) NextPiece();
 }
 
-void Copier::Import(size_t to) {
-  NewShard& shard = new_[to];
-  const Imported& has = shard.imported;
-  if ((has.through > 1 || has.kept > 0) && has.base != tap_->base())
-    return GiveUp("two leaders have begun the copy at different compactions");
-  if (has.through >= piece_.through) {
-    shard.chunks.clear();
-    if (--awaited_ == 0) NextPiece();
-    return;
-  }
-  // Another leader may have brought the shard further, or have made it begin a revision again.
+env::Routine<Status> Copier::Import(size_t to, const Tap::Piece& piece) {
+  const Imported& has = imported_[to];
   const auto is_next = [&](const Chunk& c) { return c.after == has.through && c.kept == has.kept; };
-  if (shard.chunks.empty() || !is_next(shard.chunks.front())) {
-    shard.chunks = Cut(piece_.versions, plan_.to[to].bounds, has.through, piece_.through,
-                       options_.piece_bytes);
-    const auto next = std::ranges::find_if(shard.chunks, is_next);
-    if (next != shard.chunks.end()) shard.chunks.erase(shard.chunks.begin(), next);
+  for (std::deque<Chunk> chunks;;) {
+    if ((has.through > 1 || has.kept > 0) && has.base != tap_->base())
+      co_return Hopeless("two leaders have begun the copy at different compactions");
+    if (has.through >= piece.through) co_return OkStatus();
+    // Another leader may have brought the shard further, or have made it begin a revision again.
+    if (chunks.empty() || !is_next(chunks.front())) {
+      chunks = Cut(piece.versions, plan_.to[to].bounds, has.through, piece.through,
+                   options_.piece_bytes);
+      const auto next = std::ranges::find_if(chunks, is_next);
+      if (next != chunks.end()) chunks.erase(chunks.begin(), next);
+    }
+    const Chunk& chunk = chunks.front();
+    std::string command =
+        ImportCommand({tap_->base(), chunk.after, chunk.through, chunk.kept, chunk.versions});
+    chunks.pop_front();
+    const std::string reply = co_await Propose(to, std::move(command));
+    const std::optional<Imported> imported = codec::Parse<Imported>(reply);
+    if (!imported) co_return Malformed();
+    imported_[to] = *imported;
   }
-  const Chunk& chunk = shard.chunks.front();
-  std::string command =
-      ImportCommand({tap_->base(), chunk.after, chunk.through, chunk.kept, chunk.versions});
-  shard.chunks.pop_front();
-  Propose(to, std::move(command), [this, to](std::string_view reply) {
-    const std::optional<Imported> imported = DecodeImported(reply);
-    if (!imported) return GiveUp(Malformed().message());
-    new_[to].imported = *imported;
-    Import(to);
-  });
 }
 
-void Copier::CopyRequests(size_t from) {
-  if (from == plan_.from.size() || MUTATION("shard-import-skips-requests")) return EndRound();
-  Call(calls_, plan_.from[from].group, Place::kCopy,
-       AskRequests{requests_after_[from], sealed_, plan_.to}, Deadline(),
-       Step([this, from](const auto& answer) { OnRequests(from, answer); }));
-}
-
-void Copier::OnRequests(size_t from, const Result<AskRequests::Answer>& answer) {
-  if (!answer.ok()) return Retry(answer.status(), [this, from] { CopyRequests(from); });
-  if (answer->records.size() != new_.size()) return GiveUp(Malformed().message());
-  requests_after_[from] = std::max(requests_after_[from], answer->after);
-  const auto one_less = [this, next = answer->more ? from : from + 1](std::string_view) {
-    if (--awaited_ == 0) CopyRequests(next);
-  };
-  awaited_ = 1;
-  for (size_t to = 0; to < new_.size(); ++to) {
-    if (answer->records[to].empty()) continue;
-    ++awaited_;
-    round_bytes_ += answer->records[to].size();
-    Propose(to, ImportRequestsCommand(answer->records[to]), one_less);
+env::Routine<Status> Copier::CopyRequests(size_t from) {
+  if (MUTATION("shard-import-skips-requests")) co_return OkStatus();
+  for (;;) {
+    const env::Future<Result<AskRequests::Answer>> asked;
+    Call(calls_, plan_.from[from].group, Place::kCopy,
+         AskRequests{requests_after_[from], sealed_, plan_.to}, Deadline(), asked.Setter());
+    const Result<AskRequests::Answer> answer = co_await asked;
+    if (!answer.ok()) {
+      co_await AfterTrouble(answer.status());
+      continue;
+    }
+    if (answer->records.size() != imported_.size()) co_return Malformed();
+    requests_after_[from] = std::max(requests_after_[from], answer->after);
+    std::vector<env::Routine<std::string>> imports;
+    for (size_t to = 0; to < imported_.size(); ++to) {
+      if (answer->records[to].empty()) continue;
+      round_bytes_ += answer->records[to].size();
+      imports.emplace_back(Propose(to, ImportRequestsCommand(answer->records[to]))).Start();
+    }
+    for (const env::Routine<std::string>& one : imports) co_await one;
+    if (!answer->more) co_return OkStatus();
   }
-  one_less({});
 }
 
-void Copier::EndRound() {
-  if (sealed_ != 0) return Advance(Replacement::Step::kSwitched);
+bool Copier::EndRound() {
   const size_t bytes = std::exchange(round_bytes_, 0);
   ++rounds_;
   // With slow disks no round is short, but one with a single piece cannot get shorter.
-  if (executor_.Now() - round_began_ < kShortRound || bytes < options_.piece_bytes)
-    return Advance(Replacement::Step::kSealed);
-  if (rounds_ >= kMostRounds) return GiveUp("the new shards do not catch up with the writes");
+  if (executor_.Now() - round_began_ < kShortRound || bytes < options_.piece_bytes) return true;
   if (bytes > std::exchange(last_round_bytes_, bytes) / 4 * 3)
     rest_ms_ = std::min(rest_ms_ + kRestStepMs, kMostRestMs);
-  BeginRound();
+  return false;
 }
 
-void Copier::Advance(Replacement::Step step) {
-  root_.sequencer().Propose(StepCommand(id(), step), Deadline(),
-                            Step([this, step](const Result<std::string>& reply) {
-                              if (!reply.ok())
-                                return Retry(reply.status(), [this] { BeginRound(); });
-                              progressed_ = executor_.Now();
-                              retries_ = 0;
-                              if (step == Replacement::Step::kSealed) BeginRound();
-                            }));
+env::Future<Status> Copier::Advance(Replacement::Step step) {
+  env::Future<Status> taken;
+  root_.sequencer().Propose(StepCommand(id(), step), Deadline(), background::StatusSetter(taken));
+  return taken;
 }
 
-void Copier::Propose(size_t to, std::string command, std::function<void(std::string_view)> then) {
-  const auto kept = std::make_shared<std::string>(std::move(command));
-  root_.store().Propose(
-      plan_.to[to].group, *kept, Deadline(),
-      Step([this, to, kept, next = std::move(then)](const Result<std::string_view>& reply) {
-        if (!reply.ok())
-          return Retry(reply.status(), [this, to, kept, next] { Propose(to, *kept, next); });
-        progressed_ = executor_.Now();
-        retries_ = 0;
-        next(*reply);
-      }));
+env::Routine<std::string> Copier::Propose(size_t to, std::string command) {
+  for (;;) {
+    const env::Future<Result<std::string>> applied;
+    root_.store().Propose(plan_.to[to].group, command, Deadline(),
+                          [set = applied.Setter()](const Result<std::string_view>& reply) {
+                            reply.ok() ? set(std::string(*reply)) : set(reply.status());
+                          });
+    Result<std::string> reply = co_await applied;
+    if (reply.ok()) {
+      NoteProgress();
+      co_return *std::move(reply);
+    }
+    co_await AfterTrouble(reply.status());
+  }
 }
 
-void Copier::Retry(const Status& why, env::Task step) {
+void Copier::NoteProgress() {
+  progressed_ = executor_.Now();
+  retries_ = 0;
+}
+
+env::Future<> Copier::AfterTrouble(const Status& why) {
   trouble_ = why;
+  // New shards need a moment for their first election.
+  if (retries_ == kMostRetryMs) copy_.Note(why);
   retries_ = std::min(retries_ + 1, kMostRetryMs);
-  executor_.Schedule(executor_.Now() + env::milliseconds(retries_), Step(std::move(step)));
+  return env::Sleep(executor_, env::milliseconds(retries_));
 }
 
 void Copier::Tick() {
-  executor_.Schedule(executor_.Now() + kCopierTick, Step([this] { Tick(); }));
+  if (given_up_) return;
   if (tap_ && std::exchange(tap_work_, tap_->work()) != tap_->work()) progressed_ = executor_.Now();
   const bool sealed = SealedAt() != 0;
   const int patience = sealed ? options_.patience_when_sealed : options_.patience;
@@ -223,14 +272,9 @@ void Copier::Tick() {
 }
 
 void Copier::GiveUp(const std::string& why) {
-  if (working_) gave_up_(why);
-  working_.reset();
-  const auto again = lifetime_.Guard([this] { GiveUp({}); });
-  root_.sequencer().Propose(StepCommand(id(), Replacement::Step::kAbandoned), Deadline(),
-                            lifetime_.Guard([this, again](const Result<std::string>& reply) {
-                              if (!reply.ok())
-                                executor_.Schedule(executor_.Now() + kCopierTick, again);
-                            }));
+  if (std::exchange(given_up_, true)) return;
+  gave_up_(why);
+  abandon_.Poll();
 }
 
 int64_t Copier::SealedAt() const {

@@ -10,13 +10,12 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "src/base/lifetime.h"
+#include "src/cluster/background/runner.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/chunks.h"
 #include "src/services/sharding/reshard/options.h"
@@ -35,38 +34,33 @@ class Copier {
   GroupId id() const { return plan_.id(); }
   // As AskToStop.
   void Stop(GroupId shard, const std::string& why);
+  void AddReports(background::JobReports* reports) const { runner_.AddReports(reports); }
 
  private:
-  struct NewShard {
-    Imported imported;
-    std::deque<Chunk> chunks;  // of the present piece
-  };
+  env::Routine<Status> Copy();
+  env::Routine<Status> Abandon();
 
-  // The steps of a round, in their order.
-  void Probe();
-  void BeginRound();
-  void OnNow(const Result<Now>& now);
-  void Aim(int64_t goal, int64_t base, const std::vector<Position>& shards);
-  void NextPiece();
-  void OnPiece(Result<Tap::Piece> piece);
-  void Import(size_t to);
-  void CopyRequests(size_t from);
-  void OnRequests(size_t from, const Result<AskRequests::Answer>& answer);
-  void EndRound();
-  void Advance(Replacement::Step step);
+  // These repeat what has failed. An error says why the replacement is given up.
+  env::Routine<Status> CopyRounds();
+  env::Routine<Status> CopyVersions();
+  env::Routine<Status> Import(size_t to, const Tap::Piece& piece);
+  env::Routine<Status> CopyRequests(size_t from);
+  // Returns the reply of the new shard.
+  env::Routine<std::string> Propose(size_t to, std::string command);
+  env::Future<> AfterTrouble(const Status& why);
+  void NoteProgress();
 
-  // Repeats the command until the new shard has applied it.
-  void Propose(size_t to, std::string command, std::function<void(std::string_view reply)> then);
-  void Retry(const Status& why, env::Task step);
+  // Points the tap at the goal of a round.
+  env::Routine<Status> Aim();
+  // Returns whether the round was short enough to seal the old shards.
+  bool EndRound();
+  env::Future<Status> Advance(Replacement::Step step);
+
   void Tick();
+  // The copy goes on until its job is polled.
   void GiveUp(const std::string& why);
   int64_t SealedAt() const;  // 0: not yet
   env::Time Deadline() const { return executor_.Now() + 5 * election_timeout_; }
-  // Wraps a callback, which does nothing once the copier has given up or is gone.
-  template <class Callback>
-  auto Step(Callback callback) const {
-    return working_->Guard(std::move(callback));
-  }
 
   RootCopy& root_;
   Calls& calls_;
@@ -76,11 +70,9 @@ class Copier {
   const Replacement plan_;
   const std::function<void(const std::string&)> gave_up_;
 
-  std::vector<NewShard> new_;
+  std::vector<Imported> imported_;        // by each new shard
   std::vector<uint64_t> requests_after_;  // for each old shard
   std::optional<Tap> tap_;
-  Tap::Piece piece_;
-  size_t awaited_ = 0;  // new shards that still work on the present step
 
   int64_t sealed_ = 0;  // not 0 in the last round
   int rounds_ = 0;
@@ -92,8 +84,10 @@ class Copier {
   uint64_t tap_work_ = 0;
   int retries_ = 0;  // since then
   Status trouble_;
-  std::optional<Lifetime> working_{std::in_place};
-  Lifetime lifetime_;
+
+  bool given_up_ = false;
+  background::Runner runner_;
+  background::Job copy_, abandon_;
 };
 
 }  // namespace cairn::sharding::reshard

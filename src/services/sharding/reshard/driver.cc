@@ -5,7 +5,8 @@
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/background/proposal.h"
+#include "src/cluster/member/host_view.h"
 #include "src/services/sharding/state/root_machine.h"
 
 namespace cairn::sharding::reshard {
@@ -24,7 +25,7 @@ bool IsInUse(const RootMachine& root, GroupId group) {
 
 }  // namespace
 
-Driver::Driver(member::Host& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
+Driver::Driver(member::HostView& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
                DriverStats& stats)
     : host_(host),
       root_(root),
@@ -33,15 +34,24 @@ Driver::Driver(member::Host& host, RootCopy& root, Calls& calls, const ReshardOp
       stats_(stats),
       executor_(root.group().env().executor),
       election_timeout_(root.group().options().replica.election_timeout),
-      follow_(executor_, [this] { Follow(); }) {
-  Handle(calls, root.group().id(), this, &Driver::OnWish);
+      follow_(executor_, [this] { Follow(); }),
+      runner_(executor_, root.group().name(), election_timeout_, [this] { Tick(); }) {
+  Handle(calls, root.group().id(), this, &Driver::OnRequest);
   Handle(calls, root.group().id(), this, &Driver::OnStop);
   root.group().replica_observers().Add(this, [this] { follow_.Request(); });
   root.machine().observers().Add(this, [this] {
     if (!leading_ || leading_->copier || !root_.machine().replacements().empty()) follow_.Request();
   });
-  Tick();
 }
+
+Driver::Leading::Leading(Driver& driver, Term in)
+    : term(in),
+      shape(driver.options_),
+      open(driver.runner_, "open the restored shard", "",
+           [&driver](auto&) { return driver.OpenRestored(); }),
+      remove(driver.runner_, "remove unused shards", "shards",
+             [&driver](auto& job) { return driver.RemoveUnused(job); }),
+      sample(driver.runner_, "sample shards", "", [&driver](auto&) { return driver.Sample(); }) {}
 
 Driver::~Driver() {
   root_.group().replica_observers().Remove(this);
@@ -51,7 +61,7 @@ Driver::~Driver() {
 // Before an entry of its own term, a leader's state may be old.
 bool Driver::Leads() const {
   member::GroupMember& group = root_.group();
-  return group.replica().leader() == host_.options().self &&
+  return group.replica().leader() == host_.self() &&
          group.store().applied().term == group.replica().term();
 }
 
@@ -61,10 +71,15 @@ std::string Driver::NoteOn(GroupId shard) const {
   return note == leading_->shape.notes().end() ? std::string() : note->second;
 }
 
+void Driver::AddReports(background::JobReports* reports) const {
+  runner_.AddReports(reports);
+  if (leading_ && leading_->copier) leading_->copier->AddReports(reports);
+}
+
 void Driver::Follow() {
   if (!Leads()) return leading_.reset();
   const Term term = root_.group().replica().term();
-  if (!leading_ || leading_->term != term) leading_.emplace(term, options_);
+  if (!leading_ || leading_->term != term) leading_.emplace(*this, term);
   const std::vector<Replacement>& all = root_.machine().replacements();
   std::optional<Copier>& copier = leading_->copier;
   if (copier && (all.empty() || all.front().id() != copier->id())) {
@@ -82,55 +97,65 @@ void Driver::Follow() {
 }
 
 void Driver::Tick() {
-  executor_.Schedule(executor_.Now() + election_timeout_, [this] {
-    Tick();
-    Follow();
-    if (!leading_) return;
-    if (root_.machine().list().shards.empty()) return OpenRestored();
-    RemoveUnused();
-    if (++leading_->ticks % options_.look_every == 0) Sample();
-  });
+  Follow();
+  if (leading_) ++leading_->ticks;
 }
 
 // A restore has made the root and one shard from seeds.
-void Driver::OpenRestored() {
-  if (!root_.group().record().origin.empty()) return;
-  for (const auto& [group, record] : host_.stores().all()) {
-    if (record.owner != root_.group().id()) continue;
-    const Shard only{group, {}};
-    return root_.sequencer().Propose(CreateCommand({&only, 1}), Deadline(), [](const auto&) {});
+env::Routine<Status> Driver::OpenRestored() {
+  if (!root_.machine().list().shards.empty() || !root_.group().record().origin.empty())
+    co_return OkStatus();
+  for (const auto& store : host_.stores().all()) {
+    if (store.second.owner != root_.group().id()) continue;
+    const Shard only{store.first, {}};
+    const env::Future<Status> opened;
+    root_.sequencer().Propose(CreateCommand({&only, 1}), Deadline(),
+                              background::StatusSetter(opened));
+    co_return co_await opened;
   }
+  co_return OkStatus();
 }
 
 // Only the root's log can rule a group out for good. So even a deposed leader removes none that is
 // needed.
-void Driver::RemoveUnused() {
+env::Routine<Status> Driver::RemoveUnused(background::Job& job) {
+  if (root_.machine().list().shards.empty()) co_return OkStatus();
   const env::Time now = executor_.Now();
   auto before = std::exchange(leading_->unused_since, {});
-  for (const auto& [group, record] : host_.stores().all()) {
-    if (record.owner != root_.group().id() || IsInUse(root_.machine(), group)) continue;
+  std::vector<env::Future<Status>> removals;
+  for (const auto& store : host_.stores().all()) {
+    const GroupId group = store.first;
+    if (store.second.owner != root_.group().id() || IsInUse(root_.machine(), group)) continue;
     const bool ruled_out = group <= root_.machine().last_group();
     if (!ruled_out && leading_->beginning) continue;
     const env::Time since = before.try_emplace(group, now).first->second;
     if (now - since < options_.remove_after * election_timeout_) {
       leading_->unused_since[group] = since;
-    } else if (ruled_out) {
-      host_.admin().Remove(group, Deadline(), [](const auto&) {});
+      continue;
+    }
+    const auto done = background::StatusSetter(removals.emplace_back());
+    if (ruled_out) {
+      host_.admin().Remove(group, Deadline(), done);
     } else {
-      root_.sequencer().Propose(RetireCommand(group), Deadline(), [](const auto&) {});
+      root_.sequencer().Propose(RetireCommand(group), Deadline(), done);
     }
   }
+  for (const env::Future<Status>& removal : removals) {
+    const Status removed = co_await removal;
+    removed.ok() ? job.Advance() : job.Note(removed);
+  }
+  co_return OkStatus();
 }
 
 // ---- Beginning
 
-void Driver::OnWish(const Wish& wish, env::Time deadline, Reply reply) {
-  auto then = [this, wish, to = std::move(reply)](const Status& fresh) mutable {
+void Driver::OnRequest(const ReshardRequest& ask, env::Time deadline, Reply reply) {
+  auto then = [this, ask, to = std::move(reply)](const Status& fresh) mutable {
     Follow();
     if (!fresh.ok() || !leading_) return to.Decline();
-    const Result<bool> done = Pursue(wish);
+    const Result<bool> done = Pursue(ask);
     if (!done.ok()) return to.Fail(done.status());
-    to.Send(Pack(Wish::Answer{*done, leading_->failures, leading_->why}));
+    to.Send(Pack(ReshardRequest::Answer{*done, leading_->failures, leading_->why}));
   };
   root_.group().replica().ReadIndex(deadline, std::move(then));
 }
@@ -144,96 +169,96 @@ bool Driver::IsBusy() const {
   return leading_->beginning || !root_.machine().replacements().empty();
 }
 
-Result<bool> Driver::Pursue(const Wish& wish) {
+Result<bool> Driver::Pursue(const ReshardRequest& ask) {
   if (root_.machine().list().shards.empty()) return false;
-  const Result<Plan> plan = PlanFor(wish);
+  const Result<Plan> plan = PlanFor(ask);
   if (!plan.ok()) return plan.status();
   if (plan->from.empty()) return true;
   if (IsBusy()) return false;
-  leading_->beginning = true;
-  !wish.merge && plan->keys.empty() ? SplitInTheMiddle(plan->from.front()) : Begin(*plan);
+  leading_->beginning.emplace(Begin(*plan)).Start([this] {
+    const Status begun = leading_->beginning->result();
+    leading_->beginning.reset();
+    if (!begun.ok()) OnFailure(begun.message());
+  });
   return false;
 }
 
-Result<Driver::Plan> Driver::PlanFor(const Wish& wish) const {
+Result<Driver::Plan> Driver::PlanFor(const ReshardRequest& ask) const {
   const std::vector<Shard>& all = root_.machine().list().shards;
-  std::vector<std::string> keys = wish.keys;
+  std::vector<std::string> keys = ask.keys;
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   if (!keys.empty() && keys.front() <= std::string(1, '\0'))
     return Invalid("the first shard always begins at the lowest key; give a higher one");
-  const auto is_wished = [&](const std::string& key) {
+  const auto is_named = [&](const std::string& key) {
     return std::ranges::binary_search(keys, key);
   };
   for (auto at = all.begin(); at != all.end(); ++at) {
     Plan plan{{*at}};
-    const bool named = at->group.value == wish.shard;
-    if (wish.merge && named) {
+    const bool named = at->group.value == ask.shard;
+    if (ask.merge && named) {
       if (at + 1 == all.end()) return Invalid("it is the last shard, so no other follows it");
       plan.from.push_back(at[1]);
     }
-    for (auto next = at + 1; wish.merge && next != all.end() && is_wished(next->bounds.begin);)
+    for (auto next = at + 1; ask.merge && next != all.end() && is_named(next->bounds.begin);)
       plan.from.push_back(*next++);
     for (const std::string& key : keys) {
-      if (!wish.merge && at->bounds.Has(key) && key != at->bounds.begin) plan.keys.push_back(key);
+      if (!ask.merge && at->bounds.Has(key) && key != at->bounds.begin) plan.keys.push_back(key);
     }
     if (named || plan.from.size() > 1 || !plan.keys.empty()) return plan;
   }
   return Plan();
 }
 
-void Driver::SplitInTheMiddle(const Shard& shard) {
-  Call(calls_, shard.group, Place::kFollower, AskMiddle(), executor_.Now() + kMiddlePatience,
-       leading_->lifetime.Guard([this, shard](const Result<AskMiddle::Answer>& middle) {
-         middle.ok() ? Begin({{shard}, {middle->key}}) : OnFailure(middle.status().message());
-       }));
-}
-
-void Driver::Begin(const Plan& plan) {
-  Replacement record{.from = plan.from, .to = {{{}, {plan.from.front().bounds.begin, {}}}}};
+env::Routine<Status> Driver::Begin(Plan plan) {
+  if (plan.from.size() == 1 && plan.keys.empty()) {
+    const env::Future<Result<AskMiddle::Answer>> asked;
+    Call(calls_, plan.from.front().group, Place::kFollower, AskMiddle(),
+         executor_.Now() + kMiddlePatience, asked.Setter());
+    const Result<AskMiddle::Answer> middle = co_await asked;
+    if (!middle.ok()) co_return middle.status();
+    plan.keys.push_back(middle->key);
+  }
+  std::vector<Shard> to(1);
+  to.back().bounds.begin = plan.from.front().bounds.begin;
   for (const std::string& key : plan.keys) {
-    record.to.back().bounds.end = key;
-    record.to.push_back({{}, {key, {}}});
+    to.back().bounds.end = key;
+    to.emplace_back().bounds.begin = key;
   }
-  record.to.back().bounds.end = plan.from.back().bounds.end;
+  to.back().bounds.end = plan.from.back().bounds.end;
   ++stats_.begun;
-  CreateNext(std::move(record), 0);
+  for (size_t next = 0; next < to.size();) {
+    const env::Future<Result<placement::StoreRecord>> created;
+    host_.admin().Create(NewShardFor(plan.from.front()), Deadline(), created.Setter());
+    const Result<placement::StoreRecord> made = co_await created;
+    // This member's map was old, and is newer now.
+    if (made.status().code() == StatusCode::kAlreadyExists) continue;
+    if (!made.ok()) co_return made.status();
+    to[next++].group = made->group;
+  }
+  const env::Future<Status> told;
+  root_.sequencer().Propose(ReplaceCommand(plan.from, to), Deadline(),
+                            background::StatusSetter(told));
+  co_return co_await told;
 }
 
-void Driver::CreateNext(Replacement record, size_t next) {
-  if (next == record.to.size()) {
-    return root_.sequencer().Propose(
-        ReplaceCommand(record.from, record.to), Deadline(),
-        leading_->lifetime.Guard([this](const Result<std::string>& reply) {
-          leading_->beginning = false;
-          if (!reply.ok()) OnFailure(reply.status().message());
-        }));
-  }
+member::NewStore Driver::NewShardFor(const Shard& old) const {
   const placement::StoreRecord& store = root_.group().record();
-  const placement::StoreRecord* const old = host_.stores().Find(record.from.front().group);
+  const placement::StoreRecord* const placed = host_.stores().Find(old.group);
   const uint64_t number = host_.stores().last_group().value + 1 - store.group.value;
   member::NewStore shard{.name = placement::ShardName(store.name, number),
                          .kind = std::string(placement::kShardKind),
                          .where = {.copies = store.copies},
                          .owner = store.group};
   // The operator has chosen these members.
-  if (!store.balanced && old != nullptr && old->copies != placement::kEverywhere)
-    shard.where.members = old->wanted.members;
-  auto then = [this, plan = std::move(record),
-               next](const Result<placement::StoreRecord>& made) mutable {
-    // This member's map was old, and is newer now.
-    if (made.status().code() == StatusCode::kAlreadyExists) return CreateNext(plan, next);
-    if (!made.ok()) return OnFailure(made.status().message());
-    plan.to[next].group = made->group;
-    CreateNext(plan, next + 1);
-  };
-  host_.admin().Create(std::move(shard), Deadline(), leading_->lifetime.Guard(std::move(then)));
+  if (!store.balanced && placed != nullptr && placed->copies != placement::kEverywhere)
+    shard.where.members = placed->wanted.members;
+  return shard;
 }
 
 void Driver::OnFailure(const std::string& why) {
   log::Warn("replacing shards is given up; the old ones go on",
             {{"store", root_.group().name()}, {"why", why}});
-  leading_->beginning = false;
   ++leading_->failures;
   ++stats_.given_up;
   leading_->why = why;
@@ -243,36 +268,36 @@ void Driver::OnFailure(const std::string& why) {
 
 // ---- By itself
 
-void Driver::Sample() {
-  if (leading_->samples_awaited > 0) return;
-  leading_->samples.clear();
-  for (const Shard& shard : root_.machine().list().shards) {
-    const size_t at = leading_->samples_awaited++;
-    leading_->samples.emplace_back();
-    Call(calls_, shard.group, Place::kLeader, AskSample(), Deadline() + env::seconds(1),
-         leading_->lifetime.Guard([this, at, group = shard.group](const auto& sample) {
-           if (sample.ok()) leading_->samples[at] = {group, *sample};
-           if (--leading_->samples_awaited == 0) OnSamples();
-         }));
+env::Routine<Status> Driver::Sample() {
+  const std::vector<Shard> shards = root_.machine().list().shards;
+  if (leading_->ticks % options_.look_every != 0 || shards.empty()) co_return OkStatus();
+  leading_->sample.PauseFor({});
+  std::vector<env::Future<Result<AskSample::Answer>>> answers(shards.size());
+  for (size_t i = 0; i < shards.size(); ++i) {
+    Call(calls_, shards[i].group, Place::kLeader, AskSample(), Deadline() + env::seconds(1),
+         answers[i].Setter());
   }
-}
-
-void Driver::OnSamples() {
-  const std::vector<Shard>& all = root_.machine().list().shards;
-  if (!std::ranges::equal(leading_->samples, all, {}, &Shape::Seen::group, &Shard::group)) return;
+  std::vector<Shape::Seen> samples;
+  for (size_t i = 0; i < shards.size(); ++i) {
+    const Result<AskSample::Answer> sample = co_await answers[i];
+    // A shard that was replaced meanwhile need not answer.
+    if (shards != root_.machine().list().shards) co_return OkStatus();
+    if (!sample.ok()) co_return sample.status();
+    samples.push_back({shards[i].group, *sample});
+  }
   Shape::Cluster cluster{.copies = root_.group().record().wanted.members.size(),
                          .obstacle = Obstacle()};
   for (const membership::Member& member : host_.group().cluster().Members())
     cluster.members += member.is_witness || member.is_learner ? 0 : 1;
-  if (const std::optional<Wish> wish = leading_->shape.Look(leading_->samples, cluster))
-    static_cast<void>(Pursue(*wish));
+  const std::optional<ReshardRequest> ask = leading_->shape.Look(samples, cluster);
+  co_return ask ? Pursue(*ask).status() : OkStatus();
 }
 
 std::string Driver::Obstacle() const {
   if (!root_.group().record().balanced) return "balancing is off";
   if (IsBusy()) return "shards are being replaced";
   if (leading_->ticks < leading_->calm_until) return "the last try was given up: " + leading_->why;
-  for (const transport::PeerStats& peer : host_.transport().stats()) {
+  for (const transport::PeerStats& peer : host_.peer_stats()) {
     if (!peer.connected && host_.group().cluster().Find(peer.peer))
       return "a member is unreachable";
   }

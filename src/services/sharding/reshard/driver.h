@@ -1,5 +1,5 @@
 // Driver: changes the shards of one store, while this member leads its root. It begins a replacement
-// for a wish or by the rules of Shape, has a Copier end it, and removes the groups that are left
+// for a request or by the rules of Shape, has a Copier end it, and removes the groups that are left
 // over. A store has one replacement at a time.
 #pragma once
 
@@ -10,7 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "src/base/lifetime.h"
+#include "src/cluster/background/runner.h"
+#include "src/cluster/member/groups/store_admin.h"
 #include "src/services/sharding/order/order.h"
 #include "src/services/sharding/reshard/copier.h"
 #include "src/services/sharding/reshard/shape.h"
@@ -25,7 +26,7 @@ struct DriverStats {
 class Driver {
  public:
   // All outlive it.
-  Driver(member::Host& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
+  Driver(member::HostView& host, RootCopy& root, Calls& calls, const ReshardOptions& options,
          DriverStats& stats);
   Driver(const Driver&) = delete;
   Driver& operator=(const Driver&) = delete;
@@ -35,6 +36,7 @@ class Driver {
   bool Leads() const;
   // Why this shard is not split. Empty: it needs no split, or this member does not lead.
   std::string NoteOn(GroupId shard) const;
+  void AddReports(background::JobReports* reports) const;
 
  private:
   // Shards that are adjacent, and the keys at which their successors begin, except for the first.
@@ -45,28 +47,27 @@ class Driver {
 
   void Follow();
   void Tick();
-  void OpenRestored();
-  void RemoveUnused();
+  env::Routine<Status> OpenRestored();
+  env::Routine<Status> RemoveUnused(background::Job& job);
 
-  void OnWish(const Wish& wish, env::Time deadline, Reply reply);
+  void OnRequest(const ReshardRequest& ask, env::Time deadline, Reply reply);
   void OnStop(const AskToStop& ask, env::Time deadline, Reply reply);
   // True: nothing is left to do.
-  Result<bool> Pursue(const Wish& wish);
+  Result<bool> Pursue(const ReshardRequest& ask);
   // Empty: nothing is left to do.
-  Result<Plan> PlanFor(const Wish& wish) const;
-  void SplitInTheMiddle(const Shard& shard);
-  void Begin(const Plan& plan);
-  void CreateNext(Replacement record, size_t next);
+  Result<Plan> PlanFor(const ReshardRequest& ask) const;
+  // Makes the new shards, and tells the root.
+  env::Routine<Status> Begin(Plan plan);
+  member::NewStore NewShardFor(const Shard& old) const;
   void OnFailure(const std::string& why);
 
-  void Sample();
-  void OnSamples();
+  env::Routine<Status> Sample();
   std::string Obstacle() const;
 
   bool IsBusy() const;
   env::Time Deadline() const { return executor_.Now() + 5 * election_timeout_; }
 
-  member::Host& host_;
+  member::HostView& host_;
   RootCopy& root_;
   Calls& calls_;
   const ReshardOptions& options_;
@@ -74,13 +75,14 @@ class Driver {
   env::Executor& executor_;
   const env::Duration election_timeout_;
   env::TurnTask follow_;
+  background::Runner runner_;
 
   // All that belongs to one term as leader.
   struct Leading {
-    Leading(Term in, const ReshardOptions& options) : term(in), shape(options) {}
+    Leading(Driver& driver, Term in);
     const Term term;
     std::optional<Copier> copier;
-    bool beginning = false;  // a replacement that the root does not have yet
+    std::optional<env::Routine<Status>> beginning;  // a replacement that the root does not have yet
     uint64_t failures = 0;
     std::string why;
     std::map<GroupId, env::Time> unused_since;
@@ -88,9 +90,7 @@ class Driver {
     // After a failure, nothing begins by itself before this tick. The pause doubles with each one.
     int64_t calm_until = 0, calm_looks = 1;
     Shape shape;
-    std::vector<Shape::Seen> samples;
-    size_t samples_awaited = 0;
-    Lifetime lifetime;
+    background::Job open, remove, sample;
   };
   std::optional<Leading> leading_;
 };

@@ -106,8 +106,7 @@ void Exporter::OnPiece(const AskVersions& ask, const Result<etcd::backup::Piece>
     return reply.Send(Pack(AskVersions::Answer{ask.main, ask.sub, {}}));
   }
   WireReader head(piece->bytes);
-  ReadField(head, reader.next.main);
-  ReadField(head, reader.next.sub);
+  codec::Read(head, reader.next.main, reader.next.sub);
   reply.Send(piece->bytes);
 }
 
@@ -137,7 +136,7 @@ void Exporter::OnRequests(const AskRequests& ask, env::Time, Reply reply) {
                                                          &answer.records.emplace_back()));
   }
   answer.more = answer.after < records.last();
-  reply.Send(Pack(std::move(answer)));
+  reply.Send(Pack(answer));
 }
 
 void Exporter::OnRest(const AskRest& ask, env::Time, Reply reply) {

@@ -1,8 +1,13 @@
 #include "src/services/sharding/reshard/gatherer.h"
 
 #include <algorithm>
+#include <utility>
+#include <vector>
 
+#include "src/cluster/background/proposal.h"
+#include "src/cluster/background/worker.h"
 #include "src/cluster/member/group_member.h"
+#include "src/services/etcd/restore/close_store.h"
 #include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/state/import.h"
 
@@ -27,88 +32,91 @@ Gatherer::Gatherer(RootCopy& root, Calls& calls, const ReshardOptions& options, 
       folder_(std::move(folder)),
       self_(std::move(self)),
       seed_(executor_.random().Next()),
-      done_(std::move(done)),
-      progressed_(executor_.Now()),
       worker_(executor_.NewWorker("gather", env::Priority::kOrdinary)) {
-  Begin();
+  run_.Start([this, tell = std::move(done)] {
+    executor_.Post(lifetime_.Guard([tell, status = run_.result()] { tell(status); }));
+  });
 }
 
-void Gatherer::Begin() {
-  root_.store().AskNow(Deadline(), lifetime_.Guard([this](const Result<Now>& now) {
-    if (!now.ok()) return Retry(now.status(), &Gatherer::Begin);
-    root_.group().replica().ReadIndex(
-        Deadline(), lifetime_.Guard([this, revision = now->revision](const Status& fresh) {
-          if (!fresh.ok()) return Retry(fresh, &Gatherer::Begin);
-          root_.group().applier().BetweenEntries(
-              lifetime_.Guard([this, revision] { ReadRoot(revision); }));
-        }));
-  }));
+env::Routine<Status> Gatherer::Run() {
+  const Status read = co_await ReadShards();
+  if (!read.ok()) co_return read;
+  const auto end_history = [this] { return EndHistory(); };
+  const Status ended = co_await background::OnWorker(*worker_, end_history);
+  if (!ended.ok()) co_return ended;
+
+  auto store = OpenWithRecords(executor_, std::move(files_), records_, history_->leased_keys());
+  if (!store.ok()) co_return store.status();
+  history_.reset();
+  co_return co_await etcd::restore::FlushAndClose(executor_, *std::move(store));
+}
+
+env::Routine<Status> Gatherer::ReadShards() {
+  uint64_t seen_bytes = 0;
+  env::Time progressed = executor_.Now();
+  for (;;) {
+    Status why = co_await Aim();
+    while (why.ok()) {
+      if (tap_->reached()) co_return OkStatus();
+      const env::Future<Result<Tap::Piece>> next;
+      tap_->Next(next.Setter());
+      Result<Tap::Piece> piece = co_await next;
+      why = piece.status();
+      if (why.reason() == Reason::kCompacted && history_)
+        co_return Status(StatusCode::kAborted, "a compaction has overtaken the backup; try again");
+      if (!why.ok()) break;
+      if (const Status room = CheckRoom(system_, env::ParentOf(folder_), self_, options_);
+          !room.ok())
+        co_return Status(room.code(), "a backup first gathers all shards, but " + room.message());
+      bytes_ += piece->versions.size();
+      auto add = [this, versions = std::move(piece->versions)] { return Add(versions); };
+      const Status added = co_await background::OnWorker(*worker_, std::move(add));
+      if (!added.ok()) co_return added;
+    }
+    if (std::exchange(seen_bytes, bytes()) != bytes()) progressed = executor_.Now();
+    if (why.reason() == Reason::kCompacted) tap_.reset();
+    if (executor_.Now() - progressed > options_.patience * election_timeout_) {
+      co_return Status(StatusCode::kUnavailable,
+                       "a shard or the root does not answer: " + why.message());
+    }
+    co_await env::Sleep(executor_, kGatherRetry);
+  }
+}
+
+env::Routine<Status> Gatherer::Aim() {
+  if (!tap_) {
+    const Result<Now> first = co_await AskNow();
+    if (!first.ok()) co_return first.status();
+    const Status fresh = co_await background::ReadIndex(root_.group().replica(), Deadline());
+    if (!fresh.ok()) co_return fresh;
+    const env::Future<> between_entries;
+    root_.group().applier().BetweenEntries(between_entries.Setter());
+    co_await between_entries;
+    ReadRoot(first->revision);
+  }
+  const Result<Now> now = co_await AskNow();
+  if (!now.ok()) co_return now.status();
+  std::vector<Position> shards;
+  for (const Shard& shard : now->list->shards)
+    shards.push_back({shard.group, now->ItemOf(shard.group)});
+  tap_->Aim(revision_, shards, /*near=*/false);
+  co_return OkStatus();
+}
+
+env::Future<Result<Now>> Gatherer::AskNow() {
+  env::Future<Result<Now>> now;
+  root_.store().AskNow(Deadline(), now.Setter());
+  return now;
 }
 
 // This copy has all items up to `now`. If it has later ones too, the backup ends with the last.
 void Gatherer::ReadRoot(int64_t now) {
   member::GroupMember& group = root_.group();
   revision_ = std::max(now, group.store().revision());
-  records_ = {};
-  records_.compacted_revision = group.store().compacted_revision();
-  for (size_t shard = 0; shard < lease::Lessor::kShards; ++shard) {
-    group.lessor().VisitShard(shard, [this](int64_t id, const lease::Lessor::Lease& lease) {
-      records_.leases.push_back({id, lease.ttl, lease.remaining});
-    });
-  }
-  settings_.clear();
-  for (const std::string_view prefix :
-       {auth::kStateKey, auth::kUserPrefix, auth::kRolePrefix, alarm::kRecordPrefix}) {
-    group.store().VisitSystem(prefix, [this](std::string_view name, std::string_view value) {
-      settings_.emplace_back(name, value);
-    });
-  }
+  records_ = RecordsOfRoot(group.store(), group.lessor());
   tap_.emplace(executor_, calls_,
-               Tap::Options{records_.compacted_revision, 1, options_.piece_bytes,
+               Tap::Options{records_.backup.compacted_revision, 1, options_.piece_bytes,
                             5 * election_timeout_, options_.reader_silence});
-  Aim();
-}
-
-void Gatherer::Aim() {
-  root_.store().AskNow(Deadline(), lifetime_.Guard([this](const Result<Now>& now) {
-    if (!now.ok()) return Retry(now.status(), &Gatherer::Aim);
-    std::vector<Position> shards;
-    for (const Shard& shard : now->list->shards)
-      shards.push_back({shard.group, now->ItemOf(shard.group)});
-    tap_->Aim(revision_, shards, /*near=*/false);
-    NextPiece();
-  }));
-}
-
-void Gatherer::NextPiece() {
-  if (!tap_->reached())
-    return tap_->Next([this](Result<Tap::Piece> piece) { OnPiece(std::move(piece)); });
-  OnWorker(
-      [this] {
-        if (Status s = Open(); !s.ok()) return s;
-        const auto go_on = [this] {
-          ++counted_;
-          return !stop_;
-        };
-        if (Status s = history_->EndOld(revision_, go_on); !s.ok()) return s;
-        std::ranges::sort(records_.leases, {},
-                          [](const auto& lease) { return static_cast<uint64_t>(lease.id); });
-        return history_->Finish(records_).status();
-      },
-      &Gatherer::WriteRecords);
-}
-
-void Gatherer::OnPiece(Result<Tap::Piece> piece) {
-  if (piece.status().reason() == Reason::kCompacted) {
-    if (!history_) return Retry(piece.status(), &Gatherer::Begin);
-    return Finish({StatusCode::kAborted, "a compaction has overtaken the backup; try again"});
-  }
-  if (!piece.ok()) return Retry(piece.status(), &Gatherer::Aim);
-  if (const Status room = CheckRoom(system_, env::ParentOf(folder_), self_, options_); !room.ok())
-    return Finish({room.code(), "a backup first gathers all shards, but " + room.message()});
-  bytes_ += piece->versions.size();
-  OnWorker([this, versions = std::move(piece->versions)] { return Add(versions); },
-           &Gatherer::NextPiece);
 }
 
 Status Gatherer::Open() {
@@ -116,7 +124,7 @@ Status Gatherer::Open() {
   auto files = open_(system_, folder_);
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
-  history_.emplace(*files_, kGatherMemory, seed_).Begin(records_.compacted_revision);
+  history_.emplace(*files_, kGatherMemory, seed_).Begin(records_.backup.compacted_revision);
   return OkStatus();
 }
 
@@ -132,43 +140,15 @@ Status Gatherer::Add(std::string_view versions) {
   return OkStatus();
 }
 
-void Gatherer::WriteRecords() {
-  auto store = mvcc::Store::Open(executor_, std::move(files_),
-                                 {.key_table_bytes = 1 << 20, .value_cache_bytes = 1 << 20});
-  if (!store.ok()) return Finish(store.status());
-  store_ = *std::move(store);
-  etcd::restore::WriteRecords(records_, history_->leased_keys(), *store_);
-  history_.reset();
-  mvcc::WriteTxn& txn = store_->Begin({Term(1), store_->applied().index.Next()});
-  for (const auto& [name, value] : settings_) txn.SetSystem(name, value);
-  txn.Commit();
-  store_->observers().flush.Add(this, [this](const Status& flushed) {
-    if (flushed.ok() && store_->durable() != store_->applied()) return;
-    // The store must not be destroyed within its own observer.
-    executor_.Post(lifetime_.Guard([this, flushed] {
-      if (std::exchange(store_, nullptr) != nullptr) Finish(flushed);
-    }));
-  });
-  store_->Flush();
-}
-
-void Gatherer::Retry(const Status& why, void (Gatherer::*step)()) {
-  if (std::exchange(seen_bytes_, bytes()) != bytes()) progressed_ = executor_.Now();
-  if (executor_.Now() - progressed_ > options_.patience * election_timeout_)
-    return Finish(
-        {StatusCode::kUnavailable, "a shard or the root does not answer: " + why.message()});
-  executor_.Schedule(executor_.Now() + kGatherRetry,
-                     lifetime_.Guard([this, step] { (this->*step)(); }));
-}
-
-void Gatherer::OnWorker(absl::AnyInvocable<Status()> work, void (Gatherer::*then)()) {
-  const auto status = std::make_shared<Status>();
-  worker_->Run([status, job = std::move(work)]() mutable { *status = job(); },
-               [this, status, then] { status->ok() ? (this->*then)() : Finish(*status); });
-}
-
-void Gatherer::Finish(const Status& status) {
-  executor_.Post(lifetime_.Guard([done = done_, status] { done(status); }));
+Status Gatherer::EndHistory() {
+  if (Status s = Open(); !s.ok()) return s;
+  const auto go_on = [this] {
+    ++counted_;
+    return !stop_;
+  };
+  if (Status s = history_->EndOld(revision_, go_on); !s.ok()) return s;
+  SortLeases(&records_.backup);
+  return history_->Finish(records_.backup).status();
 }
 
 }  // namespace cairn::sharding::reshard

@@ -10,13 +10,13 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "src/base/lifetime.h"
 #include "src/cluster/member/gather.h"
+#include "src/env/routine.h"
 #include "src/services/etcd/restore/backup_history.h"
 #include "src/services/sharding/order/order.h"
+#include "src/services/sharding/reshard/gathered_records.h"
 #include "src/services/sharding/reshard/options.h"
 #include "src/services/sharding/reshard/tap.h"
 
@@ -35,20 +35,18 @@ class Gatherer final : public member::Gathering {
   uint64_t bytes() const override { return bytes_ + counted_ + (tap_ ? tap_->work() : 0); }
 
  private:
-  void Begin();
+  env::Routine<Status> Run();
+  env::Routine<Status> ReadShards();
+  // Begins anew if there is no tap.
+  env::Routine<Status> Aim();
+  env::Future<Result<Now>> AskNow();
   void ReadRoot(int64_t now);
-  void Aim();
-  void NextPiece();
-  void OnPiece(Result<Tap::Piece> piece);
-  void WriteRecords();
-  void Retry(const Status& why, void (Gatherer::*step)());
-  void OnWorker(absl::AnyInvocable<Status()> work, void (Gatherer::*then)());
-  void Finish(const Status& status);
   env::Time Deadline() const { return executor_.Now() + 5 * election_timeout_; }
 
   // On the worker.
   Status Open();
   Status Add(std::string_view versions);
+  Status EndHistory();
 
   RootCopy& root_;
   Calls& calls_;
@@ -61,21 +59,18 @@ class Gatherer final : public member::Gathering {
       open_;
   const std::string folder_, self_;
   const uint64_t seed_;
-  const std::function<void(const Status&)> done_;
 
   // The root's part.
   int64_t revision_ = 0;
-  etcd::restore::BackupRecords records_;
-  std::vector<std::pair<std::string, std::string>> settings_;  // users and alarms
+  GatheredRecords records_;
 
   std::optional<Tap> tap_;
-  uint64_t bytes_ = 0, seen_bytes_ = 0;
+  uint64_t bytes_ = 0;
   std::atomic<uint64_t> counted_ = 0;  // keys, at the end
   std::atomic<bool> stop_ = false;
-  env::Time progressed_;
   std::unique_ptr<mvcc::SortedFiles> files_;  // until the store owns them
-  std::unique_ptr<mvcc::Store> store_;
   std::optional<etcd::restore::History> history_;
+  env::Routine<Status> run_ = Run();
   const std::unique_ptr<env::Worker> worker_;  // ends before what its work uses
   Lifetime lifetime_;
 };

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 
 namespace cairn::sharding::reshard {
 namespace {
@@ -15,7 +15,7 @@ constexpr double kMostSecondsForAnEntry = 250e-6;
 
 }  // namespace
 
-LoadMeter::LoadMeter(env::Executor& executor, member::Host& host,
+LoadMeter::LoadMeter(env::Executor& executor, member::HostView& host,
                      std::function<double()> busy_seconds)
     : executor_(executor), host_(host), busy_seconds_(std::move(busy_seconds)) {
   Tick();
@@ -43,7 +43,7 @@ void LoadMeter::Measure() {
     const auto before = groups_.find(group->id());
     now[group->id()] = {applied, LoadOf(group->id())};
     if (before == groups_.end() || applied < before->second.applied) continue;
-    const bool leads = group->replica().leader() == host_.options().self;
+    const bool leads = group->replica().leader() == host_.self();
     all += entries[group->id()] =
         static_cast<double>(applied - before->second.applied) * (leads ? 2 : 1);
   }

@@ -13,7 +13,7 @@
 #include "src/env/executor.h"
 
 namespace cairn::member {
-class Host;
+class HostView;
 }
 
 namespace cairn::sharding::reshard {
@@ -21,7 +21,7 @@ namespace cairn::sharding::reshard {
 class LoadMeter {
  public:
   // The references outlive it. `busy_seconds` is as in ReshardOptions.
-  LoadMeter(env::Executor& executor, member::Host& host, std::function<double()> busy_seconds);
+  LoadMeter(env::Executor& executor, member::HostView& host, std::function<double()> busy_seconds);
 
   struct Use {
     uint64_t applied = 0;
@@ -36,7 +36,7 @@ class LoadMeter {
   void Measure();
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const std::function<double()> busy_seconds_;
   std::map<GroupId, Use> groups_;
   env::Time measured_;

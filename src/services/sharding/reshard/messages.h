@@ -5,14 +5,12 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
-#include "src/base/wire.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/services/sharding/state/shards.h"
 
@@ -27,14 +25,16 @@ struct AskVersions {
   // The copy first closes up to this revision. `item` is the shard's in a Now that is not below it.
   int64_t through = 0, item = 0;
   bool near = false;  // little is missing
-  auto fields() { return std::tie(reader, base, main, sub, through, item, near); }
 
   struct Answer {
     int64_t main = 0, sub = 0;  // for the next call
     std::string versions;       // as in Import; may go beyond `through`
-    auto fields() { return std::tie(main, sub, versions); }
   };
 };
+void Fields(auto& io, Is<AskVersions> auto& v) {
+  io(v.reader, v.base, v.main, v.sub, v.through, v.item, v.near);
+}
+void Fields(auto& io, Is<AskVersions::Answer> auto& v) { io(v.main, v.sub, v.versions); }
 
 // To a copy of a shard: its request ids, divided among other shards.
 struct AskRequests {
@@ -42,122 +42,90 @@ struct AskRequests {
   uint64_t after = 0;
   int64_t revision = 0;  // that the copy must have
   std::vector<Shard> to;
-  auto fields() { return std::tie(after, revision, to); }
 
   struct Answer {
     uint64_t after = 0;
     bool more = false;
     std::vector<std::string> records;  // for each of `to`
-    auto fields() { return std::tie(after, more, records); }
   };
 };
+void Fields(auto& io, Is<AskRequests> auto& v) { io(v.after, v.revision, v.to); }
+void Fields(auto& io, Is<AskRequests::Answer> auto& v) { io(v.after, v.more, v.records); }
 
 // To a shard's leader: Gate::Rest.
 struct AskRest {
   static constexpr CallKind kKind = 66;
   uint64_t milliseconds = 0;
-  auto fields() { return std::tie(milliseconds); }
 
-  struct Answer {
-    static auto fields() { return std::tie(); }
-  };
+  struct Answer {};
 };
+void Fields(auto& io, Is<AskRest> auto& v) { io(v.milliseconds); }
+void Fields(auto&, Is<AskRest::Answer> auto&) {}
 
 // To a shard's leader.
 struct AskSample {
   static constexpr CallKind kKind = 67;
-  static auto fields() { return std::tie(); }
 
   struct Answer {
     uint64_t bytes = 0, keys = 0, load_permille = 0;
     // These two only if it is hot: the key that divides its writes, or why there is none.
     std::string divide, why;
-    auto fields() { return std::tie(bytes, keys, load_permille, divide, why); }
   };
 };
+void Fields(auto&, Is<AskSample> auto&) {}
+void Fields(auto& io, Is<AskSample::Answer> auto& v) {
+  io(v.bytes, v.keys, v.load_permille, v.divide, v.why);
+}
 
 // To a copy of a shard. FailedPrecondition: it has fewer than two keys.
 struct AskMiddle {
   static constexpr CallKind kKind = 68;
-  static auto fields() { return std::tie(); }
 
   struct Answer {
     std::string key;
-    auto fields() { return std::tie(key); }
   };
 };
+void Fields(auto&, Is<AskMiddle> auto&) {}
+void Fields(auto& io, Is<AskMiddle::Answer> auto& v) { io(v.key); }
 
 // To the root's leader, which begins the next replacement for it unless one is running.
-struct Wish {
+struct ReshardRequest {
   static constexpr CallKind kKind = 69;
   bool merge = false;
   // Shards should begin at these keys, or with `merge` none should.
   std::vector<std::string> keys = {};
   // Without keys: this shard should be split in the middle, or merged with the next one.
   uint64_t shard = 0;
-  auto fields() { return std::tie(merge, keys, shard); }
 
   struct Answer {
     bool done = false;
     uint64_t failures = 0;  // attempts that this leader has given up
     std::string why;        // the last of them
-    auto fields() { return std::tie(done, failures, why); }
   };
 };
+void Fields(auto& io, Is<ReshardRequest> auto& v) { io(v.merge, v.keys, v.shard); }
+void Fields(auto& io, Is<ReshardRequest::Answer> auto& v) { io(v.done, v.failures, v.why); }
 
 // To a copy of a shard: a reader of AskVersions still lives, but waits for other shards.
 struct AskToKeep {
   static constexpr CallKind kKind = 70;
   uint64_t reader = 0;
-  auto fields() { return std::tie(reader); }
 
   using Answer = AskRest::Answer;
 };
+void Fields(auto& io, Is<AskToKeep> auto& v) { io(v.reader); }
 
 // To the root's leader: it should give up the replacement that makes this shard, if there is one.
 struct AskToStop {
   static constexpr CallKind kKind = 71;
   uint64_t shard = 0;
   std::string why = {};
-  auto fields() { return std::tie(shard, why); }
 
   using Answer = AskRest::Answer;
 };
+void Fields(auto& io, Is<AskToStop> auto& v) { io(v.shard, v.why); }
 
-template <class T>
-void WriteField(WireWriter& to, const T& field) {
-  if constexpr (std::is_integral_v<T>) {
-    to.Varint(static_cast<uint64_t>(field));
-  } else if constexpr (std::is_same_v<T, std::string>) {
-    to.String(field);
-  } else if constexpr (std::is_same_v<T, std::vector<Shard>>) {
-    Write(to, field);
-  } else {
-    to.Varint(field.size());
-    for (const std::string& each : field) to.String(each);
-  }
-}
-
-template <class T>
-void ReadField(WireReader& from, T& field) {
-  if constexpr (std::is_integral_v<T>) {
-    field = static_cast<T>(from.Varint());
-  } else if constexpr (std::is_same_v<T, std::string>) {
-    field = from.String();
-  } else if constexpr (std::is_same_v<T, std::vector<Shard>>) {
-    field = ReadShards(from);
-  } else {
-    for (uint64_t n = from.Varint(); n > 0 && from.ok(); --n) field.emplace_back(from.String());
-  }
-}
-
-template <class Message>
-std::string Pack(Message message) {
-  std::string bytes;
-  WireWriter to(&bytes);
-  std::apply([&](const auto&... field) { (WriteField(to, field), ...); }, message.fields());
-  return bytes;
-}
+std::string Pack(const auto& message) { return codec::Encode(message); }
 
 inline Status Malformed() { return {StatusCode::kInternal, "a member's message is malformed"}; }
 
@@ -166,16 +134,15 @@ template <class Message>
 Result<Message> Unpack(std::string_view bytes) {
   Message message;
   WireReader from(bytes);
-  std::apply([&](auto&... field) { (ReadField(from, field), ...); }, message.fields());
-  if (!from.ok()) return Malformed();
+  if (!codec::Read(from, message)) return Malformed();
   return message;
 }
 
 // `done` gets a Result<Ask::Answer>.
 template <class Ask, class Done>
-void Call(Calls& calls, GroupId group, Place place, Ask ask, env::Time deadline, Done done) {
+void Call(Calls& calls, GroupId group, Place place, const Ask& ask, env::Time deadline, Done done) {
   using Answer = typename Ask::Answer;
-  calls.Call({group, Ask::kKind, place, /*repeatable=*/true}, Pack(std::move(ask)), deadline,
+  calls.Call({group, Ask::kKind, place, /*repeatable=*/true}, Pack(ask), deadline,
              [then = std::move(done)](const Result<std::string_view>& bytes) mutable {
                then(bytes.ok() ? Unpack<Answer>(*bytes) : Result<Answer>(bytes.status()));
              });

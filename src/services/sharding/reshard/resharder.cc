@@ -9,7 +9,8 @@
 #include "proto/cairn/stores.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
+#include "src/cluster/monitor/background.h"
 #include "src/services/common/metrics_text.h"
 #include "src/services/sharding/reshard/driver.h"
 #include "src/services/sharding/reshard/exporter.h"
@@ -59,7 +60,8 @@ void DescribeShards(const Driver& driver, cairnpb::Vitals::Shards* to) {
 
 class MemberResharder final : public Resharder {
  public:
-  MemberResharder(env::Executor& executor, member::Host& host, Order& order, ReshardOptions options)
+  MemberResharder(env::Executor& executor, member::HostView& host, Order& order,
+                  ReshardOptions options)
       : host_(host),
         calls_(order.calls()),
         options_(std::move(options)),
@@ -72,17 +74,22 @@ class MemberResharder final : public Resharder {
     order.ExtendRoots([this](RootCopy& root) { Extend(root); });
   }
 
-  void Ask(GroupId root, Wish wish, env::Time deadline,
-           absl::AnyInvocable<void(const Result<Wish::Answer>&)> done) override {
-    Call(calls_, root, Place::kLeader, std::move(wish), deadline, std::move(done));
+  void Ask(GroupId root, ReshardRequest ask, env::Time deadline,
+           absl::AnyInvocable<void(const Result<ReshardRequest::Answer>&)> done) override {
+    Call(calls_, root, Place::kLeader, ask, deadline, std::move(done));
   }
 
   void Describe(cairnpb::Vitals* vitals) const override {
     for (const auto& [group, use] : meter_.groups())
       (*vitals->mutable_loads())[group.value] = static_cast<float>(use.load);
+    background::JobReports jobs;
     for (const auto& [root, each] : drivers_) {
-      if (const auto driver = each.lock()) DescribeShards(*driver, vitals->add_shards());
+      const auto driver = each.lock();
+      if (driver == nullptr) continue;
+      DescribeShards(*driver, vitals->add_shards());
+      driver->AddReports(&jobs);
     }
+    monitor::AddBackground(jobs, vitals);
   }
 
   void AddMetrics(frontend::MetricsText* page) const override {
@@ -113,7 +120,7 @@ class MemberResharder final : public Resharder {
  private:
   std::string OwnName() const {
     member::GroupMember* const first = host_.Find(kFirstGroup);
-    const auto self = first != nullptr ? first->cluster().Find(host_.options().self) : std::nullopt;
+    const auto self = first != nullptr ? first->cluster().Find(host_.self()) : std::nullopt;
     return self && !self->name.empty() ? self->name : "a member";
   }
 
@@ -140,10 +147,10 @@ class MemberResharder final : public Resharder {
       return answer(Invalid(Quoted(store->name) + " is not sharded; see docs/operating/shards.md"));
     if (store->is_shard() != request.keys().empty())
       return answer(Invalid("give a store and keys, or a shard without keys"));
-    Wish wish{merge, {request.keys().begin(), request.keys().end()}};
-    if (store->is_shard()) wish.shard = store->group.value;
-    Ask(store->is_shard() ? store->owner : store->group, std::move(wish), deadline,
-        [answer](const Result<Wish::Answer>& progress) {
+    ReshardRequest ask{merge, {request.keys().begin(), request.keys().end()}};
+    if (store->is_shard()) ask.shard = store->group.value;
+    Ask(store->is_shard() ? store->owner : store->group, std::move(ask), deadline,
+        [answer](const Result<ReshardRequest::Answer>& progress) {
           if (!progress.ok()) return answer(progress.status());
           cairnpb::Resharding reply;
           reply.set_done(progress->done);
@@ -153,7 +160,7 @@ class MemberResharder final : public Resharder {
         });
   }
 
-  member::Host& host_;
+  member::HostView& host_;
   Calls& calls_;
   const ReshardOptions options_;
   LoadMeter meter_;
@@ -166,7 +173,7 @@ class MemberResharder final : public Resharder {
 
 namespace cairn::sharding {
 
-std::unique_ptr<Resharder> Resharder::Make(env::Executor& executor, member::Host& host,
+std::unique_ptr<Resharder> Resharder::Make(env::Executor& executor, member::HostView& host,
                                            Order& order, ReshardOptions options) {
   return std::make_unique<reshard::MemberResharder>(executor, host, order, std::move(options));
 }

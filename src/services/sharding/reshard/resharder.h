@@ -18,16 +18,16 @@ namespace cairn::sharding {
 
 class Resharder {
  public:
-  using Wish = reshard::Wish;
+  using ReshardRequest = reshard::ReshardRequest;
 
   // `host` and `order` outlive the result. Destroy all three in one turn.
-  static std::unique_ptr<Resharder> Make(env::Executor& executor, member::Host& host, Order& order,
-                                         ReshardOptions options = {});
+  static std::unique_ptr<Resharder> Make(env::Executor& executor, member::HostView& host,
+                                         Order& order, ReshardOptions options = {});
   virtual ~Resharder() = default;
 
   // Answers at once. Repeat it until it is done: that also tries again what was given up.
-  virtual void Ask(GroupId root, Wish wish, env::Time deadline,
-                   absl::AnyInvocable<void(const Result<Wish::Answer>&)> done) = 0;
+  virtual void Ask(GroupId root, ReshardRequest ask, env::Time deadline,
+                   absl::AnyInvocable<void(const Result<ReshardRequest::Answer>&)> done) = 0;
 
   // As in frontend::Running.
   virtual void Describe(cairnpb::Vitals* vitals) const = 0;

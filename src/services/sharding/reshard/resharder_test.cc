@@ -15,7 +15,7 @@ namespace cairn::sharding::resharder_test {
 using command::Kind;
 using env::milliseconds;
 using testing::ElementsAre;
-using Wish = Resharder::Wish;
+using ReshardRequest = Resharder::ReshardRequest;
 
 class ReshardTest : public ::testing::Test, public ClusterHarness {
  protected:
@@ -95,14 +95,14 @@ class ReshardTest : public ::testing::Test, public ClusterHarness {
     history_[compacted_ = revision];
   }
 
-  Wish::Answer Ask(const Wish& wish) {
-    const auto answer = Await<Wish::Answer>(kGateway, [&](env::Time by, const auto& done) {
-      resharders_[kGateway]->Ask(root_, wish, by, done);
-    });
-    return answer.ok() ? *answer : Wish::Answer();
+  ReshardRequest::Answer Ask(const ReshardRequest& ask) {
+    const auto answer = Await<ReshardRequest::Answer>(
+        kGateway,
+        [&](env::Time by, const auto& done) { resharders_[kGateway]->Ask(root_, ask, by, done); });
+    return answer.ok() ? *answer : ReshardRequest::Answer();
   }
-  void Fulfil(const Wish& wish) {
-    for (int round = 0; !Ask(wish).done; ++round) {
+  void Fulfil(const ReshardRequest& ask) {
+    for (int round = 0; !Ask(ask).done; ++round) {
       ASSERT_LT(round, 5000);
       PutSome(1);
     }
@@ -198,8 +198,8 @@ TEST_F(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
   Delete("a", "k");
   Compact(history_.rbegin()->first);
   for (int round = 0; round < 6; ++round) {
-    const Wish wish{.merge = round % 2 == 0, .keys = {"m"}};
-    while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+    const ReshardRequest ask{.merge = round % 2 == 0, .keys = {"m"}};
+    while (root().replacements().empty()) ASSERT_FALSE(Ask(ask).done);
     const Replacement plan = root().replacements().front();
     RootMachine& machine = root();
     const size_t victim = LeaderOf(round % 3 == 2 ? plan.from.back().group : root_);
@@ -210,7 +210,7 @@ TEST_F(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
     if (victim != kGateway) Kill(victim, env::sim::CrashKind::kPower);
     PutSome(3);
     if (victim != kGateway) ClusterHarness::Run(victim);
-    Fulfil(wish);
+    Fulfil(ask);
     ExpectHistory();
   }
   ExpectNoUnusedGroups();
@@ -221,8 +221,8 @@ TEST_F(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) 
   Put("a-gone");
   PutSome(150);
   for (const bool lost : {false, true}) {
-    const Wish wish{.merge = lost, .keys = {"m"}};
-    while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+    const ReshardRequest ask{.merge = lost, .keys = {"m"}};
+    while (root().replacements().empty()) ASSERT_FALSE(Ask(ask).done);
     const Replacement plan = root().replacements().front();
     mvcc::Store& copy = CopyOf(plan.id()).store();
     ASSERT_TRUE(Until([&] { return copy.revision() > 1; }));
@@ -231,8 +231,8 @@ TEST_F(ReshardTest, ACompactionThatOvertakesTheCopyEndsItOnlyIfItsSourceIsLost) 
     ExpectHistory();
     for (size_t i = 0; i < 4 && lost; ++i)
       On(i, [&] { processes_[i]->Reopen(plan.from[0].group); });
-    Fulfil(wish);
-    EXPECT_EQ(Ask(wish).why, lost ? "a compaction has overtaken the copy" : "");
+    Fulfil(ask);
+    EXPECT_EQ(Ask(ask).why, lost ? "a compaction has overtaken the copy" : "");
     ExpectHistory();
   }
 }
@@ -261,14 +261,14 @@ TEST_F(ReshardTest, ABackupHasOneRevisionOfAllShardsWhileTheyAreReplaced) {
   Delete("n", "t");
   Compact(Put("z"));
   PutSome(20);
-  const Wish wish{.merge = true, .keys = {"m"}};
-  while (root().replacements().empty()) ASSERT_FALSE(Ask(wish).done);
+  const ReshardRequest ask{.merge = true, .keys = {"m"}};
+  while (root().replacements().empty()) ASSERT_FALSE(Ask(ask).done);
   member::GroupMember& group = *processes_[0]->Find(root_);
   const int64_t acknowledged = Put("a");
   std::unique_ptr<member::Gathering> gathering;
   std::optional<Status> made;
   On(0, [&] { gathering = group.gather()("/data/backup", [&](const Status& s) { made = s; }); });
-  Fulfil(wish);
+  Fulfil(ask);
   ASSERT_TRUE(Until([&] { return made.has_value(); }));
   On(0, [&] {
     gathering.reset();

@@ -41,7 +41,7 @@ void Divide(std::vector<std::string> keys, AskSample::Answer* sample) {
                     : "its writes wander through the keys, as with keys that grow at one end";
 }
 
-std::optional<Wish> Shape::Look(std::span<const Seen> shards, const Cluster& cluster) {
+std::optional<ReshardRequest> Shape::Look(std::span<const Seen> shards, const Cluster& cluster) {
   notes_.clear();
   std::vector<const Seen*> hottest;
   for (const Seen& shard : shards) {
@@ -49,26 +49,26 @@ std::optional<Wish> Shape::Look(std::span<const Seen> shards, const Cluster& clu
       hottest.push_back(&shard);
   }
   std::ranges::stable_sort(hottest, std::greater(), [](const Seen* s) { return LoadIn(*s); });
-  std::optional<Wish> next;
+  std::optional<ReshardRequest> next;
   for (const Seen* shard : hottest) {
-    Result<Wish> split = SplitOf(*shard, shards, cluster);
+    Result<ReshardRequest> split = SplitOf(*shard, shards, cluster);
     if (split.ok() && !next) {
       next = *std::move(split);
     } else {
       notes_[shard->group] = split.ok() ? "another shard is split first" : split.status().message();
     }
   }
-  const std::optional<Wish> merge = Merge(shards);
+  const std::optional<ReshardRequest> merge = Merge(shards);
   return next || !cluster.obstacle.empty() ? next : merge;
 }
 
-Result<Wish> Shape::SplitOf(const Seen& shard, std::span<const Seen> all,
-                            const Cluster& cluster) const {
+Result<ReshardRequest> Shape::SplitOf(const Seen& shard, std::span<const Seen> all,
+                                      const Cluster& cluster) const {
   const AskSample::Answer& sample = shard.sample;
   if (!cluster.obstacle.empty()) return NotSplit(cluster.obstacle);
   if (sample.bytes >= options_.split_bytes) {
     if (sample.keys < 2) return NotSplit("it has fewer than two keys; compact its history");
-    return Wish{.shard = shard.group.value};
+    return ReshardRequest{.shard = shard.group.value};
   }
   if (sample.divide.empty()) return NotSplit(sample.why);
   // More shards would only make smaller batches on the same members.
@@ -76,11 +76,11 @@ Result<Wish> Shape::SplitOf(const Seen& shard, std::span<const Seen> all,
   const auto is_busy = [&](const Seen& other) { return LoadIn(other) * 2 >= LoadIn(shard); };
   if (static_cast<size_t>(std::ranges::count_if(all, is_busy)) >= cluster.members)
     return NotSplit("there is a busy shard for each member; add members");
-  return Wish{.keys = {sample.divide}};
+  return ReshardRequest{.keys = {sample.divide}};
 }
 
-std::optional<Wish> Shape::Merge(std::span<const Seen> shards) {
-  std::optional<Wish> merge;
+std::optional<ReshardRequest> Shape::Merge(std::span<const Seen> shards) {
+  std::optional<ReshardRequest> merge;
   auto before = std::exchange(quiet_, {});
   for (size_t i = 1; i < shards.size(); ++i) {
     const Seen &a = shards[i - 1], &b = shards[i];
@@ -90,7 +90,7 @@ std::optional<Wish> Shape::Merge(std::span<const Seen> shards) {
     }
     const int looks = quiet_[{a.group, b.group}] = before[{a.group, b.group}] + 1;
     if (!merge && looks * options_.look_every > options_.merge_after)
-      merge = Wish{.merge = true, .shard = a.group.value};
+      merge = ReshardRequest{.merge = true, .shard = a.group.value};
   }
   return merge;
 }

@@ -33,13 +33,14 @@ class Shape {
   explicit Shape(const ReshardOptions& options) : options_(options) {}
 
   // `shards` are all, in key order. Returns the next step, if there is one.
-  std::optional<Wish> Look(std::span<const Seen> shards, const Cluster& cluster);
+  std::optional<ReshardRequest> Look(std::span<const Seen> shards, const Cluster& cluster);
   // Why shards that are hot or large were not split at the last look.
   const std::map<GroupId, std::string>& notes() const { return notes_; }
 
  private:
-  Result<Wish> SplitOf(const Seen& shard, std::span<const Seen> all, const Cluster& cluster) const;
-  std::optional<Wish> Merge(std::span<const Seen> shards);
+  Result<ReshardRequest> SplitOf(const Seen& shard, std::span<const Seen> all,
+                                 const Cluster& cluster) const;
+  std::optional<ReshardRequest> Merge(std::span<const Seen> shards);
 
   const ReshardOptions& options_;
   std::map<GroupId, std::string> notes_;

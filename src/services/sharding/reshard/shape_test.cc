@@ -50,8 +50,8 @@ TEST(Shape, ShardsAreMergedAfterALongQuietTime) {
   const std::vector busy = {ShardWith(1, 0, 127), ShardWith(2, 9), ShardWith(3, 12)};
   for (const auto& shards : {quiet, quiet, busy, quiet, quiet})
     EXPECT_FALSE(shape.Look(shards, {3, 3}));
-  const std::optional<Wish> wish = shape.Look(quiet, {3, 3});
-  EXPECT_TRUE(wish && wish->merge && wish->shard == 2);
+  const std::optional<ReshardRequest> ask = shape.Look(quiet, {3, 3});
+  EXPECT_TRUE(ask && ask->merge && ask->shard == 2);
 }
 
 }  // namespace cairn::sharding::reshard::shape_test

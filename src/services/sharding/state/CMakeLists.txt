@@ -5,5 +5,5 @@ cairn_library(sharding_state
   DEPS cairn_etcd_state absl::btree)
 
 cairn_test(sharding_state_test BACKGROUND
-  SOURCES machines_test.cc shards_test.cc
+  SOURCES formats_test.cc machines_test.cc shards_test.cc
   DEPS cairn_sharding_state cairn_env_sim)

@@ -128,9 +128,7 @@ std::string PrepareCommand(const TryId& id, const etcd::Guard& guard, const etcd
     own.fence_revision = 0;
   }
   if (!guard.request_id.empty() && !bounds.Has(LowestKey(txn))) own.request_id = {};
-  std::string command = coding::Begin(kPrepare), head;
-  WireWriter writer(&command);
-  Write(writer, id);
+  std::string command = coding::Command(kPrepare, id), head;
   EncodeCommand(own, command::Kind::kTxn, {}, &head);
   command += head;
   Clipper(bounds, &command).Append(txn);

@@ -32,12 +32,6 @@ void AppendLeases(const etcd::TxnRequest& txn, std::vector<int64_t>* to) {
   }
 }
 
-std::string NumberCommand(command::Kind kind, uint64_t number) {
-  std::string command = coding::Begin(kind);
-  WireWriter(&command).Varint(number);
-  return command;
-}
-
 }  // namespace
 
 Status Refuse(Refusal refusal) {
@@ -66,9 +60,7 @@ void EncodeStamped(const Stamp& stamp, std::string_view command, std::string* to
     end = ProtoWriter::PutVarint(end, number);
   }
   to->assign(head.data(), end);
-  WireWriter writer(to);
-  for (const int64_t lease : stamp.leases) coding::PutNumber(writer, lease);
-  to->append(command);
+  codec::Append(to, codec::Rest(stamp.leases), codec::Rest(command));
 }
 
 std::optional<Stamped> DecodeStamped(std::string_view body) {
@@ -79,14 +71,14 @@ std::optional<Stamped> DecodeStamped(std::string_view body) {
   stamp.revision = static_cast<int64_t>(revision);
   stamp.item = static_cast<int64_t>(revision - reader.Varint());
   stamp.root_index = LogIndex(reader.Varint());
-  stamp.leases = coding::GetNumbers(reader);
+  codec::Read(reader, stamp.leases);
   if (reader.rest().empty()) return std::nullopt;
   return Stamped{std::move(stamp), reader.rest()};
 }
 
 void LeasesOf(std::string_view command, std::vector<int64_t>* to) {
   if (!command.empty() && coding::KindOf(command) == kPrepare) {
-    const std::optional<Prepare> prepare = DecodePrepare(command.substr(1));
+    const std::optional<Prepare> prepare = codec::Parse<Prepare>(command.substr(1));
     command = prepare ? prepare->command : std::string_view();
   }
   const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(command);
@@ -109,50 +101,27 @@ bool RootNeedsStamp(std::string_view command) {
 }
 
 std::string ReserveCommand(Term term, int64_t count) {
-  std::string command = NumberCommand(kReserve, term.value);
-  WireWriter(&command).Varint(static_cast<uint64_t>(count));
-  return command;
-}
-
-std::optional<Block> DecodeBlock(std::string_view reply) {
-  WireReader reader(reply);
-  const Block block{coding::GetNumber(reader), coding::GetNumber(reader)};
-  return reader.done() ? std::optional(block) : std::nullopt;
+  return coding::Command(kReserve, term, count);
 }
 
 std::string TrimCommand(std::span<const Position> positions) {
-  std::string command = coding::Begin(kTrim);
-  WireWriter writer(&command);
-  for (const Position& position : positions) {
-    writer.Varint(position.group.value);
-    coding::PutNumber(writer, position.item);
-  }
-  return command;
+  return coding::Command(kTrim, codec::Rest(positions));
 }
 
-std::string HorizonCommand(int64_t revision) {
-  return NumberCommand(kHorizon, static_cast<uint64_t>(revision));
-}
+std::string HorizonCommand(int64_t revision) { return coding::Command(kHorizon, revision); }
 
 std::string CreateCommand(std::span<const Shard> shards) {
-  std::string command = coding::Begin(kCreate);
-  WireWriter writer(&command);
-  Write(writer, shards);
-  return command;
+  return coding::Command(kCreate, shards);
 }
 
 std::string ReplaceCommand(std::span<const Shard> from, std::span<const Shard> to) {
-  std::string command = coding::Begin(kReplace);
-  WireWriter writer(&command);
-  Write(writer, from);
-  Write(writer, to);
-  return command;
+  return coding::Command(kReplace, from, to);
 }
 
 std::string StepCommand(GroupId id, Replacement::Step step) {
-  return NumberCommand(kReplaceStep, id.value) + static_cast<char>(step);
+  return coding::Command(kReplaceStep, id, codec::Fixed(step));
 }
 
-std::string RetireCommand(GroupId group) { return NumberCommand(kRetire, group.value); }
+std::string RetireCommand(GroupId group) { return coding::Command(kRetire, group); }
 
 }  // namespace cairn::sharding

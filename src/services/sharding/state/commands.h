@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/services/sharding/state/shards.h"
@@ -98,15 +99,16 @@ bool RootNeedsStamp(std::string_view command);
 struct Block {
   int64_t first = 0, last = 0;
 };
-// Refusal::kStale in another term. The reply is for DecodeBlock.
+void Fields(auto& io, Is<Block> auto& v) { io(v.first, v.last); }
+// Refusal::kStale in another term. The reply is a Block.
 std::string ReserveCommand(Term term, int64_t count);
-std::optional<Block> DecodeBlock(std::string_view reply);
 
 // Lets the root forget the items up to these, which the shards have applied.
 struct Position {
   GroupId group;
   int64_t item = 0;
 };
+void Fields(auto& io, Is<Position> auto& v) { io(v.group, v.item); }
 std::string TrimCommand(std::span<const Position> positions);
 
 // Shards drop the parts that were prepared below `revision`, and the root refuses their commits.
@@ -140,6 +142,7 @@ struct Replacement {
 
   GroupId id() const { return to.front().group; }
 };
+void Fields(auto& io, Is<Replacement> auto& v) { io(v.from, v.to, codec::Fixed(v.step), v.sealed); }
 // Makes the record. FailedPrecondition: one of `from` is not in the list or is being replaced, or one
 // of `to` is not above RootMachine::last_group.
 std::string ReplaceCommand(std::span<const Shard> from, std::span<const Shard> to);

@@ -4,7 +4,8 @@
 #include <iterator>
 #include <utility>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
+#include "src/base/ordered_key.h"
 #include "src/services/sharding/state/coding.h"
 #include "src/services/sharding/state/commands.h"
 
@@ -16,8 +17,7 @@ constexpr std::string_view kItemPrefix = "item/";
 
 // A seal and an opening share their revision.
 std::string ItemKey(int64_t revision, Item::Kind kind) {
-  return coding::NumberedKey(kItemPrefix, static_cast<uint64_t>(revision)) +
-         static_cast<char>(kind);
+  return OrderedKey(kItemPrefix, static_cast<uint64_t>(revision), kind);
 }
 
 template <class Items>
@@ -28,49 +28,17 @@ auto FirstItemAbove(const Items& items, int64_t revision) {
 
 }  // namespace
 
-std::optional<Item> DecodeItem(std::string_view body) {
-  WireReader reader(body);
-  Item item;
-  item.revision = coding::GetNumber(reader);
-  item.previous = coding::GetNumber(reader);
-  item.kind = Item::Kind{reader.U8()};
-  item.body = reader.rest();
-  return reader.ok() ? std::optional(item) : std::nullopt;
-}
-
-std::string Encode(const Opening& opening) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  Write(writer, opening.shards);
-  coding::PutNumber(writer, opening.compacted);
-  writer.String(opening.users);
-  for (const std::string& alarm : opening.alarms) writer.String(alarm);
-  return bytes;
-}
-
-std::optional<Opening> DecodeOpening(std::string_view body) {
-  WireReader reader(body);
-  Opening opening;
-  opening.shards = ReadShards(reader);
-  opening.compacted = coding::GetNumber(reader);
-  opening.users = reader.String();
-  while (!reader.rest().empty()) opening.alarms.emplace_back(reader.String());
-  return reader.ok() ? std::optional(std::move(opening)) : std::nullopt;
-}
-
 Status Feeds::Load(mvcc::Store& store) {
   bool sound = true;
   store.VisitSystem(kFeedPrefix, [&](std::string_view, std::string_view record) {
     WireReader reader(record);
     Feed& feed = feeds_[GroupId(reader.Varint())];
-    feed.trimmed = coding::GetNumber(reader);
-    feed.seal = coding::GetNumber(reader);
-    sound = sound && reader.done();
+    sound = sound && codec::Decode(reader.rest(), feed.trimmed, feed.seal);
   });
   Status read = store.VisitRecords(kItemPrefix, [&](std::string_view, std::string_view record) {
     WireReader reader(record);
-    const auto item = std::make_shared<const Stored>(
-        Stored{coding::GetNumber(reader), Item::Kind{reader.U8()}, std::string(reader.String())});
+    const auto item = std::make_shared<Stored>();
+    codec::Read(reader, item->revision, codec::Fixed(item->kind), item->body);
     while (!reader.rest().empty()) {
       const auto feed = feeds_.find(GroupId(reader.Varint()));
       if (feed == feeds_.end() || feed->second.trimmed >= item->revision) continue;
@@ -114,23 +82,16 @@ bool Feeds::Commands(GroupId shard, int64_t after, int64_t before, size_t most_b
        at != feed.items.end() && (*at)->revision < before; ++at) {
     if (bytes > most_bytes) return false;
     const Stored& item = **at;
-    WireWriter writer(&to->emplace_back(coding::Begin(kItem)));
-    coding::PutNumber(writer, item.revision);
-    coding::PutNumber(writer, std::exchange(previous, item.revision));
-    writer.U8(static_cast<uint8_t>(item.kind));
-    writer.Bytes(item.body);
+    to->push_back(coding::Command(kItem, Item{item.revision, previous, item.kind, item.body}));
+    previous = item.revision;
     bytes += to->back().size();
   }
   return true;
 }
 
 void Feeds::Save(mvcc::WriteTxn& txn, GroupId shard, const Feed& feed) {
-  std::string record;
-  WireWriter writer(&record);
-  writer.Varint(shard.value);
-  coding::PutNumber(writer, feed.trimmed);
-  coding::PutNumber(writer, feed.seal);
-  txn.SetSystem(coding::NumberedKey(kFeedPrefix, shard.value), record);
+  txn.SetSystem(OrderedKey(kFeedPrefix, shard.value),
+                codec::Encode(shard, feed.trimmed, feed.seal));
 }
 
 void Feeds::Add(mvcc::WriteTxn& txn, GroupId shard) { Save(txn, shard, feeds_[shard]); }
@@ -138,7 +99,7 @@ void Feeds::Add(mvcc::WriteTxn& txn, GroupId shard) { Save(txn, shard, feeds_[sh
 void Feeds::Remove(mvcc::WriteTxn& txn, GroupId shard) {
   Trim(txn, shard, INT64_MAX);
   feeds_.erase(shard);
-  txn.EraseSystem(coding::NumberedKey(kFeedPrefix, shard.value));
+  txn.EraseSystem(OrderedKey(kFeedPrefix, shard.value));
 }
 
 void Feeds::Push(mvcc::WriteTxn& txn, std::span<const GroupId> shards, int64_t revision,
@@ -146,14 +107,8 @@ void Feeds::Push(mvcc::WriteTxn& txn, std::span<const GroupId> shards, int64_t r
   if (shards.empty()) return;
   const auto item = std::make_shared<const Stored>(Stored{revision, kind, std::string(body)});
   record_.clear();
-  WireWriter writer(&record_);
-  coding::PutNumber(writer, revision);
-  writer.U8(static_cast<uint8_t>(kind));
-  writer.String(body);
-  for (const GroupId shard : shards) {
-    feeds_.at(shard).items.push_back(item);
-    writer.Varint(shard.value);
-  }
+  codec::Append(&record_, revision, codec::Fixed(kind), body, codec::Rest(shards));
+  for (const GroupId shard : shards) feeds_.at(shard).items.push_back(item);
   txn.AddRecord(ItemKey(revision, kind), record_);
   ++size_;
 }

@@ -7,12 +7,12 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
 #include "src/services/sharding/state/shards.h"
@@ -29,7 +29,9 @@ struct Item {
   Kind kind{};
   std::string_view body;
 };
-std::optional<Item> DecodeItem(std::string_view body);
+void Fields(auto& io, Is<Item> auto& v) {
+  io(v.revision, v.previous, codec::Fixed(v.kind), codec::Rest(v.body));
+}
 
 // The body of Item::Kind::kOpen.
 struct Opening {
@@ -38,8 +40,9 @@ struct Opening {
   std::string users;                // auth::Directory::Export
   std::vector<std::string> alarms;  // alarm::RaiseCommand
 };
-std::string Encode(const Opening& opening);
-std::optional<Opening> DecodeOpening(std::string_view body);
+void Fields(auto& io, Is<Opening> auto& v) {
+  io(v.shards, v.compacted, v.users, codec::Rest(v.alarms));
+}
 
 class Feeds {
  public:

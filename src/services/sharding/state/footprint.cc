@@ -53,7 +53,7 @@ bool ReadFootprint(std::string_view command, Footprint* to) {
   to->part.reset();
   for (auto* ranges : {&to->compares, &to->writes, &to->reads}) ranges->clear();
   if (!command.empty() && coding::KindOf(command) == kPrepare) {
-    const std::optional<Prepare> prepare = DecodePrepare(command.substr(1));
+    const std::optional<Prepare> prepare = codec::Parse<Prepare>(command.substr(1));
     if (!prepare.has_value()) return false;
     to->part = prepare->id;
     command = prepare->command;

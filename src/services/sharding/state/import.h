@@ -6,11 +6,10 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::sharding {
@@ -34,16 +33,17 @@ struct Import {
   uint64_t kept = 0;  // such pieces right before this one; 0 drops any that the shard has
   std::string_view versions = {};  // in revision order, above `after`
 };
+void Fields(auto& io, Is<Import> auto& v) {
+  io(v.base, v.after, v.through, v.kept, codec::Rest(v.versions));
+}
 std::string ImportCommand(const Import& piece);
-std::optional<Import> DecodeImport(std::string_view body);
 
 struct Imported {
   int64_t base = 0;     // 0 before the first piece
   int64_t through = 1;  // the next Import::after
   uint64_t kept = 0;    // the next Import::kept
 };
-std::string Encode(const Imported& imported);
-std::optional<Imported> DecodeImported(std::string_view reply);
+void Fields(auto& io, Is<Imported> auto& v) { io(v.base, v.through, v.kept); }
 
 // `records` come from etcd::RequestRecords::Export. Importing a record again does nothing.
 std::string ImportRequestsCommand(std::string_view records);

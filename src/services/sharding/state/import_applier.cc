@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "src/base/check.h"
+#include "src/base/ordered_key.h"
 #include "src/services/sharding/state/coding.h"
 
 namespace cairn::sharding {
@@ -82,7 +83,7 @@ Status ImportApplier::Load(mvcc::Store& store) {
 }
 
 Result<std::string> ImportApplier::Apply(apply::Context& context, std::string_view body) {
-  const std::optional<Import> piece = DecodeImport(body);
+  const std::optional<Import> piece = codec::Parse<Import>(body);
   if (!piece.has_value()) return command::Malformed();
   const bool first = piece->after == 1 && piece->kept == 0;
   if (piece->after != context.revision() || (piece->kept != 0 && piece->kept != kept_.size()) ||
@@ -93,13 +94,11 @@ Result<std::string> ImportApplier::Apply(apply::Context& context, std::string_vi
   mvcc::WriteTxn& txn = context.txn();
   if (first) {
     base_ = piece->base;
-    std::string record;
-    WireWriter(&record).Varint(static_cast<uint64_t>(base_));
-    txn.SetRecord(kImportBaseKey, record);
+    txn.SetRecord(kImportBaseKey, codec::Encode(base_));
   }
   if (piece->kept == 0) DropKept(txn);
   if (piece->through != 0) return context.Do(std::make_unique<Adding>(*this, *piece));
-  txn.AddRecord(coding::NumberedKey(kKeptPrefix, kept_.size()), piece->versions);
+  txn.AddRecord(OrderedKey(kKeptPrefix, uint64_t{kept_.size()}), piece->versions);
   kept_.emplace_back(piece->versions);
   return Progress(context);
 }
@@ -122,12 +121,12 @@ bool ImportApplier::IsInOrder(const Import& piece) const {
 }
 
 void ImportApplier::DropKept(mvcc::WriteTxn& txn) {
-  for (size_t i = 0; i < kept_.size(); ++i) txn.EraseRecord(coding::NumberedKey(kKeptPrefix, i));
+  for (size_t i = 0; i < kept_.size(); ++i) txn.EraseRecord(OrderedKey(kKeptPrefix, uint64_t{i}));
   kept_.clear();
 }
 
 std::string ImportApplier::Progress(const apply::Context& context) const {
-  return Encode(Imported{base_, context.revision(), kept_.size()});
+  return codec::Encode(Imported{base_, context.revision(), kept_.size()});
 }
 
 Result<std::string> ImportApplier::End(apply::Context& context) {

@@ -74,7 +74,7 @@ class GroupHarness {
 class MachinesHarness {
  public:
   explicit MachinesHarness(const std::vector<Shard>& shards) {
-    next_ = DecodeBlock(*root_.Apply(ReserveCommand(Term(1), 1 << 24))).value().first;
+    next_ = codec::Parse<Block>(*root_.Apply(ReserveCommand(Term(1), 1 << 24))).value().first;
     EXPECT_TRUE(AtRoot(CreateCommand(shards)).ok());
   }
 

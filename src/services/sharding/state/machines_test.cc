@@ -84,7 +84,7 @@ class Machines : public ::testing::Test {
     ASSERT_EQ(h_.AtShard(group, command).status(), OkStatus());
   }
   Imported Send(GroupId group, const Import& piece) {
-    return DecodeImported(*h_.shard(group).Apply(ImportCommand(piece))).value();
+    return codec::Parse<Imported>(*h_.shard(group).Apply(ImportCommand(piece))).value();
   }
   // Imports all of the lower shard, which is sealed, into its halves.
   void CopyLow() {
@@ -132,7 +132,7 @@ TEST_F(Machines, AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys)
 TEST_F(Machines, TheRootHandsOutNoRevisionTwiceAndTakesNoneOfAnotherTerm) {
   const int64_t reserved = h_.root().machine().reserved();
   h_.RestartAll();
-  EXPECT_EQ(DecodeBlock(*h_.root().Apply(ReserveCommand(Term(1), 5)))->first, reserved + 1);
+  EXPECT_EQ(codec::Parse<Block>(*h_.root().Apply(ReserveCommand(Term(1), 5)))->first, reserved + 1);
   for (const std::string& stale :
        {ReserveCommand(Term(2), 5), MachinesHarness::WithStamp({Term(2), 9}, HorizonCommand(9)),
         MachinesHarness::WithStamp({Term(1), 2}, HorizonCommand(2)),
@@ -173,7 +173,7 @@ TEST_F(Machines, APartHoldsWhatItComparesUntilItsCommit) {
   EXPECT_EQ(RefusalOf(Prepared("compare {key: 'a' range_end: 'b'}", {.age = 6}).status()),
             Refusal::kYield);
   Release({.age = 5});
-  const int64_t revision = DecodeCommitted(*h_.AtRoot(CommitCommand(*commit))).value();
+  const int64_t revision = codec::Parse<int64_t>(*h_.AtRoot(CommitCommand(*commit))).value();
   EXPECT_EQ(h_.Keys(), "a=1 b= z=2 ");
   EXPECT_EQ(h_.shard(kHigh).files().Range({.keys = {"z", ""}}).kvs.at(0).mod_revision, revision);
   At(kLow, Put("key: 'a'"));
@@ -222,7 +222,7 @@ TEST_F(Machines, ALeaseEndsInAllShardsAndStopsTheCommitsThatDependOnIt) {
     EXPECT_EQ(Decide(unrelated), Refusal::kNone);
     EXPECT_EQ(h_.Keys(), "");
     Release();
-    AtRoot(coding::Begin(Kind::kLeaseExpire) +
+    AtRoot(coding::Command(Kind::kLeaseExpire) +
            lease::Encode(lease::Expire{Term(1), h_.root().lessor().applied(), {1}}));
     EXPECT_EQ(h_.AtShard(kLow, Put("key: 'b' lease: 1")).status().reason(), Reason::kLeaseNotFound);
   }
@@ -302,7 +302,7 @@ TEST_F(Machines, OnlyOneTryWithARequestIdCommits) {
   const std::string puts = "success {request_put {key: 'z'}} success {request_put {key: 'd'}}";
   const Result<Commit> commit = Prepared(puts, {.age = 1}, once);
   EXPECT_EQ(RefusalOf(Prepared(puts, {.age = 2}, once).status()), Refusal::kYield);
-  const int64_t revision = DecodeCommitted(*h_.AtRoot(CommitCommand(*commit))).value();
+  const int64_t revision = codec::Parse<int64_t>(*h_.AtRoot(CommitCommand(*commit))).value();
   SealLow();
   CopyLow();
   AtRoot(StepCommand(kNewA, Step::kSwitched));

@@ -13,16 +13,6 @@
 namespace cairn::sharding {
 namespace {
 
-void PutNeeds(WireWriter& to, const LeaseNeeds& needs) {
-  coding::PutNumbers(to, needs.ids);
-  to.U8(needs.all ? 1 : 0);
-  to.Varint(needs.root_index.value);
-}
-
-LeaseNeeds GetNeeds(WireReader& from) {
-  return {coding::GetNumbers(from), from.U8() != 0, LogIndex(from.Varint())};
-}
-
 bool IsOfARange(Reason reason) {
   return reason == Reason::kCompacted || reason == Reason::kFutureRevision;
 }
@@ -79,26 +69,17 @@ class VoteCount {
 
 }  // namespace
 
-void Write(WireWriter& to, const TryId& id) {
-  to.U64(id.age);
-  to.U64(id.nonce);
-  to.Varint(id.attempt);
+void Fields(auto& io, Is<LeaseNeeds> auto& v) { io(v.ids, v.all, v.root_index); }
+void Fields(auto& io, Is<Vote::Problem> auto& v) { io(v.list, codec::Fixed(v.reason)); }
+// Vote::repeated follows these, if there is one.
+void Fields(auto& io, Is<Vote> auto& v) {
+  io(v.prepared, codec::Fixed(v.conditions), v.problems, v.leases);
+}
+void Fields(auto& io, Is<Commit> auto& v) {
+  io(v.id, v.path, v.prepared, v.leases, codec::Rest(v.shards));
 }
 
-TryId ReadTryId(WireReader& from) { return {from.U64(), from.U64(), from.Varint()}; }
-
-std::string ReleaseCommand(const TryId& id) {
-  std::string command = coding::Begin(kRelease);
-  WireWriter writer(&command);
-  Write(writer, id);
-  return command;
-}
-
-std::optional<Prepare> DecodePrepare(std::string_view body) {
-  WireReader reader(body);
-  const Prepare prepare{ReadTryId(reader), reader.rest()};
-  return prepare.command.empty() ? std::nullopt : std::optional(prepare);
-}
+std::string ReleaseCommand(const TryId& id) { return coding::Command(kRelease, id); }
 
 void LeaseNeeds::Add(int64_t id) {
   if (id == 0 || all) return;
@@ -109,32 +90,15 @@ void LeaseNeeds::Add(int64_t id) {
 }
 
 std::string Encode(const Vote& vote) {
-  std::string bytes;
+  std::string bytes = codec::Encode(vote);
   WireWriter writer(&bytes);
-  coding::PutNumber(writer, vote.prepared);
-  writer.Varint(vote.conditions.size());
-  for (const Vote::Result result : vote.conditions) writer.U8(static_cast<uint8_t>(result));
-  writer.Varint(vote.problems.size());
-  for (const Vote::Problem& problem : vote.problems) {
-    writer.Varint(problem.list);
-    writer.U8(static_cast<uint8_t>(problem.reason));
-  }
-  PutNeeds(writer, vote.leases);
   if (vote.repeated.has_value()) Write(writer, *vote.repeated);
   return bytes;
 }
 
 std::optional<Vote> DecodeVote(std::string_view reply) {
   WireReader reader(reply);
-  Vote vote;
-  vote.prepared = coding::GetNumber(reader);
-  for (const char result : reader.String()) {
-    vote.conditions.push_back(Vote::Result{static_cast<uint8_t>(result)});
-  }
-  for (uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    vote.problems.push_back({reader.Varint(), Reason{reader.U8()}});
-  }
-  vote.leases = GetNeeds(reader);
+  Vote vote = codec::Take<Vote>(reader);
   if (!reader.rest().empty()) vote.repeated = etcd::ReadPast(reader);
   return reader.done() ? std::optional(std::move(vote)) : std::nullopt;
 }
@@ -167,33 +131,14 @@ Result<Commit> Tally(const TryId& id, const etcd::TxnRequest& txn, std::span<con
   return commit;
 }
 
-std::string CommitCommand(const Commit& commit) {
-  std::string command = coding::Begin(kCommit);
-  WireWriter writer(&command);
-  Write(writer, commit.id);
-  etcd::Write(writer, commit.path);
-  coding::PutNumber(writer, commit.prepared);
-  PutNeeds(writer, commit.leases);
-  for (const GroupId shard : commit.shards) writer.Varint(shard.value);
-  return command;
-}
+std::string CommitCommand(const Commit& commit) { return coding::Command(kCommit, commit); }
 
 std::optional<Commit> DecodeCommit(std::string_view body) {
-  WireReader reader(body);
-  Commit commit{
-      ReadTryId(reader), etcd::ReadPath(reader), coding::GetNumber(reader), GetNeeds(reader), {}};
-  while (!reader.rest().empty()) commit.shards.emplace_back(reader.Varint());
+  Commit commit;
+  if (!codec::Decode(body, commit)) return std::nullopt;
   std::ranges::sort(commit.shards);
-  if (!reader.ok() || std::ranges::adjacent_find(commit.shards) != commit.shards.end()) {
-    return std::nullopt;
-  }
+  if (std::ranges::adjacent_find(commit.shards) != commit.shards.end()) return std::nullopt;
   return commit;
-}
-
-std::optional<int64_t> DecodeCommitted(std::string_view reply) {
-  WireReader reader(reply);
-  const int64_t revision = coding::GetNumber(reader);
-  return reader.done() ? std::optional(revision) : std::nullopt;
 }
 
 }  // namespace cairn::sharding

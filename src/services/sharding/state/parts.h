@@ -3,7 +3,7 @@
 // 1. ShardsOf says which shards take part. A DeleteRange first becomes a transaction (AsTxn).
 // 2. Each gets a PrepareCommand through its gate. The reply is its vote.
 // 3. Tally decides. Its CommitCommand goes to the root's leader, at most once for each try. The
-//    revision of that entry's stamp is the transaction's, and is also the reply (DecodeCommitted).
+//    revision of that entry's stamp is the transaction's, and is also the reply, as a varint.
 // 4. Shards keep no answers. A gateway that needs more than the revision reads it from the history.
 //
 // After Refusal::kYield, kMoved or any definite error, the gateway sends ReleaseCommand to the
@@ -18,13 +18,13 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
 #include "src/base/types.h"
-#include "src/base/wire.h"
 #include "src/services/etcd/state/guard.h"
-#include "src/services/etcd/state/late_txn.h"
 #include "src/services/etcd/state/requests.h"
-#include "src/services/etcd/state/txn.h"
+#include "src/services/etcd/state/txn/late_txn.h"
+#include "src/services/etcd/state/txn/txn.h"
 #include "src/services/sharding/state/shards.h"
 
 namespace cairn::sharding {
@@ -36,8 +36,9 @@ struct TryId {
   uint64_t attempt = 0;  // rises with each try
   friend auto operator<=>(const TryId&, const TryId&) = default;
 };
-void Write(WireWriter& to, const TryId& id);
-TryId ReadTryId(WireReader& from);
+void Fields(auto& io, Is<TryId> auto& v) {
+  io(codec::Fixed(v.age), codec::Fixed(v.nonce), v.attempt);
+}
 
 // The TxnRequest whose only operation is this DeleteRangeRequest.
 std::string AsTxn(std::string_view delete_range);
@@ -60,7 +61,10 @@ struct Prepare {
   TryId id;
   std::string_view command;  // etcd's transaction with its guard
 };
-std::optional<Prepare> DecodePrepare(std::string_view body);
+void Fields(auto& io, Is<Prepare> auto& v) {
+  io(v.id, codec::Rest(v.command));
+  io.Check(!v.command.empty());
+}
 
 // The root refuses a commit if one of these leases has ended since the vote.
 struct LeaseNeeds {
@@ -105,6 +109,5 @@ Result<Commit> Tally(const TryId& id, const etcd::TxnRequest& txn, std::span<con
 // The root's only refusals are Refusal::kStale and kYield.
 std::string CommitCommand(const Commit& commit);
 std::optional<Commit> DecodeCommit(std::string_view body);
-std::optional<int64_t> DecodeCommitted(std::string_view reply);
 
 }  // namespace cairn::sharding

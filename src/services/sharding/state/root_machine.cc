@@ -31,12 +31,6 @@ std::vector<GroupId> GroupsOf(std::span<const Shard> shards) {
   return groups;
 }
 
-std::string NumberBytes(int64_t number) {
-  std::string bytes;
-  WireWriter(&bytes).Varint(static_cast<uint64_t>(number));
-  return bytes;
-}
-
 class RootMachineImpl final : public RootMachine {
  public:
   explicit RootMachineImpl(const member::MachineParts& parts)
@@ -103,47 +97,25 @@ class RootMachineImpl final : public RootMachine {
 Status RootMachineImpl::Load(mvcc::Store& store) {
   if (!loaded().ok()) return loaded();
   if (const std::optional<std::string> record = store.System(kMarksRecord)) {
-    WireReader reader(*record);
-    for (int64_t* mark : {&reserved_, &horizon_, &users_changed_, &lease_ended_}) {
-      *mark = coding::GetNumber(reader);
-    }
-    if (!reader.done()) return coding::Damaged("the root's revisions");
+    if (!codec::Decode(*record, reserved_, horizon_, users_changed_, lease_ended_))
+      return coding::Damaged("the root's revisions");
   }
   if (const std::optional<std::string> record = store.System(kShardsRecord)) {
-    WireReader reader(*record);
-    std::optional<ShardList> list = DecodeShardList(reader.String());
-    last_group_ = GroupId(reader.Varint());
-    while (!reader.rest().empty()) {
-      replacements_.push_back({ReadShards(reader), ReadShards(reader),
-                               Replacement::Step{reader.U8()}, coding::GetNumber(reader)});
-    }
-    if (!reader.ok() || !list.has_value()) return coding::Damaged("the shards");
-    list_ = *std::move(list);
+    std::string_view list;
+    if (!codec::Decode(*record, list, last_group_, codec::Rest(replacements_)) ||
+        !codec::Decode(list, list_))
+      return coding::Damaged("the shards");
   }
   return feeds_.Load(store);
 }
 
 void RootMachineImpl::SaveMarks(mvcc::WriteTxn& txn) const {
-  std::string record;
-  WireWriter writer(&record);
-  for (const int64_t mark : {reserved_, horizon_, users_changed_, lease_ended_}) {
-    coding::PutNumber(writer, mark);
-  }
-  txn.SetSystem(kMarksRecord, record);
+  txn.SetSystem(kMarksRecord, codec::Encode(reserved_, horizon_, users_changed_, lease_ended_));
 }
 
 void RootMachineImpl::SaveShards(mvcc::WriteTxn& txn) const {
-  std::string record;
-  WireWriter writer(&record);
-  writer.String(Encode(list_));
-  writer.Varint(last_group_.value);
-  for (const Replacement& replacement : replacements_) {
-    Write(writer, replacement.from);
-    Write(writer, replacement.to);
-    writer.U8(static_cast<uint8_t>(replacement.step));
-    coding::PutNumber(writer, replacement.sealed);
-  }
-  txn.SetSystem(kShardsRecord, record);
+  const std::string list = codec::Encode(list_);
+  txn.SetSystem(kShardsRecord, codec::Encode(list, last_group_, codec::Rest(replacements_)));
 }
 
 // ---- Commands without a stamp
@@ -156,32 +128,28 @@ Result<std::string> RootMachineImpl::Apply(apply::Context& context, command::Kin
   if (kind == kTrim) return apply::EmptyReply(Trim(context, body));
   const std::optional<etcd::GuardedCommand> inner = etcd::DecodeCommand(kind, body);
   if (!inner.has_value()) return command::Malformed();
-  if (RootNeedsStamp(coding::Begin(inner->kind))) return command::Unknown();
+  if (RootNeedsStamp(coding::Command(inner->kind))) return command::Unknown();
   return Machine::Apply(context, kind, body);
 }
 
 Result<std::string> RootMachineImpl::Reserve(apply::Context& context, std::string_view body) {
   constexpr uint64_t kLargestBlock = uint64_t{1} << 32;
-  WireReader reader(body);
-  const Term term(reader.Varint());
-  const uint64_t count = reader.Varint();
-  if (!reader.done() || count == 0 || count > kLargestBlock) return command::Malformed();
+  Term term;
+  uint64_t count = 0;
+  if (!codec::Decode(body, term, count) || count == 0 || count > kLargestBlock)
+    return command::Malformed();
   if (term != context.entry().term) return Refuse(Refusal::kStale);
   // A restored root is above what it has reserved.
   int64_t last = std::max(reserved_, context.revision());
   if (MUTATION("shard-root-reuses-numbers")) last = context.revision();
   reserved_ = last + static_cast<int64_t>(count);
   SaveMarks(context.txn());
-  return NumberBytes(last + 1) + NumberBytes(reserved_);
+  return codec::Encode(Block{last + 1, reserved_});
 }
 
 Status RootMachineImpl::Trim(apply::Context& context, std::string_view body) {
   std::vector<Position> positions;
-  WireReader reader(body);
-  while (!reader.rest().empty()) {
-    positions.push_back({GroupId(reader.Varint()), coding::GetNumber(reader)});
-  }
-  if (!reader.ok()) return command::Malformed();
+  if (!codec::Decode(body, codec::Rest(positions))) return command::Malformed();
   for (const Position& each : positions) feeds_.Trim(context.txn(), each.group, each.item);
   return OkStatus();
 }
@@ -200,9 +168,8 @@ Result<std::string> RootMachineImpl::ApplyStamped(apply::Context& context, std::
   const command::Kind kind = coding::KindOf(command);
   if (kind == kCommit) return ApplyCommit(context, command.substr(1));
   if (kind == kHorizon) {
-    WireReader reader(command.substr(1));
-    const int64_t revision = coding::GetNumber(reader);
-    if (!reader.done()) return command::Malformed();
+    int64_t revision = 0;
+    if (!codec::Decode(command.substr(1), revision)) return command::Malformed();
     RaiseHorizon(context, std::min(revision, stamp.revision));
     return std::string();
   }
@@ -227,7 +194,7 @@ void RootMachineImpl::RaiseHorizon(apply::Context& context, int64_t revision) {
   if (revision <= horizon_) return;
   horizon_ = revision;
   SaveMarks(context.txn());
-  PushToAll(context, Item::Kind::kDropParts, NumberBytes(revision));
+  PushToAll(context, Item::Kind::kDropParts, codec::Encode(revision));
 }
 
 Result<std::string> RootMachineImpl::ApplyOfEtcd(apply::Context& context,
@@ -271,14 +238,12 @@ std::vector<int64_t> RootMachineImpl::LeasesEndedBy(const etcd::GuardedCommand& 
 
 void RootMachineImpl::Announce(apply::Context& context, const etcd::GuardedCommand& command,
                                std::span<const int64_t> ended) {
-  std::string body;
   if (command.kind == command::Kind::kLeaseRevoke || command.kind == command::Kind::kLeaseExpire) {
     if (ended.empty()) return;
-    WireWriter writer(&body);
-    coding::PutNumbers(writer, ended);
-    PushToAll(context, Item::Kind::kLeasesEnd, body);
+    PushToAll(context, Item::Kind::kLeasesEnd, codec::Encode(ended));
     lease_ended_ = context.revision();
   } else {
+    std::string body;
     command::Encode(command.kind, command.body, &body);
     PushToAll(context, Item::Kind::kCommand, body);
     // Shards have judged their parts by the users, alarms and history before this command.
@@ -305,31 +270,24 @@ Result<std::string> RootMachineImpl::ApplyCommit(apply::Context& context, std::s
   const std::optional<Commit> commit = DecodeCommit(body);
   if (!commit.has_value()) return command::Malformed();
   if (!VotesStillHold(*commit)) return Refuse(Refusal::kYield);
-  std::string item;
-  WireWriter writer(&item);
-  Write(writer, commit->id);
-  etcd::Write(writer, commit->path);
+  const std::string item = codec::Encode(commit->id, commit->path);
   feeds_.Push(context.txn(), commit->shards, context.revision(), Item::Kind::kFinish, item);
-  return NumberBytes(context.revision());
+  return codec::Encode(context.revision());
 }
 
 // ---- The list of shards
 
 Status RootMachineImpl::ChangeShards(apply::Context& context, command::Kind kind,
                                      std::string_view body) {
-  WireReader reader(body);
-  if (kind == kCreate) {
-    const std::vector<Shard> shards = ReadShards(reader);
-    return reader.done() && OwnAllKeys(shards) ? Create(context, shards) : command::Malformed();
-  }
-  if (kind == kReplace) {
-    Replacement replacement{ReadShards(reader), ReadShards(reader)};
-    return reader.done() ? Replace(std::move(replacement)) : command::Malformed();
-  }
-  const GroupId group(reader.Varint());
-  const Replacement::Step step{kind == kReplaceStep ? reader.U8() : uint8_t{0}};
-  if (!reader.done()) return command::Malformed();
-  if (kind == kReplaceStep) return Step(context, group, step);
+  Replacement change;
+  GroupId group;
+  if (kind == kCreate && codec::Decode(body, change.to) && OwnAllKeys(change.to))
+    return Create(context, change.to);
+  if (kind == kReplace && codec::Decode(body, change.from, change.to))
+    return Replace(std::move(change));
+  if (kind == kReplaceStep && codec::Decode(body, group, codec::Fixed(change.step)))
+    return Step(context, group, change.step);
+  if (kind != kRetire || !codec::Decode(body, group)) return command::Malformed();
   last_group_ = std::max(last_group_, group);
   return OkStatus();
 }
@@ -348,7 +306,7 @@ void RootMachineImpl::OpenFeeds(apply::Context& context, const std::vector<Shard
   }
   for (const Shard& shard : shards) feeds_.Add(context.txn(), shard.group);
   feeds_.Push(context.txn(), GroupsOf(shards), context.revision(), Item::Kind::kOpen,
-              Encode(opening));
+              codec::Encode(opening));
 }
 
 Status RootMachineImpl::Create(apply::Context& context, const std::vector<Shard>& shards) {

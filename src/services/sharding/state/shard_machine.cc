@@ -7,11 +7,11 @@
 #include "src/base/mutation.h"
 #include "src/cluster/apply/after_work.h"
 #include "src/cluster/apply/common_commands.h"
-#include "src/services/etcd/state/alarm_applier.h"
-#include "src/services/etcd/state/auth_applier.h"
-#include "src/services/etcd/state/guard_applier.h"
+#include "src/services/etcd/state/appliers/alarm_applier.h"
+#include "src/services/etcd/state/appliers/auth_applier.h"
+#include "src/services/etcd/state/appliers/guard_applier.h"
 #include "src/services/etcd/state/request_records.h"
-#include "src/services/etcd/state/txn_run.h"
+#include "src/services/etcd/state/txn/txn_run.h"
 #include "src/services/sharding/state/coding.h"
 #include "src/services/sharding/state/feed.h"
 #include "src/services/sharding/state/import_applier.h"
@@ -35,7 +35,7 @@ class Accepting final : public apply::CommandApplier {
 // A prepare whose footprint could be read.
 struct ParsedPart {
   explicit ParsedPart(std::string_view prepare)
-      : command(DecodePrepare(prepare.substr(1)).value().command),
+      : command(codec::Parse<Prepare>(prepare.substr(1)).value().command),
         inner(etcd::DecodeCommand(command).value()) {
     CHECK(Parse(inner.body, etcd::kNoOperationLimit, &txn) == etcd::ParseOutcome::kOk);
   }
@@ -116,6 +116,7 @@ class ShardMachineImpl final : public ShardMachine {
   const Bounds& bounds() const override { return bounds_; }
   int64_t item() const override { return item_; }
   size_t parts() const override { return parts_.size(); }
+  bool HasPart(const TryId& id) const override { return !parts_.Find(id).empty(); }
   int64_t oldest_part() const override { return parts_.oldest(); }
   Refusal Obstacle(const Footprint& command) const override { return parts_.Obstacle(command); }
   mvcc::ObserverList<>& observers() override { return observers_; }
@@ -155,11 +156,8 @@ class ShardMachineImpl final : public ShardMachine {
 Status ShardMachineImpl::Load(mvcc::Store& store) {
   if (!loaded().ok()) return loaded();
   if (const std::optional<std::string> record = store.System(kShardRecord)) {
-    WireReader reader(*record);
-    phase_ = Phase{reader.U8()};
-    item_ = coding::GetNumber(reader);
-    bounds_ = {std::string(reader.String()), std::string(reader.String())};
-    if (!reader.done()) return coding::Damaged("the shard");
+    if (!codec::Decode(*record, codec::Fixed(phase_), item_, bounds_))
+      return coding::Damaged("the shard");
   }
   if (Status s = import_.Load(store); !s.ok()) return s;
   return parts_.Load(store);
@@ -187,7 +185,7 @@ void ShardMachineImpl::Expect(command::Kind kind, std::string_view body) {
   if (!stamped.has_value()) return;
   std::string_view command = stamped->command;
   if (coding::KindOf(command) == kPrepare) {
-    const std::optional<Prepare> prepare = DecodePrepare(command.substr(1));
+    const std::optional<Prepare> prepare = codec::Parse<Prepare>(command.substr(1));
     if (prepare.has_value()) command = prepare->command;
   }
   Machine::Expect(coding::KindOf(command), command.substr(1));
@@ -255,9 +253,8 @@ Result<std::string> ShardMachineImpl::ApplyPrepare(apply::Context& context, cons
 }
 
 Result<std::string> ShardMachineImpl::ApplyRelease(apply::Context& context, std::string_view body) {
-  WireReader reader(body);
-  TryId id = ReadTryId(reader);
-  if (!reader.done()) return command::Malformed();
+  TryId id;
+  if (!codec::Decode(body, id)) return command::Malformed();
   if (MUTATION("shard-release-hits-next-try") && parts_.Find(id).empty()) ++id.attempt;
   news_ = !parts_.Find(id).empty();
   if (news_) parts_.Erase(context.txn(), id);
@@ -269,7 +266,7 @@ Result<std::string> ShardMachineImpl::ApplyRelease(apply::Context& context, std:
 // The root has made their bodies, and has judged what they ask for. So no alarm stops them.
 
 Result<std::string> ShardMachineImpl::ApplyItem(apply::Context& context, std::string_view body) {
-  const std::optional<Item> item = DecodeItem(body);
+  const std::optional<Item> item = codec::Parse<Item>(body);
   if (!item.has_value()) return command::Malformed();
   if (item->revision <= item_) return std::string();
   if (item->previous != item_) return Refuse(Refusal::kStale);
@@ -287,10 +284,11 @@ Result<std::string> ShardMachineImpl::BeginItem(apply::Context& context, const I
   WireReader reader(item.body);
   if (item.kind == Item::Kind::kOpen) return import_.End(context);
   if (item.kind == Item::Kind::kLeasesEnd) {
-    return context.Do(std::make_unique<EndingLeases>(lessor_, coding::GetNumbers(reader)));
+    return context.Do(
+        std::make_unique<EndingLeases>(lessor_, codec::Take<std::vector<int64_t>>(reader)));
   }
   if (item.kind != Item::Kind::kFinish) return std::string();
-  const std::string_view prepare = parts_.Find(ReadTryId(reader));
+  const std::string_view prepare = parts_.Find(codec::Take<TryId>(reader));
   CHECK(!prepare.empty(), "the part of a committed transaction is gone");
   return context.Do(
       std::make_unique<Finishing>(context, prepare, etcd::ReadPath(reader), requests()));
@@ -305,10 +303,10 @@ void ShardMachineImpl::EndItem(apply::Context& context, const Item& item) {
       Open(context, item.body);
       break;
     case Item::Kind::kFinish:
-      parts_.Erase(txn, ReadTryId(reader));
+      parts_.Erase(txn, codec::Take<TryId>(reader));
       break;
     case Item::Kind::kDropParts:
-      if (!MUTATION("shard-no-horizon")) parts_.EraseBelow(txn, coding::GetNumber(reader));
+      if (!MUTATION("shard-no-horizon")) parts_.EraseBelow(txn, codec::Take<int64_t>(reader));
       break;
     case Item::Kind::kLeasesEnd:
       break;
@@ -324,16 +322,12 @@ void ShardMachineImpl::EndItem(apply::Context& context, const Item& item) {
   item_ = item.revision;
   news_ = true;
   record_.clear();
-  WireWriter writer(&record_);
-  writer.U8(static_cast<uint8_t>(phase_));
-  coding::PutNumber(writer, item_);
-  writer.String(bounds_.begin);
-  writer.String(bounds_.end);
+  codec::Append(&record_, codec::Fixed(phase_), item_, bounds_);
   txn.SetSystem(kShardRecord, record_);
 }
 
 void ShardMachineImpl::Open(apply::Context& context, std::string_view body) {
-  const Opening opening = DecodeOpening(body).value();
+  const Opening opening = codec::Parse<Opening>(body).value();
   const auto own = std::ranges::find(opening.shards, group_, &Shard::group);
   CHECK(own != opening.shards.end(), "an item of another shard");
   bounds_ = own->bounds;

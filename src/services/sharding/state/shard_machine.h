@@ -42,6 +42,7 @@ class ShardMachine : public etcd::Machine {
   virtual const Bounds& bounds() const = 0;  // unless it is importing
   virtual int64_t item() const = 0;          // the revision of the last one applied; at first 0
   virtual size_t parts() const = 0;
+  virtual bool HasPart(const TryId& id) const = 0;
   // The lowest revision at which a stored part was prepared. 0: there is none.
   virtual int64_t oldest_part() const = 0;
   // Refusal::kBlocked or kYield if a stored part is in the way of this command, else kNone. So a

@@ -67,46 +67,9 @@ bool AreAdjacent(std::span<const Shard> shards) {
   return !shards.empty();
 }
 
-void Write(WireWriter& to, std::span<const Shard> shards) {
-  to.Varint(shards.size());
-  for (const auto& [group, bounds] : shards) {
-    to.Varint(group.value);
-    to.String(bounds.begin);
-    to.String(bounds.end);
-  }
-}
-
-std::vector<Shard> ReadShards(WireReader& from) {
-  std::vector<Shard> shards;
-  for (uint64_t left = from.Varint(); left > 0 && from.ok(); --left) {
-    Shard& shard = shards.emplace_back();
-    shard.group = GroupId(from.Varint());
-    shard.bounds.begin = from.String();
-    shard.bounds.end = from.String();
-  }
-  return shards;
-}
-
 bool OwnAllKeys(std::span<const Shard> shards) {
   return AreAdjacent(shards) && shards.front().bounds.begin.empty() &&
          shards.back().bounds.end.empty();
-}
-
-std::string Encode(const ShardList& list) {
-  std::string bytes;
-  WireWriter writer(&bytes);
-  writer.Varint(static_cast<uint64_t>(list.version));
-  Write(writer, list.shards);
-  return bytes;
-}
-
-std::optional<ShardList> DecodeShardList(std::string_view bytes) {
-  WireReader reader(bytes);
-  ShardList list;
-  list.version = static_cast<int64_t>(reader.Varint());
-  list.shards = ReadShards(reader);
-  if (!reader.done() || !(list.shards.empty() || OwnAllKeys(list.shards))) return std::nullopt;
-  return list;
 }
 
 }  // namespace cairn::sharding

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/types.h"
-#include "src/base/wire.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::sharding {
@@ -27,6 +27,7 @@ struct Bounds {
   mvcc::KeyRange range() const;
   friend bool operator==(const Bounds&, const Bounds&) = default;
 };
+void Fields(auto& io, Is<Bounds> auto& v) { io(v.begin, v.end); }
 
 // The bounds of a group never change.
 struct Shard {
@@ -34,6 +35,7 @@ struct Shard {
   Bounds bounds;
   friend bool operator==(const Shard&, const Shard&) = default;
 };
+void Fields(auto& io, Is<Shard> auto& v) { io(v.group, v.bounds); }
 
 // The shards that serve, in key order. Together they own all keys, unless there are none yet.
 struct ShardList {
@@ -53,10 +55,9 @@ struct ShardList {
 bool AreAdjacent(std::span<const Shard> shards);
 bool OwnAllKeys(std::span<const Shard> shards);
 
-// The readers leave errors to WireReader::ok().
-void Write(WireWriter& to, std::span<const Shard> shards);
-std::vector<Shard> ReadShards(WireReader& from);
-std::string Encode(const ShardList& list);
-std::optional<ShardList> DecodeShardList(std::string_view bytes);
+void Fields(auto& io, Is<ShardList> auto& v) {
+  io(v.version, v.shards);
+  io.Check(v.shards.empty() || OwnAllKeys(v.shards));
+}
 
 }  // namespace cairn::sharding

@@ -37,14 +37,14 @@ TEST(Shards, ThePiecesOfARangeHaveExactlyItsKeys) {
 }
 
 TEST(Shards, AListHasNoGapNoEmptyShardAndNoGroupTwice) {
-  EXPECT_EQ(DecodeShardList(Encode(kList)), kList);
+  EXPECT_EQ(codec::Parse<ShardList>(codec::Encode(kList)), kList);
   const GroupId a(2), b(3);
   for (const std::vector<Shard>& bad : {std::vector<Shard>{{a, {"", "b"}}},
                                         {{a, {"", "b"}}, {b, {"c", ""}}},
                                         {{a, {"", "b"}}, {a, {"b", ""}}},
                                         {{a, {"", ""}}, {b, {"", ""}}},
                                         {{a, {"", kZero}}, {b, {kZero, ""}}}}) {
-    EXPECT_EQ(DecodeShardList(Encode(ShardList{1, bad})), std::nullopt);
+    EXPECT_EQ(codec::Parse<ShardList>(codec::Encode(ShardList{1, bad})), std::nullopt);
   }
 }
 

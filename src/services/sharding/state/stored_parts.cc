@@ -4,6 +4,7 @@
 
 #include "src/base/check.h"
 #include "src/base/mutation.h"
+#include "src/base/ordered_key.h"
 #include "src/services/sharding/state/coding.h"
 
 namespace cairn::sharding {
@@ -12,7 +13,7 @@ namespace {
 constexpr std::string_view kPartPrefix = "part/";  // then the revision of its prepare
 
 std::string PartKey(int64_t revision) {
-  return coding::NumberedKey(kPartPrefix, static_cast<uint64_t>(revision));
+  return OrderedKey(kPartPrefix, static_cast<uint64_t>(revision));
 }
 
 }  // namespace
@@ -20,7 +21,7 @@ std::string PartKey(int64_t revision) {
 Status StoredParts::Load(mvcc::Store& store) {
   bool sound = true;
   Status read = store.VisitRecords(kPartPrefix, [&](std::string_view key, std::string_view record) {
-    const uint64_t revision = __builtin_bswap64(WireReader(key.substr(kPartPrefix.size())).U64());
+    const uint64_t revision = NumberInKey(key, kPartPrefix.size());
     sound = sound && Keep(static_cast<int64_t>(revision), record);
   });
   return !read.ok() || sound ? read : coding::Damaged("a transaction's part");
@@ -75,7 +76,7 @@ bool StoredParts::VisitKeys(const Part& part,
 }
 
 bool StoredParts::Keep(int64_t revision, std::string_view prepare) {
-  const auto decoded = prepare.empty() ? std::nullopt : DecodePrepare(prepare.substr(1));
+  const auto decoded = prepare.empty() ? std::nullopt : codec::Parse<Prepare>(prepare.substr(1));
   if (!decoded.has_value() || parts_.contains(decoded->id)) return false;
   Part& part = parts_[decoded->id];
   part.prepared = revision;

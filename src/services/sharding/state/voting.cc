@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "src/services/etcd/state/txn.h"
+#include "src/services/etcd/state/txn/txn.h"
 
 namespace cairn::sharding {
 namespace {

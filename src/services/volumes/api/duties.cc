@@ -1,11 +1,14 @@
 #include "src/services/volumes/api/duties.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
+#include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/base/wire.h"
+#include "src/cluster/background/proposal.h"
 
 namespace cairn::volumes {
 namespace {
@@ -17,21 +20,12 @@ constexpr env::Duration kQuotaLook = env::seconds(1);
 constexpr int kSavesInAHistory = 16;
 constexpr env::Duration kLongestUnsaved = std::chrono::hours(1);
 
-std::string LockAnswer(uint64_t number) {
-  std::string bytes;
-  WireWriter(&bytes).Varint(number);
-  return bytes;
-}
+std::string LockAnswer(uint64_t number) { return codec::Encode(number); }
 
 }  // namespace
 
 std::string EncodeLockQuery(LockAsk ask, Ticket ticket) {
-  std::string bytes(1, static_cast<char>(kLockQuery));
-  WireWriter w(&bytes);
-  w.Varint(static_cast<uint64_t>(ask));
-  w.Varint(ticket.session);
-  w.Varint(ticket.tag);
-  return bytes;
+  return codec::Encode(codec::Fixed(kLockQuery), codec::Fixed(ask), ticket.session, ticket.tag);
 }
 
 std::optional<LogIndex> GrantOf(std::string_view answer) {
@@ -42,15 +36,26 @@ std::optional<LogIndex> GrantOf(std::string_view answer) {
 Duties::Duties(const VolumeParts& parts)
     : parts_(parts),
       queue_(parts.times.lock_silence),
-      next_save_(parts.executor.Now() + parts.times.trim_every) {
+      next_save_(parts.executor.Now() + parts.times.trim_every),
+      runner_(parts.executor, parts.name, BetweenLooks(), [this] { Look(); }),
+      save_ages_(
+          runner_, "save the history's ages", "", [this](auto&) { return SaveAges(); },
+          [this] { return leads(); }),
+      trim_(
+          runner_, "trim the history", "", [this](auto&) { return Trim(); },
+          [this] { return leads(); }),
+      disarm_(runner_, "disarm the alarm", "", [this](auto&) { return Disarm(); }),
+      undo_(runner_, "undo an unfinished commit", "parts", std::bind_front(&Duties::Undo, this),
+            [this] { return leads(); }),
+      pin_(runner_, "pin a reader's snapshot", "", [this](auto&) { return WritePin(); }) {
+  parts_.stats->runners.push_back(&runner_);
   OnReplicaChanged();
   NoteAges();
-  LookLater();
 }
 
 Duties::~Duties() {
   parts_.executor.Cancel(tick_timer_);
-  parts_.executor.Cancel(look_timer_);
+  std::erase(parts_.stats->runners, &runner_);
 }
 
 void Duties::TellLeader(LockAsk ask, Ticket ticket) {
@@ -121,7 +126,7 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
 void Duties::OnApplied(const std::optional<Machine::Progress>& progress) {
   const env::Time now = parts_.executor.Now();
   queue_.SetBlocked(parts_.machine.upload().has_value(), now);
-  if (next_look_ - now > BetweenLooks()) LookLater();  // a quota or an alarm is new
+  runner_.SetTick(BetweenLooks());  // a quota or an alarm may be new
   // No holder can report while a new leader catches up.
   if (elected_ && now - *elected_ < parts_.times.lock_grace) elected_ = now;
   if (progress && progress->finished) {
@@ -146,7 +151,10 @@ void Duties::Review() {
   const bool uploading = parts_.machine.upload().has_value();
   queue_.SetBlocked(uploading, parts_.executor.Now());
   if (!leads() || (!uploading && !queue_.waiting())) return;
-  Undo();
+  if (uploading) {
+    undo_.Hurry();
+    undo_.Poll();
+  }
   if (tick_timer_ != env::TimerId()) return;
   tick_timer_ =
       parts_.executor.Schedule(parts_.executor.Now() + parts_.times.tick, [this] { Tick(); });
@@ -161,16 +169,24 @@ void Duties::Tick() {
   Review();
 }
 
-void Duties::Undo() {
-  const std::optional<Upload>& upload = parts_.machine.upload();
-  if (!upload || (!upload->undoing && upload->id != abandoned_)) return;
-  for (; undo_entries_ < std::min(kMostUndoEntries, upload->next_part - 1); ++undo_entries_) {
-    parts_.replica.Propose(CommandOf(kUndoCommand, {upload->id, parts_.UnixMs()}),
-                           parts_.Deadline(),
-                           lifetime_.Guard([this](const Result<std::string>& reply) {
-                             --undo_entries_;
-                             if (reply.ok()) Review();  // otherwise at the next tick
-                           }));
+env::Routine<Status> Duties::Undo(background::Job& job) {
+  for (Status failure;;) {
+    const std::optional<Upload>& upload = parts_.machine.upload();
+    // An entry is refused if those of an earlier leader have done its work.
+    if (!leads() || !upload || (!upload->undoing && upload->id != abandoned_)) co_return OkStatus();
+    if (!failure.ok() || upload->next_part <= 1) co_return failure;
+    const std::string command = CommandOf(kUndoCommand, {upload->id, parts_.UnixMs()});
+    std::vector<env::Future<Status>> entries;
+    for (uint32_t left = std::min(kMostUndoEntries, upload->next_part - 1); left > 0; --left)
+      entries.push_back(background::Propose(parts_.replica, command, parts_.Deadline()));
+    for (const env::Future<Status>& entry : entries) {
+      const Status undone = co_await entry;
+      if (undone.ok()) {
+        job.Advance();
+      } else {
+        failure = undone;
+      }
+    }
   }
 }
 
@@ -191,16 +207,22 @@ void Duties::Protect(const Snapshot& snapshot) {
   };
   if (covers(own_pins_) && covers(parts_.machine.pins())) return;
   if (MUTATION("volumes-pin-not-written")) return;
+  pinning_ = revision;
+  pin_.Hurry();
+  pin_.Poll();
+}
+
+env::Routine<Status> Duties::WritePin() {
+  if (!pinning_) co_return OkStatus();
+  const env::Time began = parts_.executor.Now();
   // Whatever this clock says, the newest pin ends last.
-  uint64_t end = wall + InMs(parts_.times.pin_lease);
+  uint64_t end = parts_.UnixMs() + InMs(parts_.times.pin_lease);
   for (const auto& pin : parts_.machine.pins()) end = std::max(end, pin.second + 1);
-  pinning_ = true;
-  parts_.replica.Propose(CommandOf(kPinCommand, {static_cast<uint64_t>(revision), end, 0}),
-                         parts_.Deadline(),
-                         lifetime_.Guard([this, revision, now](const Result<std::string>& reply) {
-                           pinning_ = false;
-                           if (reply.ok()) own_pins_[revision] = now;
-                         }));
+  const std::string command = CommandOf(kPinCommand, {static_cast<uint64_t>(*pinning_), end, 0});
+  const Status written = co_await background::Propose(parts_.replica, command, parts_.Deadline());
+  if (written.ok()) own_pins_[*pinning_] = began;
+  pinning_.reset();
+  co_return written;
 }
 
 env::Duration Duties::BetweenLooks() const {
@@ -208,16 +230,9 @@ env::Duration Duties::BetweenLooks() const {
   return limited ? std::min(parts_.times.trim_every, kQuotaLook) : parts_.times.trim_every;
 }
 
-void Duties::LookLater() {
-  parts_.executor.Cancel(look_timer_);
-  next_look_ = parts_.executor.Now() + BetweenLooks();
-  look_timer_ = parts_.executor.Schedule(next_look_, [this] {
-    NoteAges();
-    if (leads()) SaveAges();
-    if (leads() && !trimming_) Trim();
-    Disarm();
-    LookLater();
-  });
+void Duties::Look() {
+  runner_.SetTick(BetweenLooks());
+  NoteAges();
 }
 
 void Duties::NoteAges() {
@@ -230,15 +245,16 @@ void Duties::NoteAges() {
   ages_.DropUpTo(std::max<int64_t>(parts_.store.compacted_revision(), 1));
 }
 
-void Duties::SaveAges() {
+env::Routine<Status> Duties::SaveAges() {
   const env::Time now = parts_.executor.Now();
-  if (ages_.empty() || now < next_save_ || !parts_.versions.Allows(version::kFifth)) return;
+  if (ages_.empty() || now < next_save_ || !parts_.versions.Allows(version::kFifth))
+    co_return OkStatus();
   const uint64_t pause_ms = parts_.machine.keep_ms() / kSavesInAHistory;
   next_save_ =
       now + std::max<env::Duration>(env::milliseconds(std::min(pause_ms, InMs(kLongestUnsaved))),
                                     parts_.times.trim_every);
-  parts_.replica.Propose(CommandOf(kAgesCommand, {}) + ages_.Save(now), parts_.Deadline(),
-                         [](const Result<std::string>&) {});
+  const std::string command = CommandOf(kAgesCommand, {}) + ages_.Save(now);
+  co_return co_await background::Propose(parts_.replica, command, parts_.Deadline());
 }
 
 uint64_t Duties::EndOfOldPins() {
@@ -258,7 +274,7 @@ uint64_t Duties::EndOfOldPins() {
   return std::min(last_old, first_young - 1);
 }
 
-void Duties::Trim() {
+env::Routine<Status> Duties::Trim() {
   const env::Time now = parts_.executor.Now();
   env::Duration keep =
       env::milliseconds(std::min(parts_.machine.keep_ms(), InMs(env::Duration::max())));
@@ -282,26 +298,29 @@ void Duties::Trim() {
     drops_pin |= end <= pins_until;
     if (end > pins_until) revision = std::min(revision, pinned);
   }
-  if (revision <= parts_.store.compacted_revision() && !drops_pin) return;
+  if (revision <= parts_.store.compacted_revision() && !drops_pin) co_return OkStatus();
   // Each compaction causes a flush, so they stay rare without need.
-  if (!pressed && now < next_trim_) return;
+  if (!pressed && now < next_trim_) co_return OkStatus();
   next_trim_ = now + parts_.times.trim_every;
-  trimming_ = true;
-  parts_.replica.Propose(
-      CommandOf(kTrimCommand, {static_cast<uint64_t>(revision), pins_until}), parts_.Deadline(),
-      lifetime_.Guard([this](const Result<std::string>&) { trimming_ = false; }));
+  const std::string command =
+      CommandOf(kTrimCommand, {static_cast<uint64_t>(revision), pins_until});
+  co_return co_await background::Propose(parts_.replica, command, parts_.Deadline());
 }
 
 // As on a full disk, writing goes on when there is room, without an operator.
-void Duties::Disarm() {
-  for (const alarm::Alarm& alarm : parts_.alarms.Get(alarm::Type::kNoSpace)) {
+env::Routine<Status> Duties::Disarm() {
+  const std::vector<alarm::Alarm> raised = parts_.alarms.Get(alarm::Type::kNoSpace);
+  for (const alarm::Alarm& alarm : raised) {
     if (alarm.member != parts_.self && parts_.has_copy(alarm.member)) continue;
     const int64_t quota = parts_.quota.limit();
     if (quota >= 0 && frontend::DataBytes(parts_.store.stats()) >= static_cast<uint64_t>(quota))
-      return;
-    parts_.replica.Propose(alarm::DisarmCommand(alarm), parts_.executor.Now() + kQuotaLook,
-                           [](const Result<std::string>&) {});
+      break;
+    const env::Time deadline = parts_.executor.Now() + kQuotaLook;
+    const Status disarmed =
+        co_await background::Propose(parts_.replica, alarm::DisarmCommand(alarm), deadline);
+    if (!disarmed.ok()) co_return disarmed;
   }
+  co_return OkStatus();
 }
 
 }  // namespace cairn::volumes

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/base/lifetime.h"
+#include "src/cluster/background/runner.h"
 #include "src/services/volumes/api/history_ages.h"
 #include "src/services/volumes/api/parts.h"
 #include "src/services/volumes/api/writer_queue.h"
@@ -56,15 +56,16 @@ class Duties {
   // Does what is due, and keeps the timer running while something waits.
   void Review();
   void Tick();
-  void Undo();
+  env::Routine<Status> Undo(background::Job& job);
+  env::Routine<Status> WritePin();
   env::Duration BetweenLooks() const;
-  void LookLater();
+  void Look();
   void NoteAges();
-  void SaveAges();
+  env::Routine<Status> SaveAges();
   // The time for a trim that drops the pins which nobody has renewed, and no others.
   uint64_t EndOfOldPins();
-  void Trim();
-  void Disarm();
+  env::Routine<Status> Trim();
+  env::Routine<Status> Disarm();
 
   struct SeenPin {
     uint64_t end = 0;
@@ -77,15 +78,15 @@ class Duties {
   std::optional<env::Time> elected_;  // until the first query of the term
   env::Time upload_heard_;            // from its writer
   uint64_t abandoned_ = 0;            // the id of an upload
-  uint32_t undo_entries_ = 0;         // on their way
-  bool pinning_ = false, trimming_ = false;
+  std::optional<int64_t> pinning_;    // the revision, until its pin is written
   HistoryAges ages_;
   std::string loaded_ages_;
   std::map<int64_t, SeenPin> seen_pins_;
   std::map<int64_t, env::Time> own_pins_;  // when this member proposed them
-  env::Time next_look_, next_trim_, next_save_;
-  env::TimerId tick_timer_, look_timer_;
-  Lifetime lifetime_;
+  env::Time next_trim_, next_save_;
+  env::TimerId tick_timer_;
+  background::Runner runner_;
+  background::Job save_ages_, trim_, disarm_, undo_, pin_;
 };
 
 }  // namespace cairn::volumes

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <limits>
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 
 namespace cairn::volumes {
 namespace {
@@ -53,11 +53,8 @@ void HistoryAges::DropUpTo(int64_t revision) {
 
 std::string HistoryAges::Save(env::Time now) const {
   std::string bytes;
-  WireWriter w(&bytes);
-  for (const auto& [revision, by] : times_) {
-    w.Varint(static_cast<uint64_t>(revision));
-    w.Varint(static_cast<uint64_t>((now - by) / env::milliseconds(1)));
-  }
+  for (const auto& [revision, by] : times_)
+    codec::Append(&bytes, revision, (now - by) / env::milliseconds(1));
   return bytes;
 }
 

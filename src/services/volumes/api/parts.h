@@ -6,7 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
+#include <vector>
 
+#include "src/cluster/background/runner.h"
 #include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
@@ -42,6 +45,7 @@ struct VolumeStats {
   uint64_t blocks_read = 0, bytes_written = 0;
   uint64_t uploads_abandoned = 0;
   bool stopping = false;  // the process; a stream that closes then says nothing of its program
+  std::vector<const background::Runner*> runners;  // one for each open volume
 };
 
 // The references outlive the API.
@@ -56,6 +60,7 @@ struct VolumeParts {
   const frontend::CatchUp& catch_up;
   frontend::Quota& quota;
   NodeId self;
+  std::string name;
   std::function<bool(NodeId)> has_copy;
   // Gets all errors of the volume's reads, and looks for damage.
   std::function<void(const Status&)> read_failed;

@@ -4,10 +4,11 @@
 #include <array>
 #include <utility>
 
+#include "src/base/fields.h"
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
 #include "src/cluster/apply/stats.h"
-#include "src/services/etcd/api/resumed.h"
+#include "src/services/etcd/api/calls/resumed.h"
 #include "src/services/volumes/state/history.h"
 
 namespace cairn::volumes {
@@ -71,8 +72,7 @@ SessionStream::SessionStream(VolumeApi& api, uint64_t number, const etcd::Caller
     : api_(&api), number_(number), call_(call), caller_(callers, info) {
   if (info.resumed.empty()) return;
   WireReader r = etcd::Resumed(info.resumed).rest;
-  is_new_ = r.U8() != 0;
-  holds_ = r.U8() != 0;
+  codec::Read(r, is_new_, holds_);
   if (const Ticket ticket{r.Varint(), r.Varint()}; ticket.tag != 0) lock_ = ticket;
   NoteLife();
   KeepLock();
@@ -543,11 +543,8 @@ void SessionStream::Tick() {
 std::optional<http::Suspended> SessionStream::Suspend() {
   if (api_ == nullptr || !proposed_.empty()) return std::nullopt;
   http::Suspended suspended{etcd::BeginState(caller_.Earlier().get())};
-  WireWriter w(&suspended.state);
-  w.U8(is_new_ ? 1 : 0);
-  w.U8(holds_ ? 1 : 0);
-  w.Varint(lock_ ? lock_->session : 0);
-  w.Varint(lock_ ? lock_->tag : 0);
+  const Ticket lock = lock_.value_or(Ticket());
+  codec::Append(&suspended.state, is_new_, holds_, lock.session, lock.tag);
   if (beginning_) {
     const Ticket& ticket = beginning_->job.ticket;
     Encode(Request{ticket.session, ticket.tag, beginning_->begin},

@@ -13,7 +13,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/stream_caller.h"
+#include "src/services/etcd/api/calls/stream_caller.h"
 #include "src/services/volumes/api/volume_api.h"
 
 namespace cairn::volumes {

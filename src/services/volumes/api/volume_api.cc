@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "src/base/fields.h"
 #include "src/base/invalid.h"
 #include "src/base/wire.h"
 #include "src/services/volumes/api/session_stream.h"
@@ -54,11 +55,7 @@ void VolumeApi::Keep(std::string_view request, env::Time deadline, http::UnaryCa
   auto answer = lifetime_.Guard([this, call](const Result<std::string>& set) mutable {
     const Result<Snapshot> oldest = set.ok() ? OldestCommit(parts_.store) : set.status();
     if (!oldest.ok()) return call.Fail(oldest.status());
-    std::string bytes;
-    WireWriter w(&bytes);
-    w.Varint(parts_.machine.keep_ms());
-    w.Varint(oldest->time_ms);
-    call.ReplyToWrite(std::move(bytes));
+    call.ReplyToWrite(codec::Encode(parts_.machine.keep_ms(), oldest->time_ms));
   });
   if (keep_ms == 0) {
     return Refresh([answer = std::move(answer)](const Status& fresh) mutable {

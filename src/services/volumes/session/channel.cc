@@ -5,7 +5,7 @@
 #include <bit>
 #include <utility>
 
-#include "src/net/http/client.h"
+#include "src/net/http/client/client.h"
 #include "src/services/etcd/api/login_messages.h"
 
 namespace cairn::volumes {

@@ -19,12 +19,12 @@ namespace {
 
 constexpr std::string_view kLinkWord = "cairn-volume";
 constexpr env::Duration kLongestSetting = std::chrono::hours(24 * 365);  // sums must not overflow
-constexpr std::array<std::pair<std::string_view, std::string Link::*>, 5> kLinkTexts = {{
-    {"cacert", &Link::cacert},
-    {"cert", &Link::cert},
-    {"key", &Link::key},
-    {"user", &Link::user},
-    {"password-file", &Link::password_file},
+constexpr std::array<std::pair<std::string_view, std::string LinkFile::*>, 5> kLinkTexts = {{
+    {"cacert", &LinkFile::cacert},
+    {"cert", &LinkFile::cert},
+    {"key", &LinkFile::key},
+    {"user", &LinkFile::user},
+    {"password-file", &LinkFile::password_file},
 }};
 
 // Without blank lines and comments.
@@ -48,7 +48,7 @@ std::string_view LinkValue(std::string_view text) {
   return Trim(text.substr(0, std::min(text.find(" #"), text.find("\t#"))));
 }
 
-Status ReadVolumeName(std::string_view line, Link& link) {
+Status ReadVolumeName(std::string_view line, LinkFile& link) {
   line = Trim(line.substr(kLinkWord.size()));
   if (line.starts_with(':') || line.starts_with('=')) line.remove_prefix(1);
   link.volume = LinkValue(line);
@@ -73,7 +73,7 @@ Status ReadLinkDuration(const std::string& key, std::string_view value, env::Dur
   return OkStatus();
 }
 
-Status ReadLinkSetting(const std::string& key, std::string_view value, Link& link) {
+Status ReadLinkSetting(const std::string& key, std::string_view value, LinkFile& link) {
   for (const auto& [name, field] : kLinkTexts) {
     if (key != name) continue;
     link.*field = value;
@@ -103,7 +103,7 @@ Status ReadLinkSetting(const std::string& key, std::string_view value, Link& lin
                  "insecure-skip-tls-verify, user, password-file, at, max-stale, timeout and cache");
 }
 
-Status ReadLinkEndpoints(std::string_view list, Link& link) {
+Status ReadLinkEndpoints(std::string_view list, LinkFile& link) {
   const bool tls = link.insecure_skip_tls_verify || !link.cacert.empty() || !link.cert.empty();
   for (const std::string_view endpoint : SplitList(list)) {
     std::string text(endpoint);
@@ -114,17 +114,18 @@ Status ReadLinkEndpoints(std::string_view list, Link& link) {
     link.endpoints.push_back(*std::move(url));
   }
   if (!link.endpoints.empty()) return OkStatus();
-  return Invalid("the link names no member; add a line like: endpoints: http://127.0.0.1:2379");
+  return Invalid(
+      "the link file names no member; add a line like: endpoints: http://127.0.0.1:2379");
 }
 
 // Such a path begins at the link's folder, so the same text may mean another socket.
-bool HasRelativeSocket(const Link& link) {
+bool HasRelativeSocket(const LinkFile& link) {
   return std::ranges::any_of(link.endpoints, [](const membership::Url& url) {
     return url.port.empty() && !url.host.starts_with('/');
   });
 }
 
-bool HasAllEndpoints(const Link& allowed, const Link& link) {
+bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
   if (HasRelativeSocket(link)) return false;
   // Without a check of its certificate, any host can answer in the name of an endpoint.
   if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
@@ -178,13 +179,14 @@ bool IsLink(std::string_view text) {
   return !lines.empty() && lines[0].starts_with(kLinkWord);
 }
 
-Result<Link> ParseLink(std::string_view text) {
-  if (text.size() > kMaxLinkBytes) return Invalid("a link has at most 64 KiB");
-  if (!IsLink(text)) return Invalid("a link begins with a line like: cairn-volume shop");
+Result<LinkFile> ParseLink(std::string_view text) {
+  if (text.size() > kMaxLinkBytes) return Invalid("a link file has at most 64 KiB");
+  if (!IsLink(text)) return Invalid("a link file begins with a line like: cairn-volume shop");
   const std::string plain = config::PlainText(text);
-  if (plain.find('\0') != std::string::npos) return Invalid("the link is damaged: it is not text");
+  if (plain.find('\0') != std::string::npos)
+    return Invalid("the link file is damaged: it is not text");
   const std::vector<std::string_view> lines = LinkLines(plain);
-  Link link;
+  LinkFile link;
   if (Status s = ReadVolumeName(lines[0], link); !s.ok()) return s;
   std::map<std::string, std::string_view> settings;
   for (size_t i = 1; i < lines.size(); ++i) {
@@ -210,7 +212,7 @@ Result<Link> ParseLink(std::string_view text) {
   return link;
 }
 
-Result<std::string> FormatLink(const Link& link) {
+Result<std::string> FormatLink(const LinkFile& link) {
   std::string text = std::string(kLinkWord) + " " + link.volume + "\n";
   const auto add = [&](std::string_view key, const std::string& value) {
     const std::string quote = LinkValue(value) == value       ? ""
@@ -222,29 +224,30 @@ Result<std::string> FormatLink(const Link& link) {
   for (const auto& [name, field] : kLinkTexts) {
     if (!(link.*field).empty()) add(name, link.*field);
   }
-  const Link usual;
+  const LinkFile usual;
   if (link.insecure_skip_tls_verify) add("insecure-skip-tls-verify", "true");
   if (link.at) add("at", FormatMoment(*link.at));
   if (link.max_stale != usual.max_stale) add("max-stale", DurationText(link.max_stale));
   if (link.timeout != usual.timeout) add("timeout", DurationText(link.timeout));
   if (link.cache != usual.cache) add("cache", std::to_string(link.cache));
-  const Result<Link> again = ParseLink(text);
+  const Result<LinkFile> again = ParseLink(text);
   if (!again.ok()) return again.status();
   if (*again != link) {
     return Invalid(
-        "a link cannot hold these values; is an endpoint there twice, or has a path a "
+        "a link file cannot hold these values; is an endpoint there twice, or has a path a "
         "line break or both kinds of quotes?");
   }
   return text;
 }
 
-Status CheckConsent(std::string_view password_file_text, const Link& link) {
+Status CheckConsent(std::string_view password_file_text, const LinkFile& link) {
   const std::string plain = config::PlainText(password_file_text);
-  const Result<Link> allowed = ParseLink(plain.substr(std::min(plain.find('\n'), plain.size())));
+  const Result<LinkFile> allowed =
+      ParseLink(plain.substr(std::min(plain.find('\n'), plain.size())));
   if (allowed.ok() && allowed->volume == link.volume && HasAllEndpoints(*allowed, link))
     return OkStatus();
   if (HasRelativeSocket(link))
-    return {StatusCode::kPermissionDenied, "give the full path of each socket in the link"};
+    return {StatusCode::kPermissionDenied, "give the full path of each socket in the link file"};
   const std::string advice =
       "if you trust this link, add the lines `" + std::string(kLinkWord) + " " + link.volume +
       "` and `endpoints: " + Join(membership::TextsOf(link.endpoints), ",") + "`";
@@ -254,8 +257,8 @@ Status CheckConsent(std::string_view password_file_text, const Link& link) {
               : advice + " below the password, or put these endpoints into " + kEndpointsVariable};
 }
 
-bool ListsAllEndpoints(std::string_view list, const Link& link) {
-  Link listed = link;  // its certificates decide on an endpoint without a scheme
+bool ListsAllEndpoints(std::string_view list, const LinkFile& link) {
+  LinkFile listed = link;  // its certificates decide on an endpoint without a scheme
   listed.endpoints.clear();
   listed.insecure_skip_tls_verify = false;
   return ReadLinkEndpoints(list, listed).ok() && HasAllEndpoints(listed, link);

@@ -23,7 +23,7 @@ namespace cairn::volumes {
 inline constexpr size_t kMaxLinkBytes = 64 << 10;
 
 // The keys of the file are the fields' names, with hyphens.
-struct Link {
+struct LinkFile {
   std::string volume;
   std::vector<membership::Url> endpoints;
   // Relative paths begin at the link's folder.
@@ -38,15 +38,15 @@ struct Link {
   env::Duration timeout = env::seconds(30);
   int64_t cache = 32 << 20;  // bytes
 
-  friend bool operator==(const Link&, const Link&) = default;
+  friend bool operator==(const LinkFile&, const LinkFile&) = default;
 };
 
 // Whether a file with these first bytes is meant as a link, even a wrong one.
 bool IsLink(std::string_view text);
 // Takes the file as editors save it. InvalidArgument: the message says what to change.
-Result<Link> ParseLink(std::string_view text);
+Result<LinkFile> ParseLink(std::string_view text);
 // Leaves out what has its default. InvalidArgument: a value would not be read back as it is.
-Result<std::string> FormatLink(const Link& link);
+Result<std::string> FormatLink(const LinkFile& link);
 
 // A file beside a link. It records that the name is a volume's, also after the link is gone.
 inline std::string MarkerOf(const std::string& link_path) { return link_path + "-cairn"; }
@@ -59,10 +59,10 @@ inline constexpr std::string_view kMarkerText =
 inline std::string OwnPasswordFile(const std::string& link_path) { return link_path + ".password"; }
 // Any other file must consent: after the password, it names the volume and all endpoints as a link
 // does. PermissionDenied: the message says what to add.
-Status CheckConsent(std::string_view password_file_text, const Link& link);
+Status CheckConsent(std::string_view password_file_text, const LinkFile& link);
 // Or the program's environment, which no stranger writes, lists all endpoints in this variable.
 inline constexpr char kEndpointsVariable[] = "ETCDCTL_ENDPOINTS";
-bool ListsAllEndpoints(std::string_view list, const Link& link);
+bool ListsAllEndpoints(std::string_view list, const LinkFile& link);
 
 // "2027-01-05T09:00Z", also with seconds, their fractions, a blank for the T, or an offset such as
 // +01:00. Gives nanoseconds since 1970. A time without a zone is refused, with advice.

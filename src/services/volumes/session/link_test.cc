@@ -10,8 +10,8 @@ using ::testing::HasSubstr;
 
 const std::string kPlain = "cairn-volume shop\nendpoints: http://a:1,http://b:2\n";
 
-TEST(Link, IsReadAsPeopleSaveIt) {
-  const Link plain = *ParseLink(kPlain);
+TEST(LinkFile, IsReadAsPeopleSaveIt) {
+  const LinkFile plain = *ParseLink(kPlain);
   EXPECT_EQ(plain.volume, "shop");
   ASSERT_EQ(plain.endpoints.size(), 2u);
   EXPECT_EQ(plain.endpoints[1].ToAddress().text, "b:2");
@@ -23,7 +23,7 @@ TEST(Link, IsReadAsPeopleSaveIt) {
            "# ours\n\n  cairn-volume: 'shop'\n\tEndpoints = a:1 , b:2, # two\nuser:\n",
            "cairn-volume shop\rendpoints:\"http://a:1/,http://b:2\"  # two", wide}) {
     EXPECT_TRUE(IsLink(text)) << text;
-    const Result<Link> link = ParseLink(text);
+    const Result<LinkFile> link = ParseLink(text);
     ASSERT_TRUE(link.ok()) << link.status();
     EXPECT_EQ(*link, plain) << text;
   }
@@ -31,11 +31,11 @@ TEST(Link, IsReadAsPeopleSaveIt) {
   EXPECT_FALSE(IsLink("a text about\ncairn-volume shop"));
 }
 
-TEST(Link, AnEndpointWithoutSchemeFollowsTheCertificates) {
+TEST(LinkFile, AnEndpointWithoutSchemeFollowsTheCertificates) {
   EXPECT_TRUE(ParseLink("cairn-volume a\nendpoints: a:1\ncacert: ca.pem")->endpoints[0].tls());
 }
 
-TEST(Link, ErrorsSayWhatToChange) {
+TEST(LinkFile, ErrorsSayWhatToChange) {
   for (const auto& [text, advice] : std::vector<std::pair<std::string, std::string>>{
            {"cairn-volume\n", "cairn-volume shop"},
            {"cairn-volume Shop\n", "not a volume's name"},
@@ -57,8 +57,8 @@ TEST(Link, ErrorsSayWhatToChange) {
   }
 }
 
-TEST(Link, IsReadAsItWasWritten) {
-  Link link = *ParseLink(kPlain);
+TEST(LinkFile, IsReadAsItWasWritten) {
+  LinkFile link = *ParseLink(kPlain);
   EXPECT_EQ(*FormatLink(link), kPlain);
   link.cacert = " odd # name";
   link.cert = "\"quoted\"";
@@ -75,8 +75,8 @@ TEST(Link, IsReadAsItWasWritten) {
   EXPECT_FALSE(FormatLink(link).ok());
 }
 
-TEST(Link, APasswordFileMustNameTheVolumeAndAllEndpoints) {
-  const Link link = *ParseLink(kPlain);
+TEST(LinkFile, APasswordFileMustNameTheVolumeAndAllEndpoints) {
+  const LinkFile link = *ParseLink(kPlain);
   EXPECT_TRUE(CheckConsent("secret\r\n" + kPlain, link).ok());
   EXPECT_TRUE(CheckConsent("secret\ncairn-volume shop\nendpoints: c:3,b:2,a:1", link).ok());
   for (const char* text : {"secret", "secret\ncairn-volume shop\nendpoints: a:1,b:3",
@@ -86,14 +86,14 @@ TEST(Link, APasswordFileMustNameTheVolumeAndAllEndpoints) {
   }
 }
 
-TEST(Link, AListMustHaveAllEndpoints) {
-  const Link link = *ParseLink(kPlain);
+TEST(LinkFile, AListMustHaveAllEndpoints) {
+  const LinkFile link = *ParseLink(kPlain);
   EXPECT_TRUE(ListsAllEndpoints("c:3,http://b:2,a:1", link));
   for (const char* list : {"", "a:1", "a:1,b:3", "https://a:1,https://b:2"})
     EXPECT_FALSE(ListsAllEndpoints(list, link)) << list;
 }
 
-TEST(Link, NoConsentCoversARelativeSocket) {
+TEST(LinkFile, NoConsentCoversARelativeSocket) {
   for (const std::string socket : {"unix:///run/cairn.sock", "unix://cairn.sock"}) {
     const std::string text = "cairn-volume shop\nendpoints: " + socket;
     const bool is_full = socket.find(":///") != std::string::npos;
@@ -102,16 +102,16 @@ TEST(Link, NoConsentCoversARelativeSocket) {
   }
 }
 
-TEST(Link, UncheckedCertificatesNeedTheirOwnConsent) {
+TEST(LinkFile, UncheckedCertificatesNeedTheirOwnConsent) {
   const std::string checked = "cairn-volume shop\nendpoints: https://a:1\n";
   const std::string unchecked = checked + "insecure-skip-tls-verify: true\n";
-  const Link link = *ParseLink(unchecked);
+  const LinkFile link = *ParseLink(unchecked);
   EXPECT_THAT(CheckConsent("secret\n" + checked, link).message(), HasSubstr("skip-tls-verify"));
   EXPECT_FALSE(ListsAllEndpoints("https://a:1", link));
   EXPECT_TRUE(CheckConsent("secret\n" + unchecked, link).ok());
 }
 
-TEST(Link, Moments) {
+TEST(LinkFile, Moments) {
   constexpr int64_t kNine = 1'799'139'600'000'000'000;
   for (const char* text : {"2027-01-05T09:00Z", "2027-01-05 09:00:00 UTC", "2027-01-05t10:30+01:30",
                            "2027-01-05 04:00:00.000 -0500", "2027-01-05T11:00:00,0+02"}) {

@@ -102,21 +102,21 @@ bool Session::fresh() const {
          (options_.max_stale > env::Duration(0) && executor_.BootTime() < fresh_until_);
 }
 
-void Session::Begin(Done done) { StartBegin(LockWish::kNo, std::move(done)); }
+void Session::Begin(Done done) { StartBegin(LockRequest::kNo, std::move(done)); }
 
 void Session::BeginWriting(env::Task queued, Done done) {
   queued_ = std::move(queued);
-  StartBegin(LockWish::kYes, std::move(done));
+  StartBegin(LockRequest::kYes, std::move(done));
 }
 
-void Session::Lock(Done done) { StartBegin(LockWish::kIfUnchanged, std::move(done)); }
+void Session::Lock(Done done) { StartBegin(LockRequest::kIfUnchanged, std::move(done)); }
 
-void Session::StartBegin(LockWish wish, Done done) {
-  if (wish == LockWish::kNo) End();
+void Session::StartBegin(LockRequest lock_request, Done done) {
+  if (lock_request == LockRequest::kNo) End();
   Start(Doing::kBegin, std::move(done));
-  wish_ = wish;
-  if (wish == LockWish::kNo && fresh()) return FinishLater(OkStatus());
-  if (wish != LockWish::kNo && options_.at) return FinishLater(OnlyReads());
+  lock_request_ = lock_request;
+  if (lock_request == LockRequest::kNo && fresh()) return FinishLater(OkStatus());
+  if (lock_request != LockRequest::kNo && options_.at) return FinishLater(OnlyReads());
   if (abort_ && !MUTATION("volumes-no-abort")) return channel_.Ask(*abort_);
   abort_.reset();
   AskForSnapshot();
@@ -135,14 +135,14 @@ void Session::AskForSnapshot() {
   if (options_.max_stale > env::Duration(0)) began_ = executor_.BootTime();
   channel_.Ask(volumes::Begin{
       .have = snapshot_.commit,
-      .lock = wish_,
+      .lock = lock_request_,
       .max_stale_ms = needs_newest_ ? 0 : Millis(options_.max_stale),
       .at_ms = options_.at ? std::max<uint64_t>(Millis(env::Duration(*options_.at)), 1) : 0});
 }
 
 void Session::OnQueued() {
-  if (doing_ != Doing::kBegin || wish_ == LockWish::kNo) return;
-  if (wish_ == LockWish::kYes) {
+  if (doing_ != Doing::kBegin || lock_request_ == LockRequest::kNo) return;
+  if (lock_request_ == LockRequest::kYes) {
     if (queued_ != nullptr) std::exchange(queued_, nullptr)();
     return;
   }
@@ -152,14 +152,14 @@ void Session::OnQueued() {
 }
 
 void Session::OnSnapshot(const Reply& reply) {
-  channel_.set_holds_lock(reply.outcome == Outcome::kOk && wish_ != LockWish::kNo);
+  channel_.set_holds_lock(reply.outcome == Outcome::kOk && lock_request_ != LockRequest::kNo);
   if (reply.outcome != Outcome::kOk) {
     needs_newest_ = true;
     return Finish(StatusOfReply(reply));
   }
   const volumes::Commit& commit = reply.snapshot.commit;
   const bool moves = commit != snapshot_.commit;
-  if (commit.revision == 0 || (moves && wish_ == LockWish::kIfUnchanged) ||
+  if (commit.revision == 0 || (moves && lock_request_ == LockRequest::kIfUnchanged) ||
       (commit.revision < revision() && !options_.at)) {
     channel_.SendEnd();
     return Finish({StatusCode::kInternal, "the member has sent a wrong snapshot"});
@@ -192,7 +192,7 @@ void Session::MoveTo(const Snapshot& snapshot, env::Duration age) {
 }
 
 void Session::End() {
-  const bool queues = doing_ == Doing::kBegin && wish_ == LockWish::kYes;
+  const bool queues = doing_ == Doing::kBegin && lock_request_ == LockRequest::kYes;
   if (queues) {
     channel_.AbandonAll();
     doing_ = Doing::kNothing;

@@ -96,7 +96,7 @@ class Session final : private Channel::Owner {
   const SessionStats& stats() const { return stats_; }
 
  private:
-  using LockWish = volumes::Begin::Lock;
+  using LockRequest = volumes::Begin::Lock;
   enum class Doing : uint8_t { kNothing, kBegin, kRead, kCommit };
 
   void Start(Doing doing, Done done);
@@ -106,7 +106,7 @@ class Session final : private Channel::Owner {
   void OnQueued() override;
   void OnFailure(const Status& why) override;
 
-  void StartBegin(LockWish wish, Done done);
+  void StartBegin(LockRequest lock_request, Done done);
   void AskForSnapshot();
   void OnSettled(const Reply& reply);
   void OnSnapshot(const Reply& reply);
@@ -140,7 +140,7 @@ class Session final : private Channel::Owner {
   Doing doing_ = Doing::kNothing;
   Done done_;
   env::Time began_;  // on the clock BootTime
-  LockWish wish_ = LockWish::kNo;
+  LockRequest lock_request_ = LockRequest::kNo;
   env::Task queued_;
   uint64_t missing_ = 0;  // the block that Read waits for
 

@@ -175,7 +175,8 @@ int OpenUnlessMarked(const Host& host, const char* name, sqlite3_file* file, int
   if (*link) MarkAsVolume(names);
   if (*link || marked == names.end()) return code;
   CloseSystemFile(file);
-  return host.Log(SQLITE_CANTOPEN, *marked + " was a link to a volume, and now none can be read " +
+  return host.Log(SQLITE_CANTOPEN, *marked +
+                                       " was a link file of a volume, and now none can be read " +
                                        "there; put it back with `cairn volume link`, or remove " +
                                        MarkerOf(*marked) + " to use a local database");
 }

@@ -39,7 +39,7 @@ Result<std::string> ReadFirstLines(const std::string& path) {
 }
 
 // Owner and mode prove nothing: a downloaded link is the user's own, and archives keep any mode.
-bool NeedsNoConsent(const std::string& path, const Link& link, const std::string& link_path) {
+bool NeedsNoConsent(const std::string& path, const LinkFile& link, const std::string& link_path) {
   const char* const known = std::getenv(kEndpointsVariable);
   if (known != nullptr && ListsAllEndpoints(known, link)) return true;
   const std::string real = env::posix::RealPath(path);
@@ -51,7 +51,7 @@ bool NeedsNoConsent(const std::string& path, const Link& link, const std::string
   return other.ok() && CheckConsent("\n" + config::PlainText(*other), link).ok();
 }
 
-Result<std::string> ReadPasswordFile(const Link& link, const std::string& link_path) {
+Result<std::string> ReadPasswordFile(const LinkFile& link, const std::string& link_path) {
   const std::string path = InFolder(env::ParentOf(link_path), link.password_file);
   if (path.empty()) return std::string();
   const Result<std::string> lines = ReadFirstLines(path);
@@ -64,7 +64,7 @@ Result<std::string> ReadPasswordFile(const Link& link, const std::string& link_p
   return text;
 }
 
-Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const Link& link,
+Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const LinkFile& link,
                                                 const std::string& folder) {
 #ifdef CAIRN_OWN_OPENSSL
   // The program may still commit while it exits. And the system's settings may load other libraries.
@@ -83,7 +83,7 @@ Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const Link&
 
 Result<std::unique_ptr<WaitingSession>> WaitingSession::Take(const std::string& path,
                                                              std::string_view text) {
-  Result<Link> link = ParseLink(text);
+  Result<LinkFile> link = ParseLink(text);
   if (!link.ok()) return link.status();
   const std::string folder = env::ParentOf(path);
   Result<std::string> password = ReadPasswordFile(*link, path);

@@ -22,7 +22,7 @@ class WaitingSession {
 
   Session& session() { return *session_; }
   env::posix::GuestEnv& loop() { return loop_; }
-  const Link& link() const { return link_; }
+  const LinkFile& link() const { return link_; }
 
   // Call it before each use. True once in a child, where the session then is a new one.
   bool NoticeFork();
@@ -44,7 +44,7 @@ class WaitingSession {
   Status Start(const std::string& folder, std::string password);
 
   std::string key_;  // all that it was made of
-  Link link_;
+  LinkFile link_;
   uint32_t forks_ = env::posix::ForkCount();
   env::posix::GuestEnv loop_;
   std::unique_ptr<env::Network> tls_;

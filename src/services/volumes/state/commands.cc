@@ -1,32 +1,25 @@
 #include "src/services/volumes/state/commands.h"
 
+#include "src/base/fields.h"
 #include "src/base/invalid.h"
-#include "src/base/wire.h"
 
 namespace cairn::volumes {
 
 std::string CommandOf(command::Kind kind, std::initializer_list<uint64_t> numbers) {
-  std::string bytes(1, static_cast<char>(kind));
-  for (const uint64_t number : numbers) WireWriter(&bytes).Varint(number);
-  return bytes;
+  return codec::Encode(codec::Fixed(kind), codec::Rest(numbers));
 }
 
 void EncodeRequestCommand(command::Kind kind, uint64_t time_ms, const auth::Caller* caller,
                           std::string_view message, std::string* to) {
   to->assign(1, static_cast<char>(kind));
-  WireWriter w(to);
-  w.Varint(time_ms);
-  w.String(caller != nullptr ? std::string_view(caller->name) : "");
-  w.Varint(caller != nullptr ? caller->since : 0);
-  w.Bytes(message);
+  codec::Append(to, time_ms, caller != nullptr ? std::string_view(caller->name) : "",
+                caller != nullptr ? caller->since : 0, codec::Rest(message));
 }
 
 bool DecodeRequestCommand(std::string_view body, RequestCommand* to) {
   WireReader r(body);
-  to->time_ms = r.Varint();
-  to->caller.name = r.String();
-  to->caller.since = r.Varint();
-  return r.ok() && Decode(r.rest(), &to->request);
+  return codec::Read(r, to->time_ms, to->caller.name, to->caller.since) &&
+         Decode(r.rest(), &to->request);
 }
 
 Status CheckWrite(const Write& write) {

@@ -4,9 +4,9 @@
 #include <array>
 
 #include "src/base/checksum.h"
+#include "src/base/fields.h"
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
-#include "src/base/wire.h"
 #include "src/cluster/apply/common_commands.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/volumes/state/history.h"
@@ -165,10 +165,8 @@ Status Machine::Load() {
   if (const auto keep = store_.System(kKeepRecord)) keep_ms_ = WireReader(*keep).Varint();
   ages_ = store_.System(kAgesRecord).value_or("");
   const std::string pins = store_.System(kPinsRecord).value_or("");
-  for (WireReader r(pins); !r.rest().empty();) {
-    const auto revision = static_cast<int64_t>(r.Varint());
-    pins_[revision] = r.Varint();
-  }
+  WireReader reader(pins);
+  codec::Read(reader, codec::Rest(pins_));
   return OkStatus();
 }
 
@@ -270,13 +268,7 @@ Status Machine::Trim(apply::Context& context, int64_t revision) {
 
 void Machine::SavePins(apply::Context& context, uint64_t time_ms) {
   std::erase_if(pins_, [time_ms](const auto& pin) { return pin.second <= time_ms; });
-  std::string bytes;
-  WireWriter w(&bytes);
-  for (const auto& [revision, end_ms] : pins_) {
-    w.Varint(static_cast<uint64_t>(revision));
-    w.Varint(end_ms);
-  }
-  context.txn().SetSystem(kPinsRecord, bytes);
+  context.txn().SetSystem(kPinsRecord, codec::Encode(codec::Rest(pins_)));
 }
 
 Status Machine::SetHead(apply::Context& context, uint64_t id, uint64_t size, uint64_t time_ms) {
@@ -288,7 +280,7 @@ Status Machine::SetHead(apply::Context& context, uint64_t id, uint64_t size, uin
     if (oldest->time_ms <= time_ms) head.time_ms = time_ms;
   }
   if (Status s = upload_ ? DeleteKey(context, kUploadKey) : OkStatus(); !s.ok()) return s;
-  if (Status s = PutKey(context, kHeadKey, EncodeHead(head)); !s.ok()) return s;
+  if (Status s = PutKey(context, kHeadKey, codec::Encode(head)); !s.ok()) return s;
   head.commit.revision = context.revision();
   head_ = head;
   upload_.reset();
@@ -296,13 +288,12 @@ Status Machine::SetHead(apply::Context& context, uint64_t id, uint64_t size, uin
 }
 
 Status Machine::SetEmptyCommit(apply::Context& context, uint64_t aborted, uint64_t time_ms) {
-  std::string bytes;
-  WireWriter(&bytes).U64(aborted);
+  const std::string bytes = codec::Encode(codec::Fixed(aborted));
   return SetHead(context, Checksum(bytes) | 1, head_.size, time_ms);
 }
 
 Status Machine::SetUpload(apply::Context& context, Upload upload) {
-  if (Status s = PutKey(context, kUploadKey, EncodeUpload(upload)); !s.ok()) return s;
+  if (Status s = PutKey(context, kUploadKey, codec::Encode(upload)); !s.ok()) return s;
   upload.revision = context.revision();
   upload_ = std::move(upload);
   return OkStatus();

@@ -2,7 +2,7 @@
 
 #include <cstring>
 
-#include "src/base/wire.h"
+#include "src/base/ordered_key.h"
 
 namespace cairn::volumes {
 namespace {
@@ -62,13 +62,9 @@ class Composer {
 
 }  // namespace
 
-BlockKey::BlockKey(uint32_t index, Part part)
-    : bytes_{kBlockPrefix,
-             static_cast<char>(index >> 24),
-             static_cast<char>(index >> 16),
-             static_cast<char>(index >> 8),
-             static_cast<char>(index),
-             static_cast<char>(part)} {}
+BlockKey::BlockKey(uint32_t index, Part part) {
+  WriteOrderedKey(bytes_.data(), kBlockPrefix, index, part);
+}
 
 std::optional<BlockKey> BlockKey::Parse(std::string_view key) {
   BlockKey parsed(0, kImage);
@@ -78,17 +74,11 @@ std::optional<BlockKey> BlockKey::Parse(std::string_view key) {
   return parsed;
 }
 
-uint32_t BlockKey::index() const {
-  uint32_t index = 0;
-  for (const char byte : view().substr(1, 4)) index = index << 8 | static_cast<uint8_t>(byte);
-  return index;
-}
+uint32_t BlockKey::index() const { return NumberInKey<uint32_t>(view(), 1); }
 
 void EncodeBlockValue(uint64_t checksum, std::string_view bytes, std::string* to) {
   to->clear();
-  WireWriter w(to);
-  w.U64(checksum);
-  w.Bytes(bytes);
+  codec::Append(to, codec::Fixed(checksum), codec::Rest(bytes));
 }
 
 Result<Block> DecodeBlockValue(const BlockKey& key, std::string_view value) {
@@ -98,30 +88,6 @@ Result<Block> DecodeBlockValue(const BlockKey& key, std::string_view value) {
   if (!r.ok() || !(image ? r.rest().size() == kBlockBytes : IsPatch(r.rest())))
     return Undecodable("a block");
   return Block{key.index(), image ? Block::Form::kWhole : Block::Form::kPatch, checksum, r.rest()};
-}
-
-std::string EncodeHead(const Snapshot& head) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.Varint(head.commit.id);
-  w.Varint(head.size);
-  w.Varint(head.time_ms);
-  return bytes;
-}
-
-std::string EncodeUpload(const Upload& upload) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.Varint(upload.id);
-  w.Varint(upload.size);
-  w.Varint(upload.owner.session);
-  w.Varint(upload.owner.tag);
-  w.Varint(upload.next_part);
-  w.Varint(upload.next_block);
-  w.Varint(upload.undoing ? 1 : 0);
-  w.Varint(static_cast<uint64_t>(upload.previous));
-  for (const uint32_t index : upload.blocks) w.Varint(index);
-  return bytes;
 }
 
 Result<bool> ReadValue(mvcc::Store& store, std::string_view key, int64_t revision,
@@ -137,9 +103,8 @@ Result<Snapshot> ReadHead(mvcc::Store& store, int64_t revision) {
   bool decoded = true;
   const auto found =
       store.Range({.keys = {kHeadKey, {}}, .revision = revision}, [&](const mvcc::KeyValue& kv) {
-        WireReader r(kv.value);
-        head = {{kv.mod_revision, r.Varint()}, r.Varint(), r.Varint()};
-        decoded = r.done() && head.size <= kMaxVolumeBytes;
+        decoded = codec::Decode(kv.value, head);
+        head.commit.revision = kv.mod_revision;
       });
   if (!found.ok()) return found.status();
   if (!decoded) return Undecodable("the head");
@@ -151,18 +116,8 @@ Result<std::optional<Upload>> ReadUpload(mvcc::Store& store, int64_t revision) {
   bool decoded = true;
   const auto found =
       store.Range({.keys = {kUploadKey, {}}, .revision = revision}, [&](const mvcc::KeyValue& kv) {
-        WireReader r(kv.value);
-        const auto small = [&r] { return static_cast<uint32_t>(r.Varint()); };
-        upload = Upload{.id = r.Varint(),
-                        .size = r.Varint(),
-                        .owner = {r.Varint(), r.Varint()},
-                        .next_part = small(),
-                        .next_block = small(),
-                        .undoing = r.Varint() != 0,
-                        .previous = static_cast<int64_t>(r.Varint()),
-                        .revision = kv.mod_revision};
-        while (!r.rest().empty()) upload->blocks.push_back(small());
-        decoded = r.ok();
+        decoded = codec::Decode(kv.value, upload.emplace());
+        upload->revision = kv.mod_revision;
       });
   if (!found.ok()) return found.status();
   if (!decoded) return Undecodable("an upload");

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/status.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/store/mvcc/store.h"
@@ -64,9 +65,16 @@ struct Upload {
   std::vector<uint32_t> blocks = {};  // of the newest part
   int64_t revision = 0;               // of this record; not stored
 };
+void Fields(auto& io, Is<Upload> auto& v) {
+  io(v.id, v.size, v.owner.session, v.owner.tag, v.next_part, v.next_block, v.undoing, v.previous,
+     codec::Rest(v.blocks));
+}
 
-std::string EncodeHead(const Snapshot& head);
-std::string EncodeUpload(const Upload& upload);
+// The head. Its revision is that of its record.
+void Fields(auto& io, Is<Snapshot> auto& v) {
+  io(v.commit.id, v.size, v.time_ms);
+  io.Check(v.size <= kMaxVolumeBytes);
+}
 
 // Whether the key exists. If so, *value is replaced.
 Result<bool> ReadValue(mvcc::Store& store, std::string_view key, int64_t revision,

@@ -2,35 +2,36 @@
 
 #include <algorithm>
 #include <memory>
-#include <utility>
 #include <vector>
 
+#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/services/common/metrics_text.h"
-#include "src/services/etcd/wiring/carrier.h"
+#include "src/services/etcd/wiring/etcd_front_end.h"
 #include "src/services/volumes/wiring/store_kind.h"
+#include "src/services/volumes/wiring/volume_command.h"
 
 namespace cairn::volumes {
 namespace {
 
 class RunningVolumes final : public frontend::Running {
  public:
-  explicit RunningVolumes(const frontend::Process& process)
-      : executor_(process.env.executor), host_(process.host), self_(process.self) {}
-
-  void OnCarrierStarted(Running& running) override {
-    etcd::Carrier& carrier = etcd::Carrier::Of(running);
-    ServeVolumes(carrier.front_end(), self_, {.request_timeout = carrier.limits().request_timeout},
-                 stats_);
+  explicit RunningVolumes(const frontend::Process& process) : host_(process.host) {
+    ServeVolumes(process.clients, process.self,
+                 {.request_timeout = process.clients.limits().request_timeout}, stats_);
   }
-  // The carrier gives up the sessions.
+
+  // The client port gives up the sessions.
   void Stop(env::Duration, env::Task done) override {
     stats_->stopping = true;
-    executor_.Post(std::move(done));
+    done();
   }
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (count() == 0) return;
+    background::JobReports jobs;
+    for (const background::Runner* runner : stats_->runners) runner->AddReports(&jobs);
+    monitor::AddBackground(jobs, vitals);
     monitor::AddRow({.service = "SQLite",
                      .requests = stats_->requests,
                      .failed = stats_->failed,
@@ -79,33 +80,19 @@ class RunningVolumes final : public frontend::Running {
     return static_cast<uint64_t>(std::ranges::count_if(host_.stores().all(), is_volume));
   }
 
-  env::Executor& executor_;
-  member::Host& host_;
-  const NodeId self_;
+  member::HostView& host_;
   const std::shared_ptr<VolumeStats> stats_ = std::make_shared<VolumeStats>();
 };
 
-class VolumesSetup final : public frontend::Setup {
- public:
-  size_t weight() const override { return 0; }  // its clients count as etcd's
-  size_t largest_request() const override { return kMaxPartBytes; }
-  void AddStoreKinds(member::HostOptions& options) const override { AddStoreKind(options); }
-  void AddRisks(const cairnpb::Report&, std::vector<monitor::Risk>*) const override {}
-  Result<std::unique_ptr<frontend::Running>> Start(
-      const frontend::Process& process) const override {
-    return std::unique_ptr<frontend::Running>(std::make_unique<RunningVolumes>(process));
-  }
-};
-
-Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues&, config::TextOfFile,
-                                                   config::Common*) {
-  return std::unique_ptr<frontend::Setup>(std::make_unique<VolumesSetup>());
-}
-
 }  // namespace
 
-frontend::Service AsService(const frontend::Command& command) {
-  return {.flags = {}, .commands = {command}, .configure = Configure};
+// Its clients count as etcd's.
+frontend::Service AsService() {
+  return {.commands = {VolumeCommand()},
+          .configure = frontend::WithoutFlags(
+              {.largest_request = kMaxPartBytes,
+               .add_store_kinds = [](auto& options) { AddStoreKind(options); },
+               .start = frontend::Start<RunningVolumes>})};
 }
 
 }  // namespace cairn::volumes

@@ -5,7 +5,6 @@
 
 namespace cairn::volumes {
 
-// `command` comes from the program, because it builds on `cairn store`.
-frontend::Service AsService(const frontend::Command& command);
+frontend::Service AsService();
 
 }  // namespace cairn::volumes

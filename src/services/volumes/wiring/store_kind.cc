@@ -86,6 +86,7 @@ void ServeVolumes(etcd::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes&
                            .catch_up = store.services().catch_up(),
                            .quota = store.services().quota(),
                            .self = self,
+                           .name = group.name(),
                            .has_copy = [&group](NodeId id) { return group.record().IsHolder(id); },
                            .read_failed =
                                [&group](const Status& why) { group.failures().OnReadFailed(why); },

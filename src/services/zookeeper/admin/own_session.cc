@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/cluster/background/proposal.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/session.h"
 #include "src/services/zookeeper/import/side.h"
@@ -23,12 +24,9 @@ OwnSession::OwnSession(Service& service)
 
 env::Time OwnSession::Deadline() const { return service_.executor.Now() + kOwnWritePatience; }
 
-void OwnSession::Open(Done done) {
-  service_.copy.replica.Propose(
-      Encode(CommandKind::kOpen, session_), Deadline(),
-      lifetime_.Guard([then = std::move(done)](const Result<std::string>& reply) mutable {
-        then(reply.status());
-      }));
+env::Future<Status> OwnSession::Open() {
+  return background::Propose(service_.copy.replica, Encode(CommandKind::kOpen, session_),
+                             Deadline());
 }
 
 std::string OwnSession::CommandFor(const std::vector<Call>& writes) const {
@@ -51,28 +49,26 @@ std::string OwnSession::CommandFor(const std::vector<Call>& writes) const {
   return command;
 }
 
-void OwnSession::Write(std::vector<Call> writes, Done done) {
-  const std::string command = CommandFor(writes);
-  service_.copy.replica.Propose(
-      command, Deadline(),
-      lifetime_.Guard([this, left = std::move(writes),
-                       then = std::move(done)](const Result<std::string>& replies) mutable {
-        if (!replies.ok()) return then(replies.status());
-        auto write = left.begin();
-        for (JuteReader frames(*replies); !frames.rest().empty(); ++write) {
-          JuteReader reply(frames.String());
-          refusal_ = ReadReplyHeader(reply).error;
-          if (refusal_ == Error::kOk) continue;
-          const bool has_path = write->op == Op::kImportNode;
-          return then({StatusCode::kFailedPrecondition,
-                       "the tree refuses " +
-                           (has_path ? Quoted(JuteReader(write->body).String()) : "the restore") +
-                           ": " + importing::WhyRefused(refusal_)});
-        }
-        // A command ends early once it has written much.
-        left.erase(left.begin(), write);
-        left.empty() ? then(OkStatus()) : Write(std::move(left), std::move(then));
-      }));
+env::Routine<Status> OwnSession::Write(std::vector<Call> writes) {
+  while (!writes.empty()) {
+    const env::Future<Result<std::string>> applied;
+    service_.copy.replica.Propose(CommandFor(writes), Deadline(), applied.Setter());
+    const Result<std::string> replies = co_await applied;
+    if (!replies.ok()) co_return replies.status();
+    auto write = writes.begin();
+    for (JuteReader frames(*replies); !frames.rest().empty(); ++write) {
+      JuteReader reply(frames.String());
+      refusal_ = ReadReplyHeader(reply).error;
+      if (refusal_ == Error::kOk) continue;
+      const std::string what =
+          write->op == Op::kImportNode ? Quoted(JuteReader(write->body).String()) : "the restore";
+      co_return Status(StatusCode::kFailedPrecondition,
+                       "the tree refuses " + what + ": " + importing::WhyRefused(refusal_));
+    }
+    // A command ends early once it has written much.
+    writes.erase(writes.begin(), write);
+  }
+  co_return OkStatus();
 }
 
 void OwnSession::Close() {

@@ -4,6 +4,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/cluster/background/worker.h"
 #include "src/services/zookeeper/admin/json.h"
 #include "src/services/zookeeper/admin/tree_pages.h"
 #include "src/services/zookeeper/import/target.h"
@@ -71,7 +72,11 @@ Restore::Restore(env::FileSystem& files, std::string folder, Service& service, h
       service_(service),
       call_(call),
       worker_(service.executor.NewWorker("restore", env::Priority::kOrdinary)) {
-  OnWorker([this] { return OpenFile(); }, [] {});
+  background::OnWorker(
+      *worker_, [this] { return OpenFile(); },
+      [this](const Status& opened) {
+        if (!opened.ok()) Finish(opened);
+      });
 }
 
 Restore::~Restore() { Finish({StatusCode::kUnavailable, std::string(figures::kNotServing)}); }
@@ -104,45 +109,60 @@ Status Restore::ReadBatch(size_t bytes) {
   return OkStatus();
 }
 
-void Restore::OnWorker(absl::AnyInvocable<Status()> step, env::Task then) {
-  const auto outcome = std::make_shared<Status>();
-  worker_->Run([outcome, work = std::move(step)]() mutable { *outcome = work(); },
-               [outcome, done = Then(std::move(then))]() mutable { done(*outcome); });
-}
-
-OwnSession::Done Restore::Then(env::Task then) {
-  return [this, next = std::move(then)](const Status& status) mutable {
-    if (!status.ok()) Finish(status);
-    if (!finished()) next();
-  };
-}
-
 void Restore::Receive(std::string_view piece, bool last) {
   if (finished()) return;
-  OnWorker([this, bytes = std::string(piece)] { return Append(bytes); },
-           [this, size = piece.size(), last] {
-             call_.Consume(size);
-             if (last) BeginPass(Stage::kChecking);
-           });
+  background::OnWorker(
+      *worker_, [this, bytes = std::string(piece)] { return Append(bytes); },
+      [this, size = piece.size(), last](const Status& appended) {
+        if (!appended.ok()) Finish(appended);
+        if (finished()) return;
+        call_.Consume(size);
+        if (last) import_.Start([this] { Finish(import_.result()); });
+      });
 }
 
-void Restore::BeginPass(Stage stage) {
+env::Routine<Status> Restore::Import() {
+  const Status checked = co_await Pass(Stage::kChecking);
+  if (!checked.ok()) co_return checked;
+  if (!root_) co_return Status(StatusCode::kDataLoss, "the file has no nodes");
+  const Status opened = co_await session_.emplace(service_).Open();
+  if (!opened.ok()) co_return opened;
+
+  stage_ = Stage::kLoading;  // the import may open although the write fails
+  const int64_t zxid = importing::ZxidAbove(pass_->zxid());
+  const std::vector<Call> begin = {call::ImportBegin(zxid)};
+  const Status begun = co_await session_->Write(begin);
+  if (session_->refusal() == Error::kNotEmpty) {
+    const Status compared = co_await Pass(Stage::kComparing);
+    if (!compared.ok()) co_return compared;
+    co_return service_.copy.machine.nodes() + swept_ <= pass_->nodes() ? OkStatus() : OtherNodes();
+  }
+  if (!begun.ok()) co_return begun;
+
+  const Status loaded = co_await Pass(Stage::kLoading);
+  if (!loaded.ok()) co_return loaded;
+  if (Status s = pass_->CheckNodes(service_.copy.machine.nodes()); !s.ok()) co_return s;
+  // The end alone would also succeed after another restore has taken over and finished.
+  const std::vector<Call> end = {*root_, call::ImportEnd(zxid)};
+  co_return co_await session_->Write(end);
+}
+
+env::Routine<Status> Restore::Pass(Stage stage) {
   stage_ = stage;
   pass_.emplace(*file_);
-  NextBatch();
-}
-
-void Restore::NextBatch() {
-  const size_t bytes = stage_ == Stage::kComparing ? kCompareBatchBytes : kLoadBatchBytes;
-  OnWorker([this, bytes] { return ReadBatch(bytes); },
-           [this] {
-             if (batch_.empty()) return EndPass();
-             if (!root_) root_ = batch_.front();
-             OwnSession::Done next = Then([this] { NextBatch(); });
-             if (stage_ == Stage::kLoading)
-               return session_->Write(std::move(batch_), std::move(next));
-             next(stage_ == Stage::kChecking ? CheckSizes() : Compare());
-           });
+  const size_t bytes = stage == Stage::kComparing ? kCompareBatchBytes : kLoadBatchBytes;
+  const auto read_batch = [this, bytes] { return ReadBatch(bytes); };
+  for (;;) {
+    Status status = co_await background::OnWorker(*worker_, read_batch);
+    if (!status.ok() || batch_.empty()) co_return status;
+    if (!root_) root_ = batch_.front();
+    if (stage == Stage::kLoading) {
+      status = co_await session_->Write(std::move(batch_));
+    } else {
+      status = stage == Stage::kChecking ? CheckSizes() : Compare();
+    }
+    if (!status.ok()) co_return status;
+  }
 }
 
 // No client could have written a larger node here.
@@ -183,31 +203,6 @@ Status Restore::Compare() {
     if (found != Reader::Found::kYes || !same) return OtherNodes();
   }
   return OkStatus();
-}
-
-void Restore::BeginImport() {
-  stage_ = Stage::kLoading;  // the import may open although the write fails
-  session_->Write({call::ImportBegin(importing::ZxidAbove(pass_->zxid()))},
-                  [this](const Status& s) {
-                    if (session_->refusal() == Error::kNotEmpty)
-                      return BeginPass(Stage::kComparing);
-                    s.ok() ? BeginPass(Stage::kLoading) : Finish(s);
-                  });
-}
-
-void Restore::EndPass() {
-  if (stage_ == Stage::kChecking) {
-    if (!root_) return Finish({StatusCode::kDataLoss, "the file has no nodes"});
-    return session_.emplace(service_).Open(Then([this] { BeginImport(); }));
-  }
-  const int64_t nodes = service_.copy.machine.nodes();
-  if (stage_ == Stage::kComparing) {
-    return Finish(nodes + swept_ <= pass_->nodes() ? OkStatus() : OtherNodes());
-  }
-  if (Status s = pass_->CheckNodes(nodes); !s.ok()) return Finish(s);
-  // The end alone would also succeed after another restore has taken over and finished.
-  session_->Write({*root_, call::ImportEnd(importing::ZxidAbove(pass_->zxid()))},
-                  [this](const Status& ended) { Finish(ended); });
 }
 
 void Restore::Finish(const Status& status) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "src/env/env.h"
+#include "src/env/routine.h"
 #include "src/net/http/server.h"
 #include "src/services/zookeeper/admin/own_session.h"
 #include "src/services/zookeeper/import/snapshot_calls.h"
@@ -34,7 +35,7 @@ class Restore {
 
  private:
   class Upload;
-  enum class Stage : uint8_t { kReceiving, kChecking, kLoading, kComparing, kFinished };
+  enum class Stage : uint8_t { kChecking, kLoading, kComparing, kFinished };
 
   Restore(env::FileSystem& files, std::string folder, Service& service, http::HttpCall call);
 
@@ -43,24 +44,19 @@ class Restore {
   Status Append(std::string_view piece);
   Status ReadBatch(size_t bytes);
 
-  // Runs `then` on the loop if `step` has succeeded, and otherwise ends the restore.
-  void OnWorker(absl::AnyInvocable<Status()> step, env::Task then);
-  OwnSession::Done Then(env::Task then);
-
   void Receive(std::string_view piece, bool last);
-  void BeginPass(Stage stage);
-  void NextBatch();
+  env::Routine<Status> Import();
+  // Reads the whole file, and does with each batch what the stage asks for.
+  env::Routine<Status> Pass(Stage stage);
   Status CheckSizes() const;
   Status Compare();
-  void BeginImport();
-  void EndPass();
   void Finish(const Status& status);
 
   env::FileSystem& files_;
   const std::string folder_;
   Service& service_;
   http::HttpCall call_;
-  Stage stage_ = Stage::kReceiving;
+  Stage stage_ = Stage::kChecking;
   std::optional<OwnSession> session_;
   std::optional<Call> root_;  // the file's first node
   int64_t swept_ = 0;         // nodes that the comparison has found to be swept
@@ -69,6 +65,7 @@ class Restore {
   uint64_t file_bytes_ = 0;
   std::optional<importing::SnapshotCalls> pass_;
   std::vector<Call> batch_;
+  env::Routine<Status> import_ = Import();     // starts once the file is whole
   const std::unique_ptr<env::Worker> worker_;  // destroyed first
 };
 

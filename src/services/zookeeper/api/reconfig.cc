@@ -7,6 +7,7 @@
 
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/background/proposal.h"
 #include "src/cluster/membership/url.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/wall_clock.h"
@@ -95,58 +96,49 @@ Error PlanReconfig(std::string_view body, const Ensemble& ensemble, ReconfigPlan
 }
 
 void Reconfig::Run(ReconfigPlan plan, Done done) {
-  plan_ = std::move(plan);
-  done_ = std::move(done);
-  BeginStep();
-}
-
-void Reconfig::BeginStep() {
-  if (plan_.empty()) return End(Error::kOk);
-  retry_until_ = executor_.Now() + kStepPatience;
-  ChangeMember();
-}
-
-void Reconfig::ChangeMember() {
-  const ReconfigStep& step = plan_.front();
-  const env::Time deadline = executor_.Now() + kStepPatience;
-  const auto changed = lifetime_.Guard([this](const Result<NodeId>& member) {
-    if (!member.ok()) return Fail(member.status());
-    WriteLine(*member);
+  run_.emplace(TakeSteps(std::move(plan))).Start([this, tell = std::move(done)]() mutable {
+    tell(run_->result());
   });
-  if (step.leaving != kNobody) return copy_.members.Remove(step.leaving, deadline, changed);
-  copy_.members.Add(step.peer_address, step.learner, deadline, changed);
 }
 
-void Reconfig::WriteLine(NodeId member) {
-  const ReconfigStep& step = plan_.front();
-  const ServerCommand command{member, step.number, UnixMillis(executor_), step.line};
-  copy_.replica.Propose(Encode(command), executor_.Now() + kStepPatience,
-                        lifetime_.Guard([this](const Result<std::string>& reply) {
-                          if (!reply.ok()) return Fail(Status::OutcomeUnknown(reply.status()));
-                          plan_.pop_front();
-                          BeginStep();
-                        }));
-}
-
-void Reconfig::Fail(const Status& why) {
-  // For instance, the leader wants all members to have been connected for a few seconds.
-  const bool passing = why.code() == StatusCode::kUnavailable && !why.outcome_unknown();
-  if (passing && executor_.Now() < retry_until_) {
-    retry_ = executor_.Schedule(executor_.Now() + kStepRetry, [this] { ChangeMember(); });
-    return;
+env::Routine<Error> Reconfig::TakeSteps(ReconfigPlan plan) {
+  for (const ReconfigStep& step : plan) {
+    const env::Time until = executor_.Now() + kStepPatience;
+    Status why = co_await TryStep(step);
+    // For instance, the leader wants all members to have been connected for a few seconds.
+    while (why.code() == StatusCode::kUnavailable && !why.outcome_unknown() &&
+           executor_.Now() < until) {
+      co_await env::Sleep(executor_, kStepRetry);
+      why = co_await TryStep(step);
+    }
+    if (why.ok()) continue;
+    // The client gets only a number, so the log has the reason.
+    log::Warn("a ZooKeeper client's reconfig has failed",
+              {{"server", step.number}, {"error", why}});
+    if (why.outcome_unknown()) co_return Error::kConnectionLoss;
+    if (why.code() == StatusCode::kInvalidArgument) co_return Error::kBadArguments;
+    co_return why.reason() == Reason::kConfChangeRefused ? Error::kReconfigInProgress
+                                                         : Error::kNewConfigNoQuorum;
   }
-  // The client gets only a number, so the log has the reason.
-  log::Warn("a ZooKeeper client's reconfig has failed",
-            {{"server", plan_.front().number}, {"error", why}});
-  if (why.outcome_unknown()) return End(Error::kConnectionLoss);
-  if (why.code() == StatusCode::kInvalidArgument) return End(Error::kBadArguments);
-  End(why.reason() == Reason::kConfChangeRefused ? Error::kReconfigInProgress
-                                                 : Error::kNewConfigNoQuorum);
+  co_return Error::kOk;
 }
 
-void Reconfig::End(Error error) {
-  plan_.clear();
-  std::exchange(done_, nullptr)(error);
+// Changes the member, and then writes its line.
+env::Routine<Status> Reconfig::TryStep(const ReconfigStep& step) {
+  const env::Future<Result<NodeId>> changed;
+  const env::Time deadline = executor_.Now() + kStepPatience;
+  if (step.leaving != kNobody) {
+    copy_.members.Remove(step.leaving, deadline, changed.Setter());
+  } else {
+    copy_.members.Add(step.peer_address, step.learner, deadline, changed.Setter());
+  }
+  const Result<NodeId> member = co_await changed;
+  if (!member.ok()) co_return member.status();
+  const std::string line =
+      Encode(ServerCommand{*member, step.number, UnixMillis(executor_), step.line});
+  const Status written =
+      co_await background::Propose(copy_.replica, line, executor_.Now() + kStepPatience);
+  co_return written.ok() ? written : Status::OutcomeUnknown(written);
 }
 
 }  // namespace cairn::zookeeper

@@ -12,8 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "src/base/lifetime.h"
-#include "src/env/executor.h"
+#include "src/env/routine.h"
 #include "src/services/zookeeper/api/front_end.h"
 #include "src/services/zookeeper/machine/ensemble.h"
 
@@ -38,26 +37,18 @@ class Reconfig {
 
   // `copy` must outlive this object.
   Reconfig(env::Executor& executor, const Copy& copy) : executor_(executor), copy_(copy) {}
-  ~Reconfig() { executor_.Cancel(retry_); }
 
-  bool running() const { return !plan_.empty(); }
+  bool running() const { return run_ && !run_->done(); }
   // The plan is not empty, and no other one is running. `done` never runs inside this call.
   void Run(ReconfigPlan plan, Done done);
 
  private:
-  void BeginStep();
-  void ChangeMember();
-  void WriteLine(NodeId member);
-  void Fail(const Status& why);
-  void End(Error error);
+  env::Routine<Error> TakeSteps(ReconfigPlan plan);
+  env::Routine<Status> TryStep(const ReconfigStep& step);
 
   env::Executor& executor_;
   const Copy& copy_;
-  ReconfigPlan plan_;
-  Done done_;
-  env::Time retry_until_;
-  env::TimerId retry_;
-  Lifetime lifetime_;
+  std::optional<env::Routine<Error>> run_;
 };
 
 }  // namespace cairn::zookeeper

@@ -54,7 +54,7 @@ class Gzip final : public Unpacker {
     stream_.avail_out = kPieceBytes;
     Status status;
     while (status.ok() && stream_.avail_out > 0 && !ended_) status = Inflate();
-    to->resize(to->size() - stream_.avail_out);
+    to->erase(had + kPieceBytes - stream_.avail_out);
     return status;
   }
 

@@ -1,49 +1,44 @@
 #include "src/services/zookeeper/machine/commands.h"
 
-#include "src/base/wire.h"
+#include "src/base/fields.h"
 
 namespace cairn::zookeeper {
 namespace {
 
 constexpr uint8_t kSuper = 1, kTtlNodes = 2, kEnforceQuota = 4, kOnlySuperImports = 8;
 
-WireWriter BeginCommand(CommandKind kind, std::string* to) {
-  to->clear();
-  to->push_back(static_cast<char>(kind));
-  return WireWriter(to);
-}
-
 }  // namespace
 
+void Fields(auto& io, Is<SessionCommand> auto& v) {
+  io(codec::Fixed(v.session), codec::Fixed(v.owner), codec::Fixed(v.timeout_ms));
+  io.Check(v.owner != 0 && v.timeout_ms > 0);
+}
+void Fields(auto& io, Is<SweepCommand::Item> auto& v) { io(v.path, v.mzxid, v.pzxid); }
+void Fields(auto& io, Is<ServerCommand> auto& v) {
+  io(codec::Fixed(v.member), v.number, v.time_ms, v.address);
+  io.Check(v.number >= 0);
+}
+
 std::string Encode(const StartCommand& command) {
-  std::string bytes;
-  BeginCommand(CommandKind::kStart, &bytes).String(command.secret);
-  return bytes;
+  return codec::Encode(codec::Fixed(CommandKind::kStart), command.secret);
 }
 
 bool Decode(std::string_view body, StartCommand* command) {
-  WireReader r(body);
-  command->secret = r.String();
-  return r.done() && !command->secret.empty();
+  return codec::Decode(body, command->secret) && !command->secret.empty();
 }
 
 std::string Encode(CommandKind kind, const SessionCommand& command) {
-  std::string bytes;
-  WireWriter w = BeginCommand(kind, &bytes);
-  w.U64(static_cast<uint64_t>(command.session));
-  w.U64(command.owner);
-  w.U32(static_cast<uint32_t>(command.timeout_ms));
-  return bytes;
+  return codec::Encode(codec::Fixed(kind), command);
 }
 
 bool Decode(std::string_view body, SessionCommand* command) {
-  WireReader r(body);
-  *command = {static_cast<int64_t>(r.U64()), r.U64(), static_cast<int32_t>(r.U32())};
-  return r.done() && command->owner != 0 && command->timeout_ms > 0;
+  return codec::Decode(body, *command);
 }
 
 void Encode(const RequestsCommand& command, std::string* to) {
-  WireWriter w = BeginCommand(CommandKind::kRequests, to);
+  to->clear();
+  WireWriter w(to);
+  w.U8(static_cast<uint8_t>(CommandKind::kRequests));
   w.U64(static_cast<uint64_t>(command.session));
   w.U64(command.owner);
   w.Varint(static_cast<uint64_t>(command.time_ms));
@@ -78,41 +73,17 @@ bool Decode(std::string_view body, RequestsCommand* command) {
 }
 
 std::string Encode(const SweepCommand& command) {
-  std::string bytes;
-  WireWriter w = BeginCommand(CommandKind::kSweep, &bytes);
-  for (const SweepCommand::Item& item : command.items) {
-    w.String(item.path);
-    w.Varint(static_cast<uint64_t>(item.mzxid));
-    w.Varint(static_cast<uint64_t>(item.pzxid));
-  }
-  return bytes;
+  return codec::Encode(codec::Fixed(CommandKind::kSweep), codec::Rest(command.items));
 }
 
 bool Decode(std::string_view body, SweepCommand* command) {
-  WireReader r(body);
-  command->items.clear();
-  while (!r.rest().empty()) {
-    command->items.push_back({std::string(r.String()), static_cast<int64_t>(r.Varint()),
-                              static_cast<int64_t>(r.Varint())});
-  }
-  return r.ok();
+  return codec::Decode(body, codec::Rest(command->items));
 }
 
 std::string Encode(const ServerCommand& command) {
-  std::string bytes;
-  WireWriter w = BeginCommand(CommandKind::kServer, &bytes);
-  w.U64(command.member.value);
-  w.Varint(static_cast<uint64_t>(command.number));
-  w.Varint(static_cast<uint64_t>(command.time_ms));
-  w.String(command.address);
-  return bytes;
+  return codec::Encode(codec::Fixed(CommandKind::kServer), command);
 }
 
-bool Decode(std::string_view body, ServerCommand* command) {
-  WireReader r(body);
-  *command = {NodeId(r.U64()), static_cast<int64_t>(r.Varint()), static_cast<int64_t>(r.Varint()),
-              r.String()};
-  return r.done() && command->number >= 0;
-}
+bool Decode(std::string_view body, ServerCommand* command) { return codec::Decode(body, *command); }
 
 }  // namespace cairn::zookeeper

@@ -1,7 +1,7 @@
 #include "src/services/zookeeper/machine/ensemble.h"
 
+#include "src/base/fields.h"
 #include "src/base/log.h"
-#include "src/base/wire.h"
 
 namespace cairn::zookeeper {
 
@@ -31,28 +31,13 @@ std::string Ensemble::ConfigText() const {
   return text + "version=" + log::Hex(static_cast<uint64_t>(version));
 }
 
-std::string Encode(const Ensemble& ensemble) {
-  std::string record;
-  WireWriter w(&record);
-  w.String(ensemble.secret);
-  w.Varint(static_cast<uint64_t>(ensemble.version));
-  for (const auto& [number, server] : ensemble.servers) {
-    w.Varint(static_cast<uint64_t>(number));
-    w.U64(server.member.value);
-    w.String(server.address);
-  }
-  return record;
-}
+void Fields(auto& io, Is<Ensemble::Server> auto& v) { io(codec::Fixed(v.member), v.address); }
+void Fields(auto& io, Is<Ensemble> auto& v) { io(v.secret, v.version, codec::Rest(v.servers)); }
+
+std::string Encode(const Ensemble& ensemble) { return codec::Encode(ensemble); }
 
 bool Decode(std::string_view record, Ensemble* ensemble) {
-  WireReader r(record);
-  ensemble->secret = r.String();
-  ensemble->version = static_cast<int64_t>(r.Varint());
-  while (!r.rest().empty()) {
-    const auto number = static_cast<int64_t>(r.Varint());
-    ensemble->servers[number] = {NodeId(r.U64()), std::string(r.String())};
-  }
-  return r.ok();
+  return codec::Decode(record, *ensemble);
 }
 
 }  // namespace cairn::zookeeper

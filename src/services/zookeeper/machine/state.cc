@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "src/base/fields.h"
 #include "src/base/wire.h"
 #include "src/services/zookeeper/machine/saved_record.h"
 
@@ -18,6 +19,10 @@ constexpr size_t kWorkForAKey = 6;
 constexpr uint64_t kZxidsSkippedByRestore = uint64_t{1} << 42;
 
 }  // namespace
+
+void Fields(auto& io, Is<State::Numbers> auto& v) {
+  io(v.tree.zxid_base, v.tree.nodes, v.tree.quota_nodes, v.importer);
+}
 
 std::string SavedRecord(std::string_view name, std::string_view value) {
   if (name == kNumbersRecord) {
@@ -40,10 +45,9 @@ std::string SavedRecord(std::string_view name, std::string_view value) {
 Status State::Load(const mvcc::Store& store) {
   const std::optional<std::string> record = store.System(kNumbersRecord);
   if (!record) return OkStatus();
-  WireReader r(*record);
-  const auto next = [&r] { return static_cast<int64_t>(r.Varint()); };
-  saved_ = numbers = {{next(), next(), next()}, next()};
-  const bool sound = r.done() && Decode(store.System(kEnsembleRecord).value_or(""), &ensemble);
+  const bool sound = codec::Decode(*record, numbers) &&
+                     Decode(store.System(kEnsembleRecord).value_or(""), &ensemble);
+  saved_ = numbers;
   return sound ? OkStatus() : DamagedRecord();
 }
 
@@ -59,12 +63,7 @@ void State::EndEntry(apply::Context& context) {
   context.stats.operations.puts += txn.totals().puts;
   context.stats.operations.put_bytes += txn.totals().put_bytes;
   if (std::exchange(saved_, numbers) == numbers) return;
-  std::string record;
-  const TreeTotals& totals = numbers.tree;
-  for (const int64_t n : {totals.zxid_base, totals.nodes, totals.quota_nodes, numbers.importer}) {
-    WireWriter(&record).Varint(static_cast<uint64_t>(n));
-  }
-  context.txn().SetSystem(kNumbersRecord, record);
+  context.txn().SetSystem(kNumbersRecord, codec::Encode(numbers));
 }
 
 replica::StateMachine::Reply Job::Go(apply::Context& context) {

@@ -7,4 +7,4 @@ cairn_library(zookeeper_wiring
 cairn_library(zookeeper_service
   SOURCES import_command.cc service.cc
   DEPS cairn_zookeeper_admin cairn_zookeeper_config cairn_zookeeper_import cairn_zookeeper_wiring cairn_env_posix
-    cairn_monitor cairn_service)
+    cairn_client cairn_monitor cairn_service)

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/membership/url.h"
 #include "src/services/zookeeper/api/front_end.h"
 
@@ -15,7 +15,7 @@ namespace cairn::zookeeper {
 class HostMembers final : public Members {
  public:
   // `advertise` is "host:port" for clients, or empty.
-  HostMembers(env::Executor& executor, member::Host& host, NodeId self, std::string advertise)
+  HostMembers(env::Executor& executor, member::HostView& host, NodeId self, std::string advertise)
       : executor_(executor), host_(host), self_(self), advertise_(std::move(advertise)) {}
 
   void Add(std::string_view peer_address, bool learner, env::Time deadline, Done done) override;
@@ -29,7 +29,7 @@ class HostMembers final : public Members {
   void Answer(Result<NodeId> outcome, Done done);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const NodeId self_;
   const std::string advertise_;
 };

@@ -1,6 +1,5 @@
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -15,14 +14,9 @@
 namespace cairn::zookeeper {
 namespace {
 
-// ZooKeeper's clients never read the past, and never ask for a compaction. Only a member that
-// catches up by an increment needs some history.
-constexpr env::Duration kZooKeeperHistory = env::seconds(60);
-constexpr size_t kZooKeeperEntryCacheBytes = 16 << 20;
-
 class HostedFrontEndImpl final : public HostedFrontEnd {
  public:
-  HostedFrontEndImpl(const env::Env& env, member::Host& host, HostedFrontEndOptions options)
+  HostedFrontEndImpl(const env::Env& env, member::HostView& host, HostedFrontEndOptions options)
       : executor_(env.executor),
         host_(host),
         options_(std::move(options)),
@@ -40,7 +34,7 @@ class HostedFrontEndImpl final : public HostedFrontEnd {
   void Attach(member::GroupMember& group);
 
   env::Executor& executor_;
-  member::Host& host_;
+  member::HostView& host_;
   const HostedFrontEndOptions options_;
   std::optional<HostMembers> members_;  // once it listens
   const std::unique_ptr<FrontEnd> front_end_;
@@ -95,16 +89,11 @@ void AddStoreKind(member::HostOptions& options) {
     return std::unique_ptr<apply::KindApplier>(*std::move(machine));
   };
   kind.save = SavedRecord;
-  kind.adjust = [](member::GroupOptions& group) {
-    group.auto_compaction = {.period = kZooKeeperHistory};
-    // The memory is of more use for values, because each write reads its node.
-    size_t& entries = group.replica.raft.max_cache_bytes;
-    entries = std::min(entries, kZooKeeperEntryCacheBytes);
-  };
+  kind.adjust = member::KeepShortHistory;
 }
 
 Result<std::unique_ptr<HostedFrontEnd>> HostedFrontEnd::Make(const env::Env& env,
-                                                             member::Host& host,
+                                                             member::HostView& host,
                                                              HostedFrontEndOptions options) {
   auto made = std::make_unique<HostedFrontEndImpl>(env, host, std::move(options));
   if (Status s = made->Start(); !s.ok()) return s;

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "src/base/status.h"
-#include "src/cluster/member/host.h"
+#include "src/cluster/member/host_view.h"
 #include "src/env/env.h"
 #include "src/services/zookeeper/api/front_end.h"
 
@@ -32,7 +32,7 @@ struct HostedFrontEndOptions {
 class HostedFrontEnd {
  public:
   // `env` has the network of clients. `host` must outlive the front end, but no further turn.
-  static Result<std::unique_ptr<HostedFrontEnd>> Make(const env::Env& env, member::Host& host,
+  static Result<std::unique_ptr<HostedFrontEnd>> Make(const env::Env& env, member::HostView& host,
                                                       HostedFrontEndOptions options);
   virtual ~HostedFrontEnd() = default;
 

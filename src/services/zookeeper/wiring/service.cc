@@ -82,10 +82,9 @@ Status Ports::Open(const ZooKeeperConfig& settings, const frontend::Process& pro
   const frontend::Budget& budget = process.budget;
   const size_t for_pages =
       settings.admin_urls.empty() ? 0 : std::min(kMostPageConnections, budget.connections / 2);
-  member::Host& host = process.host;
+  member::HostView& host = process.host;
   open_ = IsOpen(settings, process.config.client_tls);
-  admin_ = {settings.admin, settings.options,
-            [&host] { return host.wal().stats().retained_bytes; }};
+  admin_ = {settings.admin, settings.options, [&host] { return host.log_stats().retained_bytes; }};
   admin_.snapshot_sent = [&host, sent = process.backup_sent] {
     if (const placement::StoreRecord* tree = host.stores().Find(kStoreName)) sent(tree->group);
   };
@@ -124,46 +123,39 @@ Status Ports::ServePages(const ZooKeeperConfig& settings, const frontend::Proces
   return OkStatus();
 }
 
-class ZooKeeperSetup final : public frontend::Setup {
- public:
-  explicit ZooKeeperSetup(ZooKeeperConfig settings) : config_(std::move(settings)) {}
-
-  size_t weight() const override { return config_.listen_urls.empty() ? 0 : 1; }
-  size_t largest_request() const override { return config_.options.max_frame_bytes; }
-  void AddStoreKinds(member::HostOptions& options) const override { AddStoreKind(options); }
-  void AddRisks(const cairnpb::Report& report, monitor::Risks* risks) const override {
-    std::vector<std::string> open;
-    for (const cairnpb::Member& member : report.members()) {
-      if (member.zookeeper_open()) open.push_back(member.name());
-    }
-    if (open.empty() || !monitor::HasUsers(report)) return;
-    risks->push_back({"ZooKeeper's port is open to everybody",
-                      "ZooKeeper",
-                      {cairnpb::Problem::NOTE, "zookeeper_open",
-                       "ZooKeeper's port is open to everybody on " + monitor::Listed(open) +
-                           ". The cluster's users do not apply there.",
-                       "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
-                       "with TLS and --client-cert-auth.",
-                       "docs/using/zookeeper.md#permissions"}});
+void WarnOfOpenPorts(const cairnpb::Report& report, monitor::Risks* risks) {
+  std::vector<std::string> open;
+  for (const cairnpb::Member& member : report.members()) {
+    if (member.zookeeper_open()) open.push_back(member.name());
   }
-  Result<std::unique_ptr<frontend::Running>> Start(
-      const frontend::Process& process) const override {
-    if (weight() == 0) return std::unique_ptr<frontend::Running>();
+  if (open.empty() || !monitor::HasUsers(report)) return;
+  risks->push_back({"ZooKeeper's port is open to everybody",
+                    "ZooKeeper",
+                    {cairnpb::Problem::NOTE, "zookeeper_open",
+                     "ZooKeeper's port is open to everybody on " + monitor::Listed(open) +
+                         ". The cluster's users do not apply there.",
+                     "Give --zookeeper-jaas-file and --zookeeper-require-sasl, or serve it only "
+                     "with TLS and --client-cert-auth.",
+                     "docs/using/zookeeper.md#permissions"}});
+}
+
+Result<frontend::Setup> Configure(const config::FlagValues& values, config::TextOfFile read,
+                                  config::Common* member) {
+  const auto checked = config::ReadZooKeeper(values, read, member);
+  if (!checked.ok()) return checked.status();
+  frontend::Setup setup{.largest_request = checked->options.max_frame_bytes,
+                        .add_store_kinds = AddStoreKind,
+                        .add_risks = WarnOfOpenPorts};
+  if (checked->listen_urls.empty()) return setup;
+  setup.weight = 1;
+  setup.start =
+      [settings = *checked](
+          const frontend::Process& process) -> Result<std::unique_ptr<frontend::Running>> {
     auto ports = std::make_unique<Ports>();
-    if (Status s = ports->Open(config_, process); !s.ok()) return s;
+    if (Status s = ports->Open(settings, process); !s.ok()) return s;
     return std::unique_ptr<frontend::Running>(std::move(ports));
-  }
-
- private:
-  const ZooKeeperConfig config_;
-};
-
-Result<std::unique_ptr<frontend::Setup>> Configure(const config::FlagValues& values,
-                                                   config::TextOfFile read,
-                                                   config::Common* member) {
-  auto settings = config::ReadZooKeeper(values, read, member);
-  if (!settings.ok()) return settings.status();
-  return std::unique_ptr<frontend::Setup>(std::make_unique<ZooKeeperSetup>(*std::move(settings)));
+  };
+  return setup;
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "src/store/mvcc/files/files_home.h"
 
 #include <algorithm>
+#include <utility>
 
-#include "src/base/checksum.h"
-#include "src/base/wire.h"
+#include "src/base/file_fields.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -34,21 +34,19 @@ std::optional<uint64_t> Number(std::string_view name) {
 
 struct Current {
   uint64_t number = 0;
-  std::optional<raft::EntryId> installed;
+  std::optional<std::pair<Term, LogIndex>> installed;
 };
 
-std::string EncodeCurrent(const Current& current) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.Bytes(kMagic);
-  w.U8(kTwoCopies);
-  w.Varint(current.number);
-  w.U8(current.installed ? 1 : 0);
-  if (current.installed) {
-    w.Varint(current.installed->term.value);
-    w.Varint(current.installed->index.value);
-  }
-  w.U64(Checksum(bytes));
+void Fields(auto& io, Is<Current> auto& v) {
+  uint8_t format = kTwoCopies;
+  io(codec::Always(kMagic), codec::Fixed(format), v.number, codec::Loose(v.installed));
+  io.Check((format == kOneCopy || format == kTwoCopies) && v.number != 0);
+}
+
+std::string EncodeCurrent(uint64_t number, std::optional<raft::EntryId> installed) {
+  Current current{number, {}};
+  if (installed) current.installed.emplace(installed->term, installed->index);
+  const std::string bytes = codec::WithChecksum(codec::Encode(current));
   std::string both = bytes;
   both.resize(kCopyAt, '\0');
   return both + bytes;
@@ -56,20 +54,9 @@ std::string EncodeCurrent(const Current& current) {
 
 // Decodes one copy, and ignores what follows it.
 std::optional<Current> DecodeCurrent(std::string_view bytes) {
-  WireReader r(bytes);
-  Current current;
-  if (r.Bytes(kMagic.size()) != kMagic) return std::nullopt;
-  if (const uint8_t format = r.U8(); format != kOneCopy && format != kTwoCopies) {
-    return std::nullopt;
-  }
-  current.number = r.Varint();
-  if (const uint8_t installed = r.U8(); installed != 0) {
-    const Term term(r.Varint());
-    current.installed = raft::EntryId{term, LogIndex(r.Varint())};
-  }
-  const std::string_view body = bytes.substr(0, bytes.size() - r.rest().size());
-  if (r.U64() != Checksum(body) || !r.ok() || current.number == 0) return std::nullopt;
-  return current;
+  WireReader from(bytes);
+  if (Current current; codec::ReadWithChecksum(from, current)) return current;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -101,7 +88,7 @@ Status FilesHome::Load() {
   }
   if (!found) return DamagedFolder(path, "both copies");
   number_ = found->number;
-  installed_ = found->installed;
+  if (found->installed) installed_ = {found->installed->first, found->installed->second};
   LoadDamage();
   if (installed_ && !files_->Exists(current())) {
     return DamagedFolder(current(), "the set of files in use is missing");
@@ -118,29 +105,24 @@ void FilesHome::LoadDamage() {
   const auto bytes = env::ReadWholeFile(*files_, path);
   damage_ = "a file that cannot be read marks it as damaged: " + path;
   if (!bytes.ok()) return;
-  WireReader r(*bytes);
-  const bool known = r.Bytes(kDamagedMagic.size()) == kDamagedMagic && r.U8() == kDamagedFormat;
-  const uint64_t number = r.Varint();
-  const std::string_view why = r.String();
-  const std::string_view body = std::string_view(*bytes).substr(0, bytes->size() - r.rest().size());
-  if (r.U64() != Checksum(body) || !r.done() || !known) return;
+  uint64_t number = 0;
+  std::string_view why;
+  if (!codec::Decode(codec::WithoutChecksum(*bytes).value_or(""), codec::Always(kDamagedMagic),
+                     codec::Always(kDamagedFormat), number, why)) {
+    return;
+  }
   damage_.reset();
   if (number == number_) damage_ = why;
 }
 
 Status FilesHome::Write(uint64_t number, std::optional<raft::EntryId> installed) {
   return ReplaceFile(*files_, folder_ + "/" + std::string(kCurrent),
-                     EncodeCurrent({number, installed}));
+                     EncodeCurrent(number, installed));
 }
 
 Status FilesHome::WriteDamage(uint64_t number, std::string_view why) {
-  std::string bytes;
-  WireWriter w(&bytes);
-  w.Bytes(kDamagedMagic);
-  w.U8(kDamagedFormat);
-  w.Varint(number);
-  w.String(why);
-  w.U64(Checksum(bytes));
+  const std::string bytes = codec::WithChecksum(
+      codec::Encode(codec::Always(kDamagedMagic), codec::Always(kDamagedFormat), number, why));
   return ReplaceFile(*files_, folder_ + "/" + std::string(kDamaged), bytes);
 }
 

@@ -31,10 +31,8 @@ class ForwardingFiles : public SortedFiles {
   void DropHiddenBelow(int64_t bound) override { files_->DropHiddenBelow(bound); }
   Result<uint64_t> CountVersions() override { return files_->CountVersions(); }
   Status RemoveHidden(bool thorough) override { return files_->RemoveHidden(thorough); }
-  Status Reclaim() override { return files_->Reclaim(); }
   Result<MergeStep> MergeSome() override { return files_->MergeSome(); }
   void StopReclaiming() override { files_->StopReclaiming(); }
-  void SetMergesAwaited(bool awaited) override { files_->SetMergesAwaited(awaited); }
   Status Verify() override { return files_->Verify(); }
   Result<std::vector<Part>> Parts() override { return files_->Parts(); }
   Status VerifyPart(const Part& part) override { return files_->VerifyPart(part); }

@@ -10,7 +10,7 @@
 namespace cairn::mvcc {
 
 // Each merge has its own object. It must see versions in the order of the files: by key, and newest
-// first within a key. After it has dropped a version, the merge may skip older ones of that key.
+// first within a key.
 class HiddenVersions {
  public:
   // `whole`: no file outside the merge has a version of these keys at or below `bound`.

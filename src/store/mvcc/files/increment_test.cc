@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <filesystem>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,27 +13,13 @@
 
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
 #include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc::increment_test {
 namespace {
 
-using Opened = Result<std::unique_ptr<SortedFiles>>;
-
-struct Kind {
-  const char* name;
-  std::function<Opened(env::Env, const std::string&)> open, open_to_read;
-};
-
-Opened OpenSim(env::Env env, const std::string& folder) {
-  auto files = tables::Open(env.files, folder);
-  if (!files.ok()) return files.status();
-  return std::unique_ptr<SortedFiles>(std::move(*files));
-}
-
-class IncrementTest : public ::testing::TestWithParam<Kind> {
+class IncrementTest : public ::testing::Test {
  protected:
   void SetUp() override {
     folder_ = ::testing::TempDir() + "/cairn_increment_XXXXXX";
@@ -43,12 +28,12 @@ class IncrementTest : public ::testing::TestWithParam<Kind> {
   void TearDown() override { std::filesystem::remove_all(folder_); }
 
   std::unique_ptr<SortedFiles> Files(const std::string& name) {
-    auto files = GetParam().open(env_.env(), folder_ + "/" + name);
+    auto files = tables::Open(env_.env().files, folder_ + "/" + name);
     EXPECT_TRUE(files.ok()) << files.status();
     return std::move(*files);
   }
   std::unique_ptr<SortedFiles> FilesToRead(const std::string& name) {
-    auto files = GetParam().open_to_read(env_.env(), folder_ + "/" + name);
+    auto files = tables::OpenToRead(env_.env().files, folder_ + "/" + name);
     EXPECT_TRUE(files.ok()) << files.status();
     return std::move(*files);
   }
@@ -130,20 +115,7 @@ class IncrementTest : public ::testing::TestWithParam<Kind> {
   int64_t compact_to_ = 0;
 };
 
-INSTANTIATE_TEST_SUITE_P(Both, IncrementTest,
-                         ::testing::Values(Kind{"Sim", OpenSim, OpenSim},
-                                           Kind{"RocksDb",
-                                                [](env::Env, const std::string& folder) {
-                                                  return OpenRocksDbFiles(
-                                                      folder, {.block_cache_bytes = 1 << 20});
-                                                },
-                                                [](env::Env, const std::string& folder) {
-                                                  return OpenRocksDbFilesToRead(
-                                                      folder, {.block_cache_bytes = 1 << 20});
-                                                }}),
-                         [](const auto& kind) { return std::string(kind.param.name); });
-
-TEST_P(IncrementTest, WhoGetsItIsAsWhoGaveIt) {
+TEST_F(IncrementTest, WhoGetsItIsAsWhoGaveIt) {
   const auto compact_when = {0, 900, 1500};
   for (const int compact_at : compact_when) {
     SCOPED_TRACE(compact_at);
@@ -178,7 +150,7 @@ TEST_P(IncrementTest, WhoGetsItIsAsWhoGaveIt) {
 }
 
 // A compaction may have removed all traces of a deletion.
-TEST_P(IncrementTest, ThereIsNoneBehindWhatIsCompacted) {
+TEST_F(IncrementTest, ThereIsNoneBehindWhatIsCompacted) {
   ApplyUpTo(*Open("b"), 500);
   compact_at_ = 1000;
   auto ahead = Open("a");
@@ -193,7 +165,7 @@ TEST_P(IncrementTest, ThereIsNoneBehindWhatIsCompacted) {
   EXPECT_EQ(Transfer("a", compact_to_, "b").status().code(), StatusCode::kFailedPrecondition);
 }
 
-TEST_P(IncrementTest, OneThatIsTooLargeOrUnwantedIsNotMade) {
+TEST_F(IncrementTest, OneThatIsTooLargeOrUnwantedIsNotMade) {
   ApplyUpTo(*Open("b"), 100);
   ApplyUpTo(*Open("a"), 3000);
   most_bytes_ = 10'000;
@@ -206,14 +178,14 @@ TEST_P(IncrementTest, OneThatIsTooLargeOrUnwantedIsNotMade) {
 }
 
 // An increment never takes a store back in time.
-TEST_P(IncrementTest, WhoIsAsFarAlreadyTakesNone) {
+TEST_F(IncrementTest, WhoIsAsFarAlreadyTakesNone) {
   ApplyUpTo(*Open("b"), 600);
   ApplyUpTo(*Open("a"), 600);
   EXPECT_EQ(Transfer("a", 50, "b").status().code(), StatusCode::kFailedPrecondition);
 }
 
 // An increment lacks most keys, so no member may serve from it.
-TEST_P(IncrementTest, ItIsNotTakenForAWholeSet) {
+TEST_F(IncrementTest, ItIsNotTakenForAWholeSet) {
   ApplyUpTo(*Open("b"), 500);
   ApplyUpTo(*Open("a"), 600);
   ASSERT_TRUE(Transfer("a", 50, "b").ok());

@@ -48,7 +48,6 @@ void Reclaimer::DropHiddenBelow(int64_t bound, Extent extent) {
 
 void Reclaimer::Remove(int64_t revision) {
   wanted_revision_ = std::max(wanted_revision_, revision);
-  files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
   if (bound_ < revision || removed_revision_ >= revision) return;
   job_due_ = true;
   Start();
@@ -90,7 +89,6 @@ Status Reclaimer::Work() {
 }
 
 Status Reclaimer::Look(Job* job) {
-  if (Status s = files_.Reclaim(); !s.ok()) return s;
   const Result<uint64_t> versions = files_.CountVersions();
   if (!versions.ok()) return versions.status();
   const bool merges = job->remove || *versions > job->most;
@@ -134,7 +132,6 @@ void Reclaimer::OnMerged(const Job& job) {
   if (job.in_vain) many_until_ = job.revision;
   if (!job.remove && step_.keeps_dead_values) return;
   removed_revision_ = std::max(removed_revision_, job.bound);
-  files_.SetMergesAwaited(removed_revision_ < wanted_revision_);
 }
 
 void Reclaimer::StartAfter(env::TimerId* timer, env::Duration pause) {

@@ -3,8 +3,8 @@
 // step over all families. There is no memtable, no log and no single write. codec.h says what the
 // families hold.
 //
-// Implementations: tables (tables/table_files.h), and RocksDB (rocksdb/rocksdb_files.h) for sets
-// that earlier releases must be able to read. One conformance test covers both.
+// Tables (tables/table_files.h) implement it. So does the reader of the sets of earlier releases
+// (rocksdb/rocksdb_files.h).
 //
 // No batch deletes what a compaction hides (docs/reference/formats/store.md). The files leave it
 // out whenever they are merged (DropHiddenBelow).
@@ -100,7 +100,7 @@ class SortedFiles {
   // below it. From now on, every merge of the files leaves it out. The bound only rises. On any
   // thread.
   virtual void DropHiddenBelow(int64_t bound) = 0;
-  // The next four functions run one at a time, beside batches and reads. After an error the files
+  // The next three functions run one at a time, beside batches and reads. After an error the files
   // hold what they held, and the caller may try again. ResourceExhausted: a merge has no room, for
   // its data exists twice for a while.
   //
@@ -109,9 +109,6 @@ class SortedFiles {
   // Merges all versions, now or in the next steps. Once a step is no longer `removing`, everything
   // that was hidden is gone. Unless it is `thorough`, a file with few dead values may keep them.
   virtual Status RemoveHidden(bool thorough) = 0;
-  // Frees the disk space of other useless data, if there is enough of it to justify moving the
-  // rest.
-  virtual Status Reclaim() { return OkStatus(); }
   // Does some milliseconds of the merges that are due. Call it after each batch, and then as it
   // says. Otherwise batches merge by themselves, once there are too many files.
   struct MergeStep {
@@ -122,11 +119,9 @@ class SortedFiles {
     bool keeps_dead_values = false;
   };
   virtual Result<MergeStep> MergeSome() { return MergeStep(); }
-  // Makes running calls of these four return soon, and no batch waits for a merge any more. On any
+  // Makes running calls of these three return soon, and no batch waits for a merge any more. On any
   // thread.
   virtual void StopReclaiming() {}
-  // Merges that begin while a client waits for them have the normal priority. On any thread.
-  virtual void SetMergesAwaited(bool /*awaited*/) {}
   // Reads everything from the disk and compares it with its checksums, however long that takes. On
   // any one thread.
   virtual Status Verify() = 0;

@@ -1,12 +1,9 @@
-// What every SortedFiles must do, tested with both implementations, and what each must survive.
+// What SortedFiles must do, tested with tables.
 #include "src/store/mvcc/files/sorted_files.h"
 
 #include <gtest/gtest.h>
 
 #include <array>
-#include <filesystem>
-#include <fstream>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -16,64 +13,20 @@
 #include "src/env/sim/world.h"
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/merges_harness.h"
-#include "src/store/mvcc/rocksdb/rocksdb_commons.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::mvcc::sorted_files_test {
 namespace {
 
-// A folder in which files are opened again and again.
-class Place {
- public:
-  virtual ~Place() = default;
-  Result<std::unique_ptr<SortedFiles>> Open() { return OpenAt(folder()); }
-  virtual Result<std::unique_ptr<SortedFiles>> OpenAt(const std::string& folder) = 0;
-  virtual std::string folder() = 0;
-};
-
-class SimPlace final : public Place {
- public:
-  std::string folder() override { return "/data/store"; }
-  Result<std::unique_ptr<SortedFiles>> OpenAt(const std::string& folder) override {
-    return tables::Open(process_.env().files, folder, tables::SmallOptions(512));
-  }
-
- private:
-  env::sim::World world_{1};
-  env::sim::Process& process_ = world_.AddHost("m").Start([](env::sim::Process&) {});
-};
-
-class RocksDbPlace final : public Place {
- public:
-  RocksDbPlace() {
-    std::string folder = ::testing::TempDir() + "/cairn_files_XXXXXX";
-    folder_ = ::mkdtemp(folder.data());
-  }
-  ~RocksDbPlace() override { std::filesystem::remove_all(folder_); }
-  std::string folder() override { return folder_ + "/store"; }
-  Result<std::unique_ptr<SortedFiles>> OpenAt(const std::string& folder) override {
-    return OpenRocksDbFiles(folder, {.block_cache_bytes = 1 << 20});
-  }
-
- private:
-  std::string folder_;
-};
-
-struct Kind {
-  const char* name;
-  std::function<std::unique_ptr<Place>()> make;
-};
-
-class SortedFilesTest : public ::testing::TestWithParam<Kind> {
+class SortedFilesTest : public ::testing::Test {
  protected:
-  void SetUp() override {
-    place_ = GetParam().make();
-    Open();
+  void SetUp() override { Open(); }
+  Result<std::unique_ptr<SortedFiles>> OpenAt(const std::string& folder) {
+    return tables::Open(process_.env().files, folder, tables::SmallOptions(512));
   }
   void Open() {
     files_.reset();
-    auto opened = place_->Open();
+    auto opened = OpenAt(folder_);
     ASSERT_TRUE(opened.ok()) << opened.status();
     files_ = std::move(*opened);
   }
@@ -96,17 +49,13 @@ class SortedFilesTest : public ::testing::TestWithParam<Kind> {
     return all;
   }
 
-  std::unique_ptr<Place> place_;
+  const std::string folder_ = "/data/store";
+  env::sim::World world_{1};
+  env::sim::Process& process_ = world_.AddHost("m").Start([](env::sim::Process&) {});
   std::unique_ptr<SortedFiles> files_;
 };
 
-INSTANTIATE_TEST_SUITE_P(
-    Both, SortedFilesTest,
-    ::testing::Values(Kind{"Tables", [] { return std::make_unique<SimPlace>(); }},
-                      Kind{"RocksDb", [] { return std::make_unique<RocksDbPlace>(); }}),
-    [](const auto& kind) { return std::string(kind.param.name); });
-
-TEST_P(SortedFilesTest, EmptyAtFirst) {
+TEST_F(SortedFilesTest, EmptyAtFirst) {
   for (int f = 0; f < kFamilies; ++f) {
     EXPECT_TRUE(All(static_cast<Family>(f)).empty());
     EXPECT_FALSE(Get(static_cast<Family>(f), "k").has_value());
@@ -114,7 +63,7 @@ TEST_P(SortedFilesTest, EmptyAtFirst) {
   EXPECT_TRUE(files_->NewBatch()->Commit().ok());
 }
 
-TEST_P(SortedFilesTest, ABatchIsOneStepOverAllFamilies) {
+TEST_F(SortedFilesTest, ABatchIsOneStepOverAllFamilies) {
   auto batch = files_->NewBatch();
   batch->Put(Family::kLatest, "a", "1");
   batch->Put(Family::kSystem, "s", "2");
@@ -135,7 +84,7 @@ TEST_P(SortedFilesTest, ABatchIsOneStepOverAllFamilies) {
   EXPECT_GT(files_->SizeBytes(), 0u);
 }
 
-TEST_P(SortedFilesTest, ADroppedBatchLeavesNothing) {
+TEST_F(SortedFilesTest, ADroppedBatchLeavesNothing) {
   {
     auto batch = files_->NewBatch();
     batch->Put(Family::kLatest, "a", "1");
@@ -145,7 +94,7 @@ TEST_P(SortedFilesTest, ADroppedBatchLeavesNothing) {
   EXPECT_TRUE(All(Family::kLatest).empty());
 }
 
-TEST_P(SortedFilesTest, MatchesAMapOverManyBatchesAndOpens) {
+TEST_F(SortedFilesTest, MatchesAMapOverManyBatchesAndOpens) {
   Random random(5);
   std::array<Map, kFamilies> want;
   for (int round = 0; round < 60; ++round) {
@@ -179,7 +128,7 @@ TEST_P(SortedFilesTest, MatchesAMapOverManyBatchesAndOpens) {
   }
 }
 
-TEST_P(SortedFilesTest, ACheckpointIsASecondSetThatGoesItsOwnWay) {
+TEST_F(SortedFilesTest, ACheckpointIsASecondSetThatGoesItsOwnWay) {
   const auto put = [](SortedFiles& files, std::string_view key, std::string_view value) {
     auto batch = files.NewBatch();
     batch->Put(Family::kLatest, key, value);
@@ -188,11 +137,11 @@ TEST_P(SortedFilesTest, ACheckpointIsASecondSetThatGoesItsOwnWay) {
   };
   for (int i = 0; i < 12; ++i) put(*files_, "k" + std::to_string(i), std::to_string(i));
   const Map before = All(Family::kLatest);
-  const std::string folder = place_->folder() + "2";
+  const std::string folder = folder_ + "2";
   ASSERT_TRUE(files_->Checkpoint(folder).ok());
   put(*files_, "later", "x");
 
-  auto opened = place_->OpenAt(folder);
+  auto opened = OpenAt(folder);
   ASSERT_TRUE(opened.ok()) << opened.status();
   EXPECT_TRUE((*opened)->Verify().ok());
   files_.swap(*opened);
@@ -205,15 +154,15 @@ TEST_P(SortedFilesTest, ACheckpointIsASecondSetThatGoesItsOwnWay) {
   EXPECT_TRUE(files_->Verify().ok());
 }
 
-TEST_P(SortedFilesTest, ACheckpointOfNothingOpens) {
-  const std::string folder = place_->folder() + "2";
+TEST_F(SortedFilesTest, ACheckpointOfNothingOpens) {
+  const std::string folder = folder_ + "2";
   ASSERT_TRUE(files_->Checkpoint(folder).ok());
-  auto opened = place_->OpenAt(folder);
+  auto opened = OpenAt(folder);
   ASSERT_TRUE(opened.ok()) << opened.status();
   EXPECT_TRUE((*opened)->Verify().ok());
 }
 
-TEST_P(SortedFilesTest, OneKeysVersions) {
+TEST_F(SortedFilesTest, OneKeysVersions) {
   // The versions are in several batches, so that the filters of several files are used.
   std::string encoded;
   for (int64_t revision = 2; revision < 40; revision += 2) {
@@ -292,7 +241,7 @@ int64_t RevisionAt(SortedFiles& files, const std::string& key, int64_t at) {
 // Three keys are created and deleted in many batches, while the bound rises. The files are merged
 // at times of their own choice, and sometimes as a whole. Readers at or above the bound find what
 // was written.
-TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
+TEST_F(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
   Random random(7);
   const std::array<std::string, 3> keys = {"a", std::string("a\0", 2), "b"};
   std::array<std::map<int64_t, bool>, 3>
@@ -346,13 +295,12 @@ TEST_P(SortedFilesTest, MergesDropWhatIsHiddenAndNothingElse) {
     if (batches >= 100) fewest = std::min(fewest, *versions_left);
   }
   EXPECT_GT(revision, 500);
-  ASSERT_TRUE(files_->Reclaim().ok());
   ASSERT_TRUE(FinishMerges(*files_).ok());
   EXPECT_LT(All(Family::kRevisions).size(), 20u);
 }
 
 // Older programs deleted hidden versions one by one (docs/reference/formats/store.md).
-TEST_P(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
+TEST_F(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
   std::string encoded;
   const auto commit = [&](const std::vector<int64_t>& versions,
                           const std::vector<int64_t>& deleted) {
@@ -375,62 +323,6 @@ TEST_P(SortedFilesTest, VersionsThatWereDeletedAreGoneOnWith) {
   EncodeVersionKey("k", {8, 0}, &encoded);
   EXPECT_EQ(All(Family::kVersions), (Map{{encoded, "live"}}));
   EXPECT_EQ(files_->CountVersions().value(), 1u);
-}
-
-TEST(RocksDbFilesTest, ClosedFilesLeaveNoBlockInTheCache) {
-  RocksDbPlace place;
-  const RocksDbOptions options = Shared({}, 16);
-  {
-    const auto files = OpenRocksDbFiles(place.folder(), options).value();
-    const auto batch = files->NewBatch();
-    batch->Put(Family::kLatest, "a", "1");
-    ASSERT_TRUE(batch->Commit().ok());
-    std::string value;
-    EXPECT_TRUE(files->Get(Family::kLatest, "a", &value).value());
-    EXPECT_GT(options.commons->cache->GetUsage(), 0u);
-  }
-  EXPECT_EQ(options.commons->cache->GetUsage(), 0u);
-}
-
-TEST(RocksDbFilesTest, LeftoversAreRemovedAndDamageIsTold) {
-  RocksDbPlace place;
-  {
-    auto files = place.Open();
-    ASSERT_TRUE(files.ok()) << files.status();
-    auto batch = (*files)->NewBatch();
-    for (int i = 1000; i < 3000; ++i) {
-      batch->Put(Family::kLatest, std::to_string(i), std::string(50, 'x'));
-    }
-    ASSERT_TRUE(batch->Commit().ok());
-    EXPECT_TRUE(std::filesystem::is_empty(place.folder() + "/new"));
-    EXPECT_EQ(place.Open().status().code(), StatusCode::kUnavailable);
-  }
-  std::ofstream(place.folder() + "/new/7.sst") << "half a file";
-  {
-    auto files = place.Open();
-    ASSERT_TRUE(files.ok()) << files.status();
-    EXPECT_TRUE(std::filesystem::is_empty(place.folder() + "/new"));
-  }
-  // A bit flips in the middle of the one data file.
-  int flipped = 0;
-  for (const auto& file : std::filesystem::directory_iterator(place.folder() + "/db")) {
-    if (file.path().extension() != ".sst") continue;
-    std::fstream f(file.path(), std::ios::in | std::ios::out | std::ios::binary);
-    const auto middle = static_cast<std::streamoff>(file.file_size() / 2);
-    f.seekg(middle);
-    const char byte = static_cast<char>(f.get() ^ 1);
-    f.seekp(middle);
-    f.put(byte);
-    ++flipped;
-  }
-  ASSERT_EQ(flipped, 1);
-  auto files = place.Open();
-  ASSERT_TRUE(files.ok()) << files.status();
-  auto cursor = (*files)->NewCursor(Family::kLatest);
-  cursor->Seek("");
-  while (cursor->Valid()) cursor->Next();
-  EXPECT_EQ(cursor->status().code(), StatusCode::kDataLoss);
-  EXPECT_EQ((*files)->Verify().code(), StatusCode::kDataLoss);
 }
 
 }  // namespace

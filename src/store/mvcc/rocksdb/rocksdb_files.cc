@@ -1,29 +1,20 @@
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
 
-#include <rocksdb/cache.h>
-#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
-#include <rocksdb/env.h>
 #include <rocksdb/sst_file_reader.h>
-#include <rocksdb/utilities/checkpoint.h>
 
 #include <algorithm>
-#include <climits>
-#include <mutex>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "src/base/log.h"
-#include "src/store/mvcc/rocksdb/manifest_guard.h"
-#include "src/store/mvcc/rocksdb/merge_priority.h"
-#include "src/store/mvcc/rocksdb/rocksdb_batch.h"
-#include "src/store/mvcc/rocksdb/rocksdb_commons.h"
-#include "src/store/mvcc/rocksdb/rocksdb_families.h"
-#include "src/store/mvcc/rocksdb/rocksdb_merges.h"
-#include "src/store/mvcc/rocksdb/rocksdb_status.h"
-#include "src/store/mvcc/rocksdb/shared_folders.h"
+#include "src/base/check.h"
+#include "src/store/mvcc/files/no_files.h"
 #include "src/store/mvcc/rocksdb/torn_manifest.h"
-#include "src/store/mvcc/rocksdb/unwaiting_reads.h"
+#include "src/store/mvcc/tables/table_files.h"
 
 #if defined(__SANITIZE_THREAD__)
 // The system's RocksDB is built without the sanitizer, which cannot see how RocksDB's threads
@@ -34,26 +25,53 @@ extern "C" const char* __tsan_default_suppressions() { return "race:rocksdb::\n"
 namespace cairn::mvcc {
 namespace {
 
+// In the order of Family. RocksDB insists on the last one.
+constexpr std::array kFamilyNames = {"versions", "revisions", "latest", "system", "default"};
+
+// RocksDB reports most causes as text only.
+bool Says(const rocksdb::Status& s, const char* what) {
+  return s.ToString().find(what) != std::string::npos;
+}
+
+bool LacksFamily(const rocksdb::Status& s) {
+  return s.IsInvalidArgument() && Says(s, "Column family not found");
+}
+
+Status ToStatus(const rocksdb::Status& s) {
+  if (s.ok()) return OkStatus();
+  const std::string message = "store: RocksDB: " + s.ToString();
+  // Data that is missing, or that the disk cannot read, is repaired from elsewhere.
+  const bool reads = Says(s, "While pread") || Says(s, "While reading") || Says(s, "Req failed");
+  if (s.IsCorruption() || s.IsPathNotFound() || LacksFamily(s) ||
+      (s.IsIOError() && reads && Says(s, std::strerror(EIO)))) {
+    return {StatusCode::kDataLoss, message};
+  }
+  for (const int passes : {EMFILE, ENFILE, ENOMEM, ENOBUFS, EAGAIN}) {
+    if (s.IsIOError() && Says(s, std::strerror(passes))) {
+      return {StatusCode::kResourceExhausted, message};
+    }
+  }
+  return {StatusCode::kInternal, message};
+}
+
 rocksdb::ReadOptions ReadOptions() {
   rocksdb::ReadOptions options;
-  // The store never deletes a range. A cursor of RocksDB 7.8 that looks for deleted ranges may miss
+  // The store never deleted a range. A cursor of RocksDB 7.8 that looks for deleted ranges may miss
   // data. If it cannot read the first block of a table, it skips the rest of the level and reports
   // no error.
   options.ignore_range_deletions = true;
-  // A cursor that ends may look for files to delete. In 7.8 a checkpoint that waits for it is woken
-  // only when a thread in the background does the deleting.
-  options.background_purge_on_iterator_cleanup = true;
+  options.fill_cache = false;
   return options;
 }
 
 class DbCursor final : public SortedFiles::Cursor {
  public:
   explicit DbCursor(rocksdb::Iterator* it) : it_(it) {}
-  void Seek(std::string_view target) override { it_->Seek(ToSlice(target)); }
+  void Seek(std::string_view target) override { it_->Seek(target); }
   void Next() override { it_->Next(); }
   bool Valid() const override { return it_->Valid(); }
-  std::string_view key() const override { return ToView(it_->key()); }
-  std::string_view value() const override { return ToView(it_->value()); }
+  std::string_view key() const override { return it_->key().ToStringView(); }
+  std::string_view value() const override { return it_->value().ToStringView(); }
   Status status() const override { return ToStatus(it_->status()); }
 
  private:
@@ -62,243 +80,105 @@ class DbCursor final : public SortedFiles::Cursor {
 
 class RocksDbFiles final : public SortedFiles {
  public:
-  RocksDbFiles(std::string folder, RocksDbOptions options)
-      : folder_(std::move(folder)),
-        options_(options.commons != nullptr ? std::move(options)
-                                            : Shared(std::move(options), INT_MAX)),
-        env_(WithThreadForEachMerge(rocksdb::NewCompositeEnv(
-            GuardManifest(ShareFolder(options_.commons->files, db_folder()), db_folder())))),
-        merges_(database_, folder_, options_),
-        batches_{.database = database_, .merges = merges_, .folder = folder_ + "/new"} {}
-  ~RocksDbFiles() override;
+  ~RocksDbFiles() override {
+    for (rocksdb::ColumnFamilyHandle* handle : handles_) {
+      db_->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
+    }
+  }
 
-  Status Load(bool to_read);
-  Result<bool> Get(Family family, std::string_view key, std::string* value) override;
-  Result<std::optional<bool>> GetNow(Family family, std::string_view key,
-                                     std::string* value) override;
+  // The filters that were written are not needed, so the families have no options.
+  rocksdb::Status Open(const std::string& folder) {
+    rocksdb::DBOptions options;
+    options.max_open_files = 64;
+    options.max_file_opening_threads = 1;
+    options.skip_stats_update_on_db_open = true;
+    std::vector<rocksdb::ColumnFamilyDescriptor> families;
+    families.reserve(kFamilyNames.size());
+    for (const char* name : kFamilyNames) families.emplace_back(name, rocksdb::Options());
+    rocksdb::DB* db = nullptr;
+    rocksdb::Status opened =
+        rocksdb::DB::OpenForReadOnly(options, folder, families, &handles_, &db);
+    db_.reset(db);
+    return opened;
+  }
+
+  Result<bool> Get(Family family, std::string_view key, std::string* value) override {
+    const rocksdb::Status s = db_->Get(ReadOptions(), handle(family), key, value);
+    if (s.ok() || s.IsNotFound()) return s.ok();
+    return ToStatus(s);
+  }
   using SortedFiles::NewCursor;
-  std::unique_ptr<Cursor> NewCursor(Family family, Reach reach) override;
-  std::unique_ptr<Batch> NewBatch() override { return std::make_unique<RocksDbBatch>(&batches_); }
-  uint64_t SizeBytes() const override;
-  Status Checkpoint(const std::string& folder) override;
-  void DropHiddenBelow(int64_t bound) override { merges_.DropHiddenBelow(bound); }
-  Result<uint64_t> CountVersions() override { return merges_.CountVersions(); }
-  Status RemoveHidden(bool /*thorough*/) override { return merges_.RemoveHidden(); }
-  Status Reclaim() override { return merges_.Reclaim(); }
-  void StopReclaiming() override { merges_.Stop(); }
-  void SetMergesAwaited(bool awaited) override { merges_.SetAwaited(awaited); }
-  Status Verify() override { return ToStatus(database_->VerifyChecksum()); }
-  Result<std::vector<Part>> Parts() override;
-  Status VerifyPart(const Part& part) override;
+  std::unique_ptr<Cursor> NewCursor(Family family, Reach) override {
+    return std::make_unique<DbCursor>(db_->NewIterator(ReadOptions(), handle(family)));
+  }
+  uint64_t SizeBytes() const override {
+    uint64_t bytes = 0;
+    db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes);
+    return bytes;
+  }
+  Status Verify() override { return ToStatus(db_->VerifyChecksum()); }
+  // A mark of damage names one of these.
+  Result<std::vector<Part>> Parts() override {
+    std::vector<rocksdb::LiveFileMetaData> live;
+    db_->GetLiveFilesMetaData(&live);
+    std::vector<Part> parts;
+    parts.reserve(live.size());
+    for (const rocksdb::LiveFileMetaData& file : live) {
+      parts.push_back({file.db_path + file.name, file.size});
+    }
+    return parts;
+  }
+  Status VerifyPart(const Part& part) override {
+    rocksdb::SstFileReader reader{rocksdb::Options()};
+    const rocksdb::Status opened = reader.Open(part.name);
+    return ToStatus(opened.ok() ? reader.VerifyChecksum() : opened);
+  }
+
+  std::unique_ptr<Batch> NewBatch() override {
+    CHECK(false, "these files are only to be read");
+    return nullptr;
+  }
+  Status Checkpoint(const std::string&) override {
+    return {StatusCode::kUnimplemented, "these files are only to be read"};
+  }
+  void DropHiddenBelow(int64_t) override {}
+  Result<uint64_t> CountVersions() override { return uint64_t{0}; }
+  Status RemoveHidden(bool /*thorough*/) override { return OkStatus(); }
 
  private:
-  std::string db_folder() const { return DataFolder(folder_); }
-  Status MakeFolders();
-  Status CheckNotBeheaded() const;
-  Status RemoveLeftovers();
+  rocksdb::ColumnFamilyHandle* handle(Family family) const {
+    return handles_[static_cast<size_t>(family)];
+  }
 
-  const std::string folder_;
-  const RocksDbOptions options_;
-  const std::unique_ptr<rocksdb::Env> env_;
-  Database database_;
-  RocksDbMerges merges_;
-  BatchHome batches_;  // for the batches' thread only
+  std::unique_ptr<rocksdb::DB> db_;
+  std::vector<rocksdb::ColumnFamilyHandle*> handles_;
 };
 
-RocksDbFiles::~RocksDbFiles() {
-  if (database_.db == nullptr) return;
-  // Waiting here would include merges that are queued behind those of other stores. Close drops
-  // them, and waits only for the running ones.
-  rocksdb::CancelAllBackgroundWork(database_.db.get(), /*wait=*/false);
-  for (rocksdb::ColumnFamilyHandle* handle : database_.handles) {
-    database_->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
-  }
-  if (const rocksdb::Status s = database_->Close(); !s.ok()) {
-    log::Warn("the store's files were not closed cleanly", {{"error", ToStatus(s)}});
-  }
-  // Its merges end here, and they use members that are declared after it.
-  database_.db.reset();
-  // After a conversion, no other block would ever push its blocks out.
-  options_.commons->cache->EraseUnRefEntries();
-}
-
-Status RocksDbFiles::Load(bool to_read) {
-  if (!to_read) {
-    if (Status s = MakeFolders(); !s.ok()) return s;
-    if (Status s = CheckNotBeheaded(); !s.ok()) return s;
-  }
-  rocksdb::DBOptions db_options = DatabaseOptions(options_);
-  merges_.Register(&db_options);
-  db_options.env = env_.get();
-  db_options.env->SetBackgroundThreads(options_.background_jobs, rocksdb::Env::LOW);
-  std::vector<rocksdb::ColumnFamilyDescriptor> families;
-  for (size_t i = 0; i < kFamilies; ++i) {
-    const Family family = static_cast<Family>(i);
-    rocksdb::ColumnFamilyOptions options = FamilyOptions(family, options_, options_.commons->cache);
-    merges_.Register(family, &options);
-    batches_.options[i] = rocksdb::Options(db_options, options);
-    // Otherwise SstFileWriter would take every file for one of the lowest level.
-    batches_.options[i].bottommost_compression = rocksdb::kDisableCompressionOption;
-    families.emplace_back(kFamilyNames[i], std::move(options));
-  }
-  families.emplace_back(rocksdb::kDefaultColumnFamilyName, UnusedFamilyOptions());
-  rocksdb::DB* db = nullptr;
-  const auto open = [&] {
-    std::vector<rocksdb::ColumnFamilyHandle*>* handles = &database_.handles;
-    return to_read ? rocksdb::DB::OpenForReadOnly(db_options, db_folder(), families, handles, &db)
-                   : rocksdb::DB::Open(db_options, db_folder(), families, handles, &db);
-  };
-  rocksdb::Status opened = open();
-  if (opened.IsCorruption() && !to_read && CutTornManifest(db_folder())) opened = open();
-  if (!opened.ok()) return ToStatus(opened);
-  database_.db.reset(db);
-  return to_read ? OkStatus() : RemoveLeftovers();
-}
-
-Status RocksDbFiles::MakeFolders() {
-  rocksdb::Env* env = rocksdb::Env::Default();
-  for (const std::string& path : {folder_, db_folder(), batches_.folder}) {
-    if (const rocksdb::Status s = env->CreateDirIfMissing(path); !s.ok()) return ToStatus(s);
-  }
-  // RocksDB syncs its own folder only. We make the names above it durable.
-  const size_t slash = folder_.rfind('/');
-  const std::string parent = slash == std::string::npos ? "." : folder_.substr(0, slash + 1);
-  for (const std::string& path : {folder_, parent}) {
-    std::unique_ptr<rocksdb::Directory> directory;
-    rocksdb::Status s = env->NewDirectory(path, &directory);
-    if (s.ok()) s = directory->Fsync();
-    if (!s.ok()) return ToStatus(s);
-  }
-  return OkStatus();
-}
-
-// Without CURRENT, RocksDB takes the folder for a new database's and removes all tables in it. They
-// may hold data that exists nowhere else.
-Status RocksDbFiles::CheckNotBeheaded() const {
-  std::vector<std::string> names;
-  if (const rocksdb::Status s = rocksdb::Env::Default()->GetChildren(db_folder(), &names);
-      !s.ok()) {
-    return ToStatus(s);
-  }
-  const auto table =
-      std::ranges::find_if(names, [](const std::string& name) { return name.ends_with(".sst"); });
-  if (table == names.end() || std::ranges::find(names, "CURRENT") != names.end()) return OkStatus();
-  return {StatusCode::kDataLoss,
-          "store damaged: there is no " + db_folder() + "/CURRENT, but there is " + *table};
-}
-
-Status RocksDbFiles::RemoveLeftovers() {
-  rocksdb::Env* env = rocksdb::Env::Default();
-  std::vector<std::string> names;
-  if (const rocksdb::Status s = env->GetChildren(batches_.folder, &names); !s.ok()) {
-    return ToStatus(s);
-  }
-  for (const std::string& name : names) {
-    if (const rocksdb::Status s = env->DeleteFile(batches_.folder + "/" + name); !s.ok()) {
-      return ToStatus(s);
-    }
-  }
-  return OkStatus();
-}
-
-Result<bool> RocksDbFiles::Get(Family family, std::string_view key, std::string* value) {
-  const rocksdb::Status s =
-      database_->Get(ReadOptions(), database_.handle(family), ToSlice(key), value);
-  if (s.ok()) return true;
-  if (s.IsNotFound()) return false;
-  return ToStatus(s);
-}
-
-Result<std::optional<bool>> RocksDbFiles::GetNow(Family family, std::string_view key,
-                                                 std::string* value) {
-  const NeverWait never_wait;
-  const Result<bool> found = Get(family, key, value);
-  if (never_wait.failed()) return std::optional<bool>();
-  if (!found.ok()) return found.status();
-  return std::optional(*found);
-}
-
-std::unique_ptr<SortedFiles::Cursor> RocksDbFiles::NewCursor(Family family, Reach reach) {
-  rocksdb::ReadOptions options = ReadOptions();
-  options.total_order_seek = reach == Reach::kAll;
-  options.prefix_same_as_start = reach == Reach::kOneKey;
-  return std::make_unique<DbCursor>(database_->NewIterator(options, database_.handle(family)));
-}
-
-// Does not count files that a merge has replaced. They are deleted as soon as nobody reads them,
-// and would seem to double the size for a moment.
-uint64_t RocksDbFiles::SizeBytes() const {
-  // RocksDB's other files count as one block. They take 50 KB or more, but no compaction frees that,
-  // so a small quota would stay full. And dashboards take a size of 0 for a missing value.
-  uint64_t total = 4096;
-  for (size_t i = 0; i < kFamilies; ++i) {
-    uint64_t bytes = 0;
-    if (database_->GetIntProperty(database_.handles[i], rocksdb::DB::Properties::kLiveSstFilesSize,
-                                  &bytes)) {
-      total += bytes;
-    }
-  }
-  return total;
-}
-
-Status RocksDbFiles::Checkpoint(const std::string& folder) {
-  // RocksDB 7.8 may not wake a checkpoint that waits for a deletion out of turn.
-  std::lock_guard lock(merges_.deletions());
-  rocksdb::Checkpoint* made = nullptr;
-  rocksdb::Status s = rocksdb::Checkpoint::Create(database_.db.get(), &made);
-  const std::unique_ptr<rocksdb::Checkpoint> checkpoint(made);
-  if (s.ok()) s = rocksdb::Env::Default()->CreateDir(folder);
-  if (s.ok()) s = checkpoint->CreateCheckpoint(DataFolder(folder));
-  std::unique_ptr<rocksdb::Directory> directory;
-  if (s.ok()) s = rocksdb::Env::Default()->NewDirectory(folder, &directory);
-  if (s.ok()) s = directory->Fsync();
-  return ToStatus(s);
-}
-
-Result<std::vector<SortedFiles::Part>> RocksDbFiles::Parts() {
-  std::vector<rocksdb::LiveFileMetaData> live;
-  database_->GetLiveFilesMetaData(&live);
-  std::vector<Part> parts;
-  parts.reserve(live.size());
-  for (const rocksdb::LiveFileMetaData& file : live) {
-    parts.push_back({file.db_path + file.name, file.size});
-  }
-  return parts;
-}
-
-Status RocksDbFiles::VerifyPart(const Part& part) {
-  rocksdb::SstFileReader reader{rocksdb::Options()};
-  rocksdb::Status s = reader.Open(part.name);
-  if (s.ok()) s = reader.VerifyChecksum();
-  if (s.ok()) return OkStatus();
-  // A merge may have removed it meanwhile.
-  auto parts = Parts();
-  const bool live = parts.ok() && std::ranges::find(*parts, part.name, &Part::name) != parts->end();
-  return live ? ToStatus(s) : OkStatus();
-}
-
-Result<std::unique_ptr<SortedFiles>> OpenFiles(const std::string& folder,
-                                               const RocksDbOptions& options, bool to_read) {
-  auto files = std::make_unique<RocksDbFiles>(folder, options);
-  if (Status s = files->Load(to_read); !s.ok()) return s;
-  return std::unique_ptr<SortedFiles>(std::move(files));
-}
+bool IsSst(const std::string& name) { return name.ends_with(".sst"); }
 
 }  // namespace
 
-RocksDbOptions Shared(RocksDbOptions options, int table_descriptors) {
-  options.commons = std::make_shared<RocksDbCommons>(options, table_descriptors);
-  return options;
+Result<bool> IsRocksDb(env::FileSystem& system, const std::string& set) {
+  if (tables::IsIn(system, set)) return false;
+  const auto names = system.List(DataFolder(set));
+  if (names.status().code() == StatusCode::kNotFound) return false;
+  if (!names.ok()) return names.status();
+  return std::ranges::count(*names, "CURRENT") > 0 || std::ranges::any_of(*names, IsSst);
 }
 
-Result<std::unique_ptr<SortedFiles>> OpenRocksDbFiles(const std::string& folder,
-                                                      const RocksDbOptions& options) {
-  return OpenFiles(folder, options, /*to_read=*/false);
-}
-
-Result<std::unique_ptr<SortedFiles>> OpenRocksDbFilesToRead(const std::string& folder,
-                                                            const RocksDbOptions& options) {
-  return OpenFiles(folder, options, /*to_read=*/true);
+Result<std::unique_ptr<SortedFiles>> OpenRocksDbFiles(env::FileSystem& system,
+                                                      const std::string& set) {
+  const std::string folder = DataFolder(set);
+  auto files = std::make_unique<RocksDbFiles>();
+  rocksdb::Status opened = files->Open(folder);
+  if (opened.IsCorruption() && CutTornManifest(folder)) opened = files->Open(folder);
+  if (opened.ok()) return std::unique_ptr<SortedFiles>(std::move(files));
+  if (!LacksFamily(opened)) return ToStatus(opened);
+  // A crash came while the database was made, unless it has data.
+  const auto names = system.List(folder);
+  if (!names.ok()) return names.status();
+  if (std::ranges::any_of(*names, IsSst)) return ToStatus(opened);
+  return std::unique_ptr<SortedFiles>(std::make_unique<NoFiles>());
 }
 
 }  // namespace cairn::mvcc

@@ -1,184 +1,238 @@
+// Small databases with the faults that a crash or a disk leaves. Those that the releases themselves
+// wrote are in tests/compatibility.
 #include "src/store/mvcc/rocksdb/rocksdb_files.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
-#include <sys/uio.h>
+#include <rocksdb/db.h>
+#include <rocksdb/sst_file_writer.h>
+#include <stdlib.h>
 #include <unistd.h>
 
-#include <cerrno>
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <vector>
 
-#include "src/store/mvcc/codec.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files_harness.h"
+#include "src/env/posix/file.h"
+#include "src/store/mvcc/tables/conversion.h"
 
 namespace cairn::mvcc::rocksdb_files_test {
 namespace {
 
-uint64_t BytesWritten() {
-  std::ifstream io("/proc/self/io");
-  std::string name;
-  uint64_t bytes = 0;
-  while (io >> name >> bytes) {
-    if (name == "wchar:") return bytes;
+class RocksDbTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    set_ = ::testing::TempDir() + "/cairn_rocksdb_XXXXXX";
+    ASSERT_NE(::mkdtemp(set_.data()), nullptr);
   }
-  return 0;
+  void TearDown() override { std::filesystem::remove_all(set_); }
+
+  // Gives the first of the families this many keys, and deletes the key "1000" in a second table.
+  void Write(int keys, const std::vector<std::string>& names = {"latest", "versions", "revisions",
+                                                                "system", "default"}) {
+    rocksdb::Options options;
+    options.create_if_missing = options.create_missing_column_families = true;
+    options.compression = rocksdb::kNoCompression;
+    std::vector<rocksdb::ColumnFamilyDescriptor> families;
+    families.reserve(names.size());
+    for (const std::string& name : names) families.emplace_back(name, options);
+    std::vector<rocksdb::ColumnFamilyHandle*> handles;
+    rocksdb::DB* db = nullptr;
+    ASSERT_TRUE(rocksdb::DB::Open(options, DataFolder(set_), families, &handles, &db).ok());
+    const std::unique_ptr<rocksdb::DB> owner(db);
+    for (int i = 1000; i < 1000 + keys; ++i) {
+      EXPECT_TRUE(db->Put({}, handles[0], std::to_string(i), std::string(50, 'v')).ok());
+    }
+    EXPECT_TRUE(db->Flush({}, handles[0]).ok());
+    EXPECT_TRUE(keys == 0 || db->Delete({}, handles[0], "1000").ok());
+    EXPECT_TRUE(db->Flush({}, handles[0]).ok());
+    for (auto* handle : handles) EXPECT_TRUE(db->DestroyColumnFamilyHandle(handle).ok());
+  }
+
+  // Two tables of 100 keys each. Their ranges do not overlap, so both go to the lowest level.
+  void WriteOneLevel() {
+    Write(0);
+    rocksdb::Options options;
+    options.compression = rocksdb::kNoCompression;
+    std::vector<rocksdb::ColumnFamilyDescriptor> families;
+    for (const char* name : {"latest", "versions", "revisions", "system", "default"}) {
+      families.emplace_back(name, options);
+    }
+    std::vector<rocksdb::ColumnFamilyHandle*> handles;
+    rocksdb::DB* db = nullptr;
+    ASSERT_TRUE(rocksdb::DB::Open(options, DataFolder(set_), families, &handles, &db).ok());
+    const std::unique_ptr<rocksdb::DB> owner(db);
+    for (const int first : {1000, 1100}) {
+      const std::string path = set_ + "/" + std::to_string(first);
+      rocksdb::SstFileWriter writer{rocksdb::EnvOptions(), options};
+      EXPECT_TRUE(writer.Open(path).ok());
+      for (int i = first; i < first + 100; ++i) {
+        EXPECT_TRUE(writer.Put(std::to_string(i), std::string(50, 'v')).ok());
+      }
+      EXPECT_TRUE(writer.Finish().ok());
+      const rocksdb::IngestExternalFileOptions how;
+      EXPECT_TRUE(db->IngestExternalFile(handles[0], {path}, how).ok());
+    }
+    for (auto* handle : handles) EXPECT_TRUE(db->DestroyColumnFamilyHandle(handle).ok());
+  }
+
+  // From now on, each read of an open table returns an error of the disk.
+  void BreakTables() {
+    const std::string folder = std::filesystem::canonical(set_);
+    const int broken = ::open("/proc/self/mem", O_RDONLY | O_CLOEXEC);  // cannot be read at 0
+    ASSERT_GE(broken, 0);
+    int replaced = 0;
+    for (const auto& at : std::filesystem::directory_iterator("/proc/self/fd")) {
+      std::error_code gone;
+      const std::string name = std::filesystem::read_symlink(at, gone);
+      if (gone || !name.starts_with(folder) || !name.ends_with(".sst")) continue;
+      ASSERT_GE(::dup2(broken, std::stoi(at.path().filename())), 0);
+      ++replaced;
+    }
+    ::close(broken);
+    ASSERT_GT(replaced, 0);
+  }
+
+  // The number of keys in the tables that a conversion makes.
+  Result<int> Converted() {
+    EXPECT_TRUE(IsRocksDb(system_, set_).value());
+    auto files = OpenRocksDbFiles(system_, set_);
+    if (files.ok()) files = tables::Convert(*std::move(files), system_, set_, tables::Options());
+    if (!files.ok()) return files.status();
+    EXPECT_FALSE(IsRocksDb(system_, set_).value());
+    int keys = 0;
+    const auto cursor = (*files)->NewCursor(Family::kLatest);
+    for (cursor->Seek(""); cursor->Valid(); cursor->Next()) ++keys;
+    return keys;
+  }
+
+  std::map<std::string, std::string> Files() {
+    std::map<std::string, std::string> files;
+    for (const auto& file : std::filesystem::directory_iterator(DataFolder(set_))) {
+      files[file.path()] = env::ReadWholeFile(system_, file.path()).value();
+    }
+    return files;
+  }
+
+  void ExpectDamagedAndLeftAsItIs() {
+    const auto before = Files();
+    const Status found = Converted().status();
+    EXPECT_EQ(found.code(), StatusCode::kDataLoss) << found;
+    EXPECT_TRUE(Files() == before);
+  }
+
+  env::posix::PosixFileSystem system_;
+  std::string set_;
+};
+
+TEST_F(RocksDbTest, ReadingChangesNothingAndAConversionLeavesOnlyTables) {
+  Write(2000);
+  const auto before = Files();
+  {
+    const auto files = OpenRocksDbFiles(system_, set_).value();
+    std::string value;
+    EXPECT_FALSE(files->Get(Family::kLatest, "1000", &value).value());
+    EXPECT_TRUE(files->Get(Family::kLatest, "1001", &value).value());
+    EXPECT_GT(files->SizeBytes(), 100'000u);
+    EXPECT_EQ(files->Verify(), OkStatus());
+  }
+  EXPECT_TRUE(Files() == before);
+  EXPECT_EQ(Converted().value(), 1999);
+  EXPECT_EQ(Files().size(), 3u) << "one table, and the manifest twice";
 }
 
 // One sector of the manifest's last edit is missing. RocksDB itself takes that for damage.
 TEST_F(RocksDbTest, AManifestWhoseLastRecordIsTornIsNotDamaged) {
-  Open({});
-  Put(0, 1, 100, "value");
-  files_.reset();
+  Write(100);
   std::string name;
-  std::ifstream(folder_ + "/db/CURRENT") >> name;
-  const std::string path = folder_ + "/db/" + name;
+  std::ifstream(set_ + "/db/CURRENT") >> name;
+  const std::string path = set_ + "/db/" + name;
   const auto whole = std::filesystem::file_size(path);
   const auto append = [&](const std::string& edit) {
     // The beginning of a record of 600 bytes whose checksum is wrong.
     std::ofstream(path, std::ios::binary | std::ios::app)
         << std::string("\x01\x02\x03\x04\x58\x02\x01", 7) << edit;
   };
-  append(std::string(600, 'x'));
-  EXPECT_EQ(OpenRocksDbFiles(folder_, {}).status().code(), StatusCode::kDataLoss)
-      << "the record was complete, so it may have been synced";
+  append(std::string(600, 'x'));  // it is complete, so it may have been synced
+  ExpectDamagedAndLeftAsItIs();
   std::filesystem::resize_file(path, whole);
   append(std::string(20, 'x') + std::string(580, '\0'));
-  Open({});
-  EXPECT_EQ(Latest(99), "value");
+  EXPECT_EQ(Converted().value(), 99);
 }
 
-// RocksDB itself would take it for a new database, and remove the tables.
-TEST_F(RocksDbTest, ADatabaseWithoutItsHeadIsDamagedAndLeftAsItIs) {
-  Open({});
-  Put(0, 1, 1000, "value");
-  files_.reset();
-  const std::string current = folder_ + "/db/CURRENT";
-  std::string head;
-  std::ifstream(current) >> head;
-  std::filesystem::remove(current);
-  const auto opened = OpenRocksDbFiles(folder_, {});
-  EXPECT_EQ(opened.status().code(), StatusCode::kDataLoss) << opened.status();
-  std::ofstream(current) << head << "\n";
-  Open({});
-  EXPECT_EQ(Latest(7), "value");
-}
-
-// Each batch changes a few keys that are spread over many. A few batches must not cost a copy of
-// all keys.
-TEST_F(RocksDbTest, FewChangesAmongManyKeysDoNotMoveThemAll) {
-  constexpr uint64_t kKeys = 200'000, kFirstBatches = 8, kBatches = 120, kStep = 1000;
-  const std::string value(32, 'v');
-  Open({.max_overlapping_files = 8});
-  // Several batches, because a single one would be below everything that is merged.
-  for (uint64_t i = 0; i < kFirstBatches; ++i) Put(i, kFirstBatches, kKeys, value);
-  const uint64_t before = BytesWritten();
-  for (uint64_t i = 0; i < kBatches; ++i) Put(i, kStep, kKeys, value);
-  const uint64_t all = kKeys * (8 + value.size()), changed = all / kStep * kBatches;
-  EXPECT_GT(BytesWritten(), before + changed);
-  EXPECT_LT(BytesWritten(), before + 5 * all);
-}
-
-// Dashboards and etcd's tests take 0 for a missing value.
-TEST_F(RocksDbTest, NewFilesHaveASizeToo) {
-  Open({});
-  EXPECT_GT(files_->SizeBytes(), 0u);
-  EXPECT_LT(files_->SizeBytes(), 1u << 20);
-}
-
-// All data exists twice while a merge ends, or while someone reads what it has replaced.
-TEST_F(RocksDbTest, WhatAMergeHasReplacedDoesNotCount) {
-  constexpr int kVersions = 20'000;
-  Open({});
-  std::string key;
-  for (int first = 0; first < 2; ++first) {
-    auto batch = files_->NewBatch();
-    for (int i = first; i < kVersions; i += 2) {
-      EncodeVersionKey(Key(static_cast<uint64_t>(i)), {i + 1, 0}, &key);
-      batch->Put(Family::kVersions, key, Key(static_cast<uint64_t>(i * 7919 % kVersions)));
-    }
-    ASSERT_TRUE(batch->Commit().ok());
+TEST_F(RocksDbTest, ADatabaseThatLacksAFileIsDamaged) {
+  Write(100);
+  for (const auto& [path, bytes] : Files()) {
+    const bool needed =
+        path.ends_with("CURRENT") || path.ends_with(".sst") || path.find("MANIFEST") != path.npos;
+    if (!needed) continue;
+    SCOPED_TRACE(path);
+    std::filesystem::remove(path);
+    ExpectDamagedAndLeftAsItIs();
+    std::ofstream(path, std::ios::binary) << bytes;
   }
-  const uint64_t before = files_->SizeBytes();
-  const auto reader = files_->NewCursor(Family::kVersions);
-  reader->Seek("");
-  ASSERT_TRUE(files_->RemoveHidden(true).ok());
-  EXPECT_LT(files_->SizeBytes(), before + before / 4);
-  EXPECT_TRUE(reader->Valid());
+  EXPECT_EQ(Converted().value(), 99);
 }
 
-// Earlier releases kept the family `latest` in levels.
-TEST_F(RocksDbTest, FilesInLevelsAreReadAndGoneOnWith) {
+TEST_F(RocksDbTest, AFlippedBitIsDamage) {
+  Write(2000);
+  for (auto [path, bytes] : Files()) {
+    if (!path.ends_with(".sst") || bytes.size() < 100'000) continue;
+    bytes[bytes.size() / 2] ^= 1;
+    std::ofstream(path, std::ios::binary) << bytes;
+  }
+  EXPECT_EQ(OpenRocksDbFiles(system_, set_).value()->Verify().code(), StatusCode::kDataLoss);
+  ExpectDamagedAndLeftAsItIs();
+}
+
+// Otherwise a conversion would publish a part of the store.
+TEST_F(RocksDbTest, ACursorReportsATableThatItCannotRead) {
+  WriteOneLevel();
+  auto parts = OpenRocksDbFiles(system_, set_).value()->Parts().value();
+  ASSERT_EQ(parts.size(), 2u);
+  std::ranges::sort(parts, {}, &SortedFiles::Part::name);
+  std::fstream(parts[1].name, std::ios::in | std::ios::out | std::ios::binary).seekp(100)
+      << "damage";
   {
-    const PlainDatabase db(folder_);
-    rocksdb::ColumnFamilyHandle* latest = db.handle(Family::kLatest);
-    const auto put = [&](uint64_t step, const std::string& value) {
-      for (uint64_t i = 0; i < 1000; i += step) {
-        ASSERT_TRUE(db->Put({}, latest, Key(i), value).ok());
-      }
-      ASSERT_TRUE(db->Flush({}, latest).ok());
-    };
-    put(1, "first");
-    ASSERT_TRUE(db->CompactRange({}, latest, nullptr, nullptr).ok());
-    put(2, "second");
+    const auto files = OpenRocksDbFiles(system_, set_).value();
+    const auto cursor = files->NewCursor(Family::kLatest);
+    int keys = 0;
+    for (cursor->Seek(""); cursor->Valid(); cursor->Next()) ++keys;
+    EXPECT_EQ(keys, 100);
+    EXPECT_EQ(cursor->status().code(), StatusCode::kDataLoss) << cursor->status();
+    // A mark of this damage is checked again by the name of the part.
+    const std::string name = std::filesystem::path(parts[1].name).filename();
+    EXPECT_NE(cursor->status().message().find("/db/" + name), std::string::npos);
+    EXPECT_EQ(files->VerifyPart(parts[0]), OkStatus());
+    EXPECT_EQ(files->VerifyPart(parts[1]).code(), StatusCode::kDataLoss);
   }
-  Open({});
-  EXPECT_EQ(Latest(501), "first");
-  EXPECT_EQ(Latest(500), "second");
-  for (uint64_t i = 0; i < 20; ++i) Put(3, 100, 1000, "third" + std::to_string(i));
-  Open({});
-  EXPECT_EQ(Latest(501), "first");
-  EXPECT_EQ(Latest(500), "second");
-  EXPECT_EQ(Latest(503), "third19");
-  EXPECT_TRUE(files_->Verify().ok());
+  EXPECT_EQ(Converted().status().code(), StatusCode::kDataLoss);
+  EXPECT_TRUE(IsRocksDb(system_, set_).value());
 }
 
-// Removes the files from the page cache. False if the file system keeps them there.
-bool DropFromPageCache(const std::string& folder) {
-  bool dropped = false;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
-    if (file.path().extension() != ".sst") continue;
-    const int fd = ::open(file.path().c_str(), O_RDONLY | O_CLOEXEC);
-    EXPECT_GE(fd, 0);
-    EXPECT_EQ(::fdatasync(fd), 0);
-    EXPECT_EQ(::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    char byte = 0;
-    const iovec part{&byte, 1};
-    dropped |= ::preadv2(fd, &part, 1, 0, RWF_NOWAIT) < 0 && errno == EAGAIN;
-    ::close(fd);
-  }
-  return dropped;
+TEST_F(RocksDbTest, WhatTheDiskCannotReadIsDamaged) {
+  Write(2000);
+  const auto files = OpenRocksDbFiles(system_, set_).value();
+  ASSERT_EQ(files->Verify(), OkStatus());
+  ASSERT_NO_FATAL_FAILURE(BreakTables());
+  const auto cursor = files->NewCursor(Family::kLatest);
+  for (cursor->Seek(""); cursor->Valid();) cursor->Next();
+  EXPECT_EQ(cursor->status().code(), StatusCode::kDataLoss) << cursor->status();
 }
 
-TEST_F(RocksDbTest, WhatTheDiskHasIsNotWaitedFor) {
-  constexpr uint64_t kKeys = 20'000;
-  const std::string value(1000, 'v');
-  Open({});
-  Put(0, 1, kKeys, value);
-  Open({.block_cache_bytes = 64 << 10});
-  const bool dropped = DropFromPageCache(DataFolder(folder_));
-  const auto now = [&](const std::string& key) {
-    std::string found;
-    const auto got = files_->GetNow(Family::kLatest, key, &found);
-    EXPECT_TRUE(got.ok()) << got.status();
-    if (!got.ok() || !got->has_value()) return std::string("would wait");
-    return **got ? found : std::string("none");
-  };
-  // One of many keys is enough, because the system may have read some ahead, and keeps on reading.
-  size_t would_wait = dropped ? 0 : 1;
-  for (uint64_t i = 0; dropped && i < kKeys; i += 500) would_wait += now(Key(i)) == "would wait";
-  EXPECT_GT(would_wait, 0u);
-  EXPECT_EQ(Latest(7'000), value);
-  EXPECT_EQ(now(Key(7'000)), value);
-  EXPECT_EQ(now("no such key"), "none");  // the filter says so
-  for (uint64_t i = 0; i < kKeys; ++i) (void)Latest(i);
-  // This is far more than the block cache holds.
-  EXPECT_EQ(now(Key(7'000)), value);
-  EXPECT_EQ(now(Key(100)), value);
-  if (!dropped) GTEST_SKIP() << "this file system keeps all files in memory";
+TEST_F(RocksDbTest, ADatabaseThatWasNeverFinishedIsEmpty) {
+  Write(0, {"versions", "default"});
+  EXPECT_EQ(Converted().value(), 0);
+}
+
+TEST_F(RocksDbTest, ADatabaseWithDataThatLacksAFamilyIsDamaged) {
+  Write(100, {"versions", "default"});
+  ExpectDamagedAndLeftAsItIs();
 }
 
 }  // namespace

@@ -42,7 +42,7 @@ struct Commons {
   BlockCache cache;
   std::atomic<int> free_descriptors;
   std::atomic<uint64_t> next_file_id = 1;  // for the cache
-  std::atomic<bool> converting = false;    // a large set, which takes the disk's free space
+  std::mutex converting;                   // so that only one set is on the disk twice
 };
 
 }  // namespace cairn::mvcc::tables

@@ -1,12 +1,8 @@
-// Converts a set of another kind into tables while it is in use. The tables are a draft in the same
-// folder. Steps copy the old files in the order of their keys, and batches also write to the part
-// that is copied. Then one write of the manifest makes the tables the set, and the old files go.
-//
-// A crash before that write leaves the old files, which are still whole. The conversion then begins
-// again. It needs room for both.
+// Converts a set of another kind into tables. They are a draft in the same folder, until one write
+// of the manifest makes them the set. A crash or an error before that write leaves the old files,
+// which are still whole. See docs/reference/formats/tables.md.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -16,10 +12,13 @@
 
 namespace cairn::mvcc::tables {
 
-// `old` are the open files of `set`. MergeSome does the work, once `allowed` has become true. Any
-// thread may call that function.
-std::unique_ptr<SortedFiles> Converting(std::unique_ptr<SortedFiles> old, env::FileSystem& system,
-                                        std::string set, Options options,
-                                        std::function<bool()> allowed);
+// ResourceExhausted, with what is needed: the disk of `set` cannot hold tables beside `old`.
+Status CheckRoomToConvert(const SortedFiles& old, env::FileSystem& system, const std::string& set);
+
+// `old` are the open files of `set`. Returns its open tables, and the old files are gone then. It
+// takes long. DataLoss: the old files are damaged.
+Result<std::unique_ptr<SortedFiles>> Convert(std::unique_ptr<SortedFiles> old,
+                                             env::FileSystem& system, const std::string& set,
+                                             const Options& options);
 
 }  // namespace cairn::mvcc::tables

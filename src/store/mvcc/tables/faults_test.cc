@@ -11,12 +11,22 @@ namespace {
 using env::sim::CrashKind;
 
 enum class Fault : uint8_t { kPowerCut, kKill, kError, kFullDisk };
-constexpr char kCopy[] = "/data/copy";
+constexpr char kCopy[] = "/data/copy", kOld[] = "/data/old", kOldFile[] = "/data/store/db/7.sst";
 
 class Trial {
  public:
-  // In a conversion, other tables stand in for RocksDB.
-  Trial(uint64_t seed, bool converts) : machine_(seed), converts_(converts) {}
+  // In a conversion, other tables stand in for RocksDB, and a file in the set for its files.
+  Trial(uint64_t seed, bool converts) : machine_(seed), converts_(converts) {
+    if (!converts) return;
+    env::FileSystem& system = machine_.system();
+    Random random(4);
+    const auto old = tables::Open(system, kOld).value();
+    for (int i = 0; i < 3; ++i) EXPECT_TRUE(CommitRandomBatch(*old, random, &durable_).ok());
+    tried_ = durable_;
+    EXPECT_TRUE(system.CreateDirectories(DataFolder(kTestSet)).ok());
+    EXPECT_TRUE(env::SyncFoldersAbove(system, DataFolder(kTestSet)).ok());
+    EXPECT_TRUE(env::ReplaceFile(system, kOldFile, "data").ok());
+  }
 
   // False: the work has ended before the fault came.
   bool Run(Fault fault, uint64_t at) {
@@ -29,7 +39,9 @@ class Trial {
     const bool hit = fault == Fault::kFullDisk ? !all_well_ : !process.awaits_file_fault();
     machine_.disk().faults() = {};
     machine_.Restart(at % 2 == 0 ? CrashKind::kPower : CrashKind::kProcess);
+    EXPECT_TRUE(!converts_ || converted() || machine_.system().Exists(kOldFile));
     const Contents found = Read(Open());
+    EXPECT_FALSE(machine_.system().Exists(kOldFile));
     EXPECT_TRUE(found == durable_ || found == tried_);
     machine_.Restart(CrashKind::kPower);
     EXPECT_TRUE(Read(Open()) == found) << "the log may be cut by what a start has found";
@@ -44,14 +56,9 @@ class Trial {
   Result<std::unique_ptr<SortedFiles>> Open() {
     const Options options = SmallOptions(4096);
     if (!converts_ || converted()) return tables::Open(machine_.system(), kTestSet, options);
-    auto old = tables::Open(machine_.system(), "/data/old", SmallOptions());
+    auto old = OpenToRead(machine_.system(), kOld);
     if (!old.ok()) return old;
-    // RocksDB would have made it.
-    Status made = machine_.system().CreateDirectories(DataFolder(kTestSet));
-    if (made.ok()) made = env::SyncFoldersAbove(machine_.system(), DataFolder(kTestSet));
-    if (!made.ok()) return made;
-    return Converting(*std::move(old), machine_.system(), kTestSet, options,
-                      [this] { return batches_ > 1; });
+    return Convert(*std::move(old), machine_.system(), kTestSet, options);
   }
 
   static Contents Read(const Result<std::unique_ptr<SortedFiles>>& files) {
@@ -66,19 +73,18 @@ class Trial {
     const auto files = Open();
     if (!Note(files.status())) return;
     Random random(5);
-    for (; batches_ < 5; ++batches_) {
+    for (int batch = 0; batch < 5; ++batch) {
       if (!Note(CommitRandomBatch(**files, random, &tried_))) return;
       durable_ = tried_;
-      if (batches_ == 3 && Note((*files)->Checkpoint(kCopy)) &&
+      if (batch == 3 && Note((*files)->Checkpoint(kCopy)) &&
           Note(machine_.system().SyncDirectory("/data"))) {
         copied_ = durable_;
       }
-      if (batches_ == 4 && !converts_) Note((*files)->RemoveHidden(/*thorough=*/true));
+      if (batch == 4) Note((*files)->RemoveHidden(/*thorough=*/true));
       for (int step = 0; step < 4; ++step) Note((*files)->MergeSome().status());
       EXPECT_TRUE(!machine_.process().alive() || ReadContents(**files).value() == durable_);
     }
     Note(FinishMerges(**files));
-    all_well_ = all_well_ && converted();
   }
   bool Note(const Status& status) {
     all_well_ = all_well_ && status.ok();
@@ -87,7 +93,6 @@ class Trial {
 
   Machine machine_;
   const bool converts_;
-  int batches_ = 0;
   bool all_well_ = true;
   Contents durable_, tried_;
   std::optional<Contents> copied_;

@@ -145,12 +145,6 @@ Status Folder::RemoveIf(absl::FunctionRef<bool(const std::string&)> unwanted) {
   return removed ? site_.system.SyncDirectory(site_.folder) : OkStatus();
 }
 
-Status Folder::RemoveStrangers() {
-  return RemoveIf([](const std::string& name) {
-    return !IsStoredFileName(name) && !name.starts_with(kManifestName);
-  });
-}
-
 std::shared_ptr<const Manifest> Folder::manifest() const {
   const std::lock_guard lock(mutex_);
   return manifest_;

@@ -52,8 +52,6 @@ class Folder {
 
   // Removes files that changes have replaced. False: some are still being read.
   bool RemoveReplaced();
-  // Removes what is neither a manifest nor a StoredFile by its name.
-  Status RemoveStrangers();
 
  private:
   Folder(Site site, Access access) : site_(std::move(site)), access_(access) {}

@@ -2,8 +2,7 @@
 
 #include <utility>
 
-#include "src/base/checksum.h"
-#include "src/base/wire.h"
+#include "src/base/file_fields.h"
 
 namespace cairn::mvcc::tables {
 namespace {
@@ -93,21 +92,16 @@ std::string EncodeManifest(const Manifest& manifest) {
       }
     }
   }
-  w.U64(Checksum(bytes));
-  return bytes;
+  return codec::WithChecksum(std::move(bytes));
 }
 
 Result<Manifest> ReadManifestAt(const Site& site, env::FileSystem& system,
                                 const std::string& path) {
   const Result<std::string> read = env::ReadWholeFile(system, path);
   if (!read.ok()) return AsDamage(path, read.status());
-  const std::string_view bytes = *read;
-  const std::string_view body = bytes.substr(0, bytes.size() - sizeof(uint64_t));
-  if (bytes.size() < sizeof(uint64_t) ||
-      WireReader(bytes.substr(body.size())).U64() != Checksum(body)) {
-    return Damaged(path, "it has a wrong checksum");
-  }
-  WireReader r(body);
+  const std::optional<std::string_view> body = codec::WithoutChecksum(*read);
+  if (!body) return Damaged(path, "it has a wrong checksum");
+  WireReader r(*body);
   if (r.Bytes(kManifestMagic.size()) != kManifestMagic) return Damaged(path, "it is no manifest");
   if (r.U8() > kManifestFormat) {
     return Status(StatusCode::kUnimplemented,

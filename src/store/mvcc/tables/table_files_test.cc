@@ -18,10 +18,6 @@ class TableFilesTest : public ::testing::Test {
   void Open(uint64_t file_bytes) {
     files_ = tables::Open(machine_.system(), kTestSet, SmallOptions(file_bytes)).value();
   }
-  void OpenToConvert(uint64_t file_bytes) {
-    files_ = Converting(tables::Open(machine_.system(), "/data/old").value(), machine_.system(),
-                        kTestSet, SmallOptions(file_bytes), [] { return true; });
-  }
   std::string Key(int key, int64_t revision) const {
     return KeyAt(prefix_ + std::to_string(10'000 + key), revision);
   }
@@ -274,73 +270,25 @@ TEST_F(TableFilesTest, AFailedReadIsRepeated) {
   EXPECT_EQ(files_->Verify(), OkStatus());
 }
 
-TEST_F(TableFilesTest, AConversionWaitsUntilItIsAllowedAndHasRoom) {
-  bool allowed = false;
-  files_ = Converting(tables::Open(machine_.system(), "/data/old").value(), machine_.system(),
-                      kTestSet, SmallOptions(), [&] { return allowed; });
-  Put(0, 300, 1, "v");
-  const auto converts = [&] {
-    for (int i = 0; i < 100; ++i) EXPECT_TRUE(files_->MergeSome().ok());
-    return IsIn(machine_.system(), kTestSet);
+TEST_F(TableFilesTest, AConversionNeedsRoomAndWholeFiles) {
+  const auto open_old = [&] { return tables::Open(machine_.system(), "/data/old").value(); };
+  const auto convert = [&] {
+    return Convert(open_old(), machine_.system(), kTestSet, SmallOptions());
   };
-  EXPECT_FALSE(converts());
-  allowed = true;
+  files_ = open_old();
+  Put(0, 300, 1, "v");
+  files_.reset();
+  const std::set<std::string> old = Paths(".table");
   machine_.disk().faults().capacity_bytes = 2 * machine_.disk().used_bytes();
-  EXPECT_FALSE(converts());
+  EXPECT_EQ(convert().status().code(), StatusCode::kResourceExhausted);
   machine_.disk().faults().capacity_bytes = UINT64_MAX;
-  EXPECT_TRUE(converts());
-  EXPECT_EQ(Versions(), 300u);
-}
-
-TEST_F(TableFilesTest, LargeSetsAreConvertedOneAfterAnother) {
-  const Options options = SmallOptions(1024);
-  std::unique_ptr<SortedFiles> first;
-  for (const std::string set : {"/data/first", kTestSet}) {
-    first = std::move(files_);
-    files_ = Converting(tables::Open(machine_.system(), set + ".old").value(), machine_.system(),
-                        set, options, [] { return true; });
-    Put(0, 300, 1, "v");
-  }
-  ASSERT_TRUE(first->MergeSome().ok());
-  ASSERT_TRUE(FinishMerges(*files_).ok());
+  ASSERT_TRUE(machine_.disk().FlipBit(*old.begin(), 1000, 0));
+  EXPECT_EQ(convert().status().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(Paths(".table"), old);
   EXPECT_FALSE(IsIn(machine_.system(), kTestSet));
-  ASSERT_TRUE(FinishMerges(*first).ok());
-  ASSERT_TRUE(FinishMerges(*files_).ok());
-  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
-}
-
-TEST_F(TableFilesTest, DamageInTheDraftOfAConversionOnlyMakesItBeginAgain) {
-  OpenToConvert(4096);
-  Put(0, 1000, 1, "v");
-  ASSERT_TRUE(files_->MergeSome().ok());
-  for (const std::string& path : Paths(".table")) {
-    if (path.starts_with(kTestSet)) machine_.disk().FlipBit(path, 10, 0);
-  }
-  for (int i = 0; i < 300; ++i) ASSERT_TRUE(files_->MergeSome().ok());
-  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
-  EXPECT_EQ(Versions(), 1000u);
-}
-
-TEST_F(TableFilesTest, AConversionEndsThoughItsMergesNeverDo) {
-  OpenToConvert(4096);
-  Put(0, 1000, 1, "v");
-  for (int64_t revision = 2; revision < 100; ++revision) {
-    Put(0, 100, revision, "v");
-    while (files_->MergeSome().value().next == SortedFiles::MergeStep::Next::kUrgent) continue;
-  }
-  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
-}
-
-TEST_F(TableFilesTest, ARemovalIsNotDoneWhileADraftHasHiddenVersions) {
-  OpenToConvert(4096);
-  Put(0, 500, 1, "v");
-  Put(0, 500, 2, "v");
-  ASSERT_TRUE(files_->MergeSome().ok());
-  files_->DropHiddenBelow(3);
-  ASSERT_TRUE(files_->RemoveHidden(/*thorough=*/true).ok());
-  while (files_->MergeSome().value().removing) continue;
-  EXPECT_TRUE(IsIn(machine_.system(), kTestSet));
-  EXPECT_EQ(Versions(), 500u);
+  ASSERT_TRUE(machine_.disk().FlipBit(*old.begin(), 1000, 0));
+  files_ = convert().value();
+  EXPECT_EQ(Versions(), 300u);
 }
 
 TEST_F(TableFilesTest, AMergeWithoutRoomDoesNotHoldUpSmallerOnes) {

@@ -19,8 +19,8 @@
 #include "src/base/random.h"
 #include "src/env/posix/real_env.h"
 #include "src/services/etcd/state/watch_event.h"
-#include "src/store/mvcc/rocksdb/rocksdb_files.h"
 #include "src/store/mvcc/store.h"
+#include "src/store/mvcc/tables/table_files.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 
 namespace cairn::mvcc {
@@ -64,7 +64,7 @@ class Bench {
   explicit Bench(const Args& args) : args_(args), value_(args.value_bytes, 'v') {
     folder_ = args.dir + "/watch_bench_XXXXXX";
     CHECK(mkdtemp(folder_.data()) != nullptr);
-    auto files = OpenRocksDbFiles(folder_ + "/store", {});
+    auto files = tables::Open(env_.env().files, folder_ + "/store", tables::Options());
     CHECK(files.ok(), files.status().ToString());
     auto store = Store::Open(env_.loop(), std::move(*files), {});
     CHECK(store.ok(), store.status().ToString());

@@ -109,7 +109,7 @@ bool WatchHub::Cancel(WatchStreamId stream, int64_t id) {
   return true;
 }
 
-bool WatchWish::Takes(const Change& change) const {
+bool WatchFilter::Takes(const Change& change) const {
   if (change.deleted ? no_delete : no_put) return false;
   const std::string_view at = change.kv.key;
   if (range_end.empty()) return at == key;
@@ -128,16 +128,16 @@ std::vector<int64_t> WatchHub::IdsOf(WatchStreamId stream) {
   return ids;
 }
 
-WatchWish WatchHub::WishOf(WatchStreamId stream, int64_t id) {
+WatchFilter WatchHub::FilterOf(WatchStreamId stream, int64_t id) {
   const uint32_t watch = FindWatch(streams_[stream.value], id);
   CHECK(watch != kNone, "the stream has this watch");
   const Watch& w = watches_[watch];
-  WatchWish wish;
-  index_.KeysOf(w.target, &wish.key, &wish.range_end);
-  wish.no_put = (w.flags & kNoPut) != 0;
-  wish.no_delete = (w.flags & kNoDelete) != 0;
-  wish.prev_kv = (w.flags & kPrevKv) != 0;
-  return wish;
+  WatchFilter filter;
+  index_.KeysOf(w.target, &filter.key, &filter.range_end);
+  filter.no_put = (w.flags & kNoPut) != 0;
+  filter.no_delete = (w.flags & kNoDelete) != 0;
+  filter.prev_kv = (w.flags & kPrevKv) != 0;
+  return filter;
 }
 
 std::optional<WatchHub::SavedStream> WatchHub::Save(
@@ -150,13 +150,13 @@ std::optional<WatchHub::SavedStream> WatchHub::Save(
     int64_t next = w.next();
     if (w.place == WatchPlace::kSynced) next = std::max(next, position_ + 1);
     if (w.place == WatchPlace::kMember) next = std::max(next, cohorts_[w.cohort].next);
-    const WatchWish wish = WishOf(stream, id);
-    visit({.keys = {wish.key, wish.range_end},
+    const WatchFilter filter = FilterOf(stream, id);
+    visit({.keys = {filter.key, filter.range_end},
            .start_revision = next,
            .id = id,
-           .no_put = wish.no_put,
-           .no_delete = wish.no_delete,
-           .prev_kv = wish.prev_kv,
+           .no_put = filter.no_put,
+           .no_delete = filter.no_delete,
+           .prev_kv = filter.prev_kv,
            .fragment = (w.flags & kFragment) != 0,
            .progress = (w.flags & kProgress) != 0});
   }

@@ -83,7 +83,7 @@ struct WatchEvents {
 };
 
 // Which events a watch selects, for callers that read some of them again.
-struct WatchWish {
+struct WatchFilter {
   std::string key, range_end;  // as KeyRange
   bool no_put = false, no_delete = false, prev_kv = false;
   bool Takes(const Change& change) const;
@@ -153,7 +153,7 @@ class WatchHub {
   // In no order.
   std::vector<int64_t> IdsOf(WatchStreamId stream);
   // The watch must exist.
-  WatchWish WishOf(WatchStreamId stream, int64_t id);
+  WatchFilter FilterOf(WatchStreamId stream, int64_t id);
   // For moving a stream to the hub of another member. Calls `visit` for each watch, with the first
   // revision that it has not been given as its start. nullopt: that is not known now, because
   // events are being handed out.

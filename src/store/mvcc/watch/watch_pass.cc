@@ -63,25 +63,25 @@ int64_t WatchPass::revision() const {
   return last ? end_ : events_[matches_[segment_end_ - 1].event].revision;
 }
 
-Result<std::span<const std::string_view>> WatchPass::Events(const Wish& wish) {
+Result<std::span<const std::string_view>> WatchPass::Events(const Filter& filter) {
   const auto in_segment = std::span(matches_).subspan(begin_, segment_end_ - begin_);
-  if (wish.prev_kv && with_previous_.empty()) {
+  if (filter.prev_kv && with_previous_.empty()) {
     if (Status s = LoadPrevious(); !s.ok()) return s;
     for (const Match& m : in_segment) with_previous_.push_back(WithPrevious(events_[m.event]));
   }
-  if (!wish.prev_kv && plain_.empty()) {
+  if (!filter.prev_kv && plain_.empty()) {
     for (const Match& m : in_segment) plain_.push_back(Plain(events_[m.event]));
   }
-  const std::vector<std::string_view>& all = wish.prev_kv ? with_previous_ : plain_;
+  const std::vector<std::string_view>& all = filter.prev_kv ? with_previous_ : plain_;
   const int64_t first = events_[in_segment.front().event].revision;
-  if (first >= wish.next && !wish.no_put && !wish.no_delete) {
+  if (first >= filter.next && !filter.no_put && !filter.no_delete) {
     first_revision_ = first;
     return std::span<const std::string_view>(all);
   }
   some_.clear();
   for (size_t i = 0; i < all.size(); ++i) {
     const Event& e = events_[in_segment[i].event];
-    if (e.revision < wish.next || (e.deleted ? wish.no_delete : wish.no_put)) continue;
+    if (e.revision < filter.next || (e.deleted ? filter.no_delete : filter.no_put)) continue;
     if (some_.empty()) first_revision_ = e.revision;
     some_.push_back(all[i]);
   }

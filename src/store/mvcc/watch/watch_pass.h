@@ -26,7 +26,7 @@ struct EventFormat {
 class WatchPass {
  public:
   // Which events of its target a watch wants.
-  struct Wish {
+  struct Filter {
     int64_t next;  // no revision below this
     bool no_put, no_delete, prev_kv;
   };
@@ -58,9 +58,9 @@ class WatchPass {
   uint32_t target() const { return matches_[begin_].target; }
   // A watch that has this segment has everything up to here.
   int64_t revision() const;
-  // The events of the segment that `wish` selects. Valid until the next call or segment. Errors are
+  // The events of the segment that `filter` selects. Valid until the next call or segment. Errors are
   // those of the store.
-  Result<std::span<const std::string_view>> Events(const Wish& wish);
+  Result<std::span<const std::string_view>> Events(const Filter& filter);
   // The revision of the first of these events.
   int64_t first_revision() const { return first_revision_; }
 

@@ -1,0 +1,67 @@
+// HostView: all that a service sees of its member. Host implements it. Use it on the main loop.
+//
+// A service reaches a store in one of two ways. It follows the copy with a GroupObserver or a
+// ServiceStore, and builds its parts on the group's env(). Or it posts work there with a StoreHandle.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "src/cluster/member/group_member.h"
+#include "src/cluster/member/group_observer.h"
+#include "src/cluster/member/groups/store_admin.h"
+
+namespace cairn::member {
+
+class HostView {
+ public:
+  virtual NodeId self() const = 0;
+  // That of the main loop. Its tasks and timers end with the member.
+  virtual env::Executor& executor() = 0;
+
+  // ---- The stores of the cluster
+
+  // The newest map that this member knows. It never goes back, and is there while the first group
+  // is damaged or has no leader. Pointers into it are valid until OnStoresChanged.
+  virtual const placement::StoreMap& stores() const = 0;
+  virtual StoreAdmin& admin() = 0;
+
+  // ---- This member's copies
+
+  // The first group. It closes and opens again within one turn, so it is always there, but not
+  // always the same object. If it cannot be opened again, HostOptions::restart has been called.
+  virtual GroupMember& group() = 0;
+  // Null: the group is not open here. Valid until GroupObserver::OnClosing.
+  virtual GroupMember* Find(GroupId id) = 0;
+  // In order of id, so the first group is first.
+  virtual std::vector<GroupMember*> OpenGroups() = 0;
+  virtual CopyStatus StatusOf(GroupId id) const = 0;
+  // A client waits for this group, which is not open or has no leader. All members open their
+  // copies of it before others. Cheap enough to call for each such request.
+  virtual void Hurry(GroupId id) = 0;
+  // AddObserver calls OnOpened for the groups that are open. Call neither from an observer.
+  virtual void AddObserver(GroupObserver* observer) = 0;
+  virtual void RemoveObserver(GroupObserver* observer) = 0;
+
+  // ---- Frames between members
+
+  // Frames of the kinds from `first` to `last` go to `handler`, and not to a group. Null: they are
+  // dropped.
+  using FrameHandler = std::function<void(NodeId from, uint8_t kind, SharedBytes payload)>;
+  virtual void SetFrameHandler(uint8_t first, uint8_t last, const FrameHandler& handler) = 0;
+  virtual transport::Sender& sender() = 0;
+
+  // ---- Figures
+
+  virtual wal::Stats log_stats() const = 0;
+  virtual std::vector<transport::PeerStats> peer_stats() const = 0;
+  virtual const ScrubStats& scrub_stats() const = 0;
+  // It gets the time of each sync of the log. There is only one.
+  virtual void SetSyncObserver(wal::Wal::SyncObserver observer) = 0;
+
+ protected:
+  ~HostView() = default;
+};
+
+}  // namespace cairn::member

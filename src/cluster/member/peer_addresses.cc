@@ -1,0 +1,160 @@
+#include "src/cluster/member/peer_addresses.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/base/mutation.h"
+#include "src/cluster/membership/addresses.h"
+#include "src/cluster/membership/commands.h"
+
+namespace cairn::member {
+namespace {
+
+using membership::AddressesOf;
+using Stranger = transport::Receiver::Stranger;
+
+// Real members never produce more unknown peers at a time.
+constexpr size_t kMaxStrangers = 16;
+
+// How many addresses one member may announce.
+constexpr size_t kMaxAnnounced = 8;
+
+void AddNew(const std::vector<env::Address>& more, std::vector<env::Address>* to) {
+  for (const env::Address& address : more) {
+    if (std::ranges::find(*to, address) == to->end()) to->push_back(address);
+  }
+}
+
+// Whether a member has one of these addresses.
+bool IsTaken(const std::vector<env::Address>& addresses,
+             const std::map<NodeId, std::vector<env::Address>>& members) {
+  return std::ranges::any_of(members, [&](const auto& member) {
+    return std::ranges::find_first_of(addresses, member.second) != addresses.end();
+  });
+}
+
+}  // namespace
+
+PeerAddresses::PeerAddresses(env::Executor& executor, transport::Transport& transport, NodeId self,
+                             const std::vector<std::string>& self_urls, env::Duration interval,
+                             std::vector<membership::Member> listed)
+    : executor_(executor),
+      transport_(transport),
+      self_(self),
+      own_(AddressesOf(self_urls)),
+      interval_(interval),
+      listed_(std::move(listed)),
+      refresh_(executor, [this] { Refresh(); }) {}
+
+PeerAddresses::~PeerAddresses() { executor_.Cancel(timer_); }
+
+void PeerAddresses::Follow(replica::Replica& replica, const membership::Cluster& cluster) {
+  replica_ = &replica;
+  cluster_ = &cluster;
+  strangers_.clear();
+  for (const auto& [id, addresses] : peers_) strangers_.push_back(id);
+}
+
+void PeerAddresses::Unfollow() {
+  replica_ = nullptr;
+  cluster_ = nullptr;
+}
+
+std::map<NodeId, PeerAddresses::Addresses> PeerAddresses::Wanted() const {
+  std::map<NodeId, Addresses> wanted;
+  const auto want = [&](NodeId id, Addresses addresses) {
+    // A member that has replaced another one at its address still finds that one in old entries.
+    for (const env::Address& own : own_) std::erase(addresses, own);
+    if (id == self_ || id == kNobody || addresses.empty()) return;
+    wanted[id] = std::move(addresses);
+  };
+  for (const membership::Member& m : cluster_->Members()) {
+    const auto said = announced_.find(m.id);
+    Addresses addresses = said != announced_.end() ? said->second : Addresses();
+    AddNew(AddressesOf(m.peer_urls), &addresses);
+    // The command line is often out of date, so it only counts until the member has announced its
+    // address.
+    for (const membership::Member& l : listed_) {
+      if (said != announced_.end() || m.name.empty() || l.name != m.name) continue;
+      AddNew(AddressesOf(l.peer_urls), &addresses);
+    }
+    want(m.id, std::move(addresses));
+  }
+  for (const replica::UnappliedConf& conf : replica_->UnappliedConfs()) {
+    const std::optional<membership::Member> added = membership::AddedBy(conf.command.view());
+    if (added) want(added->id, AddressesOf(added->peer_urls));
+  }
+  return wanted;
+}
+
+// Keeps the connections of some peers that are not members as far as we know. A leader tells a
+// leaving member that it was removed. And an unknown peer may be a member that we have not heard of
+// yet.
+bool PeerAddresses::MayStay(NodeId id) const {
+  if (MUTATION("removed-member-heard")) return true;
+  if (cluster_->Removed(id)) {
+    const raft::NodeStatus status = replica_->status();
+    return std::ranges::any_of(status.peers,
+                               [id](const raft::PeerStatus& p) { return p.id == id && p.leaving; });
+  }
+  return std::ranges::find(strangers_, id) != strangers_.end();
+}
+
+void PeerAddresses::Refresh() {
+  if (cluster_ == nullptr) return;
+  std::map<NodeId, Addresses> wanted = Wanted();
+  std::vector<NodeId> gone;
+  bool somebody_goes = false;
+  for (const auto& [id, addresses] : peers_) {
+    if (wanted.contains(id)) continue;
+    if (!MayStay(id) || (cluster_->Removed(id) && IsTaken(addresses, wanted))) {
+      gone.push_back(id);
+    } else if (cluster_->Removed(id)) {
+      somebody_goes = true;
+    }
+  }
+  for (const NodeId id : gone) {
+    log::Warn("a member is no longer a peer", {{"peer", id}});
+    transport_.RemovePeer(id);
+    announced_.erase(id);
+    peers_.erase(id);
+    std::erase(strangers_, id);
+  }
+  for (auto& [id, addresses] : wanted) {
+    std::erase(strangers_, id);
+    Addresses& known = peers_[id];
+    if (known == addresses) continue;
+    transport_.AddPeer(id, addresses);  // also updates an existing peer
+    known = std::move(addresses);
+  }
+  executor_.Cancel(timer_);
+  timer_ = {};
+  if (somebody_goes) {
+    timer_ = executor_.Schedule(executor_.Now() + interval_, [this] { Refresh(); });
+  }
+}
+
+void PeerAddresses::OnAnnounced(NodeId node, const std::vector<std::string>& urls) {
+  Addresses addresses = AddressesOf(urls);
+  if (addresses.size() > kMaxAnnounced) addresses.resize(kMaxAnnounced);
+  Addresses& known = announced_[node];
+  if (known == addresses) return;
+  known = std::move(addresses);
+  refresh_.Request();
+}
+
+Stranger PeerAddresses::OnStranger(NodeId node, const std::vector<std::string>& urls) {
+  if (cluster_ == nullptr) return Stranger::kUnknown;
+  if (cluster_->Removed(node) && !MUTATION("removed-member-heard")) return Stranger::kRemoved;
+  Addresses addresses = AddressesOf(urls);
+  if (addresses.empty() || strangers_.size() >= kMaxStrangers) return Stranger::kUnknown;
+  log::Info("an unknown member has connected", {{"peer", node}});
+  transport_.AddPeer(node, addresses);
+  peers_[node] = std::move(addresses);
+  strangers_.push_back(node);
+  return Stranger::kAdded;
+}
+
+}  // namespace cairn::member

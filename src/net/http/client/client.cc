@@ -1,0 +1,523 @@
+#include "src/net/http/client/client.h"
+
+#include <algorithm>
+
+#include "src/base/check.h"
+#include "src/net/http/grpc.h"
+
+namespace cairn::http {
+namespace {
+
+// How much a server may send before we grant more credit, for one answer and for all together.
+// Answers are passed on as they arrive, so this does not limit our memory. We grant more credit
+// after half is used.
+constexpr uint32_t kAnswerWindow = 16 << 20;
+constexpr uint32_t kAllAnswersWindow = 1 << 30;
+constexpr int64_t kMaxWindow = 0x7fffffff;
+constexpr size_t kKeptBufferBytes = 64 << 10;
+
+void AppendWithPrefix(std::string_view message, std::string& to) {
+  char prefix[kGrpcPrefixBytes];
+  WriteGrpcPrefix(prefix, static_cast<uint32_t>(message.size()));
+  to.append(prefix, sizeof prefix).append(message);
+}
+
+// Whether `data` starts with a complete message and its prefix.
+bool HoldsMessage(std::string_view data) {
+  return data.size() >= kGrpcPrefixBytes &&
+         data.size() - kGrpcPrefixBytes >= ReadGrpcPrefix(data.data()).length;
+}
+
+Status StatusOfReset(uint32_t error) {
+  const std::string what = "the server reset the stream, HTTP/2 error " + std::to_string(error);
+  switch (error) {
+    case 7:
+      return Status(StatusCode::kUnavailable, what);  // REFUSED_STREAM: the server has done nothing
+    case 8:
+      return Status::OutcomeUnknown(StatusCode::kCancelled, what);
+    case 11:
+      return Status::OutcomeUnknown(StatusCode::kResourceExhausted, what);
+    default:
+      return Status::OutcomeUnknown(StatusCode::kInternal, what);
+  }
+}
+
+RequestHeaderEncoder MakeEncoder(const ClientOptions& options, const env::Stream& stream) {
+  std::vector<std::pair<std::string, std::string>> fields = {
+      {"content-type", "application/grpc"}, {"te", "trailers"}, {"user-agent", options.user_agent}};
+  fields.insert(fields.end(), options.metadata.begin(), options.metadata.end());
+  std::string authority = options.authority.empty() ? stream.PeerName() : options.authority;
+  if (authority.starts_with("unix:")) authority = "localhost";  // a path is not a valid authority
+  return RequestHeaderEncoder(std::move(authority), fields);
+}
+
+}  // namespace
+
+GrpcClient::GrpcClient(const env::Env& env, std::unique_ptr<env::Stream> stream,
+                       ClientOptions options, ClosedHandler on_closed, bool connected)
+    : env_(env),
+      options_(std::move(options)),
+      on_closed_(std::move(on_closed)),
+      stream_(std::move(stream)),
+      encoder_(MakeEncoder(options_, *stream_)),
+      writer_(env.executor, kAnswerWindow, kAllAnswersWindow),
+      timers_(env.executor, env::milliseconds(10)) {
+  if (connected) writer_.WriteTo(stream_.get());
+  stream_->Start(this);
+}
+
+GrpcClient::~GrpcClient() = default;
+
+ClientMethod GrpcClient::AddMethod(std::string path) { return {encoder_.AddPath(std::move(path))}; }
+
+// ---- Calls ----
+
+uint32_t GrpcClient::NewCall(ClientMethod method, env::Duration timeout) {
+  uint32_t index;
+  if (free_calls_.empty()) {
+    index = static_cast<uint32_t>(calls_.size());
+    calls_.emplace_back();
+  } else {
+    index = free_calls_.back();
+    free_calls_.pop_back();
+  }
+  Call& call = calls_[index];
+  call.live = true;
+  call.method = method;
+  call.timeout = timeout;
+  if (timeout > env::Duration(0)) {
+    if (call.timer == nullptr) call.timer = std::make_unique<CallTimer>();
+    call.timer->client = this;
+    call.timer->call = index;
+    timers_.Arm(*call.timer, env_.executor.Now() + timeout);
+  }
+  return index;
+}
+
+void GrpcClient::FreeCall(uint32_t index) {
+  Call& call = calls_[index];
+  if (call.stream != 0) {
+    by_stream_.erase(call.stream);
+    if (last_stream_ == call.stream) last_stream_ = 0;
+  }
+  if (call.timer != nullptr) call.timer->Disarm();
+  ++call.generation;
+  call.stream = 0;
+  call.unary = nullptr;
+  call.streaming = nullptr;
+  call.received = 0;
+  call.ended = call.headers_seen = call.live = call.blocked = false;
+  call.unsent.clear();
+  call.unsent_begin = 0;
+  call.in.clear();
+  if (call.in.capacity() > kKeptBufferBytes) call.in.shrink_to_fit();
+  free_calls_.push_back(index);
+  if (!waiting_.empty()) StartWaiting();
+}
+
+GrpcClient::Call* GrpcClient::Find(ClientCallId id) {
+  const auto index = static_cast<uint32_t>(id.value);
+  if (index >= calls_.size()) return nullptr;
+  Call& call = calls_[index];
+  return call.live && call.generation == id.value >> 32 ? &call : nullptr;
+}
+
+void GrpcClient::Unary(ClientMethod method, std::string_view message, UnaryReceiver* receiver,
+                       uint64_t tag, env::Duration timeout) {
+  const uint32_t index = NewCall(method, timeout);
+  Call& call = calls_[index];
+  call.unary = receiver;
+  call.tag = tag;
+  call.ended = true;
+  LaunchOrWait(index, message);
+}
+
+ClientCallId GrpcClient::OpenStream(ClientMethod method, StreamReceiver* receiver) {
+  const uint32_t index = NewCall(method, env::Duration(0));
+  calls_[index].streaming = receiver;
+  const ClientCallId id = IdOf(index);
+  LaunchOrWait(index, {});
+  return id;
+}
+
+void GrpcClient::LaunchOrWait(uint32_t index, std::string_view message) {
+  Call& call = calls_[index];
+  if (!open()) {
+    refused_.push_back(IdOf(index));
+    if (refused_.size() == 1) {
+      env_.executor.Post(lifetime_.Guard([this] { FailRefused(); }));
+    }
+    return;
+  }
+  if (by_stream_.size() < max_streams_ && waiting_.empty()) {
+    StartCall(index, message);
+    return;
+  }
+  if (call.unary != nullptr) AppendWithPrefix(message, call.unsent);
+  waiting_.push_back(IdOf(index));
+}
+
+void GrpcClient::FailRefused() {
+  for (const ClientCallId id : std::exchange(refused_, {})) {
+    if (Find(id) != nullptr) {
+      EndCall(static_cast<uint32_t>(id.value),
+              Status(StatusCode::kUnavailable, "the connection to the server is closed"));
+    }
+  }
+}
+
+void GrpcClient::StartWaiting() {
+  while (!waiting_.empty() && by_stream_.size() < max_streams_ && open()) {
+    const ClientCallId id = waiting_.front();
+    waiting_.pop_front();
+    if (Find(id) != nullptr) StartCall(static_cast<uint32_t>(id.value), {});
+  }
+}
+
+// `message` belongs to a unary call that is not in `unsent` yet.
+void GrpcClient::StartCall(uint32_t index, std::string_view message) {
+  Call& call = calls_[index];
+  call.stream = next_stream_;
+  next_stream_ += 2;
+  if (next_stream_ > 0x7ffffff0u) goaway_ = true;  // no more stream ids
+  call.send_window = initial_window_;
+  by_stream_.emplace(call.stream, index);
+  std::string timeout;
+  if (call.timeout > env::Duration(0)) timeout = FormatGrpcTimeout(call.timeout);
+  const size_t block = writer_.Headers(
+      call.stream, [&](std::string& to) { encoder_.Append(call.method.index, timeout, to); });
+  CHECK_LE(block, max_frame_);
+  if (call.unary != nullptr && call.unsent.empty()) {
+    const size_t size = kGrpcPrefixBytes + message.size();
+    const auto need = static_cast<int64_t>(size);
+    if (size <= max_frame_ && need <= connection_window_ && need <= call.send_window) {
+      connection_window_ -= need;
+      call.send_window -= need;
+      return writer_.LastMessage(call.stream, message);
+    }
+    AppendWithPrefix(message, call.unsent);
+  }
+  if (!call.unsent.empty() || call.ended) SendData(call);
+}
+
+size_t GrpcClient::Send(ClientCallId id, std::string_view message) {
+  Call* call = Find(id);
+  if (call == nullptr || call->ended) return 0;
+  AppendWithPrefix(message, call->unsent);
+  if (call->stream != 0 && !call->blocked) SendData(*call);
+  return call->unsent.size() - call->unsent_begin;
+}
+
+void GrpcClient::HalfClose(ClientCallId id) {
+  Call* call = Find(id);
+  if (call == nullptr || call->ended) return;
+  call->ended = true;
+  if (call->stream != 0 && !call->blocked) SendData(*call);
+}
+
+void GrpcClient::Cancel(ClientCallId id) {
+  Call* call = Find(id);
+  if (call == nullptr) return;
+  if (call->stream != 0) writer_.Cancel(call->stream);
+  FreeCall(static_cast<uint32_t>(id.value));
+}
+
+void GrpcClient::OnCallTimeout(uint32_t index) {
+  Call& call = calls_[index];
+  const bool sent = call.stream != 0;
+  if (sent) writer_.Cancel(call.stream);
+  EndCall(index, sent ? Status::OutcomeUnknown(StatusCode::kDeadlineExceeded,
+                                               "no answer within the call's timeout")
+                      : Status(StatusCode::kDeadlineExceeded,
+                               "the call could not be sent within its timeout"));
+}
+
+// ---- Output ----
+
+// Sends as much of `unsent` as the windows allow. If the call has ended, its last frame has
+// END_STREAM.
+void GrpcClient::SendData(Call& call) {
+  for (;;) {
+    const size_t rest = call.unsent.size() - call.unsent_begin;
+    const int64_t window = std::min(connection_window_, call.send_window);
+    if (rest > 0 && window <= 0) {
+      if (!call.blocked) {
+        call.blocked = true;
+        blocked_.push_back(IdOf(static_cast<uint32_t>(&call - calls_.data())));
+      }
+      return;
+    }
+    if (rest == 0 && !call.ended) break;
+    const size_t size = rest == 0 ? 0 : std::min({rest, max_frame_, static_cast<size_t>(window)});
+    const bool last = size == rest;
+    writer_.Data(call.stream, std::string_view(call.unsent).substr(call.unsent_begin, size),
+                 last && call.ended);
+    call.unsent_begin += size;
+    connection_window_ -= static_cast<int64_t>(size);
+    call.send_window -= static_cast<int64_t>(size);
+    if (last) break;
+  }
+  call.unsent.clear();
+  call.unsent_begin = 0;
+  if (call.unsent.capacity() > kKeptBufferBytes) call.unsent.shrink_to_fit();
+}
+
+void GrpcClient::SendBlocked() {
+  for (size_t n = blocked_.size(); n > 0 && connection_window_ > 0; --n) {
+    const ClientCallId id = blocked_.front();
+    blocked_.pop_front();
+    Call* call = Find(id);
+    if (call == nullptr) continue;
+    call->blocked = false;
+    SendData(*call);
+  }
+}
+
+void GrpcClient::OnWritable() {
+  ++signs_of_life_;
+  writer_.WriteTo(stream_.get());
+}
+
+// ---- Input ----
+
+void GrpcClient::OnData(std::string_view bytes) {
+  ++signs_of_life_;
+  if (closed() || reader_.Read(bytes)) return;
+  Fail(Status(StatusCode::kInternal, "the server's HTTP/2 is malformed"));
+}
+
+void GrpcClient::OnReset(uint32_t stream, uint32_t error) {
+  const uint32_t index = CallOf(stream);
+  if (index != kNoCall) EndCall(index, StatusOfReset(error));
+}
+
+uint32_t GrpcClient::CallOf(uint32_t stream) {
+  if (stream == last_stream_) return last_call_;
+  const auto it = by_stream_.find(stream);
+  if (it == by_stream_.end()) return kNoCall;
+  last_stream_ = stream;
+  last_call_ = it->second;
+  return last_call_;
+}
+
+void GrpcClient::OnDataFrame(uint32_t stream, std::string_view data, uint32_t counted,
+                             bool end_stream) {
+  received_ += counted;
+  if (received_ >= kAllAnswersWindow / 2) writer_.WindowUpdate(0, std::exchange(received_, 0));
+  const uint32_t index = CallOf(stream);
+  if (index == kNoCall) return;  // cancelled earlier
+  Call& call = calls_[index];
+  call.received += counted;
+  if (call.received >= kAnswerWindow / 2 && !end_stream) {
+    writer_.WindowUpdate(stream, std::exchange(call.received, 0));
+  }
+  const ClientCallId id = IdOf(index);
+  if (call.unary != nullptr) {
+    call.in.append(data);
+    if (!CheckMessage(index, call.in)) return;
+  } else if (call.in.empty()) {
+    DeliverMessages(index, data);  // without a copy
+  } else {
+    call.in.append(data);
+    if (!CheckMessage(index, call.in)) return;
+    if (HoldsMessage(call.in)) {
+      const std::string joined = std::exchange(call.in, {});
+      DeliverMessages(index, joined);
+    }
+  }
+  if (end_stream && Find(id) != nullptr) {
+    EndCall(index, Status::OutcomeUnknown(StatusCode::kInternal,
+                                          "the server ended the stream without a status"));
+  }
+}
+
+bool GrpcClient::CheckMessage(uint32_t index, std::string_view in) {
+  if (in.size() < kGrpcPrefixBytes) return true;
+  const GrpcPrefix prefix = ReadGrpcPrefix(in.data());
+  Status wrong;
+  if (prefix.flags != 0) {
+    wrong = Status::OutcomeUnknown(StatusCode::kInternal, "the server sent a compressed message");
+  } else if (prefix.length > options_.max_message_bytes) {
+    const Status large = MessageTooLarge(prefix.length, options_.max_message_bytes);
+    wrong = Status::OutcomeUnknown(large.code(), large.message());
+  }
+  if (wrong.ok()) return true;
+  writer_.Cancel(calls_[index].stream);
+  EndCall(index, wrong);
+  return false;
+}
+
+void GrpcClient::DeliverMessages(uint32_t index, std::string_view data) {
+  const ClientCallId id = IdOf(index);
+  StreamReceiver* receiver = calls_[index].streaming;
+  std::string_view rest = data;
+  while (CheckMessage(index, rest)) {
+    if (!HoldsMessage(rest)) {
+      if (!rest.empty()) calls_[index].in.assign(rest);
+      return;
+    }
+    const size_t size = kGrpcPrefixBytes + ReadGrpcPrefix(rest.data()).length;
+    receiver->OnMessage(rest.substr(kGrpcPrefixBytes, size - kGrpcPrefixBytes));
+    rest.remove_prefix(size);
+    if (Find(id) == nullptr) return;
+  }
+}
+
+bool GrpcClient::OnHeaderBlock(uint32_t stream, std::string_view block, bool end_stream) {
+  // Decode it for a cancelled call too, to keep the HPACK table correct.
+  const ResponseHeaders* headers = decoder_.Decode(block);
+  if (headers == nullptr) return false;
+  const uint32_t index = CallOf(stream);
+  if (index == kNoCall) return true;
+  Call& call = calls_[index];
+  if (end_stream) {
+    FinishCall(index, *headers);
+    return true;
+  }
+  if (headers->http_status >= 100 && headers->http_status < 200) return true;
+  if (std::exchange(call.headers_seen, true)) return false;  // trailers must end the stream
+  if (headers->http_status != 200 || !headers->grpc || headers->compressed) {
+    const Status status =
+        headers->http_status != 200
+            ? Status::OutcomeUnknown(
+                  StatusCodeOfHttp(headers->http_status),
+                  "the server answered with HTTP status " + std::to_string(headers->http_status))
+            : Status::OutcomeUnknown(StatusCode::kUnknown, "the server's answer is not plain gRPC");
+    writer_.Cancel(stream);
+    EndCall(index, status);
+  }
+  return true;
+}
+
+void GrpcClient::FinishCall(uint32_t index, const ResponseHeaders& headers) {
+  const Call& call = calls_[index];
+  // The server answered before it had the whole request. The rest is not needed any more.
+  if (!call.ended || !call.unsent.empty()) writer_.Cancel(call.stream);
+  if (!headers.has_status) {
+    const bool http_error = headers.http_status != 0 && headers.http_status != 200;
+    EndCall(index, Status::OutcomeUnknown(
+                       http_error ? StatusCodeOfHttp(headers.http_status) : StatusCode::kUnknown,
+                       http_error ? "the server answered with HTTP status " +
+                                        std::to_string(headers.http_status)
+                                  : "the server's answer has no grpc-status"));
+    return;
+  }
+  if (headers.status != StatusCode::kOk) {
+    EndCall(index, Status(headers.status, headers.message));
+    return;
+  }
+  const bool whole =
+      call.unary != nullptr
+          ? call.in.size() >= kGrpcPrefixBytes &&
+                call.in.size() == kGrpcPrefixBytes + ReadGrpcPrefix(call.in.data()).length
+          : call.in.empty();
+  EndCall(index, whole ? OkStatus()
+                       : Status::OutcomeUnknown(StatusCode::kInternal,
+                                                "the server's answer is not one whole message"));
+}
+
+void GrpcClient::EndCall(uint32_t index, const Status& status) {
+  Call& call = calls_[index];
+  UnaryReceiver* unary = call.unary;
+  StreamReceiver* streaming = call.streaming;
+  const uint64_t tag = call.tag;
+  if (unary == nullptr) {
+    // `status` may be a part of the call, which FreeCall clears.
+    const Status copy = status;
+    FreeCall(index);
+    streaming->OnDone(copy);
+    return;
+  }
+  // Free the slot first, because the receiver may start another call. Keep the buffer until the
+  // receiver has read the message.
+  std::string message = std::move(call.in);
+  call.in.clear();
+  FreeCall(index);
+  unary->OnReply(
+      tag, status,
+      status.ok() ? std::string_view(message).substr(kGrpcPrefixBytes) : std::string_view());
+  message.clear();
+  if (message.capacity() <= kKeptBufferBytes && calls_[index].in.empty())
+    calls_[index].in.swap(message);
+}
+
+bool GrpcClient::OnSetting(Setting id, uint32_t value) {
+  switch (id) {
+    case Setting::kHeaderTableSize:
+      encoder_.SetTableLimit(value);
+      return true;
+    case Setting::kMaxConcurrentStreams:
+      max_streams_ = value;
+      return true;
+    case Setting::kInitialWindowSize:
+      if (value > kMaxWindow) return false;
+      for (Call& call : calls_) {
+        if (call.stream != 0) call.send_window += int64_t{value} - initial_window_;
+      }
+      initial_window_ = value;
+      return true;
+    case Setting::kMaxFrameSize:
+      if (value < kDefaultMaxFrame || value > 0xffffff) return false;
+      max_frame_ = std::min<size_t>(value, 64 << 10);
+      return true;
+    default:
+      return true;
+  }
+}
+
+void GrpcClient::OnEndOfSettings() {
+  writer_.SettingsAck();
+  SendBlocked();
+  StartWaiting();
+}
+
+bool GrpcClient::OnWindowUpdate(uint32_t stream, uint32_t bytes) {
+  if (stream == 0) {
+    connection_window_ += bytes;
+    if (connection_window_ > kMaxWindow) return false;
+    SendBlocked();
+    return true;
+  }
+  const uint32_t index = CallOf(stream);
+  if (index == kNoCall) return true;
+  Call& call = calls_[index];
+  call.send_window += bytes;
+  if (call.send_window > kMaxWindow) return false;
+  if (call.blocked) SendBlocked();
+  return true;
+}
+
+void GrpcClient::OnGoaway(uint32_t last_stream, uint32_t error, std::string_view text) {
+  goaway_ = true;
+  const Status status(StatusCode::kUnavailable,
+                      "the server takes no more calls on this connection, HTTP/2 error " +
+                          std::to_string(error) + " " + std::string(text.substr(0, 64)));
+  for (uint32_t i = 0; i < calls_.size(); ++i) {
+    // The server has not processed these calls and never will.
+    if (calls_[i].live && (calls_[i].stream == 0 || calls_[i].stream > last_stream))
+      EndCall(i, status);
+  }
+  waiting_.clear();
+}
+
+void GrpcClient::OnClosed(const Status& why) {
+  if (closed()) return;
+  Fail(Status(StatusCode::kUnavailable,
+              why.ok() ? "the server closed the connection" : why.message()));
+}
+
+void GrpcClient::Fail(const Status& why) {
+  writer_.WriteTo(nullptr);
+  stream_.reset();
+  waiting_.clear();
+  const auto calls = static_cast<uint32_t>(calls_.size());
+  for (uint32_t i = 0; i < calls; ++i) {
+    if (!calls_[i].live) continue;
+    EndCall(i, calls_[i].stream != 0
+                   ? Status::OutcomeUnknown(StatusCode::kUnavailable, why.message())
+                   : Status(StatusCode::kUnavailable, why.message()));
+  }
+  if (on_closed_) on_closed_(why);
+}
+
+}  // namespace cairn::http

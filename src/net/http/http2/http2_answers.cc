@@ -1,0 +1,204 @@
+#include "src/net/http/http2/http2_answers.h"
+
+#include <utility>
+
+#include "src/base/check.h"
+#include "src/net/http/grpc.h"
+#include "src/net/http/unsent.h"
+
+namespace cairn::http {
+
+void Http2Answers::Reply(Http2Stream& stream, std::string&& message, bool wrote) {
+  DCHECK(stream.kind == Http2Stream::Kind::kUnary);
+  if (message.size() <= kShortAnswer) {
+    output_.QueueAnyway(stream, std::move(message), /*raw=*/false);
+  } else if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
+    FailCall(stream, NoRoomForReply(wrote));
+    return;
+  }
+  ++stream.method->stats.messages_sent;
+  Finish(stream, OkStatus());
+}
+
+void Http2Answers::Begin(Http2Stream& stream, uint64_t size, bool wrote) {
+  CHECK(stream.kind == Http2Stream::Kind::kUnary && !stream.out.headers_sent);
+  CHECK_LE(size, kMaxMessageBytes);
+  std::string prefix(kGrpcPrefixBytes, '\0');
+  WriteGrpcPrefix(prefix.data(), static_cast<uint32_t>(size));
+  output_.QueueAnyway(stream, std::move(prefix), /*raw=*/true);
+  output_.PushGrpc(stream);
+  stream.answer.left = size;
+  stream.answer.wrote = wrote;
+  stream.place.Leave();  // a slow reader must not keep others waiting
+  if (size == 0) SendPiece(stream, {});
+}
+
+size_t Http2Answers::SendPiece(Http2Stream& stream, std::string&& piece) {
+  CHECK(stream.out.headers_sent, "Begin comes first");
+  CHECK_LE(piece.size(), stream.answer.left);
+  stream.answer.left -= piece.size();
+  if (!piece.empty() && !output_.Queue(stream, std::move(piece), /*raw=*/true)) {
+    FailCall(stream, NoRoomForPiece(stream.answer.wrote));
+    return 0;
+  }
+  if (stream.answer.left == 0) {
+    ++stream.method->stats.messages_sent;
+    Finish(stream, OkStatus());
+  } else {
+    output_.Resume(stream);
+  }
+  return stream.out.queue.bytes();
+}
+
+bool Http2Answers::Send(Http2Stream& stream, std::string&& message) {
+  DCHECK(stream.kind == Http2Stream::Kind::kStreaming);
+  if (!output_.Queue(stream, std::move(message), /*raw=*/false)) {
+    FailCall(stream, NoRoomForMessage());
+    stream.answer.cancel_due = true;
+    return false;
+  }
+  ++stream.method->stats.messages_sent;
+  output_.PushGrpc(stream);
+  return true;
+}
+
+bool Http2Answers::TrySend(Http2Stream& stream, std::span<const std::string_view> pieces,
+                           size_t max_unsent) {
+  DCHECK(stream.kind == Http2Stream::Kind::kStreaming);
+  if (!output_.QueuePieces(stream, pieces, max_unsent)) return false;
+  ++stream.method->stats.messages_sent;
+  output_.PushGrpc(stream);
+  return true;
+}
+
+void Http2Answers::Finish(Http2Stream& stream, const Status& status) {
+  MarkAnswered(stream);
+  stream.Disarm();
+  stream.answer.status = status.code();
+  if (!status.ok()) stream.answer.message = EncodeGrpcMessage(status.message());
+  wire_.ForgivePings();
+  CountHandled(stream, status.code());
+  if (!stream.out.headers_sent && stream.out.queue.bytes() == 0) {
+    output_.SubmitTrailersOnly(stream);
+  } else {
+    output_.PushGrpc(stream);
+  }
+}
+
+void Http2Answers::Abort(Http2Stream& stream, const Status& status) {
+  DropData(stream);
+  CountHandled(stream, status.code());
+  stream.Disarm();
+  MarkAnswered(stream);
+  wire_.Reset(stream.id(), NGHTTP2_CANCEL);
+}
+
+void Http2Answers::HttpReply(Http2Stream& stream, int status, std::string_view type,
+                             std::string&& body) {
+  if (stream.out.headers_sent) return;
+  const auto length = static_cast<int64_t>(body.size());
+  const bool body_follows = length > 0 && stream.head.verb != "HEAD";
+  if (body_follows && !output_.Queue(stream, std::move(body), /*raw=*/true)) {
+    SimpleHttpAnswer(stream, 503, kNoRoomForHttpReply);
+    return;
+  }
+  MarkAnswered(stream);
+  output_.SubmitHttpHeaders(stream, status, type, length, body_follows);
+}
+
+void Http2Answers::HttpBegin(Http2Stream& stream, int status, std::string_view type) {
+  if (stream.out.headers_sent) return;
+  if (stream.head.verb == "HEAD") MarkAnswered(stream);
+  output_.SubmitHttpHeaders(stream, status, type, -1, !stream.answered());
+}
+
+size_t Http2Answers::HttpSend(Http2Stream& stream, std::string&& piece) {
+  if (!stream.out.headers_sent) return 0;
+  if (!output_.Queue(stream, std::move(piece), /*raw=*/true)) {
+    // A status can no longer follow, so the client sees the stream break off.
+    MarkAnswered(stream);
+    wire_.Reset(stream.id(), NGHTTP2_ENHANCE_YOUR_CALM);
+    return 0;
+  }
+  output_.Resume(stream);
+  return stream.out.queue.bytes();
+}
+
+void Http2Answers::HttpEnd(Http2Stream& stream) {
+  if (!stream.out.headers_sent) return;
+  MarkAnswered(stream);
+  output_.Resume(stream);
+}
+
+void Http2Answers::HttpBreak(Http2Stream& stream) {
+  MarkAnswered(stream);
+  wire_.Reset(stream.id(), NGHTTP2_INTERNAL_ERROR);
+}
+
+void Http2Answers::FailCall(Http2Stream& stream, const Status& status) {
+  if (stream.answered()) return;
+  DropData(stream);
+  Finish(stream, status);
+}
+
+void Http2Answers::CancelCall(Http2Stream& stream, const Status& status) {
+  FailCall(stream, status);
+  if (stream.handler != nullptr) stream.handler->OnCancelled();
+}
+
+void Http2Answers::FailHttp(Http2Stream& stream, int status, std::string_view text) {
+  input_.Drop(stream);
+  if (stream.answered()) return;
+  if (stream.out.headers_sent) return HttpBreak(stream);
+  SimpleHttpAnswer(stream, status, text);
+}
+
+void Http2Answers::RejectMalformed(Http2Stream& stream) {
+  if (stream.answered()) return;
+  DropData(stream);
+  CountHandled(stream, StatusCode::kInternal);
+  stream.answer.cancel_due = true;
+  MarkAnswered(stream);
+  wire_.Reset(stream.id(), NGHTTP2_PROTOCOL_ERROR);
+}
+
+void Http2Answers::RefuseStream(Http2Stream& stream) {
+  stream.answer.complete = true;
+  wire_.Reset(stream.id(), NGHTTP2_REFUSED_STREAM);
+}
+
+void Http2Answers::OnClosed(Http2Stream& stream) {
+  DropData(stream);
+  if (!stream.grpc() || stream.answered()) return;
+  CountHandled(stream, StatusCode::kCancelled);
+  stream.answer.cancel_due = true;
+}
+
+void Http2Answers::SimpleHttpAnswer(Http2Stream& stream, int status, std::string_view text) {
+  const bool body_follows = stream.head.verb != "HEAD";
+  const auto length = static_cast<int64_t>(text.size());
+  if (body_follows) output_.QueueAnyway(stream, std::string(text), /*raw=*/true);
+  MarkAnswered(stream);
+  output_.SubmitHttpHeaders(stream, status, "text/plain; charset=utf-8", length, body_follows);
+}
+
+void Http2Answers::DropData(Http2Stream& stream) {
+  input_.Drop(stream);
+  output_.Drop(stream);
+}
+
+// Counts only calls that were counted as started. A call that ends or is refused before its headers
+// are complete was not.
+void Http2Answers::CountHandled(Http2Stream& stream, StatusCode code) {
+  if (stream.method == nullptr || !stream.grpc()) return;
+  if (server_.forwarding != nullptr) return server_.forwarding->OnHandled(stream, code);
+  stream.method->stats.CountHandled(code, server_.env.executor.Now() - stream.started);
+}
+
+void Http2Answers::MarkAnswered(Http2Stream& stream) {
+  stream.answer.complete = true;
+  stream.place.Leave();
+  server_.Retire(std::move(stream.maker));
+}
+
+}  // namespace cairn::http

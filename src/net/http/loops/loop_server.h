@@ -1,0 +1,44 @@
+// LoopServer: a Server whose connections live on further loops (docs/internals/loop.md). Its users
+// cannot tell: it is used on the main loop, and all handlers run there.
+//
+//     connection loop                                   main loop
+//     sockets, TLS, Http1Session, Http2Session          listeners, handlers, admission, statistics
+//     Forwarder  -------------- LoopBatch ----------->  LoopHandle, a RemoteSession a connection
+//                <------------- MainBatch ------------
+//
+// The two sides share nothing, and each ignores events for what it has ended already.
+//
+// There is one budget. The main loop decides whether an answer or a large request fits, from the
+// loops' reports and what it has sent since. A loop decides about the rest, from what the main loop
+// tells it of the others. It stops reading before it is more than a window ahead (Slack).
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "src/env/side_loop.h"
+#include "src/net/http/server.h"
+
+namespace cairn::http {
+
+// Puts TLS around the network of the Env. Called for each loop, but all on the main loop's thread.
+using WrapNetwork = std::function<Result<std::unique_ptr<env::Network>>(const env::Env&)>;
+
+struct ConnectionLoops {
+  env::Loops* source = nullptr;  // only used during Create
+  size_t count = 0;
+  WrapNetwork wrap = nullptr;  // null: no TLS
+};
+
+class LoopServer : public Server {
+ public:
+  // Starts the loops, at least one. They end with the server. Fails if `wrap` does.
+  static Result<std::unique_ptr<LoopServer>> Create(const ConnectionLoops& loops,
+                                                    const Options& options);
+
+  // The handlers have got what was in any loop's sockets at this time. Each call asks the loops
+  // anew, so the result is about as old as the call before.
+  virtual env::Time ReadUntil() = 0;
+};
+
+}  // namespace cairn::http

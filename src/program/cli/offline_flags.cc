@@ -1,0 +1,133 @@
+#include "src/program/cli/offline_flags.h"
+
+#include <array>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/cluster/member/log_folder.h"
+#include "src/program/cli/member_flags.h"
+#include "src/services/common/config/values.h"
+#include "src/services/common/new_member.h"
+
+namespace cairn::cli {
+namespace {
+
+constexpr frontend::Flag kDataDirFlag = {"data-dir", "DIR", "the member's data directory"};
+constexpr frontend::Flag kWalDirFlag = {"wal-dir", "DIR",
+                                        "the directory of its log, if the member uses this flag"};
+
+// Checks them in the same way as the server.
+Result<std::vector<std::string>> ReadPeerUrls(const std::string& value) {
+  const std::array<std::string, 1> flag = {"--initial-advertise-peer-urls=" + value};
+  auto values = config::ReadFlags(config::ProcessFlags(), flag, {});
+  if (!values.ok()) return values.status();
+  auto config = config::MakeConfig(*values);
+  if (!config.ok()) return config.status();
+  return TextsOf(config->advertise_peer_urls);
+}
+
+}  // namespace
+
+// It has the flags of `etcdctl snapshot restore`.
+frontend::Command RestoreCommand() {
+  return {
+      "restore",
+      frontend::Task::kRecovery,
+      "make a member of a new cluster from a backup",
+      R"(Takes a file of `cairn backup`, or of `etcdctl snapshot save` from cairn or from etcd. Run
+this for each member of the new cluster, with the same file, before you start any of them. With - as
+FILE, it reads a file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
+      {{"", "FILE", ""}},
+      {{"",
+        {{"store", "NAME", "restore only this store; a named one becomes the default store"},
+         {"witness", "NAME",
+          "the member that will be a witness; none if all hold data; default: the member with the "
+          "name of the old witness"},
+         {"skip-hash-check", "", "accept a file without a hash: a copy of etcd's member/snap/db"},
+         {"bump-revision", "N",
+          "raise the revision by N, so that it does not go back for programs that know later ones",
+          "0"},
+         {"mark-compacted", "", "make those read everything again; it goes with --bump-revision"},
+         {"initial-memory-map-size", "N", "", "0"}}},
+       frontend::MemberFlags()},
+      "cairn restore monday.cairn --data-dir=/var/lib/cairn",
+      "0 if it is done. 1 if nothing was restored; the message says why. 2 if a flag is wrong."};
+}
+
+frontend::Command VerifyCommand() {
+  return {"verify",
+          frontend::Task::kRecovery,
+          "read a stopped member's data and report damage",
+          R"(Reads all data of a stopped member, and reports what is damaged and how to repair it.
+Changes nothing. Run it as the member's user.)",
+          {{"", "--data-dir=DIR", ""}},
+          {{"", {kDataDirFlag, kWalDirFlag}}},
+          "cairn verify --data-dir=/var/lib/cairn",
+          R"(0 if nothing is damaged. 1 if something is damaged or cannot be read. 2 if a flag is
+wrong, the directory holds no member, or the member is running.)"};
+}
+
+frontend::Command RecoverCommand() {
+  return {
+      "recover",
+      frontend::Task::kRecovery,
+      "go on with one member after a majority is lost for good",
+      R"(Turns the survivor into a new cluster of one member. Stop the member first, and run this
+as the member's user. It first shows what it would do and what may be lost.
+
+If there are several survivors, choose the one whose last entry has the highest term. If the terms
+are equal, choose the highest number. Never start the other members with their old data again. Add
+new members instead (etcdctl member add). See docs/operating/recovery.md.)",
+      {{"", "--data-dir=DIR", ""}},
+      {{"",
+        {kDataDirFlag,
+         kWalDirFlag,
+         {"initial-advertise-peer-urls", "URLS",
+          "the member's new peer URLs, if a copy of it continues elsewhere; new members will "
+          "contact it there"},
+         {"skip-sharded", "",
+          "leave sharded stores for a later run, and bring back only the others"},
+         {"yes", "", "do not ask; scripts need this"}}}},
+      "cairn recover --data-dir=/var/lib/cairn",
+      R"(0 if it is done or there is nothing to do. 1 if nothing was changed, or if it failed
+midway; the message says which, and you can run it again. 2 if a flag is wrong, the directory holds
+no member, or the member is running.)"};
+}
+
+Result<FolderFlags> ReadFolderFlags(const frontend::Invocation& call) {
+  FolderFlags folder;
+  folder.data_dir = env::NormalPath(call.Get("data-dir"));
+  folder.yes = call.On("yes");
+  folder.skip_sharded = call.On("skip-sharded");
+  if (call.Has("wal-dir")) {
+    folder.wal_dir = env::NormalPath(call.Get("wal-dir"));
+    if (Status s = member::CheckLogPlace(folder.data_dir, folder.wal_dir); !s.ok()) return s;
+  }
+  if (call.Has("initial-advertise-peer-urls")) {
+    auto urls = ReadPeerUrls(call.Get("initial-advertise-peer-urls"));
+    if (!urls.ok()) return urls.status();
+    folder.peer_urls = *std::move(urls);
+  }
+  return folder;
+}
+
+Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
+                                      const membership::LookUp& look_up, config::Config* config) {
+  const int64_t bump = config::ParseInteger(call.Get("bump-revision")).value_or(-1);
+  if (bump < 0)
+    return Invalid("--bump-revision=" + Quoted(call.Get("bump-revision")) +
+                   " is not a whole number");
+  if (call.On("mark-compacted") != (bump > 0))
+    return Invalid("--bump-revision and --mark-compacted go together; give both or none");
+  RestoreFlags flags{call.operands.front(), !call.On("skip-hash-check"),
+                     static_cast<uint64_t>(bump), call.Get("store")};
+  if (flags.backup.empty()) return Invalid("the file to restore is missing");
+  if (call.Has("witness")) flags.witness = call.Get("witness") == "none" ? "" : call.Get("witness");
+  auto made = ReadMemberFlags(frontend::MemberWords(call), look_up);
+  if (!made.ok()) return made.status();
+  *config = *std::move(made);
+  return flags;
+}
+
+}  // namespace cairn::cli

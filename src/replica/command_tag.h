@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/replica/command_tag.h"  // IWYU pragma: export

@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/replica/frame_kind.h"  // IWYU pragma: export

@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/replica/pending_commands.h"  // IWYU pragma: export

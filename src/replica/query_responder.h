@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/replica/query_responder.h"  // IWYU pragma: export

@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/replica/turns.h"  // IWYU pragma: export

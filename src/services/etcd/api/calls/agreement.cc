@@ -1,0 +1,47 @@
+#include "src/services/etcd/api/calls/agreement.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "src/services/etcd/api/errors.h"
+
+namespace cairn::etcd {
+namespace {
+
+// How long a call waits, and how often it looks.
+constexpr env::Duration kPatience = env::seconds(5);
+constexpr env::Duration kLookAgain = env::milliseconds(50);
+
+}  // namespace
+
+Status Agreement::Check(version::Version needed) const {
+  return ToEtcdError(versions_.Check(needed));
+}
+
+void Agreement::Await(env::Time deadline, Done done) {
+  if (reached()) return done(OkStatus());
+  waiting_.push_back({std::min(deadline, executor_.Now() + kPatience), std::move(done)});
+  LookLater();
+}
+
+void Agreement::LookLater() {
+  if (waiting_.empty() || timer_ != env::TimerId()) return;
+  timer_ = executor_.Schedule(executor_.Now() + kLookAgain, [this] {
+    timer_ = {};
+    Look();
+  });
+}
+
+void Agreement::Look() {
+  const Status status = Check();
+  for (Waiting& each : std::exchange(waiting_, {})) {
+    if (status.ok() || each.until <= executor_.Now()) {
+      each.done(status);
+    } else {
+      waiting_.push_back(std::move(each));
+    }
+  }
+  LookLater();
+}
+
+}  // namespace cairn::etcd

@@ -1,0 +1,113 @@
+#include "src/services/etcd/api/calls/callers.h"
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "src/services/etcd/api/calls/metadata.h"
+#include "src/services/etcd/api/errors.h"
+#include "src/services/etcd/state/appliers/guard_applier.h"
+
+namespace cairn::etcd {
+namespace {
+
+const auth::Caller& Who(const CallerPtr& caller) {
+  static const auth::Caller kNobody;
+  return caller != nullptr ? *caller : kNobody;
+}
+
+}  // namespace
+
+std::string_view Callers::TokenOf(const http::CallInfo& info) {
+  if (!info.metadata[kToken].empty()) return info.metadata[kToken];
+  std::string_view token = info.metadata[kAuthorization];
+  // Programs with a JSON web token write this in front of it.
+  if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer)) {
+    token.remove_prefix(kBearer.size());
+  }
+  return token;
+}
+
+Result<CallerPtr> Callers::Identify(std::string_view token, std::string_view common_name,
+                                    std::string_view peer) const {
+  if (!enabled()) return CallerPtr();
+  if (!token.empty()) {
+    Result<CallerPtr> caller = login_.Verify(token, peer);
+    if (!caller.ok()) return ToEtcdError(caller.status());
+    return caller;
+  }
+  if (common_name.empty()) return CallerPtr();
+  if (!common_name.ends_with(suffix_)) {
+    return Status(StatusCode::kPermissionDenied,
+                  "cairn: this certificate is for no user of this store; log in, or use one with "
+                  "the common name USER" +
+                      suffix_);
+  }
+  common_name.remove_suffix(suffix_.size());
+  if (certified_ == nullptr || certified_->name != common_name) {
+    certified_ = std::make_shared<const auth::Caller>(auth::Caller{std::string(common_name)});
+  }
+  return certified_;
+}
+
+Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info, command::Kind kind,
+                                         std::string_view message) const {
+  Result<CallerPtr> caller = Of(info);
+  if (!caller.ok()) [[unlikely]]
+    return caller.status();
+  if (*caller == nullptr && enabled()) [[unlikely]]
+    return IsSomebody(nullptr);
+  Conditions conditions{.caller = *std::move(caller)};
+  if (const std::string& text = info.metadata[kFence]; !text.empty()) [[unlikely]] {
+    Result<Fence> fence = ParseFence(text);
+    if (!fence.ok()) return fence.status();
+    if (Status s = agreement_.Check(); !s.ok()) return s;
+    conditions.fence = *std::move(fence);
+  }
+  if (!info.metadata[kRequestId].empty()) [[unlikely]] {
+    Result<RequestId> request = RequestIdOf(info, kind, message);
+    if (!request.ok()) return request.status();
+    if (Status s = agreement_.Check(version::kObjects); !s.ok()) return s;
+    conditions.request = *std::move(request);
+  }
+  return conditions;
+}
+
+Status Callers::IsSomebody(const CallerPtr& caller) const {
+  return ToEtcdError(directory_.CheckCaller(Who(caller)));
+}
+
+Status Callers::MayAdminister(const CallerPtr& caller) const {
+  return ToEtcdError(directory_.MayAdminister(Who(caller)));
+}
+
+Status Callers::JudgeRead(const CallerPtr& caller, mvcc::KeyRange range) const {
+  return ToEtcdError(directory_.MayRead(Who(caller), range));
+}
+
+Status Callers::MayDo(const CallerPtr& caller, const TxnRequest& request) const {
+  if (!directory_.enabled()) [[likely]]
+    return OkStatus();
+  return ToEtcdError(MayTxn(directory_, lessor_, Who(caller), request));
+}
+
+Status Callers::MayDo(const CallerPtr& caller, const DeleteRangeRequest& request) const {
+  if (!directory_.enabled()) [[likely]]
+    return OkStatus();
+  return ToEtcdError(MayDelete(directory_, Who(caller), request));
+}
+
+Status Callers::MayReadKeysOf(int64_t lease, const CallerPtr& caller) const {
+  if (!directory_.enabled()) [[likely]]
+    return OkStatus();
+  return ToEtcdError(etcd::MayReadKeysOf(lease, directory_, lessor_, Who(caller)));
+}
+
+Status Callers::MayWriteKeysOf(int64_t lease, const CallerPtr& caller) const {
+  if (!directory_.enabled()) [[likely]]
+    return OkStatus();
+  return ToEtcdError(etcd::MayWriteKeysOf(lease, directory_, lessor_, Who(caller)));
+}
+
+}  // namespace cairn::etcd

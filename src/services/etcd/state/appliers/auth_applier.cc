@@ -1,0 +1,127 @@
+#include "src/services/etcd/state/appliers/auth_applier.h"
+
+#include "proto/etcd/rpc.pb.h"
+#include "src/services/etcd/state/answer.h"
+#include "src/store/command/command.h"
+
+namespace cairn::etcd {
+namespace {
+
+using auth::Directory;
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUserAddRequest& r) {
+  if (!r.password().empty()) return command::Malformed();
+  const bool no_password = r.options().no_password();
+  return directory.AddUser(txn, r.name(), no_password ? "" : r.hashedpassword(), no_password);
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUserDeleteRequest& r) {
+  return directory.DeleteUser(txn, r.name());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn,
+          const etcdserverpb::AuthUserChangePasswordRequest& r) {
+  if (!r.password().empty()) return command::Malformed();
+  return directory.ChangePassword(txn, r.name(), r.hashedpassword());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn,
+          const etcdserverpb::AuthUserGrantRoleRequest& r) {
+  return directory.GrantRole(txn, r.user(), r.role());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn,
+          const etcdserverpb::AuthUserRevokeRoleRequest& r) {
+  return directory.RevokeRole(txn, r.name(), r.role());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthRoleAddRequest& r) {
+  return directory.AddRole(txn, r.name());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthRoleDeleteRequest& r) {
+  return directory.DeleteRole(txn, r.role());
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn,
+          const etcdserverpb::AuthRoleGrantPermissionRequest& r) {
+  if (!r.has_perm()) {
+    return {StatusCode::kInvalidArgument, Reason::kPermissionNotGiven, "permission not given"};
+  }
+  const auth::Access access{static_cast<int32_t>(r.perm().permtype())};
+  return directory.GrantPermission(txn, r.name(), {access, r.perm().key(), r.perm().range_end()});
+}
+
+Status Do(Directory& directory, mvcc::WriteTxn& txn,
+          const etcdserverpb::AuthRoleRevokePermissionRequest& r) {
+  return directory.RevokePermission(txn, r.role(), {r.key(), r.range_end()});
+}
+
+template <class Request>
+Status ParseAndDo(Directory& directory, apply::Context& context, std::string_view body) {
+  Request request;
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
+    return command::Malformed();
+  return Do(directory, context.txn(), request);
+}
+
+Status Enable(Directory& directory, apply::Context& context, std::string_view secret) {
+  if (secret.size() == auth::kSecretBytes + 1 && secret.back() == kOnlyIfEnabled) {
+    if (!directory.enabled()) return OkStatus();
+    secret.remove_suffix(1);
+  }
+  if (secret.size() != auth::kSecretBytes) return command::Malformed();
+  return directory.Enable(context.txn(), secret);
+}
+
+Status Disable(Directory& directory, apply::Context& context, std::string_view body) {
+  if (!body.empty()) return command::Malformed();
+  directory.Disable(context.txn());
+  return OkStatus();
+}
+
+using Change = Status (*)(Directory& directory, apply::Context& context, std::string_view body);
+
+// Null: the command is not about users.
+Change ChangeOf(command::Kind kind) {
+  switch (kind) {
+    case command::Kind::kAuthEnable:
+      return Enable;
+    case command::Kind::kAuthDisable:
+      return Disable;
+    case command::Kind::kUserAdd:
+      return ParseAndDo<etcdserverpb::AuthUserAddRequest>;
+    case command::Kind::kUserDelete:
+      return ParseAndDo<etcdserverpb::AuthUserDeleteRequest>;
+    case command::Kind::kUserChangePassword:
+      return ParseAndDo<etcdserverpb::AuthUserChangePasswordRequest>;
+    case command::Kind::kUserGrantRole:
+      return ParseAndDo<etcdserverpb::AuthUserGrantRoleRequest>;
+    case command::Kind::kUserRevokeRole:
+      return ParseAndDo<etcdserverpb::AuthUserRevokeRoleRequest>;
+    case command::Kind::kRoleAdd:
+      return ParseAndDo<etcdserverpb::AuthRoleAddRequest>;
+    case command::Kind::kRoleDelete:
+      return ParseAndDo<etcdserverpb::AuthRoleDeleteRequest>;
+    case command::Kind::kRoleGrantPermission:
+      return ParseAndDo<etcdserverpb::AuthRoleGrantPermissionRequest>;
+    case command::Kind::kRoleRevokePermission:
+      return ParseAndDo<etcdserverpb::AuthRoleRevokePermissionRequest>;
+    default:
+      return nullptr;
+  }
+}
+
+}  // namespace
+
+Result<std::string> AuthApplier::Apply(apply::Context& context, command::Kind kind,
+                                       std::string_view body) {
+  const Change change = ChangeOf(kind);
+  if (change == nullptr) return next_->Apply(context, kind, body);
+  if (Status s = change(directory_, context, body); !s.ok()) return s;
+  std::string answer;
+  if (context.reply_wanted) AppendHeader(HeaderOf(context), context.revision(), &answer);
+  return answer;
+}
+
+}  // namespace cairn::etcd

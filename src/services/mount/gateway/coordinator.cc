@@ -1,0 +1,298 @@
+#include "src/services/mount/gateway/coordinator.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/cluster/member/host_view.h"
+#include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/placement.h"
+#include "src/services/mount/gateway/port.h"
+
+namespace cairn::mount {
+namespace {
+
+constexpr env::Duration kCoordinatorTick = env::milliseconds(500);
+constexpr size_t kMaxHostBytes = 255;
+
+// Permissions for this key of the default store are those for the file system.
+std::string GuardKeyOf(const std::string& name) { return "/cairn/fs/" + name; }
+
+wire::Farewell::Cause CauseOf(const Status& refusal) {
+  using enum wire::Farewell::Cause;
+  // The replica's own errors have other reasons.
+  if (refusal.reason() != Reason::kOther || refusal.outcome_unknown()) return kElsewhere;
+  if (refusal.code() == StatusCode::kNotFound) return kNotFound;
+  if (refusal.code() == StatusCode::kPermissionDenied) return kDenied;
+  return refusal.code() == StatusCode::kAborted ? kSessionEnded : kElsewhere;
+}
+
+}  // namespace
+
+Coordinator::Coordinator(Parts parts, const GatewayOptions& options)
+    : parts_(std::move(parts)), options_(options), tick_(parts_.executor) {
+  parts_.host.AddObserver(this);
+  Tick();
+}
+
+Coordinator::~Coordinator() {
+  parts_.host.RemoveObserver(this);
+  for (auto& [group, served] : served_) served.machine.SetObserver(nullptr);
+}
+
+void Coordinator::OnOpened(member::GroupMember& group) {
+  if (group.kind() != kStoreKind) return;
+  Served& served =
+      served_.emplace(group.id(), Served{group, Machine::Of(group.kind_applier())}).first->second;
+  served.machine.SetObserver(
+      [this, &served](std::span<const Event> events) { OnEvents(served, events); });
+}
+
+void Coordinator::OnClosing(member::GroupMember& group) {
+  const auto served = served_.find(group.id());
+  if (served == served_.end()) return;
+  std::erase_if(visitors_, [&](const auto& each) {
+    if (each.second.group != group.id()) return false;
+    parts_.port.Call(&PortSide::End, each.first,
+                     wire::Farewell{.message = "the member's copy of the file system closes"});
+    return true;
+  });
+  served->second.machine.SetObserver(nullptr);
+  served_.erase(served);
+}
+
+void Coordinator::OnStoresChanged() {
+  for (auto& [group, served] : served_) {
+    UpdateSpace(served);
+    if (served.group.serves()) continue;
+    for (const auto& [session, id] : served.links) {
+      FindLink(id)->End(wire::Farewell::Cause::kElsewhere, "the member's copy no longer serves");
+    }
+  }
+}
+
+void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name) {
+  const uint32_t version = hello.version;
+  visitors_.emplace(link, Visitor{std::move(hello), {std::move(common_name)}});
+  if (version != wire::kProtocolVersion) {
+    return Refuse(link, wire::Farewell::Cause::kVersion,
+                  "the member speaks version " + std::to_string(wire::kProtocolVersion) +
+                      " of the protocol, and the mount " + std::to_string(version) +
+                      "; use the same program for both");
+  }
+  // The users and the map must be the newest.
+  parts_.host.admin().Refresh(parts_.executor.Now() + options_.request_timeout,
+                              lifetime_.Guard([this, link](const Status& fresh) {
+                                if (fresh.ok()) return Identify(link);
+                                CountFailure();
+                                Refuse(link, wire::Farewell::Cause::kElsewhere, fresh.message());
+                              }));
+}
+
+void Coordinator::Identify(LinkId id) {
+  const auto found = visitors_.find(id);
+  if (found == visitors_.end()) return;
+  Visitor& visitor = found->second;
+  const auth::Directory& directory = parts_.host.group().directory();
+  const std::string password = std::exchange(visitor.hello.password, {});
+  if (!directory.enabled()) visitor.caller = {};
+  if (!directory.enabled() || visitor.hello.user.empty()) return Attach(id);
+
+  const auth::User* user = directory.FindUser(visitor.hello.user);
+  visitor.caller = {visitor.hello.user, user != nullptr ? user->since : 0};
+  const auto checked = lifetime_.Guard([this, id](const Status& status) {
+    if (status.ok()) return Attach(id);
+    if (status.code() == StatusCode::kUnavailable) {
+      return Refuse(id, wire::Farewell::Cause::kElsewhere, status.message());
+    }
+    Refuse(id, wire::Farewell::Cause::kDenied, "the user or the password is wrong");
+  });
+  if (!check_password_) return Refuse(id, wire::Farewell::Cause::kElsewhere, "the member starts");
+  check_password_(std::string(visitor.hello.user), password, checked);
+}
+
+Status Coordinator::Allows(const Visitor& visitor, bool write) const {
+  const auth::Directory& directory = parts_.host.group().directory();
+  if (!directory.enabled()) return OkStatus();
+  const std::string key = GuardKeyOf(visitor.hello.name);
+  return write ? directory.MayWrite(visitor.caller, {key, {}})
+               : directory.MayRead(visitor.caller, {key, {}});
+}
+
+void Coordinator::Attach(LinkId id) {
+  using enum wire::Farewell::Cause;
+  const auto found = visitors_.find(id);
+  if (found == visitors_.end()) return;
+  Visitor& visitor = found->second;
+  const wire::Hello& hello = visitor.hello;
+  // The users are gone for a moment if the default store has opened anew since the Refresh.
+  if (!parts_.host.group().serves()) return Refuse(id, kElsewhere, "the member is being repaired");
+  if (!Allows(visitor, /*write=*/false).ok()) {
+    return Refuse(id, kDenied,
+                  visitor.caller.name.empty()
+                      ? "the cluster has users; give --user, or a certificate with --cert"
+                      : "the user " + Quoted(visitor.caller.name) +
+                            " needs a role with read or readwrite on the key " +
+                            Quoted(GuardKeyOf(hello.name)));
+  }
+  const placement::StoreRecord* record = parts_.host.stores().Find(hello.name);
+  if (record == nullptr || record->kind != kStoreKind) {
+    return Refuse(id, kNotFound,
+                  "there is no file system " + Quoted(hello.name) + "; see `cairn fs ls`");
+  }
+  if (hello.identity.group != 0 && hello.identity.group != record->group.value) {
+    return Refuse(id, kNotFound, "the file system was removed and made anew; mount it again");
+  }
+  const auto served = served_.find(record->group);
+  if (served == served_.end() || !served->second.group.serves()) {
+    parts_.host.Hurry(record->group);
+    return Refuse(id, kElsewhere, "the member has no copy of the file system that serves");
+  }
+  visitor.group = record->group;
+  visitor.read_only = hello.read_only || !Allows(visitor, /*write=*/true).ok();
+  const cmd::Attach attach{.cluster = parts_.host.group().cluster().id().value,
+                           .life = hello.identity.cluster,
+                           .session = hello.session,
+                           .user = visitor.caller.name,
+                           .host = hello.host.substr(0, kMaxHostBytes),
+                           .lease_seconds = static_cast<uint32_t>(options_.lease.count()),
+                           .read_only = visitor.read_only};
+  served->second.group.replica().Propose(
+      EncodeCommand(attach), parts_.executor.Now() + options_.request_timeout,
+      lifetime_.Guard([this, id](const Result<std::string>& reply) { Admit(id, reply); }));
+}
+
+// It runs before the next entry is applied, so the link misses no event.
+void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
+  const auto found = visitors_.find(id);
+  if (found == visitors_.end()) return;
+  if (!reply.ok()) return Refuse(id, CauseOf(reply.status()), reply.status().message());
+  Visitor& visitor = found->second;
+  Served& served = served_.at(visitor.group);
+  const SessionId session(WireReader(*reply).Varint());
+  const Session& record = served.machine.sessions().at(session);
+  const Head& head = served.machine.head();
+  MeasureDisks();
+  UpdateSpace(served);
+  parts_.port.Call(&PortSide::Admit, id,
+                   wire::Welcome{.identity = {head.life, visitor.group.value},
+                                 .session = session,
+                                 .applied = record.applied,
+                                 .lease_ms = record.lease_seconds * 1000,
+                                 .read_only = record.read_only,
+                                 .ticket = MakeTicket(id, parts_.executor)},
+                   Tenant{visitor.group, head.floor});
+  parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
+  served.links[session] = id;
+  Presence& presence = served.presences[session];
+  if (visitor.hello.session != session) presence.OnBegun(parts_.executor.Now());
+  visitor.link = std::make_unique<SessionLink>(
+      SessionLink::Parts{parts_.executor, served.group.replica(), served.group.store(),
+                         served.machine, options_, stats_, parts_.port, served.space, presence},
+      id, session);
+  if (visitor.hello.session == session) return;
+  log::Info("a mount has begun a session", {{"file_system", served.group.name()},
+                                            {"session", session.value},
+                                            {"host", record.host},
+                                            {"user", record.user}});
+}
+
+void Coordinator::Refuse(LinkId id, wire::Farewell::Cause cause, std::string message) {
+  visitors_.erase(id);
+  parts_.port.Call(&PortSide::End, id, wire::Farewell{cause, std::move(message)});
+}
+
+SessionLink* Coordinator::FindLink(LinkId id) {
+  const auto found = visitors_.find(id);
+  return found != visitors_.end() ? found->second.link.get() : nullptr;
+}
+
+void Coordinator::Serve(LinkId link, wire::Frame request, bool stuck) {
+  if (SessionLink* found = FindLink(link)) found->Serve(request, stuck);
+}
+
+void Coordinator::Submit(LinkId link, op::Batch batch, size_t weight) {
+  if (SessionLink* found = FindLink(link)) found->Submit(std::move(batch), weight);
+}
+
+void Coordinator::Locate(LinkId link, wire::Read read, bool fresh) {
+  if (SessionLink* found = FindLink(link)) found->Locate(read, fresh);
+}
+
+void Coordinator::Close(LinkId link) {
+  const auto left = visitors_.extract(link);
+  if (left.empty() || left.mapped().link == nullptr) return;
+  auto& links = served_.at(left.mapped().group).links;
+  const auto last = links.find(left.mapped().link->session());
+  if (last != links.end() && last->second == link) links.erase(last);
+}
+
+void Coordinator::OnEvents(Served& served, std::span<const Event> events) {
+  // A mount hears that the quota is used up before a Confirmed lets it write more.
+  if (!served.links.empty()) UpdateSpace(served);
+  for (const Event& event : events) {
+    const auto link = served.links.find(event.session);
+    if (link != served.links.end()) FindLink(link->second)->OnEvent(event);
+    // A mount that keeps changing its gateway is in touch too.
+    if (event.kind == Event::Kind::kSuperseded)
+      served.presences[event.session].OnHeard(parts_.executor.Now(), options_.lease);
+    if (event.kind == Event::Kind::kEnded) served.presences.erase(event.session);
+  }
+}
+
+void Coordinator::MeasureDisks() {
+  member::GroupMember* files = parts_.files();
+  if (files == nullptr) return;
+  const objects::NodeRecords nodes = objects::ReadNodes(files->store());
+  uint64_t free_bytes = 0;
+  for (const objects::pb::NodeRecord& node : nodes) {
+    for (const objects::pb::DiskRecord& disk : node.disks()) {
+      if (disk.state() != objects::pb::DiskRecord::REMOVED) free_bytes += disk.free_bytes();
+    }
+  }
+  disks_.full = objects::ChooseChain({}, nodes).status().code() == StatusCode::kResourceExhausted;
+  disks_.free_bytes = disks_.full ? 0 : free_bytes / objects::WantedCopies(nodes);
+}
+
+void Coordinator::UpdateSpace(Served& served) {
+  const Counts& counts = served.machine.head().counts;
+  const placement::StoreRecord* record = parts_.host.stores().Find(served.group.id());
+  const uint64_t used = served.machine.head().used_bytes();
+  wire::Space space{used + disks_.free_bytes, disks_.free_bytes, counts.inodes,
+                    disks_.full || counts.inline_bytes / 2 > options_.max_inline_bytes};
+  if (record != nullptr && record->quota_bytes > 0) {
+    space.total_bytes = static_cast<uint64_t>(record->quota_bytes);
+    space.free_bytes =
+        std::min(space.free_bytes, space.total_bytes - std::min(space.total_bytes, used));
+    space.full = space.full || used >= space.total_bytes;
+  }
+  space.full = space.full || served.group.replica().DisksAreFull();
+  Inlining inlining = disks_.full ? Inlining::kAll : Inlining::kSmall;
+  if (!disks_.full && counts.inline_bytes > options_.max_inline_bytes)
+    inlining = Inlining::kNothing;
+  const bool tell_space = std::exchange(served.space, space).full != space.full;
+  const bool tell_inlining = std::exchange(served.inlining, inlining) != inlining;
+  if (!tell_space && !tell_inlining) return;
+  for (const auto& [session, id] : served.links) {
+    if (tell_space) FindLink(id)->Send(wire::Alive{0, space});
+    if (tell_inlining) parts_.port.Call(&PortSide::SetInlining, id, inlining);
+  }
+}
+
+// A mount whose permissions have shrunk must come again, and is judged by the newest users then.
+void Coordinator::Tick() {
+  tick_.After(kCoordinatorTick, [this] { Tick(); });
+  if (visitors_.empty()) return;
+  MeasureDisks();
+  for (auto& [group, served] : served_) UpdateSpace(served);
+  for (auto& [id, visitor] : visitors_) {
+    if (visitor.link == nullptr) continue;
+    visitor.link->Tick();
+    if (Allows(visitor, false).ok() && (visitor.read_only || Allows(visitor, true).ok())) continue;
+    visitor.link->End(wire::Farewell::Cause::kElsewhere, "the user's permissions have changed");
+  }
+}
+
+}  // namespace cairn::mount

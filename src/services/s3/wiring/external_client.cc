@@ -1,0 +1,176 @@
+#include "src/services/s3/wiring/external_client.h"
+
+#include <utility>
+
+#include "src/base/log.h"
+#include "src/net/tls/network.h"
+#include "src/services/common/config/flag_reader.h"
+
+namespace cairn::s3 {
+namespace {
+
+constexpr char kMembersName[] = "/members";  // the last known data ports, for the next start
+constexpr uint64_t kMaxTokenBytes = 64 << 10;
+
+bool IsEverywhere(const membership::Url& url) { return url.host == "0.0.0.0" || url.host == "::"; }
+
+void ReadExternalClientTls(config::Reader& reader, tls::Settings& settings) {
+  settings.peers = true;
+  settings.protocols = {"cairn-data"};
+  settings.cert_file = reader.Text("peer-cert-file");
+  settings.key_file = reader.Text("peer-key-file");
+  settings.ca_file = reader.Text("peer-trusted-ca-file");
+  settings.self_signed = reader.Bool("peer-auto-tls") && settings.cert_file.empty();
+  if (settings.cert_file.empty() != settings.key_file.empty())
+    reader.Fail("--peer-cert-file and --peer-key-file go together");
+  if (settings.self_signed && !settings.ca_file.empty())
+    reader.Fail("with --peer-auto-tls nobody can check certificates; drop --peer-trusted-ca-file");
+}
+
+config::FlagKind KindOfValue(std::string_view value) {
+  if (value.empty()) return config::FlagKind::kBool;
+  if (value == "DIR...") return config::FlagKind::kPaths;
+  if (value == "DIR" || value == "FILE") return config::FlagKind::kPath;
+  if (value == "N") return config::FlagKind::kInteger;
+  return value == "TIME" ? config::FlagKind::kDuration : config::FlagKind::kText;
+}
+
+}  // namespace
+
+frontend::FlagGroup PeerTlsFlags() {
+  return {"",
+          {{"peer-cert-file", "FILE", "its certificate, for the address that it advertises"},
+           {"peer-key-file", "FILE", "the key of that"},
+           {"peer-trusted-ca-file", "FILE", "the members' authority"},
+           {"peer-auto-tls", "", "instead of these, if the members have this flag"}},
+          "If the members use TLS among themselves",
+          /*lenient=*/true};
+}
+
+Status ReadAsSettings(const frontend::Invocation& call,
+                      const std::function<void(config::Reader&, const config::FlagValues&)>& read) {
+  std::vector<config::FlagSpec> rows;
+  for (const frontend::FlagGroup& group : call.command->flags) {
+    for (const frontend::Flag& flag : group.flags) {
+      rows.push_back({flag.names, KindOfValue(flag.value), flag.fallback, config::FlagTopic::kOwn,
+                      flag.help, /*adds_up=*/flag.value.ends_with("...")});
+    }
+  }
+  config::FlagTable table;
+  table.Add({rows});
+  std::vector<std::string> words, warnings;
+  words.reserve(call.flags.size());
+  for (const frontend::Invocation::Given& given : call.flags) words.push_back(given.Word());
+  const Result<config::FlagValues> values = config::ReadFlags(table, words, {});
+  if (!values.ok()) return values.status();
+  config::Reader reader(*values, &warnings);
+  read(reader, *values);
+  return reader.status();
+}
+
+ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::string& listen_flag,
+                                            const std::string& advertise_flag) {
+  ExternalClientFlags flags;
+  flags.listen_flag = listen_flag;
+  const config::Urls listen = reader.ReadOptionalUrls(listen_flag);
+  const config::Urls advertise = reader.ReadOptionalUrls(advertise_flag);
+  config::CheckListenUrls(listen_flag, listen, &reader);
+  if (listen.size() > 1 || advertise.size() > 1)
+    reader.Fail("--" + listen_flag + " and --" + advertise_flag + " each take one URL");
+  if (!listen.empty()) flags.listen = listen.front();
+  if (!advertise.empty()) {
+    flags.advertise = advertise.front();
+    if (listen.empty() || listen.front().port == "0")
+      reader.Refuse(advertise_flag, " needs --" + listen_flag + " with a port");
+    if (IsEverywhere(advertise.front()))
+      reader.RefuseValue(advertise_flag, ": give a URL that other machines can reach");
+  }
+  ReadExternalClientTls(reader, flags.tls);
+  return flags;
+}
+
+Result<objects::Token> ReadToken(env::FileSystem& files, const std::string& path) {
+  const auto file = files.Open(path, env::OpenMode::kRead);
+  if (!file.ok()) return Invalid("--token: " + file.status().message());
+  std::string text(kMaxTokenBytes, '\0');
+  const Result<size_t> size = (*file)->ReadAt(0, text);
+  if (!size.ok()) return Invalid("--token: " + size.status().message());
+  text.resize(*size);
+  Result<objects::Token> token = objects::ParseToken(text);
+  if (token.ok()) return token;
+  return Invalid("--token=" + Quoted(path) + ": " + token.status().message() +
+                 "; `cairn node add NAME` makes one");
+}
+
+ExternalClient::ExternalClient(const env::Env& env, ExternalClientFlags flags, objects::Token token,
+                               std::string folder)
+    : env_(env),
+      flags_(std::move(flags)),
+      token_(std::move(token)),
+      folder_(std::move(folder)),
+      secure_(token_.members.front().text.starts_with(tls::kPrefix)) {}
+
+Status ExternalClient::Open() {
+  tls::Settings settings = flags_.tls;
+  if (settings.self_signed) {
+    settings.cert_file = folder_ + "/tls/cert.pem";
+    settings.key_file = folder_ + "/tls/key.pem";
+    settings.own_hosts = {"localhost"};
+    settings.own_validity = std::chrono::hours(24 * 365);
+  }
+  if (secure_ && !settings.CanListen()) {
+    return Invalid(
+        "the members use TLS; give --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, "
+        "or --peer-auto-tls");
+  }
+  for (const auto& url : {flags_.listen, flags_.advertise}) {
+    if (!url || url->tls() == secure_) continue;
+    return Invalid(Quoted(url->text) + " must begin as the members' data URLs do, with " +
+                   (secure_ ? "https://" : "http://"));
+  }
+  auto network = tls::Wrap(env_, settings);
+  if (!network.ok()) return network.status();
+  network_ = *std::move(network);
+
+  const Result<std::string> known = env::ReadWholeFile(env_.files, folder_ + kMembersName);
+  if (known.ok()) members_ = Trim(*known);
+  for (const std::string_view address : SplitList(members_))
+    token_.members.push_back({std::string(address)});
+  return OkStatus();
+}
+
+void ExternalClient::NoteMembers(const std::vector<env::Address>& addresses) {
+  std::vector<std::string> texts;
+  texts.reserve(addresses.size());
+  for (const env::Address& address : addresses) texts.push_back(address.text);
+  const std::string before = std::exchange(members_, Join(texts, ","));
+  if (members_ == before) return;
+  const Status noted = env::ReplaceFile(env_.files, folder_ + kMembersName, members_ + "\n");
+  if (!noted.ok()) log::Warn("cannot note the members for the next start", {{"error", noted}});
+}
+
+Result<env::Address> ExternalClient::Listen(objects::DataNode& server,
+                                            const std::string& own_host) const {
+  const std::string own =
+      std::string(secure_ ? tls::kPrefix : "") + (own_host.empty() ? "127.0.0.1" : own_host) + ":";
+  Result<env::Address> bound =
+      server.Listen(flags_.listen ? flags_.listen->ToAddress() : env::Address{own + "0"});
+  if (!bound.ok())
+    return Status(bound.status().code(),
+                  bound.status().message() + "; see --" + flags_.listen_flag);
+  if (flags_.advertise) return flags_.advertise->ToAddress();
+  if (!flags_.listen || !IsEverywhere(*flags_.listen)) return bound;
+  return env::Address{own + bound->text.substr(bound->text.rfind(':') + 1)};
+}
+
+Status ExternalClient::Judge(const Status& link, bool joined) {
+  const StatusCode code = link.code();
+  if (!joined && (code == StatusCode::kUnauthenticated || code == StatusCode::kAlreadyExists))
+    return {code, link.message() + ". Make a new token with `cairn node add`"};
+  const bool lasts = !std::exchange(had_member_, link.ok()) && !link.ok();
+  if (lasts && waiting_.Allow(env_.executor.Now()))
+    log::Warn("waiting for the cluster", {{"error", link.message()}});
+  return OkStatus();
+}
+
+}  // namespace cairn::s3

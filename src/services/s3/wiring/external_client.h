@@ -1,0 +1,78 @@
+// ExternalClient: how a process that is not a member, a data node or a worker, finds the members
+// and opens a data port of its own.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/cluster/membership/url.h"
+#include "src/env/env.h"
+#include "src/env/log_limit.h"
+#include "src/net/tls/settings.h"
+#include "src/objects/chain/data_node.h"
+#include "src/objects/remote/token.h"
+#include "src/services/common/command.h"
+
+namespace cairn::config {
+class Reader;
+struct FlagValues;
+}  // namespace cairn::config
+
+namespace cairn::s3 {
+
+struct ExternalClientFlags {
+  std::string listen_flag;  // its name, for errors
+  std::optional<membership::Url> listen;
+  std::optional<membership::Url> advertise;
+  tls::Settings tls;  // if it is self-signed, its files have no names yet
+};
+
+frontend::FlagGroup PeerTlsFlags();
+// Lets `read` take the call's flags by the rules of `cairn server`. Returns the first error.
+Status ReadAsSettings(const frontend::Invocation& call,
+                      const std::function<void(config::Reader&, const config::FlagValues&)>& read);
+// Reads the two named flags, and those of PeerTlsFlags.
+ExternalClientFlags ReadExternalClientFlags(config::Reader& reader, const std::string& listen_flag,
+                                            const std::string& advertise_flag);
+// InvalidArgument says what is wrong with --token.
+Result<objects::Token> ReadToken(env::FileSystem& files, const std::string& path);
+
+class ExternalClient {
+ public:
+  static constexpr env::Duration kWatchInterval = env::milliseconds(500);
+
+  // `folder` is this process's alone.
+  ExternalClient(const env::Env& env, ExternalClientFlags flags, objects::Token token,
+                 std::string folder);
+
+  // Call this once, before all else.
+  Status Open();
+  // With the data port's TLS.
+  env::Env env() const { return {env_.executor, env_.files, *network_}; }
+  // It also has the members that the last run knew.
+  const objects::Token& token() const { return token_; }
+
+  void NoteMembers(const std::vector<env::Address>& addresses);
+  // Returns the address by which others reach it. `own_host` is that of the Contact.
+  Result<env::Address> Listen(objects::DataNode& server, const std::string& own_host) const;
+  // Call it once in each kWatchInterval, with the status of the link to the members. It logs a
+  // lasting error. It returns one that is final: a refusal before the process has `joined`.
+  Status Judge(const Status& link, bool joined);
+
+ private:
+  const env::Env env_;
+  const ExternalClientFlags flags_;
+  objects::Token token_;
+  const std::string folder_;
+  const bool secure_;
+  std::string members_;     // as their file has them
+  bool had_member_ = true;  // at the last look
+  env::LogLimit waiting_;
+  std::unique_ptr<env::Network> network_;
+};
+
+}  // namespace cairn::s3

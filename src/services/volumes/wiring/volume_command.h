@@ -1,0 +1,10 @@
+// `cairn volume`. It adds links and the history to the verbs of `cairn store`.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::volumes {
+
+frontend::Command VolumeCommand();
+
+}  // namespace cairn::volumes

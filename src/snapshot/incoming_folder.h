@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/snapshot/incoming_folder.h"  // IWYU pragma: export

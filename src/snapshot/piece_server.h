@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/snapshot/piece_server.h"  // IWYU pragma: export

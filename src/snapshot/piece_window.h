@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/snapshot/piece_window.h"  // IWYU pragma: export

@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/net/transport/outgoing.h"  // IWYU pragma: export

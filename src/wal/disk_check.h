@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/wal/disk_check.h"  // IWYU pragma: export

@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/wal/group_logs.h"  // IWYU pragma: export

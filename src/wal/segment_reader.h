@@ -1,4 +1,0 @@
-// Released programs include this path.
-#pragma once
-
-#include "src/replication/wal/segment_reader.h"  // IWYU pragma: export
