@@ -47,3 +47,5 @@ cairn_messages(cairn_disks_proto proto/cairn/disks.proto)
 # Those of jobs, in the same store.
 cairn_messages(cairn_jobs_proto proto/cairn/jobs.proto)
 target_link_libraries(cairn_jobs_proto PUBLIC cairn_objects_proto)
+
+cairn_messages(cairn_blocks_proto proto/cairn/blocks.proto)

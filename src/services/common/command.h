@@ -17,7 +17,8 @@
 namespace cairn::frontend {
 
 struct Invocation;
-struct NewMember;  // new_member.h
+struct NewMember;    // new_member.h
+class SavedCluster;  // saved_cluster.h
 
 // Users write it with one dash or two. Its value follows '=', or is the next word.
 struct Flag {
@@ -95,6 +96,8 @@ struct Invocation {
   std::function<Result<NewMember>(std::span<const std::string> words)> read_member = {};
   // For a verb with client::ConnectionFlags.
   std::function<Result<std::unique_ptr<RootClient>>()> connect = {};
+  // For such a verb that also has --from=FILE and RepositoryFlags. Null: neither is given.
+  std::function<Result<std::shared_ptr<SavedCluster>>()> open_backup = {};
 
   // By the verb's first spelling.
   bool Is(std::string_view name) const;
