@@ -7,6 +7,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/wire.h"
+#include "src/cluster/archive/parts.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/records.h"
 #include "src/store/mvcc/files/latest_family.h"
@@ -16,8 +17,6 @@ namespace {
 
 using mvcc::Family;
 
-// The first byte of a piece. The parts come in this order.
-constexpr uint8_t kVersionsPart = 1, kRevisionsPart = 2, kRecordsPart = 3, kPointPart = 4;
 constexpr size_t kLoadBatchBytes = 64 << 20;
 constexpr uint64_t kMostNumber = std::numeric_limits<int64_t>::max() / 2;
 
@@ -34,8 +33,6 @@ bool IsOfCluster(std::string_view name) {
   return name == "conf" || name == "stores" ||
          std::ranges::any_of(kPrefixes, [&](std::string_view p) { return name.starts_with(p); });
 }
-
-Status Malformed() { return {StatusCode::kDataLoss, "a piece of a store cannot be decoded"}; }
 
 class Loader {
  public:

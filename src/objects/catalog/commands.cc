@@ -186,6 +186,7 @@ bool IsWellFormed(const Write& write) {
       return names_object;
     case Write::kStage:
       return IsStage(write.stage());
+    case Write::kRestore:
     case Write::OP_NOT_SET:
       break;
   }

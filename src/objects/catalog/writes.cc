@@ -84,6 +84,7 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return Abort(preconditions, write);
     case Write::kStage:
       return bodies_.Stage(write.stage(), reply);
+    case Write::kRestore:
     case Write::OP_NOT_SET:
       break;
   }

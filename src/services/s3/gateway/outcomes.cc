@@ -28,6 +28,9 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kOperationAborted,
               "x-cairn-sequence is not the producer's next number, nor one of its last 16 with the "
               "same bytes; a new producer begins with 1"};
+    case catalogpb::RESTORING:
+      return {kOperationAborted,
+              "the bucket is being restored, and is not whole yet; see `cairn bucket ls`"};
     case catalogpb::NO_SUCH_UPLOAD:
       return {kNoSuchUpload, "the key has no such upload; it may have been completed or aborted"};
     case catalogpb::NO_SUCH_PART:
