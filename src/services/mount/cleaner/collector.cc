@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/cleaner/tenancy.h"
 
 namespace cairn::mount {
@@ -175,6 +176,30 @@ Collector::Pass Collector::EndLapsed(Job& job) {
   lapsed_since_ = std::move(lapsed);
   if (!evict) co_return OkStatus();
   co_return co_await parts_.Propose(*evict);
+}
+
+Collector::Pass Collector::FollowSchedule(Job&) {
+  const Snapshots& snapshots = parts_.machine.snapshots();
+  if (snapshots.state().schedule.keep.empty()) co_return OkStatus();
+  const std::optional<int64_t> now_ms = parts_.reached_ms();
+  const std::optional<Command> next =
+      now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
+  if (!next) co_return OkStatus();
+  if (const auto* take = std::get_if<cmd::TakeSnapshot>(&*next)) {
+    const auto taken = co_await FlushAndSnapshot(parts_.executor, parts_.replica, parts_.machine,
+                                                 *take, parts_.Deadline());
+    co_return taken.status();
+  }
+  co_return co_await parts_.Propose(*next);
+}
+
+Collector::Pass Collector::Prune(Job& job) {
+  const cmd::Prune prune;
+  for (; !parts_.machine.snapshots().state().prune_from.empty(); job.Advance()) {
+    const Status pruned = co_await parts_.Propose(prune);
+    if (!pruned.ok()) co_return pruned;
+  }
+  co_return OkStatus();
 }
 
 }  // namespace cairn::mount

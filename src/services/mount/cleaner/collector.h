@@ -31,6 +31,8 @@ class Collector {
   Pass RaiseFloor(Job& job);
   Pass Sweep(Job& job);
   Pass EndLapsed(Job& job);
+  Pass FollowSchedule(Job& job);
+  Pass Prune(Job& job);
 
   const CleanerParts& parts_;
   background::Runner& runner_;
@@ -47,6 +49,8 @@ class Collector {
   Job floor_ = Make("look for unnamed segments", "", &Collector::RaiseFloor);
   Job sweep_ = Make("free unnamed segments", "segments", &Collector::Sweep);
   Job lapsed_ = Make("end lapsed sessions", "", &Collector::EndLapsed);
+  Job schedule_ = Make("take scheduled snapshots", "", &Collector::FollowSchedule);
+  Job prune_ = Make("delete removed snapshots", "batches", &Collector::Prune);
 };
 
 }  // namespace cairn::mount

@@ -42,7 +42,8 @@ env::Routine<std::vector<uint64_t>> ChooseVictims(const CleanerParts& parts, bac
     co_await segments.Next();
     for (const auto& record : segments) {
       Segment segment;
-      if (DecodeRecord(record.value, &segment) &&
+      // A segment that a snapshot holds would stay beside its copy.
+      if (DecodeRecord(record.value, &segment) && segment.holds == 0 &&
           segment.live < segment.slice.length - segment.slice.length / 8)
         candidates.push_back({NumberIn(record.key, 0), segment.live, segment.slice.length});
     }
@@ -108,7 +109,8 @@ env::Routine<Status> Compactor::Compact(background::Job& job) {
     job.Note(tidied);
   }
   const Counts& counts = parts_.machine.head().counts;
-  if (counts.dead_bytes() < std::max(parts_.options.least_dead_bytes, counts.segment_bytes / 4))
+  if (counts.dead_bytes() <
+      std::max(parts_.options.least_dead_bytes, (counts.segment_bytes - counts.held_bytes) / 4))
     co_return OkStatus();
   const std::vector<uint64_t> victims = co_await ChooseVictims(parts_, job);
   if (victims.empty()) co_return OkStatus();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "src/services/mount/machine/view.h"
+
 namespace cairn::mount {
 namespace {
 
@@ -38,6 +40,7 @@ Result<bool> Fsck::Step() {
     phase_ == Phase::kSegments ? scan_->Restart({.keys = {all, all}}) : scan_.reset();
     phase_ = phase_ == Phase::kSegments ? Phase::kRecords : Phase::kInodes;
   } else if (phase_ == Phase::kInodes && !CheckSomeInodes()) {
+    ConcludeSnapshots();
     Conclude();
     phase_ = Phase::kEnd;
   }
@@ -60,7 +63,8 @@ bool Fsck::VisitSegment(const mvcc::KeyValue& kv) {
   if (!DecodeRecord(kv.value, &segment)) return false;
   report_.counts.segment_bytes += segment.slice.length;
   if (is_kept_) unasked_.push_back(number);
-  return segment.live > 0 && segment.live <= segment.slice.length;
+  report_.counts.held_bytes += segment.held_bytes();
+  return segment.named() && segment.live <= segment.slice.length;
 }
 
 // A segment that has died since the scan's revision may be given back already.
@@ -105,6 +109,17 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
       return DecodeRecord(kv.value, &head_);
     case Table::kNodes:
       return VisitNode(ino, kv.value);
+    case Table::kHolds:
+      inline_data_.erase(OrderedKey(Table::kInlineData, kv.key.substr(1)));
+      return DecodeRecord(kv.value, &holds_[std::string(kv.key)]);
+    case Table::kSnapshotState:
+      return codec::Parse<SnapshotState>(kv.value).has_value();
+    case Table::kSnapshots: {
+      const std::optional<Snapshot> snapshot = codec::Parse<Snapshot>(kv.value);
+      return snapshot && snapshots_.emplace(ino.value, snapshot->name).second;
+    }
+    case Table::kVersions:
+      return kv.key.size() >= 19 && VisitVersion(kv);
     case Table::kRemains:
       ++report_.counts.remains;
       return remains_.insert(ino).second;
@@ -126,6 +141,51 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
     default:
       return VisitMark(kv.key);
   }
+}
+
+bool Fsck::VisitVersion(const mvcc::KeyValue& kv) {
+  const std::string_view record = RecordOfVersion(kv.key);
+  const std::string previous = std::exchange(last_version_, kv.key);
+  const auto table = static_cast<Table>(record.front());
+  if (kv.value.empty()) return true;
+  if (table == Table::kXattrs) return codec::Parse<Xattrs>(kv.value).has_value();
+  if (table == Table::kEntries) return codec::Parse<Entry>(kv.value).has_value();
+  if (table == Table::kNodes) return codec::Parse<Node>(kv.value).has_value();
+  Chunk chunk;
+  if (table != Table::kChunks || !DecodeRecord(kv.value, &chunk)) return false;
+  const Ino ino(NumberIn(record, 0));
+  uint64_t lost = 0;
+  for (const Piece& piece : chunk) {
+    if (piece.inlined) {
+      --holds_[KeyOf(Table::kHolds, ino.value, NumberIn(record, 1), piece.source)];
+      continue;
+    }
+    const auto tally = segments_.find(piece.source);
+    if (tally != segments_.end()) ++tally->second.holds;
+    if (tally == segments_.end() || tally->second.lost ||
+        HasLostBlocks(tally->second.segment.slice, piece))
+      lost += piece.length;
+  }
+  const bool follows = !previous.empty() && RecordOfVersion(previous) == record;
+  for (auto reader = snapshots_.upper_bound(follows ? SnapshotOfVersion(previous) : 0);
+       lost > 0 && reader != snapshots_.end() && reader->first <= SnapshotOfVersion(kv.key);
+       ++reader) {
+    lost_in_snapshots_[{reader->first, ino}] += lost;
+  }
+  return true;
+}
+
+void Fsck::ConcludeSnapshots() {
+  for (const auto& [file, bytes] : lost_in_snapshots_) {
+    Complain(PathOf(file.second) + " in the snapshot " + snapshots_.at(file.first) + ": " +
+             std::to_string(bytes) + " bytes have no good copy");
+  }
+  const auto is_wrong = [](const auto& each) {
+    return each.second.holds != each.second.segment.holds;
+  };
+  const auto is_left = [](const auto& each) { return each.second != 0; };
+  if (std::ranges::any_of(segments_, is_wrong) || std::ranges::any_of(holds_, is_left))
+    Complain("the holds of snapshots are counted wrongly");
 }
 
 bool Fsck::VisitMark(std::string_view key) {

@@ -65,6 +65,7 @@ class Fsck {
   struct Tally {
     Segment segment{};
     uint64_t named = 0;
+    uint64_t holds = 0;
     bool lost = false;
   };
   enum class Phase : uint8_t { kBegin, kSegments, kRecords, kInodes, kEnd };
@@ -76,6 +77,8 @@ class Fsck {
   bool HasLostBlocks(const objects::Slice& segment, const Piece& piece) const;
   bool VisitEntry(const mvcc::KeyValue& kv);
   bool VisitNode(Ino ino, std::string_view value);
+  bool VisitVersion(const mvcc::KeyValue& kv);
+  void ConcludeSnapshots();
   bool VisitMark(std::string_view key);
   void CheckLock(LockId id, const LockState& lock);
   Status AskForSegments();
@@ -101,6 +104,10 @@ class Fsck {
   std::set<std::string> marks_;                              // index keys that must come
   std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live
   std::set<Ino> remains_;
+  std::map<std::string, uint64_t> holds_;  // on inline data, by versions that have not come yet
+  std::map<uint64_t, std::string> snapshots_;
+  std::string last_version_;
+  std::map<std::pair<uint64_t, Ino>, uint64_t> lost_in_snapshots_;  // bytes
   std::map<Ino, Seen> inodes_;
   std::multimap<Ino, const char*> faults_;
   Ino next_inode_;

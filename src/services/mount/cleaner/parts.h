@@ -55,6 +55,7 @@ struct CleanerParts {
   std::function<void(std::vector<Source>, uint64_t floor, Copied)> copy;
   uint64_t& copied_bytes;
   std::function<bool()> may_upgrade;  // the cluster has agreed on the version of cmd::Upgrade
+  std::function<std::optional<int64_t>()> reached_ms;  // as MajorityClock::ReachedMs
 
   env::Time Deadline() const { return executor.Now() + options.request_timeout; }
   bool IsOpen() const { return machine.IsOpenIn(cluster); }

@@ -1,6 +1,7 @@
 #include "src/services/mount/client/cache.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 namespace cairn::mount {
@@ -190,27 +191,49 @@ Cache::Directory& Cache::DirectoryOf(Ino ino) {
 
 void Cache::Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit) {
   Directory& directory = DirectoryOf(ino);
+  if (directory.gone) {
+    call.failure = ESTALE;
+    return;
+  }
   call.AwaitHolding(directory.waiters);
   if (std::exchange(directory.fetching, true)) return;
   // The first name may be known already, so one would be no progress.
   limit = std::max(2u, std::min(limit, context_.options.list_page));
+  const SnapshotInodes::Stored stored = context_.snapshot_inodes.ToStored(ino);
   link_.Ask<wire::Listed>(
-      wire::List{.directory = ino, .from = from, .limit = limit},
-      [this, ino, from, tenure = nodes_.at(ino).tenure](wire::Listed& listed, SharedBytes&) {
+      wire::List{
+          .directory = stored.ino, .from = from, .limit = limit, .snapshot = stored.snapshot},
+      [this, ino, from, stored, last_call = calls_.last_id(), tenure = nodes_.at(ino).tenure](
+          wire::Listed& listed, SharedBytes&) {
         const auto it = nodes_.find(ino);
         if (it == nodes_.end() || it->second.tenure != tenure) return;
         Directory& fetched = *it->second.directory;
         fetched.fetching = false;
         names_ -= fetched.listing.size();
-        fetched.listing.Merge(from, listed);
+        SnapshotInodes& numbers = context_.snapshot_inodes;
+        for (auto& [name, entry] : listed.entries) {
+          entry.ino = ino == wire::kSnapshotsIno ? numbers.ToLocal(entry.ino.value, kRootIno)
+                                                 : numbers.ToLocal(stored.snapshot, entry.ino);
+        }
+        if (ino == wire::kSnapshotsIno) fetched.listing = Listing(/*empty=*/false);
+        fetched.fresh_for = last_call;
+        fetched.gone = listed.gone;
+        if (!listed.gone) fetched.listing.Merge(from, listed);
         names_ += fetched.listing.size();
         calls_.Wake(fetched.waiters);
         KeepWithinLimits();
       });
 }
 
+bool Cache::RefreshSnapshots(Call& call) {
+  if (call.id <= DirectoryOf(wire::kSnapshotsIno).fresh_for) return true;
+  Fetch(call, wire::kSnapshotsIno, "", wire::kMaxListed);
+  return false;
+}
+
 bool Cache::Find(Call& call, Ino directory, std::string_view name, std::optional<Entry>* entry,
                  bool in_order) {
+  if (directory == wire::kSnapshotsIno && !RefreshSnapshots(call)) return false;
   const Listing& listing = DirectoryOf(directory).listing;
   if (listing.Find(name, entry)) return true;
   if (listing.size() == 0 && InodeOf(directory).size < kSmallDirectory) {
@@ -223,6 +246,7 @@ bool Cache::Find(Call& call, Ino directory, std::string_view name, std::optional
 
 bool Cache::Walk(Call& call, Ino directory, std::string_view after,
                  absl::FunctionRef<bool(std::string_view, Entry)> visit) {
+  if (directory == wire::kSnapshotsIno && !RefreshSnapshots(call)) return false;
   Directory& cached = DirectoryOf(directory);
   cached.listed = true;
   if (after.empty()) cached.ahead = {};

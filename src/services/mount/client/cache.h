@@ -67,6 +67,8 @@ class Cache {
 
     Listing listing;
     bool fetching = false;
+    bool gone = false;     // with its snapshot
+    CallId fresh_for = 0;  // the list of snapshots was asked for after this call began
     Waiters waiters;
     bool listed = false;            // by a program
     std::array<size_t, 2> ahead{};  // the next number of shared and exclusive locks to ask for
@@ -82,6 +84,8 @@ class Cache {
   Node& Add(Ino ino, Inode inode);
   Directory& DirectoryOf(Ino ino);
   void Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit);
+  // No lock covers the list of snapshots, so each call needs one that is newer than itself.
+  bool RefreshSnapshots(Call& call);
   void AskAhead(Ino directory, std::string_view name, LockMode mode);
 
   Context& context_;

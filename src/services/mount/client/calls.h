@@ -68,6 +68,7 @@ class Calls {
              absl::AnyInvocable<void()> undo = {});
   // A waiting call, or null.
   Call* Find(CallId id);
+  CallId last_id() const { return last_id_; }
 
   // Woken calls run at the end of the turn, in this order.
   void Wake(CallId id);

@@ -34,6 +34,7 @@ struct ScriptedGateway final : wire::Channel::Handler {
   void Answer(const wire::Hello& hello) {
     control = &channels.back();
     if (refusal) return Send(*refusal);
+    if (hello.version > version) return Send(wire::Farewell{wire::Farewell::Cause::kVersion});
     if (hello.password != password) return Send(wire::Farewell{wire::Farewell::Cause::kDenied});
     if (hello.session == SessionId()) ++session.value, applied = 0;
     Send(wire::Welcome{{1, 1}, session, applied, 10'000});
@@ -74,6 +75,7 @@ struct ScriptedGateway final : wire::Channel::Handler {
   }
 
   uint64_t files = 0;
+  uint32_t version = wire::kProtocolVersion;
   bool silent = false, confirms = true, full = false, returning = false, extra_grant = false;
   std::optional<wire::Farewell> refusal;
   std::string password;
@@ -192,6 +194,12 @@ TEST_F(Mount, SaysWhatToDoIfNoMemberAnswers) {
   const Status status = Start();
   EXPECT_NE(status.message().find("a:2"), std::string::npos) << status;
   EXPECT_NE(status.message().find("--listen-mount-urls"), std::string::npos) << status;
+}
+
+TEST_F(Mount, SpeaksTheVersionOfAnOldGateway) {
+  gateway_->version = 1;
+  ASSERT_EQ(Start(), OkStatus());
+  EXPECT_EQ(Create("f"), 0);
 }
 
 TEST_F(Mount, PassesARefusalOn) {

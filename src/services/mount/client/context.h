@@ -7,6 +7,7 @@
 #include "src/env/executor.h"
 #include "src/services/mount/client/kernel.h"
 #include "src/services/mount/client/options.h"
+#include "src/services/mount/client/snapshot_inodes.h"
 
 namespace cairn::mount {
 
@@ -21,6 +22,7 @@ struct Context {
   Kernel& kernel;
   const ClientOptions options;
   ClientStats stats{};
+  SnapshotInodes snapshot_inodes{};
   Lifetime lifetime{};
 };
 

@@ -52,6 +52,10 @@ void FileLocking::Get(Request request, HandleId handle, const FileLock& lock) {
   calls_.Start(request, [this, handle, birth, wanted = lock](Call& call) mutable {
     const Handle* file = handles_.FindSound(handle);
     if (file == nullptr) return EIO;
+    if (IsInSnapshot(file->ino)) {
+      context_.kernel.ReplyFileLock(call.request, nullptr);
+      return kReplied;
+    }
     if (!journal_.IsSettled(call, birth)) return kLacking;
     const FileLocks* locks = cache_.GetFileLocks(call, file->ino, LockMode::kShared);
     wanted.session = link_.session();
@@ -74,6 +78,8 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
     const Ino ino = file->ino;
     const bool has_locks = owners_.contains({ino, wanted.owner, wanted.flock});
     if (how == Client::Locking::kUnlock && !has_locks) return 0;
+    // Nobody gets an exclusive lock there, so shared ones need no record.
+    if (IsInSnapshot(ino)) return wanted.exclusive ? ENOLCK : 0;
     if (link_.read_only()) return ENOLCK;
     if (how == Client::Locking::kWait) call.signal = Call::Signal::kEndsWait;
     if (!journal_.IsSettled(call, birth)) return kLacking;

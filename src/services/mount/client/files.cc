@@ -122,7 +122,7 @@ void Client::Open(Request request, Ino ino, int flags, uint32_t uid) {
   const HandleId handle = parts_->OpenHandle(ino);
   auto body = [&p = *parts_, ino, handle, flags, uid,
                passage = Gate::Passage()](Call& call) mutable {
-    if (MayWrite(flags) && p.link.read_only()) return EROFS;
+    if (MayWrite(flags) && (p.link.read_only() || IsInSnapshot(ino))) return EROFS;
     if ((flags & kOpenTruncate) != 0) {
       // The kernel drops the pages itself. Until the reply it writes none back, which blocks a drop.
       if (const int error = TruncateAtOpen(p, call, ino, uid)) return error;

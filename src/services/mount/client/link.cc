@@ -68,7 +68,8 @@ void GatewayLink::Connect() {
   silent_ticks_ = 0;
   address_ = gateways_[next_gateway_ % gateways_.size()];
   control_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
-  control_->Send(wire::Hello{.name = options.name,
+  control_->Send(wire::Hello{.version = version_,
+                             .name = options.name,
                              .user = options.user,
                              .password = password_,
                              .host = options.host,
@@ -93,6 +94,7 @@ void GatewayLink::TryNext(const std::string& why, env::Duration pause) {
     log::Warn("the mount tries another gateway", {{"problem", problem_}});
   Disconnect();
   ++next_gateway_;
+  version_ = wire::kProtocolVersion;
   if (++failures_ % gateways == 0) pause = std::max(pause, context_.options.silence / 10);
   context_.After(pause, [this] { Connect(); });
 }
@@ -184,6 +186,8 @@ bool GatewayLink::OnFrame(wire::Frame& frame, SharedBytes& data) {
     events_.OnGranted(std::move(*granted));
   } else if (const auto* revoke = std::get_if<wire::Revoke>(&frame)) {
     events_.OnRevoke(*revoke);
+  } else if (const auto* flush = std::get_if<wire::Flush>(&frame)) {
+    events_.OnFlush(flush->number);
   } else if (const auto* confirmed = std::get_if<wire::Confirmed>(&frame)) {
     silent_ticks_ = stalled_ticks_ = 0;
     confirmed_ = std::max(confirmed_, confirmed->number);
@@ -245,6 +249,12 @@ bool GatewayLink::OnWelcome(const wire::Welcome& welcome) {
 
 void GatewayLink::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
+  if (farewell.cause == Cause::kVersion && version_ != wire::kOldestProtocolVersion) {
+    version_ = wire::kOldestProtocolVersion;
+    Disconnect();
+    context_.After({}, [this] { Connect(); });
+    return;
+  }
   switch (farewell.cause) {
     case Cause::kElsewhere:
       return TryNext(farewell.message);

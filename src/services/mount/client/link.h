@@ -31,6 +31,7 @@ class GatewayLink {
     virtual bool OnConfirmed(uint64_t number) = 0;
     virtual void OnGranted(wire::Granted&& granted) = 0;
     virtual void OnRevoke(const wire::Revoke& revoke) = 0;
+    virtual void OnFlush(uint64_t number) = 0;
     // Requests from Ask get no answer. A new session follows, unless the link is leaving.
     virtual void OnSessionEnded(std::string_view why) = 0;
     // The user has been refused for long. The link keeps trying, and OnLinked ends this.
@@ -125,10 +126,11 @@ class GatewayLink {
 
   std::vector<env::Address> gateways_;
   size_t next_gateway_ = 0;
-  env::Address address_;  // of the current one
-  size_t failures_ = 0;   // since the last renewal
-  int patience_ = 1;      // in units of ClientOptions::silence
-  std::string problem_;   // the last one
+  env::Address address_;                       // of the current one
+  uint32_t version_ = wire::kProtocolVersion;  // likewise
+  size_t failures_ = 0;                        // since the last renewal
+  int patience_ = 1;                           // in units of ClientOptions::silence
+  std::string problem_;                        // the last one
   std::string password_;
   std::optional<env::Time> denied_since_;
 

@@ -81,6 +81,10 @@ void LockCache::AddHold(Call& call, CachedLock& lock, LockMode mode) {
 }
 
 bool LockCache::Hold(Call& call, LockId id, LockMode mode) {
+  if (mode == LockMode::kExclusive && IsInSnapshot(id.ino)) {
+    call.failure = EROFS;
+    return false;
+  }
   if (!link_.HasLease()) {
     call.Await(awaiting_lease_);
     return false;
@@ -152,9 +156,10 @@ void LockCache::RequestLock(CachedLock& lock, LockMode mode) {
   if (lock.step != CachedLock::Step::kOpen || lock.wanted >= mode) return;
   lock.wanted = lock.changed_before ? LockMode::kExclusive : mode;
   waiters_.try_emplace(lock.id);
+  send_batches_.Request();
+  if (IsInSnapshot(lock.id.ino)) return inspections_.push_back(lock.id.ino);
   lock_requests_.push_back({lock.id, lock.wanted});
   ++context_.stats.lock_requests;
-  send_batches_.Request();
 }
 
 void LockCache::RequestForWaiters(CachedLock& lock) {
@@ -170,7 +175,7 @@ void LockCache::RequestForWaiters(CachedLock& lock) {
 void LockCache::OnLinked() {
   lock_requests_.clear();
   for (const auto& [id, waiters] : waiters_)
-    if (const LockMode mode = Find(id)->wanted; mode != LockMode::kNone)
+    if (const LockMode mode = Find(id)->wanted; mode != LockMode::kNone && !IsInSnapshot(id.ino))
       lock_requests_.push_back({id, mode});
   send_batches_.Request();
 }
@@ -268,7 +273,7 @@ void LockCache::Advance(CachedLock& lock) {
 }
 
 void LockCache::Release(CachedLock& lock) {
-  releases_.push_back({lock.id, lock.grant, lock.mode});
+  if (!IsInSnapshot(lock.id.ino)) releases_.push_back({lock.id, lock.grant, lock.mode});
   send_batches_.Request();
   lock.step = CachedLock::Step::kOpen;
   lock.revoked = false;
@@ -286,6 +291,7 @@ void LockCache::OnSettled() {
 }
 
 void LockCache::SendBatches() {
+  for (const Ino ino : std::exchange(inspections_, {})) events_.Inspect(ino);
   const auto in_frames = [](auto& all, auto send) {
     for (auto from = all.begin(); from != all.end();) {
       const auto to = from + std::min<ptrdiff_t>(all.end() - from, wire::kMaxLocksPerFrame);
@@ -353,6 +359,7 @@ void LockCache::OnSessionEnded() {
   waiters_.clear();
   awaiting_item_.clear();
   lock_requests_.clear();
+  inspections_.clear();
   releases_.clear();
   std::sort(lost.begin(), lost.end());
   for (const LockId id : lost) events_.OnLost(id, [] {});

@@ -7,6 +7,8 @@
 // 3. Dropping: the cache has forgotten the records, and the kernel forgets the attributes.
 //
 // A call that waits for a lock keeps only lower ones, so mounts do not deadlock.
+//
+// The locks of a snapshot's inodes exist only here. They are shared, and keep the cache within its limit.
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -56,6 +58,8 @@ class LockCache {
    public:
     // The mode has fallen below kShared. Call `released` once the kernel needs the lock no more.
     virtual void OnLost(LockId id, absl::AnyInvocable<void()> released) = 0;
+    // Takes the place of a LockRequest for an inode of a snapshot.
+    virtual void Inspect(Ino ino) = 0;
     virtual bool IsOpen(Ino ino) const = 0;
     virtual bool IsKnownToKernel(Ino ino) const = 0;
 
@@ -135,6 +139,7 @@ class LockCache {
   absl::btree_set<std::pair<uint64_t, LockId>> awaiting_item_;
 
   std::vector<wire::LockRequest::Lock> lock_requests_;
+  std::vector<Ino> inspections_;
   std::vector<wire::Release::Lock> releases_;
   env::TurnTask send_batches_;
 };

@@ -14,6 +14,11 @@ namespace {
 // Offsets 1 and 2 follow "." and "..".
 constexpr uint64_t kDots = 2;
 
+// `entry` is the real one of that name.
+bool IsSnapshotsFolder(Ino directory, std::string_view name, const std::optional<Entry>& entry) {
+  return !entry && directory == kRootIno && name == kSnapshotsName;
+}
+
 int SendNamed(ClientParts& p, const Call& call, const Named& named) {
   if (!p.context.kernel.ReplyNamed(call.request, named)) p.gate.Forget(named.attributes.ino, 1);
   return kReplied;
@@ -55,6 +60,7 @@ void RemoveName(ClientParts& p, Request request, item::Unlink unlink) {
     std::optional<Entry> entry;
     if (!p.cache.GetNamed(call, unlink.parent, unlink.name, LockMode::kExclusive, &entry))
       return kLacking;
+    if (IsSnapshotsFolder(unlink.parent, unlink.name, entry)) return EROFS;
     if (const int error = p.Change(call, unlink, ClientParts::Adds::kNothing)) return error;
     p.gate.OnUnlinked(unlink.parent, unlink.name);
     return after.Begin(p, call, p.gate.IsContended(unlink.parent), {entry->ino});
@@ -68,6 +74,10 @@ int ApplyRename(ClientParts& p, Call& call, const item::Rename& rename, Aftermat
   if (!p.cache.GetNamed(call, rename.from_parent, rename.from_name, LockMode::kExclusive, &from) ||
       !p.cache.GetNamed(call, rename.to_parent, rename.to_name, LockMode::kExclusive, &to)) {
     return kLacking;
+  }
+  if (IsSnapshotsFolder(rename.from_parent, rename.from_name, from) ||
+      IsSnapshotsFolder(rename.to_parent, rename.to_name, to)) {
+    return EROFS;
   }
   // A file that is written and then renamed must not appear without its bytes.
   if (from && from->type == FileType::kRegular && p.handles.TakeLoss(from->ino)) return EIO;
@@ -135,13 +145,20 @@ void Client::Lookup(Request request, Ino directory, std::string_view name) {
     if (name.size() > kMaxNameBytes) return ENAMETOOLONG;
     std::optional<Entry> entry;
     if (!p.cache.GetNamed(call, directory, name, LockMode::kShared, &entry)) return kLacking;
+    const bool folder = IsSnapshotsFolder(directory, name, entry);
+    if (folder) {
+      entry = {wire::kSnapshotsIno, FileType::kDirectory};
+      if (p.cache.Get(call, entry->ino) == nullptr) return kLacking;
+    }
     Named named;
     if (entry) {
       const Inode& inode = p.cache.InodeOf(entry->ino);
       p.gate.Remember(entry->ino, inode);
       named.attributes = {entry->ino, &inode, p.gate.GiveAttributes(entry->ino, inode)};
     }
-    named.name_timeout = p.gate.GiveName(directory, name, named.attributes.ino);
+    // The gate could not tell when these names go stale.
+    if (!folder && directory != wire::kSnapshotsIno)
+      named.name_timeout = p.gate.GiveName(directory, name, named.attributes.ino);
     return SendNamed(p, call, named);
   });
 }

@@ -160,6 +160,34 @@ void ClientParts::OnGranted(wire::Granted&& granted) {
   cache.KeepWithinLimits();
 }
 
+void ClientParts::OnFlush(uint64_t number) {
+  calls.Start({}, [this, number, last = journal.last()](Call& call) {
+    if (!journal.IsSettled(call, last) && !MUTATION("mount-snapshot-without-journal"))
+      return kLacking;
+    link.Send(wire::Flushed{number});
+    return 0;
+  });
+}
+
+void ClientParts::Inspect(Ino ino) {
+  if (ino == wire::kSnapshotsIno) {
+    // With one link, tools know that the links do not count the subdirectories.
+    const Inode folder{.mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = kRootIno};
+    return OnGranted({.id = {ino}, .inode = folder});
+  }
+  const SnapshotInodes::Stored stored = context.snapshot_inodes.ToStored(ino);
+  const auto grant = [this, ino, stored](wire::Inspected& found, SharedBytes&) {
+    Ino& parent = found.inode.parent;
+    parent = stored.ino == kRootIno ? wire::kSnapshotsIno
+                                    : context.snapshot_inodes.ToLocal(stored.snapshot, parent);
+    OnGranted({.id = {ino},
+               .gone = found.gone,
+               .inode = std::move(found.inode),
+               .xattrs = std::move(found.xattrs)});
+  };
+  link.Ask<wire::Inspected>(wire::Inspect{.snapshot = stored.snapshot, .ino = stored.ino}, grant);
+}
+
 void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
   cache.OnLost(id);
   if (id.part == LockPart::kContent) return gate.OnLost(id.ino, std::move(released));

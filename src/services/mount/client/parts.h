@@ -59,12 +59,14 @@ struct ClientParts final : private GatewayLink::Events, private LockCache::Event
   bool OnConfirmed(uint64_t number) override;
   void OnGranted(wire::Granted&& granted) override;
   void OnRevoke(const wire::Revoke& revoke) override { locks.OnRevoke(revoke); }
+  void OnFlush(uint64_t number) override;
   void OnSessionEnded(std::string_view why) override;
   void OnDenied(std::string_view why) override;
   void OnFailed(const Status& why) override;
   bool IsWaiting() const override { return locks.IsWaiting(); }
 
   void OnLost(LockId id, absl::AnyInvocable<void()> released) override;
+  void Inspect(Ino ino) override;
   bool IsOpen(Ino ino) const override { return gate.IsOpen(ino); }
   bool IsKnownToKernel(Ino ino) const override { return gate.IsKnown(ino); }
 

@@ -64,7 +64,8 @@ std::shared_ptr<Reader::Block> Reader::Fetch(Ino ino, uint64_t offset, uint64_t 
     Complete(*block, {});
     return block;
   }
-  link_.Ask<wire::Data>(wire::Read{.ino = ino, .offset = offset, .length = block->length},
+  const SnapshotInodes::Stored stored = context_.snapshot_inodes.ToStored(ino);
+  link_.Ask<wire::Data>(wire::Read{0, stored.ino, offset, block->length, stored.snapshot},
                         [this, weak = std::weak_ptr(block)](wire::Data& data, SharedBytes& bytes) {
                           const std::shared_ptr<Block> fetched = weak.lock();
                           if (fetched == nullptr) return;

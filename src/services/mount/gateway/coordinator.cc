@@ -76,7 +76,7 @@ void Coordinator::OnStoresChanged() {
 void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name) {
   const uint32_t version = hello.version;
   visitors_.emplace(link, Visitor{std::move(hello), {std::move(common_name)}});
-  if (version != wire::kProtocolVersion) {
+  if (!wire::IsKnownVersion(version)) {
     return Refuse(link, wire::Farewell::Cause::kVersion,
                   "the member speaks version " + std::to_string(wire::kProtocolVersion) +
                       " of the protocol, and the mount " + std::to_string(version) +
@@ -190,7 +190,8 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   if (visitor.hello.session != session) presence.OnBegun(parts_.executor.Now());
   visitor.link = std::make_unique<SessionLink>(
       SessionLink::Parts{parts_.executor, served.group.replica(), served.group.store(),
-                         served.machine, options_, stats_, parts_.port, served.space, presence},
+                         served.machine, options_, stats_, parts_.port, served.space, presence,
+                         visitor.hello.version},
       id, session);
   if (visitor.hello.session == session) return;
   log::Info("a mount has begun a session", {{"file_system", served.group.name()},

@@ -40,6 +40,7 @@ void Reads::Locate(uint64_t number) {
 }
 
 void Reads::Fetch(uint64_t call, Result<std::vector<Source>> sources) {
+  open_.at(call).removed = sources.status().code() == StatusCode::kNotFound;
   if (!sources.ok()) return OnRead(call, sources.status());
   open_.at(call).transfer = std::make_unique<SourceRead>(
       port_.writer, *std::move(sources),
@@ -51,6 +52,8 @@ void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& piec
   Open& open = open_.at(number);
   if (pieces.ok()) {
     channel_.Send(wire::Data{open.read.call}, *pieces);
+  } else if (open.removed) {
+    channel_.Send(wire::Data{open.read.call, true});
   } else if (++open.failures < kReadTries &&
              port_.writer.env.executor.Now() - open.began < kLastReadTry) {
     return Locate(number);

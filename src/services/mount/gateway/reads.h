@@ -29,6 +29,7 @@ class Reads {
     wire::Read read{};
     env::Time began{};
     int failures = 0;
+    bool removed = false;  // its snapshot
     std::unique_ptr<SourceRead> transfer{};
   };
 

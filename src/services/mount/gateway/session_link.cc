@@ -6,6 +6,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/replication/replica/replica.h"
+#include "src/services/mount/machine/view.h"
 #include "src/store/lease/query.h"
 
 namespace cairn::mount {
@@ -33,6 +34,7 @@ SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
       repeat_(parts.executor) {
   if (Status s = RepeatRevocations(); !s.ok()) Fail(s);
   if (Status s = RevokeTakenLocks(); !s.ok()) Fail(s);
+  AskForJournal();
 }
 
 Status SessionLink::RevokeTakenLocks() {
@@ -88,7 +90,8 @@ void SessionLink::Serve(const wire::Frame& request, bool stuck) {
     if constexpr (std::is_same_v<T, wire::KeepAlive> || std::is_same_v<T, wire::LockRequest> ||
                   std::is_same_v<T, wire::Release> || std::is_same_v<T, wire::List> ||
                   std::is_same_v<T, wire::Probe> || std::is_same_v<T, wire::Goodbye> ||
-                  std::is_same_v<T, wire::Confirmed>) {
+                  std::is_same_v<T, wire::Confirmed> || std::is_same_v<T, wire::Inspect> ||
+                  std::is_same_v<T, wire::Flushed>) {
       Do(frame);
     }
   };
@@ -149,17 +152,25 @@ void SessionLink::Do(const wire::Release& release) {
 }
 
 void SessionLink::Do(const wire::List& list) {
-  wire::Listed listed{list.call};
+  if (list.directory == wire::kSnapshotsIno) return ListSnapshots(list.call);
+  wire::Listed listed{.call = list.call, .gone = IsRemoved(list.snapshot)};
+  if (listed.gone) return Send(std::move(listed));
   bool whole = true;
   const std::string end = EntryKey(list.directory, std::string(kMaxNameBytes + 1, '\xff'));
-  const auto rest = ReadPage(parts_.store, EntryKey(list.directory, list.from), end, list.limit,
-                             [&](const mvcc::KeyValue& kv) {
-                               auto& entry = listed.entries.emplace_back(NameIn(kv.key), Entry());
-                               whole = DecodeRecord(kv.value, &entry.second) && whole;
-                             });
+  const auto add = [&](std::string_view key, std::string_view value) {
+    auto& entry = listed.entries.emplace_back(NameIn(key), Entry());
+    whole = DecodeRecord(value, &entry.second) && whole;
+  };
+  const View view(parts_.store, list.snapshot);
+  const auto rest = view.Page(EntryKey(list.directory, list.from), end, list.limit, add);
   if (!rest.ok() || !whole) return Fail(rest.ok() ? DamagedRecord() : rest.status());
   listed.more = rest->has_value();
-  Send(std::move(listed));
+  if (!listed.more || !listed.entries.empty()) return Send(std::move(listed));
+  // All these names are younger than the snapshot.
+  wire::List next = list;
+  next.from = NameIn(**rest);
+  next.limit = std::min(2 * list.limit, wire::kMaxListed);
+  parts_.executor.Post(lifetime_.Guard([this, next] { Do(next); }));
 }
 
 void SessionLink::Do(const wire::Probe& probe) {
@@ -197,9 +208,13 @@ void SessionLink::Locate(const wire::Read& read, bool fresh) {
       status.ok() ? Locate(read, false) : Fail(status);
     }));
   }
+  if (IsRemoved(read.snapshot)) {
+    return parts_.port.Call(&PortSide::Fetch, id_, read.call,
+                            Status(StatusCode::kNotFound, "the snapshot was removed"));
+  }
   parts_.stats.read_bytes += read.length;
   parts_.port.Call(&PortSide::Fetch, id_, read.call,
-                   FindSources(parts_.store, read.ino, read.offset, read.length));
+                   FindSources(parts_.store, read.ino, read.offset, read.length, read.snapshot));
 }
 
 void SessionLink::Queue(Op op, env::Task applied) {
@@ -272,6 +287,8 @@ void SessionLink::OnEvent(const Event& event) {
     case Event::Kind::kBlocked:
       blocked_.insert(event.lock);
       return TakeBlocked();
+    case Event::Kind::kFlush:
+      return AskForJournal();
     case Event::Kind::kResend:
       return End(Cause::kElsewhere, "changes have waited for a lock, and must be sent again");
   }

@@ -60,6 +60,7 @@ class SessionLink {
     Bridge<PortSide>& port;
     const wire::Space& space;
     Presence& presence;  // only until the link has ended
+    uint32_t version;    // of the mount's protocol
   };
 
   // Make it right after the entry of its Attach, when the Welcome has left.
@@ -103,6 +104,12 @@ class SessionLink {
   void Do(const wire::Probe& probe);
   void Do(const wire::Goodbye& goodbye);
   void Do(const wire::Confirmed& confirmed);
+
+  void Do(const wire::Inspect& inspect);
+  void Do(const wire::Flushed& flushed);
+  void ListSnapshots(uint64_t call);
+  bool IsRemoved(uint64_t snapshot) const;
+  void AskForJournal();
 
   void Queue(Op op, env::Task applied = nullptr);
   void Queue(std::deque<Queued>& queue, Queued queued);

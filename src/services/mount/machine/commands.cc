@@ -16,6 +16,7 @@ void Fields(auto& io, Is<Probe> auto& v) { io(v.session); }
 void Fields(auto&, Is<Renew> auto&) {}
 void Fields(auto&, Is<Goodbye> auto&) {}
 void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
+void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 }  // namespace op
 
 namespace cmd {
@@ -33,6 +34,11 @@ void Fields(auto& io, Is<Reap> auto& v) { io(v.orphans, v.remains); }
 void Fields(auto& io, Is<Relocate::Moves> auto& v) { io(v.ino, v.chunk, v.pieces); }
 void Fields(auto& io, Is<Relocate> auto& v) { io(v.moves, v.segments); }
 void Fields(auto&, Is<Upgrade> auto&) {}
+void Fields(auto&, Is<Flush> auto&) {}
+void Fields(auto& io, Is<TakeSnapshot> auto& v) { io(v.name, v.time, v.scheduled); }
+void Fields(auto& io, Is<RemoveSnapshot> auto& v) { io(v.number, v.rule); }
+void Fields(auto& io, Is<SetSchedule> auto& v) { io(v.keep, v.every_seconds); }
+void Fields(auto&, Is<Prune> auto&) {}
 }  // namespace cmd
 
 namespace {
@@ -71,6 +77,7 @@ struct Soundness {
   bool operator()(const cmd::Attach& attach) const {
     return attach.cluster != 0 && attach.lease_seconds != 0;
   }
+  bool operator()(const cmd::TakeSnapshot& take) const { return IsValidName(take.name); }
   bool operator()(const cmd::Step& step) const {
     return std::ranges::all_of(step.ops, [this](const Op& op) { return std::visit(*this, op); });
   }

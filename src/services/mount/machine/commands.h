@@ -57,11 +57,15 @@ struct Goodbye {};
 struct Take {
   LockId id{};
 };
+// All that the mount had accepted before that cmd::Flush is applied.
+struct Flushed {
+  uint64_t number = 0;
+};
 
 }  // namespace op
 
 using Op = std::variant<op::Batch, op::LockRequest, op::Release, op::Probe, op::Renew, op::Goodbye,
-                        op::Take>;
+                        op::Take, op::Flushed>;
 
 namespace cmd {
 
@@ -134,12 +138,34 @@ struct Relocate {
 // more inodes to Head::record_bytes.
 struct Upgrade {};
 
+// ---- Snapshots. These need version::kFifth.
+
+// Raises Head::flushes, so gateways ask their mounts for their journals.
+struct Flush {};
+// AlreadyExists: the name is in use. ResourceExhausted: there are too many.
+struct TakeSnapshot {
+  std::string name{};
+  int64_t time = 0;        // in seconds since 1970
+  bool scheduled = false;  // then it does nothing without a schedule
+};
+struct RemoveSnapshot {
+  uint64_t number = 0;
+  std::string rule{};  // not empty: Aborted, unless the schedule still has this rule
+};
+struct SetSchedule {
+  std::string keep{};
+  uint32_t every_seconds = 0;
+};
+// Deletes some of the versions that only removed snapshots have needed.
+struct Prune {};
+
 }  // namespace cmd
 
 // A command's number in the log is its place here, and so is an Op's. New ones go to the end.
 using Command =
     std::variant<cmd::Open, cmd::Suspend, cmd::Announce, cmd::Attach, cmd::Step, cmd::Evict,
-                 cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate, cmd::Upgrade>;
+                 cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate, cmd::Upgrade, cmd::Flush,
+                 cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune>;
 
 // For Replica::Propose.
 std::string EncodeCommand(const Command& command);

@@ -32,6 +32,7 @@ bool Contents::BeginPayload(std::span<const NewSegment> segments, std::string_vi
       at->second.slice = segment.slice;
       metadata_.counts().segment_bytes += segment.slice.length;
     }
+    if (added) metadata_.counts().held_bytes -= at->second.held_bytes();
     ++at->second.live;
     metadata_.head().last_segment = std::max(metadata_.head().last_segment, segment.number);
   }
@@ -95,6 +96,7 @@ void Contents::Write(Ino ino, uint64_t offset, uint32_t length) {
 
 void Contents::Move(const cmd::Relocate::Moves& moves) {
   Draft& draft = ChangeChunk(moves.ino, moves.chunk);
+  draft.moved = true;
   for (const Piece& old : moves.pieces) {
     for (uint32_t at = old.start; at < old.end();) {
       const Piece copy = TakeFromSegments(at, old.end() - at);
@@ -142,7 +144,11 @@ size_t Contents::Continue(Erasure& erasure, size_t max) {
     Cut(draft, 0, kChunkBytes);
     SaveChunk(draft);
     drafts_.erase({erasure.ino, index});
-    if (segments_.size() > kMaxUnsavedSegments) SaveSegments();
+    // A segment must not pass for dead before the other drafts have put their holds on it.
+    if (segments_.size() > kMaxUnsavedSegments) {
+      for (const auto& [id, other] : drafts_) Preserve(other, /*goes=*/false);
+      SaveSegments();
+    }
   }
   return found.size();
 }
@@ -160,6 +166,7 @@ Contents::Draft& Contents::ChangeChunk(Ino ino, uint64_t index) {
 void Contents::SaveChunk(Draft& draft) {
   if (!draft.changed) return;
   const std::string key = KeyOf(Table::kChunks, draft.ino.value, draft.index);
+  Preserve(draft, /*goes=*/draft.pieces.empty());
   if (draft.pieces.empty()) {
     metadata_.Delete(key);
   } else {
@@ -169,9 +176,56 @@ void Contents::SaveChunk(Draft& draft) {
     if (piece.inlined) draft.cut_inline_data.erase(piece.source);
   }
   for (const uint64_t number : draft.cut_inline_data) {
-    metadata_.Delete(KeyOf(Table::kInlineData, draft.ino.value, draft.index, number));
+    uint64_t holds = 0;
+    if (snapshots_.state().last > 0)
+      metadata_.Get(KeyOf(Table::kHolds, draft.ino.value, draft.index, number), &holds);
+    if (holds == 0)
+      metadata_.Delete(KeyOf(Table::kInlineData, draft.ino.value, draft.index, number));
   }
   Reindex(draft);
+}
+
+void Contents::Preserve(const Draft& draft, bool goes) {
+  if (!draft.changed || draft.moved || snapshots_.all().empty()) return;
+  const std::string chunk = KeyOf(Table::kChunks, draft.ino.value, draft.index);
+  Chunk version;
+  if (snapshots_.Preserve(chunk, goes) && draft.stored) metadata_.Get(chunk, &version);
+  for (const Piece& piece : version) {
+    if (!piece.inlined) {
+      ++ChangeSegment(piece.source).holds;
+      continue;
+    }
+    const std::string key = KeyOf(Table::kHolds, draft.ino.value, draft.index, piece.source);
+    uint64_t holds = 0;
+    metadata_.Get(key, &holds);
+    metadata_.Put(key, holds + 1);
+  }
+}
+
+void Contents::Release(std::string_view key, const Chunk& version) {
+  const uint64_t ino = NumberIn(key, 0), index = NumberIn(key, 1);
+  std::set<uint64_t> unheld;
+  for (const Piece& piece : version) {
+    if (!piece.inlined) {
+      --ChangeSegment(piece.source).holds;
+      continue;
+    }
+    const std::string hold = KeyOf(Table::kHolds, ino, index, piece.source);
+    uint64_t holds = 0;
+    if (!metadata_.Get(hold, &holds)) metadata_.Note(DamagedRecord());
+    if (holds > 1) {
+      metadata_.Put(hold, holds - 1);
+    } else {
+      metadata_.Delete(hold);
+      unheld.insert(piece.source);
+    }
+  }
+  if (unheld.empty()) return;
+  for (const Piece& piece : ChangeChunk(Ino(ino), index).pieces) {
+    if (piece.inlined) unheld.erase(piece.source);
+  }
+  for (const uint64_t number : unheld)
+    metadata_.Delete(KeyOf(Table::kInlineData, ino, index, number));
 }
 
 void Contents::Reindex(const Draft& draft) {
@@ -213,6 +267,7 @@ Segment& Contents::ChangeSegment(uint64_t number) {
   if (added && !metadata_.Get(KeyOf(Table::kSegments, number), &at->second)) {
     metadata_.Note(DamagedRecord());
   }
+  if (added) metadata_.counts().held_bytes -= at->second.held_bytes();
   return at->second;
 }
 
@@ -221,7 +276,8 @@ void Contents::SaveSegments() {
   Counts& counts = metadata_.counts();
   for (const auto& [number, segment] : segments_) {
     const std::string key = KeyOf(Table::kSegments, number);
-    if (segment.live > 0) {
+    if (MUTATION("mount-held-bytes-freed") ? segment.live > 0 : segment.named()) {
+      counts.held_bytes += segment.held_bytes();
       metadata_.Put(key, segment);
       continue;
     }

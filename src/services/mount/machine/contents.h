@@ -11,6 +11,7 @@
 
 #include "src/services/mount/machine/commands.h"
 #include "src/services/mount/machine/metadata.h"
+#include "src/services/mount/machine/snapshots.h"
 
 namespace cairn::mount {
 
@@ -25,7 +26,7 @@ struct Erasure {
 
 class Contents {
  public:
-  explicit Contents(Metadata& metadata) : metadata_(metadata) {}
+  Contents(Metadata& metadata, Snapshots& snapshots) : metadata_(metadata), snapshots_(snapshots) {}
 
   // Write and Move take their bytes from these, in order, until EndPayload. False: a segment is not
   // above the floor, so it may have been given back. Nothing has begun then.
@@ -38,6 +39,9 @@ class Contents {
   Erasure Erase(Ino ino, uint64_t offset, uint64_t length);
   // Deletes up to `max` chunks, and returns how many.
   size_t Continue(Erasure& erasure, size_t max);
+
+  // This version of the chunk with that key is deleted.
+  void Release(std::string_view key, const Chunk& version);
 
   // At the end of an entry, before Metadata::End.
   void Save();
@@ -52,10 +56,13 @@ class Contents {
     size_t stored_seams = 0;
     bool stored = false;
     bool changed = false;
+    bool moved = false;  // its bytes are the same, so snapshots can go on sharing it
   };
 
   Draft& ChangeChunk(Ino ino, uint64_t index);
   void SaveChunk(Draft& draft);
+  // Saves the stored chunk if a snapshot needs it, and holds what it names.
+  void Preserve(const Draft& draft, bool goes);
   void Reindex(const Draft& draft);
   void Cut(Draft& draft, uint32_t from, uint32_t to);
   void Place(Draft& draft, const Piece& piece);
@@ -66,11 +73,12 @@ class Contents {
   void SaveSegments();
 
   Metadata& metadata_;
+  Snapshots& snapshots_;
   std::span<const NewSegment> payload_;
   size_t payload_at_ = 0;
   uint32_t payload_offset_ = 0;
   std::string_view inline_data_;
-  std::map<uint64_t, Segment> segments_;  // changed, and not written yet
+  std::map<uint64_t, Segment> segments_;  // changed, not written yet, and not in Counts::held_bytes
   std::map<std::pair<Ino, uint64_t>, Draft> drafts_;
 };
 

@@ -19,16 +19,20 @@ enum class Table : char {
   kFileLocks = 'f',   // inode
   kGateways = 'g',    // member
   kHead = 'h',
-  kNodes = 'i',     // inode
-  kOrphans = 'o',   // inode: it has no name, but a holder
-  kRemains = 'r',   // inode: it is deleted, but not all of its chunks are
-  kSessions = 's',  // session
-  kTaken = 't',     // session, inode, part: the lock was taken, and its mount still believes in it
-  kUntidy = 'u',    // inode, chunk: it has more than kUntidySeams
-  kShredded = 'v',  // inode, chunk: it has more than kShreddedSeams
-  kQueues = 'w',    // inode, part: somebody waits for the lock
-  kSegments = 'x',  // segment
-  kDead = 'z',      // segment: no chunk names it any more
+  kNodes = 'i',  // inode
+  kHolds = 'k',  // as kInlineData: versions of the chunk name that
+  kSnapshotState = 'm',
+  kSnapshots = 'n',  // snapshot
+  kOrphans = 'o',    // inode: it has no name, but a holder
+  kVersions = 'p',   // see view.h
+  kRemains = 'r',    // inode: it is deleted, but not all of its chunks are
+  kSessions = 's',   // session
+  kTaken = 't',      // session, inode, part: the lock was taken, and its mount still believes in it
+  kUntidy = 'u',     // inode, chunk: it has more than kUntidySeams
+  kShredded = 'v',   // inode, chunk: it has more than kShreddedSeams
+  kQueues = 'w',     // inode, part: somebody waits for the lock
+  kSegments = 'x',   // segment
+  kDead = 'z',       // segment: no chunk names it any more
 };
 
 template <class... Numbers>

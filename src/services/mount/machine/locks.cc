@@ -12,8 +12,8 @@
 namespace cairn::mount {
 namespace {
 
-// Inodes' numbers have room for so many.
-constexpr uint64_t kMaxSessionNumber = (uint64_t{1} << (64 - kInoCounterBits)) - 1;
+// Inodes' numbers have room for so many. Mounts use their highest bit for snapshots.
+constexpr uint64_t kMaxSessionNumber = (uint64_t{1} << (63 - kInoCounterBits)) - 1;
 
 // Members keep them in memory.
 constexpr size_t kMaxSessions = 16384;
@@ -59,11 +59,12 @@ Result<SessionId> Locks::Attach(const cmd::Attach& attach) {
   }
   SessionId id = attach.session;
   if (id == SessionId()) {
-    if (head.last_session == kMaxSessionNumber || !MakeRoomForSession()) {
+    if (head.last_session >= kMaxSessionNumber || !MakeRoomForSession()) {
       return refuse(StatusCode::kResourceExhausted, "the file system has too many sessions");
     }
     id = SessionId(++head.last_session);
     metadata_.ChangeSession(id).lapsed = true;
+    metadata_.ChangeSession(id).flushed = head.flushes;
   }
   const auto found = metadata_.sessions().find(id);
   if (found == metadata_.sessions().end() || found->second.evicted) {

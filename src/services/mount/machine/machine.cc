@@ -1,6 +1,7 @@
 #include "src/services/mount/machine/machine.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -41,6 +42,7 @@ Result<std::unique_ptr<apply::KindApplier>> Machine::Open(mvcc::Store& store, le
                                                           alarm::Alarms& alarms) {
   std::unique_ptr<Machine> machine(new Machine(store, lessor, alarms));
   if (Status s = machine->tables_.metadata.Load(); !s.ok()) return s;
+  if (Status s = machine->tables_.snapshots.Load(); !s.ok()) return s;
   store.ExpectReadsBeforeWrites();
   return std::unique_ptr<apply::KindApplier>(std::move(machine));
 }
@@ -198,6 +200,35 @@ Result<std::string> Machine::Do(const cmd::Relocate& relocate) {
   }
   for (const cmd::Relocate::Moves& moves : relocate.moves) tables_.contents.Move(moves);
   tables_.contents.EndPayload();
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Flush&) {
+  if (head().cluster == 0) return NotOpen();
+  ++tables_.metadata.head().flushes;
+  for (const auto& [id, session] : sessions())
+    tables_.metadata.events().push_back({Event::Kind::kFlush, id});
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::TakeSnapshot& take) {
+  if (head().cluster == 0) return NotOpen();
+  if (Status s = tables_.snapshots.Take(take); !s.ok()) return s;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::RemoveSnapshot& remove) {
+  if (Status s = tables_.snapshots.Remove(remove); !s.ok()) return s;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::SetSchedule& set) {
+  tables_.snapshots.SetSchedule({set.keep, set.every_seconds});
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Prune&) {
+  tables_.snapshots.Prune(std::bind_front(&Contents::Release, &tables_.contents));
   return std::string();
 }
 

@@ -37,6 +37,7 @@ class Machine final : public apply::KindApplier {
   const std::map<SessionId, Session>& sessions() const { return tables_.metadata.sessions(); }
   // By member: its URLs, with commas. They are empty if it has no gateway.
   const std::map<uint64_t, std::string>& gateways() const { return tables_.metadata.gateways(); }
+  const Snapshots& snapshots() const { return tables_.snapshots; }
   bool IsOpenIn(ClusterId cluster) const { return head().cluster == cluster.value; }
 
  private:
@@ -57,6 +58,11 @@ class Machine final : public apply::KindApplier {
   Result<std::string> Do(const cmd::Reap& reap);
   Result<std::string> Do(const cmd::Relocate& relocate);
   Result<std::string> Do(const cmd::Upgrade& upgrade);
+  Result<std::string> Do(const cmd::Flush& flush);
+  Result<std::string> Do(const cmd::TakeSnapshot& take);
+  Result<std::string> Do(const cmd::RemoveSnapshot& remove);
+  Result<std::string> Do(const cmd::SetSchedule& set);
+  Result<std::string> Do(const cmd::Prune& prune);
 
   lease::Lessor& lessor_;
   const alarm::Alarms& alarms_;

@@ -10,7 +10,9 @@
 
 #include "src/base/random.h"
 #include "src/services/mount/cleaner/fsck.h"
+#include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/machine/sources.h"
+#include "src/services/mount/machine/view.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
 #include "src/store/mvcc/store_harness.h"
@@ -61,7 +63,7 @@ class MachineTest : public testing::Test {
   }
   void Hear(const Event& event) {
     const char* const kinds[] = {"",         "granted", "gone",    "revoke", "",
-                                 "too late", "ended",   "blocked", "resend"};
+                                 "too late", "ended",   "blocked", "resend", "flush"};
     const char* const modes[] = {"", " pin", " shared", " exclusive"};
     const std::string kind = kinds[static_cast<size_t>(event.kind)];
     if (event.kind == Event::Kind::kGranted) grants_[event.session] = event.grant;
@@ -582,6 +584,142 @@ TEST_F(MachineTest, FsckNamesLostBytesAndDamagedRecords) {
   erase(EntryKey(kRootIno, "f"));
   EXPECT_THAT(Check(), Contains("/: its number of entries is wrong"));
   EXPECT_THAT(Check(), Contains(HasSubstr("its number of links is wrong")));
+}
+
+class SnapshotTest : public MachineTest {
+ protected:
+  using Files = std::map<std::string, std::string>;
+
+  uint64_t Snap(const std::string& name) {
+    EXPECT_EQ(Run(cmd::TakeSnapshot{name}), OkStatus());
+    return machine().snapshots().NumberOf(name);
+  }
+  void Drop(uint64_t number) {
+    EXPECT_EQ(Run(cmd::RemoveSnapshot{number}), OkStatus());
+    while (!machine().snapshots().state().prune_from.empty())
+      ASSERT_EQ(Run(cmd::Prune()), OkStatus());
+  }
+  int64_t Count(Table table) {
+    return store().Range({.keys = {KeyOf(table), EndOf(table)}}, [](const auto&) {})->count;
+  }
+  Files FilesOf(uint64_t snapshot, size_t page = 3) {
+    const View view(store(), snapshot);
+    std::map<std::string, Ino> inodes;
+    const auto add = [&](std::string_view key, std::string_view value) {
+      EXPECT_TRUE(inodes.emplace(NameIn(key), codec::Parse<Entry>(value).value().ino).second);
+    };
+    for (std::optional<std::string> from = KeyOf(Table::kEntries); from;)
+      from = *view.Page(*from, EndOf(Table::kEntries), page, add);
+    Files files;
+    for (const auto& [name, ino] : inodes) {
+      Node node;
+      EXPECT_TRUE(*view.Get(KeyOf(Table::kNodes, ino.value), &node));
+      files[name] = BytesOf(*FindSources(store(), ino, 0, 100, snapshot));
+      files[name].resize(std::min<uint64_t>(node.inode.size, 100));
+    }
+    return files;
+  }
+  void Write(Ino ino, uint64_t offset, const std::string& bytes, bool inlined = false) {
+    Journal(mount_, {item::Write{ino, offset, static_cast<uint32_t>(bytes.size())}}, bytes,
+            inlined);
+  }
+  void Remove(const std::string& name, Ino ino) {
+    Journal(mount_, {item::Unlink{kRootIno, name}});
+    Release(mount_, {ino}, kBirthGrant, kNone);
+  }
+
+  Mount mount_ = Attach();
+};
+
+TEST_F(SnapshotTest, EachStaysTheSameUnderChangesCopiesAndRemovals) {
+  Random random(1);
+  Files live;
+  std::map<std::string, Ino> inodes;
+  std::map<uint64_t, Files> expected;
+  for (int round = 0; round < 1500; ++round) {
+    const std::string name(random.Between(1, 3), random.Chance(0.5) ? 'a' : '\1');
+    const uint64_t act = random.Below(12);
+    if (live.try_emplace(name).second) {
+      inodes[name] = MakeFile(mount_, name);
+    } else if (act < 5) {
+      const std::string bytes = std::to_string(round);
+      const size_t offset = std::min<size_t>(random.Below(30), live[name].size());
+      Write(inodes[name], offset, bytes, random.Chance(0.5));
+      live[name].replace(offset, bytes.size(), bytes);
+    } else if (act == 5) {
+      Remove(name, inodes[name]);
+      live.erase(name);
+    } else if (act < 8) {
+      ASSERT_EQ(Run(act == 6 ? Command(CopyOf(inodes[name], 0)) : cmd::Prune()), OkStatus());
+    } else if (const uint64_t place = random.Below(6); place >= expected.size()) {
+      expected[Snap(std::to_string(round))] = live;
+    } else {
+      const auto gone = expected.extract(std::next(expected.begin(), static_cast<int>(place)));
+      ASSERT_EQ(Run(cmd::RemoveSnapshot{gone.key()}), OkStatus());
+    }
+    if (round % 10 != 0) continue;
+    applier_ = *Machine::Open(store(), *lessor_, *alarms_);
+    for (const auto& [number, files] : expected)
+      ASSERT_EQ(FilesOf(number, random.Between(1, 5)), files) << round;
+    ASSERT_THAT(Check(), IsEmpty()) << round;
+  }
+  for (const auto& [number, files] : expected) Drop(number);
+  Drop(Snap("last"));
+  EXPECT_EQ(FilesOf(0), live);
+  EXPECT_EQ(Count(Table::kVersions) + Count(Table::kHolds), 0);
+}
+
+TEST_F(SnapshotTest, LocksCopiesAndTemporaryFilesCostNothing) {
+  const Ino ino = MakeFile(mount_, "f");
+  Write(ino, 0, "old");
+  const uint64_t snapshot = Snap("s");
+  Release(mount_, {ino}, kBirthGrant, kShared);
+  EXPECT_EQ(Run(CopyOf(ino, 0)), OkStatus());
+  const Ino temporary = MakeFile(mount_, "t");
+  Write(temporary, 0, "new");
+  Remove("t", temporary);
+  EXPECT_EQ(Count(Table::kVersions), 1);  // the root's times
+  EXPECT_EQ(counts().dead, 4u);
+  EXPECT_EQ(FilesOf(snapshot), (Files{{"f", "old"}}));
+}
+
+TEST_F(SnapshotTest, ALongTruncationFreesNothingUntilTheSnapshotGoes) {
+  const Ino ino = MakeFile(mount_, "f");
+  for (uint64_t chunk = 0; chunk < 1100; ++chunk) Write(ino, chunk * kChunkBytes, "x");
+  const uint64_t snapshot = Snap("s");
+  Journal(mount_, {item::SetAttributes{.ino = ino, .size = 0}});
+  EXPECT_EQ(counts().dead, 0u);
+  EXPECT_EQ(counts().held_bytes, 1100u);
+  EXPECT_THAT(Check([](const NewSegment& segment) { return segment.number > 2; }),
+              ElementsAre("/f in the snapshot s: 2 bytes have no good copy"));
+  Drop(snapshot);
+  EXPECT_EQ(counts().dead, 1100u);
+  EXPECT_EQ(counts().held_bytes, 0u);
+}
+
+TEST_F(SnapshotTest, NamesAreUniqueAndTheirNumberIsLimited) {
+  for (size_t n = 0; n < kMaxSnapshots; ++n) Snap(std::to_string(n));
+  EXPECT_EQ(Run(cmd::TakeSnapshot{"0"}).code(), StatusCode::kAlreadyExists);
+  EXPECT_EQ(Run(cmd::TakeSnapshot{"more"}).code(), StatusCode::kResourceExhausted);
+  Drop(1);
+  EXPECT_FALSE(Run(cmd::TakeSnapshot{"a/b"}).ok());
+  EXPECT_EQ(Snap("0"), kMaxSnapshots + 1);
+}
+
+TEST_F(SnapshotTest, TheScheduleKeepsItsRuleAndManualSnapshots) {
+  Snap("manual");
+  EXPECT_FALSE(NextBySchedule(machine().snapshots(), 0));
+  EXPECT_EQ(Run(cmd::SetSchedule{"hourly=2,daily=2"}), OkStatus());
+  for (int64_t minute = 0; minute < 3100; minute += 20) {
+    while (const auto next = NextBySchedule(machine().snapshots(), minute * 60))
+      ASSERT_EQ(Run(*next), OkStatus());
+  }
+  EXPECT_EQ(Run(cmd::RemoveSnapshot{machine().snapshots().state().last, "last=1"}).code(),
+            StatusCode::kAborted);
+  std::vector<std::string> names;
+  for (const auto& [number, snapshot] : machine().snapshots().all()) names.push_back(snapshot.name);
+  EXPECT_THAT(names, ElementsAre("manual", "auto-1970-01-02-230000", "auto-1970-01-03-020000",
+                                 "auto-1970-01-03-030000"));
 }
 
 }  // namespace cairn::mount::machine_test

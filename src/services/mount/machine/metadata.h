@@ -25,6 +25,7 @@ struct Event {
     kEnded,       // or evicted
     kBlocked,     // its request for `lock` is next, and needs an op::Take
     kResend,      // a batch has stopped at a taken lock, and the wait for that is over
+    kFlush,       // a snapshot waits for its journal
   };
   Kind kind = Kind::kStep;
   SessionId session{};

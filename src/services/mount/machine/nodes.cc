@@ -43,8 +43,15 @@ Node* Nodes::Change(Ino ino) {
   return &cached->node;
 }
 
+Node& Nodes::SetInode(Ino ino, Inode inode) {
+  Cached& cached = *Load(ino);
+  cached.changed = cached.inode_changed = true;
+  cached.node.inode = std::move(inode);
+  return cached.node;
+}
+
 void Nodes::Add(Ino ino, Node node) {
-  cached_[ino] = {.node = std::move(node), .fresh = true, .changed = true};
+  cached_[ino] = {.node = std::move(node), .fresh = true, .changed = true, .inode_changed = true};
   ++metadata_.counts().inodes;
 }
 
@@ -69,6 +76,7 @@ void Nodes::Save() {
     if (Head& head = metadata_.head(); ino.value < head.counted) {
       head.record_bytes += (goes ? 0 : RecordBytes(cached.node.inode)) - cached.stored_bytes;
     }
+    if (goes || cached.inode_changed) snapshots_.Preserve(KeyOf(Table::kNodes, ino.value), goes);
     if (goes) {
       Reindex(ino, cached.stored, Marks());
       Destroy(ino, cached.node);
@@ -97,7 +105,10 @@ void Nodes::Destroy(Ino ino, const Node& node) {
   --metadata_.counts().inodes;
   metadata_.Delete(KeyOf(Table::kNodes, ino.value));
   metadata_.Delete(KeyOf(Table::kFileLocks, ino.value));
-  if (node.inode.xattr_bytes > 0) metadata_.Delete(KeyOf(Table::kXattrs, ino.value));
+  if (node.inode.xattr_bytes > 0) {
+    snapshots_.Preserve(KeyOf(Table::kXattrs, ino.value), /*goes=*/true);
+    metadata_.Delete(KeyOf(Table::kXattrs, ino.value));
+  }
   for (const Holder& waiter : node.file_locks.waiters) {
     metadata_.events().push_back({Event::Kind::kGone, waiter.session, {ino, LockPart::kFileLocks}});
   }

@@ -13,11 +13,13 @@ namespace cairn::mount {
 
 class Nodes {
  public:
-  Nodes(Metadata& metadata, Contents& contents) : metadata_(metadata), contents_(contents) {}
+  Nodes(Metadata& metadata, Snapshots& snapshots, Contents& contents)
+      : metadata_(metadata), snapshots_(snapshots), contents_(contents) {}
 
   // Null: there is no such inode. Valid until Save.
   Node* Find(Ino ino);
-  Node* Change(Ino ino);
+  Node* Change(Ino ino);  // only its locks
+  Node& SetInode(Ino ino, Inode inode);
   void Add(Ino ino, Node node);
   // The locks for which somebody waits.
   std::set<LockId> Queues();
@@ -40,6 +42,7 @@ class Nodes {
     uint64_t stored_bytes = 0;
     bool fresh = false;
     bool changed = false;
+    bool inode_changed = false;  // snapshots do not care for locks
   };
 
   static Marks MarksOf(const Node& node);
@@ -48,6 +51,7 @@ class Nodes {
   void Destroy(Ino ino, const Node& node);
 
   Metadata& metadata_;
+  Snapshots& snapshots_;
   Contents& contents_;
   std::map<Ino, Cached> cached_;  // of this entry
 };

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string_view>
 
+#include "src/services/mount/machine/view.h"
+
 namespace cairn::mount {
 
 Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const Piece> pieces,
@@ -29,14 +31,15 @@ Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const P
 }
 
 Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,
-                                        uint32_t length) {
+                                        uint32_t length, uint64_t snapshot) {
   std::vector<Source> sources;
   const uint64_t end = offset + length;
   uint64_t covered = offset;
   for (uint64_t index = offset / kChunkBytes; index * kChunkBytes < end; ++index) {
     const uint64_t base = index * kChunkBytes;
     Chunk chunk;
-    const Result<bool> found = ReadRecord(store, KeyOf(Table::kChunks, ino.value, index), &chunk);
+    const Result<bool> found =
+        View(store, snapshot).Get(KeyOf(Table::kChunks, ino.value, index), &chunk);
     if (!found.ok()) return found.status();
     const auto from = static_cast<uint32_t>(std::max(offset, base) - base);
     const auto to = static_cast<uint32_t>(std::min<uint64_t>(end - base, kChunkBytes));

@@ -22,6 +22,6 @@ Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const P
                   std::vector<Source>* to);
 // Covers the range, except for a hole at its end. The range must end within kMaxFileBytes.
 Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,
-                                        uint32_t length);
+                                        uint32_t length, uint64_t snapshot = 0);
 
 }  // namespace cairn::mount

@@ -1,5 +1,6 @@
 #include "src/services/mount/machine/step_work.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <string>
 #include <variant>
@@ -119,6 +120,13 @@ bool StepWork::Do(const op::Take& take) {
   return true;
 }
 
+bool StepWork::Do(const op::Flushed& flushed) {
+  Session& session = tables_.metadata.ChangeSession(step_.session);
+  session.flushed =
+      std::max(session.flushed, std::min(flushed.number, tables_.metadata.head().flushes));
+  return true;
+}
+
 bool StepWork::Do(const op::Renew&) {
   tables_.locks.Renew(step_.session);
   return true;
@@ -158,19 +166,20 @@ void StepWork::AddInode(Ino ino, Inode inode) {
 }
 
 void StepWork::PutInode(Ino ino, Inode inode) {
-  Node& node = *tables_.nodes.Change(ino);
-  node.inode = std::move(inode);
+  Node& node = tables_.nodes.SetInode(ino, std::move(inode));
   if (node.content.changes > 0) ++node.content.changes;
 }
 
 void StepWork::PutEntry(Ino directory, std::string_view name, std::optional<Entry> entry) {
   const std::string key = EntryKey(directory, name);
+  tables_.snapshots.Preserve(key, /*goes=*/!entry);
   if (entry) return tables_.metadata.Put(key, *entry, /*fresh=*/making_);
   tables_.metadata.Delete(key);
 }
 
 void StepWork::PutXattrs(Ino ino, Xattrs xattrs) {
   const std::string key = KeyOf(Table::kXattrs, ino.value);
+  tables_.snapshots.Preserve(key, /*goes=*/xattrs.empty());
   if (!xattrs.empty()) return tables_.metadata.Put(key, xattrs);
   tables_.metadata.Delete(key);
 }

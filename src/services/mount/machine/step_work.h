@@ -26,8 +26,9 @@ struct MachineTables {
   }
 
   Metadata metadata;
-  Contents contents{metadata};
-  Nodes nodes{metadata, contents};
+  Snapshots snapshots{metadata};
+  Contents contents{metadata, snapshots};
+  Nodes nodes{metadata, snapshots, contents};
   Locks locks;
 };
 
@@ -48,6 +49,7 @@ class StepWork final : private Records {
   bool Do(const op::Renew& renew);
   bool Do(const op::Goodbye& goodbye);
   bool Do(const op::Take& take);
+  bool Do(const op::Flushed& flushed);
   // False: the batch ends before this item.
   bool ApplyItem(const Item& item);
   // Whether the session has the lock, or gets it back now.

@@ -31,9 +31,10 @@ struct Counts {
   uint64_t shredded = 0;
   uint64_t queues = 0;
   uint64_t dead = 0;
+  uint64_t held_bytes = 0;  // see Segment::held_bytes; it is among the Head's last fields
 
   uint64_t data_bytes() const { return live_bytes + inline_bytes; }
-  uint64_t dead_bytes() const { return segment_bytes - live_bytes; }
+  uint64_t dead_bytes() const { return segment_bytes - live_bytes - held_bytes; }
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 void Fields(auto& io, Is<Counts> auto& v) {
@@ -53,6 +54,7 @@ struct Head {
   // These two begin with cmd::Upgrade.
   uint64_t counted = 0;       // the inodes below this number are in `record_bytes`
   uint64_t record_bytes = 0;  // see RecordBytes
+  uint64_t flushes = 0;       // counts cmd::Flush
 
   bool upgraded() const { return counted > 0; }
   uint64_t used_bytes() const { return counts.data_bytes() + record_bytes; }
@@ -60,7 +62,9 @@ struct Head {
 };
 void Fields(auto& io, Is<Head> auto& v) {
   io(v.cluster, v.life, v.last_session, v.last_number, v.last_segment, v.floor, v.swept, v.counts);
-  io.Tail(v.upgraded(), v.counted, v.record_bytes);
+  const bool snapshots = v.flushes > 0 || v.counts.held_bytes > 0;
+  io.Tail(v.upgraded() || snapshots, v.counted, v.record_bytes);
+  io.Tail(snapshots, v.flushes, v.counts.held_bytes);
 }
 
 // What an inode's records count towards the quota. A directory pays for its names.
@@ -86,11 +90,13 @@ struct Session {
   // It is back after a lapse, but its mount gets no lease until `taken` is 0.
   bool returning = false;
   std::optional<LockId> awaited{};  // the taken lock that its next item needs
+  uint64_t flushed = 0;             // the last cmd::Flush that it has answered
 };
 void Fields(auto& io, Is<Session> auto& v) {
   io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
      v.last_ino);
-  io.Tail(v.taken > 0 || v.returning, v.taken, v.returning, v.awaited);
+  io.Tail(v.taken > 0 || v.returning || v.flushed > 0, v.taken, v.returning, v.awaited);
+  io.Tail(v.flushed > 0, v.flushed);
 }
 
 // A lock that was taken from a session while its mount could not be asked. The record goes when the
@@ -143,9 +149,44 @@ void Fields(auto& io, Is<Node> auto& v) {
 
 struct Segment {
   objects::Slice slice;
-  uint32_t live = 0;  // bytes that chunks name; never 0 between entries
+  uint32_t live = 0;   // bytes that live chunks name
+  uint64_t holds = 0;  // pieces that name it in versions of chunks
+
+  bool named() const { return live > 0 || holds > 0; }  // always, between entries
+  // The cleaner could free so many if there were no snapshots.
+  uint64_t held_bytes() const { return holds > 0 ? uint64_t{slice.length} - live : 0; }
 };
-void Fields(auto& io, Is<Segment> auto& v) { io(v.slice, v.live); }
+void Fields(auto& io, Is<Segment> auto& v) {
+  io(v.slice, v.live);
+  io.Tail(v.holds > 0, v.holds);
+}
+
+struct Snapshot {
+  std::string name;
+  int64_t time = 0;  // in seconds since 1970
+  bool scheduled = false;
+  uint64_t inodes = 0;
+  uint64_t data_bytes = 0;
+};
+void Fields(auto& io, Is<Snapshot> auto& v) {
+  io(v.name, v.time, v.scheduled, v.inodes, v.data_bytes);
+}
+
+struct Schedule {
+  std::string keep{};          // a frontend::Retention; empty: there is no schedule
+  uint32_t every_seconds = 0;  // 0: once in the rule's shortest period
+};
+void Fields(auto& io, Is<Schedule> auto& v) { io(v.keep, v.every_seconds); }
+
+struct SnapshotState {
+  uint64_t last = 0;  // the highest number that a snapshot has had
+  Schedule schedule;
+  std::string prune_from;    // the key at which cmd::Prune goes on; empty: it has no work
+  bool prune_again = false;  // another snapshot was removed during this round
+};
+void Fields(auto& io, Is<SnapshotState> auto& v) {
+  io(v.last, v.schedule, v.prune_from, v.prune_again);
+}
 
 Status DamagedRecord();
 

@@ -8,6 +8,20 @@
 
 namespace cairn::mount::wire {
 
+// A last field that is left out while it is 0, as version 1 has it.
+template <class T>
+struct NonZero {
+  T& value;
+  friend void Fields(auto& io, const NonZero& v) {
+    io(v.value);
+    io.Check(v.value != T{});
+  }
+};
+template <class T>
+void AddedField(auto& io, T& value) {
+  io.Tail(value != T{}, NonZero<T>{value});
+}
+
 void Fields(auto& io, Is<Identity> auto& v) { io(v.cluster, v.group); }
 void Fields(auto& io, Is<Space> auto& v) { io(v.total_bytes, v.free_bytes, v.inodes, v.full); }
 void Fields(auto& io, Is<LockRequest::Lock> auto& v) { io(v.id, v.mode); }
@@ -15,18 +29,26 @@ void Fields(auto& io, Is<Release::Lock> auto& v) { io(v.id, v.grant, v.keep); }
 
 void Fields(auto& io, Is<Hello> auto& v) {
   io(v.version);
-  if (v.version != kProtocolVersion) return io.SkipRest();
+  if (!IsKnownVersion(v.version)) return io.SkipRest();
   io(v.name, v.user, v.password, v.host, v.read_only, v.identity, v.session);
 }
 void Fields(auto& io, Is<Join> auto& v) { io(v.ticket); }
 void Fields(auto& io, Is<KeepAlive> auto& v) { io(v.call); }
 void Fields(auto& io, Is<LockRequest> auto& v) { io(v.locks); }
 void Fields(auto& io, Is<Release> auto& v) { io(v.call, v.locks); }
-void Fields(auto& io, Is<List> auto& v) { io(v.call, v.directory, v.from, v.limit); }
+void Fields(auto& io, Is<List> auto& v) {
+  io(v.call, v.directory, v.from, v.limit);
+  AddedField(io, v.snapshot);
+}
 void Fields(auto& io, Is<Probe> auto& v) { io(v.call, v.session); }
 void Fields(auto& /*io*/, Is<Goodbye> auto& /*v*/) {}
 void Fields(auto& io, Is<Change> auto& v) { io(v.number, v.item); }
-void Fields(auto& io, Is<Read> auto& v) { io(v.call, v.ino, v.offset, v.length); }
+void Fields(auto& io, Is<Read> auto& v) {
+  io(v.call, v.ino, v.offset, v.length);
+  AddedField(io, v.snapshot);
+}
+void Fields(auto& io, Is<Inspect> auto& v) { io(v.call, v.snapshot, v.ino); }
+void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 
 void Fields(auto& io, Is<Welcome> auto& v) {
   io(v.identity, v.session, v.applied, v.lease_ms, v.read_only, v.ticket);
@@ -41,10 +63,15 @@ void Fields(auto& io, Is<Granted> auto& v) {
 }
 void Fields(auto& io, Is<Revoke> auto& v) { io(v.id, v.grant, v.keep); }
 void Fields(auto& io, Is<Released> auto& v) { io(v.call); }
-void Fields(auto& io, Is<Listed> auto& v) { io(v.call, v.entries, v.more); }
+void Fields(auto& io, Is<Listed> auto& v) {
+  io(v.call, v.entries, v.more);
+  AddedField(io, v.gone);
+}
 void Fields(auto& io, Is<Probed> auto& v) { io(v.call, v.ended); }
 void Fields(auto& io, Is<Confirmed> auto& v) { io(v.number); }
 void Fields(auto& io, Is<Data> auto& v) { io(v.call, v.failed); }
+void Fields(auto& io, Is<Inspected> auto& v) { io(v.call, v.gone, v.inode, v.xattrs); }
+void Fields(auto& io, Is<Flush> auto& v) { io(v.number); }
 
 namespace {
 

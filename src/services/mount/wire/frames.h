@@ -29,7 +29,16 @@
 
 namespace cairn::mount::wire {
 
-inline constexpr uint32_t kProtocolVersion = 1;
+// Version 2 adds snapshots. A mount that is refused for its version tries the oldest one.
+inline constexpr uint32_t kProtocolVersion = 2;
+inline constexpr uint32_t kOldestProtocolVersion = 1;
+constexpr bool IsKnownVersion(uint32_t version) {
+  return version >= kOldestProtocolVersion && version <= kProtocolVersion;
+}
+
+// A List of this directory gives all snapshots, with their numbers in place of inodes. It reflects all
+// committed entries. A gateway of version 1 finds it empty.
+inline constexpr Ino kSnapshotsIno{uint64_t{1} << 63};
 
 inline constexpr size_t kMaxFieldBytes = 1 << 20;  // of a frame, without its file data
 inline constexpr size_t kMaxGreetingBytes = 4096;  // the same of the first frame to a gateway
@@ -66,7 +75,7 @@ struct Space {
 // Opens a session, or resumes one, also a lapsed one. It closes an older link of that session.
 // Answer: Welcome or Farewell.
 struct Hello {
-  uint32_t version = kProtocolVersion;  // of another version, nothing else is decoded
+  uint32_t version = kProtocolVersion;  // of an unknown version, nothing else is decoded
   std::string name{};                   // of the file system
   std::string user{};                   // empty: the name in the certificate, if any
   std::string password{};
@@ -121,8 +130,9 @@ struct Release {
 struct List {
   uint64_t call = 0;
   Ino directory{};
-  std::string from{};  // inclusive; any bytes, at most kMaxNameBytes + 1
-  uint32_t limit = 1;  // from 1 to kMaxListed
+  std::string from{};     // inclusive; any bytes, at most kMaxNameBytes + 1
+  uint32_t limit = 1;     // from 1 to kMaxListed
+  uint64_t snapshot = 0;  // 0: the live tree
 };
 
 // The mount wants a file lock of that session, which may therefore end if it has lapsed. Answer: Probed.
@@ -146,7 +156,20 @@ struct Read {
   uint64_t call = 0;
   Ino ino{};
   uint64_t offset = 0;
-  uint32_t length = 1;  // from 1 to kMaxDataBytes
+  uint32_t length = 1;    // from 1 to kMaxDataBytes
+  uint64_t snapshot = 0;  // 0: the live tree
+};
+
+// Asks for an inode of a snapshot. Answer: Inspected.
+struct Inspect {
+  uint64_t call = 0;
+  uint64_t snapshot = 0;
+  Ino ino{};
+};
+
+// All items that the journal had at that Flush are confirmed.
+struct Flushed {
+  uint64_t number = 0;
 };
 
 // ---- From the gateway
@@ -209,6 +232,7 @@ struct Listed {
   uint64_t call = 0;
   std::vector<std::pair<std::string, Entry>> entries{};
   bool more = false;  // others may follow the last one; never without entries
+  bool gone = false;  // the snapshot was removed
 };
 
 struct Probed {
@@ -228,10 +252,22 @@ struct Data {
   bool failed = false;  // they cannot be read, in spite of patience: the program gets EIO
 };
 
+struct Inspected {
+  uint64_t call = 0;
+  bool gone = false;  // the snapshot was removed
+  Inode inode{};
+  Xattrs xattrs{};
+};
+
+// A snapshot waits for the journal. Each link repeats it until it gets the answer, Flushed.
+struct Flush {
+  uint64_t number = 0;
+};
+
 // A frame's type is its place here, so new ones go to the end.
 using Frame = std::variant<Hello, Join, KeepAlive, LockRequest, Release, List, Probe, Goodbye,
                            Change, Read, Welcome, Farewell, Alive, Granted, Revoke, Released,
-                           Listed, Probed, Confirmed, Data>;
+                           Listed, Probed, Confirmed, Data, Inspect, Flushed, Inspected, Flush>;
 
 // A frame is a head, its fields, and its file data.
 inline constexpr size_t kHeadBytes = 8;

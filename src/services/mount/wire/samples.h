@@ -31,6 +31,10 @@ inline std::vector<Frame> SampleFrames() {
           Probed{4, true},
           Confirmed{6},
           Data{7, true},
+          Inspect{8, 2, Ino(7)},
+          Flushed{3},
+          Inspected{8, false, inode, {{"user.a", "b"}}},
+          Flush{3},
           Granted{.id = of_file_locks, .grant = 2, .file_locks = {{SessionId(3), 4, 5}}},
           Granted{.id = content, .gone = true}};
 }

@@ -36,9 +36,9 @@ TEST(Frames, TheBytesStayTheSame) {
 }
 
 TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
-  const std::optional<Frame> hello = Decode(Bytes(Hello{2}).substr(kHeadBytes) + "future", 0);
+  const std::optional<Frame> hello = Decode(Bytes(Hello{3}).substr(kHeadBytes) + "future", 0);
   ASSERT_TRUE(hello);
-  EXPECT_EQ(std::get<Hello>(*hello).version, 2u);
+  EXPECT_EQ(std::get<Hello>(*hello).version, 3u);
 }
 
 TEST(Frames, LimitsAreChecked) {

@@ -21,15 +21,23 @@ struct OperatorRequest {
     kEvict,
     kFsck,
     kDisarm,
-    kRemove
+    kRemove,
+    kSnapshot,
+    kSnapshots,
+    kRemoveSnapshot,
+    kSchedule
   };
 
   Verb verb = Verb::kList;
   std::string name{};
-  // A quota (0: none), a session, the id of a check (0: a new one), or 1 for --force and --json.
+  // A quota (0: none), a session, the id of a check (0: a new one), seconds, or 1 for --force and --json.
   uint64_t number = 0;
+  std::string text{};  // a snapshot's name, or a schedule's rule
 };
-void Fields(auto& io, Is<OperatorRequest> auto& v) { io(v.verb, v.name, v.number); }
+void Fields(auto& io, Is<OperatorRequest> auto& v) {
+  io(v.verb, v.name, v.number);
+  io.Tail(!v.text.empty(), v.text);
+}
 
 // An error of the call itself means that another member should be asked.
 struct OperatorAnswer {

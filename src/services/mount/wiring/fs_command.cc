@@ -6,10 +6,13 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/client/output.h"
 #include "src/services/common/config/values.h"
+#include "src/services/common/retention.h"
+#include "src/services/mount/tree/records.h"
 #include "src/services/mount/wiring/calls.h"
 
 namespace cairn::mount {
@@ -29,8 +32,42 @@ Result<uint64_t> ReadSessionNumber(const std::string& text) {
   return Invalid(Quoted(text) + " is not the number of a session, as `cairn fs status` shows it");
 }
 
+Result<OperatorRequest> ReadSchedule(const frontend::Invocation& call) {
+  OperatorRequest request{FsVerb::kSchedule, call.operands[0]};
+  const std::string keep = call.Get("keep"), every = call.Get("every");
+  if (keep == "none") return request;
+  if (const auto rule = frontend::Retention::Parse(keep); !rule.ok()) return rule.status();
+  request.text = keep;
+  if (every.empty()) return request;
+  const int64_t seconds = config::ParseDuration(every).value_or(env::Duration(0)) / env::seconds(1);
+  if (seconds < 1 || seconds > INT32_MAX)
+    return Invalid(Quoted(every) + " does not fit --every; give at least 1s, such as 15m or 6h");
+  request.number = static_cast<uint64_t>(seconds);
+  return request;
+}
+
+// It takes "home monday" and "home@monday".
+Result<OperatorRequest> ReadSnapshot(FsVerb verb, const std::vector<std::string>& words) {
+  const size_t at = words.size() > 1 ? words[0].size() : words[0].find('@');
+  if (at == std::string::npos)
+    return Invalid("name the snapshot too, as in " + Quoted(words[0] + " monday"));
+  const std::string name = words.size() > 1 ? words[1] : words[0].substr(at + 1);
+  // Names with a dot in front are for Cairn's own snapshots.
+  if (!IsValidName(name) || monitor::Printable(name) != name ||
+      (verb == FsVerb::kSnapshot && name.front() == '.')) {
+    return Invalid(
+        Quoted(name) +
+        " cannot name a snapshot; use up to 255 bytes of text, without a slash or a dot in front");
+  }
+  return OperatorRequest{verb, words[0].substr(0, at), 0, name};
+}
+
 Result<OperatorRequest> ReadFsRequest(FsVerb verb, const frontend::Invocation& call) {
   const std::vector<std::string>& words = call.operands;
+  if (verb == FsVerb::kSchedule) return ReadSchedule(call);
+  if (verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot)
+    return ReadSnapshot(verb, words);
+  if (verb == FsVerb::kSnapshots) return OperatorRequest{verb, words[0], uint64_t{call.On("json")}};
   Result<uint64_t> number = uint64_t{call.On("force") || call.On("json")};
   if (verb == FsVerb::kCreate) number = ReadQuota(call.Get("quota"));
   if (verb == FsVerb::kQuota) number = ReadQuota(words[1]);
@@ -59,11 +96,15 @@ Result<OperatorAnswer> SendToMember(frontend::RootClient& cluster, const Operato
 Result<OperatorAnswer> Perform(frontend::RootClient& cluster, OperatorRequest request) {
   const FsVerb verb = request.verb;
   const bool changes = verb == FsVerb::kCreate || verb == FsVerb::kQuota ||
-                       verb == FsVerb::kEvict || verb == FsVerb::kRemove;
+                       verb == FsVerb::kEvict || verb == FsVerb::kRemove ||
+                       verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot ||
+                       verb == FsVerb::kSchedule;
   // A change is sent once, to a member that has just answered.
-  Result<OperatorAnswer> answer =
-      SendToMember(cluster, changes ? OperatorRequest() : request, false);
-  if (answer.ok() && changes) {
+  // One that is too old for snapshots says so now, but could not decode the change.
+  const OperatorRequest probe =
+      request.text.empty() ? OperatorRequest() : OperatorRequest{FsVerb::kSnapshots, request.name};
+  Result<OperatorAnswer> answer = SendToMember(cluster, changes ? probe : request, false);
+  if (answer.ok() && answer->refusal.empty() && changes) {
     answer = SendToMember(cluster, request, true);
     if (!answer.ok()) {
       return Status(StatusCode::kUnavailable,
@@ -99,6 +140,10 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
             : "Delete the file system " + Quoted(request->name) + " and all its files for good?";
     if (Status s = client::Confirm(call, question, show); !s.ok()) return client::Failed(s);
   }
+  if (verb == FsVerb::kRemoveSnapshot) {
+    const std::string question = "Delete the snapshot " + Quoted(request->text) + " for good?";
+    if (Status s = client::ConfirmAlways(call, question); !s.ok()) return client::Finish(s);
+  }
   const Result<OperatorAnswer> answer = Perform(**cluster, *request);
   if (!answer.ok()) return client::Failed(answer.status());
   if (call.On("json") && answer->refusal.empty() && !answer->output.starts_with('{'))
@@ -119,19 +164,30 @@ frontend::Command FsCommand() {
       "fs",
       frontend::Task::kData,
       "shared file systems, for `cairn mount`",
-      R"(A SIZE is like 500MB or 8GiB, or none. With users on, this needs the role root of the
+      R"(A SIZE is like 500MB or 8GiB, or none. A snapshot is NAME SNAPSHOT, or NAME@SNAPSHOT.
+With users on, this needs the role root of the
 default store. See docs/operating/file-systems.md.)",
       {{"create", "NAME", "make a file system", Fs<FsVerb::kCreate>},
        {"ls", "", "list all file systems", Fs<FsVerb::kList>},
        {"status", "NAME", "show one, with the sessions of its mounts", Fs<FsVerb::kStatus>},
        {"quota", "NAME SIZE", "set its room", Fs<FsVerb::kQuota>},
+       {"snapshot", "NAME [SNAPSHOT]", "keep its present state under /.snapshots/SNAPSHOT",
+        Fs<FsVerb::kSnapshot>},
+       {"snapshots", "NAME", "list its snapshots", Fs<FsVerb::kSnapshots>},
+       {"rm-snapshot", "NAME [SNAPSHOT]", "delete a snapshot", Fs<FsVerb::kRemoveSnapshot>},
+       {"schedule", "NAME --keep=RULE", "take and delete snapshots by a rule",
+        Fs<FsVerb::kSchedule>},
        {"evict", "NAME SESSION", "end a mount; unsaved changes are lost", Fs<FsVerb::kEvict>},
        {"fsck", "NAME", "check all records, and have the disks read all bytes", Fs<FsVerb::kFsck>},
        {"disarm", "NAME", "end its alarms", Fs<FsVerb::kDisarm>},
        {"rm", "NAME", "delete it with all its files", Fs<FsVerb::kRemove>}},
       {{"create", {{"quota", "SIZE", "the most bytes that its files may have", "none"}}},
-       {"ls status", {{"json", "", "print JSON, with the columns of `ls`"}}},
-       {"evict rm", {client::kYesFlag}},
+       {"ls status snapshots", {{"json", "", "print JSON; `status` has the columns of `ls`"}}},
+       {"schedule",
+        {{"keep", "RULE", "such as hourly=24,daily=7; none ends the schedule"},
+         {"every", "DURATION",
+          "how often to take one; without it, once in the rule's shortest period"}}},
+       {"evict rm rm-snapshot", {client::kYesFlag}},
        {"rm", {{"force", "", "also while it is mounted"}}},
        client::ConnectionFlags()},
       "cairn fs create home --quota=100GiB",

@@ -97,7 +97,8 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
         .files = [this] { return Files(); },
         .copy = nullptr,
         .copied_bytes = copied_bytes_,
-        .may_upgrade = [this] { return host_.group().versions().Allows(version::kFifth); }};
+        .may_upgrade = [this] { return host_.group().versions().Allows(version::kFifth); },
+        .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
     cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
   }

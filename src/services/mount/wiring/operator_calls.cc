@@ -87,6 +87,7 @@ OperatorCalls::OperatorCalls(env::Executor& executor, member::HostView& host, ob
 OperatorCalls::~OperatorCalls() { host_.RemoveObserver(this); }
 
 void OperatorCalls::OnClosing(member::GroupMember& group) {
+  takings_.erase(group.id());
   std::erase_if(checks_, [&](const auto& each) { return each.second.group == group.id(); });
 }
 
@@ -127,6 +128,12 @@ void OperatorCalls::Dispatch(const Call& call) {
       return WithCopy(call, &OperatorCalls::Evict);
     case Verb::kDisarm:
       return WithCopy(call, &OperatorCalls::Disarm);
+    case Verb::kSnapshots:
+      return WithCopy(call, &OperatorCalls::ListSnapshots);
+    case Verb::kSnapshot:
+    case Verb::kRemoveSnapshot:
+    case Verb::kSchedule:
+      return WithCopy(call, &OperatorCalls::ChangeSnapshots);
     case Verb::kFsck:
       if (request.number != 0) return PollCheck(call, request.number);
       return WithCopy(call, &OperatorCalls::BeginCheck);
@@ -277,6 +284,9 @@ void OperatorCalls::Show(const Call& call, member::GroupMember& group) {
                {"quota", QuotaText(group.record())},
                {"dead", monitor::Size(counts.dead_bytes())},
                {"in the store", monitor::Size(counts.inline_bytes)},
+               {"snapshots", monitor::Grouped(machine.snapshots().all().size())},
+               {"held by them", monitor::Size(counts.held_bytes)},
+               {"schedule", ScheduleText(machine.snapshots().state().schedule)},
                {"waited locks", monitor::Grouped(counts.queues)}};
   for (const auto& [member, urls] : machine.gateways()) {
     const std::string name = name_of(NodeId(member));

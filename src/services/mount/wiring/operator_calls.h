@@ -10,6 +10,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/member/group_observer.h"
+#include "src/env/routine.h"
 #include "src/services/common/service.h"
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/wiring/calls.h"
@@ -20,6 +21,8 @@ class Node;
 }
 
 namespace cairn::mount {
+
+std::string ScheduleText(const Schedule& schedule);
 
 class OperatorCalls final : private member::GroupObserver {
  public:
@@ -76,6 +79,9 @@ class OperatorCalls final : private member::GroupObserver {
   void Disarm(const Call& call, member::GroupMember& group);
   void RemoveIfUnused(const Call& call, member::GroupMember& group);
   void Remove(const Call& call);
+  void ChangeSnapshots(const Call& call, member::GroupMember& group);
+  env::Routine<> TakeSnapshot(Call call, member::GroupMember& group);
+  void ListSnapshots(const Call& call, member::GroupMember& group);
   void TellGateways(const Call& call, member::GroupMember& group);
   void BeginCheck(const Call& call, member::GroupMember& group);
   void CatchUp(uint64_t id);
@@ -88,6 +94,8 @@ class OperatorCalls final : private member::GroupObserver {
   objects::Node& node_;
   const NodeId self_;
   std::map<uint64_t, Check> checks_;
+  std::map<GroupId, env::RoutineSet<uint64_t>> takings_;  // of snapshots
+  uint64_t last_taking_ = 0;
   Lifetime lifetime_;
 };
 

@@ -120,6 +120,9 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
         [](Of fs) { return fs.head().counts.dead_bytes(); });
   gauge("stashed_bytes", "Bytes of files that are still in the store",
         [](Of fs) { return fs.head().counts.inline_bytes; });
+  gauge("snapshots", "Snapshots", [](Of fs) { return fs.snapshots().all().size(); });
+  gauge("held_bytes", "Bytes that only snapshots keep",
+        [](Of fs) { return fs.head().counts.held_bytes; });
   gauge("inodes", "Files and directories", [](Of fs) { return fs.head().counts.inodes; });
   gauge("sessions", "Sessions, also lapsed ones", [](Of fs) { return fs.sessions().size(); });
   gauge("waited_locks", "Locks for which a mount waits",

@@ -1,0 +1,81 @@
+#include "src/services/mount/cleaner/snapshotter.h"
+
+#include <absl/time/time.h>
+
+#include <algorithm>
+#include <string>
+
+#include "src/services/common/retention.h"
+
+namespace cairn::mount {
+namespace {
+
+using frontend::Retention;
+
+constexpr env::Duration kMaxFlushWait = env::seconds(10);
+constexpr env::Duration kFlushPoll = env::milliseconds(5);
+
+std::vector<SessionId> Unflushed(const Machine& machine, uint64_t flush) {
+  std::vector<SessionId> late;
+  for (const auto& [id, session] : machine.sessions()) {
+    if (session.flushed < flush && !session.read_only && !session.lapsed && !session.evicted)
+      late.push_back(id);
+  }
+  return late;
+}
+
+// A schedule takes one snapshot in each interval.
+int64_t IntervalOf(const Schedule& schedule, const Retention& rule, int64_t time) {
+  if (schedule.every_seconds > 0) return time / schedule.every_seconds;
+  uint8_t shortest = 0;
+  while (rule.counts.at(shortest) == 0) ++shortest;
+  return Retention::NumberOf(std::max(static_cast<Retention::Period>(shortest), Retention::kHourly),
+                             time);
+}
+
+}  // namespace
+
+env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& executor,
+                                                              replica::Replica& replica,
+                                                              const Machine& machine,
+                                                              const cmd::TakeSnapshot& take,
+                                                              env::Time deadline) {
+  const env::Time until = executor.Now() + std::min((deadline - executor.Now()) / 2, kMaxFlushWait);
+  const std::string ask = EncodeCommand(cmd::Flush()), command = EncodeCommand(take);
+  const Status asked = co_await background::Propose(replica, ask, deadline);
+  if (!asked.ok()) co_return asked;
+  const uint64_t flush = machine.head().flushes;
+  std::vector<SessionId> late = Unflushed(machine, flush);
+  while (!late.empty() && executor.Now() < until) {
+    co_await env::Sleep(executor, kFlushPoll);
+    late = Unflushed(machine, flush);
+  }
+  const Status taken = co_await background::Propose(replica, command, deadline);
+  if (!taken.ok()) co_return taken;
+  co_return late;
+}
+
+std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now) {
+  const Schedule& schedule = snapshots.state().schedule;
+  const Result<Retention> rule = Retention::Parse(schedule.keep);
+  if (!rule.ok()) return std::nullopt;
+  std::vector<uint64_t> numbers;
+  std::vector<int64_t> times;
+  for (auto at = snapshots.all().rbegin(); at != snapshots.all().rend(); ++at) {
+    if (!at->second.scheduled) continue;
+    numbers.push_back(at->first);
+    times.push_back(at->second.time);
+  }
+  const std::vector<bool> keeps = rule->Keeps(times);
+  for (size_t i = keeps.size(); i-- > 0;) {
+    if (!keeps[i]) return cmd::RemoveSnapshot{numbers[i], schedule.keep};
+  }
+  for (const int64_t time : times) {
+    if (IntervalOf(schedule, *rule, time) == IntervalOf(schedule, *rule, now)) return std::nullopt;
+  }
+  return cmd::TakeSnapshot{
+      absl::FormatTime("auto-%Y-%m-%d-%H%M%S", absl::FromUnixSeconds(now), absl::UTCTimeZone()),
+      now, true};
+}
+
+}  // namespace cairn::mount

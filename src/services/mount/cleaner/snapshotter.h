@@ -1,0 +1,24 @@
+// Takes snapshots: on request, and by a file system's schedule.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "src/services/mount/cleaner/parts.h"
+
+namespace cairn::mount {
+
+// It first waits for the journals of the mounts, for up to half of its time. Returns the sessions that
+// have not answered, without lapsed ones. The references outlive the routine.
+env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& executor,
+                                                              replica::Replica& replica,
+                                                              const Machine& machine,
+                                                              const cmd::TakeSnapshot& take,
+                                                              env::Time deadline);
+
+// What the schedule wants at `now`, in seconds since 1970. It removes a snapshot only once
+// its successor exists.
+std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now);
+
+}  // namespace cairn::mount

@@ -1,0 +1,64 @@
+// The part of SessionLink that serves snapshots. They never change, so a mount needs no lock for them.
+#include <algorithm>
+#include <utility>
+
+#include "src/replication/replica/replica.h"
+#include "src/services/mount/gateway/session_link.h"
+#include "src/services/mount/machine/view.h"
+
+namespace cairn::mount {
+namespace {
+
+// A mount of version 1 cannot be asked for its journal, but sends it within 5 ms.
+constexpr env::Duration kOldMountsFlushWithin = env::milliseconds(250);
+
+}  // namespace
+
+bool SessionLink::IsRemoved(uint64_t snapshot) const {
+  return snapshot != 0 && !parts_.machine.snapshots().all().contains(snapshot);
+}
+
+// Afterwards this copy has the listed snapshots. So does that of each later link, which begins with an
+// entry.
+void SessionLink::ListSnapshots(uint64_t call) {
+  parts_.replica.ReadIndex(Deadline(), lifetime_.Guard([this, call](const Status& fresh) {
+    if (!fresh.ok()) return Fail(fresh);
+    static_assert(kMaxSnapshots <= wire::kMaxListed);
+    wire::Listed listed{call};
+    for (const auto& [number, snapshot] : parts_.machine.snapshots().all())
+      listed.entries.emplace_back(snapshot.name, Entry{Ino(number), FileType::kDirectory});
+    std::ranges::sort(listed.entries, {}, &std::pair<std::string, Entry>::first);
+    Send(std::move(listed));
+  }));
+}
+
+void SessionLink::Do(const wire::Inspect& inspect) {
+  wire::Inspected answer{.call = inspect.call, .gone = true};
+  if (inspect.snapshot == 0 || IsRemoved(inspect.snapshot)) return Send(std::move(answer));
+  const View view(parts_.store, inspect.snapshot);
+  Node node;
+  Result<bool> found = view.Get(KeyOf(Table::kNodes, inspect.ino.value), &node);
+  if (found.ok() && node.inode.xattr_bytes > 0)
+    found = view.Get(KeyOf(Table::kXattrs, inspect.ino.value), &answer.xattrs);
+  if (!found.ok()) return Fail(found.status());
+  answer.gone = !*found;
+  answer.inode = std::move(node.inode);
+  Send(std::move(answer));
+}
+
+void SessionLink::AskForJournal() {
+  const Session& session = parts_.machine.sessions().at(session_);
+  const uint64_t number = parts_.machine.head().flushes;
+  if (session.read_only || session.flushed >= number) return;
+  if (parts_.version > wire::kOldestProtocolVersion) return Send(wire::Flush{number});
+  parts_.executor.Schedule(
+      parts_.executor.Now() + kOldMountsFlushWithin,
+      lifetime_.Guard([this, number] { Queue(batches_, {op::Flushed{number}}); }));
+}
+
+void SessionLink::Do(const wire::Flushed& flushed) {
+  // Before the first cmd::Flush, other members may not know this op.
+  if (parts_.machine.head().flushes > 0) Queue(op::Flushed{flushed.number});
+}
+
+}  // namespace cairn::mount

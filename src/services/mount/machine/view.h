@@ -1,0 +1,55 @@
+// View: the xattrs, chunks, entries and nodes of a file system, as a snapshot has them.
+//
+// The first change of such a record after a snapshot saves its old *version* under that snapshot's
+// number. An empty version means that there was no record. A view reads the first version at or after
+// its own number, or else the live record.
+//
+// Segments and inline data have no versions. Their records stay while any version of a chunk names
+// them. The cleaner may still move the bytes of a live chunk, so read them at the chunk's revision.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "src/services/mount/machine/stored.h"
+
+namespace cairn::mount {
+
+// No name has a NUL, so versions sort as their records do.
+inline std::string VersionKey(std::string_view record, uint64_t snapshot) {
+  return OrderedKey(Table::kVersions, record, '\0', snapshot);
+}
+inline std::string_view RecordOfVersion(std::string_view key) {
+  return key.substr(1, key.size() - 10);
+}
+inline uint64_t SnapshotOfVersion(std::string_view key) { return NumberInKey(key, key.size() - 8); }
+
+class View {
+ public:
+  // The snapshot must exist whenever the view is used. With 0, it shows the live records.
+  View(mvcc::Store& store, uint64_t snapshot) : store_(store), snapshot_(snapshot) {}
+
+  // As ReadRecord.
+  Result<bool> Get(std::string_view key, auto* record) const {
+    if (snapshot_ == 0) return ReadRecord(store_, key, record);
+    const Result<std::string> value = Find(key);
+    if (!value.ok()) return value.status();
+    if (!value->empty() && !DecodeRecord(*value, record)) return DamagedRecord();
+    return !value->empty();
+  }
+  // As ReadPage, but a page may be short or empty although more follows.
+  Result<std::optional<std::string>> Page(std::string_view from, std::string_view to, size_t max,
+                                          mvcc::RecordVisitor visit) const;
+
+ private:
+  // Empty: there is no such record.
+  Result<std::string> Find(std::string_view key) const;
+
+  mvcc::Store& store_;
+  const uint64_t snapshot_;
+};
+
+}  // namespace cairn::mount
