@@ -20,6 +20,23 @@ void SegmentTable::SkipNumbersUpTo(uint64_t number) {
   if (number > txn_.state().last_id()) txn_.ChangeState().set_last_id(number);
 }
 
+// A segment has its reference for as long as it is owned. So no dead byte comes back to life.
+Status SegmentTable::MayShare(const Command::Claim& claim) {
+  if (claim.shared_size() != claim.slices_size()) return command::Malformed();
+  pb::SliceList list;
+  for (int i = 0; i < claim.slices_size(); ++i) {
+    if (!txn_.Get(LedgerKey::Segment(claim.owner(), claim.shared(i)), &list)) {
+      return {StatusCode::kNotFound, Reason::kOther, "the bytes were deleted"};
+    }
+    const Slice whole = SliceOf(list.slices(0)), part = SliceOf(claim.slices(i));
+    if (part.extent != whole.extent || part.length == 0 || part.offset < whole.offset ||
+        uint64_t{part.offset} + part.length > uint64_t{whole.offset} + whole.length) {
+      return command::Malformed();
+    }
+  }
+  return OkStatus();
+}
+
 Status SegmentTable::Claim(const Command::Claim& claim, pb::LedgerReply* reply) {
   if (!AreFewSegments(claim.slices_size()) || claim.above() > kMaxSegmentNumber) {
     return command::Malformed();
@@ -27,7 +44,9 @@ Status SegmentTable::Claim(const Command::Claim& claim, pb::LedgerReply* reply) 
   std::vector<Slice> slices;
   slices.reserve(claim.slices_size());
   for (const pb::Slice& slice : claim.slices()) slices.push_back(SliceOf(slice));
-  if (Status s = sessions_.MayName(SessionId(claim.session()), slices); !s.ok()) return s;
+  const Status allowed =
+      claim.owner() != 0 ? MayShare(claim) : sessions_.MayName(SessionId(claim.session()), slices);
+  if (!allowed.ok()) return allowed;
   SkipNumbersUpTo(claim.above());
   reply->set_segment(txn_.state().last_id() + 1);
   for (const Slice& slice : slices) {

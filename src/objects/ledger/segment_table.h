@@ -24,6 +24,7 @@ class SegmentTable {
   Status Reclaim(const Command::Reclaim& reclaim);
 
  private:
+  Status MayShare(const Command::Claim& claim);
   void SkipNumbersUpTo(uint64_t number);
 
   LedgerTxn& txn_;
