@@ -440,6 +440,30 @@ TEST_F(LedgerTest, OfTwoMachinesOneIsEnoughUnlessThatIsForbidden) {
   EXPECT_TRUE(Try(command).ok());
 }
 
+TEST_F(LedgerTest, ATenantSharesOnlyBytesThatTheOtherStillOwns) {
+  pb::LedgerCommand claim, share, disclaim;
+  claim.mutable_claim()->set_session(extent_.handle.session.value);
+  claim.mutable_claim()->set_tenant(5);
+  SetSlice(extent_.Blocks(0, 2), claim.mutable_claim()->add_slices());
+  const uint64_t segment = Must(claim).segment();
+  Release(extent_.handle);
+
+  share.mutable_claim()->set_tenant(6);
+  share.mutable_claim()->set_owner(5);
+  share.mutable_claim()->add_shared(segment);
+  SetSlice(extent_.Blocks(1, 3), share.mutable_claim()->add_slices());
+  EXPECT_FALSE(Try(share).ok());
+  SetSlice(extent_.Blocks(1, 2), share.mutable_claim()->mutable_slices(0));
+  EXPECT_GT(Must(share).segment(), segment);
+
+  disclaim.mutable_disclaim()->set_tenant(5);
+  disclaim.mutable_disclaim()->add_segments(segment);
+  Must(disclaim);
+  EXPECT_EQ(Try(share).code(), StatusCode::kNotFound);
+  EXPECT_EQ(Purge(), OkStatus());
+  EXPECT_EQ(Extent(extent_.id).references(), 1u);
+}
+
 TEST_F(LedgerTest, ATenantOwnsSegmentsAndGetsThemBackOnlyWhileTheStoreIsFrozen) {
   pb::LedgerCommand claim, disclaim, reclaim;
   claim.mutable_claim()->set_session(extent_.handle.session.value);

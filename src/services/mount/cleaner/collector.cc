@@ -23,7 +23,7 @@ background::Job Collector::Make(const char* name, const char* unit, Pass (Collec
                                 bool open) {
   return {runner_, name, unit, std::bind_front(pass, this), [this, open] {
             return parts_.replica.leader() == parts_.self && parts_.IsOpen() == open &&
-                   parts_.serves();
+                   !parts_.machine.head().incomplete() && parts_.serves();
           }};
 }
 
@@ -31,6 +31,11 @@ background::Job Collector::Make(const char* name, const char* unit, Pass (Collec
 Collector::Pass Collector::Open(Job& job) {
   const Status fresh = co_await background::ReadIndex(parts_.replica, parts_.Deadline());
   if (!fresh.ok()) co_return fresh;
+  // Its own records must say that it is incomplete, because a backup lacks the origins of stores.
+  if (parts_.has_origin && parts_.machine.head().life == 0) {
+    const Command mark = cmd::Fill();
+    co_return co_await parts_.Propose(mark);
+  }
   background::Pages records = parts_.Read(Table::kSegments, kSegmentsAtOnce, /*values=*/true);
   for (;;) {
     co_await records.Next();

@@ -105,6 +105,9 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
       return kv.key.size() > 9 && VisitEntry(kv);
     case Table::kFileLocks:
       return inodes_[ino].file_locks = true;
+    case Table::kFill:
+      Complain("it is incomplete: the command that makes it has not finished");
+      return head_.incomplete();
     case Table::kHead:
       return DecodeRecord(kv.value, &head_);
     case Table::kNodes:

@@ -56,6 +56,7 @@ struct CleanerParts {
   uint64_t& copied_bytes;
   std::function<bool()> may_upgrade;  // the cluster has agreed on the version of cmd::Upgrade
   std::function<std::optional<int64_t>()> reached_ms;  // as MajorityClock::ReachedMs
+  bool has_origin = false;                             // it is a clone, or comes from a backup
 
   env::Time Deadline() const { return executor.Now() + options.request_timeout; }
   bool IsOpen() const { return machine.IsOpenIn(cluster); }

@@ -66,6 +66,25 @@ env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId t
   return background::Propose(files.replica, objects::EncodeCommand(command), deadline);
 }
 
+env::Routine<Status> Share(replica::Replica& files, GroupId owner, GroupId tenant,
+                           std::span<NewSegment> parts, env::Time deadline) {
+  objects::pb::LedgerCommand command;
+  objects::pb::LedgerCommand::Claim& claim = *command.mutable_claim();
+  claim.set_owner(owner.value);
+  claim.set_tenant(tenant.value);
+  for (const NewSegment& part : parts) {
+    claim.add_shared(part.number);
+    objects::SetSlice(part.slice, claim.add_slices());
+  }
+  const env::Future<Result<std::string>> applied;
+  files.Propose(objects::EncodeCommand(command), deadline, applied.Setter());
+  const Result<std::string> reply = co_await applied;
+  const Result<objects::pb::LedgerReply> claimed = objects::DecodeLedgerReply(reply);
+  if (!claimed.ok()) co_return claimed.status();
+  for (size_t i = 0; i < parts.size(); ++i) parts[i].number = claimed->segment() + i;
+  co_return OkStatus();
+}
+
 env::Routine<Status> FreeFormerTenants(const FormerTenants& parts, background::Job& job) {
   // The next segment to look at is the first behind `after` of `from`, or of a later tenant.
   for (uint64_t from = 0, after = 0;;) {

@@ -29,6 +29,10 @@ env::Future<Status> Disclaim(const FilesCopy& files, GroupId tenant,
                              std::span<const uint64_t> segments, env::Time deadline);
 env::Future<Status> Reclaim(const FilesCopy& files, ClusterId cluster, GroupId tenant,
                             std::span<const NewSegment> segments, env::Time deadline);
+// Claims these parts of the owner's segments for `tenant` too, and gives them their new numbers.
+// NotFound: the owner has given one back.
+env::Routine<Status> Share(replica::Replica& files, GroupId owner, GroupId tenant,
+                           std::span<NewSegment> parts, env::Time deadline);
 
 struct FormerTenants {
   env::Executor& executor;

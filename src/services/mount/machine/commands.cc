@@ -2,11 +2,10 @@
 
 #include <algorithm>
 
+#include "src/services/mount/machine/fill.h"
 #include "src/services/mount/machine/stored.h"
 
 namespace cairn::mount {
-
-void Fields(auto& io, Is<NewSegment> auto& v) { io(v.number, v.slice); }
 
 namespace op {
 void Fields(auto& io, Is<Batch> auto& v) { io(v.first, v.items, v.segments, v.inline_data); }
@@ -80,6 +79,13 @@ struct Soundness {
   bool operator()(const cmd::TakeSnapshot& take) const { return IsValidName(take.name); }
   bool operator()(const cmd::Step& step) const {
     return std::ranges::all_of(step.ops, [this](const Op& op) { return std::visit(*this, op); });
+  }
+  bool operator()(const cmd::Fill& fill) const {
+    uint64_t bytes = 0, inline_bytes = 0;
+    for (const cmd::Fill::Range& range : fill.ranges) bytes += range.length;
+    for (const cmd::Fill::Range& range : fill.inline_ranges) inline_bytes += range.length;
+    return HoldExactly(fill.segments, bytes) && fill.inline_data.size() == inline_bytes &&
+           (fill.cluster == 0) == (fill.life == 0);
   }
   bool operator()(const cmd::Relocate& relocate) const {
     uint64_t bytes = 0;

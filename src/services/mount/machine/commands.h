@@ -25,6 +25,7 @@ struct NewSegment {
   uint64_t number = 0;
   objects::Slice slice{};
 };
+void Fields(auto& io, Is<NewSegment> auto& v) { io(v.number, v.slice); }
 
 // The parts of a Step.
 namespace op {
@@ -159,13 +160,41 @@ struct SetSchedule {
 // Deletes some of the versions that only removed snapshots have needed.
 struct Prune {};
 
+// Needs version::kFifth. Any Fill makes a file system *incomplete* if that has never opened. Then it
+// refuses Open, and applies only the Fill with the next number. DataLoss: that does not fit the tree.
+struct Fill {
+  // A further name of a file only adds a link. The root's is empty.
+  struct Name {
+    Ino parent{};
+    std::string name{};
+    Ino ino{};
+    Inode inode{};
+    Xattrs xattrs{};
+  };
+  struct Range {
+    Ino ino{};
+    uint64_t offset = 0;
+    uint32_t length = 0;
+  };
+  uint64_t number = 0;   // from 1
+  std::string cursor{};  // where the next one goes on in the Origin
+  std::vector<Name> names{};
+  std::vector<Range> ranges{};  // their bytes follow each other in the segments
+  std::vector<NewSegment> segments{};
+  std::vector<Range> inline_ranges{};
+  std::string inline_data{};
+  // Not 0: it is the last one, and then acts as an Open.
+  uint64_t cluster = 0;
+  uint64_t life = 0;
+};
+
 }  // namespace cmd
 
 // A command's number in the log is its place here, and so is an Op's. New ones go to the end.
 using Command =
     std::variant<cmd::Open, cmd::Suspend, cmd::Announce, cmd::Attach, cmd::Step, cmd::Evict,
                  cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate, cmd::Upgrade, cmd::Flush,
-                 cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune>;
+                 cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune, cmd::Fill>;
 
 // For Replica::Propose.
 std::string EncodeCommand(const Command& command);

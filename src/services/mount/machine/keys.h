@@ -21,6 +21,7 @@ enum class Table : char {
   kHead = 'h',
   kNodes = 'i',  // inode
   kHolds = 'k',  // as kInlineData: versions of the chunk name that
+  kFill = 'l',
   kSnapshotState = 'm',
   kSnapshots = 'n',  // snapshot
   kOrphans = 'o',    // inode: it has no name, but a holder

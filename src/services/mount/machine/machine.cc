@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "src/base/mutation.h"
+#include "src/services/mount/machine/fill.h"
 #include "src/store/lease/entries.h"
 #include "src/store/lease/lessor.h"
 
@@ -124,6 +125,7 @@ Result<std::string> Machine::BeginStep(apply::Context& context, cmd::Step step) 
 Result<std::string> Machine::Do(const cmd::Open& open) {
   Head& now = tables_.metadata.head();
   if (now.cluster == open.cluster) return std::string();
+  if (now.incomplete()) return NotOpen();
   if (now.life == 0) {
     // As in a new tmpfs, everybody can begin to work.
     tables_.nodes.Add(kRootIno, {{.mode = ModeOf(FileType::kDirectory, 01777),
@@ -140,6 +142,13 @@ Result<std::string> Machine::Do(const cmd::Open& open) {
   // again, because the cleaner would give the new one back.
   now.floor = std::max(now.floor, now.last_segment);
   now.swept = 0;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::Fill& fill) {
+  const Result<bool> complete = ApplyFill(tables_, fill);
+  if (!complete.ok()) return complete.status();
+  if (*complete) return Do(cmd::Open{fill.cluster, fill.life});
   return std::string();
 }
 

@@ -63,6 +63,7 @@ class Machine final : public apply::KindApplier {
   Result<std::string> Do(const cmd::RemoveSnapshot& remove);
   Result<std::string> Do(const cmd::SetSchedule& set);
   Result<std::string> Do(const cmd::Prune& prune);
+  Result<std::string> Do(const cmd::Fill& fill);
 
   lease::Lessor& lessor_;
   const alarm::Alarms& alarms_;

@@ -57,6 +57,7 @@ struct Head {
   uint64_t flushes = 0;       // counts cmd::Flush
 
   bool upgraded() const { return counted > 0; }
+  bool incomplete() const { return life == 0 && upgraded(); }  // see cmd::Fill
   uint64_t used_bytes() const { return counts.data_bytes() + record_bytes; }
   friend bool operator==(const Head&, const Head&) = default;
 };

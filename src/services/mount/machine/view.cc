@@ -5,28 +5,36 @@
 
 namespace cairn::mount {
 
+View::View(mvcc::Store& store, uint64_t snapshot) : snapshot_(snapshot) {
+  read_ = [&store](std::string_view from, std::string_view to, size_t max,
+                   mvcc::RecordVisitor visit) -> Result<std::optional<std::string>> {
+    const auto take = [&](const mvcc::KeyValue& kv) { visit(kv.key, kv.value); };
+    if (!to.empty()) return ReadPage(store, from, to, max, take);
+    if (const auto read = store.Range({.keys = {from, {}}}, take); !read.ok()) return read.status();
+    return std::optional<std::string>();
+  };
+}
+
 Result<std::string> View::Find(std::string_view key) const {
   std::optional<std::string> value;
-  const auto take = [&](const mvcc::KeyValue& kv) { value = kv.value; };
-  Status read =
-      ReadPage(store_, VersionKey(key, snapshot_), VersionKey(key, UINT64_MAX), 1, take).status();
-  if (read.ok() && !value) read = store_.Range({.keys = {key, {}}}, take).status();
+  const auto take = [&](std::string_view, std::string_view found) { value = found; };
+  Status read;
+  if (snapshot_ != 0)
+    read = read_(VersionKey(key, snapshot_), VersionKey(key, UINT64_MAX), 1, take).status();
+  if (read.ok() && !value) read = read_(key, {}, 1, take).status();
   if (!read.ok()) return read;
   return std::move(value).value_or("");
 }
 
 Result<std::optional<std::string>> View::Page(std::string_view from, std::string_view to,
                                               size_t max, mvcc::RecordVisitor visit) const {
-  if (snapshot_ == 0) {
-    return ReadPage(store_, from, to, max,
-                    [&](const mvcc::KeyValue& kv) { visit(kv.key, kv.value); });
-  }
+  if (snapshot_ == 0) return read_(from, to, max, visit);
   std::map<std::string, std::string> records;
-  auto versions = ReadPage(store_, OrderedKey(Table::kVersions, from),
-                           OrderedKey(Table::kVersions, to), max, [&](const mvcc::KeyValue& kv) {
-                             if (SnapshotOfVersion(kv.key) >= snapshot_)
-                               records.emplace(RecordOfVersion(kv.key), kv.value);
-                           });
+  auto versions = read_(OrderedKey(Table::kVersions, from), OrderedKey(Table::kVersions, to), max,
+                        [&](std::string_view key, std::string_view value) {
+                          if (SnapshotOfVersion(key) >= snapshot_)
+                            records.emplace(RecordOfVersion(key), value);
+                        });
   if (!versions.ok()) return versions;
   std::optional<std::string> rest;
   if (*versions) {
@@ -37,8 +45,9 @@ Result<std::optional<std::string>> View::Page(std::string_view from, std::string
     records[last] = *std::move(value);
     rest = last + '\1';
   }
-  auto live = ReadPage(store_, from, rest ? std::string_view(*rest) : to, max,
-                       [&](const mvcc::KeyValue& kv) { records.emplace(kv.key, kv.value); });
+  auto live =
+      read_(from, rest ? std::string_view(*rest) : to, max,
+            [&](std::string_view key, std::string_view value) { records.emplace(key, value); });
   if (!live.ok()) return live;
   if (*live) rest = *live;
   for (const auto& [key, value] : records) {

@@ -10,9 +10,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "src/services/mount/machine/stored.h"
 
@@ -29,12 +31,16 @@ inline uint64_t SnapshotOfVersion(std::string_view key) { return NumberInKey(key
 
 class View {
  public:
+  // As ReadPage. With an empty `to`, it visits only the key `from`.
+  using Reader = std::function<Result<std::optional<std::string>>(
+      std::string_view from, std::string_view to, size_t max, mvcc::RecordVisitor visit)>;
+
   // The snapshot must exist whenever the view is used. With 0, it shows the live records.
-  View(mvcc::Store& store, uint64_t snapshot) : store_(store), snapshot_(snapshot) {}
+  View(mvcc::Store& store, uint64_t snapshot);
+  View(Reader read, uint64_t snapshot) : read_(std::move(read)), snapshot_(snapshot) {}
 
   // As ReadRecord.
   Result<bool> Get(std::string_view key, auto* record) const {
-    if (snapshot_ == 0) return ReadRecord(store_, key, record);
     const Result<std::string> value = Find(key);
     if (!value.ok()) return value.status();
     if (!value->empty() && !DecodeRecord(*value, record)) return DamagedRecord();
@@ -48,8 +54,8 @@ class View {
   // Empty: there is no such record.
   Result<std::string> Find(std::string_view key) const;
 
-  mvcc::Store& store_;
-  const uint64_t snapshot_;
+  Reader read_;
+  uint64_t snapshot_;
 };
 
 }  // namespace cairn::mount

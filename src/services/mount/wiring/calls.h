@@ -1,6 +1,7 @@
 // The call behind `cairn fs`. It needs the role root. The member writes the text that is printed.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -9,6 +10,11 @@
 namespace cairn::mount {
 
 inline constexpr char kOperatorCall[] = "/cairnpb.Mount/Operate";
+
+// In the map of stores, 0 would mean the members' default.
+inline int64_t QuotaInMap(uint64_t bytes) {
+  return bytes == 0 ? -1 : static_cast<int64_t>(std::min<uint64_t>(bytes, INT64_MAX));
+}
 
 struct OperatorRequest {
   // Their numbers never change.

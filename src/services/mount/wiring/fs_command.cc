@@ -12,8 +12,10 @@
 #include "src/services/common/client/output.h"
 #include "src/services/common/config/values.h"
 #include "src/services/common/retention.h"
+#include "src/services/common/saved_cluster.h"
 #include "src/services/mount/tree/records.h"
 #include "src/services/mount/wiring/calls.h"
+#include "src/services/mount/wiring/fill_command.h"
 
 namespace cairn::mount {
 namespace {
@@ -69,7 +71,7 @@ Result<OperatorRequest> ReadFsRequest(FsVerb verb, const frontend::Invocation& c
     return ReadSnapshot(verb, words);
   if (verb == FsVerb::kSnapshots) return OperatorRequest{verb, words[0], uint64_t{call.On("json")}};
   Result<uint64_t> number = uint64_t{call.On("force") || call.On("json")};
-  if (verb == FsVerb::kCreate) number = ReadQuota(call.Get("quota"));
+  if (verb == FsVerb::kCreate && call.Has("quota")) number = ReadQuota(call.Get("quota"));
   if (verb == FsVerb::kQuota) number = ReadQuota(words[1]);
   if (verb == FsVerb::kEvict) number = ReadSessionNumber(words[1]);
   if (!number.ok()) return number.status();
@@ -152,6 +154,14 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
   return answer->refusal.empty() ? status : client::Failed({StatusCode::kAborted, answer->refusal});
 }
 
+Result<int> MakeFs(const frontend::Invocation& call) {
+  if (call.Is("create") && !NamesBackup(call)) return RunFs(FsVerb::kCreate, call);
+  if (!call.Has("quota")) return RunFill(call, std::nullopt);
+  const Result<uint64_t> quota = ReadQuota(call.Get("quota"));
+  if (!quota.ok()) return quota.status();
+  return RunFill(call, QuotaInMap(*quota));
+}
+
 template <FsVerb kVerb>
 Result<int> Fs(const frontend::Invocation& call) {
   return RunFs(kVerb, call);
@@ -167,7 +177,8 @@ frontend::Command FsCommand() {
       R"(A SIZE is like 500MB or 8GiB, or none. A snapshot is NAME SNAPSHOT, or NAME@SNAPSHOT.
 With users on, this needs the role root of the
 default store. See docs/operating/file-systems.md.)",
-      {{"create", "NAME", "make a file system", Fs<FsVerb::kCreate>},
+      {{"create", "NAME", "make a file system, empty or from a backup", MakeFs},
+       {"clone", "ORIGIN NAME", "make one that shares the bytes of OLD or OLD@SNAPSHOT", MakeFs},
        {"ls", "", "list all file systems", Fs<FsVerb::kList>},
        {"status", "NAME", "show one, with the sessions of its mounts", Fs<FsVerb::kStatus>},
        {"quota", "NAME SIZE", "set its room", Fs<FsVerb::kQuota>},
@@ -181,7 +192,13 @@ default store. See docs/operating/file-systems.md.)",
        {"fsck", "NAME", "check all records, and have the disks read all bytes", Fs<FsVerb::kFsck>},
        {"disarm", "NAME", "end its alarms", Fs<FsVerb::kDisarm>},
        {"rm", "NAME", "delete it with all its files", Fs<FsVerb::kRemove>}},
-      {{"create", {{"quota", "SIZE", "the most bytes that its files may have", "none"}}},
+      {{"create clone",
+        {{"quota", "SIZE", "the most bytes that its files may have; else none, or its origin's"},
+         {"path", "FOLDER", "take only this folder of the origin; it becomes the root"}}},
+       {"create",
+        {{"from", "FILE", "a file of `cairn backup`; this cluster must still have the bytes"},
+         {"from-fs", "ORIGIN", "OLD or OLD@SNAPSHOT in the backup, if not NAME"}}},
+       frontend::RepositoryFlags("create"),
        {"ls status snapshots", {{"json", "", "print JSON; `status` has the columns of `ls`"}}},
        {"schedule",
         {{"keep", "RULE", "such as hourly=24,daily=7; none ends the schedule"},

@@ -99,13 +99,15 @@ class MountsOnHost final : public HostedMounts, private member::GroupObserver {
         .copied_bytes = copied_bytes_,
         .may_upgrade = [this] { return host_.group().versions().Allows(version::kFifth); },
         .reached_ms = [&group] { return group.UseClock().ReachedMs(); }};
+    parts.has_origin = !group.record().origin.empty();
     if (port_) parts.copy = std::bind_front(&MountsOnHost::Copy, this, group.id());
     cleaners_.try_emplace(group.id(), std::move(parts), options_.urls);
   }
   void OnClosing(member::GroupMember& group) override { cleaners_.erase(group.id()); }
 
   // Between the two posts, `done` only travels.
-  void Copy(GroupId group, std::vector<Source> sources, uint64_t floor, CleanerParts::Copied done) {
+  void Copy(GroupId group, std::vector<Source> sources, uint64_t floor,
+            CleanerParts::Copied done) override {
     auto back = [this, done = std::move(done)](Result<std::vector<NewSegment>> segments) mutable {
       main_.Post([then = std::move(done), result = std::move(segments)]() mutable {
         then(std::move(result));

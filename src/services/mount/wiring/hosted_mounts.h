@@ -50,6 +50,9 @@ class HostedMounts {
 
   // Null without a gateway.
   virtual Coordinator* coordinator() = 0;
+  // As CleanerParts::copy. It needs a gateway.
+  virtual void Copy(GroupId group, std::vector<Source> sources, uint64_t floor,
+                    CleanerParts::Copied done) = 0;
   // By this member's cleaners, since its start.
   virtual uint64_t copied_bytes() const = 0;
   virtual void AddReports(background::JobReports* reports) const = 0;

@@ -31,17 +31,18 @@ constexpr size_t kMaxChecks = 4;
 
 const Machine& MachineIn(member::GroupMember& group) { return Machine::Of(group.kind_applier()); }
 
+std::string StateText(member::GroupMember& group, ClusterId cluster) {
+  const Head& head = MachineIn(group).head();
+  if (head.incomplete() || (head.life == 0 && !group.record().origin.empty())) return "incomplete";
+  return MachineIn(group).IsOpenIn(cluster) ? "open" : "opening";
+}
+
 std::string NoSuchFileSystem(const std::string& name) {
   return "there is no file system " + Quoted(name) + "; see `cairn fs ls`";
 }
 
 std::string QuotaText(const placement::StoreRecord& record) {
   return record.quota_bytes > 0 ? monitor::Size(static_cast<uint64_t>(record.quota_bytes)) : "none";
-}
-
-// In the map, 0 would mean the members' default.
-int64_t QuotaInMap(uint64_t bytes) {
-  return bytes == 0 ? -1 : static_cast<int64_t>(std::min<uint64_t>(bytes, INT64_MAX));
 }
 
 size_t CountMounts(const Machine& machine) {
@@ -204,7 +205,7 @@ void OperatorCalls::List(const Call& call) {
       continue;
     }
     const Machine& machine = MachineIn(*group);
-    const std::string state = machine.IsOpenIn(host_.group().cluster().id()) ? "open" : "opening";
+    const std::string state = StateText(*group, host_.group().cluster().id());
     const std::string mounts = std::to_string(CountMounts(machine));
     list.Add({name,
               group->replica().leader() == kNobody ? "no leader" : state,
@@ -275,7 +276,7 @@ void OperatorCalls::Show(const Call& call, member::GroupMember& group) {
     return member ? monitor::Printable(member->name) : std::string();
   };
   Rows rows = {{"file system", group.name()},
-               {"state", machine.IsOpenIn(host_.group().cluster().id()) ? "open" : "opening"},
+               {"state", StateText(group, host_.group().cluster().id())},
                {"leader", name_of(group.replica().leader())},
                {"inodes", monitor::Grouped(counts.inodes)},
                {"deleted but open", monitor::Grouped(counts.orphans)},

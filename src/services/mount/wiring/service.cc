@@ -16,6 +16,7 @@
 #include "src/services/etcd/wiring/etcd_front_end.h"
 #include "src/services/mount/fuse/mount_command.h"
 #include "src/services/mount/wire/discovery.h"
+#include "src/services/mount/wiring/fill_calls.h"
 #include "src/services/mount/wiring/fs_command.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
 #include "src/services/mount/wiring/mount_flags.h"
@@ -32,7 +33,8 @@ class RunningMounts final : public frontend::Running {
       : executor_(process.env.executor),
         host_(process.host),
         hosted_(std::move(hosted)),
-        calls_(executor_, host_, *process.objects.node, process.self) {
+        calls_(executor_, host_, *process.objects.node, process.self),
+        fills_(executor_, host_, *process.objects.node, *hosted_, process.self) {
     ServeOn(process.clients);
     process.objects.resume_checks.emplace_back([this] { return MayResume(); });
   }
@@ -41,7 +43,8 @@ class RunningMounts final : public frontend::Running {
   void Describe(cairnpb::Vitals* vitals) const override;
   void AddMetrics(frontend::MetricsText* page) const override;
   std::vector<frontend::RootCall> RootCalls() override {
-    return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)}};
+    return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)},
+            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_)}};
   }
 
  private:
@@ -58,6 +61,7 @@ class RunningMounts final : public frontend::Running {
   member::HostView& host_;
   const std::unique_ptr<HostedMounts> hosted_;
   OperatorCalls calls_;
+  FillCalls fills_;
 };
 
 void RunningMounts::ServeOn(etcd::EtcdFrontEnd& front_end) {
@@ -149,9 +153,9 @@ Status RunningMounts::MayResume() const {
     if (record.kind != kStoreKind) continue;
     member::GroupMember* group = host_.Find(id);
     // After `cairn recover`, only an entry of the new term shows that the log has been applied.
-    if (group != nullptr && group->store().applied().term == group->replica().term() &&
-        Machine::Of(group->kind_applier()).IsOpenIn(host_.group().cluster().id())) {
-      continue;
+    if (group != nullptr && group->store().applied().term == group->replica().term()) {
+      const Machine& machine = Machine::Of(group->kind_applier());
+      if (machine.IsOpenIn(host_.group().cluster().id()) || machine.head().incomplete()) continue;
     }
     return {StatusCode::kFailedPrecondition,
             "the file system " + Quoted(record.name) +
