@@ -130,6 +130,17 @@ TEST_F(MonitorTest, AMemberThatDiesAndReturnsNeverLooksLikeABrokenLink) {
   EXPECT_EQ(Look().events(0).text(), "m3 is back");
 }
 
+TEST_F(MonitorTest, ASurvivorThatHasNotAppliedTheAdmissionOfTheWitnessStillSaysWhatItLacks) {
+  Commit(8, {1, 2});
+  Kill(1);
+  Elect(0);
+  Run(10);
+  cairnpb::Vitals witness;
+  witness.set_commit_index(15);
+  monitors_.at(2).OnVitals(NodeId(3), witness.SerializeAsString(), shared_.now, shared_.unix_ms);
+  EXPECT_EQ(Verdict(), "FAILING no_leader copy_out_of_date member_down");
+}
+
 TEST_F(MonitorTest, ALeaderCountsOnlyWhileItIsReachedAndHasAMajority) {
   Kill(1);
   EXPECT_EQ(Verdict(), "FAILING no_leader member_down");

@@ -24,6 +24,14 @@ std::string ErrorOf(const Link& link) {
   return Printable(error.starts_with(twice) ? address + error.substr(twice.size()) : error);
 }
 
+// After a crash, the entry that admitted the witness may need a leader to be applied again. But only
+// a witness knows of entries and tells nothing of its work.
+bool IsWitness(const membership::Member& member, const Contacts& contacts) {
+  const Contact* contact = contacts.Find(member.id);
+  return member.is_witness || (contact != nullptr && contact->vitals &&
+                               !contact->vitals->has_work() && contact->vitals->commit_index() > 0);
+}
+
 }  // namespace
 
 Survey::Survey(const Observation& seen, const Contacts& contacts, Mark earlier)
@@ -154,14 +162,14 @@ Member::State Survey::StateOf(const membership::Member& member) const {
   } else if (!contacts_.Find(id)->older) {
     return Member::CONNECTING;
   }
-  return !member.is_witness && IsBehind(id) ? Member::BEHIND : Member::OK;
+  return !IsWitness(member, contacts_) && IsBehind(id) ? Member::BEHIND : Member::OK;
 }
 
 Member::Role Survey::RoleOf(const membership::Member& member) const {
   if (member.id == leader_) return Member::LEADER;
   if (member.is_learner) return Member::LEARNER;
   if (member.joining) return Member::JOINING;
-  if (member.is_witness) return Member::WITNESS;
+  if (IsWitness(member, contacts_)) return Member::WITNESS;
   return leader_ != kNobody && MayVote(member.id) ? Member::FOLLOWER : Member::VOTER;
 }
 
@@ -196,11 +204,11 @@ Member Survey::Describe(const membership::Member& member) const {
   to.set_state(StateOf(member));
   for (const std::string& url : member.client_urls) to.add_client_urls(Printable(url));
   for (const std::string& url : member.peer_urls) to.add_peer_urls(Printable(url));
-  if (const auto lag = LagOf(member.id); lag && !member.is_witness) to.set_lag(*lag);
+  if (const auto lag = LagOf(member.id); lag && !IsWitness(member, contacts_)) to.set_lag(*lag);
   if (const Vitals* latest = Latest(member.id)) to.set_version(latest->version());
   if (const Vitals* vitals = Fresh(member.id)) {
     to.set_reason(vitals->stopped().empty() ? vitals->damage() : vitals->stopped());
-    if (!member.is_witness) to.set_data_bytes(vitals->data_bytes());
+    if (!IsWitness(member, contacts_)) to.set_data_bytes(vitals->data_bytes());
     if (vitals->quota_bytes() > 0) to.set_quota_bytes(vitals->quota_bytes());
     to.set_log_bytes(vitals->log_bytes());
     to.set_uptime_seconds(vitals->uptime_seconds());
