@@ -17,7 +17,8 @@ LAYERS = {
     "src/cluster": "background membership < version monitor < placement < apply archive leader witness < member "
                    "< datadir",
     "src/objects": ". < disk ledger < chain catalog < client manager < check remote < node",
-    "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes",
+    "src/services": "common < etcd s3 zookeeper < jobs mount primary sharding volumes < backup",
+    "src/services/backup": "repository < transfer < wiring",
     "src/services/etcd": "bolt state < backup < api restore < client config json < migration stores < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",

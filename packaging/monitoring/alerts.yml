@@ -216,6 +216,16 @@ groups:
           summary: "The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}."
           description: Synchronise them. cairn status names the member; see docs/operating/monitoring.md.
 
+      - alert: CairnBackupLate
+        expr: >-
+          time() - max by (job) (cairn_backup_scheduled_timestamp_seconds{job=~".*cairn.*"})
+          > 2 * min by (job) (cairn_backup_interval_seconds{job=~".*cairn.*"} > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The schedule of {{ $labels.job }} has made no whole backup for two of its intervals."
+          description: cairn status shows the error; see docs/operating/backup.md.
+
       - alert: CairnBackupOld
         expr: time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
         labels: {severity: warning}

@@ -196,6 +196,30 @@ void StateSaver::Add(std::string_view key, std::string_view value, std::string* 
   w.String(value);
 }
 
+// A key begins with its part. The point has no other key.
+Status VisitEntries(std::string_view piece,
+                    absl::FunctionRef<Status(std::string_view key, std::string_view value)> visit) {
+  WireReader r(piece);
+  std::string key(r.Bytes(1));
+  if (!r.ok()) return Malformed();
+  if (key[0] == kPointPart) return visit(key, r.rest());
+  while (!r.rest().empty()) {
+    key.erase(1).append(r.String());
+    const std::string_view value = r.String();
+    if (Status s = r.ok() ? visit(key, value) : Malformed(); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
+void AppendEntry(std::string_view key, std::string_view value, std::vector<std::string>* pieces) {
+  const std::string_view part = key.substr(0, 1);
+  if (pieces->empty() || !pieces->back().starts_with(part)) pieces->emplace_back(part);
+  WireWriter w(&pieces->back());
+  if (part.starts_with(kPointPart)) return w.Bytes(value);
+  w.String(key.substr(part.size()));
+  w.String(value);
+}
+
 Result<LoadedState> LoadState(Reader& reader, mvcc::SortedFiles& files, uint64_t bump_revision) {
   Loader loader(files);
   while (true) {

@@ -4,6 +4,8 @@
 // All calls block.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,6 +48,12 @@ class StateSaver {
   std::optional<mvcc::HiddenVersions> hidden_;
   std::unique_ptr<mvcc::SortedFiles::Cursor> cursor_;
 };
+
+// A repository keeps all pieces of a store as one row of entries with rising keys. These two turn
+// pieces into entries, and back.
+Status VisitEntries(std::string_view piece,
+                    absl::FunctionRef<Status(std::string_view key, std::string_view value)> visit);
+void AppendEntry(std::string_view key, std::string_view value, std::vector<std::string>* pieces);
 
 struct LoadedState {
   mvcc::DurablePoint point;

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/fields.h"
 #include "src/base/log.h"
 #include "src/cluster/archive/state.h"
 
@@ -39,7 +40,11 @@ BackupPiece BackupPieceOf(BackupPiece::Outcome outcome, std::string data) {
 
 BackupReadings::BackupReadings(env::Executor& executor, member::Host& host, Kinds kinds,
                                env::Duration patience)
-    : executor_(executor), host_(host), kinds_(std::move(kinds)), patience_(patience) {
+    : executor_(executor),
+      host_(host),
+      kinds_(std::move(kinds)),
+      patience_(patience),
+      life_(executor.random().Next()) {
   host_.AddObserver(this);
 }
 
@@ -51,7 +56,7 @@ BackupReadings::~BackupReadings() {
 void BackupReadings::Read(const cairnpb::BackupReadRequest& request, Answer answer) {
   const uint64_t id = request.reading();
   if (request.number() == 0 && !readings_.contains(id)) {
-    const Status begun = Begin(id, GroupId(request.group()));
+    const Status begun = Begin(request);
     if (!begun.ok()) return answer(BackupPieceOf(BackupPiece::FAILED, begun.message()));
   }
   const auto found = readings_.find(id);
@@ -69,7 +74,9 @@ void BackupReadings::Read(const cairnpb::BackupReadRequest& request, Answer answ
   Give(id);
 }
 
-Status BackupReadings::Begin(uint64_t id, GroupId group_id) {
+Status BackupReadings::Begin(const cairnpb::BackupReadRequest& request) {
+  const uint64_t id = request.reading();
+  const GroupId group_id(request.group());
   member::GroupMember* const group = host_.Find(group_id);
   if (group == nullptr || group->replica().leader() == kNobody) host_.Hurry(group_id);
   if (group == nullptr) return {StatusCode::kUnavailable, "its copy is not open"};
@@ -92,24 +99,35 @@ Status BackupReadings::Begin(uint64_t id, GroupId group_id) {
   }
   readings_[id].group = group_id;
   readings_[id].backup = *backup;
-  const auto on_fresh = [this, id, own = *backup](const Status& fresh,
-                                                  const member::AfterSave& after = {}) {
+  const auto on_fresh = [this, id, own = *backup, unless = request.unless()](
+                            const Status& fresh, const member::AfterSave& after = {}) {
     // It may have been dropped, and even begun again.
     const auto found = readings_.find(id);
     if (found == readings_.end() || found->second.backup.lock() != own.lock())
       return ProposeAfterSave(after);
     found->second.after = after;
-    if (fresh.ok()) return Prepare(id);
+    if (fresh.ok()) return OnFresh(id, unless);
     OnReady(id, BackupPieceOf(BackupPiece::FAILED,
                               "no leader confirms that its copy is recent: " + fresh.message()));
   };
   const env::Time deadline = executor_.Now() + patience_;
-  if (const auto& before_save = kinds_.at(group->kind()).before_save) {
+  if (const auto& before_save = kinds_.at(group->kind()).before_save;
+      before_save && !request.held()) {
     before_save(*group, deadline, lifetime_.Guard(on_fresh));
   } else {
     group->replica().ReadIndex(deadline, lifetime_.Guard(on_fresh));
   }
   return OkStatus();
+}
+
+// The saved state may be later than its stamp. Then the store has passed that stamp for good.
+void BackupReadings::OnFresh(uint64_t id, const std::string& unless) {
+  Reading& reading = readings_.at(id);
+  member::GroupMember& group = *host_.Find(reading.group);
+  if (group.kind() != placement::kShardedKind)  // its data is in other groups
+    reading.stamp = codec::Encode(life_, reading.group, group.store().applied().index);
+  if (unless.empty() || unless != reading.stamp) return Prepare(id);
+  OnReady(id, BackupPieceOf(BackupPiece::UNCHANGED));
 }
 
 etcd::backup::Source BackupReadings::SourceOf(member::GroupMember& group) const {
@@ -146,6 +164,7 @@ void BackupReadings::ProposeAfterSave(const member::AfterSave& after) {
 
 void BackupReadings::OnReady(uint64_t id, BackupPiece piece) {
   ProposeAfterSave(std::exchange(readings_.at(id).after, {}));
+  piece.set_stamp(readings_.at(id).stamp);
   readings_.at(id).ready = std::move(piece);
   Give(id);
 }
@@ -194,7 +213,7 @@ void BackupReadings::OnClosing(member::GroupMember& group) {
       reading.waiting(BackupPieceOf(BackupPiece::FAILED, "its copy has closed"));
   }
   std::erase_if(readings_, [&](const auto& each) { return each.second.group == group.id(); });
-  backups_.erase(group.id());
+  if (backups_.erase(group.id()) > 0) ++life_;  // a repair may give it another state
 }
 
 }  // namespace cairn::admin

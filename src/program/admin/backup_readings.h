@@ -43,6 +43,7 @@ class BackupReadings final : private member::GroupObserver {
     cairnpb::BackupPiece latest;                // the last of them
     std::optional<cairnpb::BackupPiece> ready;  // the next one
     Answer waiting;
+    std::string stamp;
     env::Time asked;
     member::AfterSave after;  // until its state is fixed
   };
@@ -50,7 +51,8 @@ class BackupReadings final : private member::GroupObserver {
   void OnOpened(member::GroupMember&) override {}
   void OnClosing(member::GroupMember& group) override;
 
-  Status Begin(uint64_t id, GroupId group_id);
+  Status Begin(const cairnpb::BackupReadRequest& request);
+  void OnFresh(uint64_t id, const std::string& unless);
   etcd::backup::Source SourceOf(member::GroupMember& group) const;
   void Prepare(uint64_t id);
   void OnReady(uint64_t id, cairnpb::BackupPiece piece);
@@ -64,6 +66,7 @@ class BackupReadings final : private member::GroupObserver {
   member::Host& host_;
   const Kinds kinds_;
   const env::Duration patience_;
+  uint64_t life_;  // random; it tells stamps of different processes and openings apart
   std::map<GroupId, etcd::backup::Backups> backups_;
   std::map<uint64_t, Reading> readings_;
   env::TimerId tick_;

@@ -24,15 +24,11 @@ class ClusterBackups final : public BackupService {
       : executor_(executor),
         host_(host),
         self_(options.self),
+        saved_(options.saved),
         readings_(executor, host, options.kinds, options.request_timeout),
         last_tag_(executor.random().Next()) {
-    etcd.ExtendFirst([this, saved = options.saved](etcd::StoreApi& api) {
-      Handle(api, "Plan", std::bind_front(&ClusterBackups::Plan, this));
-      Handle(api, "Read", std::bind_front(&ClusterBackups::Read, this));
-      Handle(api, "Done", [saved](std::string_view, env::Time, http::UnaryCall call) {
-        saved();
-        call.Reply({});
-      });
+    etcd.ExtendFirst([this](etcd::StoreApi& api) {
+      for (const frontend::RootCall& call : Calls()) Handle(api, call);
     });
     host.SetFrameHandler(kBackupReadFrame, kBackupPieceFrame,
                          [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
@@ -44,32 +40,52 @@ class ClusterBackups final : public BackupService {
     for (const auto& [tag, passed] : passed_on_) executor_.Cancel(passed.timer);
   }
 
+  std::vector<frontend::RootCall> Calls() override {
+    return {{"/cairnpb.Backup/Plan", std::bind_front(&ClusterBackups::Plan, this)},
+            {"/cairnpb.Backup/Read", std::bind_front(&ClusterBackups::Read, this)},
+            {"/cairnpb.Backup/Done", std::bind_front(&ClusterBackups::Done, this)}};
+  }
+
  private:
+  using Reply = frontend::RootCall::Answer;
   struct PassedOn {
-    http::UnaryCall call;
+    Reply reply;
     env::TimerId timer;
   };
 
   // Learners serve these too. Each call is judged by the newest users, because a member with old
   // ones could hand out the newest data of the others.
-  static void Handle(etcd::StoreApi& api, const std::string& method,
-                     etcd::RootMethod::Handler handler) {
-    api.services().HandleForRoot("/cairnpb.Backup/" + method, /*reads=*/false, std::move(handler),
+  static void Handle(etcd::StoreApi& api, const frontend::RootCall& method) {
+    auto handle = [handler = method.handler](std::string_view request, env::Time deadline,
+                                             http::UnaryCall call) {
+      handler(request, deadline, [call](Result<std::string> answer) mutable {
+        answer.ok() ? call.Reply(*std::move(answer)) : call.Fail(answer.status());
+      });
+    };
+    api.services().HandleForRoot(method.path, /*reads=*/false, std::move(handle),
                                  etcd::Methods::Needs::kWorking);
   }
 
-  void Plan(std::string_view, env::Time deadline, http::UnaryCall call) {
-    host_.admin().Refresh(deadline, lifetime_.Guard([this, call](const Status& fresh) mutable {
-      if (!fresh.ok()) return call.Fail(etcd::ToEtcdError(fresh));
-      call.Reply(MakePlan().SerializeAsString());
+  void Plan(std::string_view, env::Time deadline, const Reply& reply) {
+    host_.group().UseClock();
+    host_.admin().Refresh(deadline, lifetime_.Guard([this, reply](const Status& fresh) {
+      if (!fresh.ok()) return reply(etcd::ToEtcdError(fresh));
+      reply(MakePlan().SerializeAsString());
     }));
+  }
+
+  void Done(std::string_view, env::Time, const Reply& reply) {
+    saved_();
+    reply(std::string());
   }
 
   cairnpb::BackupPlan MakePlan() {
     cairnpb::BackupPlan plan;
     cairnpb::BackupHead& head = *plan.mutable_head();
     head.set_format_version(host_.group().versions().agreed().value);
-    head.set_unix_seconds(executor_.UnixNanos() / 1'000'000'000);
+    head.set_unix_seconds(host_.group().UseClock().NowMs() / 1000);  // prunes go by it
+    plan.set_cluster(host_.group().cluster().id().value);
+    plan.set_applied_index(host_.group().store().applied().index.value);
     head.set_last_group(host_.stores().last_group().value);
     placement::StoreRecord first = member::FirstRecord();
     first.copies = placement::kEverywhere;
@@ -111,12 +127,12 @@ class ClusterBackups final : public BackupService {
     return member && !member->name.empty() ? member->name : log::Hex(id.value);
   }
 
-  void Read(std::string_view message, env::Time deadline, http::UnaryCall call) {
+  void Read(std::string_view message, env::Time deadline, const Reply& reply) {
     cairnpb::BackupReadRequest request;
-    if (!etcd::Parse(message, &request)) return call.Fail(etcd::MalformedRequest());
+    if (!etcd::Parse(message, &request)) return reply(etcd::MalformedRequest());
     if (NodeId(request.holder()) == self_) {
-      return readings_.Read(request, [call](const cairnpb::BackupPiece& piece) mutable {
-        call.Reply(piece.SerializeAsString());
+      return readings_.Read(request, [reply](const cairnpb::BackupPiece& piece) {
+        reply(piece.SerializeAsString());
       });
     }
     const uint64_t tag = ++last_tag_;
@@ -124,7 +140,7 @@ class ClusterBackups final : public BackupService {
     // The client should hear from this member before its own time is up.
     const env::Time now = executor_.Now();
     const env::Time until = sent ? now + (deadline - now) * 3 / 4 : now;
-    passed_on_[tag] = {call, executor_.Schedule(until, [this, tag] { GiveUp(tag); })};
+    passed_on_[tag] = {reply, executor_.Schedule(until, [this, tag] { GiveUp(tag); })};
   }
 
   void GiveUp(uint64_t tag) {
@@ -137,7 +153,7 @@ class ClusterBackups final : public BackupService {
     auto passed = passed_on_.extract(tag);
     if (passed.empty()) return;
     executor_.Cancel(passed.mapped().timer);
-    passed.mapped().call.Reply(std::string(piece));
+    passed.mapped().reply(std::string(piece));
   }
 
   bool Send(NodeId to, uint8_t kind, uint64_t tag, const google::protobuf::Message& message) {
@@ -162,6 +178,7 @@ class ClusterBackups final : public BackupService {
   env::Executor& executor_;
   member::Host& host_;
   const NodeId self_;
+  const std::function<void()> saved_;
   BackupReadings readings_;
   uint64_t last_tag_;  // begins at random, because answers from before a restart may still arrive
   std::map<uint64_t, PassedOn> passed_on_;

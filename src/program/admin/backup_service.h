@@ -9,6 +9,7 @@
 
 #include "src/cluster/member/host.h"
 #include "src/env/env.h"
+#include "src/services/common/service.h"
 #include "src/services/etcd/wiring/etcd_front_end.h"
 
 namespace cairn::admin {
@@ -26,6 +27,9 @@ class BackupService {
   static std::unique_ptr<BackupService> Make(env::Executor& executor, member::Host& host,
                                              etcd::EtcdFrontEnd& etcd, const Options& options);
   virtual ~BackupService() = default;
+
+  // The same methods, for the member itself.
+  virtual std::vector<frontend::RootCall> Calls() = 0;
 };
 
 }  // namespace cairn::admin

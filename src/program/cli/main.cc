@@ -33,6 +33,7 @@
 #include "src/env/posix/supervisor.h"
 #include "src/net/tls/network.h"
 #include "src/program/admin/lookout.h"
+#include "src/program/cli/backup_sources.h"
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/member_flags.h"
 #include "src/program/cli/restore_command.h"
@@ -486,9 +487,9 @@ int RunVerb(frontend::Invocation call) {
   call.connect = [&call]() -> Result<std::unique_ptr<frontend::RootClient>> {
     auto cluster = ClusterClient::Make(call);
     if (!cluster.ok()) return cluster.status();
-    (*cluster)->BePatient();
     return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
   };
+  call.open_backup = [&call] { return OpenBackup(call); };
   const Result<int> status = call.verb->run(call);
   if (status.ok()) return *status;
   const Status mistake = WithHelp(status.status(), *call.command);

@@ -6,6 +6,7 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
+#include "src/program/cli/backup_sources.h"
 #include "src/program/cli/member_flags.h"
 #include "src/services/common/config/values.h"
 #include "src/services/common/new_member.h"
@@ -35,10 +36,11 @@ frontend::Command RestoreCommand() {
       "restore",
       frontend::Task::kRecovery,
       "make a member of a new cluster from a backup",
-      R"(Takes a file of `cairn backup`, or of `etcdctl snapshot save` from cairn or from etcd. Run
-this for each member of the new cluster, with the same file, before you start any of them. With - as
-FILE, it reads a file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
-      {{"", "FILE", ""}},
+      R"(Takes a repository, a file of `cairn backup`, or one of `etcdctl snapshot save` from cairn or
+from etcd. Run this for each member of the new cluster, with the same backup, before you start any of
+them. They then fetch the bytes of objects and files from the repository. With - as FILE, it reads a
+file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
+      {{"", "[FILE]", ""}},
       {{"",
         {{"store", "NAME", "restore only this store; a named one becomes the default store"},
          {"witness", "NAME",
@@ -50,6 +52,7 @@ FILE, it reads a file of `cairn backup` from the standard input. See docs/operat
           "0"},
          {"mark-compacted", "", "make those read everything again; it goes with --bump-revision"},
          {"initial-memory-map-size", "N", "", "0"}}},
+       frontend::RepositoryFlags(""),
        frontend::MemberFlags()},
       "cairn restore monday.cairn --data-dir=/var/lib/cairn",
       "0 if it is done. 1 if nothing was restored; the message says why. 2 if a flag is wrong."};
@@ -120,9 +123,17 @@ Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
                    " is not a whole number");
   if (call.On("mark-compacted") != (bump > 0))
     return Invalid("--bump-revision and --mark-compacted go together; give both or none");
-  RestoreFlags flags{call.operands.front(), !call.On("skip-hash-check"),
+  RestoreFlags flags{Join(call.operands, ""), !call.On("skip-hash-check"),
                      static_cast<uint64_t>(bump), call.Get("store")};
-  if (flags.backup.empty()) return Invalid("the file to restore is missing");
+  if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
+  if (flags.backup.empty() != call.Has("repository"))
+    return Invalid("give either the FILE to restore, or --repository=PLACE");
+  if (call.Has("repository")) {
+    Result<backup::Access> access = ReadAccess(call);
+    if (!access.ok()) return access.status();
+    flags.repository = *std::move(access);
+    flags.backup = call.Get("backup");
+  }
   if (call.Has("witness")) flags.witness = call.Get("witness") == "none" ? "" : call.Get("witness");
   auto made = ReadMemberFlags(frontend::MemberWords(call), look_up);
   if (!made.ok()) return made.status();

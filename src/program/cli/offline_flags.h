@@ -8,6 +8,7 @@
 
 #include "src/base/status.h"
 #include "src/program/config/config.h"
+#include "src/services/backup/wiring/access.h"
 #include "src/services/common/command.h"
 
 namespace cairn::cli {
@@ -26,12 +27,13 @@ struct FolderFlags {
 };
 
 struct RestoreFlags {
-  std::string backup;  // path
+  std::string backup;  // a path, or the number in a repository
   bool check_hash = true;
   uint64_t bump_revision = 0;
   // As in offline::ArchiveOptions.
   std::string store = {};
   std::optional<std::string> witness = {};
+  std::optional<backup::Access> repository = {};
 };
 
 // InvalidArgument: one line that says what to do.

@@ -1,5 +1,6 @@
 #include "src/program/cli/restore_command.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -7,8 +8,11 @@
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
 #include "src/env/posix/pipe.h"
+#include "src/objects/node/store_kind.h"
+#include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
 #include "src/program/offline/restore_archive.h"
+#include "src/services/backup/transfer/saved.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
 
@@ -17,11 +21,68 @@ namespace {
 
 std::string NotesOf(const etcd::restore::Restored&) { return ""; }
 
-std::string NotesOf(const offline::RestoredArchive& restored) {
+std::vector<std::string> KindsOf(const offline::RestoredArchive& restored) {
   std::vector<std::string> kinds;
   kinds.reserve(restored.stores.size());
   for (const offline::RestoredArchive::Store& store : restored.stores) kinds.push_back(store.kind);
+  return kinds;
+}
+
+std::string NotesOf(const offline::RestoredArchive& restored) {
+  const std::vector<std::string> kinds = KindsOf(restored);
   return NotesOn(kinds, &frontend::OutsideData::after_backup) +
+         NotesOn(kinds, &frontend::OutsideData::after_going_back);
+}
+
+// The member may run in another folder.
+backup::Access WithRealPaths(backup::Access access) {
+  if (!backup::IsUrl(access.place)) access.place = env::posix::RealPath(access.place);
+  const std::string bundle = "AWS_CA_BUNDLE=";
+  for (std::string& variable : access.variables) {
+    if (variable.starts_with(bundle) && variable != bundle)
+      variable = bundle + env::posix::RealPath(variable.substr(bundle.size()));
+  }
+  return access;
+}
+
+Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
+                                          datadir::RestoreOptions options,
+                                          const RestoreFlags& flags) {
+  const auto repository = OpenRepository(*flags.repository);
+  if (!repository.ok()) return repository.status();
+  const Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
+  if (!manifest.ok()) return manifest.status();
+  const std::string note = backup::RefillNoteIn(options.folder.data_dir);
+  options.backup = "backup " + std::to_string(manifest->id.number);
+  Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");
+  const auto restoring = offline::RestoreArchive(
+      real.env(), std::move(options),
+      {flags.store, flags.witness, backup::AsArchive(**repository, *manifest)},
+      [&](Result<offline::RestoredArchive> result) {
+        restored = std::move(result);
+        real.loop().Stop();
+      });
+  real.loop().Run();
+  if (restored.status().code() == StatusCode::kDataLoss) {
+    return Status(StatusCode::kDataLoss,
+                  restored.status().message() +
+                      ". `cairn repository check` names the sound backups; give one as --backup");
+  }
+  if (!restored.ok()) return restored.status();
+  std::string told = Describe(*restored);
+  if (!manifest->whole()) {
+    told += "This backup LACKS " + GapsOf(*manifest) +
+            ". An earlier one may have it: see `cairn repository ls`.\n";
+  }
+  const std::vector<std::string> kinds = KindsOf(*restored);
+  if (std::ranges::count(kinds, objects::kStoreName) == 0) return told;
+  const Status noted =
+      env::ReplaceFile(real.env().files, note, codec::Encode(WithRealPaths(*flags.repository)));
+  return told +
+         (noted.ok() ? "The members fetch the bytes of objects and files once they run; `cairn "
+                       "status` shows how far.\n"
+                     : "Once the members run, fetch the bytes of objects and files with `cairn "
+                       "repository refill`.\n") +
          NotesOn(kinds, &frontend::OutsideData::after_going_back);
 }
 
@@ -29,6 +90,7 @@ std::string NotesOf(const offline::RestoredArchive& restored) {
 
 Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOptions options,
                                const RestoreFlags& flags) {
+  if (flags.repository) return RestoreFromRepository(real, std::move(options), flags);
   using env::posix::Pipe;
   offline::ArchiveOptions archive{.store = flags.store, .witness = flags.witness};
   std::unique_ptr<Pipe> pipe;

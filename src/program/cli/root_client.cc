@@ -5,10 +5,11 @@
 namespace cairn::cli {
 
 Result<std::unique_ptr<ClusterClient>> ClusterClient::Make(const frontend::Invocation& call) {
-  auto options = client::ReadOptions(call);
-  if (!options.ok()) return options.status();
+  // A password from a pipe or a terminal can be read only once.
+  static const Result<client::Options> kOptions = client::ReadOptions(call);
+  if (!kOptions.ok()) return kOptions.status();
   auto made = std::make_unique<ClusterClient>();
-  auto dialer = client::Dialer::Create(made->real_.env(), *std::move(options));
+  auto dialer = client::Dialer::Create(made->real_.env(), *kOptions);
   if (!dialer.ok()) return dialer.status();
   made->dialer_ = *std::move(dialer);
   made->members_.emplace(*made->dialer_);
@@ -16,32 +17,24 @@ Result<std::unique_ptr<ClusterClient>> ClusterClient::Make(const frontend::Invoc
 }
 
 // Each member is tried twice, because a connection may have been lost.
-Result<std::string> ClusterClient::Ask(const std::string& path, const std::string& request) {
-  Now();  // sets the loop's clock
+Result<std::string> ClusterClient::Ask(const std::string& path, const std::string& request,
+                                       std::optional<Status> (*final_error)(const Status&),
+                                       env::Duration patience) {
+  real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
   std::optional<Result<std::string>> answer;
-  members_->Ask(path, request, {etcd::FinalErrorForRoot, /*rounds=*/2, patience_},
+  members_->Ask(path, request, {final_error, /*rounds=*/2, patience},
                 [&](Result<std::string> message) { answer = std::move(message); });
   while (!answer) real_.loop().RunTurn(env::seconds(1));
   return *std::move(answer);
 }
 
 Result<std::string> ClusterClient::Tell(const std::string& path, const std::string& request) {
+  real_.loop().RunTurn({});
   std::optional<Result<std::string>> answer;
   members_->current().Call(path, request,
                            [&](Result<std::string> message) { answer = std::move(message); });
   while (!answer) real_.loop().RunTurn(env::seconds(1));
   return *std::move(answer);
-}
-
-env::Time ClusterClient::Now() {
-  real_.loop().RunTurn(env::Duration(0));
-  return real_.loop().Now();
-}
-
-void ClusterClient::Pause() {
-  env::posix::Loop& loop = real_.loop();
-  const env::Time next = Now() + env::milliseconds(250);
-  while (loop.Now() < next) loop.RunTurn(next - loop.Now());
 }
 
 }  // namespace cairn::cli

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
@@ -36,7 +37,7 @@ std::span<const frontend::Service> AllServices() {
     std::vector<frontend::Service> all = {
         etcd::AsService(),    zookeeper::AsService(), s3::AsService({jobs::ApiPath({})}),
         mount::AsService(),   volumes::AsService(),   jobs::AsService(),
-        primary::AsService(), sharding::AsService()};
+        primary::AsService(), sharding::AsService(),  backup::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

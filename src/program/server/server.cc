@@ -131,6 +131,8 @@ class ServerImpl final : public Server {
   Status StartServices();
   Result<std::unique_ptr<http::Server>> NewHttpServer(const http::Options& options);
   void StartAdmin();
+  void CallAsRoot(const std::string& path, std::string_view request, env::Time deadline,
+                  frontend::RootCall::Answer answer);
   void LogTroubles();
   void HandOverAndStop();
   void SyncLog();
@@ -158,6 +160,7 @@ class ServerImpl final : public Server {
   std::unique_ptr<admin::StatusService> status_;
   std::unique_ptr<admin::StoresService> stores_;
   std::unique_ptr<admin::BackupService> backups_;
+  std::vector<frontend::RootCall> root_calls_;
   member::FilesKind files_;
   decltype(member::HostOptions::kinds) kinds_;
   std::unique_ptr<logging::TroubleLog> troubles_;
@@ -250,7 +253,8 @@ Status ServerImpl::StartServices() {
                       .config = config_,
                       .budget = budget,
                       .http = HttpForClients(config_, budget),
-                      .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); }});
+                      .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
+                      .call_as_root = std::bind_front(&ServerImpl::CallAsRoot, this)});
     if (!running.ok()) return running.status();
     services_.push_back(*std::move(running));
   }
@@ -276,7 +280,19 @@ void ServerImpl::StartAdmin() {
   backups_ = admin::BackupService::Make(
       env_.executor, *host_, front_end,
       {dir_->identity().self, kinds_, timeout, [this] { status_->OnClusterBackupSent(); }});
-  for (const auto& service : services_) port_->Serve(service->RootCalls());
+  for (const auto& service : services_)
+    std::ranges::copy(service->RootCalls(), std::back_inserter(root_calls_));
+  port_->Serve(root_calls_);
+  std::ranges::copy(backups_->Calls(), std::back_inserter(root_calls_));
+}
+
+void ServerImpl::CallAsRoot(const std::string& path, std::string_view request, env::Time deadline,
+                            frontend::RootCall::Answer answer) {
+  const auto call = std::ranges::find(root_calls_, path, &frontend::RootCall::path);
+  if (call == root_calls_.end() || port_->front_end().first() == nullptr ||
+      !host_->group().serves())
+    return answer(Status(StatusCode::kUnavailable, "this member does not serve"));
+  call->handler(request, deadline, std::move(answer));
 }
 
 void ServerImpl::LogTroubles() {

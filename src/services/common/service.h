@@ -84,6 +84,10 @@ struct Process {
   const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it
   // Call this when a client has got a whole backup of a store.
   std::function<void(GroupId)> backup_sent;
+  // Makes a RootCall at this member, without a login, from the next turn on.
+  std::function<void(const std::string& path, std::string_view request, env::Time deadline,
+                     std::function<void(Result<std::string>)> answer)>
+      call_as_root = {};
 };
 
 // A call of a Command. It comes through the default store, and needs its role root.

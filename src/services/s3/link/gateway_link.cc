@@ -50,6 +50,11 @@ Result<membership::Url> ParseEndpoint(std::string text, std::string* host) {
 
 }  // namespace
 
+std::string GatewayLink::Doubt() const {
+  return options_.foreign ? "; is this the address of an S3 store?"
+                          : "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?";
+}
+
 // Unavailable if the request should be repeated.
 Status GatewayLink::ErrorOf(const ClientAnswer& answer) const {
   if (const auto judged = options_.judge ? options_.judge(answer) : std::nullopt) return *judged;
@@ -60,8 +65,7 @@ Status GatewayLink::ErrorOf(const ClientAnswer& answer) const {
   const bool passes = (answer.status >= 500 && answer.status != 501) || name == "RequestTimeout";
   const StatusCode code = passes ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
   if (of_s3) return {code, std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
-  return {code, "it answers with status " + std::to_string(answer.status) +
-                    "; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
+  return {code, "it answers with status " + std::to_string(answer.status) + Doubt()};
 }
 
 Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
@@ -71,17 +75,21 @@ Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
     options.endpoints = AwsVariable(environment, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
   }
   if (SplitList(options.endpoints).empty()) {
-    return Invalid("set AWS_ENDPOINT_URL to one of the cluster's --listen-s3-urls");
+    return Invalid(options.foreign
+                       ? "set AWS_ENDPOINT_URL, or write https://HOST/BUCKET/PREFIX"
+                       : "set AWS_ENDPOINT_URL to one of the cluster's --listen-s3-urls");
   }
   Signer::Options key{.access_key = AwsVariable(environment, {"AWS_ACCESS_KEY_ID"}),
                       .secret = AwsVariable(environment, {"AWS_SECRET_ACCESS_KEY"})};
   if (key.access_key.empty() || key.secret.empty()) {
-    return Invalid("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; `" + options.key_command +
-                   "` prints them");
+    return Invalid("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" +
+                   (options.foreign ? "" : "; `" + options.key_command + "` prints them"));
   }
   const std::string region = AwsVariable(environment, {"AWS_REGION", "AWS_DEFAULT_REGION"});
   if (!region.empty()) key.region = region;
-  if (std::ranges::any_of(key.access_key + region, [](char c) { return c <= ' ' || c > '~'; })) {
+  const std::string token = options.foreign ? AwsVariable(environment, {"AWS_SESSION_TOKEN"}) : "";
+  if (std::ranges::any_of(key.access_key + region + token,
+                          [](char c) { return c <= ' ' || c > '~'; })) {
     return Invalid("AWS_ACCESS_KEY_ID and AWS_REGION must be one word each");
   }
   client::Options dialing;
@@ -96,7 +104,10 @@ Result<std::unique_ptr<GatewayLink>> GatewayLink::Make(const env::Env& env,
   }
   Result<std::unique_ptr<client::Dialer>> dialer = client::Dialer::Create(env, std::move(dialing));
   if (!dialer.ok()) return Invalid("AWS_CA_BUNDLE is wrong: " + dialer.status().message());
-  return std::make_unique<GatewayLink>(*std::move(dialer), std::move(signers), std::move(options));
+  auto link =
+      std::make_unique<GatewayLink>(*std::move(dialer), std::move(signers), std::move(options));
+  link->session_token_ = token;
+  return link;
 }
 
 GatewayLink::GatewayLink(std::unique_ptr<client::Dialer> dialer, std::vector<Signer> signers,
@@ -134,10 +145,11 @@ Result<ClientAnswer> GatewayLink::Call(const ClientRequest& request, const Reque
   }
 }
 
-Result<ClientAnswer> GatewayLink::Exchange(const ClientRequest& request, const RequestBody& body) {
+Result<ClientAnswer> GatewayLink::Exchange(ClientRequest request, const RequestBody& body) {
   const Status interrupted(StatusCode::kCancelled, "interrupted");
   options_.run_turn({});  // the clock, and the end of an idle connection
   if (options_.gives_up()) return interrupted;
+  if (!session_token_.empty()) request.headers.emplace_back("x-amz-security-token", session_token_);
   unsent_ = signers_[endpoint_].Head(request, body.size, body.sha256,
                                      dialer_->env().executor.UnixNanos() / 1'000'000'000);
   body_ = &body;
@@ -198,8 +210,7 @@ void GatewayLink::OnData(std::string_view bytes) {
   if (reader_.done()) return;
   reader_.Feed(bytes);
   if (reader_.failed() || reader_.body_bytes() > kMaxAnswerBytes) {
-    failure_ = {StatusCode::kFailedPrecondition,
-                "it does not speak S3; is AWS_ENDPOINT_URL one of Cairn's --listen-s3-urls?"};
+    failure_ = {StatusCode::kFailedPrecondition, "it does not speak S3" + Doubt()};
   }
 }
 

@@ -35,6 +35,7 @@ class GatewayLink final : private env::StreamHandler {
     std::string key_command = "cairn key add NAME";
     // For answers that are not S3's. Unavailable: the request should be repeated.
     std::function<std::optional<Status>(const ClientAnswer&)> judge = {};
+    bool foreign = false;  // it may be any S3 store, so errors give no advice about Cairn
   };
 
   // Takes the gateway and the key from the variables AWS_... in `environment`, which has "NAME=value".
@@ -52,8 +53,9 @@ class GatewayLink final : private env::StreamHandler {
   bool in_doubt() const { return in_doubt_; }
 
  private:
+  std::string Doubt() const;
   Status ErrorOf(const ClientAnswer& answer) const;
-  Result<ClientAnswer> Exchange(const ClientRequest& request, const RequestBody& body);
+  Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body);
   void OnConnected() override;
   void OnWritable() override;
   void OnData(std::string_view bytes) override;
@@ -62,6 +64,7 @@ class GatewayLink final : private env::StreamHandler {
 
   const std::unique_ptr<client::Dialer> dialer_;
   std::vector<Signer> signers_;  // one for each endpoint
+  std::string session_token_;
   size_t endpoint_ = 0;
   const Options options_;
   bool answered_ = false;  // any gateway, ever

@@ -1,0 +1,189 @@
+#include "src/program/cli/repository_command.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/program/cli/backup_sources.h"
+#include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/refill.h"
+#include "src/services/common/client/output.h"
+
+namespace cairn::cli {
+namespace {
+
+using backup::Manifest;
+using backup::Repository;
+using client::Printed;
+using frontend::Invocation;
+
+template <Printed (*kVerb)(const Invocation&, const Repository&)>
+Result<int> WithRepository(const Invocation& call) {
+  const Result<backup::Access> access = ReadAccess(call);
+  if (!access.ok()) return access.status();
+  const auto repository = OpenRepository(
+      *access, call.Is("create") ? Repository::Mode::kOpenOrCreate : Repository::Mode::kOpen);
+  if (!repository.ok()) return client::Failed(repository.status());
+  return client::Finish(kVerb(call, **repository));
+}
+
+Printed CreateRepository(const Invocation&, const Repository& repository) {
+  return std::string(repository.is_new() ? "created the repository\n" : "it exists already\n");
+}
+
+client::Listing NoBackups() {
+  return client::Listing({"BACKUP", "TIME-UTC", "CLUSTER", "MADE-BY", "SIZE", "ADDED", "STATE"});
+}
+
+void AddBackup(const std::string& name, const Manifest& manifest, bool finished,
+               client::Listing* to) {
+  const std::string state = manifest.whole() ? "whole" : "lacks " + GapsOf(manifest);
+  to->Add({name, TimeOf(manifest), log::Hex(manifest.cluster),
+           monitor::Printable(manifest.scheduled_by.empty() ? "command" : manifest.scheduled_by),
+           client::SizeCell(manifest.bytes), client::SizeCell(manifest.added_bytes),
+           finished ? state : "unfinished"});
+}
+
+Printed ListBackups(const Invocation& call, const Repository& repository) {
+  const Result<backup::Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
+  client::Listing listing = NoBackups();
+  for (auto each = contents->rbegin(); each != contents->rend(); ++each) {
+    const auto& [id, stages] = *each;
+    const Result<Manifest> manifest = repository.Read(id, stages);
+    const StatusCode code = manifest.status().code();
+    const client::Listing::Cell none("-", "null");
+    if (manifest.ok()) {
+      AddBackup(NameIn(*contents, id), *manifest, stages.finished(), &listing);
+    } else if (code == StatusCode::kDataLoss) {
+      listing.Add({NameIn(*contents, id), none, none, none, none, none, std::string("damaged")});
+    } else if (code != StatusCode::kNotFound) {
+      return manifest.status();
+    }
+  }
+  return call.On("json") ? client::JsonList("backups", listing.objects()) : listing.Table();
+}
+
+Printed ShowBackup(const Invocation& call, const Repository& repository) {
+  const Result<Manifest> manifest = repository.Choose(Join(call.operands, ""));
+  if (!manifest.ok()) return manifest.status();
+  client::Listing head = NoBackups(), stores({"STORE", "KIND", "SIZE"});
+  AddBackup(std::to_string(manifest->id.number), *manifest, /*finished=*/true, &head);
+  for (const backup::SavedStore& saved : manifest->stores) {
+    cairnpb::BackupStore store;
+    if (store.ParseFromString(saved.description))
+      stores.Add({saved.name, store.kind(), client::SizeCell(saved.bytes)});
+  }
+  if (!call.On("json")) return head.Table() + "\n" + stores.Table();
+  std::string json = head.objects().front();
+  json.back() = ',';
+  return json + client::JsonList("stores", stores.objects()).substr(1);
+}
+
+Printed CheckBackups(const Invocation&, const Repository& repository) {
+  uint64_t told = 0;
+  const auto checked = backup::Check(repository, [&](const backup::Checked& so_far) {
+    if (std::exchange(told, so_far.bytes >> 30) != so_far.bytes >> 30)
+      std::fprintf(stderr, "%s so far\n", monitor::Size(so_far.bytes).c_str());
+  });
+  if (!checked.ok()) return checked.status();
+  const std::string sound = monitor::Counted(checked->sound.size(), "backup is", "backups are");
+  if (checked->problems.empty())
+    return "read " + monitor::Size(checked->bytes) + "; " + sound + " sound\n";
+  for (const std::string& problem : checked->problems)
+    std::fprintf(stderr, "%s\n", monitor::Printable(problem).c_str());
+  if (checked->damaged.empty()) {
+    return Status(StatusCode::kDataLoss,
+                  "these files have good copies, so " + sound + " sound. Look after the storage");
+  }
+  return Status(StatusCode::kDataLoss,
+                sound + " sound, and these are damaged: " + Join(checked->damaged, " ") +
+                    ". Make a new backup, and then `cairn repository rm` them");
+}
+
+Printed RemoveAndSweep(const Invocation& call, const Repository& repository,
+                       const std::vector<backup::BackupId>& ids) {
+  std::string which = monitor::Counted(ids.size(), "backup", "backups") + (ids.empty() ? "" : ":");
+  for (const backup::BackupId id : ids) which += " " + std::to_string(id.number);
+  if (call.On("dry-run")) return "would remove " + which + "\n";
+  if (Status s = ids.empty() ? OkStatus() : client::ConfirmAlways(call, "Remove " + which + "?");
+      !s.ok()) {
+    return s;
+  }
+  for (const backup::BackupId id : ids) {
+    if (Status s = repository.Remove(id); !s.ok()) return s;
+  }
+  frontend::Say("removed " + which);
+  const Result<uint64_t> packs = backup::Sweep(repository);
+  if (!packs.ok()) return packs.status();
+  return "removed " + monitor::Counted(*packs, "file", "files") + " that no backup needs\n";
+}
+
+Printed RemoveBackups(const Invocation& call, const Repository& repository) {
+  const Result<backup::Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
+  std::vector<backup::BackupId> ids;
+  for (const std::string& name : call.operands) {
+    const Result<backup::BackupId> id = repository.Find(*contents, name);
+    if (!id.ok()) return id.status();
+    ids.push_back(*id);
+  }
+  return RemoveAndSweep(call, repository, ids);
+}
+
+Printed PruneBackups(const Invocation& call, const Repository& repository) {
+  const auto rule = frontend::Retention::Parse(Join(call.All("keep"), ","));
+  if (!rule.ok()) return Invalid("--keep: " + rule.status().message());
+  const auto expired = backup::Expired(repository, *rule, [](const Manifest&) { return true; });
+  return expired.ok() ? RemoveAndSweep(call, repository, *expired) : expired.status();
+}
+
+Printed RefillCluster(const Invocation& call, const Repository& repository) {
+  const Result<uint64_t> rate = ReadRate(call);
+  if (!rate.ok()) return rate.status();
+  const auto cluster = ReachCluster(call, /*patient=*/true);
+  if (!cluster.ok()) return cluster.status();
+  const Result<uint64_t> sent = backup::Refill(**cluster, repository, *rate);
+  if (!sent.ok()) return sent.status();
+  return "sent " + monitor::Size(*sent) + "; the cluster has the bytes of all objects and files\n";
+}
+
+}  // namespace
+
+frontend::Command RepositoryCommand() {
+  return {
+      "repository",
+      frontend::Task::kRecovery,
+      "list, check and prune the backups in a repository",
+      R"(`cairn backup --repository` makes the backups. Only refill needs the cluster. All verbs
+may run beside backups, and may be killed. For S3, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+perhaps AWS_REGION. See docs/operating/backup.md.)",
+      {{"create", "--repository=PLACE", "make an empty one; the first backup does that too",
+        WithRepository<CreateRepository>},
+       {"ls", "--repository=PLACE", "list the backups", WithRepository<ListBackups>},
+       {"status", "[NUMBER] --repository=PLACE", "show a backup's stores; default: the newest",
+        WithRepository<ShowBackup>},
+       {"check", "--repository=PLACE", "read all backups, and name what is damaged or missing",
+        WithRepository<CheckBackups>},
+       {"prune", "--repository=PLACE --keep=RULE", "remove the backups that a rule does not keep",
+        WithRepository<PruneBackups>},
+       {"rm", "NUMBER... --repository=PLACE", "remove these backups",
+        WithRepository<RemoveBackups>},
+       {"refill", "--repository=PLACE", "give the running cluster the bytes that its disks lack",
+        WithRepository<RefillCluster>}},
+      {{"", {frontend::kRepositoryFlag, frontend::kEncryptionKeyFlag}},
+       {"ls status", {client::kJsonFlag}},
+       {"prune", {{"keep", "RULE", "such as last=3,hourly=24,daily=7,weekly=4,monthly=12"}}},
+       {"prune rm",
+        {{"dry-run", "", "only say which backups would go"},
+         {"yes", "", "do not ask; scripts need this"}}},
+       {"refill", {kLimitRateFlag}},
+       client::ConnectionFlags("refill")},
+      "cairn repository prune --repository=/mnt/backups --keep=daily=7,weekly=4"};
+}
+
+}  // namespace cairn::cli

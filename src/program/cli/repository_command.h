@@ -1,0 +1,10 @@
+// `cairn repository`: looks after the backups in a repository.
+#pragma once
+
+#include "src/services/common/command.h"
+
+namespace cairn::cli {
+
+frontend::Command RepositoryCommand();
+
+}  // namespace cairn::cli

@@ -1,0 +1,13 @@
+# Repositories of backups (docs/reference/formats/repository.md).
+find_library(ZSTD zstd REQUIRED)
+cairn_library(backup
+  SOURCES repository/cipher.cc repository/folder_place.cc repository/packs.cc repository/repository.cc
+    repository/s3_place.cc repository/tree.cc repository/upkeep.cc repository/windows.cc transfer/block_saver.cc
+    transfer/cluster.cc transfer/refill.cc transfer/save.cc transfer/saved.cc transfer/schedule.cc
+    transfer/store_fetcher.cc
+  DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD})
+cairn_library(backup_service
+  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/own_cluster.cc wiring/service.cc
+  DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_service)
+
+cairn_test(backup_test SOURCES backup_test.cc DEPS cairn_backup_service)

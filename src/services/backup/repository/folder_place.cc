@@ -1,0 +1,72 @@
+#include <algorithm>
+#include <utility>
+
+#include "src/services/backup/repository/place.h"
+
+namespace cairn::backup {
+namespace {
+
+class Folder final : public Place {
+ public:
+  Folder(env::FileSystem& files, std::string path) : files_(files), path_(std::move(path)) {}
+
+  Status Put(const std::string& name, std::string_view bytes) override {
+    const std::string path = PathOf(name);
+    if (Status s = files_.CreateDirectories(env::ParentOf(path)); !s.ok()) return s;
+    if (Status s = env::ReplaceFile(files_, path, bytes); !s.ok()) {
+      (void)files_.Remove(path + ".new");  // the disk may be full
+      return s;
+    }
+    // A process that was killed may have made a folder without syncing its name.
+    for (std::string in = env::ParentOf(name); in != "."; in = env::ParentOf(in)) {
+      if (Status s = files_.SyncDirectory(env::ParentOf(PathOf(in))); !s.ok()) return s;
+    }
+    return OkStatus();
+  }
+
+  Status PutIfAbsent(const std::string& name, std::string_view bytes) override {
+    if (Status s = files_.CreateDirectories(path_); !s.ok()) return s;
+    const auto lock = files_.Lock(PathOf("lock"));
+    if (!lock.ok()) return lock.status();
+    return files_.Exists(PathOf(name)) ? OkStatus() : Put(name, bytes);
+  }
+
+  Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) override {
+    const auto file = files_.Open(PathOf(name), env::OpenMode::kRead);
+    if (!file.ok()) return file.status();
+    const Result<uint64_t> size = (*file)->Size();
+    if (!size.ok()) return size.status();
+    std::string bytes(std::min(length, *size - std::min(offset, *size)), '\0');
+    const Result<size_t> read = (*file)->ReadAt(offset, bytes);
+    if (!read.ok()) return read.status();
+    bytes.resize(*read);
+    return bytes;
+  }
+
+  Result<std::vector<std::string>> List(const std::string& folder) override {
+    auto names = files_.List(PathOf(folder));
+    if (names.status().code() == StatusCode::kNotFound) return std::vector<std::string>();
+    return names;
+  }
+
+  Status Remove(const std::string& name) override {
+    (void)files_.Remove(PathOf(name) + ".new");  // of an interrupted Put
+    const Status removed = files_.Remove(PathOf(name));
+    if (removed.code() == StatusCode::kNotFound) return OkStatus();
+    return removed.ok() ? files_.SyncDirectory(env::ParentOf(PathOf(name))) : removed;
+  }
+
+ private:
+  std::string PathOf(const std::string& name) const { return path_ + "/" + name; }
+
+  env::FileSystem& files_;
+  const std::string path_;
+};
+
+}  // namespace
+
+std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path) {
+  return std::make_unique<Folder>(files, std::move(path));
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,43 @@
+// Place: where the files of a repository are. Names are relative, such as "data/3f/NAME". All calls
+// block, and any number of threads may make them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/env/file.h"
+
+namespace cairn::backup {
+
+class Place {
+ public:
+  virtual ~Place() = default;
+
+  // Afterwards the file is durable. After a crash it is wholly old or wholly new.
+  virtual Status Put(const std::string& name, std::string_view bytes) = 0;
+  // The same, but a file that exists stays as it is.
+  virtual Status PutIfAbsent(const std::string& name, std::string_view bytes) = 0;
+  // Fewer bytes only at the file's end. NotFound: there is no such file.
+  virtual Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) = 0;
+  // The names in a folder, without the folder. A missing one is empty.
+  virtual Result<std::vector<std::string>> List(const std::string& folder) = 0;
+  // Durable too. Ok if there is no such file.
+  virtual Status Remove(const std::string& name) = 0;
+};
+
+// `files` outlives the place.
+std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path);
+
+// Whether it is meant as a URL, and not as a folder.
+bool IsUrl(std::string_view place);
+// `url` is s3://BUCKET/PREFIX or http(s)://HOST/BUCKET/PREFIX. `variables` are like
+// "AWS_ACCESS_KEY_ID=...". It does not connect yet. Calls end with Cancelled once `gives_up`.
+Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
+                                       std::function<bool()> gives_up);
+
+}  // namespace cairn::backup

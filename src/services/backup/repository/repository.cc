@@ -1,0 +1,253 @@
+#include "src/services/backup/repository/repository.h"
+
+#include <absl/strings/str_format.h>
+#include <absl/time/time.h>
+
+#include <algorithm>
+#include <array>
+#include <cinttypes>
+#include <cstdio>
+#include <set>
+#include <utility>
+
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr uint64_t kRepositoryFormat = 1;
+constexpr uint64_t kMostManifestBytes = 32 << 20;
+constexpr std::array kConfigFiles = {"config", "config.copy"};
+constexpr std::array<const char*, kStages> kStageSuffixes = {".begun", ".progress", "", ".copy"};
+
+std::string FileOf(BackupId id, Stage stage) {
+  return absl::StrFormat("backups/%08u-%016x%s", id.number, id.run, kStageSuffixes[stage]);
+}
+
+Status Refusal(std::string message) {
+  return {StatusCode::kFailedPrecondition, std::move(message)};
+}
+
+bool IsAbsent(const Status& status) { return status.code() == StatusCode::kNotFound; }
+
+}  // namespace
+
+std::string NameIn(const Contents& contents, BackupId id) {
+  const auto first = contents.lower_bound({id.number, UINT64_MAX});
+  if (std::distance(first, contents.upper_bound({id.number, 0})) <= 1)
+    return std::to_string(id.number);
+  return absl::StrFormat("%u-%x", id.number, id.run >> 40);
+}
+
+std::string TimeOf(const Manifest& manifest) {
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S", absl::FromUnixSeconds(manifest.unix_seconds),
+                          absl::UTCTimeZone());
+}
+
+std::string GapsOf(const Manifest& manifest) {
+  std::vector<std::string> gaps = manifest.missing_stores;
+  for (std::string& gap : gaps) gap.insert(0, "the store ");
+  if (manifest.missing_bytes > 0)
+    gaps.push_back(monitor::Size(manifest.missing_bytes) + " of objects or files");
+  return monitor::Listed(gaps);
+}
+
+Repository::Repository(std::unique_ptr<Place> place, std::string name)
+    : place_(std::move(place)), name_(std::move(name)) {}
+
+Result<std::unique_ptr<Repository>> Repository::Open(std::unique_ptr<Place> place, std::string name,
+                                                     std::string_view passphrase, Mode mode) {
+  auto repository = std::make_unique<Repository>(std::move(place), std::move(name));
+  Status status = repository->Unlock(passphrase);
+  if (IsAbsent(status) && mode == Mode::kOpenOrCreate) status = repository->Create(passphrase);
+  if (!status.ok()) return status;
+  return repository;
+}
+
+// Another process may be faster. Its key counts then.
+Status Repository::Create(std::string_view passphrase) {
+  const std::string salt = RandomBytes(16);
+  std::string wrapped, file;
+  if (!passphrase.empty())
+    Cipher::OfPassphrase(passphrase, salt).Seal("key", RandomBytes(kKeyBytes), &wrapped);
+  Cipher().Seal(kConfigFiles[0], codec::Encode(kRepositoryFormat, salt, wrapped), &file);
+  if (Status s = place_->PutIfAbsent(kConfigFiles[0], file); !s.ok()) return Explain(s);
+  if (Status s = Unlock(passphrase); !s.ok()) return s;
+  is_new_ = true;
+  return MendConfig();
+}
+
+Status Repository::Unlock(std::string_view passphrase) {
+  const Result<std::string> config = ReadConfig();
+  if (!config.ok()) return config.status();
+  config_ = *config;
+  uint64_t format = 0;
+  std::string salt, wrapped;
+  if (!codec::Decode(config_, format, salt, wrapped) || format != kRepositoryFormat)
+    return Explain(Refusal("it is from a newer release of Cairn; use that"));
+  if (wrapped.empty() != passphrase.empty()) {
+    return Explain(Refusal(wrapped.empty()
+                               ? "it is not encrypted; give no key, or choose a new place"
+                               : "it is encrypted; give its key with --encryption-key-file"));
+  }
+  if (wrapped.empty()) return OkStatus();
+  const auto key = Cipher::OfPassphrase(passphrase, salt).Open("key", 0, wrapped);
+  if (!key) return Explain(Refusal("the key is wrong; give the one that its first backup had"));
+  cipher_ = Cipher(*key);
+  return OkStatus();
+}
+
+Result<std::string> Repository::ReadConfig() const {
+  const Result<std::string> first = ReadFile(kConfigFiles[0], Cipher());
+  if (first.ok() || first.status().code() == StatusCode::kUnavailable) return first;
+  const Result<std::string> copy = ReadFile(kConfigFiles[1], Cipher());
+  if (!IsAbsent(copy.status())) return copy;
+  if (!IsAbsent(first.status())) return first;
+  const Result<Contents> contents = List();
+  if (!contents.ok()) return contents.status();
+  if (!contents->empty()) return Damaged(kConfigFiles[0], "missing");
+  return Status(StatusCode::kNotFound, "there is no repository of backups at " + Quoted(name_));
+}
+
+Status Repository::CheckIdentity() const {
+  const Result<std::string> config = ReadConfig();
+  if (!config.ok() || *config == config_) return config.status();
+  return Explain(Refusal("another one has taken its place meanwhile; try again"));
+}
+
+std::vector<Status> Repository::CheckConfig() const {
+  std::vector<Status> errors;
+  for (const char* name : kConfigFiles) {
+    if (Status s = ReadFile(name, Cipher()).status(); !s.ok()) errors.push_back(s);
+  }
+  return errors;
+}
+
+Status Repository::MendConfig() const {
+  for (const char* name : kConfigFiles) {
+    if (ReadFile(name, Cipher()).ok()) continue;
+    if (Status s = WriteFile(name, config_, Cipher()); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
+Result<Contents> Repository::List() const {
+  const auto names = place_->List("backups");
+  if (!names.ok()) return Explain(names.status());
+  Contents contents;
+  for (const std::string& name : *names) {
+    BackupId id;
+    if (std::sscanf(name.c_str(), "%" SCNu64 "-%" SCNx64, &id.number, &id.run) != 2) continue;
+    for (const Stage stage : {kBegun, kProgress, kDone, kCopy}) {
+      if (FileOf(id, stage) == "backups/" + name) contents[id].has[stage] = true;
+    }
+  }
+  return contents;
+}
+
+Result<Manifest> Repository::Read(BackupId id, Stage stage) const {
+  const Result<std::string> bytes = ReadFile(FileOf(id, stage), cipher_);
+  if (!bytes.ok()) return bytes.status();
+  Manifest manifest;
+  if (!codec::Decode(*bytes, manifest)) return Damaged(FileOf(id, stage));
+  manifest.id = id;
+  return manifest;
+}
+
+Result<Manifest> Repository::Read(BackupId id, const Stages& stages) const {
+  if (!stages.finished()) return Read(id, stages.has[kProgress] ? kProgress : kBegun);
+  Result<Manifest> first = Read(id, kDone);
+  if (first.ok()) return first;
+  Result<Manifest> copy = Read(id, kCopy);
+  return IsAbsent(copy.status()) ? first : copy;
+}
+
+Status Repository::Write(const Manifest& manifest, Stage stage) const {
+  return WriteFile(FileOf(manifest.id, stage), codec::Encode(manifest), cipher_);
+}
+
+Status Repository::Remove(BackupId id, Stage end) const {
+  for (const Stage stage : {kCopy, kDone, kProgress, kBegun}) {
+    if (stage >= end) continue;
+    if (Status s = place_->Remove(FileOf(id, stage)); !s.ok()) return Explain(s);
+  }
+  return OkStatus();
+}
+
+Result<BackupId> Repository::Find(const Contents& contents, std::string_view name) const {
+  for (const auto& [id, stages] : contents) {
+    if (NameIn(contents, id) == name) return id;
+  }
+  return Explain({StatusCode::kNotFound,
+                  "it has no backup " + Quoted(name) + "; `cairn repository ls` lists them"});
+}
+
+Result<Manifest> Repository::Choose(std::string_view name) const {
+  const Result<Contents> contents = List();
+  if (!contents.ok()) return contents.status();
+  if (!name.empty() && name != "latest") {
+    const Result<BackupId> id = Find(*contents, name);
+    if (!id.ok()) return id.status();
+    if (contents->at(*id).finished()) return Read(*id, contents->at(*id));
+    return Explain(Refusal("the backup " + std::string(name) + " is unfinished; take another"));
+  }
+  std::optional<Manifest> newest;
+  std::set<std::pair<uint64_t, uint64_t>> series;
+  for (const auto& [id, stages] : *contents) {
+    if (!stages.finished()) continue;
+    const Result<Manifest> manifest = Read(id, stages);
+    if (!manifest.ok() && !newest) return manifest;
+    if (!manifest.ok() || !series.insert(manifest->series()).second) continue;
+    if (!newest) newest = *manifest;
+    // After a disaster, an empty cluster may have been started with the old schedule.
+    if (manifest->bytes / 2 <= newest->bytes) continue;
+    return Explain(Refusal("its newest backup, " + NameIn(*contents, newest->id) +
+                           ", is of another cluster than " + NameIn(*contents, id) +
+                           ", and much smaller; choose one with --backup"));
+  }
+  if (newest) return *newest;
+  return Explain({StatusCode::kNotFound, "it has no finished backup"});
+}
+
+Result<uint64_t> Repository::ReadDistrusted() const {
+  const auto names = place_->List("distrusted");
+  if (!names.ok()) return Explain(names.status());
+  uint64_t highest = 0;
+  for (const std::string& name : *names)
+    highest = std::max<uint64_t>(highest, std::strtoull(name.c_str(), nullptr, 10));
+  return highest;
+}
+
+Status Repository::Distrust(uint64_t number) const {
+  return Explain(place_->Put("distrusted/" + std::to_string(number), "\n"));
+}
+
+Result<std::string> Repository::ReadFile(const std::string& name, const Cipher& cipher) const {
+  const Result<std::string> sealed = place_->Get(name, 0, kMostManifestBytes);
+  if (IsAbsent(sealed.status()))
+    return Status(StatusCode::kNotFound, Damaged(name, "missing").message());
+  if (!sealed.ok()) return Explain(sealed.status());
+  std::optional<std::string> plain = cipher.Open(name, 0, *sealed);
+  if (!plain) return Damaged(name);
+  return *std::move(plain);
+}
+
+Status Repository::WriteFile(const std::string& name, std::string_view plain,
+                             const Cipher& cipher) const {
+  std::string file;
+  cipher.Seal(name, plain, &file);
+  return Explain(place_->Put(name, file));
+}
+
+Status Repository::Explain(const Status& error) const {
+  if (error.ok()) return error;
+  return {error.code(), "the repository " + Quoted(name_) + ": " + error.message()};
+}
+
+Status Repository::Damaged(std::string_view file, std::string_view how) const {
+  return Explain(
+      {StatusCode::kDataLoss, "its file " + std::string(file) + " is " + std::string(how)});
+}
+
+}  // namespace cairn::backup

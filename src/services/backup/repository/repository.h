@@ -1,0 +1,98 @@
+// Repository: the key and the manifests of the backups at one place. It has no locks:
+// docs/reference/formats/repository.md says why backups and prunes may run at once, and be killed.
+//
+// All calls block, and any number of threads may make them. Errors name the repository. DataLoss: a
+// file is damaged or missing.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/services/backup/repository/cipher.h"
+#include "src/services/backup/repository/place.h"
+#include "src/services/backup/repository/records.h"
+
+namespace cairn::backup {
+
+// The files of one backup, in the order in which they are written. Each is a Manifest.
+enum Stage : uint8_t {
+  kBegun,     // the trees that it builds on
+  kProgress,  // the trees that a later backup may build on
+  kDone,
+  kCopy,  // of kDone
+  kStages
+};
+
+struct Stages {
+  bool finished() const { return has[kDone] || has[kCopy]; }
+  friend bool operator==(const Stages&, const Stages&) = default;
+  bool has[kStages] = {};
+};
+// The newest first.
+using Contents = std::map<BackupId, Stages, std::greater<>>;
+
+// The number, and also the run if another backup has the same number.
+std::string NameIn(const Contents& contents, BackupId id);
+
+class Repository {
+ public:
+  enum class Mode : uint8_t { kOpen, kOpenOrCreate };
+  // `name` is for messages. Without a passphrase, nothing is encrypted.
+  static Result<std::unique_ptr<Repository>> Open(std::unique_ptr<Place> place, std::string name,
+                                                  std::string_view passphrase, Mode mode);
+  Repository(std::unique_ptr<Place> place, std::string name);  // for Open
+
+  Place& place() const { return *place_; }
+  const Cipher& cipher() const { return cipher_; }
+  bool is_new() const { return is_new_; }
+  // Fails if the place has lost this repository, or has got another one.
+  Status CheckIdentity() const;
+  // Names the damaged copies of the file `config`.
+  std::vector<Status> CheckConfig() const;
+  // Writes them again.
+  Status MendConfig() const;
+
+  Result<Contents> List() const;
+  // NotFound: there is no such file, perhaps since a moment ago.
+  Result<Manifest> Read(BackupId id, Stage stage) const;
+  // The last stage of that backup. It takes the copy if need be.
+  Result<Manifest> Read(BackupId id, const Stages& stages) const;
+  Status Write(const Manifest& manifest, Stage stage) const;
+  // Removes the stages before `end`. A backup that still runs then fails.
+  Status Remove(BackupId id, Stage end = kStages) const;
+  Result<BackupId> Find(const Contents& contents, std::string_view name) const;
+  // The finished backup with this name. Empty or "latest": the newest, unless that seems a mistake.
+  Result<Manifest> Choose(std::string_view name) const;
+
+  // No backup builds on those up to this number, because a check has found damage.
+  Result<uint64_t> ReadDistrusted() const;
+  Status Distrust(uint64_t number) const;
+
+  Status Explain(const Status& error) const;
+  Status Damaged(std::string_view file, std::string_view how = "damaged") const;
+
+ private:
+  Status Create(std::string_view passphrase);
+  Status Unlock(std::string_view passphrase);
+  Result<std::string> ReadConfig() const;
+  Result<std::string> ReadFile(const std::string& name, const Cipher& cipher) const;
+  Status WriteFile(const std::string& name, std::string_view plain, const Cipher& cipher) const;
+
+  const std::unique_ptr<Place> place_;
+  const std::string name_;
+  std::string config_;
+  Cipher cipher_;
+  bool is_new_ = false;
+};
+
+// "2026-12-29 04:30:00", in UTC.
+std::string TimeOf(const Manifest& manifest);
+// What a backup lacks, such as "the store shop".
+std::string GapsOf(const Manifest& manifest);
+
+}  // namespace cairn::backup

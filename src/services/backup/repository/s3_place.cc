@@ -1,0 +1,156 @@
+#include <algorithm>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/text.h"
+#include "src/env/posix/real_env.h"
+#include "src/services/backup/repository/place.h"
+#include "src/services/backup/repository/pool.h"
+#include "src/services/s3/link/gateway_link.h"
+#include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/xml.h"
+
+namespace cairn::backup {
+namespace {
+
+struct S3Connection {
+  env::posix::RealEnv real;
+  std::unique_ptr<s3::GatewayLink> link;
+};
+
+std::optional<Status> JudgeS3Answer(const s3::ClientAnswer& answer) {
+  const auto is = [&](const char* code) { return answer.body.find(code) != std::string::npos; };
+  if (answer.status == 404 && is("NoSuchKey")) return Status(StatusCode::kNotFound, "no such file");
+  if (answer.status == 404 && is("NoSuchBucket"))
+    return Status(StatusCode::kFailedPrecondition, "the bucket does not exist; create it first");
+  if (answer.status == 409 || answer.status == 429)
+    return Status(StatusCode::kUnavailable, "it is busy");
+  if (answer.status == 412) return Status(StatusCode::kAlreadyExists, "the file exists");
+  if (answer.status == 416) return Status(StatusCode::kOutOfRange, "the file is shorter");
+  if (answer.status == 501) return Status(StatusCode::kUnimplemented, "it lacks a feature of S3");
+  return std::nullopt;
+}
+
+class Bucket final : public Place {
+ public:
+  Bucket(std::string bucket, std::string prefix, Pool<S3Connection>::Make connect)
+      : bucket_(std::move(bucket)), prefix_(std::move(prefix)), pool_(std::move(connect)) {}
+
+  Status CheckSettings() {
+    return pool_.With([](S3Connection&) { return OkStatus(); });
+  }
+
+  Status Put(const std::string& name, std::string_view bytes) override {
+    return Call({"PUT", PathOf(name)}, bytes).status();
+  }
+
+  Status PutIfAbsent(const std::string& name, std::string_view bytes) override {
+    // Some stores ignore the condition, and some refuse it.
+    if (Status s = Get(name, 0, 1).status(); s.code() != StatusCode::kNotFound) return s;
+    const Status put = Call({"PUT", PathOf(name), {}, {{"if-none-match", "*"}}}, bytes).status();
+    if (put.code() == StatusCode::kUnimplemented) return Put(name, bytes);
+    return put.code() == StatusCode::kAlreadyExists ? OkStatus() : put;
+  }
+
+  Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) override {
+    const std::string range =
+        "bytes=" + std::to_string(offset) + "-" + std::to_string(offset + length - 1);
+    auto answer = Call({"GET", PathOf(name), {}, {{"range", range}}});
+    if (answer.status().code() == StatusCode::kOutOfRange) return std::string();
+    if (!answer.ok()) return answer.status();
+    if (answer->status == 206) return std::move(answer->body);
+    return answer->body.substr(std::min<uint64_t>(offset, answer->body.size()), length);
+  }
+
+  Result<std::vector<std::string>> List(const std::string& folder) override {
+    const std::string prefix = prefix_ + folder + "/";
+    std::vector<std::string> names;
+    for (std::string token;;) {
+      s3::ClientRequest request{"GET", "/" + bucket_, {{"list-type", "2"}, {"prefix", prefix}}};
+      if (!token.empty()) request.query.emplace_back("continuation-token", token);
+      const auto answer = Call(std::move(request));
+      if (!answer.ok()) return answer.status();
+      s3::XmlElement page;
+      if (s3::ParseXml(answer->body, "ListBucketResult", &page)) break;
+      for (const s3::XmlElement& child : page.children) {
+        const std::string_view key = child.TextOf("Key").value_or("");
+        if (key.starts_with(prefix)) names.emplace_back(key.substr(prefix.size()));
+      }
+      if (page.TextOf("IsTruncated") != "true") return names;
+      token = page.TextOf("NextContinuationToken").value_or("");
+      if (token.empty()) break;
+    }
+    return Status(StatusCode::kFailedPrecondition, "it does not list a bucket as S3 does");
+  }
+
+  Status Remove(const std::string& name) override {
+    const Status removed = Call({"DELETE", PathOf(name)}).status();
+    return removed.code() == StatusCode::kNotFound ? OkStatus() : removed;
+  }
+
+ private:
+  std::string PathOf(const std::string& name) const { return "/" + bucket_ + "/" + prefix_ + name; }
+
+  Result<s3::ClientAnswer> Call(s3::ClientRequest request, std::string_view bytes = "") {
+    const s3::RequestBody body{bytes.size(), s3::Hash(s3::Algorithm::kSha256, bytes),
+                               [bytes](uint64_t offset) -> Result<std::string> {
+                                 return std::string(bytes.substr(offset, 256 << 10));
+                               }};
+    // A bucket with object lock takes nothing without it.
+    if (!bytes.empty()) {
+      request.headers.emplace_back("content-md5",
+                                   s3::Base64(s3::Hash(s3::Algorithm::kMd5, bytes).view()));
+    }
+    return pool_.With([&](S3Connection& to) { return to.link->Call(request, body); });
+  }
+
+  const std::string bucket_, prefix_;
+  Pool<S3Connection> pool_;
+};
+
+}  // namespace
+
+bool IsUrl(std::string_view place) {
+  return place.starts_with("s3:") || place.find("://") != std::string_view::npos;
+}
+
+Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
+                                       std::function<bool()> gives_up) {
+  if (url.starts_with("s3:http")) url.remove_prefix(3);  // as restic writes it
+  std::vector<std::string_view> parts = Split(url, '/');
+  std::erase(parts, "");
+  const bool has_host = url.starts_with("http://") || url.starts_with("https://");
+  const size_t bucket = has_host ? 2 : 1;
+  // The message leaves out the URL, which may have a secret.
+  if ((!has_host && !url.starts_with("s3://")) || parts.size() <= bucket ||
+      parts[1].find('@') != std::string_view::npos) {
+    return Invalid(
+        "give a folder, https://HOST/BUCKET/PREFIX or s3://BUCKET/PREFIX; the key belongs into "
+        "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+  }
+  std::string prefix;
+  for (size_t i = bucket + 1; i < parts.size(); ++i) prefix += std::string(parts[i]) + "/";
+  s3::GatewayLink::Options options{.run_turn = nullptr,
+                                   .gives_up = std::move(gives_up),
+                                   .note = [](const std::string&) {},
+                                   .judge = JudgeS3Answer,
+                                   .foreign = true};
+  if (has_host) options.endpoints = std::string(parts[0]) + "//" + std::string(parts[1]);
+  auto connect = [options,
+                  all = std::move(variables)]() mutable -> Result<std::unique_ptr<S3Connection>> {
+    auto made = std::make_unique<S3Connection>();
+    // Short turns, because nothing wakes the loop when the caller gives up.
+    options.run_turn = [loop = &made->real.loop()](env::Duration wait) {
+      loop->RunTurn(std::min<env::Duration>(wait, env::milliseconds(100)));
+    };
+    auto link = s3::GatewayLink::Make(made->real.env(), all, options);
+    if (!link.ok()) return link.status();
+    made->link = *std::move(link);
+    return made;
+  };
+  auto place = std::make_unique<Bucket>(std::string(parts[bucket]), prefix, std::move(connect));
+  if (Status s = place->CheckSettings(); !s.ok()) return s;
+  return std::unique_ptr<Place>(std::move(place));
+}
+
+}  // namespace cairn::backup

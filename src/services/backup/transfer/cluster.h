@@ -1,0 +1,73 @@
+// Cluster: what a backup or a refill sees of the running cluster, and of its own process. That is a
+// command, or a member. All calls block, and any number of threads may make them.
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "proto/cairn/blocks.pb.h"
+#include "src/base/status.h"
+#include "src/env/time.h"
+#include "src/objects/extent.h"
+
+namespace cairn::backup {
+
+inline constexpr uint32_t kCallBlocks = 256;  // the most that one call carries
+
+class Cluster {
+ public:
+  virtual ~Cluster() = default;
+
+  // It goes on trying for a while, unless the error IsFinal. Cancelled: the process stops.
+  virtual Result<std::string> Call(const std::string& path, const std::string& request) = 0;
+  static bool IsFinal(const Status& error);
+  // Of one attempt.
+  virtual env::Duration timeout() const = 0;
+  // A line for people.
+  virtual void Report(const std::string& /*line*/) {}
+  virtual void CountBytes(uint64_t /*bytes*/) {}
+  virtual bool stops() const { return false; }
+
+  virtual env::Time Now() const;
+  virtual void Pause(env::Duration time);
+
+  template <class Answer>
+  Result<Answer> Ask(const std::string& path, const google::protobuf::MessageLite& request) {
+    const Result<std::string> bytes = Call(path, request.SerializeAsString());
+    if (!bytes.ok()) return bytes.status();
+    Answer answer;
+    if (answer.ParseFromString(*bytes)) return answer;
+    return Status(StatusCode::kInternal, "the member's answer is malformed");
+  }
+  // Its data fits its blocks.
+  Result<blockspb::ReadReply> ReadBlocks(const blockspb::Blocks& blocks);
+};
+
+// Counts the bytes of several threads, and limits their rate.
+class Meter {
+ public:
+  // 0: no limit.
+  Meter(Cluster& cluster, uint64_t bytes_a_second)
+      : cluster_(cluster), rate_(bytes_a_second), due_(cluster.Now()), last_line_(due_) {}
+
+  void Pass(uint64_t bytes);
+  uint64_t bytes();
+  // True every two seconds. For one thread.
+  bool IsTimeToReport();
+
+ private:
+  Cluster& cluster_;
+  const uint64_t rate_;
+  std::mutex mutex_;
+  uint64_t bytes_ = 0;
+  env::Time due_, last_line_;
+};
+
+blockspb::Blocks NoBlocksOf(objects::ExtentId extent);
+// It lies behind the others.
+void AddBlock(uint32_t block, blockspb::Blocks* to);
+std::vector<uint32_t> NumbersOf(const blockspb::Blocks& blocks);
+
+}  // namespace cairn::backup

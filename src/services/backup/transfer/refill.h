@@ -1,0 +1,18 @@
+// Gives a running cluster the bytes that its records name and its disks lack, from a repository.
+#pragma once
+
+#include <cstdint>
+
+#include "src/services/backup/repository/repository.h"
+#include "src/services/backup/transfer/cluster.h"
+
+namespace cairn::backup {
+
+// The number of the first extent without a good copy. 0: there is none.
+Result<uint64_t> FirstLacking(Cluster& cluster);
+
+// Returns how many bytes it has sent. It takes them from any backup, and may be repeated or run twice
+// at once. DataLoss: the repository lacks some, and all others are back.
+Result<uint64_t> Refill(Cluster& cluster, const Repository& repository, uint64_t bytes_a_second);
+
+}  // namespace cairn::backup

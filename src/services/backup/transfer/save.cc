@@ -1,0 +1,286 @@
+#include "src/services/backup/transfer/save.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "src/cluster/archive/state.h"
+#include "src/objects/node/store_kind.h"
+#include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/block_saver.h"
+#include "src/services/backup/transfer/store_fetcher.h"
+#include "src/services/mount/machine/commands.h"
+
+namespace cairn::backup {
+namespace {
+
+constexpr env::Duration kBetweenRenewals = env::seconds(60);
+// Progress is noted this often, so that it costs a fiftieth of the time.
+constexpr env::Duration kLeastBetweenNotes = env::seconds(1), kMostBetweenNotes = env::seconds(30);
+
+bool NamesBytes(const std::string& kind) {
+  return kind == objects::kStoreName || kind == mount::kStoreKind;
+}
+
+class Saving final : private PieceSink {
+ public:
+  Saving(Cluster& cluster, const Repository& repository, const SaveOptions& options)
+      : cluster_(cluster),
+        repository_(repository),
+        options_(options),
+        fetcher_(cluster, /*held=*/true),
+        meter_(cluster, options.bytes_a_second),
+        packs_{repository},
+        blobs_(repository) {}
+
+  Result<Manifest> Run() {
+    if (Status s = repository_.CheckIdentity(); !s.ok()) return s;
+    if (Status s = repository_.MendConfig(); !s.ok()) return s;
+    for (bool announced = false; !announced;) {
+      const Result<bool> outcome = Announce();
+      if (!outcome.ok()) return outcome.status();
+      announced = *outcome;
+    }
+    Status status = SaveAll();
+    blocks_.reset();
+    if (holds_) (void)Hold(/*seconds=*/0);  // or else it expires
+    if (status.ok()) status = Commit();
+    // A prune removes what stays here.
+    if (status.ok() || !has_progress_) (void)repository_.Remove(made_.id, kDone);
+    if (!status.ok()) return status;
+    if (made_.whole()) fetcher_.NoteDone();
+    return made_;
+  }
+
+ private:
+  // Tells prunes what this backup builds on. False: one has removed some of that just before.
+  Result<bool> Announce() {
+    const Result<Contents> contents = repository_.List();
+    if (!contents.ok()) return contents.status();
+    const Result<uint64_t> distrusted = repository_.ReadDistrusted();
+    if (!distrusted.ok()) return distrusted.status();
+    const uint64_t last = contents->empty() ? 0 : contents->begin()->first.number;
+    if (Status s = Plan({std::max(last, *distrusted) + 1, packs_.run}); !s.ok()) return s;
+    const auto sources = ChooseBase(*contents, options_.full ? last : *distrusted);
+    if (!sources.ok()) return sources.status();
+    if (Status s = repository_.Write(base_, kBegun); !s.ok()) return s;
+    const Result<Contents> now = repository_.List();
+    if (!now.ok()) return now.status();
+    const bool stay = std::ranges::all_of(*sources, [&](BackupId id) {
+      return now->contains(id) && now->at(id) == contents->at(id);
+    });
+    if (Status s = stay ? OkStatus() : repository_.Remove(made_.id); !s.ok()) return s;
+    return stay;
+  }
+
+  Status Plan(BackupId id) {
+    Result<cairnpb::BackupPlan> plan = fetcher_.Plan();
+    if (!plan.ok()) return plan.status();
+    plan_ = *std::move(plan);
+    if (plan_.cluster() == 0) {
+      return {StatusCode::kFailedPrecondition,
+              "the member is too old for repositories; upgrade it, or run `cairn backup FILE`"};
+    }
+    began_ = renewed_ = cluster_.Now();
+    next_note_ = began_ + kLeastBetweenNotes;
+    made_ = {};
+    made_.id = id;
+    made_.unix_seconds = plan_.head().unix_seconds();
+    made_.scheduled_by = options_.scheduled_by;
+    made_.cluster = plan_.cluster();
+    made_.applied_index = plan_.applied_index();
+    made_.head = plan_.head().SerializeAsString();
+    return OkStatus();
+  }
+
+  // Takes each tree from the newest backup of this cluster that has it, also from an unfinished one.
+  // A cluster without any takes another's, because it may have been restored from that.
+  Result<std::vector<BackupId>> ChooseBase(const Contents& contents, uint64_t distrusted) {
+    base_ = made_;
+    std::vector<BackupId> sources;
+    std::optional<Manifest> foreign;
+    bool known = false;
+    for (const auto& [id, stages] : contents) {
+      if (!stages.finished() && !(stages.has[kBegun] && stages.has[kProgress])) continue;
+      const Result<Manifest> earlier = repository_.Read(id, stages);
+      if (earlier.status().code() == StatusCode::kUnavailable) return earlier.status();
+      if (!earlier.ok()) continue;
+      if (earlier->cluster != made_.cluster) {
+        if (!foreign && id.number > distrusted) foreign = *earlier;
+        continue;
+      }
+      if (!std::exchange(known, true))
+        made_.restarts = earlier->restarts + (made_.applied_index < earlier->applied_index ? 1 : 0);
+      if (id.number <= distrusted) break;
+      if (BuildOn(*earlier)) sources.push_back(id);
+      if (stages.finished() && earlier->missing_stores.empty()) break;
+    }
+    if (!known && foreign && BuildOn(*foreign)) sources.push_back(foreign->id);
+    base_.restarts = made_.restarts;
+    return sources;
+  }
+
+  bool BuildOn(const Manifest& earlier) {
+    bool used = base_.windows.levels == 0 && earlier.windows.levels > 0;
+    if (used) base_.windows = earlier.windows;
+    for (const SavedStore& store : earlier.stores) {
+      if (base_.Find(store.name) != nullptr) continue;
+      base_.stores.push_back(store);
+      used = true;
+    }
+    return used;
+  }
+
+  // The hold begins first, and the blocks are listed last. So they include all that the stores name.
+  Status SaveAll() {
+    const bool has_bytes = std::ranges::any_of(plan_.sources(), [](const auto& source) {
+      return source.store().kind() == objects::kStoreName;
+    });
+    if (has_bytes) {
+      const Status held = Hold(kLongestSilenceSeconds);
+      holds_ = held.ok();
+      if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.message());
+    }
+    for (int place = 0; place < plan_.sources_size(); ++place) {
+      if (Status s = SaveStore(place); !s.ok()) return s;
+    }
+    if (!holds_) return OkStatus();
+    blocks_.emplace(cluster_, meter_, packs_, base_.windows,
+                    [this](bool in_doubt) { return in_doubt ? Renew() : Tick(); });
+    const Result<Tree> windows = blocks_->Run();
+    if (!windows.ok()) return windows.status();
+    made_.windows = *windows;
+    made_.bytes += blocks_->bytes();
+    made_.missing_bytes = blocks_->missing_bytes();
+    return Renew();
+  }
+
+  Status SaveStore(int place) {
+    const cairnpb::BackupStore& store = plan_.sources(place).store();
+    if (NamesBytes(store.kind()) && !holds_) {
+      made_.missing_stores.push_back(store.name());
+      return OkStatus();
+    }
+    const SavedStore* before = base_.Find(store.name());
+    store_ = before != nullptr ? *before : SavedStore();
+    const Result<FetchedStore> got = fetcher_.Fetch(plan_, place, *this, store_.stamp);
+    if (!got.ok() || got->outcome == FetchedStore::kRemoved) return got.status();
+    if (got->outcome == FetchedStore::kUnreadable) {
+      // No cluster can be made without the default store.
+      if (place == 0) return {StatusCode::kUnavailable, got->text};
+      cluster_.Report(got->text);
+      made_.missing_stores.push_back(store.name());
+      return OkStatus();
+    }
+    if (got->outcome == FetchedStore::kSaved) {
+      const Result<Tree> tree = writer_->Finish();
+      if (!tree.ok()) return tree.status();
+      store_ = {store.name(), {}, got->text, store_bytes_, *tree};
+    }
+    store_.description = store.SerializeAsString();
+    made_.stores.push_back(store_);
+    made_.bytes += store_.bytes;
+    return OkStatus();
+  }
+
+  Status Begin(const cairnpb::BackupStore&) override {
+    writer_.emplace(packs_, blobs_, store_.tree);
+    store_bytes_ = 0;
+    return OkStatus();
+  }
+
+  Status Add(std::string_view piece) override {
+    store_bytes_ += piece.size();
+    const uint64_t written = writer_->written();
+    const Status added = archive::VisitEntries(
+        piece,
+        [&](std::string_view key, std::string_view value) { return writer_->Add(key, value); });
+    meter_.Pass(writer_->written() - written);
+    return added;
+  }
+
+  Status Undo(const std::string&) override { return OkStatus(); }
+
+  Status Tick() override {
+    const env::Time now = cluster_.Now();
+    if (Status s = holds_ && now - renewed_ > kBetweenRenewals ? Renew() : OkStatus(); !s.ok())
+      return s;
+    if (now < next_note_) return OkStatus();
+    const Status noted = NoteProgress();
+    next_note_ = cluster_.Now() +
+                 std::clamp(50 * (cluster_.Now() - now), kLeastBetweenNotes, kMostBetweenNotes);
+    return noted;
+  }
+
+  Status NoteProgress() {
+    Manifest progress = made_;
+    progress.unix_seconds += (cluster_.Now() - began_) / env::seconds(1);
+    for (const SavedStore& store : base_.stores) {
+      if (made_.Find(store.name) == nullptr) progress.stores.push_back(store);
+    }
+    const Result<Tree> windows = blocks_ ? blocks_->Progress() : base_.windows;
+    if (!windows.ok()) return windows.status();
+    progress.windows = *windows;
+    has_progress_ = true;
+    return repository_.Write(progress, kProgress);
+  }
+
+  Status Hold(uint32_t seconds) {
+    blockspb::HoldRequest request;
+    request.set_id(packs_.run);
+    request.set_seconds(seconds);
+    request.set_renews(holds_ && seconds > 0);
+    return cluster_.Call("/cairnpb.Blocks/Hold", request.SerializeAsString()).status();
+  }
+
+  Status Renew() {
+    renewed_ = cluster_.Now();
+    const Status held = Hold(kLongestSilenceSeconds);
+    if (held.ok()) return held;
+    return {held.code(),
+            "the cluster no longer keeps the bytes for this backup: " + held.message()};
+  }
+
+  // A prune first removes the announcement of a silent backup, and then looks for its manifest.
+  Status Commit() {
+    made_.added_bytes = packs_.bytes;
+    if (Status s = repository_.CheckIdentity(); !s.ok()) return s;
+    if (Status s = CheckAnnounced(); !s.ok()) return s;
+    if (Status s = repository_.Write(made_, kDone); !s.ok()) return s;
+    const Status announced = CheckAnnounced();
+    if (announced.code() == StatusCode::kAborted) (void)repository_.Remove(made_.id);
+    return announced.ok() ? repository_.Write(made_, kCopy) : announced;
+  }
+
+  Status CheckAnnounced() const {
+    const Status read = repository_.Read(made_.id, kBegun).status();
+    if (read.code() != StatusCode::kNotFound) return read;
+    return {StatusCode::kAborted, "this backup was removed while it ran; make another one"};
+  }
+
+  Cluster& cluster_;
+  const Repository& repository_;
+  const SaveOptions& options_;
+  StoreFetcher fetcher_;
+  Meter meter_;
+  NewPacks packs_;
+  BlobReader blobs_;
+  cairnpb::BackupPlan plan_;
+  Manifest base_, made_;
+  env::Time began_, renewed_, next_note_;
+  bool holds_ = false, has_progress_ = false;
+  // Of the current store:
+  SavedStore store_;  // as in `base_`, until it is saved
+  std::optional<TreeWriter> writer_;
+  uint64_t store_bytes_ = 0;
+
+  std::optional<BlockSaver> blocks_;
+};
+
+}  // namespace
+
+Result<Manifest> Save(Cluster& cluster, const Repository& repository, const SaveOptions& options) {
+  return Saving(cluster, repository, options).Run();
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,22 @@
+// Adds a backup of a running cluster to a repository.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "src/services/backup/repository/repository.h"
+#include "src/services/backup/transfer/cluster.h"
+
+namespace cairn::backup {
+
+struct SaveOptions {
+  uint64_t bytes_a_second = 0;  // 0: no limit
+  bool full = false;            // it builds on no earlier backup
+  std::string scheduled_by = {};
+};
+
+// The result may have gaps, whose reasons are reported. After an error or a crash, the next backup
+// uses most of what this one has written.
+Result<Manifest> Save(Cluster& cluster, const Repository& repository, const SaveOptions& options);
+
+}  // namespace cairn::backup

@@ -1,0 +1,129 @@
+#include "src/services/backup/transfer/store_fetcher.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/services/backup/repository/cipher.h"
+
+namespace cairn::backup {
+namespace {
+
+using cairnpb::BackupPiece;
+using cairnpb::BackupPlan;
+
+// In timeouts: how long a store's copies are tried, and how long one may take for a piece.
+constexpr int kStorePatience = 2, kPiecePatience = 12;
+constexpr env::Duration kBetweenAttempts = env::milliseconds(250);
+
+}  // namespace
+
+Result<BackupPlan> StoreFetcher::Plan() {
+  return cluster_.Ask<BackupPlan>("/cairnpb.Backup/Plan", cairnpb::BackupPlanRequest());
+}
+
+// The backup is good, whatever the answer is.
+void StoreFetcher::NoteDone() {
+  const Status noted = cluster_.Call("/cairnpb.Backup/Done", "").status();
+  if (!noted.ok())
+    cluster_.Report("cairn: the cluster has not noted the time of this backup: " + noted.message());
+}
+
+Result<FetchedStore> StoreFetcher::Fetch(const BackupPlan& plan, int place, PieceSink& sink,
+                                         const std::string& unless) {
+  BackupPlan::Source source = plan.sources(place);
+  label_ = "[" + std::to_string(place + 1) + "/" + std::to_string(plan.sources_size()) + "] " +
+           source.store().name() + ": ";
+  const std::string failure = "the store " + Quoted(source.store().name()) + " cannot be saved: ";
+  const env::Time until = cluster_.Now() + kStorePatience * cluster_.timeout();
+  while (true) {
+    std::vector<BackupPlan::Holder> holders(source.holders().begin(), source.holders().end());
+    std::stable_partition(holders.begin(), holders.end(),
+                          [&](const auto& h) { return !failed_.contains(h.id()); });
+    std::vector<std::string> errors;
+    for (const BackupPlan::Holder& holder : holders) {
+      const Result<FetchedStore> got = FetchFrom(source.store(), holder, sink, unless);
+      if (!got.ok()) return Status(got.status().code(), failure + got.status().message());
+      if (got->outcome != FetchedStore::kUnreadable) return got;
+      failed_.insert(holder.id());
+      errors.push_back(got->text);
+    }
+    const bool last_round = cluster_.Now() >= until;
+    cluster_.Pause(kBetweenAttempts);
+    if (const Result<BackupPlan> now = Plan(); now.ok()) {
+      const auto found = std::ranges::find(now->sources(), source.store().group(),
+                                           [](const auto& s) { return s.store().group(); });
+      if (found == now->sources().end()) {
+        cluster_.Report(label_ + "it has just been removed");
+        return FetchedStore{FetchedStore::kRemoved};
+      }
+      source = *found;
+    }
+    if (last_round) {
+      return FetchedStore{FetchedStore::kUnreadable,
+                          failure + Join(errors, "; ") + ". See `cairn status`"};
+    }
+  }
+}
+
+Result<FetchedStore> StoreFetcher::FetchFrom(const cairnpb::BackupStore& store,
+                                             const BackupPlan::Holder& holder, PieceSink& sink,
+                                             const std::string& unless) {
+  cairnpb::BackupReadRequest request;
+  request.set_reading(RandomNumber());
+  request.set_holder(holder.id());
+  request.set_group(store.group());
+  request.set_held(held_);
+  request.set_unless(unless);
+  for (uint64_t bytes = 0;; request.set_number(request.number() + 1)) {
+    const Result<BackupPiece> piece = AwaitPiece(request, sink);
+    if (!piece.ok()) return piece.status();
+    const bool first = request.number() == 0;
+    if (piece->outcome() == BackupPiece::UNCHANGED && !unless.empty()) {
+      cluster_.Report(label_ + "unchanged");
+      return FetchedStore{FetchedStore::kUnchanged};
+    }
+    if (piece->outcome() == BackupPiece::END && !first) {
+      cluster_.Report(label_ + monitor::Size(bytes) + " from " + holder.name());
+      return FetchedStore{FetchedStore::kSaved, piece->stamp()};
+    }
+    if (piece->outcome() != BackupPiece::PIECE) {
+      const std::string why =
+          holder.name() + ": " + (piece->data().empty() ? "its answer is unknown" : piece->data());
+      if (Status s = first ? OkStatus() : sink.Undo(why); !s.ok()) return s;
+      return FetchedStore{FetchedStore::kUnreadable, why};
+    }
+    if (Status s = first ? sink.Begin(store) : OkStatus(); !s.ok()) return s;
+    if (Status s = sink.Add(piece->data()); !s.ok()) return s;
+    bytes += piece->data().size();
+    if (meter_.IsTimeToReport()) cluster_.Report(label_ + monitor::Size(bytes) + " so far");
+  }
+}
+
+// A holder that has begun may be unreachable for a moment.
+Result<BackupPiece> StoreFetcher::AwaitPiece(const cairnpb::BackupReadRequest& request,
+                                             PieceSink& sink) {
+  const env::Duration timeout = cluster_.timeout();
+  env::Time began = cluster_.Now();
+  std::string progress;  // of a store that is being gathered
+  while (true) {
+    if (Status s = sink.Tick(); !s.ok()) return s;
+    Result<BackupPiece> piece = cluster_.Ask<BackupPiece>("/cairnpb.Backup/Read", request);
+    if (!piece.ok()) return piece;
+    if (piece->outcome() == BackupPiece::PENDING) {
+      if (!piece->data().empty() && std::exchange(progress, piece->data()) != piece->data())
+        began = cluster_.Now();
+      if (cluster_.Now() - began < kPiecePatience * timeout) continue;
+      piece->set_data("it makes no progress; its disk may be stuck");
+    }
+    if (piece->outcome() != BackupPiece::UNREACHABLE || request.number() == 0 ||
+        cluster_.Now() - began >= timeout) {
+      return piece;
+    }
+    cluster_.Pause(kBetweenAttempts);
+  }
+}
+
+}  // namespace cairn::backup

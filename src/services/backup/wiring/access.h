@@ -1,0 +1,39 @@
+// Access: all that opens a repository, as flags and variables give it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "src/services/backup/repository/repository.h"
+
+namespace cairn::backup {
+
+struct Access {
+  std::string place;
+  std::string passphrase = {};              // empty: it is not encrypted
+  std::vector<std::string> variables = {};  // for S3, such as "AWS_REGION=eu-west-1"
+
+  // `files` outlives the result. InvalidArgument: the settings are wrong.
+  Result<std::unique_ptr<Place>> Reach(env::FileSystem& files,
+                                       std::function<bool()> gives_up) const;
+  Result<std::unique_ptr<Repository>> Open(env::FileSystem& files, Repository::Mode mode,
+                                           std::function<bool()> gives_up = nullptr) const;
+};
+void Fields(auto& io, Is<Access> auto& v) { io(v.place, v.passphrase, v.variables); }
+
+inline constexpr size_t kMostKeyFileBytes = 64 << 10;
+// All bytes of a key's file, but for those that editors add around a text.
+Result<std::string> PassphraseIn(std::string_view file);
+// The variables AWS_... of a script for a shell, a file for systemd, or a file of AWS's credentials.
+std::vector<std::string> VariablesIn(std::string_view file);
+// Such as "50MB" or "50MiB/s". Empty or "0": no limit.
+Result<uint64_t> ParseRate(std::string_view text);
+
+// `cairn restore` leaves an Access in this file. The member fetches the bytes, and removes it.
+std::string RefillNoteIn(const std::string& data_dir);
+
+}  // namespace cairn::backup

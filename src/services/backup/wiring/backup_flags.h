@@ -1,0 +1,24 @@
+// The flags of `cairn server` for backups on a schedule.
+#pragma once
+
+#include <optional>
+
+#include "src/services/backup/transfer/schedule.h"
+#include "src/services/backup/wiring/access.h"
+#include "src/services/common/config/common.h"
+#include "src/services/common/config/flags.h"
+
+namespace cairn::config {
+
+struct BackupConfig {
+  backup::Access access;
+  std::string credentials_file;  // it is read again after a failure, because keys change
+  backup::Schedule::Options schedule;
+};
+
+FlagSet BackupFlags();
+// Nothing: this member makes no backups.
+Result<std::optional<BackupConfig>> ReadBackup(const FlagValues& values, TextOfFile read,
+                                               Common* member);
+
+}  // namespace cairn::config

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Backups into a repository, as an operator meets them (docs/operating/backup.md). repository_disaster_test.py has a
+cluster with all services."""
+
+import json
+import random
+import shutil
+import subprocess
+import unittest
+
+from cluster import BINARY, run_cairn, wait_for
+from s3_client import MIB
+from s3_cluster import STEADY_MS, S3Cluster, aws_environment
+
+BODIES = {f"bucket/{size}": random.Random(size).randbytes(size) for size in (10, 5000, 300_000, 9 * MIB)}
+
+
+def fill(cluster):
+    cluster.put_again("key", "saved")
+    cluster.client().put("bucket").ok()
+    for path, body in BODIES.items():
+        cluster.client().put(path, body).ok()
+
+
+def own_flags(member):
+    return [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+
+
+class RepositoryTest(unittest.TestCase):
+    environment = None
+
+    def cairn(self, *arguments, status=0):
+        result = run_cairn(*arguments, environment=self.environment)
+        self.assertEqual(result.returncode, status, result.stdout + result.stderr)
+        return result.stdout if status == 0 else result.stderr
+
+    def back_up(self, cluster, *flags, status=0):
+        return self.cairn("backup", f"--endpoints={cluster.running()[0].client}", *flags, status=status)
+
+    def listed(self, *flags):
+        result = run_cairn("repository", "ls", "--json", *flags, environment=self.environment)
+        return json.loads(result.stdout)["backups"] if result.returncode == 0 else []
+
+    def lose_all_and_restore(self, cluster, *flags):
+        for member in cluster.running():
+            member.kill()
+        for member in cluster.members:
+            shutil.rmtree(member.data_dir)
+            shutil.rmtree(member.disk)
+            told = self.cairn("restore", *flags, *own_flags(member))
+        for member in cluster.members:
+            member.start()
+        for member in cluster.members:
+            wait_for(lambda m=member: not (m.data_dir / "member/refill").exists(), "the bytes are back",
+                     explain=cluster.logs)
+        cluster.wait_whole()
+        self.assertEqual(cluster.get("key"), "saved")
+        for path, body in BODIES.items():
+            self.assertTrue(cluster.client().read(path) == body, path)
+        return told
+
+    def test_another_cairn_keeps_the_backups_and_the_members_fetch_the_bytes_from_it(self):
+        with S3Cluster(size=1) as cluster, S3Cluster(size=1, tls=True) as target:
+            fill(cluster)
+            key = cluster.folder / "key"
+            key.write_text("a passphrase\n")
+            flags = (f"--repository={target.url()}/backups/site a+b/", f"--encryption-key-file={key}")
+            self.assertIn("AWS_ACCESS_KEY_ID", self.back_up(cluster, *flags, status=2))
+            self.environment = {**aws_environment(target.key, cluster.folder),
+                                "AWS_CA_BUNDLE": f"{target.authority.path('ca')}.pem"}
+            self.assertIn("the bucket does not exist", self.back_up(cluster, *flags, status=1))
+            target.client().put("backups").ok()
+            for _ in range(2):
+                self.back_up(cluster, *flags)
+            first, second = self.listed(*flags)
+            self.assertGreater(first["added"], 9 * MIB)
+            self.assertLess(second["added"], 50_000)
+            self.assertIn("--yes", self.cairn("repository", "prune", "--keep=last=1", *flags, status=1))
+            self.cairn("repository", "prune", "--keep=last=1", "--yes", *flags)
+            self.assertIn("1 backup is sound", self.cairn("repository", "check", *flags))
+            self.assertIn("it is encrypted", self.cairn("repository", "ls", flags[0], status=1))
+            self.lose_all_and_restore(cluster, *flags)
+            self.back_up(cluster, *flags)
+            self.assertLess(self.listed(*flags)[-1]["added"], 50_000)
+
+    def test_a_killed_backup_and_a_damaged_file_spoil_no_other_backup(self):
+        with S3Cluster(size=1, extra=["--objects-trash-time=100ms"]) as cluster:
+            fill(cluster)
+            folder = cluster.folder / "backups"
+            place = f"--repository={folder}"
+            self.assertIn("there is no repository", self.cairn("repository", "check", place, status=1))
+            cluster.client().put("bucket/short-lived", BODIES["bucket/300000"]).ok()
+            self.back_up(cluster, place)
+            cluster.client().delete("bucket/short-lived").ok()
+            cluster.wait_objects(lambda o: o["bytes"] <= sum(map(len, BODIES.values())) and not o["trash_bytes"],
+                                 "a finished backup holds no bytes")
+            with subprocess.Popen([BINARY, "backup", f"--endpoints={cluster.members[0].client}", place, "--full",
+                                   "--limit-rate=100KB"], stderr=subprocess.DEVNULL) as slow:
+                wait_for(lambda: list(folder.glob("backups/*.progress")), "it has noted its progress")
+                slow.kill()
+            self.assertEqual([backup["state"] for backup in self.listed(place)], ["whole", "unfinished"])
+            self.cairn("repository", "check", place)
+
+            largest = max(folder.glob("data/*/*"), key=lambda path: path.stat().st_size)
+            with largest.open("r+b") as file:
+                file.write(b"rot")
+            self.assertIn(f"{largest.name} is damaged", self.cairn("repository", "check", place, status=1))
+            self.back_up(cluster, place)
+            self.cairn("repository", "rm", "1", "2", "--yes", place)
+            self.assertFalse(largest.exists())
+            self.cairn("repository", "check", place)
+            self.assertEqual([store["store"] for store in json.loads(
+                self.cairn("repository", "status", "--json", place))["stores"]], ["default", "files"])
+
+    def test_the_schedule_outlasts_its_member_and_names_a_store_that_it_cannot_read(self):
+        cluster = S3Cluster(election_ms=STEADY_MS)
+        place = f"--repository={cluster.folder}/backups"
+        for member in cluster.members:
+            member.extra += [f"--backup-repository={cluster.folder}/backups", "--backup-every=1s",
+                             "--backup-keep=last=2"]
+
+        def newest(state):
+            return next((backup for backup in reversed(self.listed(place)) if backup["state"] == state), None)
+
+        with cluster:
+            fill(cluster)
+            made = wait_for(lambda: (backup := newest("whole")) and backup["size"] > 9 * MIB and backup,
+                            "a backup has the objects", explain=cluster.logs)
+            maker = next(member for member in cluster.members if member.name == made["made_by"])
+            wait_for(lambda: maker.metric("cairn_backup_scheduled_timestamp_seconds") > 0, "a metric has its time")
+            cluster.wait_status("whole cluster")
+            cluster.ensure_created("store", "scratch", f"--members={maker.name}")
+            maker.kill()
+            wait_for(lambda: newest("lacks the store scratch"), "another member saves the rest", explain=cluster.logs)
+            cluster.wait_status(r"has\s+failed.*scratch")
+            self.assertIsNotNone(newest("whole"))
+            self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place))
+
+    def test_wrong_command_lines_say_what_to_do(self):
+        for words, advice in (("backup ls --repository=r", "`cairn repository`"),
+                              ("backup file --encryption-key-file=k", "needs --repository"),
+                              ("backup --repository=r --limit-rate=fast", "such as 50MB"),
+                              ("backup --repository=r --encryption-key-file=/dev/null", "it is empty"),
+                              ("repository ls --repository=ftp://127.0.0.1/r", "https://HOST/BUCKET"),
+                              ("config --backup-every=1m", "needs --backup-repository"),
+                              ("config --backup-repository=r --backup-keep=7", "such as hourly=24")):
+            self.assertIn(advice, self.cairn(*words.split(), status=2))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
