@@ -9,6 +9,7 @@
 #include <string>
 
 #include "src/base/random.h"
+#include "src/base/wire.h"
 #include "src/cluster/archive/state.h"
 #include "src/services/backup/repository/place.h"
 #include "src/services/backup/transfer/cluster.h"

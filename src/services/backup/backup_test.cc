@@ -257,7 +257,9 @@ TEST_F(BackupTest, AnyDamagedOrMissingFileIsNamedAndTheNextBackupIsSound) {
 
 TEST_F(BackupTest, APruneFreesNothingWhileItCannotTellWhatABackupNeeds) {
   ASSERT_TRUE(BackUp().ok());
-  for (auto& [name, bytes] : files_) bytes[0] ^= name.starts_with("backups/") ? 1 : 0;
+  for (auto& [name, bytes] : files_) {
+    if (name.starts_with("backups/")) bytes[0] ^= 1;
+  }
   const size_t count = files_.size();
   EXPECT_THAT(Prune("last=1").message(), HasSubstr("cairn repository rm 1"));
   EXPECT_EQ(files_.size(), count);
@@ -271,7 +273,7 @@ TEST_F(BackupTest, EncryptionHidesTheDataAndNoticesChanges) {
     for (const std::string& plain :
          {BlockOf(2, 0), cluster_.data.keys["1"], std::string("default")})
       EXPECT_EQ(bytes.find(plain.substr(0, 16)), std::string::npos) << name;
-    bytes[40] ^= name.starts_with("data/") ? 1 : 0;
+    if (name.starts_with("data/")) bytes[40] ^= 1;
   }
   EXPECT_EQ(Restores(cluster_.data).code(), StatusCode::kDataLoss);
   passphrase_ = "wrong";
