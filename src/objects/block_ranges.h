@@ -34,4 +34,16 @@ inline std::vector<BlockRange> CommonBlocks(std::span<const BlockRange> a,
   return common;
 }
 
+inline std::vector<BlockRange> BlocksWithout(std::span<const BlockRange> all,
+                                             std::span<const BlockRange> taken) {
+  std::vector<BlockRange> gaps;
+  uint32_t from = 0;
+  for (const BlockRange range : taken) {
+    AppendRange({from, range.begin}, &gaps);
+    from = range.end;
+  }
+  AppendRange({from, kExtentBlocks}, &gaps);
+  return CommonBlocks(all, gaps);
+}
+
 }  // namespace cairn::objects

@@ -44,6 +44,7 @@ enum class FrameType : uint16_t {
   kPull = 16,
   kMore = 17,
   kVerify = 18,
+  kFill = 19,
   // From here on, calls are for DataNode::Serve. These are the store's (src/objects/remote).
   kVisit = 32,
   kCatalogRead = 33,

@@ -36,13 +36,23 @@ void Puller::Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> 
   if (orders_.size() == 1) Begin();
 }
 
+void Puller::Fill(const FillCall& call, Filler::Answer done) {
+  if (std::ranges::count(deleted_, call.copy) > 0) return done(CopyWasDeleted());
+  Cancel(call.copy, {StatusCode::kAborted, "the copy is being refilled"});
+  filler_.Fill(call, std::move(done));
+}
+
 void Puller::Abort(CopyId copy) {
   if (deleted_.size() == kDeletesRemembered) deleted_.pop_front();
   deleted_.push_back(copy);
+  Cancel(copy, CopyWasDeleted());
+}
+
+void Puller::Cancel(CopyId copy, const Status& why) {
   const auto order = std::ranges::find(orders_, copy, &Order::copy);
   if (order == orders_.end()) return;
-  if (order == orders_.begin()) return End(CopyWasDeleted());
-  order->done(CopyWasDeleted());
+  if (order == orders_.begin()) return End(why);
+  order->done(why);
   orders_.erase(order);
 }
 

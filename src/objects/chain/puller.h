@@ -12,6 +12,7 @@
 #include "src/library/node/timer.h"
 #include "src/objects/chain/budget.h"
 #include "src/objects/chain/fetcher.h"
+#include "src/objects/chain/filler.h"
 #include "src/objects/chain/served_disk.h"
 
 namespace cairn::objects {
@@ -25,6 +26,8 @@ class Puller {
   // `done` may run inside a call of this class, and must not call it.
   void Pull(CopyId copy, std::vector<Place> from, std::vector<BlockRange> live, bool partial,
             Disk::OnStatus done);
+  // It goes ahead of a pull into the same copy, whose sources lack blocks.
+  void Fill(const FillCall& call, Filler::Answer done);
   void Abort(CopyId copy);
 
  private:
@@ -52,6 +55,7 @@ class Puller {
     bool publishing = false;
   };
 
+  void Cancel(CopyId copy, const Status& why);
   void Begin();
   void Advance();
   void AppendFetched();
@@ -66,6 +70,7 @@ class Puller {
   std::deque<Order> orders_;
   // A former leader's order may come after its successor's Delete, and would leave a stray file.
   std::deque<CopyId> deleted_;
+  Filler filler_{port_.executor, disk_.disk()};
   Run run_;
   node::Timer pause_;
   node::Timer hung_;

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "src/objects/block_ranges.h"
+
 namespace cairn::objects {
 namespace {
 
@@ -46,6 +48,8 @@ bool ServedCalls::OnCall(const FrameHead& head, std::string_view fields) {
       return OnPull(head.call, fields);
     case FrameType::kVerify:
       return OnVerify(head.call, fields);
+    case FrameType::kFill:
+      return OnFill(head.call, fields);
     default:
       if (head.type < FrameType::kVisit) return false;
       HandOn(head, fields);
@@ -154,6 +158,12 @@ Disk::OnStatus ServedCalls::Settler(uint32_t call) {
   return lifetime_.Guard([this, call](const Status& status) { Settle(call, status); });
 }
 
+NodeClient::Answer<std::vector<BlockRange>> ServedCalls::RangesSettler(uint32_t call) {
+  return lifetime_.Guard([this, call](const Result<std::vector<BlockRange>>& ranges) {
+    Settle(call, ranges.status(), ranges.ok() ? EncodeFields(*ranges) : "");
+  });
+}
+
 bool ServedCalls::OnList(uint32_t call, std::string_view fields) {
   DiskId id;
   CopyId after;
@@ -218,11 +228,18 @@ bool ServedCalls::OnVerify(uint32_t call, std::string_view fields) {
   if (!AreInOrder(live)) {
     Answer(call, {StatusCode::kInvalidArgument, "the ranges are not in order"});
   } else if (ServedDisk* disk = Admit(call, id)) {
-    disk->Verify(copy, live,
-                 lifetime_.Guard([this, call](const Result<std::vector<BlockRange>>& bad) {
-                   Settle(call, bad.status(), bad.ok() ? EncodeFields(*bad) : "");
-                 }));
+    disk->Verify(copy, live, RangesSettler(call));
   }
+  return true;
+}
+
+bool ServedCalls::OnFill(uint32_t call, std::string_view fields) {
+  FillCall fill;
+  if (!DecodeFields(fields, &fill) || !AreInOrder(fill.blocks)) return false;
+  const size_t count = CountBlocks(fill.blocks);
+  if (count > kMaxFillBlocks || fill.data.size() != count * kBlockDataBytes) return false;
+  if (ServedDisk* disk = Admit(call, fill.disk))
+    pullers_.at(&disk->disk())->Fill(fill, RangesSettler(call));
   return true;
 }
 

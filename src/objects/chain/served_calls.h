@@ -48,12 +48,14 @@ class ServedCalls {
   bool OnDelete(uint32_t call, std::string_view fields);
   bool OnPull(uint32_t call, std::string_view fields);
   bool OnVerify(uint32_t call, std::string_view fields);
+  bool OnFill(uint32_t call, std::string_view fields);
   void HandOn(const FrameHead& head, std::string_view fields);
   void BeginFirstRead(ServedDisk& disk, Budget::Loan loan);
   // If the result is null, the call has been answered. Otherwise Settle must answer it.
   ServedDisk* Admit(uint32_t call, DiskId disk);
   void Settle(uint32_t call, const Status& status, std::string_view result = {});
   Disk::OnStatus Settler(uint32_t call);
+  NodeClient::Answer<std::vector<BlockRange>> RangesSettler(uint32_t call);
   void Answer(uint32_t call, const Status& status, std::string_view result = {});
 
   ServedDisks& disks_;

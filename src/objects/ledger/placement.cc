@@ -302,6 +302,15 @@ bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, 
          !IsBeside(keeping, FindDisk(nodes, disk), CopiesOnAMachine(nodes) > 1);
 }
 
+Result<uint64_t> PlanRefill(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  // A repair on another disk would drop the refill's copy.
+  if (const auto disk = PlanRepair(extent, nodes)) return *disk;
+  if (const auto disk = ChooseTarget(extent, nodes, {})) return *disk;
+  if (LacksRoom(nodes))
+    return Status(StatusCode::kResourceExhausted, "the disks for objects are full; add one");
+  return Status(StatusCode::kUnavailable, "no disk for objects is up; give a member --disk");
+}
+
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
   const uint32_t good = GoodCopies(extent);
   if (good < static_cast<uint32_t>(extent.copies_size())) return true;

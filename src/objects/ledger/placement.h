@@ -70,6 +70,9 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 // Whether that disk should keep the rest, if some blocks are in no copy.
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
+// The disk that should take a backup's blocks of an extent without a good copy. Errors are as for
+// ChooseChain.
+Result<uint64_t> PlanRefill(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 // Whether its writer should seal an open extent, because a new one would have better copies.
 bool ShouldRetire(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 

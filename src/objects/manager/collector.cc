@@ -15,14 +15,8 @@ constexpr size_t kCollectedAtOnce = 16;
 
 // This includes what a failed chain wrote beyond the seal.
 std::vector<BlockRange> DeadBlocks(const std::vector<BlockRange>& live) {
-  std::vector<BlockRange> dead;
-  uint32_t from = 0;
-  for (const BlockRange range : live) {
-    if (from < range.begin) dead.push_back({from, range.begin});
-    from = range.end;
-  }
-  if (from < kExtentBlocks) dead.push_back({from, kExtentBlocks});
-  return dead;
+  const BlockRange all{0, kExtentBlocks};
+  return BlocksWithout({&all, 1}, live);
 }
 
 bool IsDropped(const pb::Copy& copy) { return copy.state() == pb::Copy::DROPPED; }

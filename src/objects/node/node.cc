@@ -9,6 +9,7 @@
 #include "src/cluster/member/service_store.h"
 #include "src/cluster/membership/url.h"
 #include "src/net/tls/network.h"
+#include "src/objects/backup/block_calls.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/ledger.h"
@@ -46,6 +47,7 @@ class HostedNode final : public Node {
   }
   member::GroupMember* store() override { return ready_ ? &serving_->group : nullptr; }
   Checks* checks() override { return ready_ && serving_->checks ? &*serving_->checks : nullptr; }
+  BlockCalls* block_calls() override { return checks() ? &*serving_->block_calls : nullptr; }
   std::vector<std::string> unusable_disks() const override {
     std::vector<std::string> all = disks_.unusable;
     if (!twin_.empty()) all.push_back(twin_);
@@ -63,10 +65,11 @@ class HostedNode final : public Node {
 
     member::GroupMember& group;
     bool proposing = false;
-    std::optional<Port> port;  // these four once the ledger has started
+    std::optional<Port> port;  // these five once the ledger has started
     std::unique_ptr<NodeClient> nodes;
     std::optional<Manager> manager;
     std::optional<Checks> checks;
+    std::optional<BlockCalls> block_calls;
     Lifetime lifetime;
   };
 
@@ -241,6 +244,7 @@ Status HostedNode::StartManager() {
       .store_name = kStoreName};
   serving_->manager.emplace(parts, options_.manager);
   serving_->checks.emplace(parts);
+  serving_->block_calls.emplace(parts, port, options_.name);
   return OkStatus();
 }
 

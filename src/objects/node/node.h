@@ -30,6 +30,7 @@ class HostView;
 
 namespace cairn::objects {
 
+class BlockCalls;
 class Checks;
 
 struct NodeOptions {
@@ -79,6 +80,8 @@ class Node {
   virtual member::GroupMember* store() = 0;
   // For `cairn objects check`. It may be null, and is valid in this turn.
   virtual Checks* checks() = 0;
+  // For backups; likewise.
+  virtual BlockCalls* block_calls() = 0;
   // "PATH: REASON" for each.
   virtual std::vector<std::string> unusable_disks() const = 0;
   // Of the data loop; about a second old.

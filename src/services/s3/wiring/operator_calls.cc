@@ -61,15 +61,16 @@ member::GroupMember* OperatorCalls::FilesFor(Handler handler) {
   return record != nullptr ? host_.Find(record->group) : nullptr;
 }
 
+Status OperatorCalls::NotServing() const {
+  return {StatusCode::kUnavailable,
+          host_.stores().Find(objects::kStoreName) == nullptr
+              ? "the cluster has no store `files`; upgrade all members, and start "
+                "one with --listen-s3-urls"
+              : "its copy of the store `files` does not serve; see `cairn status`"};
+}
+
 void OperatorCalls::Begin(Handler handler, const Call& call) {
-  const auto refuse = [this](const Call& refused) {
-    refused.answer(
-        Status(StatusCode::kUnavailable,
-               host_.stores().Find(objects::kStoreName) == nullptr
-                   ? "the cluster has no store `files`; upgrade all members, and start "
-                     "one with --listen-s3-urls"
-                   : "its copy of the store `files` does not serve; see `cairn status`"));
-  };
+  const auto refuse = [this](const Call& refused) { refused.answer(NotServing()); };
   if (FilesFor(handler) == nullptr) return refuse(call);
   // A long check must outlast an election, and catches up by itself.
   if (handler == &OperatorCalls::Check) return Check(*FilesFor(handler), call);

@@ -22,6 +22,8 @@ class OperatorCalls {
   OperatorCalls(env::Executor& executor, member::HostView& host, objects::Node& node);
 
   std::vector<frontend::RootCall> All();
+  // Why this member cannot use the store `files`.
+  Status NotServing() const;
 
  private:
   struct Call {

@@ -14,6 +14,7 @@
 #include "src/cluster/monitor/page_files.h"
 #include "src/cluster/monitor/words.h"
 #include "src/net/tls/network.h"
+#include "src/objects/backup/block_calls.h"
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 #include "src/services/s3/wiring/objects_command.h"
@@ -127,15 +128,33 @@ class RunningS3 final : public frontend::Running {
     auto& resume = std::ranges::find(all, calls::kResume, &frontend::RootCall::path)->handler;
     resume = [this, then = resume](std::string_view request, env::Time deadline,
                                    const frontend::RootCall::Answer& answer) {
-      for (const auto& check : resume_checks_) {
-        if (const Status allowed = check(); !allowed.ok()) return answer(allowed);
-      }
+      if (const Status allowed = HaveTenantsReclaimed(); !allowed.ok()) return answer(allowed);
       then(request, deadline, answer);
     };
+    using Kind = objects::BlockCalls::Kind;
+    for (const auto& [name, kind] :
+         {std::pair("Hold", Kind::kHold), std::pair("List", Kind::kList),
+          std::pair("Read", Kind::kRead), std::pair("Refill", Kind::kRefill)}) {
+      all.push_back({std::string("/cairnpb.Blocks/") + name,
+                     std::bind_front(&RunningS3::ServeBlocks, this, kind)});
+    }
     return all;
   }
 
  private:
+  Status HaveTenantsReclaimed() const {
+    for (const auto& check : resume_checks_) {
+      if (Status s = check(); !s.ok()) return s;
+    }
+    return OkStatus();
+  }
+  void ServeBlocks(objects::BlockCalls::Kind kind, std::string_view request, env::Time,
+                   frontend::RootCall::Answer answer) {
+    objects::BlockCalls* blocks = hosted_->node().block_calls();
+    if (blocks == nullptr) return answer(calls_.NotServing());
+    blocks->Serve(kind, request, HaveTenantsReclaimed(), std::move(answer));
+  }
+
   const ClusterId cluster_;
   const bool has_disks_;
   const std::string url_;

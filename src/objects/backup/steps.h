@@ -1,0 +1,35 @@
+// What the files behind BlockCalls share. Each call has a ManagerContext of its own.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "proto/cairn/blocks.pb.h"
+#include "src/objects/chain/fetcher.h"
+#include "src/objects/manager/context.h"
+
+namespace cairn::objects {
+
+// block_calls.cc. InvalidArgument: they are too many for one call, or not in order.
+Result<std::vector<BlockRange>> RangesOf(const blockspb::Blocks& blocks);
+void SetBlocks(ExtentId extent, const std::vector<BlockRange>& ranges, blockspb::Blocks* to);
+// Makes the context as recent as this call.
+env::Routine<Status> LookAfresh(ManagerContext& context);
+env::Routine<Status> SetHold(ManagerContext& context, uint64_t id, uint32_t seconds);
+
+// block_reads.cc
+env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& fetcher,
+                                             const std::string& node,
+                                             const blockspb::Blocks& request);
+
+// lacking.cc: makes the records show which extents lack a copy. Unavailable: they do not yet.
+env::Routine<Status> SettleLacking(ManagerContext& context, const Status& reclaimed);
+// Takes the extents without a good copy from their writers, so that no further block is named.
+env::Routine<Status> ReleaseLacking(ManagerContext& context);
+
+// refill.cc
+env::Routine<Status> RefillExtent(ManagerContext& context, Caller& caller,
+                                  const blockspb::RefillRequest& request);
+
+}  // namespace cairn::objects
