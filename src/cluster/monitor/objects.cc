@@ -35,7 +35,9 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
   warn(Objects::Disk::AWAY, "objects_disk_away", "away.",
        "Start its machine, or mount it. Check that the members reach its data port.");
   warn(Objects::Disk::LOST, "objects_disk_lost", "lost, after a long time away.",
-       "Bring it back, or put an empty one in its place.");
+       objects.extents_without_good_copy() > 0
+           ? "Bring it back. It may have the only copy of some bytes."
+           : "Bring it back, or put an empty one in its place.");
   warn(Objects::Disk::FULL, "objects_disk_full", "full.", "Delete objects, or add a disk.");
   const bool full =
       std::ranges::count(objects.disks(), Objects::Disk::FULL, &Objects::Disk::state) > 0;
@@ -77,12 +79,13 @@ void CheckSingleCopy(const cairnpb::Report& report, Findings& found) {
 
 void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
   if (objects.extents_without_good_copy() > 0) {
-    WarnOfObjects(
-        "objects_unreadable",
-        Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
-            " no good copy. Reads of some objects may fail.",
-        "Bring back the disks that are away. `cairn objects check --quick` names the objects.",
-        found);
+    found.push_back(
+        {cairnpb::Problem::WARNING, "objects_unreadable",
+         Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
+             " no good copy. Some objects or files cannot be read.",
+         "Bring back the disks that are away, or run `cairn repository refill --repository=PLACE`. "
+         "This names what is still lost, and asks before it drops that:",
+         "docs/operating/disks.md#lost-bytes", "cairn objects drop-lost"});
   }
   if (objects.missing_copies() > 0) {
     WarnOfObjects("objects_lack_copies",

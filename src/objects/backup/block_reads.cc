@@ -1,5 +1,3 @@
-#include <absl/algorithm/container.h>
-
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -10,6 +8,7 @@
 #include "src/base/wire.h"
 #include "src/objects/backup/steps.h"
 #include "src/objects/block_ranges.h"
+#include "src/objects/ledger/losses.h"
 #include "src/objects/manager/audit.h"
 
 namespace cairn::objects {
@@ -101,19 +100,6 @@ Result<pb::ExtentRecord> RecordOf(const ManagerContext& context, ExtentId id) {
   return *found && extent.random() == id.random ? extent : pb::ExtentRecord();
 }
 
-// A disk that is being surveyed may have copies that the records do not know.
-bool MayStillAppear(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
-  for (const pb::NodeRecord& node : nodes) {
-    for (const pb::DiskRecord& disk : node.disks()) {
-      if (disk.state() == pb::DiskRecord::UP && disk.surveyed() != disk.turn()) return true;
-      const auto is_there = [&](const pb::Copy& copy) { return copy.disk() == disk.id(); };
-      if (disk.state() == pb::DiskRecord::AWAY && absl::c_any_of(ReadableCopies(extent), is_there))
-        return true;
-    }
-  }
-  return false;
-}
-
 }  // namespace
 
 // A block with the right checksum is right, however old the records are. Only one that is absent
@@ -145,7 +131,7 @@ env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& f
     if (attempt == 0 || sources.places != PlacesThatAreUp(*extent, context.nodes(), node)) continue;
     if (!answered.ok() || MayStillAppear(*extent, context.nodes())) break;
     // So the status shows the loss.
-    if (GoodCopies(*extent) > 0) (void)co_await Audit(context, id.number, AuditDepth::kGoodCopies);
+    if (GoodCopies(*extent) > 0) (void)co_await Audit(context, id.number, AuditDepth::kAllCopies);
     co_return EncodeReadReply(id, runs, CountBlocks(*missing));
   }
   co_return Status(StatusCode::kUnavailable, "the disks of the extent " +

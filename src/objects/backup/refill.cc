@@ -1,7 +1,5 @@
 // A refill is a repair whose blocks come from outside. It takes the extent's one pending copy. As in
 // a repair, the record calls that partial before a file with holes is published.
-#include <absl/algorithm/container.h>
-
 #include <optional>
 #include <utility>
 
@@ -125,6 +123,8 @@ env::Routine<Status> Refill::Finish(const std::vector<BlockRange>& given) {
   if (whole || lost != before->lost) {
     const Status published = co_await Publish(whole);
     if (!published.ok()) co_return published;
+    // So the ledger knows which blocks are still lost.
+    if (!lost.empty()) (void)co_await Audit(context_, id_.number, AuditDepth::kAllCopies);
   } else {
     // Otherwise each repeated refill would leave another copy.
     (void)co_await Send(FillCall::Step::kDiscard);

@@ -95,6 +95,14 @@ void Listing::Visit(const mvcc::KeyValue& record) {
 }
 
 Result<bool> Listing::Step() {
+  if (scanned_) return then_();
+  Result<bool> more = Scan();
+  if (!more.ok() || *more || then_ == nullptr) return more;
+  scanned_ = true;
+  return true;
+}
+
+Result<bool> Listing::Scan() {
   for (size_t spent = 0; spent < kStepRecords;) {
     const size_t before = visited_;
     const Result<bool> more = scan_->Step(kStepRecords + kRecordsPerSeek, kStepBytes,

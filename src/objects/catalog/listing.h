@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "src/base/status.h"
 #include "src/store/mvcc/store.h"
@@ -45,9 +46,12 @@ class Listing {
 
   // Looks at a few hundred records. Returns true if there is more to do.
   Result<bool> Step();
+  // Adds steps behind the last record. Unlike the Taker, they may use the store.
+  void Then(absl::AnyInvocable<Result<bool>()> step) { then_ = std::move(step); }
   const ListPlan& plan() const { return plan_; }
 
  private:
+  Result<bool> Scan();
   void Seek(size_t limit, bool probe);
   void Visit(const mvcc::KeyValue& record);
 
@@ -55,6 +59,8 @@ class Listing {
   const ListPlan plan_;
   const std::string end_;
   Taker take_;
+  absl::AnyInvocable<Result<bool>()> then_;
+  bool scanned_ = false;
   std::string next_;  // no key before it is wanted
   Verdict verdict_ = Verdict::kMore;
   // Of the present piece of the scan:

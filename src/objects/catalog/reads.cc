@@ -14,6 +14,7 @@
 #include "src/objects/catalog/preconditions.h"
 #include "src/objects/catalog/records.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/losses.h"
 #include "src/objects/ledger/slices.h"
 
 namespace cairn::objects {
@@ -37,6 +38,32 @@ std::optional<ListRange> WantedBytes(const catalogpb::Get& get,
   return ListRange{begin, end - begin};
 }
 
+// A lost object stays in lists, or a mirror would delete its own copy. But it matches no file, and
+// is older than all. So copy tools send it again, and fail to fetch it.
+Result<bool> MarkSomeLost(mvcc::Store& store, uint64_t bucket, int* next,
+                          catalogpb::ReadReply* reply) {
+  constexpr size_t kWorkOfAStep = 128, kEtagDigits = 32;
+  CatalogRecords records(store, /*waits=*/true);
+  Losses losses(store);
+  for (size_t work = 0; work < kWorkOfAStep && *next < reply->objects_size(); ++work) {
+    catalogpb::Listed& listed = *reply->mutable_objects((*next)++);
+    catalogpb::Object& object = *listed.mutable_object();
+    const std::string key = object.superseded() == 0
+                                ? catalog_keys::Object(bucket, listed.key())
+                                : catalog_keys::Version(bucket, listed.key(), object.id());
+    catalogpb::ObjectRecord record;
+    if (!records.Find(key, &record) || record.object().id() != object.id()) continue;
+    work += record.list().count();
+    const Result<Loss> loss = losses.Of(record.list(), {0, record.list().bytes()});
+    if (!loss.ok()) return loss.status();
+    if (loss->lost_bytes == 0) continue;
+    object.set_etag(std::string(kEtagDigits, '0'));
+    object.set_modified(0);
+  }
+  if (!records.failure().ok()) return records.failure();
+  return *next < reply->objects_size();
+}
+
 class CatalogRead {
  public:
   CatalogRead(mvcc::Store& store, const catalogpb::Read& read, bool waits,
@@ -56,6 +83,12 @@ class CatalogRead {
       return Unfinished{nullptr, records_.cold_key()};
     }
     if (!records_.failure().ok()) return records_.failure();
+    const bool lists_objects = read_.has_list_objects() || read_.has_list_versions();
+    if (listing_ != nullptr && lists_objects && MayHaveLosses(store_)) {
+      listing_->Then(
+          [&store = store_, bucket = preconditions_.bucket.id(), next = 0,
+           reply = reply_]() mutable { return MarkSomeLost(store, bucket, &next, reply); });
+    }
     return Unfinished{std::move(listing_), {}};
   }
 
@@ -189,6 +222,8 @@ class CatalogRead {
     if (!wanted) return get.part() != 0 ? catalogpb::NO_SUCH_PART : catalogpb::INVALID_RANGE;
     reply_->set_offset(wanted->offset);
     reply_->set_length(wanted->length);
+    if (record.list().count() > 0 && MayHaveLosses(store_))
+      records_.Note(CheckBytes(record, *wanted, get.head()));
     if (get.head()) return catalogpb::OK;
 
     const uint64_t data_bytes = record.data().size();
@@ -201,6 +236,19 @@ class CatalogRead {
     range.set_offset(std::max(wanted->offset, data_bytes) - data_bytes);
     range.set_length(wanted->length - reply_->data().size());
     return AddSlices(range);
+  }
+
+  // A download fails before its first byte, so that its client overwrites no good file. It waits
+  // for disks that are away.
+  Status CheckBytes(const catalogpb::ObjectRecord& record, ListRange wanted, bool head) {
+    const uint64_t inlined = record.data().size();
+    const uint64_t begin = std::max(wanted.offset, inlined);
+    const uint64_t end = std::max(wanted.offset + wanted.length, inlined);
+    const Result<Loss> loss = Losses(store_).Of(record.list(), {begin - inlined, end - begin});
+    if (!loss.ok()) return loss.status();
+    if (loss->lost_bytes > 0) return {StatusCode::kDataLoss, kBytesAreLost};
+    if (!head || loss->away_bytes == 0) return OkStatus();
+    return {StatusCode::kUnavailable, "the disks of this object are away; see `cairn status`"};
   }
 
   Outcome AddSlices(const catalogpb::Range& range) {

@@ -1,5 +1,7 @@
 #include "src/objects/check/checks.h"
 
+#include <absl/algorithm/container.h>
+
 #include <optional>
 #include <utility>
 #include <vector>
@@ -15,6 +17,7 @@ namespace {
 
 constexpr size_t kMaxChecks = 4;
 constexpr env::Duration kCheckAbandonedAfter = env::seconds(30);
+constexpr env::Duration kSurveyPatience = env::seconds(10);
 
 // Returns the extents with lost blocks.
 env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context, AuditDepth depth,
@@ -40,12 +43,25 @@ env::Routine<Result<AuditOutcomes>> CheckExtents(ManagerContext& context, AuditD
   }
 }
 
+// Until a disk has shown its files, no byte counts as lost. One that hangs must not stop the check.
+env::Routine<> AwaitSurveys(ManagerContext& context) {
+  const auto is_surveyed = [](const pb::NodeRecord& node) {
+    return absl::c_all_of(node.disks(), [](const auto& d) { return d.surveyed() == d.turn(); });
+  };
+  for (const env::Time end = context.now() + kSurveyPatience; context.now() < end;) {
+    context.Observe();
+    if (absl::c_all_of(context.nodes(), is_surveyed)) break;
+    co_await env::Sleep(context.parts.executor, kSurveyPatience / 200);
+  }
+}
+
 env::Routine<Status> CheckAll(ManagerContext& context, diskspb::CheckRequest request,
                               diskspb::CheckReport* report) {
+  co_await AwaitSurveys(context);
   const AuditDepth depth = request.quick() ? AuditDepth::kLastBlock : AuditDepth::kAllCopies;
   const Result<AuditOutcomes> losses = co_await CheckExtents(context, depth, report);
   if (!losses.ok()) co_return losses.status();
-  const Status owners = co_await CheckOwners(context, *losses, report);
+  const Status owners = co_await CheckOwners(context, *losses, request.drop_lost(), report);
   if (!owners.ok()) co_return owners;
   co_return co_await CheckOrphans(context, request.delete_orphans(), report);
 }

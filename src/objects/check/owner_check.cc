@@ -9,15 +9,19 @@
 #include <utility>
 
 #include "proto/cairn/objects.pb.h"
+#include "src/cluster/membership/majority_clock.h"
+#include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/losses.h"
 
 namespace cairn::objects {
 namespace {
 
 using HarmedObject = diskspb::CheckReport::Object;
 
-constexpr size_t kOwnersAtOnce = 256;
+constexpr size_t kOwnersAtOnce = 256, kDroppedAtOnce = 64;
 // Each may wait for the disk, on the loop of all stores.
 constexpr size_t kSlicesInATurn = 64;
 constexpr env::Duration kBetweenComparisons = env::milliseconds(1);
@@ -53,21 +57,26 @@ void Describe(const mvcc::KeyValue& kv, HarmedObject* object) {
   }
 }
 
-uint64_t BytesIn(const Slice& slice, const std::vector<BlockRange>& blocks) {
-  uint64_t bytes = 0;
-  for (const BlockRange range : blocks) {
-    const uint32_t begin = std::max(slice.offset, range.begin * kBlockDataBytes);
-    const uint32_t end = std::min(slice.offset + slice.length, range.end * kBlockDataBytes);
-    if (begin < end) bytes += end - begin;
-  }
-  return bytes;
+// A delete marker comes first, or an older version would pass for the current one. While
+// versioning is suspended, a marker would replace the version null.
+void PlanDelete(const catalogpb::Bucket& bucket, const std::string& key,
+                const catalogpb::Object& object, catalogpb::Write* write) {
+  catalogpb::Delete::Target target;
+  target.set_key(key);
+  target.mutable_conditions()->set_if_id(object.id());
+  catalogpb::Delete& order = *write->mutable_delete_objects();
+  const bool survives = Survives(object, bucket), current = object.superseded() == 0;
+  if (current && (!survives || bucket.versioning() == catalogpb::ENABLED))
+    *order.add_targets() = target;
+  target.set_version(VersionOf(object));
+  if (!current || survives) *order.add_targets() = target;
 }
 
 class OwnerCheck {
  public:
-  OwnerCheck(const ManagerContext& context, const AuditOutcomes& losses,
+  OwnerCheck(const ManagerContext& context, const AuditOutcomes& losses, bool drops,
              diskspb::CheckReport* report)
-      : context_(context), losses_(losses), report_(report) {}
+      : context_(context), losses_(losses), drops_(drops), report_(report) {}
 
   env::Routine<Status> Run();
 
@@ -79,6 +88,7 @@ class OwnerCheck {
     uint32_t slices = 0;
     uint64_t bytes = 0;
     std::map<HarmedObject::Harm, uint64_t> harmed = {};
+    Loss recorded = {};  // only for a drop; a refill may have come since the disks were read
   };
 
   env::Routine<Status> ReadBuckets();
@@ -86,15 +96,20 @@ class OwnerCheck {
   // Returns how many slices it has compared.
   Result<size_t> Compare(Owner& owner);
   Result<bool> IsReferenced(const Owner& owner, const Slice& slice);
-  Status Report(const Owner& owner);
+  env::Routine<Status> Report(const Owner& owner);
+  env::Routine<Status> PlanAbort(const Owner& owner, catalogpb::Write* write);
+  env::Routine<Status> DropPlanned();
 
   const ManagerContext& context_;
   env::Executor& executor_ = context_.parts.executor;
   const AuditOutcomes& losses_;
+  const bool drops_;
+  catalogpb::Batch planned_;
+  std::vector<HarmedObject> doomed_;  // one for each planned write
   diskspb::CheckReport* const report_;
-  std::map<uint64_t, std::string> buckets_;  // their names
-  size_t compared_ = 0;                      // slices since the last pause
-  ExtentId known_;                           // the last extent whose record was found
+  std::map<uint64_t, catalogpb::Bucket> buckets_;
+  size_t compared_ = 0;  // slices since the last pause
+  ExtentId known_;       // the last extent whose record was found
 };
 
 env::Routine<Status> OwnerCheck::Run() {
@@ -114,13 +129,15 @@ env::Routine<Status> OwnerCheck::Run() {
       const Status checked = co_await Check(owner);
       if (!checked.ok()) co_return checked;
     }
+    const Status dropped = co_await DropPlanned();
+    if (!dropped.ok()) co_return dropped;
   }
 }
 
 env::Routine<Status> OwnerCheck::ReadBuckets() {
   const auto note = [this](const mvcc::KeyValue& kv) {
     catalogpb::Bucket bucket;
-    if (ParseRecord(kv.value, &bucket)) buckets_[bucket.id()] = bucket.name();
+    if (ParseRecord(kv.value, &bucket)) buckets_[bucket.id()] = bucket;
     return true;
   };
   const std::string from = catalog_keys::Bucket(""), to = catalog_keys::Behind(from);
@@ -141,7 +158,8 @@ env::Routine<Status> OwnerCheck::Check(Owner& owner) {
     compared_ += *compared;
   } while (owner.bytes < owner.list.bytes());
   report_->set_owners(report_->owners() + 1);
-  co_return owner.harmed.empty() ? OkStatus() : Report(owner);
+  if (owner.harmed.empty()) co_return OkStatus();
+  co_return co_await Report(owner);
 }
 
 Result<size_t> OwnerCheck::Compare(Owner& owner) {
@@ -164,6 +182,9 @@ Result<size_t> OwnerCheck::Compare(Owner& owner) {
                    loss != losses_.end() ? BytesIn(slice, loss->second.lost) : 0) {
       owner.harmed[loss->second.unanswered ? HarmedObject::UNREACHABLE : HarmedObject::LOST] +=
           lost;
+      if (drops_ && !loss->second.unanswered) {
+        if (Status s = Losses(context_.parts.store).Add(slice, &owner.recorded); !s.ok()) return s;
+      }
     }
     ++owner.slices;
     owner.bytes += slice.length;
@@ -189,26 +210,86 @@ Result<bool> OwnerCheck::IsReferenced(const Owner& owner, const Slice& slice) {
 }
 
 // A list that its owner still has was never dropped. So what it lacked, it should have had.
-Status OwnerCheck::Report(const Owner& owner) {
-  const auto bucket = buckets_.find(LedgerKey::LastNumber(owner.key.substr(0, kKindAt)));
-  const auto report = [&](const mvcc::KeyValue& kv) {
+env::Routine<Status> OwnerCheck::Report(const Owner& owner) {
+  const auto bucket = buckets_.find(NumberInKey(owner.key, kBucketAt));
+  const bool is_part = owner.key[kKindAt] == 'p';
+  std::optional<HarmedObject> object;
+  catalogpb::ObjectRecord record;
+  const auto describe = [&](const mvcc::KeyValue& kv) {
     if (ListIn(kv.key, kv.value).value_or(pb::SliceList()).id() != owner.list.id()) return;
+    if (is_part || ParseRecord(kv.value, &record)) Describe(kv, &object.emplace());
+  };
+  Status status = context_.parts.store.Range({.keys = {owner.key, {}}}, describe).status();
+  if (!status.ok() || !object) co_return status;
+  object->set_bucket(bucket != buckets_.end() ? bucket->second.name() : "?");
+  if (owner.recorded.gone_bytes == 0 || bucket == buckets_.end()) {
     for (const auto& [harm, bytes] : owner.harmed) {
-      HarmedObject* object = report_->add_harmed();
-      object->set_bucket(bucket != buckets_.end() ? bucket->second : "?");
       object->set_harm(harm);
       object->set_bytes(bytes);
-      Describe(kv, object);
+      *report_->add_harmed() = *object;
     }
+    co_return OkStatus();
+  }
+  catalogpb::Write write;
+  write.mutable_caller()->set_is_operator(true);
+  write.set_bucket(object->bucket());
+  if (is_part) {
+    status = co_await PlanAbort(owner, &write);
+    if (!write.has_abort_upload()) co_return status;
+    object->set_key(write.key());
+  } else {
+    PlanDelete(bucket->second, object->key(), record.object(), &write);
+  }
+  object->set_bytes(owner.recorded.gone_bytes);
+  doomed_.push_back(*std::move(object));
+  *planned_.add_writes() = std::move(write);
+  if (doomed_.size() >= kDroppedAtOnce || is_part) status = co_await DropPlanned();
+  co_return status;
+}
+
+// A part goes with its whole upload. That may have ended already.
+env::Routine<Status> OwnerCheck::PlanAbort(const Owner& owner, catalogpb::Write* write) {
+  const auto find = [&](const mvcc::KeyValue& kv) {
+    catalogpb::Upload upload;
+    if (!ParseRecord(kv.value, &upload) || upload.id() != NumberInKey(owner.key, kKindAt + 1))
+      return true;
+    write->set_key(upload.key());
+    write->set_abort_upload(upload.id());
+    return false;
   };
-  return context_.parts.store.Range({.keys = {owner.key, {}}}, report).status();
+  const std::string from = catalog_keys::Uploads(NumberInKey(owner.key, kBucketAt), "");
+  const std::string to = catalog_keys::Behind(from);
+  const mvcc::RangeSpec range{.keys = {from, to}};
+  co_return co_await background::Scan(executor_, context_.parts.store, range, find);
+}
+
+env::Routine<Status> OwnerCheck::DropPlanned() {
+  if (doomed_.empty()) co_return OkStatus();
+  planned_.set_time(context_.parts.clock.NowMs());
+  const env::Future<Result<std::string>> applied;
+  context_.parts.propose(EncodeBatch(planned_), applied.Setter());
+  const Result<std::string> bytes = co_await applied;
+  if (!bytes.ok()) co_return bytes.status();
+  catalogpb::BatchReply batch;
+  CHECK(ParseRecord(*bytes, &batch) && batch.replies_size() == planned_.writes_size(),
+        "one reply for each write");
+  for (int i = 0; i < batch.replies_size(); ++i) {
+    const catalogpb::WriteReply& reply = batch.replies(i);
+    const int outcome = reply.deleted().empty() ? reply.outcome() : *reply.deleted().rbegin();
+    if (outcome == catalogpb::CHANGED) continue;  // a client has written it again
+    doomed_[i].set_harm(outcome == catalogpb::OK ? HarmedObject::DROPPED : HarmedObject::LOST);
+    *report_->add_harmed() = std::move(doomed_[i]);
+  }
+  planned_.Clear();
+  doomed_.clear();
+  co_return OkStatus();
 }
 
 }  // namespace
 
 env::Routine<Status> CheckOwners(const ManagerContext& context, const AuditOutcomes& losses,
-                                 diskspb::CheckReport* report) {
-  OwnerCheck check(context, losses, report);
+                                 bool drops, diskspb::CheckReport* report) {
+  OwnerCheck check(context, losses, drops, report);
   co_return co_await check.Run();
 }
 

@@ -7,8 +7,8 @@
 namespace cairn::objects {
 
 // `losses` has the extents with lost blocks. It adds to `report`, and waits while that has many
-// objects.
+// objects. With `drops`, it deletes those whose bytes no known disk may have.
 env::Routine<Status> CheckOwners(const ManagerContext& context, const AuditOutcomes& losses,
-                                 diskspb::CheckReport* report);
+                                 bool drops, diskspb::CheckReport* report);
 
 }  // namespace cairn::objects

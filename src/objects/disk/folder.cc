@@ -47,7 +47,9 @@ Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path,
   if (!bytes.ok()) return bytes.status();
   WireReader reader(codec::WithoutChecksum(*bytes).value_or(""));
   if (reader.Bytes(kDiskMagic.size()) != kDiskMagic) {
-    return Status(StatusCode::kDataLoss, path + " is damaged; empty the folder to make a new disk");
+    return Status(StatusCode::kDataLoss, path +
+                                             " is damaged; give another folder, and keep this one "
+                                             "until `cairn objects check` finds no loss");
   }
   if (reader.U32() != kDiskVersion) {
     return Status(StatusCode::kFailedPrecondition, path + " was written by a newer program");
@@ -57,7 +59,7 @@ Result<DiskId> ReadDiskIdentity(env::FileSystem& files, const std::string& path,
     return Status(StatusCode::kFailedPrecondition,
                   env::ParentOf(path) +
                       " holds the objects of another store; choose another "
-                      "folder, or empty it if they are no longer needed");
+                      "folder, and keep this one: a backup of that store may need its bytes");
   }
   return disk;
 }

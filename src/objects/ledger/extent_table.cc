@@ -175,6 +175,10 @@ void ExtentTable::Damage(const Command::Damage& damage) {
   entry->collect = GoodCopies(entry->record) >= WantedCopies(nodes_.all());
 }
 
+void ExtentTable::NoteLoss(const Command::Loss& loss) {
+  if (Entry* entry = Change(loss.extent())) *entry->record.mutable_lost() = loss.bounds();
+}
+
 void ExtentTable::Survey(const Command::Survey& survey) {
   const pb::DiskRecord* disk = FindDisk(nodes_.all(), survey.disk()).disk;
   if (disk == nullptr || disk->turn() != survey.turn() || disk->surveyed() == disk->turn()) return;
@@ -202,6 +206,7 @@ void ExtentTable::SurveyFiles(uint64_t disk, const Command::Survey::Item& item, 
     MaybeMarkDamaged(FindCopy(&record, disk, generation));
   }
   for (const uint32_t generation : item.present()) {
+    record.clear_lost();
     pb::Copy* copy = FindCopy(&record, disk, generation);
     if (copy == nullptr) {
       // Nobody knows which blocks this file has, but those with a right checksum are right.
@@ -352,6 +357,7 @@ void ExtentTable::Save() {
   for (auto& [extent, entry] : entries_) {
     if (!entry.changed) continue;
     pb::ExtentRecord& record = entry.record;
+    if (GoodCopies(record) > 0) record.clear_lost();
     if (IsDead(record)) {
       for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
     }

@@ -28,6 +28,7 @@ class ExtentTable {
   void RemoveReference(uint64_t extent);
 
   void Damage(const Command::Damage& damage);
+  void NoteLoss(const Command::Loss& loss);
   void Survey(const Command::Survey& survey);
   // Returns the generation of the pending copy, or 0 if a move needs none.
   Result<uint32_t> BeginCopy(const Command::BeginCopy& begin);

@@ -126,6 +126,8 @@ struct Ledger::Parts {
       for (const uint64_t handle : command.release().handles()) sessions.Release({session, handle});
     } else if (command.has_damage()) {
       extents.Damage(command.damage());
+    } else if (command.has_loss()) {
+      extents.NoteLoss(command.loss());
     } else if (command.has_update_disks()) {
       nodes.Update(command.update_disks());
     } else if (command.has_drain()) {

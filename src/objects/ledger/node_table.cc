@@ -51,7 +51,8 @@ bool IsNamesake(const pb::NodeRecord& known, const pb::NodeRecord& started) {
 std::string TwinAdvice(FoundDisk holder) {
   const std::string &node = holder.node->name(), &path = holder.disk->path();
   return "it has the identity of " + path + " of " + node +
-         ", so one is a clone of the other; empty the clone, or stop it and run `cairn disk "
+         ", so one is a clone of the other; give the clone's machine a new folder, or stop it and "
+         "run `cairn disk "
          "drain " +
          node + " " + path + " --cancel`";
 }

@@ -81,13 +81,11 @@ bool HasAskedAll(const pb::ExtentRecord& extent, const std::vector<AskedCopy>& a
   });
 }
 
-}  // namespace
-
-env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
-                                         AuditDepth depth) {
+env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t number,
+                                               AuditDepth depth) {
   AuditOutcome outcome;
   for (int attempt = 1; attempt <= kAuditAttempts; ++attempt) {
-    outcome.unanswered = false;
+    outcome.unanswered = outcome.in_doubt = false;
     outcome.lost.clear();
     Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(number);
     if (!live.ok()) co_return live.status();
@@ -101,6 +99,7 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
     bool answered = false, damage = false;
     for (const AskedCopy& one : asked) {
       (one.bad ? answered : outcome.unanswered) = true;
+      outcome.in_doubt |= !one.bad && FindDisk(context.nodes(), one.copy.disk()).up();
       if (one.bad) outcome.read_blocks += CountBlocks(*live);
       damage |= one.bad && !one.bad->empty();
     }
@@ -126,8 +125,31 @@ env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t numbe
     }
     const bool asked_all = HasAskedAll(*extent, asked);
     outcome.unanswered |= !asked_all;
+    outcome.in_doubt |= !asked_all;
     if (asked_all || outcome.lost.empty() || depth == AuditDepth::kGoodCopies) break;
   }
+  co_return outcome;
+}
+
+}  // namespace
+
+env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
+                                         AuditDepth depth) {
+  Result<AuditOutcome> outcome = co_await AuditCopies(context, number, depth);
+  if (!outcome.ok() || outcome->in_doubt || outcome->read_blocks == 0 ||
+      depth == AuditDepth::kGoodCopies || !RecordsLosses(context.state()))
+    co_return outcome;
+  pb::LedgerCommand command;
+  pb::LedgerCommand::Loss& loss = *command.mutable_loss();
+  loss.set_extent(number);
+  for (const BlockRange range : outcome->lost) {
+    loss.add_bounds(range.begin);
+    loss.add_bounds(range.end);
+  }
+  const std::optional<pb::ExtentRecord> extent = context.FindExtent(number);
+  if (!extent || absl::c_equal(extent->lost(), loss.bounds())) co_return outcome;
+  const Status noted = co_await context.Propose(command);
+  if (!noted.ok()) co_return noted;
   co_return outcome;
 }
 

@@ -1,5 +1,6 @@
 #include <optional>
 
+#include "src/objects/manager/audit.h"
 #include "src/objects/manager/passes.h"
 
 namespace cairn::objects {
@@ -20,6 +21,11 @@ env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background
   if (!disk) co_return;
   const Status copied = co_await CopyExtent(context, number, *disk, /*replaces=*/0);
   copied.ok() ? job.Advance() : job.Note(OfExtent(number, copied));
+  if (copied.code() == StatusCode::kDataLoss && extent->lost().empty() &&
+      RecordsLosses(context.state())) {
+    const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kAllCopies);
+    job.Note(audit.status());
+  }
 }
 
 }  // namespace

@@ -67,9 +67,10 @@ Status OwnDisks::RefuseClone(const Slot& slot) {
     const std::string& path = other.options.path;
     const bool same = other.seen == slot.seen;
     if ((same && other.served) || (path == home && (same || other.seen == DiskId()))) {
-      return {StatusCode::kAlreadyExists, "it has the identity of " + path +
-                                              "; empty it if it is a clone, or leave out " +
-                                              "--disk=" + path + " if that disk has moved here"};
+      return {StatusCode::kAlreadyExists,
+              "it has the identity of " + path +
+                  "; leave it out if it is a clone, or else leave out --disk=" + path +
+                  " if that disk has moved here"};
     }
   }
   if (folder.empty() || home == slot.options.path) return OkStatus();

@@ -19,6 +19,7 @@
 #include "src/services/mount/wiring/fill_calls.h"
 #include "src/services/mount/wiring/fs_command.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
+#include "src/services/mount/wiring/lost_files.h"
 #include "src/services/mount/wiring/mount_flags.h"
 #include "src/services/mount/wiring/operator_calls.h"
 
@@ -32,6 +33,7 @@ class RunningMounts final : public frontend::Running {
   RunningMounts(const frontend::Process& process, std::unique_ptr<HostedMounts> hosted)
       : executor_(process.env.executor),
         host_(process.host),
+        lost_files_(host_, *process.objects.node),
         hosted_(std::move(hosted)),
         calls_(executor_, host_, *process.objects.node, process.self),
         fills_(executor_, host_, *process.objects.node, *hosted_, process.self) {
@@ -44,7 +46,8 @@ class RunningMounts final : public frontend::Running {
   void AddMetrics(frontend::MetricsText* page) const override;
   std::vector<frontend::RootCall> RootCalls() override {
     return {{kOperatorCall, std::bind_front(&OperatorCalls::Operate, &calls_)},
-            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_)}};
+            {kFillCall, std::bind_front(&FillCalls::Serve, &fills_)},
+            lost_files_.AsCall()};
   }
 
  private:
@@ -59,6 +62,7 @@ class RunningMounts final : public frontend::Running {
 
   env::Executor& executor_;
   member::HostView& host_;
+  LostFiles lost_files_;
   const std::unique_ptr<HostedMounts> hosted_;
   OperatorCalls calls_;
   FillCalls fills_;

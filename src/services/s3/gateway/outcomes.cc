@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "src/objects/ledger/losses.h"
+
 namespace cairn::s3 {
 
 Error ErrorOfOutcome(catalogpb::Outcome outcome) {
@@ -63,6 +65,7 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
 
 Error ErrorOfStore(const Status& status) {
   using enum ErrorCode;
+  if (status.message() == objects::kBytesAreLost) return ErrorOfBytes(status);
   if (status.outcome_unknown()) {
     return {kServiceUnavailable, "the write may or may not take effect: " + status.message()};
   }

@@ -16,6 +16,8 @@ inline constexpr char kDrain[] = "/cairnpb.Objects/Drain";
 inline constexpr char kRemoveDisks[] = "/cairnpb.Objects/RemoveDisks";
 // A diskspb::CheckRequest. The answer is a diskspb::CheckReport.
 inline constexpr char kCheck[] = "/cairnpb.Objects/Check";
+// The file systems serve this one. See diskspb::LostFilesRequest.
+inline constexpr char kLostFiles[] = "/cairnpb.Mount/LostFiles";
 // Ends the alarms of the store `files`. It may be repeated. The answer is empty.
 inline constexpr char kDisarm[] = "/cairnpb.Objects/Disarm";
 // The request is a node's name, and the answer the text of its token.

@@ -1,7 +1,10 @@
 #include "src/services/s3/wiring/disk_command.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <cstdio>
+#include <map>
 
 #include "proto/cairn/disks.pb.h"
 #include "src/base/invalid.h"
@@ -52,6 +55,7 @@ Result<diskspb::Choice> ChoiceOf(const Invocation& call) {
   if (call.operands.size() > 1) choice.set_path(call.operands[1]);
   choice.set_cancel(call.On("cancel"));
   choice.set_fewer_copies(call.On("fewer-copies"));
+  choice.set_force(call.On("force"));
   return choice;
 }
 
@@ -93,14 +97,14 @@ Status AwaitDrain(RootClient& cluster, const cairnpb::Objects& chosen) {
   }
 }
 
-std::string LineOf(const diskspb::CheckReport::Object& object) {
-  using Harmed = diskspb::CheckReport::Object;
-  const char* harm = object.harm() == Harmed::LOST          ? "lost"
-                     : object.harm() == Harmed::UNREACHABLE ? "unreachable"
-                                                            : "unreferenced";
-  return std::string(harm) + "\t" + std::to_string(object.bytes()) + "\ts3://" +
-         Printable(object.bucket() + "/" + object.key()) +
-         (object.detail().empty() ? "" : "\t" + Printable(object.detail()));
+using Harmed = diskspb::CheckReport::Object;
+using HarmCounts = std::map<Harmed::Harm, uint64_t>;
+
+void SayHarm(const Harmed& object, const std::string& name, HarmCounts* counts) {
+  ++(*counts)[object.harm()];
+  frontend::Say(absl::AsciiStrToLower(Harmed::Harm_Name(object.harm())) + "\t" +
+                std::to_string(object.bytes()) + "\t" + Printable(name) +
+                (object.detail().empty() ? "" : "\t" + Printable(object.detail())));
 }
 
 std::string ProgressOf(const diskspb::CheckReport& report) {
@@ -124,6 +128,47 @@ void SaySummary(const diskspb::CheckReport& report, bool deleted) {
                   Counted(orphans.files(), "orphan", "orphans") + " on the disk " +
                   Printable(orphans.path() + " of " + orphans.node()));
   }
+}
+
+// Prints the objects that are harmed, and returns the last report.
+Result<diskspb::CheckReport> RunCheck(RootClient& cluster, diskspb::CheckRequest request,
+                                      HarmCounts* counts) {
+  if (const auto found = AskForFigures(cluster); !found.ok()) return found.status();
+  request.set_id(env::posix::RealEnv().loop().random().Next());
+  request.set_begins(true);
+  for (Waiting waiting;; request.set_begins(false)) {
+    auto report =
+        ParsedReply<diskspb::CheckReport>(cluster.Tell(calls::kCheck, request.SerializeAsString()));
+    if (!report.ok()) return report;
+    for (const Harmed& object : report->harmed())
+      SayHarm(object, "s3://" + object.bucket() + "/" + object.key(), counts);
+    if (report->ended()) return report;
+    if (report->harmed().empty()) waiting.Pause(ProgressOf(*report));
+  }
+}
+
+// The check comes first, because it tells the ledger which blocks are lost.
+Result<HarmCounts> VisitLost(RootClient& cluster, bool drops) {
+  HarmCounts counts;
+  diskspb::CheckRequest check;
+  check.set_quick(true);
+  check.set_drop_lost(drops);
+  if (const auto report = RunCheck(cluster, check, &counts); !report.ok()) return report.status();
+  diskspb::LostFilesRequest request;
+  request.set_drops(drops);
+  do {
+    const auto page = ParsedReply<diskspb::LostFiles>(
+        cluster.Ask(calls::kLostFiles, request.SerializeAsString()));
+    if (!page.ok()) return page.status();
+    for (const Harmed& file : page->files())
+      SayHarm(file, file.bucket() + ":" + file.key(), &counts);
+    request.set_from(page->next());
+  } while (!request.from().empty());
+  return counts;
+}
+
+std::string ObjectsOrFiles(uint64_t count) {
+  return Counted(count, "object or file", "objects and files");
 }
 
 }  // namespace
@@ -203,34 +248,57 @@ Printed ListNodes(RootClient& cluster, const Invocation& call) {
 }
 
 Printed CheckObjects(RootClient& cluster, const Invocation& call) {
-  if (const auto found = AskForFigures(cluster); !found.ok()) return found.status();
   diskspb::CheckRequest request;
-  request.set_id(env::posix::RealEnv().loop().random().Next());
-  request.set_begins(true);
   request.set_quick(call.On("quick"));
   request.set_delete_orphans(call.On("delete-orphans"));
+  HarmCounts counts;
+  const Result<diskspb::CheckReport> report = RunCheck(cluster, request, &counts);
+  if (!report.ok()) return report.status();
+  SaySummary(*report, request.delete_orphans());
   uint64_t harmed = 0;
-  for (Waiting waiting;; request.set_begins(false)) {
-    const auto report =
-        ParsedReply<diskspb::CheckReport>(cluster.Tell(calls::kCheck, request.SerializeAsString()));
-    if (!report.ok()) return report.status();
-    for (const diskspb::CheckReport::Object& object : report->harmed())
-      frontend::Say(LineOf(object));
-    harmed += static_cast<uint64_t>(report->harmed_size());
-    if (!report->ended()) {
-      if (report->harmed().empty()) waiting.Pause(ProgressOf(*report));
-      continue;
-    }
-    SaySummary(*report, request.delete_orphans());
-    if (harmed > 0) {
-      return Status(StatusCode::kDataLoss, Counted(harmed, "object lacks", "objects lack") +
-                                               " bytes; see docs/operating/disks.md#the-check");
-    }
-    if (report->lost_blocks() == 0) return std::string("no object has lost bytes\n");
-    return Status(StatusCode::kDataLoss,
-                  "no object lacks bytes, but the trash, a job or a file system lacks " +
-                      Counted(report->lost_blocks(), "block", "blocks"));
+  for (const auto& [harm, count] : counts) harmed += count;
+  if (harmed > 0) {
+    return Status(StatusCode::kDataLoss, Counted(harmed, "object lacks", "objects lack") +
+                                             " bytes; see docs/operating/disks.md#the-check");
   }
+  if (report->lost_blocks() == 0) return std::string("no object has lost bytes\n");
+  return Status(StatusCode::kDataLoss,
+                "no object lacks bytes, but the trash, a job or a file system lacks " +
+                    Counted(report->lost_blocks(), "block", "blocks"));
+}
+
+Printed DropLost(RootClient& cluster, const Invocation& call) {
+  const bool dry = call.On("dry-run"), at_once = call.On("yes") && !dry;
+  Result<HarmCounts> counts = VisitLost(cluster, at_once);
+  if (!counts.ok()) return counts.status();
+  const uint64_t lost = (*counts)[Harmed::LOST];
+  if (!dry && !at_once && lost > 0) {
+    const std::string question =
+        "Delete " + ObjectsOrFiles(lost) + " for good, with all their other bytes?";
+    if (Status s = client::ConfirmAlways(call, question); !s.ok()) return s;
+    counts = VisitLost(cluster, /*drops=*/true);
+    if (!counts.ok()) return counts.status();
+  }
+  frontend::Say(dry ? "would drop " + ObjectsOrFiles(lost)
+                    : "dropped " + ObjectsOrFiles((*counts)[Harmed::DROPPED]));
+  if (const uint64_t away = (*counts)[Harmed::UNREACHABLE]) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "disks that are away may have the bytes of " + ObjectsOrFiles(away) +
+                      "; bring them back, or give them up with `cairn disk rm NODE PATH --force`");
+  }
+  if (dry) return std::string();
+  if (const uint64_t left = (*counts)[Harmed::LOST]) {
+    return Status(StatusCode::kAborted,
+                  ObjectsOrFiles(left) + " could not be dropped now; run this again");
+  }
+  const Result<cairnpb::Objects> after = AskForFigures(cluster);
+  if (!after.ok() || after->extents_without_good_copy() == 0) return std::string();
+  return std::string(
+             "The status warns until the lost bytes have left the trash, and all snapshots.\n") +
+         (after->frozen() ? "The trash waits for `cairn objects resume`.\n" : "") +
+         (after->backup_until_ms() > 0
+              ? "Backups hold the trash; `cairn objects release` ends that.\n"
+              : "");
 }
 
 }  // namespace cairn::s3

@@ -96,9 +96,11 @@ Result<DiskOrder> OrderRemoval(const objects::Figures& figures, const diskspb::C
                     (objects::IsDrained(disk) ? "take it out, or stop its machine, and wait 5 s"
                                               : "empty it first with `cairn disk drain`"));
     }
-    if (disk.copies() > disk.dropped() &&
+    if (!choice.force() && disk.copies() > disk.dropped() &&
         (figures.counting || figures.extents_without_good_copy > 0)) {
-      return NotNow("it may have the last copy of some bytes; see `cairn objects check --quick`");
+      return NotNow(
+          "it may have the last copy of some bytes; see `cairn objects drop-lost --dry-run`, and "
+          "add --force if it will never return");
     }
     disk.set_state(DiskRecord::REMOVED);
     *order.command.mutable_update_disks()->add_disks() = std::move(disk);

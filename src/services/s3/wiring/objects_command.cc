@@ -217,6 +217,8 @@ Result<int> AsRoot(const Invocation& call) {
   return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
 }
 
+constexpr frontend::Flag kLastCopyFlag = {"force", "",
+                                          "even if it may have the last copy of some bytes"};
 constexpr frontend::Flag kEndpointUrlFlag = {
     "endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"};
 
@@ -276,7 +278,7 @@ needs the role root of the default store. See docs/operating/disks.md.)",
             {{"no-wait", "", "only begin it"},
              {"cancel", "", "use the disks again, and forget faults and clones"},
              {"fewer-copies", "", "even if too few machines stay for all copies"}}},
-           {"rm", {client::kYesFlag}},
+           {"rm", {client::kYesFlag, kLastCopyFlag}},
            client::ConnectionFlags()},
           "cairn disk drain m2 /mnt/disk1"};
 }
@@ -296,7 +298,7 @@ keeps no list of tokens, and cannot revoke one.)",
            {"rm", "NAME", "forget all disks of one that has stopped", AsRoot<RemoveDisks>}},
           {{"create", {{"token", "FILE", "a new file for the token; default: NAME.token"}}},
            {"ls status", {client::kJsonFlag}},
-           {"rm", {client::kYesFlag}},
+           {"rm", {client::kYesFlag, kLastCopyFlag}},
            client::ConnectionFlags()},
           "cairn node create d1 --token=d1.token"};
 }
@@ -309,6 +311,7 @@ frontend::Command ObjectsCommand() {
 docs/using/s3.md. With users on, the others need the role root of the default store. See
 docs/operating/objects.md and disks.md.)",
           {{"check", "", "read all copies; fail if an object has lost bytes", AsRoot<CheckObjects>},
+           {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
            {"append", "s3://BUCKET/KEY", "append each line of stdin exactly once", AppendLines},
            {"resume", "", "free bytes again after a restore or a recovery", AsRoot<ResumeFreeing>},
            {"release", "", "free the deleted bytes that backups hold; those backups then lack them",
@@ -317,9 +320,11 @@ docs/operating/objects.md and disks.md.)",
           {{"check",
             {{"quick", "", "read only the end of copies that count as good"},
              {"delete-orphans", "", "delete the files that no record names"}}},
+           {"drop-lost",
+            {{"dry-run", "", "only name them"}, {"yes", "", "do not ask; scripts need this"}}},
            {"append", {kEndpointUrlFlag}},
            {"release", {client::kYesFlag}},
-           client::ConnectionFlags("check resume release disarm")},
+           client::ConnectionFlags("check drop-lost resume release disarm")},
           "tail -F app.log | cairn objects append s3://logs/app"};
 }
 

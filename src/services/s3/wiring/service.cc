@@ -206,12 +206,13 @@ frontend::Service AsService(std::vector<OwnPath> own_paths) {
   const frontend::OutsideData bytes{
       .kind = objects::kStoreName,
       .after_backup =
-          "The file has the names of S3's objects, but no bytes of objects. Those are on the\n"
-          "members' disks, which keep them for 48 hours after a backup, even if they are "
-          "deleted.\n",
+          "The file has the names, but no bytes of objects and of the files of file systems.\n"
+          "Those are on the disks, which keep deleted ones for 48 hours after a backup.\n"
+          "To survive the loss of the disks too, use `cairn backup --repository=PLACE`.\n",
       .after_going_back =
           "Start the members with their old --disk. No bytes of objects are freed until you run\n"
-          "`cairn objects resume`. See docs/operating/objects.md#backups\n",
+          "`cairn objects resume`. See docs/operating/objects.md#backups\n"
+          "If those disks are gone, see docs/operating/disks.md#lost-bytes\n",
       .recover_command = [] { return objects::ResumeCommand(ClusterId()); }};
   return {.flags = config::S3Flags(),
           .commands = ObjectsCommands(),
