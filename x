@@ -62,6 +62,7 @@ usage: ./x COMMAND
   soak [options]     compare the store's real files with a model: --seconds N (default 60), --seed S
   bench [options]    measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
   endurance          clients that want more memory than a member has (./x endurance --help); as root
+  endurance --backup total loss with MinIO and Cairn as targets, 200 kills, and 10 GB beside restic
   endurance --bank   a bank on a sharded store: 1,000 kills of gateways and leaders, during splits and merges
   endurance --disks  disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   endurance --append 16 producers append a million lines to one object, while members are killed
@@ -493,6 +494,12 @@ cmd_endurance() {
     packages iproute2 libfaketime python3-kazoo
     build release cairn cairn-sqlite
     exec /usr/bin/python3 -B tests/integration/services_endurance.py "$@"
+  fi
+  if [ "${1:-}" = --backup ]; then
+    shift
+    packages openssl python3-boto3 python3-kazoo restic
+    build release cairn cairn-sqlite
+    exec python3 -B tests/integration/repository_endurance.py "$@"
   fi
   if [ "${1:-}" = --bank ]; then
     shift
