@@ -133,8 +133,10 @@ class RepositoryTest(unittest.TestCase):
             maker.kill()
             wait_for(lambda: newest("lacks the store scratch"), "another member saves the rest", explain=cluster.logs)
             cluster.wait_status(r"has\s+failed.*scratch")
-            self.assertIsNotNone(newest("whole"))
-            self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place))
+            for member in cluster.running():
+                self.assertEqual(member.terminate(), 0)
+            self.assertIn("or the whole one", self.cairn("restore", place, f"--data-dir={cluster.folder}/x", status=1))
+            self.assertIn("LACKS the store scratch", self.lose_all_and_restore(cluster, place, "--backup=latest"))
 
     def test_wrong_command_lines_say_what_to_do(self):
         for words, advice in (("backup ls --repository=r", "`cairn repository`"),

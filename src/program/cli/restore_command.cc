@@ -45,6 +45,22 @@ backup::Access WithRealPaths(backup::Access access) {
   return access;
 }
 
+// The last backup of a dying site often has gaps, while the one before has none.
+Status RefuseGapsIfAvoidable(const backup::Repository& repository, const backup::Manifest& newest) {
+  const Result<backup::Contents> contents = repository.List();
+  if (!contents.ok() || newest.whole()) return contents.status();
+  for (const auto& [id, stages] : *contents) {
+    const Result<backup::Manifest> other = repository.Read(id, stages);
+    if (!stages.finished() || !other.ok() || !other->whole()) continue;
+    return {StatusCode::kFailedPrecondition,
+            "the newest backup, of " + TimeOf(newest) + ", lacks " + GapsOf(newest) +
+                ". Take it with --backup=" + NameIn(*contents, newest.id) +
+                ", or the whole one of " + TimeOf(*other) +
+                " with --backup=" + NameIn(*contents, id)};
+  }
+  return OkStatus();
+}
+
 Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                           datadir::RestoreOptions options,
                                           const RestoreFlags& flags) {
@@ -52,6 +68,9 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   if (!repository.ok()) return repository.status();
   const Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
   if (!manifest.ok()) return manifest.status();
+  if (flags.backup.empty()) {
+    if (Status s = RefuseGapsIfAvoidable(**repository, *manifest); !s.ok()) return s;
+  }
   const std::string note = backup::RefillNoteIn(options.folder.data_dir);
   options.backup = "backup " + std::to_string(manifest->id.number);
   Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");

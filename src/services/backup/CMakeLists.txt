@@ -7,7 +7,7 @@ cairn_library(backup
     transfer/store_fetcher.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD})
 cairn_library(backup_service
-  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/own_cluster.cc wiring/service.cc
+  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/member_job.cc wiring/own_cluster.cc wiring/service.cc
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_service)
 
 cairn_test(backup_test SOURCES backup_test.cc DEPS cairn_backup_service)

@@ -261,8 +261,21 @@ TEST_F(BackupTest, APruneFreesNothingWhileItCannotTellWhatABackupNeeds) {
     if (name.starts_with("backups/")) bytes[0] ^= 1;
   }
   const size_t count = files_.size();
-  EXPECT_THAT(Prune("last=1").message(), HasSubstr("cairn repository rm 1"));
-  EXPECT_EQ(files_.size(), count);
+  EXPECT_THAT(Prune("last=1").message(), HasSubstr("while the backup 1 exists"));
+  EXPECT_GE(files_.size(), count);
+}
+
+TEST_F(BackupTest, APruneNoticesAMissingPackAndKeepsSoundBackupsUntilThereIsANewOne) {
+  ASSERT_TRUE(BackUp().ok());
+  AddBlocks(3, 0, 1);
+  ASSERT_EQ(files_.erase(PackFile({BackUp()->id.run, 0})), 1u);
+  ASSERT_TRUE(BackUp().ok());
+  for (const char* rule : {"last=3", "last=1"})
+    EXPECT_THAT(Prune(rule).message(), HasSubstr("is missing"));
+  EXPECT_TRUE((*Open())->Choose("1").ok());
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_EQ(Prune("last=1"), OkStatus());
+  EXPECT_EQ(Restores(cluster_.data), OkStatus());
 }
 
 TEST_F(BackupTest, EncryptionHidesTheDataAndNoticesChanges) {

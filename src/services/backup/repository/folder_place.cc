@@ -8,9 +8,11 @@ namespace {
 
 class Folder final : public Place {
  public:
-  Folder(env::FileSystem& files, std::string path) : files_(files), path_(std::move(path)) {}
+  Folder(env::FileSystem& files, std::string path, std::function<bool()> gives_up)
+      : files_(files), path_(std::move(path)), gives_up_(std::move(gives_up)) {}
 
   Status Put(const std::string& name, std::string_view bytes) override {
+    if (gives_up_()) return Interrupted();
     const std::string path = PathOf(name);
     if (Status s = files_.CreateDirectories(env::ParentOf(path)); !s.ok()) return s;
     if (Status s = env::ReplaceFile(files_, path, bytes); !s.ok()) {
@@ -32,6 +34,7 @@ class Folder final : public Place {
   }
 
   Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) override {
+    if (gives_up_()) return Interrupted();
     const auto file = files_.Open(PathOf(name), env::OpenMode::kRead);
     if (!file.ok()) return file.status();
     const Result<uint64_t> size = (*file)->Size();
@@ -44,12 +47,14 @@ class Folder final : public Place {
   }
 
   Result<std::vector<std::string>> List(const std::string& folder) override {
+    if (gives_up_()) return Interrupted();
     auto names = files_.List(PathOf(folder));
     if (names.status().code() == StatusCode::kNotFound) return std::vector<std::string>();
     return names;
   }
 
   Status Remove(const std::string& name) override {
+    if (gives_up_()) return Interrupted();
     (void)files_.Remove(PathOf(name) + ".new");  // of an interrupted Put
     const Status removed = files_.Remove(PathOf(name));
     if (removed.code() == StatusCode::kNotFound) return OkStatus();
@@ -57,16 +62,19 @@ class Folder final : public Place {
   }
 
  private:
+  static Status Interrupted() { return {StatusCode::kCancelled, "interrupted"}; }
   std::string PathOf(const std::string& name) const { return path_ + "/" + name; }
 
   env::FileSystem& files_;
   const std::string path_;
+  const std::function<bool()> gives_up_;
 };
 
 }  // namespace
 
-std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path) {
-  return std::make_unique<Folder>(files, std::move(path));
+std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
+                                   std::function<bool()> gives_up) {
+  return std::make_unique<Folder>(files, std::move(path), std::move(gives_up));
 }
 
 }  // namespace cairn::backup

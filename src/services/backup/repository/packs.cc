@@ -18,8 +18,7 @@ constexpr size_t kMostBuffers = 64;
 std::string PackFolder(uint32_t number) { return absl::StrFormat("data/%02x", number); }
 
 std::string PackFile(PackId pack) {
-  return PackFolder(static_cast<uint32_t>((pack.run + pack.number) % kPackFolders)) +
-         absl::StrFormat("/%016x-%08x", pack.run, pack.number);
+  return PackFolder(FolderOf(pack)) + absl::StrFormat("/%016x-%08x", pack.run, pack.number);
 }
 
 std::optional<PackId> ParsePackName(const std::string& name) {

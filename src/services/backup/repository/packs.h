@@ -14,6 +14,9 @@ namespace cairn::backup {
 
 inline constexpr uint32_t kPackFolders = 256;
 std::string PackFolder(uint32_t number);
+inline uint32_t FolderOf(PackId pack) {
+  return static_cast<uint32_t>((pack.run + pack.number) % kPackFolders);
+}
 std::string PackFile(PackId pack);
 // Also for the rest of an interrupted write. `name` is without its folder.
 std::optional<PackId> ParsePackName(const std::string& name);

@@ -30,8 +30,9 @@ class Place {
   virtual Status Remove(const std::string& name) = 0;
 };
 
-// `files` outlives the place.
-std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path);
+// `files` outlives the place. Calls end with Cancelled once `gives_up`.
+std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
+                                   std::function<bool()> gives_up);
 
 // Whether it is meant as a URL, and not as a folder.
 bool IsUrl(std::string_view place);

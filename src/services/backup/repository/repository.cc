@@ -211,16 +211,23 @@ Result<Manifest> Repository::Choose(std::string_view name) const {
 }
 
 Result<uint64_t> Repository::ReadDistrusted() const {
-  const auto names = place_->List("distrusted");
+  const auto names = place_->List("backups");
   if (!names.ok()) return Explain(names.status());
-  uint64_t highest = 0;
-  for (const std::string& name : *names)
-    highest = std::max<uint64_t>(highest, std::strtoull(name.c_str(), nullptr, 10));
+  uint64_t highest = 0, number = 0;
+  for (const std::string& name : *names) {
+    if (std::sscanf(name.c_str(), "distrusted-%" SCNu64, &number) == 1)
+      highest = std::max(highest, number);
+  }
   return highest;
 }
 
-Status Repository::Distrust(uint64_t number) const {
-  return Explain(place_->Put("distrusted/" + std::to_string(number), "\n"));
+Status Repository::Distrust(BackupId damaged) const {
+  const Result<uint64_t> before = ReadDistrusted();
+  if (!before.ok() || *before >= damaged.number) return before.status();
+  const Result<Contents> contents = List();
+  if (!contents.ok() || contents->empty()) return contents.status();
+  return Explain(
+      place_->Put("backups/distrusted-" + std::to_string(contents->begin()->first.number), "\n"));
 }
 
 Result<std::string> Repository::ReadFile(const std::string& name, const Cipher& cipher) const {

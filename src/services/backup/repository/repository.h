@@ -69,9 +69,10 @@ class Repository {
   // The finished backup with this name. Empty or "latest": the newest, unless that seems a mistake.
   Result<Manifest> Choose(std::string_view name) const;
 
-  // No backup builds on those up to this number, because a check has found damage.
+  // No backup builds on those up to this number, because one of them is damaged.
   Result<uint64_t> ReadDistrusted() const;
-  Status Distrust(uint64_t number) const;
+  // Raises it over all that may share files with this one.
+  Status Distrust(BackupId damaged) const;
 
   Status Explain(const Status& error) const;
   Status Damaged(std::string_view file, std::string_view how = "damaged") const;

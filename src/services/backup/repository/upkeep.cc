@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "src/services/backup/repository/windows.h"
@@ -103,15 +102,35 @@ Status RemoveAbandoned(const Repository& repository) {
     if (!manifest.ok()) continue;
     if (!newest) newest = manifest->unix_seconds;
     if (manifest->unix_seconds >= *newest - kLongestSilenceSeconds) continue;
+    if (stages.has[kDone] && !stages.has[kCopy]) continue;  // it may be finishing just now
     if (Status s = repository.Remove(id, kDone); !s.ok()) return s;
   }
   return OkStatus();
 }
 
-// Takes out the packs that some backup names, or may yet name. They were listed before this call.
-Status SpareNamed(const Repository& repository, std::set<PackId>* packs) {
-  Walk walk(repository, /*reads_data=*/false,
-            [packs](const Blob& blob, const Status&) { packs->erase(blob.pack); });
+// The packs of some folders, and whether a backup names each, or may yet name it.
+struct ListedPacks {
+  uint32_t first_folder = 0, end_folder = 0;
+  std::map<PackId, bool> named = {};
+};
+
+// A pack that is not listed is new, or missing.
+Status MarkPack(const Repository& repository, PackId pack, ListedPacks* packs) {
+  if (FolderOf(pack) < packs->first_folder || FolderOf(pack) >= packs->end_folder)
+    return OkStatus();
+  const bool listed = !packs->named.insert_or_assign(pack, true).second;
+  if (!listed &&
+      repository.place().Get(PackFile(pack), 0, 1).status().code() == StatusCode::kNotFound) {
+    return repository.Damaged(PackFile(pack), "missing");
+  }
+  return OkStatus();
+}
+
+Status MarkNamed(const Repository& repository, ListedPacks* packs) {
+  Status missing;
+  Walk walk(repository, /*reads_data=*/false, [&](const Blob& blob, const Status&) {
+    if (Status s = MarkPack(repository, blob.pack, packs); !s.ok()) missing = s;
+  });
   // While one backup is read, another may begin on it, and it may go. So list until nothing changes.
   for (std::optional<Contents> walked;;) {
     const Result<Contents> contents = repository.List();
@@ -120,17 +139,22 @@ Status SpareNamed(const Repository& repository, std::set<PackId>* packs) {
     for (const auto& [id, stages] : *contents) {
       if (walked && walked->contains(id) && walked->at(id) == stages) continue;
       if (!stages.finished() && !stages.has[kBegun]) continue;
-      if (!stages.finished())
-        packs->erase(packs->lower_bound({id.run, 0}), packs->upper_bound({id.run, UINT32_MAX}));
+      for (auto own = packs->named.lower_bound({id.run, 0});
+           !stages.finished() && own != packs->named.end() && own->first.run == id.run; ++own) {
+        own->second = true;
+      }
       const auto manifest =
           stages.finished() ? repository.Read(id, stages) : repository.Read(id, kBegun);
-      const Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
+      missing = OkStatus();
+      Status status = manifest.ok() ? walk.Through(*manifest) : manifest.status();
+      if (status.ok()) status = missing;
       if (status.ok()) continue;
       const Result<Contents> now = repository.List();
       if (now.ok() && (!now->contains(id) || now->at(id) != stages)) continue;
       if (status.code() != StatusCode::kDataLoss) return status;
-      return {status.code(), status.message() + ". No space is freed until you run " +
-                                 "`cairn repository rm " + NameIn(*contents, id) + "`"};
+      if (Status s = repository.Distrust(id); !s.ok()) return s;
+      return {status.code(), status.message() + ". No space is freed while the backup " +
+                                 NameIn(*contents, id) + " exists; run `cairn repository check`"};
     }
     walked = *contents;
   }
@@ -171,8 +195,7 @@ Result<Checked> Check(const Repository& repository,
         continue;
       }
       if (!status.ok() && status.code() != StatusCode::kDataLoss) return status;
-      if (!status.ok() && checked.sound.empty() && checked.damaged.empty())
-        note(repository.Distrust(now->begin()->first.number));
+      if (!status.ok()) note(repository.Distrust(id));
     }
     (status.ok() ? checked.sound : checked.damaged).push_back(NameIn(*contents, id));
   }
@@ -183,7 +206,10 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
                                       const std::function<bool(const Manifest&)>& counts) {
   const Result<Contents> contents = repository.List();
   if (!contents.ok()) return contents.status();
+  const Result<uint64_t> distrusted = repository.ReadDistrusted();
+  if (!distrusted.ok()) return distrusted.status();
   struct Series {
+    bool has_trusted = false;
     std::vector<std::pair<BackupId, bool>> all;  // and whether it is whole
     std::vector<int64_t> times, whole_times;
   };
@@ -193,12 +219,14 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
     const Result<Manifest> manifest = repository.Read(id, stages);
     if (!manifest.ok() || !counts(*manifest)) continue;  // Sweep reports the error
     Series& series = by_series[manifest->series()];
+    series.has_trusted |= *distrusted == 0 || (manifest->whole() && id.number > *distrusted);
     series.times.push_back(manifest->unix_seconds);
     if (manifest->whole()) series.whole_times.push_back(manifest->unix_seconds);
     series.all.emplace_back(id, manifest->whole());
   }
   std::vector<BackupId> expired;
   for (const auto& [key, series] : by_series) {
+    if (!series.has_trusted) continue;
     const std::vector<bool> kept = rule.Keeps(series.times);
     const std::vector<bool> kept_whole = rule.Keeps(series.whole_times);
     for (size_t i = 0, whole = 0; i < series.all.size(); ++i) {
@@ -213,22 +241,25 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
 Result<uint64_t> Sweep(const Repository& repository, size_t most_packs) {
   if (Status s = RemoveAbandoned(repository); !s.ok()) return s;
   uint64_t removed = 0;
-  for (uint32_t folder = 0; folder < kPackFolders;) {
-    std::set<PackId> packs;
-    for (; folder < kPackFolders && packs.size() < most_packs; ++folder) {
-      const auto names = repository.place().List(PackFolder(folder));
+  for (ListedPacks packs; packs.end_folder < kPackFolders;) {
+    packs = {packs.end_folder, packs.end_folder};
+    while (packs.end_folder < kPackFolders && packs.named.size() < most_packs) {
+      const auto names = repository.place().List(PackFolder(packs.end_folder));
       if (!names.ok()) return repository.Explain(names.status());
       for (const std::string& name : *names) {
-        if (const auto pack = ParsePackName(name)) packs.insert(*pack);
+        const std::optional<PackId> pack = ParsePackName(name);
+        if (pack && FolderOf(*pack) == packs.end_folder) packs.named[*pack] = false;
       }
+      ++packs.end_folder;
     }
-    if (Status s = SpareNamed(repository, &packs); !s.ok()) return s;
+    if (Status s = MarkNamed(repository, &packs); !s.ok()) return s;
     if (Status s = repository.CheckIdentity(); !s.ok()) return s;
-    for (const PackId pack : packs) {
+    for (const auto& [pack, named] : packs.named) {
+      if (named) continue;
       if (Status s = repository.place().Remove(PackFile(pack)); !s.ok())
         return repository.Explain(s);
+      ++removed;
     }
-    removed += packs.size();
   }
   return removed;
 }

@@ -19,17 +19,18 @@ struct Checked {
   std::vector<std::string> sound, damaged;  // names of backups
   std::vector<std::string> problems;        // the first ones
 };
-// Reads every blob of every finished backup. If the newest has damage, the next one is a full one.
+// Reads every blob of every finished backup. After new damage, the next backup is a full one.
 Result<Checked> Check(const Repository& repository,
                       const std::function<void(const Checked&)>& progress);
 
 // The backups that `rule` does not keep, among those that `counts`. Each series counts by itself. A
-// backup with gaps never pushes out a whole one.
+// backup with gaps never pushes out a whole one. After damage, all stay until there is a new one.
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts);
 
 // Removes abandoned backups, and the packs that no backup names. Returns how many packs. It holds
-// about `most_packs` names in memory, and makes several passes for more.
+// about `most_packs` names in memory, and makes several passes for more. A missing pack is damage,
+// as for Check.
 Result<uint64_t> Sweep(const Repository& repository, size_t most_packs = 1 << 18);
 
 }  // namespace cairn::backup

@@ -10,8 +10,8 @@
 namespace cairn::backup {
 namespace {
 
-// A backup that runs notes its progress more often than this.
-constexpr int64_t kSignOfLifeSeconds = 75;
+// A backup that runs notes its progress within these times: at first, and then again and again.
+constexpr int64_t kFirstSignSeconds = 10, kSignOfLifeSeconds = 45;
 constexpr int64_t kLongestRetrySeconds = 300;
 // A time that is further ahead is from a wrong clock.
 constexpr int64_t kClockSlackSeconds = 10;
@@ -64,7 +64,8 @@ Result<int64_t> Schedule::SecondsToWait(const Repository& repository, uint64_t c
     const bool own = last->scheduled_by == options_.member;
     if (age < -kClockSlackSeconds) continue;
     if (!stages.finished()) {
-      if (!own && age < kSignOfLifeSeconds) wait = std::max(wait, step);
+      if (!own && age < (stages.has[kProgress] ? kSignOfLifeSeconds : kFirstSignSeconds))
+        wait = std::max(wait, step);
       continue;
     }
     if (last->whole()) last_whole_seconds_ = last->unix_seconds;

@@ -20,8 +20,8 @@ std::string_view WithoutByteOrderMark(std::string_view text) {
 
 Result<std::unique_ptr<Place>> Access::Reach(env::FileSystem& files,
                                              std::function<bool()> gives_up) const {
-  if (!IsUrl(place)) return FolderPlace(files, env::NormalPath(place));
   if (!gives_up) gives_up = [] { return false; };
+  if (!IsUrl(place)) return FolderPlace(files, env::NormalPath(place), std::move(gives_up));
   return S3Place(place, variables, std::move(gives_up));
 }
 

@@ -43,8 +43,7 @@ T OrRefuse(Reader& reader, std::string_view flag, const Result<T>& value) {
 
 FlagSet BackupFlags() { return {kBackupFlags, "Backups on a schedule:"}; }
 
-Result<std::optional<BackupConfig>> ReadBackup(const FlagValues& values, TextOfFile read,
-                                               Common* member) {
+Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Common* member) {
   Reader reader(values, &member->warnings);
   BackupConfig made{{reader.Text("backup-repository")}, reader.Text("backup-credentials-file"), {}};
   if (made.access.place.empty()) {
@@ -52,7 +51,7 @@ Result<std::optional<BackupConfig>> ReadBackup(const FlagValues& values, TextOfF
       if (values.Given(flag.name) && !values.Get(flag.name).empty())
         return Invalid(values.Shown(flag.name) + " needs --backup-repository");
     }
-    return std::optional<BackupConfig>();
+    return made;
   }
   const auto text_of = [&](std::string_view flag) {
     return OrRefuse(reader, flag, read(reader.Text(flag)));
@@ -75,7 +74,7 @@ Result<std::optional<BackupConfig>> ReadBackup(const FlagValues& values, TextOfF
   schedule.bytes_a_second =
       OrRefuse(reader, "backup-limit-rate", backup::ParseRate(reader.Text("backup-limit-rate")));
   if (!reader.status().ok()) return reader.status();
-  return std::optional(made);
+  return made;
 }
 
 }  // namespace cairn::config

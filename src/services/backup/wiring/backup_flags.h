@@ -1,7 +1,7 @@
 // The flags of `cairn server` for backups on a schedule.
 #pragma once
 
-#include <optional>
+#include <string>
 
 #include "src/services/backup/transfer/schedule.h"
 #include "src/services/backup/wiring/access.h"
@@ -17,8 +17,7 @@ struct BackupConfig {
 };
 
 FlagSet BackupFlags();
-// Nothing: this member makes no backups.
-Result<std::optional<BackupConfig>> ReadBackup(const FlagValues& values, TextOfFile read,
-                                               Common* member);
+// Without a place, this member makes no backups.
+Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Common* member);
 
 }  // namespace cairn::config

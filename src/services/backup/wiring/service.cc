@@ -1,69 +1,100 @@
 #include "src/services/backup/wiring/service.h"
 
-#include <algorithm>
+#include <atomic>
+#include <list>
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/cluster/background/runner.h"
-#include "src/cluster/background/worker.h"
-#include "src/cluster/member/host_view.h"
-#include "src/cluster/monitor/background.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/services/backup/transfer/refill.h"
 #include "src/services/backup/wiring/backup_flags.h"
-#include "src/services/backup/wiring/own_cluster.h"
+#include "src/services/backup/wiring/member_job.h"
 #include "src/services/common/metrics_text.h"
 
 namespace cairn::backup {
 namespace {
 
-constexpr char kBackupJob[] = "back up", kRefillJob[] = "fetch bytes from the backup";
+constexpr char kBackupJob[] = "back up";
 // The leader fetches the bytes. Other members step in if it makes no progress for this long.
 constexpr env::Duration kLongestRefillStall = env::seconds(60);
+// What looks like a loss may be a disk that is away.
+constexpr env::Duration kRetryAfterLoss = env::seconds(300);
 
-class MemberBackups final : public frontend::Running {
+// Fetches the bytes after a restore, until none is lacking.
+class Fetching {
  public:
-  MemberBackups(const frontend::Process& process, std::optional<config::BackupConfig> config)
+  explicit Fetching(const frontend::Process& process)
+      : files_(process.env.files), note_(RefillNoteIn(process.config.data_dir)) {}
+
+  bool IsNeeded() const { return files_.Exists(note_); }
+
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
+    if (!IsNeeded()) {
+      turn.pause = std::chrono::hours(24);
+      return OkStatus();
+    }
+    const Result<uint64_t> first = FirstLacking(cluster);
+    if (!first.ok()) return first.status();
+    if (*first == 0) {
+      log::Info("the bytes of all objects and files are back");
+      return env::RemoveTree(files_, note_);
+    }
+    const env::Time now = cluster.Now();
+    if (std::exchange(first_lacking_, *first) != *first) lacking_since_ = now;
+    if (now < retry_at_) return outcome_;
+    if (!turn.leads && now - lacking_since_ < kLongestRefillStall) {
+      turn.pause = env::seconds(1);
+      return OkStatus();
+    }
+    outcome_ = Fetch(cluster);
+    if (outcome_.code() == StatusCode::kDataLoss) retry_at_ = cluster.Now() + kRetryAfterLoss;
+    return outcome_;
+  }
+
+ private:
+  Status Fetch(Cluster& cluster) {
+    const Result<std::string> note = env::ReadWholeFile(files_, note_);
+    if (!note.ok()) return note.status();
+    const std::optional<Access> access = codec::Parse<Access>(*note);
+    if (!access)
+      return {StatusCode::kDataLoss, note_ + " is damaged; run `cairn repository refill`"};
+    const auto repository =
+        access->Open(files_, Repository::Mode::kOpen, [&] { return cluster.stops(); });
+    return repository.ok() ? Refill(cluster, **repository, 0).status() : repository.status();
+  }
+
+  env::FileSystem& files_;
+  const std::string note_;
+  uint64_t first_lacking_ = 0;
+  env::Time lacking_since_, retry_at_;
+  Status outcome_;
+};
+
+class Scheduling {
+ public:
+  Scheduling(const frontend::Process& process, config::BackupConfig config)
       : files_(process.env.files),
-        host_(process.host),
-        note_(RefillNoteIn(process.config.data_dir)),
+        note_(process.config.data_dir + "/member/repository"),
         config_(std::move(config)),
-        refills_(files_.Exists(note_)),
-        cluster_(process) {
-    if (!config_ && !refills_) return;
-    worker_ = process.env.executor.NewWorker("backup", env::Priority::kOrdinary);
-    runner_.emplace(host_.executor(), "", env::milliseconds(250), [this] {
-      (refills_ ? refill_job_ : backup_job_)->Advance(cluster_.TakeBytes());
-    });
-    refill_job_.emplace(*runner_, kRefillJob, "bytes",
-                        std::bind_front(&MemberBackups::FetchBytes, this),
-                        [this] { return refills_; });
-    backup_job_.emplace(*runner_, kBackupJob, "bytes",
-                        std::bind_front(&MemberBackups::BackUp, this),
-                        [this] { return config_ && !refills_; });
-    if (!config_) return;
-    config_->schedule.member = process.name;
-    schedule_.emplace(config_->schedule);
-  }
-  ~MemberBackups() override { cluster_.Stop(); }
+        schedule_(config_.schedule) {}
 
-  void Stop(env::Duration, env::Task done) override {
-    cluster_.Stop();
-    refill_job_.reset();
-    backup_job_.reset();
-    runner_.reset();
-    done();
+  Status Pass(Cluster& cluster, MemberJob::Turn& turn) {
+    Status status = repository_ == nullptr ? Open(cluster) : OkStatus();
+    if (status.ok()) {
+      status = schedule_.Look(cluster, *repository_, turn.rank);
+      turn.pause = schedule_.pause();
+      last_whole_seconds_ = schedule_.last_whole_seconds();
+    }
+    if (status.ok()) return status;
+    repository_.reset();
+    ++failures_;
+    return status;
   }
 
-  void Describe(cairnpb::Vitals* vitals) const override {
-    background::JobReports reports;
-    if (runner_) runner_->AddReports(&reports);
-    monitor::AddBackground(reports, vitals);
-  }
-
-  void AddMetrics(frontend::MetricsText* page) const override {
+  // On the main loop.
+  void AddMetrics(frontend::MetricsText* page) const {
     page->Gauge("cairn_backup_interval_seconds", "The value of --backup-every; 0: no schedule",
-                static_cast<double>(config_ ? config_->schedule.every_seconds : 0));
+                static_cast<double>(config_.schedule.every_seconds));
     page->Gauge("cairn_backup_scheduled_timestamp_seconds",
                 "When the schedule's last whole backup began, since 1970; 0: none is known",
                 static_cast<double>(last_whole_seconds_));
@@ -73,96 +104,57 @@ class MemberBackups final : public frontend::Running {
   }
 
  private:
-  env::Routine<Status> FetchBytes(background::Job& job) {
-    const bool leads = host_.group().replica().leader() == host_.self();
-    const auto fetching = background::OnWorker(*worker_, [this, leads] { return Fetch(leads); });
-    const Status fetched = co_await fetching;
-    refills_ = !fetched_all_;
-    if (fetched.ok()) job.PauseFor(env::seconds(1));
-    co_return fetched;
-  }
-
-  env::Routine<Status> BackUp(background::Job& job) {
-    const auto rank = static_cast<size_t>(std::ranges::count_if(
-        host_.group().cluster().Members(), [&](const auto& m) { return m.id < host_.self(); }));
-    const auto looking = background::OnWorker(*worker_, [this, rank] { return Look(rank); });
-    const Status status = co_await looking;
-    last_whole_seconds_ = schedule_->last_whole_seconds();
-    failures_ += status.ok() ? 0 : 1;
-    if (pause_) job.PauseFor(*pause_);
-    co_return status;
-  }
-
-  // ---- On the worker
-
-  Status Fetch(bool leads) {
-    const Result<uint64_t> first = FirstLacking(cluster_);
-    if (!first.ok()) return first.status();
-    if (std::exchange(first_lacking_, *first) != *first) lacking_since_ = cluster_.Now();
-    if (*first != 0) {
-      if (!leads && cluster_.Now() - lacking_since_ < kLongestRefillStall) return OkStatus();
-      const Status filled = RefillByNote();
-      if (filled.code() != StatusCode::kDataLoss) return filled;
-      log::Error("the repository lacks bytes of objects or files", {{"error", filled}});
-    } else {
-      log::Info("the bytes of all objects and files are back");
+  // It makes a repository only once, because one that is gone may be on a disk that is not mounted.
+  Status Open(Cluster& cluster) {
+    Access access = config_.access;
+    const Result<std::string> text = env::ReadWholeFile(files_, config_.credentials_file);
+    if (text.ok()) access.variables = VariablesIn(*text);
+    const Result<std::string> noted = env::ReadWholeFile(files_, note_);
+    const bool known = noted.ok() && *noted == access.place;
+    auto opened =
+        access.Open(files_, known ? Repository::Mode::kOpen : Repository::Mode::kOpenOrCreate,
+                    [&cluster] { return cluster.stops(); });
+    if (known && opened.status().code() == StatusCode::kNotFound) {
+      return {StatusCode::kNotFound,
+              opened.status().message() + " any more; mount it, or run `cairn repository create`"};
     }
-    fetched_all_ = true;
-    return env::RemoveTree(files_, note_);
-  }
-
-  Status RefillByNote() {
-    const Result<std::string> note = env::ReadWholeFile(files_, note_);
-    if (!note.ok()) return note.status();
-    const std::optional<Access> access = codec::Parse<Access>(*note);
-    if (!access) return {StatusCode::kDataLoss, note_ + " is damaged"};
-    const auto repository = Open(*access, Repository::Mode::kOpen);
-    return repository.ok() ? Refill(cluster_, **repository, 0).status() : repository.status();
-  }
-
-  Status Look(size_t rank) {
-    pause_.reset();
-    if (repository_ == nullptr) {
-      Access access = config_->access;
-      const Result<std::string> text = env::ReadWholeFile(files_, config_->credentials_file);
-      if (text.ok()) access.variables = VariablesIn(*text);
-      // A repository that vanishes may be a disk that is no longer mounted.
-      auto opened =
-          Open(access, opened_ ? Repository::Mode::kOpen : Repository::Mode::kOpenOrCreate);
-      if (!opened.ok()) return opened.status();
-      repository_ = *std::move(opened);
-      opened_ = true;
-    }
-    const Status status = schedule_->Look(cluster_, *repository_, rank);
-    pause_ = schedule_->pause();
-    if (!status.ok()) repository_.reset();
-    return status;
-  }
-
-  Result<std::unique_ptr<Repository>> Open(const Access& access, Repository::Mode mode) {
-    return access.Open(files_, mode, [this] { return cluster_.stops(); });
+    if (!opened.ok()) return opened.status();
+    repository_ = *std::move(opened);
+    return known ? OkStatus() : env::ReplaceFile(files_, note_, access.place);
   }
 
   env::FileSystem& files_;
-  member::HostView& host_;
   const std::string note_;
-  std::optional<config::BackupConfig> config_;
-  bool refills_;  // backups wait until then
-  int64_t last_whole_seconds_ = 0;
-  uint64_t failures_ = 0;
-  OwnCluster cluster_;
-
-  // The worker's, while it works:
-  std::optional<Schedule> schedule_;
+  const config::BackupConfig config_;
+  Schedule schedule_;
   std::unique_ptr<Repository> repository_;
-  std::optional<env::Duration> pause_;
-  bool opened_ = false, fetched_all_ = false;
-  uint64_t first_lacking_ = 0;
-  env::Time lacking_since_;
+  std::atomic<int64_t> last_whole_seconds_ = 0, failures_ = 0;
+};
 
-  std::unique_ptr<env::Worker> worker_;
-  std::optional<background::Runner> runner_;
-  std::optional<background::Job> refill_job_, backup_job_;
+class MemberBackups final : public frontend::Running {
+ public:
+  MemberBackups(const frontend::Process& process, const config::BackupConfig& config)
+      : fetching_(process), scheduling_(process, config) {
+    if (fetching_.IsNeeded())
+      jobs_.emplace_back(process, "fetch bytes from the backup",
+                         std::bind_front(&Fetching::Pass, &fetching_));
+    if (!config.access.place.empty())
+      jobs_.emplace_back(process, kBackupJob, std::bind_front(&Scheduling::Pass, &scheduling_));
+  }
+
+  void Stop(env::Duration, env::Task done) override {
+    for (MemberJob& job : jobs_) job.Stop();
+    done();
+  }
+  void Describe(cairnpb::Vitals* vitals) const override {
+    for (const MemberJob& job : jobs_) job.Describe(vitals);
+  }
+  void AddMetrics(frontend::MetricsText* page) const override { scheduling_.AddMetrics(page); }
+
+ private:
+  Fetching fetching_;
+  Scheduling scheduling_;
+  std::list<MemberJob> jobs_;
 };
 
 void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
@@ -182,7 +174,8 @@ Result<frontend::Setup> ConfigureBackups(const config::FlagValues& values, confi
                                          config::Common* member) {
   const auto config = config::ReadBackup(values, read, member);
   if (!config.ok()) return config.status();
-  const auto start = [own = *config](const frontend::Process& process) {
+  const auto start = [own = *config](const frontend::Process& process) mutable {
+    own.schedule.member = process.name;
     return Result<std::unique_ptr<frontend::Running>>(
         std::make_unique<MemberBackups>(process, own));
   };

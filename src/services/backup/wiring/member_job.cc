@@ -1,0 +1,37 @@
+#include "src/services/backup/wiring/member_job.h"
+
+#include <utility>
+
+#include "src/cluster/background/worker.h"
+#include "src/cluster/member/host_view.h"
+#include "src/cluster/monitor/background.h"
+
+namespace cairn::backup {
+
+MemberJob::MemberJob(const frontend::Process& process, std::string name, Pass pass)
+    : host_(process.host),
+      cluster_(process),
+      pass_(std::move(pass)),
+      worker_(process.env.executor.NewWorker("backup", env::Priority::kOrdinary)),
+      runner_(host_.executor(), "", env::milliseconds(250),
+              [this] { job_.Advance(cluster_.TakeBytes()); }),
+      job_(runner_, std::move(name), "bytes", std::bind_front(&MemberJob::Run, this),
+           [this] { return !cluster_.stops(); }) {}
+
+void MemberJob::Describe(cairnpb::Vitals* vitals) const {
+  background::JobReports reports;
+  runner_.AddReports(&reports);
+  monitor::AddBackground(reports, vitals);
+}
+
+env::Routine<Status> MemberJob::Run(background::Job& job) {
+  turn_ = {.leads = host_.group().replica().leader() == host_.self()};
+  for (const membership::Member& member : host_.group().cluster().Members())
+    turn_.rank += member.id < host_.self() ? 1 : 0;
+  const auto passing = background::OnWorker(*worker_, [this] { return pass_(cluster_, turn_); });
+  const Status status = co_await passing;
+  if (turn_.pause) job.PauseFor(*turn_.pause);
+  co_return cluster_.stops() ? OkStatus() : status;
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,44 @@
+// MemberJob: a background job of a member whose passes block, on a thread of their own.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "src/cluster/background/runner.h"
+#include "src/services/backup/wiring/own_cluster.h"
+
+namespace cairn::backup {
+
+class MemberJob {
+ public:
+  // What a pass learns of its member when it begins, and what it asks for.
+  struct Turn {
+    bool leads = false;                       // the default store
+    size_t rank = 0;                          // how many members have lower ids
+    std::optional<env::Duration> pause = {};  // until the next pass; otherwise the usual backoff
+  };
+  using Pass = std::function<Status(Cluster&, Turn&)>;
+
+  MemberJob(const frontend::Process& process, std::string name, Pass pass);
+  // Ends the pass, and waits for it.
+  ~MemberJob() { cluster_.Stop(); }
+
+  // The same, without waiting.
+  void Stop() { cluster_.Stop(); }
+  void Describe(cairnpb::Vitals* vitals) const;
+
+ private:
+  env::Routine<Status> Run(background::Job& job);
+
+  member::HostView& host_;
+  OwnCluster cluster_;
+  const Pass pass_;
+  Turn turn_;
+  const std::unique_ptr<env::Worker> worker_;
+  background::Runner runner_;
+  background::Job job_;
+};
+
+}  // namespace cairn::backup
