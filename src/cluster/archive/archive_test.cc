@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/cluster/archive/archive_harness.h"
+#include "src/cluster/archive/saved_records.h"
 #include "src/store/mvcc/tables/tables_harness.h"
 
 namespace cairn::archive::archive_test {
@@ -121,6 +122,28 @@ TEST_F(ArchiveTest, ImpossiblePiecesAndStoresAreRefused) {
     EXPECT_EQ(Load(ArchiveOf({{.name = "default", .pieces = pieces}, {.name = name}})).code(),
               StatusCode::kDataLoss);
   }
+}
+
+TEST_F(ArchiveTest, SavedRecordsAreTheNewestAndLeaveNoFile) {
+  for (int i = 10; i < 40; ++i) source_.Put("large" + std::to_string(i), std::string(5000, 'x'));
+  SetSystem("name", "value");
+  auto reader = Reader::Open("night.bak", InputOfBytes(Saved()));
+  ASSERT_TRUE(reader->NextStore().ok());
+  env::FileSystem& files = target_.emplace().process().env().files;
+  ASSERT_TRUE(files.CreateDirectories("/scratch").ok());
+  const auto keep = [](std::string_view key, std::string_view) { return key != "k3"; };
+  const auto records = SavedRecords::Load(*reader, files, "/scratch", keep);
+  EXPECT_TRUE(files.List("/scratch")->empty());
+  EXPECT_EQ(*records->Get("k1"), "v11");
+  for (const char* key : {"k", "k2", "k3", "z"}) EXPECT_EQ(*records->Get(key), std::nullopt);
+  EXPECT_EQ(records->system().at("name"), "value");
+  std::string seen;
+  const auto visit = [&](std::string_view key, std::string_view value) {
+    seen += key.back();
+    return *records->Get(key) == value;
+  };
+  EXPECT_TRUE(records->Scan("large2", visit, "large21").ok());
+  EXPECT_EQ(seen, "123456789");
 }
 
 TEST_F(ArchiveTest, OtherFilesAreNamedForWhatTheyAre) {

@@ -17,6 +17,7 @@ class Bodies {
  public:
   Bodies(Ledger& ledger, SessionId session) : ledger_(ledger), session_(session) {}
 
+  SessionId session() const { return session_; }
   // With its data and its draft. A draft that is gone counts as empty, and Fill refuses it.
   uint64_t SizeOf(const catalogpb::Body& body);
   // Adds all but the data to `list`. This is a write's last check and its first change. `list` must

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/restore.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
@@ -91,6 +92,44 @@ bool IsAccessKey(const catalogpb::AccessKey& key) {
          });
 }
 
+bool IsSetting(const catalogpb::Setting& setting) {
+  return catalogpb::Setting::Kind_IsValid(setting.kind()) &&
+         setting.ByteSizeLong() <= kMaxSettingBytes;
+}
+
+bool IsRestoredPiece(const catalogpb::Restore::Piece& piece) {
+  constexpr int64_t kMostNumber = int64_t{1} << 60;
+  const catalogpb::ObjectRecord& record = piece.record();
+  const catalogpb::Object& object = record.object();
+  if (record.has_list() || record.newer() != 0 || record.older() != 0) return false;
+  if (object.delete_marker() && (object.size() > 0 || piece.lost())) return false;
+  if (piece.lost() && piece.length() > 0) return false;
+  return IsKey(record.key()) && object.id() > 0 && object.id() < kMostNumber &&
+         object.modified() >= 0 && object.modified() < kMostNumber &&
+         object.size() <= kMaxObjectBytes &&
+         record.data().size() <= std::min<uint64_t>(object.size(), kMaxInlineBytes) &&
+         object.parts() == static_cast<uint32_t>(record.part_sizes_size()) &&
+         object.parts() <= kMaxParts && HasShortHashes(object) && AreHeaders(record.headers()) &&
+         AreHeaders(record.tags());
+}
+
+bool IsRestore(const catalogpb::Restore& step) {
+  if (step.id() == 0) return false;
+  if (step.has_create()) {
+    const catalogpb::Bucket& bucket = step.create();
+    return step.pieces().empty() && !step.ends() && IsName(bucket.account()) &&
+           catalogpb::Versioning_IsValid(bucket.versioning()) &&
+           bucket.restore().backup().size() <= kMaxKeyBytes &&
+           std::ranges::all_of(step.settings(), IsSetting);
+  }
+  uint64_t given = 0, taken = 0;
+  for (const pb::Slice& slice : step.body().slices()) given += slice.length();
+  for (const catalogpb::Restore::Piece& piece : step.pieces()) taken += piece.length();
+  return given == taken && SlicesOf(step.body()) <= kSlicesAtOnce &&
+         step.pieces_size() <= kMaxRestoredPieces &&
+         std::ranges::all_of(step.pieces(), IsRestoredPiece);
+}
+
 }  // namespace
 
 std::string EncodeBatch(const catalogpb::Batch& batch) { return Encoded(kCatalogBatch, batch); }
@@ -127,7 +166,8 @@ const catalogpb::Body* BodyOf(const Write& write) {
 
 bool AddsData(const Write& write) {
   return BodyOf(write) != nullptr || write.has_create_upload() || write.has_stage() ||
-         !write.set_tags().tags().empty();
+         !write.set_tags().tags().empty() || write.restore().has_create() ||
+         !write.restore().pieces().empty();
 }
 
 uint64_t SlicesOf(const catalogpb::Body& body) {
@@ -138,6 +178,7 @@ uint64_t SlicesOf(const catalogpb::Body& body) {
 
 size_t WeightOf(const Write& write) {
   if (write.has_stage()) return kSlicesAtOnce;
+  if (write.has_restore()) return kMaxBatchWeight;
   const catalogpb::Body* body = BodyOf(write);
   const uint64_t items = body != nullptr
                              ? SlicesOf(*body)
@@ -163,9 +204,7 @@ bool IsWellFormed(const Write& write) {
       return IsName(write.bucket()) && (write.set_versioning() == catalogpb::ENABLED ||
                                         write.set_versioning() == catalogpb::SUSPENDED);
     case Write::kSetSetting:
-      return IsName(write.bucket()) &&
-             catalogpb::Setting::Kind_IsValid(write.set_setting().kind()) &&
-             write.set_setting().ByteSizeLong() <= kMaxSettingBytes;
+      return IsName(write.bucket()) && IsSetting(write.set_setting());
     case Write::kSetTags:
       return names_object && AreHeaders(write.set_tags().tags());
     case Write::kPut:
@@ -187,6 +226,7 @@ bool IsWellFormed(const Write& write) {
     case Write::kStage:
       return IsStage(write.stage());
     case Write::kRestore:
+      return IsName(write.bucket()) && IsRestore(write.restore());
     case Write::OP_NOT_SET:
       break;
   }

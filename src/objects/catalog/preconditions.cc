@@ -55,7 +55,9 @@ catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope
   const bool owns = caller_.is_operator() || bucket.account() == access_key.account();
   const bool expected =
       caller_.expected_owner().empty() || caller_.expected_owner() == bucket.account();
-  return owns && expected ? catalogpb::OK : catalogpb::ACCESS_DENIED;
+  if (!owns || !expected) return catalogpb::ACCESS_DENIED;
+  const bool locked = bucket.restore().running() && (use == Use::kWrite || !caller_.is_operator());
+  return locked ? catalogpb::RESTORING : catalogpb::OK;
 }
 
 bool Preconditions::FindObject(std::string_view key) {

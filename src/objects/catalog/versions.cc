@@ -53,6 +53,23 @@ void KeyVersions::Remove(const catalogpb::ObjectRecord& version) {
   SaveHistory();
 }
 
+void KeyVersions::Restore(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record) {
+  LoadHistory();
+  const catalogpb::Versioning versioning = bucket_.versioning();
+  bucket_.set_versioning(catalogpb::ENABLED);
+  MakeWay(present);
+  bucket_.set_versioning(versioning);
+  if (record.object().delete_marker()) {
+    if (present != nullptr) records_.Delete(catalog_keys::Object(bucket_.id(), key_));
+    Link(record);
+  } else {
+    records_.Put(catalog_keys::Object(bucket_.id(), key_), record);
+    bucket_.set_objects(bucket_.objects() + 1);
+    bucket_.set_bytes(bucket_.bytes() + record.object().size());
+  }
+  SaveHistory();
+}
+
 // A new latest version is coming.
 void KeyVersions::MakeWay(catalogpb::ObjectRecord* present) {
   const int64_t superseded = std::max<int64_t>(now_, 1);

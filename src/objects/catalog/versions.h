@@ -38,6 +38,8 @@ class KeyVersions {
   catalogpb::Object Delete(catalogpb::ObjectRecord* present);
   // Ends the object, an older version or a marker for good. If it was the latest, the next one is.
   void Remove(const catalogpb::ObjectRecord& version);
+  // A saved object or marker becomes the latest version as it is, and all others stay.
+  void Restore(catalogpb::ObjectRecord* present, catalogpb::ObjectRecord& record);
 
  private:
   bool versioned() const { return bucket_.versioning() != catalogpb::UNVERSIONED; }

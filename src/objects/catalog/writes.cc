@@ -14,13 +14,14 @@
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/restore.h"
 
 namespace cairn::objects {
 namespace {
 
 bool IsForOperator(const catalogpb::Write& write) {
   return write.has_add_access_key() || write.has_remove_access_key() || write.has_set_quota() ||
-         write.has_expire();
+         write.has_expire() || write.has_restore();
 }
 
 catalogpb::ObjectRecord* PresentOf(Preconditions& preconditions) {
@@ -85,6 +86,7 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
     case Write::kStage:
       return bodies_.Stage(write.stage(), reply);
     case Write::kRestore:
+      return ApplyRestore(records_, ledger_, bodies_.session(), now_, write);
     case Write::OP_NOT_SET:
       break;
   }

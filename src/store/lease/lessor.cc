@@ -8,6 +8,7 @@
 #include "src/base/checksum.h"
 #include "src/base/ordered_key.h"
 #include "src/base/wire.h"
+#include "src/store/lease/record_filter.h"
 
 namespace cairn::lease {
 namespace {
@@ -87,6 +88,23 @@ std::string RecordWithoutKeys(const Lessor::Lease& lease) {
   std::string record;
   AppendLease(lease, &record);
   return record;
+}
+
+std::optional<std::string> RecordWithin(std::string_view prefix, std::string_view key,
+                                        std::string_view record) {
+  if (!key.starts_with(kLeasePrefix)) {
+    const size_t held = std::min(key.size(), kKeyPrefix.size() + kIdBytes);
+    if (!key.starts_with(kKeyPrefix) || !key.substr(held).starts_with(prefix)) return std::nullopt;
+    return std::string(record);
+  }
+  Lessor::Lease lease;
+  HeldKeys all, kept;
+  if (!DecodeLease(record, &lease, &all)) return std::string(record);  // Load reports it
+  all.Visit(std::nullopt, [&](std::string_view held, HeldKeys::Place) {
+    if (held.starts_with(prefix)) kept.Add(held);
+    return true;
+  });
+  return RecordWithoutKeys(lease).append(kept.packed());
 }
 
 Lessor::Lessor(mvcc::Store& store) : store_(store) { store_.observers().lease = this; }

@@ -1,5 +1,6 @@
 #include "src/services/etcd/restore/without_keys.h"
 
+#include "src/services/etcd/state/exported_requests.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/records.h"
 #include "src/store/lease/lessor.h"
@@ -18,6 +19,7 @@ Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to) {
   batch->Put(kSystem, mvcc::kLatestMarkKey,
              mvcc::EncodeLatestMark(mvcc::LatestState::kRight, point));
   const auto cursor = from.NewCursor(kSystem);
+  uint64_t requests = 0;
   for (cursor->Seek({&mvcc::kOwnedRecordPrefix, 1}); cursor->Valid(); cursor->Next()) {
     const std::string_view name = cursor->key().substr(1);
     if (cursor->key().front() == mvcc::kSystemRecordPrefix) {
@@ -29,6 +31,8 @@ Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to) {
       const auto record = lease::DecodeLeaseRecord(name, cursor->value());
       if (!record) return {StatusCode::kDataLoss, "store: a lease cannot be decoded"};
       batch->Put(kSystem, cursor->key(), lease::RecordWithoutKeys(record->lease));
+    } else if (IsRequestWithoutKey(name, cursor->value())) {
+      batch->Put(kSystem, mvcc::kOwnedRecordPrefix + RequestKey(++requests), cursor->value());
     }
   }
   if (Status s = cursor->status(); !s.ok()) return s;

@@ -1,4 +1,5 @@
-// The first state of a group that keeps only the leases, users and alarms of a store.
+// The first state of a group that keeps only the leases, users and alarms of a store, and the ids of
+// their requests.
 #pragma once
 
 #include "src/base/status.h"

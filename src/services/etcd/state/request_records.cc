@@ -19,12 +19,6 @@ constexpr std::string_view kFirstRequestKey = "requests/first";
 // The memory for a record, apart from its bytes.
 constexpr size_t kRequestCost = 80;
 
-std::string RequestKey(uint64_t number) {
-  std::string key(kRequestPrefix);
-  WireWriter(&key).U64(htobe64(number));
-  return key;
-}
-
 std::array<char, kRequestIdBytes> IdAtStart(std::string_view bytes) {
   std::array<char, kRequestIdBytes> id{};
   bytes.copy(id.data(), id.size());
@@ -67,6 +61,18 @@ void LowerToKeysOf(const TxnRequest& txn, std::string_view* lowest) {
 }
 
 }  // namespace
+
+std::string RequestKey(uint64_t number) {
+  std::string key(kRequestPrefix);
+  WireWriter(&key).U64(htobe64(number));
+  return key;
+}
+
+bool IsRequestWithoutKey(std::string_view name, std::string_view record) {
+  if (!name.starts_with(kRequestPrefix)) return false;
+  const std::optional<DecodedRequest> decoded = DecodeRequest(record);
+  return decoded && decoded->record.key.empty();
+}
 
 uint64_t HashOfRequest(command::Kind kind, std::string_view message) {
   return Checksum(message, static_cast<uint8_t>(kind));

@@ -1,5 +1,7 @@
 #include "src/services/etcd/stores/store_backup.h"
 
+#include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "src/base/invalid.h"
@@ -8,7 +10,9 @@
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/posix/pipe.h"
+#include "src/services/common/saved_cluster.h"
 #include "src/services/etcd/restore/backup_file.h"
+#include "src/services/etcd/stores/prefix_filter.h"
 
 namespace cairn::etcd::stores {
 namespace {
@@ -23,82 +27,95 @@ Status SendWholeFile(env::File& file, SendBytes send) {
   }
 }
 
-// Sends an archive that has only the reader's current store.
+Status SendEtcdBackup(env::FileSystem& files, const frontend::Invocation& call, bool volume,
+                      SendBytes send) {
+  const std::string path = call.Get("from");
+  // The member checks the hash.
+  const auto backup = etcd::restore::BackupFile::Open(files, path, /*check_hash=*/false);
+  if (volume && backup.status().code() != StatusCode::kNotFound) {
+    return Invalid(
+        "--from takes a file of `cairn backup`. To import an SQLite database, see `cairn help "
+        "volume`");
+  }
+  if (!backup.ok()) return backup.status();
+  if (call.Has("from-store"))
+    return Invalid(Quoted(path) + " is a backup of a single store; leave out --from-store");
+  if (call.Has("prefix"))
+    return Invalid("--prefix needs a backup of `cairn backup`; this file comes back only whole");
+  const auto file = files.Open(path, env::OpenMode::kRead);
+  return file.ok() ? SendWholeFile(**file, send) : file.status();
+}
+
+// Sends an archive that has only the reader's current store. It sends nothing if no key has the
+// prefix, so that the member is free for the next try.
 Status SendCurrentStore(archive::Reader& reader, const cairnpb::BackupStore& store,
-                        SendBytes send) {
+                        const std::string& prefix, SendBytes send) {
   archive::Writer writer;
-  if (Status s = send(writer.Begin(reader.head())); !s.ok()) return s;
-  if (Status s = send(writer.Store(store)); !s.ok()) return s;
+  PrefixFilter filter(prefix);
+  std::string start = writer.Begin(reader.head());
+  start += writer.Store(store);
   while (true) {
     const Result<std::string_view> piece = reader.NextPiece();
     if (!piece.ok()) return piece.status();
-    if (piece->empty()) return send(writer.End());
-    if (Status s = send(writer.Piece(*piece)); !s.ok()) return s;
+    if (piece->empty()) break;
+    const Result<std::string> kept = prefix.empty() ? std::string(*piece) : filter.Apply(*piece);
+    if (!kept.ok()) return reader.Explain(kept.status());
+    if (!prefix.empty() && !filter.found()) continue;
+    if (Status s = send(std::exchange(start, {}) + writer.Piece(*kept)); !s.ok()) return s;
   }
+  if (prefix.empty() || filter.found()) return send(start + writer.End());
+  return {StatusCode::kNotFound,
+          "in this backup, no key of " + Quoted(store.name()) + " begins with " + Quoted(prefix)};
 }
 
-Status SendFromArchive(const std::string& path, env::File& file, const std::string& name,
-                       bool volume, cairnpb::StoreRequest* request, SendBytes send) {
-  auto reader = archive::Reader::Open(path, archive::InputOf(file));
-  if (!reader.ok()) return reader.status();
-  while (true) {
-    const auto next = reader->NextStore();
-    if (!next.ok()) return next.status();
-    if (!*next) return archive::NoSuchStore(path, name, {});
-    const cairnpb::BackupStore& store = **next;
-    if (store.name() != name) continue;
-    if (!placement::HasEtcdApi(store.kind()) && store.kind() != placement::kShardedKind) {
-      return Invalid("the store " + Quoted(name) + " is for clients of " + store.kind() +
-                     "; `cairn restore --store=" + name + "` makes a new cluster with it");
-    }
-    if (volume != (store.kind() == placement::kVolumeKind)) {
-      return Invalid(Quoted(name) +
-                     (volume ? " is no volume in this backup; use `cairn store create`"
-                             : " is a volume in this backup; use `cairn volume create`"));
-    }
-    if (request->quota_bytes() == 0) request->set_quota_bytes(store.quota_bytes());
-    if (!request->has_copies() && request->members().empty() && name != placement::kDefaultStore)
-      request->set_copies(store.copies());
-    return SendCurrentStore(*reader, store, send);
+Status CheckSavedKind(const cairnpb::BackupStore& store, bool volume) {
+  const std::string &kind = store.kind(), name = Quoted(store.name());
+  if (kind == "file_system")
+    return Invalid(name + " is a file system in this backup; use `cairn fs create`");
+  if (kind == "files")
+    return Invalid(name + " has the buckets of this backup; use `cairn bucket create` for one");
+  if (!placement::HasEtcdApi(kind) && kind != placement::kShardedKind) {
+    return Invalid("the store " + name + " is for clients of " + kind +
+                   "; `cairn restore --store=" + store.name() + "` makes a new cluster with it");
   }
+  if (volume == (kind == placement::kVolumeKind)) return OkStatus();
+  return Invalid(name + (volume ? " is no volume in this backup; use `cairn store create`"
+                                : " is a volume in this backup; use `cairn volume create`"));
 }
 
 }  // namespace
 
-Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& path,
-                                    const std::string& store, bool volume,
-                                    cairnpb::StoreRequest* request, SendBytes send) {
-  // The whole file is checked before a part of it is sent, and a pipe can be read only once.
-  if (env::posix::Pipe::IsNamedBy(path))
-    return Invalid("--from cannot read a pipe; write the backup to a file first");
-  const bool whole = archive::IsArchive(files, path);
-  if (!whole) {
-    // The member checks the hash.
-    const auto backup = etcd::restore::BackupFile::Open(files, path, /*check_hash=*/false);
-    if (volume && backup.status().code() != StatusCode::kNotFound) {
-      return Invalid(
-          "--from takes a file of `cairn backup`. To import an SQLite database, see `cairn help "
-          "volume`");
+Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invocation& call,
+                                    bool volume, cairnpb::StoreRequest* request, SendBytes send) {
+  if (!call.Has("repository")) {
+    // The whole file is checked before a part of it is sent, and a pipe can be read only once.
+    if (env::posix::Pipe::IsNamedBy(call.Get("from")))
+      return Invalid("--from cannot read a pipe; write the backup to a file first");
+    if (!archive::IsArchive(files, call.Get("from"))) {
+      if (Status s = SendEtcdBackup(files, call, volume, send); !s.ok()) return s;
+      return std::string();
     }
-    if (!backup.ok()) return backup.status();
-    if (!store.empty())
-      return Invalid(Quoted(path) + " is a backup of a single store; leave out --from-store");
   }
-  const auto file = files.Open(path, env::OpenMode::kRead);
-  if (!file.ok()) return file.status();
-  if (!whole) {
-    if (Status s = SendWholeFile(**file, send); !s.ok()) return s;
-    return std::string();
+  const auto backup = call.open_backup();
+  if (!backup.ok()) return backup.status();
+  const std::string name = call.Has("from-store") ? call.Get("from-store") : request->name();
+  const std::vector<cairnpb::BackupStore>& stores = (*backup)->stores();
+  const auto store = std::ranges::find(stores, name, &cairnpb::BackupStore::name);
+  Result<archive::Reader> reader = (*backup)->Open(name);
+  if (store == stores.end())
+    return Status(StatusCode::kNotFound, reader.status().message() + "; give one as --from-store");
+  if (!reader.ok()) return reader.status();
+  if (Status s = CheckSavedKind(*store, volume); !s.ok()) return s;
+  if (request->quota_bytes() == 0) request->set_quota_bytes(store->quota_bytes());
+  if (!request->has_copies() && request->members().empty() && name != placement::kDefaultStore)
+    request->set_copies(store->copies());
+  if (Status s = SendCurrentStore(*reader, *store, call.Get("prefix"), send); !s.ok()) return s;
+  std::vector<std::string> others;
+  for (const cairnpb::BackupStore& other : stores) {
+    if (other.name() != name) others.push_back(other.name());
   }
-  const std::string name = store.empty() ? request->name() : store;
-  auto others = archive::ListStores(path, **file, name);
-  if (others.status().code() == StatusCode::kNotFound)
-    return Status(StatusCode::kNotFound, others.status().message() + "; give one as --from-store");
-  if (!others.ok()) return others.status();
-  if (Status s = SendFromArchive(path, **file, name, volume, request, send); !s.ok()) return s;
-  std::erase(*others, name);
-  if (others->empty()) return std::string();
-  return "These stores of the backup are left out: " + monitor::Listed(*others) + ".\n";
+  if (others.empty()) return std::string();
+  return "These stores of the backup are left out: " + monitor::Listed(others) + ".\n";
 }
 
 }  // namespace cairn::etcd::stores

@@ -1,5 +1,5 @@
-// What `cairn store create --from` sends to a member: a backup of etcd as it is, or one store out of
-// a file of `cairn backup`.
+// What `cairn store create` sends to a member: a backup of etcd as it is, or one store out of
+// a backup of `cairn backup`.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -10,15 +10,15 @@
 #include "proto/cairn/stores.pb.h"
 #include "src/base/status.h"
 #include "src/env/file.h"
+#include "src/services/common/command.h"
 
 namespace cairn::etcd::stores {
 
 using SendBytes = absl::FunctionRef<Status(std::string_view bytes)>;
 
-// `store` is the name in the file; empty: that in `request`. The request gets the store's quota and
-// copies, unless it has its own. Returns a line for the user, which says what is left out.
-Result<std::string> SendStoreBackup(env::FileSystem& files, const std::string& path,
-                                    const std::string& store, bool volume,
-                                    cairnpb::StoreRequest* request, SendBytes send);
+// The request gets the store's quota and copies, unless it has its own. Returns a line for the user,
+// which says what is left out.
+Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invocation& call,
+                                    bool volume, cairnpb::StoreRequest* request, SendBytes send);
 
 }  // namespace cairn::etcd::stores

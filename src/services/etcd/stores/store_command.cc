@@ -18,6 +18,7 @@
 #include "src/env/posix/question.h"
 #include "src/env/posix/real_env.h"
 #include "src/services/common/client/output.h"
+#include "src/services/common/saved_cluster.h"
 #include "src/services/etcd/client/endpoint_list.h"
 #include "src/services/etcd/stores/store_backup.h"
 #include "src/services/etcd/stores/store_flags.h"
@@ -136,7 +137,7 @@ class StoreRun {
       loop_.RunTurn(env::Duration(0));  // its clock has stood still
     }
     for (const std::string& name : flags_.names) {
-      if (Status s = Change(name); !s.ok()) return s;
+      if (Status s = Change(call, name); !s.ok()) return s;
     }
     if (flags_.wait && (flags_.verb == "create" || flags_.verb == "move")) AwaitReports();
     return 0;
@@ -155,11 +156,11 @@ class StoreRun {
     return monitor::StoreScreen(store, loop_.UnixNanos() / 1'000'000);
   }
 
-  Status Change(const std::string& name) {
+  Status Change(const frontend::Invocation& call, const std::string& name) {
     const std::string& verb = flags_.verb;
     cairnpb::StoreRequest request = flags_.request;
     request.set_name(name);
-    if (verb == "create") return Create(std::move(request));
+    if (verb == "create") return Create(call, std::move(request));
     if (verb == "split" || verb == "merge") {
       if (Status s = Reshard(verb == "split" ? "Split" : "Merge", request); !s.ok()) return s;
       Show((verb == "split" ? "split " : "merged ") + name + "\n");
@@ -236,21 +237,21 @@ class StoreRun {
     }
   }
 
-  Status Create(cairnpb::StoreRequest request) {
+  Status Create(const frontend::Invocation& call, cairnpb::StoreRequest request) {
     const std::string& name = request.name();
-    if (!flags_.wait && !request.keys().empty() && (flags_.closed || !flags_.backup.empty()))
+    if (!flags_.wait && !request.keys().empty() && (flags_.closed || flags_.from_backup))
       return Invalid("such a store is split after it has opened, so leave out --no-wait");
     if (flags_.closed) {
       const Result<std::string> password = RootPassword();
       if (!password.ok()) return password.status();
       request.set_root_password(*password);
     }
-    if (!flags_.backup.empty()) {
+    if (flags_.from_backup) {
       request.set_upload(loop_.random().Next() | 1);
-      if (Status s = Upload(&request); !s.ok()) return s;
+      if (Status s = Upload(call, &request); !s.ok()) return s;
     }
     // Such a store begins on one member, and then moves to its place.
-    const bool seeded = flags_.closed || !flags_.backup.empty();
+    const bool seeded = flags_.closed || flags_.from_backup;
     const char* const method = flags_.volume    ? "CreateVolume"
                                : flags_.sharded ? "CreateSharded"
                                : flags_.closed  ? "CreateClosed"
@@ -297,7 +298,7 @@ class StoreRun {
     return password;
   }
 
-  Status Upload(cairnpb::StoreRequest* request) {
+  Status Upload(const frontend::Invocation& call, cairnpb::StoreRequest* request) {
     cairnpb::UploadRequest piece;
     piece.set_upload(request->upload());
     const auto send = [&](std::string_view bytes) {
@@ -309,8 +310,7 @@ class StoreRun {
       }
       return OkStatus();
     };
-    const auto note =
-        SendStoreBackup(files_, flags_.backup, flags_.backup_store, flags_.volume, request, send);
+    const auto note = SendStoreBackup(files_, call, flags_.volume, request, send);
     if (note.ok()) Show(*note);
     return note.status();
   }
@@ -447,8 +447,9 @@ std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
       {{"closed", "", "begin with users on, and print a password for root; else it is open to all"},
        {"root-password-file", "FILE", "the same, with the password in this file"},
        {"from", "FILE", "begin with a backup from `cairn backup`"},
-       {"from-store", "NAME", "the store to take from that file; default: the new one's name"}});
+       {"from-store", "NAME", "the store to take from the backup; default: the new one's name"}});
   return {{"create", std::move(create)},
+          frontend::RepositoryFlags("create"),
           {"create move",
            {{"members", "NAMES", "the members that keep a copy, with commas"},
             {"copies", "N", "let the cluster choose N members, or all; default for create: 3"},
@@ -481,6 +482,7 @@ the role root of the default store. See docs/operating/stores.md and shards.md.
                   "--quota-backend-bytes"},
                  {"sharded", "", "keep its keys in several groups, with balancing on"},
                  {"split-at", "KEYS", "further shards begin at these keys, with commas"},
+                 {"prefix", "TEXT", "take only the backup's keys that begin so"},
                  {"skip-hash-check", "", "accept a backup without a hash"},
                  {"bump-revision", "N", "raise the backup's revision by N, and compact there"}}),
       "cairn store create shop --quota=8GiB --closed",

@@ -89,10 +89,8 @@ Status CheckTogether(const StoreFlags& flags) {
     return Invalid("give --members or --copies, not both");
   if (flags.verb == "move" && !request.has_copies() && request.members().empty())
     return Invalid("`cairn " + flags.noun() + " move` needs --members or --copies");
-  if (flags.backup.empty() && (request.skip_hash_check() || request.bump_revision() > 0))
+  if (!flags.from_backup && (request.skip_hash_check() || request.bump_revision() > 0))
     return Invalid("--skip-hash-check and --bump-revision need --from");
-  if (flags.backup.empty() && !flags.backup_store.empty())
-    return Invalid("--from-store needs --from");
   for (const std::string& name : flags.names) {
     if (name == placement::kDefaultStore)
       return Invalid("the default store is always there, on all members; `cairn status` shows it");
@@ -109,13 +107,20 @@ Result<StoreFlags> ReadStoreFlags(const frontend::Invocation& call) {
                    .verb = std::string(call.verb->names),
                    .names = call.operands,
                    .request = {},
-                   .backup = call.Get("from"),
-                   .backup_store = call.Get("from-store"),
+                   .from_backup = call.Has("from") || call.Has("repository"),
                    .sharded = call.On("sharded"),
                    .closed = call.On("closed") || call.Has("root-password-file"),
                    .password_file = call.Get("root-password-file"),
                    .json = call.On("json"),
                    .wait = !call.On("no-wait")};
+  for (const std::string flag : {"from-store", "prefix"}) {
+    if (call.Has(flag) && !flags.from_backup)
+      return Invalid("--" + flag + " needs --from or --repository");
+  }
+  for (const std::string flag : {"backup", "encryption-key-file"}) {
+    if (call.Has(flag) && !call.Has("repository"))
+      return Invalid("--" + flag + " needs --repository");
+  }
   if (Status s = ReadValues(call, &flags.request); !s.ok()) return s;
   if (Status s = TakeOperands(&flags); !s.ok()) return s;
   if (Status s = CheckTogether(flags); !s.ok()) return s;

@@ -15,8 +15,7 @@ struct StoreFlags {
   std::string verb;     // as the help spells it
   std::vector<std::string> names;
   cairnpb::StoreRequest request;  // without a name
-  std::string backup;             // a path, or empty
-  std::string backup_store;       // --from-store
+  bool from_backup = false;
   bool sharded = false;
   bool closed = false;
   std::string password_file;  // empty: each closed store gets a random password

@@ -6,6 +6,8 @@ namespace cairn::s3::calls {
 // A catalogpb::Read or Write about keys or buckets, as the operator. The answer is its reply.
 inline constexpr char kRead[] = "/cairnpb.Objects/Read";
 inline constexpr char kWrite[] = "/cairnpb.Objects/Write";
+// A catalogpb::Write with a step of a restore. It may be repeated. The answer is its reply.
+inline constexpr char kRestore[] = "/cairnpb.Objects/Restore";
 // These answer with a cairnpb::Objects, from before their change.
 inline constexpr char kFigures[] = "/cairnpb.Objects/Figures";
 inline constexpr char kResume[] = "/cairnpb.Objects/Resume";

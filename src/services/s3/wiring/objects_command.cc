@@ -15,11 +15,13 @@
 #include "src/objects/catalog/limits.h"
 #include "src/services/common/client/options.h"
 #include "src/services/common/config/values.h"
+#include "src/services/common/saved_cluster.h"
 #include "src/services/s3/link/append_command.h"
 #include "src/services/s3/link/gateway_link.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/wiring/data_node_command.h"
 #include "src/services/s3/wiring/disk_command.h"
+#include "src/services/s3/wiring/restore_command.h"
 
 namespace cairn::s3 {
 namespace {
@@ -143,13 +145,22 @@ Printed ListBuckets(RootClient& cluster, const Invocation& call) {
   const auto reply =
       ParsedReply<catalogpb::ReadReply>(cluster.Ask(calls::kRead, read.SerializeAsString()));
   if (!reply.ok()) return reply.status();
-  client::Listing buckets({"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"});
+  const auto restoring = [](const catalogpb::Bucket& bucket) { return bucket.restore().running(); };
+  std::vector<std::string> columns{"BUCKET", "ACCOUNT", "CREATED", "OBJECTS", "DATA", "QUOTA"};
+  const bool with_state = call.On("json") || std::ranges::any_of(reply->buckets(), restoring);
+  if (with_state) columns.emplace_back("STATE");
+  client::Listing buckets(std::move(columns));
   for (const catalogpb::Bucket& bucket : reply->buckets()) {
     if (!IsChosen(call, 0, bucket.name())) continue;
-    buckets.Add({bucket.name(), bucket.account(), DayOf(bucket.created()),
-                 client::CountCell(bucket.objects()),
-                 client::SizeCell(bucket.bytes() + bucket.upload_bytes()),
-                 client::QuotaCell(bucket.quota())});
+    std::vector<client::Listing::Cell> cells{
+        bucket.name(),
+        bucket.account(),
+        DayOf(bucket.created()),
+        client::CountCell(bucket.objects()),
+        client::SizeCell(bucket.bytes() + bucket.upload_bytes()),
+        client::QuotaCell(bucket.quota())};
+    if (with_state) cells.emplace_back(restoring(bucket) ? "restoring" : "ok");
+    buckets.Add(cells);
   }
   return ShowChosen(call, buckets.objects(), buckets.Table());
 }
@@ -217,6 +228,24 @@ Result<int> AsRoot(const Invocation& call) {
   return client::Finish(cluster.ok() ? Run(**cluster, call) : cluster.status());
 }
 
+Result<int> CreateBucket(const Invocation& call) {
+  if (!call.Has("from") && !call.Has("repository")) {
+    for (const Invocation::Given& flag : call.flags) {
+      if (flag.name == "endpoint-url") continue;
+      return Invalid("--" + std::string(flag.name) +
+                     " needs --from or --repository; an empty bucket is made at --endpoint-url");
+    }
+    return MakeOrRemoveBucket(call);
+  }
+  if (call.Has("endpoint-url"))
+    return Invalid("a backup goes to the members' --endpoints; leave out --endpoint-url");
+  if (const MaybeError error = CheckBucketName(call.operands[0]))
+    return Invalid(Quoted(call.operands[0]) + ": " + error->message);
+  const Status named =
+      call.Has("account") ? CheckOwnName("--account", call.Get("account")) : OkStatus();
+  return named.ok() ? AsRoot<RestoreBucket>(call) : named;
+}
+
 constexpr frontend::Flag kLastCopyFlag = {"force", "",
                                           "even if it may have the last copy of some bytes"};
 constexpr frontend::Flag kEndpointUrlFlag = {
@@ -245,22 +274,30 @@ frontend::Command KeyCommand() {
 }
 
 frontend::Command BucketCommand() {
-  return {"bucket",
-          frontend::Task::kObjects,
-          "S3's buckets and their quotas",
-          R"(`create` and `rm` are clients of S3, and need the variables that `cairn key create`
-prints. With users on, the others need the role root of the default store. See
-docs/operating/objects.md.)",
-          {{"create", "NAME", "make a bucket in the key's account", MakeOrRemoveBucket},
-           {"ls", "", "list the buckets of all accounts", AsRoot<ListBuckets>},
-           {"status", "NAME", "show one bucket", AsRoot<ListBuckets>},
-           {"quota", "NAME SIZE", "set it to 500MB or 8GiB, say, or none", AsRoot<SetBucketQuota>},
-           {"rm", "NAME", "remove an empty bucket", MakeOrRemoveBucket}},
-          {{"create rm", {kEndpointUrlFlag}},
-           {"ls status", {client::kJsonFlag}},
-           {"rm", {{"yes", "", "do not ask; scripts need this"}}},
-           client::ConnectionFlags("ls status quota")},
-          "cairn bucket quota photos 100GiB"};
+  return {
+      "bucket",
+      frontend::Task::kObjects,
+      "S3's buckets and their quotas",
+      R"(`create` and `rm` are clients of S3, and need the variables that `cairn key create`
+prints. With users on, the others need the role root of the default store. So does `create`
+from a backup, which needs no key. See docs/operating/objects.md.)",
+      {{"create", "NAME", "make a bucket in the key's account, or from a backup", CreateBucket},
+       {"ls", "", "list the buckets of all accounts", AsRoot<ListBuckets>},
+       {"status", "NAME", "show one bucket", AsRoot<ListBuckets>},
+       {"quota", "NAME SIZE", "set it to 500MB or 8GiB, say, or none", AsRoot<SetBucketQuota>},
+       {"unlock", "NAME", "give up its restore, and keep what is back", AsRoot<UnlockBucket>},
+       {"rm", "NAME", "remove an empty bucket", MakeOrRemoveBucket}},
+      {{"create rm", {kEndpointUrlFlag}},
+       {"create",
+        {{"from", "FILE", "fill it from a file of this cluster's `cairn backup`"},
+         {"from-bucket", "NAME", "the bucket to take from the backup; default: the new one's name"},
+         {"prefix", "TEXT", "take only the keys that begin so"},
+         {"account", "NAME", "who owns it; default: the account in the backup"}}},
+       frontend::RepositoryFlags("create"),
+       {"ls status", {client::kJsonFlag}},
+       {"unlock rm", {{"yes", "", "do not ask; scripts need this"}}},
+       client::ConnectionFlags("create ls status quota unlock")},
+      "cairn bucket quota photos 100GiB"};
 }
 
 frontend::Command DiskCommand() {

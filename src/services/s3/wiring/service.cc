@@ -20,6 +20,7 @@
 #include "src/services/s3/wiring/objects_command.h"
 #include "src/services/s3/wiring/operator_calls.h"
 #include "src/services/s3/wiring/report.h"
+#include "src/services/s3/wiring/restore_call.h"
 
 namespace cairn::s3 {
 namespace {
@@ -98,7 +99,9 @@ class RunningS3 final : public frontend::Running {
         url_(s3.url),
         hosted_(std::move(hosted)),
         calls_(process.env.executor, process.host, hosted_->node()),
-        resume_checks_(process.objects.resume_checks) {}
+        resume_checks_(process.objects.resume_checks),
+        restore_(process.env.executor, hosted_->node(),
+                 hosted_->has_gateway() || process.config.writes_objects) {}
 
   void Stop(env::Duration grace, env::Task done) override {
     hosted_->Shutdown(grace, std::move(done));
@@ -138,6 +141,7 @@ class RunningS3 final : public frontend::Running {
       all.push_back({std::string("/cairnpb.Blocks/") + name,
                      std::bind_front(&RunningS3::ServeBlocks, this, kind)});
     }
+    all.push_back(restore_.AsRootCall());
     return all;
   }
 
@@ -161,6 +165,7 @@ class RunningS3 final : public frontend::Running {
   const std::unique_ptr<HostedGateway> hosted_;
   OperatorCalls calls_;
   const std::vector<std::function<Status()>>& resume_checks_;
+  RestoreCall restore_;
 };
 
 Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,

@@ -126,7 +126,15 @@ void Exporter::OnKeep(const AskToKeep& ask, env::Time, Reply reply) {
   reply.Send({});
 }
 
-void Exporter::OnRequests(const AskRequests& ask, env::Time, Reply reply) {
+void Exporter::OnRequests(const AskRequests& ask, env::Time deadline, Reply reply) {
+  if (store_.revision() >= ask.through) return SendRequests(ask, std::move(reply));
+  copy_.Close(ask.item, deadline, [this, ask, to = std::move(reply)](const Status& status) mutable {
+    if (!status.ok() && store_.revision() < ask.through) return to.Fail(status);
+    SendRequests(ask, std::move(to));
+  });
+}
+
+void Exporter::SendRequests(const AskRequests& ask, Reply reply) {
   if (store_.revision() < ask.revision) return reply.Fail(CopyLags());
   const etcd::RequestRecords& records = copy_.machine().requests();
   AskRequests::Answer answer{UINT64_MAX, false, {}};

@@ -40,6 +40,7 @@ class Exporter {
   void OnVersions(const AskVersions& ask, env::Time deadline, Reply reply);
   void OnKeep(const AskToKeep& ask, env::Time deadline, Reply reply);
   void OnRequests(const AskRequests& ask, env::Time deadline, Reply reply);
+  void SendRequests(const AskRequests& ask, Reply reply);
   void OnRest(const AskRest& ask, env::Time deadline, Reply reply);
 
   Reader& ReaderOf(uint64_t id);

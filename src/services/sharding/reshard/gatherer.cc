@@ -8,8 +8,11 @@
 #include "src/cluster/background/worker.h"
 #include "src/cluster/member/group_member.h"
 #include "src/services/etcd/restore/close_store.h"
+#include "src/services/etcd/state/exported_requests.h"
+#include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/reshard/room.h"
 #include "src/services/sharding/state/import.h"
+#include "src/store/mvcc/codec.h"
 
 namespace cairn::sharding::reshard {
 namespace {
@@ -17,6 +20,10 @@ namespace {
 // History takes a sixteenth of this.
 constexpr uint64_t kGatherMemory = 512 << 20;
 constexpr env::Duration kGatherRetry = env::milliseconds(20);
+
+Status NoAnswer(const Status& why) {
+  return {StatusCode::kUnavailable, "a shard or the root does not answer: " + why.message()};
+}
 
 }  // namespace
 
@@ -44,6 +51,8 @@ env::Routine<Status> Gatherer::Run() {
   const auto end_history = [this] { return EndHistory(); };
   const Status ended = co_await background::OnWorker(*worker_, end_history);
   if (!ended.ok()) co_return ended;
+  const Status requests = co_await ReadRequests();
+  if (!requests.ok()) co_return requests;
 
   auto store = OpenWithRecords(executor_, std::move(files_), records_, history_->leased_keys());
   if (!store.ok()) co_return store.status();
@@ -75,12 +84,52 @@ env::Routine<Status> Gatherer::ReadShards() {
     }
     if (std::exchange(seen_bytes, bytes()) != bytes()) progressed = executor_.Now();
     if (why.reason() == Reason::kCompacted) tap_.reset();
-    if (executor_.Now() - progressed > options_.patience * election_timeout_) {
-      co_return Status(StatusCode::kUnavailable,
-                       "a shard or the root does not answer: " + why.message());
-    }
+    if (executor_.Now() - progressed > options_.patience * election_timeout_)
+      co_return NoAnswer(why);
     co_await env::Sleep(executor_, kGatherRetry);
   }
+}
+
+// They go straight into the files, because there may be millions.
+env::Routine<Status> Gatherer::ReadRequests() {
+  const auto write = [this] { return WriteRequests(); };
+  std::string from;
+  for (env::Time progressed = executor_.Now();;) {
+    const size_t before = records_.requests.size();
+    const Status why = co_await ReadRequestsOfShard(&from);
+    if (why.ok()) {
+      const Status written = co_await background::OnWorker(*worker_, write);
+      if (!written.ok() || from.empty()) co_return written;
+      progressed = executor_.Now();
+      continue;
+    }
+    records_.requests.resize(before);
+    if (executor_.Now() - progressed > options_.patience * election_timeout_)
+      co_return NoAnswer(why);
+    co_await env::Sleep(executor_, kGatherRetry);
+  }
+}
+
+env::Routine<Status> Gatherer::ReadRequestsOfShard(std::string* from) {
+  const Result<Now> now = co_await AskNow();
+  if (!now.ok()) co_return now.status();
+  if (now->list->shards.empty()) co_return OkStatus();
+  Shard shard = now->list->Owner(*from);
+  shard.bounds.begin = *from;
+  AskRequests ask{0, 0, {shard}, revision_, now->ItemOf(shard.group)};
+  for (bool more = true; more;) {
+    const env::Future<Result<AskRequests::Answer>> asked;
+    Call(calls_, shard.group, Place::kCopy, ask, Deadline(), asked.Setter());
+    const Result<AskRequests::Answer> answer = co_await asked;
+    if (!answer.ok()) co_return answer.status();
+    if (answer->records.size() != 1) co_return Malformed();
+    bytes_ += answer->records[0].size() + 1;
+    records_.requests += etcd::RequestsUpTo(answer->records[0], revision_);
+    ask.after = answer->after;
+    more = answer->more;
+  }
+  *from = shard.bounds.end;
+  co_return OkStatus();
 }
 
 env::Routine<Status> Gatherer::Aim() {
@@ -114,6 +163,7 @@ void Gatherer::ReadRoot(int64_t now) {
   member::GroupMember& group = root_.group();
   revision_ = std::max(now, group.store().revision());
   records_ = RecordsOfRoot(group.store(), group.lessor());
+  root_.machine().requests().Export(0, mvcc::AnyKey, SIZE_MAX, &records_.requests);
   tap_.emplace(executor_, calls_,
                Tap::Options{records_.backup.compacted_revision, 1, options_.piece_bytes,
                             5 * election_timeout_, options_.reader_silence});
@@ -149,6 +199,17 @@ Status Gatherer::EndHistory() {
   if (Status s = history_->EndOld(revision_, go_on); !s.ok()) return s;
   SortLeases(&records_.backup);
   return history_->Finish(records_.backup).status();
+}
+
+Status Gatherer::WriteRequests() {
+  const std::string requests = std::exchange(records_.requests, {});
+  if (requests.empty()) return OkStatus();
+  const auto batch = files_->NewBatch();
+  for (WireReader from(requests); !from.rest().empty();) {
+    batch->Put(mvcc::Family::kSystem,
+               mvcc::kOwnedRecordPrefix + etcd::RequestKey(++written_requests_), from.String());
+  }
+  return batch->Commit();
 }
 
 }  // namespace cairn::sharding::reshard

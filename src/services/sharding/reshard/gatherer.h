@@ -1,5 +1,5 @@
 // Gatherer: makes the files of one plain store from a sharded one, for a backup. They have its history
-// up to one revision, and the leases, users and alarms of that revision.
+// up to one revision, and the leases, users, alarms and request ids of that revision.
 //
 // It works at a copy of the root. Shards may be replaced meanwhile.
 #pragma once
@@ -37,6 +37,9 @@ class Gatherer final : public member::Gathering {
  private:
   env::Routine<Status> Run();
   env::Routine<Status> ReadShards();
+  env::Routine<Status> ReadRequests();
+  // Reads those of one shard, from the key `*from` on. Then `*from` is the shard's end.
+  env::Routine<Status> ReadRequestsOfShard(std::string* from);
   // Begins anew if there is no tap.
   env::Routine<Status> Aim();
   env::Future<Result<Now>> AskNow();
@@ -47,6 +50,7 @@ class Gatherer final : public member::Gathering {
   Status Open();
   Status Add(std::string_view versions);
   Status EndHistory();
+  Status WriteRequests();
 
   RootCopy& root_;
   Calls& calls_;
@@ -66,6 +70,7 @@ class Gatherer final : public member::Gathering {
 
   std::optional<Tap> tap_;
   uint64_t bytes_ = 0;
+  uint64_t written_requests_ = 0;
   std::atomic<uint64_t> counted_ = 0;  // keys, at the end
   std::atomic<bool> stop_ = false;
   std::unique_ptr<mvcc::SortedFiles> files_;  // until the store owns them

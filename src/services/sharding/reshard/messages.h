@@ -42,6 +42,7 @@ struct AskRequests {
   uint64_t after = 0;
   int64_t revision = 0;  // that the copy must have
   std::vector<Shard> to;
+  int64_t through = 0, item = 0;  // as in AskVersions
 
   struct Answer {
     uint64_t after = 0;
@@ -49,7 +50,10 @@ struct AskRequests {
     std::vector<std::string> records;  // for each of `to`
   };
 };
-void Fields(auto& io, Is<AskRequests> auto& v) { io(v.after, v.revision, v.to); }
+void Fields(auto& io, Is<AskRequests> auto& v) {
+  io(v.after, v.revision, v.to);
+  io.Tail(v.through != 0, v.through, v.item);
+}
 void Fields(auto& io, Is<AskRequests::Answer> auto& v) { io(v.after, v.more, v.records); }
 
 // To a shard's leader: Gate::Rest.

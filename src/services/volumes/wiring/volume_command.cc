@@ -357,7 +357,7 @@ Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
                     const client::Options& options) {
   Result<etcd::stores::StoreFlags> store = etcd::stores::ReadStoreFlags(call);
   if (!store.ok()) return store.status();
-  if (call.Is("create") && !call.Has("from") && !call.Has("quota"))
+  if (call.Is("create") && !store->from_backup && !call.Has("quota"))
     store->request.set_quota_bytes(-1);
   env::posix::RealEnv real;
   if (!flags.link.empty()) {

@@ -1,0 +1,71 @@
+#include "src/services/s3/wiring/restore_call.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "src/base/invalid.h"
+#include "src/cluster/member/group_member.h"
+#include "src/objects/ledger/slices.h"
+#include "src/services/s3/wiring/calls.h"
+
+namespace cairn::s3 {
+
+frontend::RootCall RestoreCall::AsRootCall() {
+  return {calls::kRestore,
+          [this](std::string_view request, env::Time, const frontend::RootCall::Answer& answer) {
+            if (const Status begun = Begin(request, answer); !begun.ok()) answer(begun);
+          }};
+}
+
+Status RestoreCall::Begin(std::string_view request, const frontend::RootCall::Answer& answer) {
+  constexpr size_t kMostOpenSteps = 16;
+  if (!writes_)
+    return {StatusCode::kUnavailable, "it writes no objects; ask a member with --listen-s3-urls"};
+  if (node_.store() == nullptr || answers_.size() >= kMostOpenSteps)
+    return {StatusCode::kUnavailable, "its copy of the store `files` is busy, or does not serve"};
+  if (Status s = node_.store()->versions().Check(version::kFifth); !s.ok()) return s;
+  catalogpb::Write write;
+  if (!write.ParseFromArray(request.data(), static_cast<int>(request.size())) ||
+      !write.has_restore()) {
+    return Invalid("the request is malformed");
+  }
+  write.mutable_caller()->set_is_operator(true);
+  answers_[++last_number_] = answer;
+  node_.writer().env.executor.Post(
+      [this, number = last_number_, step = std::move(write)]() mutable {
+        steps_.Start(number, Run(number, std::move(step)));
+      });
+  return OkStatus();
+}
+
+env::Routine<> RestoreCall::Run(uint64_t number, catalogpb::Write write) {
+  const Result<catalogpb::WriteReply> reply = co_await Write(write);
+  main_.Post(lifetime_.Guard([this, number, reply] {
+    answers_.extract(number).mapped()(reply.ok() ? Result<std::string>(reply->SerializeAsString())
+                                                 : reply.status());
+  }));
+}
+
+env::Routine<Result<catalogpb::WriteReply>> RestoreCall::Write(catalogpb::Write& write) {
+  const objects::Writer writer = node_.writer();
+  catalogpb::Body& body = *write.mutable_restore()->mutable_body();
+  const std::string bytes = std::move(*body.mutable_data());
+  body.Clear();
+  std::unique_ptr<objects::Upload> upload;
+  if (!bytes.empty()) {
+    upload = writer.extents.BeginUpload(bytes.size());
+    upload->Write(bytes, nullptr);
+    const env::Future<Result<std::vector<objects::Slice>>> finished;
+    upload->Finish(finished.Setter());
+    const Result<std::vector<objects::Slice>> slices = co_await finished;
+    if (!slices.ok()) co_return slices.status();
+    for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body.add_slices());
+  }
+  const env::Future<Result<catalogpb::WriteReply>> applied;
+  writer.client.Write(std::move(write), applied.Setter());
+  co_return co_await applied;
+}
+
+}  // namespace cairn::s3
