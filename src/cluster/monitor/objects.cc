@@ -33,11 +33,12 @@ void CheckDisksOfObjects(const Objects& objects, Findings& found) {
         advice, found, planned ? cairnpb::Problem::NOTE : cairnpb::Problem::WARNING);
   };
   warn(Objects::Disk::AWAY, "objects_disk_away", "away.",
-       "Start its machine, or mount it. Check that the members reach its data port.");
+       "Start its machine, or mount it. Check that the members reach its data port. "
+       "If it will never return, run `cairn disk rm`.");
   warn(Objects::Disk::LOST, "objects_disk_lost", "lost, after a long time away.",
        objects.extents_without_good_copy() > 0
            ? "Bring it back. It may have the only copy of some bytes."
-           : "Bring it back, or put an empty one in its place.");
+           : "Bring it back, put an empty one in its place, or run `cairn disk rm`.");
   warn(Objects::Disk::FULL, "objects_disk_full", "full.", "Delete objects, or add a disk.");
   const bool full =
       std::ranges::count(objects.disks(), Objects::Disk::FULL, &Objects::Disk::state) > 0;

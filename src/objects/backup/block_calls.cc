@@ -28,6 +28,17 @@ std::optional<pb::BackupHold> FindHold(const pb::LedgerState& state, uint64_t id
   return std::nullopt;
 }
 
+// Its backup was probably killed, and otherwise fails at its next renewal. The holds of
+// `cairn backup FILE` have small ids. They must stay, because nobody would notice their end.
+uint64_t StalestHold(const pb::LedgerState& state) {
+  const pb::BackupHold* stalest = nullptr;
+  for (const pb::BackupHold& hold : state.holds()) {
+    if (hold.id() > UINT32_MAX && (stalest == nullptr || hold.until_ms() < stalest->until_ms()))
+      stalest = &hold;
+  }
+  return stalest != nullptr ? stalest->id() : 0;
+}
+
 env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldRequest& request) {
   if (request.seconds() == 0) co_return co_await SetHold(context, request.id(), 0);
   const Status fresh = co_await LookAfresh(context);
@@ -38,8 +49,8 @@ env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldReq
   if (request.renews() && (!before || before->until_ms() <= context.parts.clock.NowMs()))
     co_return ended;
   if (!before && context.state().holds_size() >= kMaxSeparateHolds) {
-    co_return Status(StatusCode::kResourceExhausted,
-                     "too many backups run or were interrupted; try again in some minutes");
+    const Status made_room = co_await SetHold(context, StalestHold(context.state()), 0);
+    if (!made_room.ok()) co_return made_room;
   }
   const Status held = co_await SetHold(context, request.id(), request.seconds());
   if (!held.ok()) co_return held;

@@ -184,12 +184,13 @@ TEST_F(BlockCallsTest, AHoldKeepsBlocksAndFreedOnesAreNoDamage) {
   EXPECT_EQ(Read()->lost(), 0u);
 }
 
-TEST_F(BlockCallsTest, TooManyHoldsAreRefusedBeforeTheyMerge) {
-  for (uint64_t id = 1; id <= 62; ++id) ASSERT_EQ(Hold(id, 100), StatusCode::kOk);
-  EXPECT_EQ(Hold(63, 100), StatusCode::kResourceExhausted);
-  EXPECT_EQ(Hold(62, 100, /*renews=*/true), StatusCode::kOk);
-  EXPECT_EQ(Hold(1, 0), StatusCode::kOk);
-  EXPECT_EQ(Hold(63, 100), StatusCode::kOk);
+TEST_F(BlockCallsTest, TheHoldsOfKilledBackupsMakeWay) {
+  constexpr uint64_t kOfAFile = 1, kRandom = uint64_t{1} << 50;
+  ASSERT_EQ(Hold(kOfAFile, 50), StatusCode::kOk);
+  for (uint32_t i = 0; i < 70; ++i) ASSERT_EQ(Hold(kRandom + i, 100 + i), StatusCode::kOk);
+  EXPECT_EQ(Hold(kRandom, 100, /*renews=*/true), StatusCode::kFailedPrecondition);
+  EXPECT_EQ(Hold(kRandom + 68, 100, /*renews=*/true), StatusCode::kOk);
+  EXPECT_EQ(Hold(kOfAFile, 100, /*renews=*/true), StatusCode::kOk);
 }
 
 TEST_F(BlockCallsTest, ARefillOutlastsRivalsRepeatsAndPowerLoss) {
@@ -202,10 +203,13 @@ TEST_F(BlockCallsTest, ARefillOutlastsRivalsRepeatsAndPowerLoss) {
   EXPECT_FALSE(List(true).empty());
   EXPECT_EQ(Refill(1, 1, {5, 30}, true), StatusCode::kAborted);
   EXPECT_EQ(Refill(2, 0, {0, 5}, false), StatusCode::kOk);
+  EXPECT_EQ(Refill(3, 0, {0, 7}, false, 0), StatusCode::kAborted);
+  world_.RunFor(env::seconds(3));
   EXPECT_EQ(Refill(3, 0, {0, 7}, false, 0), StatusCode::kOk);
   EXPECT_EQ(Refill(2, 1, {5, 30}, true), StatusCode::kAborted);
   for (const size_t at : {0, 1}) EXPECT_EQ(Refill(3, 1, {7, 9}, false, at), StatusCode::kOk);
   for (const size_t at : {0, 1}) EXPECT_EQ(Refill(3, 2, {9, 30}, true, at), StatusCode::kOk);
+  EXPECT_EQ(Refill(4, 0, {0, 5}, false), StatusCode::kAborted);
   Restart("/new");
   EXPECT_TRUE(List(true).empty());
   EXPECT_EQ(Read()->data(), data_);

@@ -56,7 +56,8 @@ env::Routine<Status> Refill::Run() {
     co_return Invalid("each block must have 4,088 bytes");
   Status status = co_await LookAfresh(context_);
   const std::optional<pb::ExtentRecord> extent = FindLacking();
-  if (!status.ok() || !extent) co_return status;
+  if (!status.ok()) co_return status;
+  if (!extent) co_return request_.last() ? OkStatus() : RefillDisturbed();
   for (const pb::Copy& copy : extent->copies()) {
     if (copy.state() == pb::Copy::PENDING) copy_ = copy;
   }

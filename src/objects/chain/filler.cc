@@ -23,10 +23,10 @@ Result<Filler::Filling*> Filler::FindOrBegin(const FillCall& call) {
   if (found != fillings_.end() && found->second.id == call.filling) return &found->second;
   if (call.number != 0 || call.step > FillCall::Step::kAppendLast) return FillingEnded();
   if (found != fillings_.end()) {
-    // Its writer ends only in a later turn.
-    if (executor_.Now() - found->second.heard >= kFillingYieldsAfter)
-      End(call.copy, FillingEnded());
-    return FillerIsBusy();
+    if (executor_.Now() - found->second.heard < kFillingYieldsAfter)
+      return Status(StatusCode::kAborted, "another refill is busy with the extent");
+    End(call.copy, FillingEnded());
+    return FillerIsBusy();  // its writer ends only in a later turn
   }
   if (fillings_.size() >= kMaxFillings) return FillerIsBusy();
   Filling& filling = fillings_.try_emplace(call.copy, executor_).first->second;
