@@ -140,6 +140,7 @@ class Copies(unittest.TestCase):
         self.assertEqual(self.home.unmount(), 0)
         row = self.row("home")
         file = self.backup(self.cluster.folder / "night.cairn")
+        repository = self.backup(f"--repository={self.cluster.folder}/repository")
 
         self.refused("is in use", "create", "home", "--from", file)
         self.refused('--from-fs: "home"', "create", "x", "--from", file, "--from-fs=hmoe")
@@ -162,6 +163,8 @@ class Copies(unittest.TestCase):
             self.refused("a saved file cannot be read", "create", "home", "--from", file, cluster=other)
             self.assertIn("incomplete", other.fs("ls"))
             other.fs("rm", "home")
+            other.fs("create", "home", repository, "--from-fs=home@monday")
+            self.check("home", self.tree, other)
 
     def test_a_restore_outlives_its_command_and_the_members(self):
         self.begin(3)
@@ -206,9 +209,7 @@ class Copies(unittest.TestCase):
         self.refused("NAME@SNAPSHOT", "clone", "home@", "x", status=2)
 
         self.assertEqual(self.home.unmount(), 0)
-        member = self.cluster.members[0]
-        member.terminate()  # this releases the extents, so that bytes can be freed
-        self.cluster.restart(member)
+        self.cluster.restart(*self.cluster.members)  # else its open extents keep their bytes for minutes
         self.assertLess(disk_bytes(self.cluster), 42 * MIB)
         for name in ("home", "now"):
             self.fs("rm", name, "--force")
