@@ -6,6 +6,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import socket
 import stat
 import subprocess
@@ -108,6 +109,7 @@ class Copies(unittest.TestCase):
         self.home = self.cluster.mount("home")
         populate(self.home)
         self.tree = describe(self.home.path)
+        wait_for(lambda: not re.search(r"records +0 ", self.fs("status", "home")), "format version 5")
 
     def backup(self, target):
         done = run_cairn("backup", target, f"--endpoints={self.cluster.endpoints()}", "--command-timeout=60s")
@@ -165,6 +167,12 @@ class Copies(unittest.TestCase):
             other.fs("rm", "home")
             other.fs("create", "home", repository, "--from-fs=home@monday")
             self.check("home", self.tree, other)
+            self.refused('left out "/anna/large"', "create", "rest", "--from", file, "--skip-lost", cluster=other)
+            rest = describe(other.mount("rest").path)
+            self.assertNotIn("anna/large", rest)
+            self.assertIn("anna/symlink", rest)
+            self.assertEqual([name for name in rest if rest[name]["bytes"] != newest[name]["bytes"]], [])
+            other.fs("fsck", "rest")
 
     def test_a_restore_outlives_its_command_and_the_members(self):
         self.begin(3)
@@ -186,7 +194,7 @@ class Copies(unittest.TestCase):
             command.kill()
         self.refused("incomplete", "fsck", "again")
         self.refused("is not open", "clone", "again", "x")
-        self.refused("is in use", "create", "again", "--from", file, "--path=anna")
+        self.refused("copy of something else", "create", "again", "--from", file, "--path=anna")
         self.refused("was incomplete", "create", "x", "--from-fs=again",
                      "--from", self.backup(self.cluster.folder / "half.cairn"))
         with stalled_restore() as command:

@@ -116,15 +116,18 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     for (const NodeId id : place.members) result.members.push_back(NameOf(id));
     std::ranges::sort(result.members);
     if (!first) {
-      map_.Add({.group = GroupId(store.group()),
-                .name = store.name(),
-                .kind = store.kind(),
-                .first = place,
-                .quota_bytes = store.quota_bytes(),
-                .copies = store.copies(),
-                .wanted = place,
-                .holders = place.members,
-                .balanced = store.kind() == placement::kShardedKind});
+      map_.Add(
+          {.group = GroupId(store.group()),
+           .name = store.name(),
+           .kind = store.kind(),
+           .first = place,
+           .quota_bytes = store.quota_bytes(),
+           .copies = store.copies(),
+           .wanted = place,
+           .holders = place.members,
+           // A clone that was saved before its first entry must not open as an empty file system.
+           .origin = store.kind() == "file_system" ? "restored" : "",
+           .balanced = store.kind() == placement::kShardedKind});
     }
     if (store.kind() == placement::kShardedKind) AddShard(*map_.Find(GroupId(store.group())));
     if (!place.Has(options_.identity.self)) return OkStatus();

@@ -12,6 +12,7 @@ namespace cairn::mount {
 namespace {
 
 constexpr size_t kInodesAtOnce = 128;
+constexpr env::Duration kFillStall = env::seconds(120);
 
 Status NoFilesHere() {
   return {StatusCode::kUnavailable, "the store `files` does not serve on this member"};
@@ -31,8 +32,9 @@ background::Job Collector::Make(const char* name, const char* unit, Pass (Collec
 Collector::Pass Collector::Open(Job& job) {
   const Status fresh = co_await background::ReadIndex(parts_.replica, parts_.Deadline());
   if (!fresh.ok()) co_return fresh;
-  // Its own records must say that it is incomplete, because a backup lacks the origins of stores.
+  // Only a cmd::Fill may open it. This one marks it as incomplete.
   if (parts_.has_origin && parts_.machine.head().life == 0) {
+    if (!parts_.may_upgrade()) co_return OkStatus();
     const Command mark = cmd::Fill();
     co_return co_await parts_.Propose(mark);
   }
@@ -57,6 +59,15 @@ Collector::Pass Collector::Open(Job& job) {
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
                        parts_.executor.UnixNanos()};
   co_return co_await parts_.Propose(open);
+}
+
+// It only keeps an incomplete file system from being forgotten: the status shows this job.
+Collector::Pass Collector::AwaitFill(Job&) {
+  const int64_t revision = parts_.store.revision();
+  co_await env::Sleep(parts_.executor, kFillStall);
+  if (parts_.store.revision() != revision) co_return OkStatus();
+  co_return Status(StatusCode::kAborted,
+                   "it makes no progress; if it has ended, run it again or use `cairn fs rm`");
 }
 
 Collector::Pass Collector::Upgrade(Job& job) {

@@ -24,6 +24,7 @@ class Collector {
   Job Make(const char* name, const char* unit, Pass (Collector::*pass)(Job&), bool open = true);
 
   Pass Open(Job& job);
+  Pass AwaitFill(Job& job);
   Pass Upgrade(Job& job);
   Pass ReapOrphans(Job& job);
   Pass ReapRemains(Job& job);
@@ -42,6 +43,11 @@ class Collector {
   std::map<SessionId, env::Time> lapsed_since_;
 
   Job open_ = Make("open the file system", "segments", &Collector::Open, /*open=*/false);
+  Job fill_{runner_, "wait for the command that fills it", "",
+            [this](Job& job) { return AwaitFill(job); },
+            [this] {
+              return parts_.replica.leader() == parts_.self && parts_.machine.head().incomplete();
+            }};
   Job upgrade_ = Make("upgrade the records", "batches", &Collector::Upgrade);
   Job orphans_ = Make("delete orphans", "inodes", &Collector::ReapOrphans);
   Job remains_ = Make("delete removed files", "batches", &Collector::ReapRemains);

@@ -42,6 +42,7 @@ struct FileSystem {
     uint64_t claimed = 0;
     for (FillNeed need; !need.finished; need = *ReadFillNeed(store)) {
       cmd::Fill part = *origin.Next(need, kChunkBytes);
+      EXPECT_LT(part.cursor.size(), 2000u);
       for (int i = 0; i < 2; ++i) {
         for (NewSegment& segment : part.segments) segment.number = ++claimed;
         ASSERT_EQ(Run(part), OkStatus());

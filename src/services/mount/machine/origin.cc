@@ -10,6 +10,7 @@ namespace {
 // These keep an entry and a turn of the loop short.
 constexpr size_t kRecordsPerFill = 256;
 constexpr size_t kRecordBytesPerFill = 256 << 10;
+constexpr size_t kCursorDepth = 64;
 constexpr size_t kEntriesPerLook = 16;  // those behind a folder are read again
 
 Status GetExisting(const View& view, std::string_view key, auto* record) {
@@ -23,10 +24,12 @@ struct Origin::Cursor {
   std::vector<std::string> folders;  // from the top down: the key at which each goes on
   std::string chunk = KeyOf(Table::kChunks, 0, 0);  // the key at which the bytes go on
   uint32_t start = 0;                               // in that chunk
+  // Not 0: the cursor had forgotten its place in the folder, which is behind the entry of this one.
+  Ino left;
 
   bool Read(const FillProgress& progress) {
     const auto has_inode = [](const std::string& key) { return key.size() >= 9; };
-    return progress.number == 0 || (codec::Decode(progress.cursor, folders, chunk, start) &&
+    return progress.number == 0 || (codec::Decode(progress.cursor, folders, chunk, start, left) &&
                                     has_inode(chunk) && std::ranges::all_of(folders, has_inode));
   }
 };
@@ -75,8 +78,41 @@ Result<cmd::Fill> Origin::Next(const FillNeed& need, uint64_t bytes) const {
   const Status added =
       cursor.folders.empty() ? AddBytes(need.inodes, bytes, cursor, fill) : AddNames(cursor, fill);
   if (!added.ok()) return added;
-  fill.cursor = codec::Encode(cursor.folders, cursor.chunk, cursor.start);
+  fill.cursor = codec::Encode(cursor.folders, cursor.chunk, cursor.start, cursor.left);
   return fill;
+}
+
+Status Origin::VisitSlices(Ino file, absl::FunctionRef<Status(const objects::Slice&)> visit) const {
+  for (Cursor cursor; NumberIn(cursor.chunk, 0) <= file.value;) {
+    cmd::Fill part;
+    if (Status s = AddBytes({file}, kChunkBytes, cursor, part); !s.ok()) return s;
+    for (const NewSegment& segment : part.segments) {
+      if (Status s = visit(segment.slice); !s.ok()) return s;
+    }
+  }
+  return OkStatus();
+}
+
+Result<std::string> Origin::PathOf(const cmd::Fill::Name& name) const {
+  std::string path = "/" + name.name;
+  Node node;
+  for (Ino at = name.parent; at != kRootIno && at != top_; at = node.inode.parent) {
+    if (path.size() > kMaxTargetBytes) return "..." + path;
+    if (Status s = GetExisting(tree_, KeyOf(Table::kNodes, at.value), &node); !s.ok()) return s;
+    std::string found;
+    const auto look = [&](std::string_view key, std::string_view value) {
+      if (Entry entry; DecodeRecord(value, &entry) && entry.ino == at) found = NameIn(key);
+    };
+    for (std::optional<std::string> from = EntryKey(node.inode.parent, "");
+         from && found.empty();) {
+      auto rest = tree_.Page(*from, KeyOf(Table::kEntries, node.inode.parent.value + 1),
+                             kRecordsPerFill, look);
+      if (!rest.ok()) return rest.status();
+      from = *std::move(rest);
+    }
+    path.insert(0, "/" + found);
+  }
+  return path;
 }
 
 Status Origin::AddName(Ino parent, std::string_view name, Ino ino, cmd::Fill& to) const {
@@ -105,14 +141,25 @@ Status Origin::AddNames(Cursor& cursor, cmd::Fill& to) const {
     for (const auto& [key, value] : entries) {
       Entry entry;
       if (!DecodeRecord(value, &entry)) return DamagedRecord();
+      if (cursor.left != Ino()) {
+        if (cursor.left == entry.ino) cursor.left = Ino();
+        continue;
+      }
       if (Status s = AddName(folder, NameIn(key), entry.ino, to); !s.ok()) return s;
       bytes += to.names.back().inode.xattr_bytes + to.names.back().inode.target.size();
       if (entry.type != FileType::kDirectory) continue;
       cursor.folders.resize(depth);
       cursor.folders.back() = key + '\1';  // no name has a NUL
       cursor.folders.push_back(EntryKey(entry.ino, ""));
+      if (depth == kCursorDepth) cursor.folders.erase(cursor.folders.begin());
       break;
     }
+    if (!*rest && cursor.left != Ino()) return DamagedRecord();
+    if (!cursor.folders.empty() || folder == top_) continue;
+    Node node;
+    if (Status s = GetExisting(tree_, KeyOf(Table::kNodes, folder.value), &node); !s.ok()) return s;
+    cursor.folders = {EntryKey(node.inode.parent, "")};
+    cursor.left = folder;
   }
   return OkStatus();
 }

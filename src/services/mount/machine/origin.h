@@ -35,6 +35,10 @@ class Origin {
   // They have less than `bytes` plus one chunk.
   Result<cmd::Fill> Next(const FillNeed& need, uint64_t bytes) const;
 
+  // These two may take long, so they are not for members. An error of `visit` ends the first.
+  Status VisitSlices(Ino file, absl::FunctionRef<Status(const objects::Slice&)> visit) const;
+  Result<std::string> PathOf(const cmd::Fill::Name& name) const;
+
  private:
   struct Cursor;
   friend Result<FillNeed> ReadFillNeed(mvcc::Store& incomplete);

@@ -186,11 +186,16 @@ FillCalls::Work FillCalls::Begin(FillBegin& begin, env::Time deadline) {
   const Status taken = Invalid("the name " + Quoted(begin.name) +
                                " is in use; choose another one, or see `cairn fs ls`");
   const placement::StoreRecord* record = host_.stores().Find(begin.name);
-  if (record == nullptr || record->origin != origin) co_return taken;
+  if (record == nullptr || record->kind != kStoreKind || record->origin.empty()) co_return taken;
   const auto group = co_await FreshCopy(record->group, "the new file system", deadline);
   if (!group.ok()) co_return group.status();
   Result<FillAnswer> state = FillStateOf(**group);
   if (state.ok() && state->complete) co_return taken;
+  if ((*group)->record().origin != origin) {
+    co_return Invalid(Quoted(begin.name) +
+                      " is an incomplete copy of something else; name the same backup or snapshot "
+                      "as before, or delete it with `cairn fs rm`");
+  }
   co_return state;
 }
 
@@ -206,6 +211,10 @@ FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline) {
   if (!before.ok() || before->complete) co_return before;
   const uint64_t number = before->need.progress.number + 1;
   if (before->need.finished) {
+    const int64_t quota = group.record().quota_bytes;
+    if (quota > 0 &&
+        std::cmp_greater_equal(Machine::Of(group.kind_applier()).head().used_bytes(), quota))
+      before->warning = "its quota is used up already; raise that with `cairn fs quota`";
     step.part = {
         .number = number, .cluster = plan.cluster.value, .life = executor_.random().Next() | 1};
   } else if (plan.from != GroupId()) {

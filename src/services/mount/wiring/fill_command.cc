@@ -61,10 +61,13 @@ class Filler {
           supply && !state->need.finished ? supply(state->need, step) : OkStatus();
       state = supplied.ok() ? Ask(std::move(step), kFillPatience) : supplied;
       if (!state.ok()) {
-        const bool resumes = begin.from.empty() || !begin.snapshot.empty();
+        const bool resumes = state.status().code() == StatusCode::kUnavailable &&
+                             (begin.from.empty() || !begin.snapshot.empty());
         return FillFailure(
-            state.status().message() + ". While " + Quoted(begin.name) + " is incomplete, " +
-            (resumes ? "the same command goes on with it, and " : "") + "`cairn fs rm` deletes it");
+            state.status().message() + ". `cairn fs rm " + begin.name +
+            "` deletes the incomplete file system" +
+            (resumes ? ". To go on instead, make it again from " + monitor::Printable(origin)
+                     : ""));
       }
       if (!state->warning.empty()) Tell(state->warning);
       if (loop_.NowExact() >= next_line_) Tell(begin.name + ": " + AmountIn(*state) + " so far");
@@ -169,6 +172,25 @@ Result<View> FindSavedTree(const archive::SavedRecords& records, const std::stri
                      (names.empty() ? "" : "; it has " + Join(names, ", ")));
 }
 
+// A file comes back whole or not at all. So its bytes are read once before it gets its name.
+Status LeaveOutLost(frontend::SavedCluster& backup, const Origin& origin, cmd::Fill& part,
+                    uint64_t* lost) {
+  for (cmd::Fill::Name& name : std::exchange(part.names, {})) {
+    const Status read = origin.VisitSlices(
+        name.ino, [&](const objects::Slice& slice) { return backup.Read(slice).status(); });
+    if (read.ok()) {
+      part.names.push_back(std::move(name));
+      continue;
+    }
+    if (read.code() != StatusCode::kDataLoss) return read;
+    const Result<std::string> path = origin.PathOf(name);
+    if (!path.ok()) return path.status();
+    frontend::Say("left out " + Quoted(*path));
+    ++*lost;
+  }
+  return OkStatus();
+}
+
 Status ReadSavedPart(frontend::SavedCluster& backup, const Origin& origin, const FillNeed& need,
                      FillStep& step) {
   Result<cmd::Fill> part = origin.Next(need, kRestoredAtOnce);
@@ -176,7 +198,11 @@ Status ReadSavedPart(frontend::SavedCluster& backup, const Origin& origin, const
   step.part = *std::move(part);
   for (const NewSegment& segment : std::exchange(step.part.segments, {})) {
     const Result<std::string> bytes = backup.Read(segment.slice);
-    if (!bytes.ok()) return FillFailure("a saved file cannot be read: " + bytes.status().message());
+    if (bytes.status().code() == StatusCode::kDataLoss) {
+      return FillFailure("a saved file cannot be read: " + bytes.status().message() +
+                         ". Begin anew with --skip-lost to get all other files");
+    }
+    if (!bytes.ok()) return bytes.status();
     step.bytes += *bytes;
   }
   return OkStatus();
@@ -197,7 +223,7 @@ client::Printed RestoreFs(const frontend::Invocation& call, FillBegin begin, Fil
   if (!store.ok()) return store.status();
   Result<archive::Reader> reader = backup.Open(store->name());
   if (!reader.ok()) return FillFailure(reader.status().message());
-  begin.fingerprint = Checksum(snapshot);
+  begin.fingerprint = Checksum(snapshot, uint64_t{call.On("skip-lost")});
   const auto keep = [&](std::string_view key, std::string_view value) {
     begin.fingerprint = Checksum(key, value, begin.fingerprint);
     return !snapshot.empty() || !key.starts_with(static_cast<char>(Table::kVersions));
@@ -209,17 +235,24 @@ client::Printed RestoreFs(const frontend::Invocation& call, FillBegin begin, Fil
   const Result<Origin> origin = Origin::At(*tree, ViewOfSaved(*records, 0), begin.path);
   if (!origin.ok()) return origin.status();
   if (!begin.quota) begin.quota = store->quota_bytes();
-  return filler.Run(
+  uint64_t lost = 0;
+  client::Printed made = filler.Run(
       begin, store->name() + (snapshot.empty() ? "" : "@" + snapshot) + " in " + backup.name(),
       [&](const FillNeed& need, FillStep& step) {
-        return ReadSavedPart(backup, *origin, need, step);
+        const Status read = ReadSavedPart(backup, *origin, need, step);
+        return read.ok() && call.On("skip-lost") ? LeaveOutLost(backup, *origin, step.part, &lost)
+                                                 : read;
       });
+  if (!made.ok() || lost == 0) return made;
+  return FillFailure("made the file system " + begin.name + ", but without " +
+                     monitor::Counted(lost, "file", "files") + " whose bytes are lost");
 }
 
 }  // namespace
 
 bool NamesBackup(const frontend::Invocation& call) {
-  const auto flags = {"from", "repository", "backup", "encryption-key-file", "from-fs", "path"};
+  const auto flags = {"from",    "repository", "backup",   "encryption-key-file",
+                      "from-fs", "path",       "skip-lost"};
   return std::ranges::any_of(flags, [&](const char* flag) { return call.Has(flag); });
 }
 
