@@ -151,10 +151,10 @@ void SessionLink::Do(const wire::Release& release) {
   control_.back().applied = [this, released] { Send(released); };
 }
 
-void SessionLink::Do(const wire::List& list) {
+void SessionLink::Do(const wire::List& list, wire::Listed listed) {
   if (list.directory == wire::kSnapshotsIno) return ListSnapshots(list.call);
-  wire::Listed listed{.call = list.call, .gone = IsRemoved(list.snapshot)};
-  if (listed.gone) return Send(std::move(listed));
+  if (IsRemoved(list.snapshot)) return Send(wire::Listed{.call = list.call, .gone = true});
+  listed.call = list.call;
   bool whole = true;
   const std::string end = EntryKey(list.directory, std::string(kMaxNameBytes + 1, '\xff'));
   const auto add = [&](std::string_view key, std::string_view value) {
@@ -165,12 +165,13 @@ void SessionLink::Do(const wire::List& list) {
   const auto rest = view.Page(EntryKey(list.directory, list.from), end, list.limit, add);
   if (!rest.ok() || !whole) return Fail(rest.ok() ? DamagedRecord() : rest.status());
   listed.more = rest->has_value();
-  if (!listed.more || !listed.entries.empty()) return Send(std::move(listed));
-  // All these names are younger than the snapshot.
+  if (!listed.more || listed.entries.size() >= std::min(list.limit, 2U))
+    return Send(std::move(listed));
+  // The other names are younger than the snapshot. The mount may know the first, so it needs two.
   wire::List next = list;
   next.from = NameIn(**rest);
-  next.limit = std::min(2 * list.limit, wire::kMaxListed);
-  parts_.executor.Post(lifetime_.Guard([this, next] { Do(next); }));
+  next.limit = std::min(2 * list.limit, wire::kMaxListed / 2);
+  parts_.executor.Post(lifetime_.Guard([this, next, listed] { Do(next, listed); }));
 }
 
 void SessionLink::Do(const wire::Probe& probe) {

@@ -100,7 +100,8 @@ class SessionLink {
   void Do(const wire::KeepAlive& keep_alive);
   void Do(const wire::LockRequest& request);
   void Do(const wire::Release& release);
-  void Do(const wire::List& list);
+  // `listed` has the entries of earlier turns.
+  void Do(const wire::List& list, wire::Listed listed = {});
   void Do(const wire::Probe& probe);
   void Do(const wire::Goodbye& goodbye);
   void Do(const wire::Confirmed& confirmed);
