@@ -1,6 +1,7 @@
 # The model kernel, its programs and their checker. They know the client, but no member.
 cairn_library(sim_mount_model
   SOURCES computer.cc device.cc kernel_files.cc kernel_names.cc model_kernel.cc plain_tree.cc program.cc
+    snapshot_reader.cc
   DEPS cairn_mount_client cairn_env_sim fmt::fmt)
 cairn_library(sim_mount
   SOURCES run.cc workload.cc

@@ -33,6 +33,11 @@ void Computer::Work() {
   for (Program& program : life_->programs) program.Work();
 }
 
+void Computer::Read(ExpectedSnapshot& snapshot) {
+  if (!running() || life_->programs.empty() || (life_->reader && !life_->reader->done())) return;
+  life_->reader.emplace(life_->device, snapshot, setting_.violations);
+}
+
 void Computer::OnDeath() {
   const mount::ClientStats& stats = life_->device.client().stats();
   setting_.counts["dropped names"] += stats.names_dropped;
@@ -65,7 +70,7 @@ void Computer::Unmount() {
 }
 
 bool Computer::idle() const {
-  return running() && !life_->programs.empty() &&
+  return running() && !life_->programs.empty() && (!life_->reader || life_->reader->done()) &&
          std::ranges::all_of(life_->programs, &Program::done);
 }
 

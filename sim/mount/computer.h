@@ -4,9 +4,11 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "sim/mount/program.h"
+#include "sim/mount/snapshot_reader.h"
 
 namespace cairn::sim::fs {
 
@@ -32,6 +34,8 @@ class Computer {
   void Work();
   void Play(Act act, const std::string& name = "") { life_->programs.front().Play(act, name); }
   void Touch() { life_->programs.front().Touch(); }
+  // Beside the programs. Does nothing before the mount has started, or while it reads one.
+  void Read(ExpectedSnapshot& snapshot);
   // Drains the journal, and ends the process.
   void Unmount();
 
@@ -56,6 +60,7 @@ class Computer {
     Device device;
     ModelKernel kernel;
     std::deque<Program> programs;
+    std::optional<SnapshotReader> reader;
   };
 
   void OnStarted(env::sim::Process& process);

@@ -124,6 +124,12 @@ const PlainTree::Node& PlainTree::Current(Ino ino) const {
   return it == versions_.end() ? absent : it->second.back().node;
 }
 
+PlainTree::Node PlainTree::After(Ino ino, Stamp stamp) const {
+  for (const Version& version : versions_.at(ino))
+    if (version.node.stamp == stamp) return version.node;
+  return versions_.at(ino).front().node;
+}
+
 size_t PlainTree::CountNamed() const {
   return static_cast<size_t>(std::ranges::count_if(
       versions_, [](const auto& inode) { return inode.second.back().node.links > 0; }));

@@ -59,6 +59,8 @@ class PlainTree {
 
   Stamp Tick() { return ++clock_; }
   const Node& Current(Ino ino) const;
+  // As the change `stamp` has left it, or else as it was first.
+  Node After(Ino ino, Stamp stamp) const;
   size_t CountNamed() const;
 
   // `call` is null for the client's own work.

@@ -64,6 +64,8 @@ class MountRun final : public bucket::StoreRun {
                   "reported losses",
                   "revocations",
                   "sessions with taken locks",
+                  "snapshot reads",
+                  "snapshots",
                   "stored sizes",
                   "syncs"}),
         settings_(settings) {
@@ -105,6 +107,7 @@ class MountRun final : public bucket::StoreRun {
       if (copy == nullptr || copy->store().applied().index <= watched_) continue;
       watched_ = copy->store().applied().index;
       const mount::Machine& machine = MachineOf(i);
+      NoteSnapshots(i);
       const auto stored = [&](Ino ino) -> std::optional<Stamp> {
         const Inspection inspection(cluster_.host(i));
         mount::Node node;
@@ -178,13 +181,98 @@ class MountRun final : public bucket::StoreRun {
 
   void Evict(size_t i, SessionId session) {
     evicted_.insert(session);
+    Propose(i, mount::cmd::Evict{session});
+  }
+
+  void Propose(size_t i, const mount::Command& command) {
     env::sim::Process& process = *cluster_.host(i).process();
-    process.Post([this, &process, i, session] {
+    process.Post([this, &process, i, command] {
       if (Copy(i) == nullptr) return;
-      Copy(i)->replica().Propose(mount::EncodeCommand(mount::cmd::Evict{session}),
-                                 process.Now() + env::seconds(2),
+      Copy(i)->replica().Propose(mount::EncodeCommand(command), process.Now() + env::seconds(2),
                                  [](const Result<std::string>&) {});
     });
+  }
+
+  // ---- Snapshots
+
+  // The store's own history tells which change each inode had when a snapshot was taken.
+  void NoteSnapshots(size_t i) {
+    for (const auto& [number, snapshot] : MachineOf(i).snapshots().all()) {
+      if (snapshots_.contains(number)) continue;
+      const Inspection inspection(cluster_.host(i));
+      ExpectedSnapshot& expected = snapshots_[number];
+      expected.name = snapshot.name;
+      const std::string key = mount::KeyOf(mount::Table::kSnapshots, number),
+                        from = mount::KeyOf(mount::Table::kNodes),
+                        to = mount::EndOf(mount::Table::kNodes);
+      mvcc::RangeSpec nodes{.keys = {from, to}};
+      const auto date = [&](const mvcc::KeyValue& kv) { nodes.revision = kv.mod_revision; };
+      const auto add = [&](const mvcc::KeyValue& kv) {
+        const Ino ino(mount::NumberIn(kv.key, 0));
+        expected.nodes[ino] =
+            tree_.After(ino, codec::Parse<mount::Node>(kv.value).value().inode.ctime);
+      };
+      mvcc::Store& records = Copy(i)->store();
+      // A member that applies many entries at once may have compacted that history.
+      expected.removed =
+          !records.Range({.keys = {key, {}}}, date).ok() || !records.Range(nodes, add).ok();
+      ++counts_["snapshots"];
+    }
+  }
+
+  void UseSnapshots() {
+    const size_t i = random_.Below(options_.members);
+    if (Copy(i) == nullptr) return;
+    std::vector<uint64_t> kept;
+    for (const auto& [number, snapshot] : snapshots_)
+      if (!snapshot.removed) kept.push_back(number);
+    if (kept.empty() || random_.Chance(0.3)) {
+      Propose(i, mount::cmd::Flush());
+      return Propose(i, mount::cmd::TakeSnapshot{fmt::format("s{}", ++snapshots_named_)});
+    }
+    const uint64_t number = kept[random_.Below(kept.size())];
+    computers_[random_.Below(computers_.size())].Read(snapshots_.at(number));
+    if (kept.size() <= settings_.snapshots) return;
+    snapshots_.at(number).removed = true;
+    Propose(i, mount::cmd::RemoveSnapshot{number});
+  }
+
+  // Once a mount has answered a flush, the store has all that it had accepted before.
+  bool FlushJournal() {
+    Computer& computer = computers_.front();
+    if (!Play(computer, Act::kOpen, "trial") || !Play(computer, Act::kWrite) ||
+        !Play(computer, Act::kMake, "flushed"))
+      return false;
+    if (Copy(0) == nullptr) return true;
+    const SessionId session = computer.session();
+    Propose(0, mount::cmd::Flush());
+    const auto answered = [&] {
+      return Copy(0) != nullptr && MachineOf(0).sessions().contains(session) &&
+             MachineOf(0).sessions().at(session).flushed > 0;
+    };
+    if (RunUntil(env::seconds(1), answered) &&
+        tree_.Current(mount::kRootIno).Find("flushed") != Ino()) {
+      const Inspection inspection(cluster_.host(0));
+      mount::Entry entry;
+      if (!*mount::ReadRecord(Copy(0)->store(), mount::EntryKey(mount::kRootIno, "flushed"),
+                              &entry))
+        violations_.Report("snapshots", "a mount answers a flush before its journal is applied");
+    }
+    return violations_.empty();
+  }
+
+  bool ReadAllSnapshots() {
+    for (auto& each : snapshots_) {
+      ExpectedSnapshot& snapshot = each.second;
+      const auto is_read = [&, before = snapshot.reads] {
+        if (snapshot.removed || snapshot.reads > before) return true;
+        computers_.back().Read(snapshot);
+        return false;
+      };
+      if (!Poll(patience(), is_read)) return Stalls("liveness", snapshot.name + " cannot be read");
+      counts_["snapshot reads"] += snapshot.reads;
+    }
+    return true;
   }
 
   // ---- The phases
@@ -238,6 +326,7 @@ class MountRun final : public bucket::StoreRun {
 
   void SetUp() override {
     if (!AwaitStore() || !Create() || !TrialsPhase()) return;
+    if (settings_.snapshots > 0 && !FlushJournal()) return;
     for (Computer& computer : computers_) computer.Work();
     Poll(options_.safety_phase / 8, [] { return false; });
     if (options_.AnyFault() && random_.Chance(0.3)) {
@@ -252,6 +341,7 @@ class MountRun final : public bucket::StoreRun {
       for (Computer& computer : computers_)
         if (random_.Chance(0.3)) computer.Start();
       if (random_.Chance(0.2)) Fsck();
+      if (settings_.snapshots > 0) InNextStorm([this] { UseSnapshots(); });
       if (options_.AnyFault() && random_.Chance(0.15)) InNextStorm([this] { Shake(); });
       if (!options_.AnyFault() || world_.now() < next_fault) return false;
       next_fault = world_.now() + env::sim::Upto(random_, settings_.fault_gap_max);
@@ -262,7 +352,7 @@ class MountRun final : public bucket::StoreRun {
   }
 
   void AfterFaults() override {
-    if (ProgressPhase() && SurveyPhase() && LoseRevocation()) RestPhase();
+    if (ProgressPhase() && SurveyPhase() && LoseRevocation() && ReadAllSnapshots()) RestPhase();
   }
 
   // A mount adds to the counts when it ends.
@@ -451,11 +541,21 @@ class MountRun final : public bucket::StoreRun {
       Evict(current_, id);
       why = "a session outlives its mount";
     }
+    for (const auto& [number, snapshot] : MachineOf(current_).snapshots().all()) {
+      snapshots_.at(number).removed = true;
+      Propose(current_, mount::cmd::RemoveSnapshot{number});
+      why = "a snapshot is not removed";
+    }
     if (!why.empty()) return why;
     if (counts.inodes != tree_.CountNamed())
       return fmt::format("{} inodes are left for {} with names", counts.inodes, tree_.CountNamed());
     if (counts.remains + counts.dead + counts.queues > 0) return "the cleaner has work left";
     const Inspection inspection(cluster_.host(current_));
+    const std::string from = mount::KeyOf(mount::Table::kVersions),
+                      to = mount::EndOf(mount::Table::kVersions);
+    if (Copy(current_)->store().Range({.keys = {from, to}}, [](const mvcc::KeyValue&) {})->count >
+        0)
+      return "versions outlive their snapshots";
     const mount::FilesCopy files{store().store(), store().replica()};
     const std::vector<uint64_t> claimed =
         *mount::ListSegments(files, home_, 0, mount::LastSegmentNumber(files));
@@ -635,6 +735,8 @@ class MountRun final : public bucket::StoreRun {
   std::map<SessionId, uint64_t> applied_;  // the items of sessions that are away
   std::set<SessionId> ended_;
   std::set<SessionId> evicted_;  // on purpose
+  std::map<uint64_t, ExpectedSnapshot> snapshots_;
+  uint64_t snapshots_named_ = 0;
   std::deque<Computer> computers_;
 };
 

@@ -19,6 +19,7 @@ struct Settings {
   size_t programs = 2;  // on each mount
   // Between two faults of mounts.
   env::Duration fault_gap_max{0};
+  size_t snapshots = 0;  // about so many exist at a time
 };
 
 RunResult RunMounts(const RunOptions& options, const Settings& settings, bool log);

@@ -76,6 +76,7 @@ Settings SettingsOf(const RunOptions& options) {
               .period = options.think_time_max};
   s.programs = random.Between(1, 3);
   s.fault_gap_max = milliseconds(OneOf(random, {1500, 4000}));
+  s.snapshots = OneOf<size_t>(random, {0, 0, 2, 5});
   return s;
 }
 
