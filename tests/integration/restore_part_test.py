@@ -88,7 +88,7 @@ class Parts(unittest.TestCase):
 
     def test_a_restore_is_given_up(self):
         kill_after(3 << 20, self.member, "bucket", "create", "half", self.backup(), "--from-bucket=old")
-        self.assertIn('below the key "b/parts"', self.cairn("bucket", "unlock", "half", "--yes"))
+        self.assertIn('at the key "b/parts"', self.cairn("bucket", "unlock", "half", "--yes"))
         self.assertEqual(self.cluster.client().keys("half"), self.cluster.client().keys("old")[:-1])
         self.cairn("bucket", "unlock", "old", "--yes", status=1)
 
@@ -120,10 +120,13 @@ class Parts(unittest.TestCase):
                          [{**rule, "Status": "Disabled"}])
 
     def test_another_cluster_lacks_the_bytes_of_a_file(self):
-        with S3Cluster(size=1) as other:
-            told = self.cairn("bucket", "create", "old", self.backup(), "--account=web", cluster=other, status=1)
-            self.assertRegex(told, '(?s)left out "b/parts".*without 10 objects')
+        with S3Cluster(size=1, election_ms=STEADY_MS) as other:
+            # A young cluster refuses it until its stores have the format version.
+            other.wait_shown('(?s)left out "b/parts".*without 10 objects',
+                             "bucket", "create", "old", self.backup(), "--account=web", status=1)
             client = other.client(key=other.add_key("web", "--account=web"))
+            self.assertEqual(client.get("old").status, 409)
+            self.cairn("bucket", "unlock", "old", "--yes", cluster=other)
             self.assertEqual(client.keys("old"), ["a", "a/null-first", "b/größe +%"])
 
     def test_a_prefix_of_a_store_has_its_history_and_leases(self):

@@ -1,7 +1,7 @@
 #include "src/services/s3/wiring/restore_command.h"
 
 #include <algorithm>
-#include <optional>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -83,6 +83,41 @@ class RestoreSteps {
   env::Duration patience_ = env::seconds(3);
 };
 
+// Small objects lie side by side, so one read serves many.
+class SavedBytes {
+ public:
+  explicit SavedBytes(frontend::SavedCluster& backup) : backup_(backup) {}
+
+  Result<std::string> Read(const objects::Slice& slice) {
+    const uint32_t skipped = slice.offset % kWindowBytes, begin = slice.offset - skipped;
+    if (slice.length > std::min(kWindowBytes / 4, kWindowBytes - skipped))
+      return backup_.Read(slice);
+    if (windows_.size() > kMostWindows) windows_.clear();
+    const auto [window, is_new] = windows_.try_emplace({slice.extent, begin});
+    if (is_new) {
+      Result<std::string> all = backup_.Read({slice.extent, begin, kWindowBytes});
+      if (all.ok()) window->second = *std::move(all);
+    }
+    if (window->second.empty()) return backup_.Read(slice);
+    return window->second.substr(skipped, slice.length);
+  }
+
+ private:
+  static constexpr uint32_t kWindowBytes = 32 * objects::kBlockDataBytes;
+  static constexpr size_t kMostWindows = 512;
+
+  frontend::SavedCluster& backup_;
+  // Empty: some of its bytes cannot be read, most likely because they were freed.
+  std::map<std::pair<objects::ExtentId, uint32_t>, std::string> windows_;
+};
+
+// The last step of a killed command may still be on its way.
+Status TakeOver(absl::FunctionRef<Status()> attempt) {
+  Status status = attempt();
+  for (int left = 3; left > 0 && status.code() == StatusCode::kAborted; --left) status = attempt();
+  return status;
+}
+
 Status BucketExists(const std::string& name) {
   return {StatusCode::kAlreadyExists,
           "the bucket " + Quoted(name) + " exists already; choose another name"};
@@ -94,18 +129,15 @@ class BucketRestore {
                 const SavedBucket& saved)
       : steps_(steps), clock_(clock), backup_(backup), saved_(saved) {}
 
-  // Makes the bucket, or takes it over from an earlier run, whose last step may still be on its way.
+  // Makes the bucket, or takes it over from an earlier run.
   Status Begin(const std::string& account) {
-    Status status = TryToBegin(account);
-    for (int left = 3; left > 0 && status.code() == StatusCode::kAborted; --left)
-      status = TryToBegin(account);
-    return status;
+    return TakeOver([&] { return TryToBegin(account); });
   }
 
   Status Finish() {
     const auto add = [this](catalogpb::ObjectRecord record) { return Add(std::move(record)); };
     if (Status s = saved_.Versions(add); !s.ok()) return s;
-    step_.set_ends(true);
+    step_.set_ends(lost() == 0);  // a mirror would take the holes for deletions
     return Flush();
   }
 
@@ -191,7 +223,7 @@ class BucketRestore {
         *step_.add_pieces()->mutable_record() = std::move(same);
       }
       const auto length = static_cast<uint32_t>(std::min<size_t>(rest.length, Room()));
-      const Result<std::string> bytes = backup_.Read({rest.extent, rest.offset, length});
+      const Result<std::string> bytes = source_.Read({rest.extent, rest.offset, length});
       if (!bytes.ok()) return bytes.status();
       data() += *bytes;
       piece().set_length(piece().length() + length);
@@ -212,7 +244,9 @@ class BucketRestore {
                          0);
     }
     record_bytes_ = 0;
-    return steps_.Send(std::exchange(step_, {}));
+    const Status sent = steps_.Send(std::exchange(step_, {}));
+    // DataLoss is kept for the backup's bytes.
+    return sent.ok() ? sent : Status(StatusCode::kAborted, sent.message());
   }
 
   Piece& piece() { return *step_.mutable_pieces()->rbegin(); }
@@ -222,6 +256,7 @@ class BucketRestore {
   RestoreSteps& steps_;
   env::Executor& clock_;
   frontend::SavedCluster& backup_;
+  SavedBytes source_{backup_};
   const SavedBucket& saved_;
   catalogpb::RestoreState begun_;  // where this run has begun
   catalogpb::Restore step_;        // the next one
@@ -270,8 +305,9 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
   BucketRestore restore(steps, real.loop(), **backup, *saved);
   if (Status s = restore.Begin(account); !s.ok()) return s;
   if (Status s = restore.Finish(); !s.ok()) {
-    return Status(StatusCode::kAborted,
-                  s.message() + ". The restore has not ended; run this command again to go on");
+    return Status(
+        StatusCode::kAborted,
+        s.message() + ". While `cairn bucket ls` says restoring, run this again to go on");
   }
   for (const catalogpb::Setting& setting : saved->settings()) {
     if (std::ranges::any_of(setting.lifecycle(), &catalogpb::LifecycleRule::enabled))
@@ -280,9 +316,10 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
   }
   const std::string made = "made the bucket " + name + " in the account " + Quoted(account);
   if (restore.lost() == 0) return made + ": " + RestoreSummary(*saved) + "\n";
-  return Status(StatusCode::kDataLoss, made + ", but without " +
-                                           monitor::Counted(restore.lost(), "object", "objects") +
-                                           " whose bytes are gone");
+  return Status(StatusCode::kDataLoss,
+                made + ", but without " + monitor::Counted(restore.lost(), "object", "objects") +
+                    " whose bytes are gone. To use it all the same, run `cairn bucket unlock " +
+                    name + "`");
 }
 
 Printed UnlockBucket(RootClient& cluster, const Invocation& call) {
@@ -292,17 +329,21 @@ Printed UnlockBucket(RootClient& cluster, const Invocation& call) {
   if (!agreed.ok()) return agreed;
   env::posix::RealEnv real;
   RestoreSteps steps(cluster, real.loop(), name);
-  const Result<catalogpb::Bucket> bucket = steps.Find();
-  if (!bucket.ok()) return bucket.status();
-  if (!bucket->restore().running()) {
-    return Status(StatusCode::kNotFound,
-                  "no bucket " + Quoted(name) + " is being restored; see `cairn bucket ls`");
-  }
-  catalogpb::Restore last;
-  last.set_ends(true);
-  if (Status s = steps.Send(last); !s.ok()) return s;
-  return "unlocked " + name + "; it is whole only below the key " +
-         Quoted(bucket->restore().key()) + "\n";
+  catalogpb::RestoreState state;
+  const Status ended = TakeOver([&]() -> Status {
+    const Result<catalogpb::Bucket> bucket = steps.Find();
+    if (!bucket.ok()) return bucket.status();
+    state = bucket->restore();
+    catalogpb::Restore last;
+    last.set_ends(true);
+    if (state.running()) return steps.Send(last);
+    return {StatusCode::kNotFound,
+            "no bucket " + Quoted(name) + " is being restored; see `cairn bucket ls`"};
+  });
+  if (!ended.ok()) return ended;
+  return "unlocked " + name + ". The restore ended at the key " + Quoted(state.key()) +
+         ", which may show an older version. Later keys are missing, and so are " +
+         monitor::Grouped(state.lost()) + " lost objects.\n";
 }
 
 }  // namespace cairn::s3
