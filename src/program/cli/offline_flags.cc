@@ -127,7 +127,7 @@ Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
                      static_cast<uint64_t>(bump), call.Get("store")};
   if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
   if (flags.backup.empty() != call.Has("repository"))
-    return Invalid("give either the FILE to restore, or --repository=PLACE");
+    return Invalid("`cairn restore` needs FILE or --repository=PLACE, and only one of them");
   if (call.Has("repository")) {
     Result<backup::Access> access = ReadAccess(call);
     if (!access.ok()) return access.status();

@@ -125,7 +125,7 @@ Status BlockSaver::EndFirst() {
   do {
     if (Status s = tick_(/*in_doubt=*/false); !s.ok()) return s;
     if (meter_.IsTimeToReport()) {
-      cluster_.Report("objects and files: " + monitor::Size(bytes()) + " of about " +
+      cluster_.Report("objects and files: " + monitor::Size(bytes()) + " of at most " +
                       monitor::Size(std::max(bytes(), total_bytes_)));
     }
   } while (open_.front().window.wait_for(env::seconds(1)) == std::future_status::timeout);

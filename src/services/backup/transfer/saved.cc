@@ -114,7 +114,7 @@ class InRepository final : public SavedStores {
       : repository_(std::move(repository)),
         manifest_(std::move(manifest)),
         blocks_(*repository_, {&manifest_.windows, 1}) {
-    name_ = std::to_string(manifest_.id.number) + " of " + TimeOf(manifest_);
+    name_ = "backup " + std::to_string(manifest_.id.number) + " of " + TimeOf(manifest_);
     for (const SavedStore& store : manifest_.stores)
       stores_.push_back(MessageOf<cairnpb::BackupStore>(store.description));
   }
