@@ -29,6 +29,14 @@ def sync(cluster, source, target):
                           timeout=PATIENCE_S, check=False).returncode
 
 
+def put_huge(s3, path):
+    """250 MB, whose parts share their bytes."""
+    s3.put(path, bytes(10_000_000)).ok()
+    upload = s3.begin(path)
+    copies = {n: s3.copy(path, path, query={"uploadId": upload, "partNumber": str(n)}).ok() for n in range(1, 26)}
+    s3.complete(path, upload, [(n, answer.one("ETag")) for n, answer in copies.items()]).ok()
+
+
 class LostBytes(unittest.TestCase):
     def drop(self, cluster, *flags, status=0):
         """Returns the lines that name something, without their numbers of bytes."""
@@ -40,7 +48,7 @@ class LostBytes(unittest.TestCase):
     def test_objects_are_away_then_lost_then_sent_again_or_dropped(self):
         with S3Cluster(size=1, extra=QUICK_TRASH) as cluster:
             member, s3, mirror = cluster.members[0], cluster.client(), cluster.folder / "mirror"
-            for bucket in ("mirrored", "plain", "versions"):
+            for bucket in ("mirrored", "plain", "versions", "huge"):
                 s3.put(bucket).ok()
             s3.put("versions", VERSIONING, query={"versioning": ""}).ok()
             for path, body in (("mirrored/a", BODY), ("plain/large", BODY), ("plain/small", b"small"),
@@ -48,8 +56,10 @@ class LostBytes(unittest.TestCase):
                                ("versions/old", BODY), ("versions/old", b"new")):
                 s3.put(path, body).ok()
             s3.put_part("plain/open", s3.begin("plain/open"), 1, BODY)
+            put_huge(s3, "huge/a")
             self.assertEqual(sync(cluster, "c:mirrored", mirror), 0)
-            self.assertEqual(self.drop(cluster, "--yes"), [])
+            wait_for(lambda: cluster.cairn("objects", "drop-lost", "--yes").stdout.startswith("dropped 0"),
+                     "the new store has format version 5")
             listed = s3.get("mirrored").body
 
             member.kill()
@@ -58,6 +68,7 @@ class LostBytes(unittest.TestCase):
             cluster.wait_serving()
             cluster.wait_objects(lambda o: o["extents_without_good_copy"] and not o["counting"], "the disk is away")
             self.assertEqual((s3.head("mirrored/a").status, s3.get("mirrored").body), (503, listed))
+            self.assertEqual((s3.head("huge/a").status, s3.get("huge").status), (200, 200))
             self.assertEqual({line.split()[0] for line in self.drop(cluster, "--yes", status=1)}, {"unreachable"})
             cluster.wait_status("repository.*cairn objects drop-lost")
             self.assertIn("--force", cluster.cairn("disk", "rm", member.name, member.disk).stderr)
@@ -66,6 +77,8 @@ class LostBytes(unittest.TestCase):
             wait_for(lambda: s3.head("mirrored/a").status == 500, "HEAD shows the loss")
             self.assertIn(b"are lost", s3.copy("mirrored/a", "plain/copy").body)
             self.assertRegex(s3.get("mirrored").body.decode(), "1970-01-01.*0{32}")
+            self.assertEqual((s3.head("huge/a").status, s3.get("huge").status), (500, 500))
+            s3.delete("huge/a").ok()
             self.assertNotEqual(sync(cluster, "c:mirrored", mirror), 0)
             self.assertEqual(sync(cluster, mirror, "c:mirrored"), 0)
             self.assertEqual(s3.read("mirrored/a"), BODY)

@@ -99,6 +99,7 @@ class Backups(unittest.TestCase):
             s3 = cluster.client()
             s3.delete("bucket/deleted").ok()
             cluster.wait_objects(lambda o: o["frozen"] and o["trash_bytes"] == len(BODIES["deleted"]), "it is frozen")
+            wait_for(lambda: "objects resume" in cluster.cairn("objects", "drop-lost", "--yes").stderr, "no drop yet")
             self.assertIn("freed again", self.done(cluster.cairn("objects", "resume")))
             cluster.wait_objects(lambda o: not o["frozen"] and o["trash_bytes"] == 0, "the trash is emptied")
             self.assertEqual(s3.read("bucket/kept"), BODIES["kept"])

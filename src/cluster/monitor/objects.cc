@@ -85,8 +85,8 @@ void CheckCopiesOfObjects(const Objects& objects, Findings& found) {
          Counted(objects.extents_without_good_copy(), "extent has", "extents have") +
              " no good copy. Some objects or files cannot be read.",
          "Bring back the disks that are away, or run `cairn repository refill --repository=PLACE`. "
-         "This names what is still lost, and asks before it drops that:",
-         "docs/operating/disks.md#lost-bytes", "cairn objects drop-lost"});
+         "This names what is still lost, and drops it without --dry-run:",
+         "docs/operating/disks.md#lost-bytes", "cairn objects drop-lost --dry-run"});
   }
   if (objects.missing_copies() > 0) {
     WarnOfObjects("objects_lack_copies",

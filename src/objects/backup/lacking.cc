@@ -1,5 +1,6 @@
 #include <absl/algorithm/container.h>
 
+#include "src/base/log.h"
 #include "src/objects/backup/steps.h"
 #include "src/objects/chain/node_client.h"
 #include "src/objects/ledger/list_table.h"
@@ -61,23 +62,26 @@ env::Routine<Status> PurgeRestoredTrash(ManagerContext& context) {
                                                   : status;
 }
 
+}  // namespace
+
 // Until the old machines are forgotten, they count for the number of copies that a write needs.
 env::Routine<Status> ForgetOldDisks(ManagerContext& context) {
+  if (!context.frozen() || context.state().extents(0) > 0) co_return OkStatus();
   pb::LedgerCommand command;
   for (const pb::NodeRecord& node : context.nodes()) {
     const auto is_up = [](const auto& disk) { return disk.state() == pb::DiskRecord::UP; };
     const bool member = !node.standalone() && context.parts.is_member(node.name());
     if (member && absl::c_none_of(node.disks(), is_up)) continue;  // it may not have started yet
     for (const pb::DiskRecord& disk : node.disks()) {
-      if (!is_up(disk) && disk.surveyed() == disk.turn())
-        OrderState(disk, pb::DiskRecord::REMOVED, &command);
+      if (is_up(disk) || disk.surveyed() != disk.turn()) continue;
+      log::Info("a disk from before the restore is forgotten",
+                {{"node", node.name()}, {"path", disk.path()}});
+      OrderState(disk, pb::DiskRecord::REMOVED, &command);
     }
   }
   if (!command.has_update_disks()) co_return OkStatus();
   co_return co_await context.Propose(command);
 }
-
-}  // namespace
 
 env::Routine<Status> ReleaseLacking(ManagerContext& context) {
   background::Pages held(context.parts.executor, context.parts.store,
@@ -103,12 +107,16 @@ env::Routine<Status> ReleaseLacking(ManagerContext& context) {
 env::Routine<Status> SettleLacking(ManagerContext& context, const Status& reclaimed) {
   const auto lacks = [&] { return context.state().extents(0) > 0; };
   Status status = co_await ConfirmDisks(context);
+  // If the old disks have brought all bytes, those that are silent will probably come too.
+  const auto& extents = context.state().extents();
+  if (!lacks() && absl::c_any_of(extents, [](uint64_t count) { return count > 0; }))
+    co_return status;
   // A tenant may name further blocks, but only of extents that have not died.
   if (status.ok() && lacks() && context.frozen() && !reclaimed.ok())
     status = NotKnownYet(reclaimed.message());
   if (status.ok() && lacks()) status = co_await ReleaseLacking(context);
   if (status.ok() && lacks() && context.frozen()) status = co_await PurgeRestoredTrash(context);
-  if (status.ok() && !lacks() && context.frozen()) status = co_await ForgetOldDisks(context);
+  if (status.ok()) status = co_await ForgetOldDisks(context);
   co_return status;
 }
 

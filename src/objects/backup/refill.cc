@@ -76,6 +76,9 @@ env::Routine<Status> Refill::Run() {
 }
 
 env::Routine<Status> Refill::Begin(const pb::ExtentRecord& extent) {
+  // A new cluster agrees on its version within a moment.
+  if (!RecordsLosses(context_.state()))
+    co_return Status(StatusCode::kAborted, NeedsFifthFormat().message());
   Status status;
   if (extent.session() != 0) status = co_await ReleaseLacking(context_);
   if (!status.ok()) co_return status;
@@ -172,7 +175,9 @@ env::Routine<Status> Refill::Merge() {
 env::Routine<Status> RefillExtent(ManagerContext& context, Caller& caller,
                                   const blockspb::RefillRequest& request) {
   Refill refill(context, caller, request);
-  co_return co_await refill.Run();
+  const Status filled = co_await refill.Run();
+  if (!filled.ok() || !request.last()) co_return filled;
+  co_return co_await ForgetOldDisks(context);
 }
 
 }  // namespace cairn::objects

@@ -27,6 +27,8 @@ env::Routine<Result<std::string>> ReadBlocks(ManagerContext& context, Fetcher& f
 env::Routine<Status> SettleLacking(ManagerContext& context, const Status& reclaimed);
 // Takes the extents without a good copy from their writers, so that no further block is named.
 env::Routine<Status> ReleaseLacking(ManagerContext& context);
+// For a frozen store in which no extent lacks a copy any more. Otherwise it does nothing.
+env::Routine<Status> ForgetOldDisks(ManagerContext& context);
 
 // refill.cc
 env::Routine<Status> RefillExtent(ManagerContext& context, Caller& caller,

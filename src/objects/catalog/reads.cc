@@ -38,6 +38,10 @@ std::optional<ListRange> WantedBytes(const catalogpb::Get& get,
   return ListRange{begin, end - begin};
 }
 
+// From about this size on, older rclones empty their own file before they ask for the first byte.
+// So such an object must never look changed to them.
+constexpr uint64_t kFetchedInPlaceBytes = 250'000'000;
+
 // A lost object stays in lists, or a mirror would delete its own copy. But it matches no file, and
 // is older than all. So copy tools send it again, and fail to fetch it.
 Result<bool> MarkSomeLost(mvcc::Store& store, uint64_t bucket, int* next,
@@ -57,6 +61,7 @@ Result<bool> MarkSomeLost(mvcc::Store& store, uint64_t bucket, int* next,
     const Result<Loss> loss = losses.Of(record.list(), {0, record.list().bytes()});
     if (!loss.ok()) return loss.status();
     if (loss->lost_bytes == 0) continue;
+    if (object.size() >= kFetchedInPlaceBytes) return Status(StatusCode::kDataLoss, kBytesAreLost);
     object.set_etag(std::string(kEtagDigits, '0'));
     object.set_modified(0);
   }
@@ -247,7 +252,9 @@ class CatalogRead {
     const Result<Loss> loss = Losses(store_).Of(record.list(), {begin - inlined, end - begin});
     if (!loss.ok()) return loss.status();
     if (loss->lost_bytes > 0) return {StatusCode::kDataLoss, kBytesAreLost};
-    if (!head || loss->away_bytes == 0) return OkStatus();
+    // A mirror downloads what has no HEAD, and that must not break off in the middle.
+    const uint64_t size = inlined + record.list().bytes();
+    if (!head || loss->away_bytes < size || size >= kFetchedInPlaceBytes) return OkStatus();
     return {StatusCode::kUnavailable, "the disks of this object are away; see `cairn status`"};
   }
 

@@ -58,6 +58,12 @@ env::Routine<> AwaitSurveys(ManagerContext& context) {
 env::Routine<Status> CheckAll(ManagerContext& context, diskspb::CheckRequest request,
                               diskspb::CheckReport* report) {
   co_await AwaitSurveys(context);
+  if (request.drop_lost() && !RecordsLosses(context.state())) co_return NeedsFifthFormat();
+  if (request.drop_lost() && context.frozen()) {
+    co_return Status(StatusCode::kFailedPrecondition,
+                     "nothing is dropped until `cairn objects resume`; first mount all old disks, "
+                     "and let any refill from a repository end");
+  }
   const AuditDepth depth = request.quick() ? AuditDepth::kLastBlock : AuditDepth::kAllCopies;
   const Result<AuditOutcomes> losses = co_await CheckExtents(context, depth, report);
   if (!losses.ok()) co_return losses.status();

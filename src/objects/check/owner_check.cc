@@ -12,6 +12,7 @@
 #include "src/cluster/membership/majority_clock.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/records.h"
 #include "src/objects/catalog/versions.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/losses.h"
@@ -57,19 +58,26 @@ void Describe(const mvcc::KeyValue& kv, HarmedObject* object) {
   }
 }
 
-// A delete marker comes first, or an older version would pass for the current one. While
-// versioning is suspended, a marker would replace the version null.
-void PlanDelete(const catalogpb::Bucket& bucket, const std::string& key,
-                const catalogpb::Object& object, catalogpb::Write* write) {
+// A delete marker comes first, or an older version would pass for the current one. It plans nothing
+// if that marker would replace another version, as it does while versioning is suspended.
+Status PlanDelete(mvcc::Store& store, const std::string& key, const catalogpb::Object& object,
+                  catalogpb::Write* write) {
+  CatalogRecords records(store, /*waits=*/true);
+  catalogpb::Bucket bucket;
+  catalogpb::History history;
+  if (!records.FindBucket(write->bucket(), &bucket)) return records.failure();
+  const bool current = object.superseded() == 0;
+  if (current && bucket.versioning() == catalogpb::SUSPENDED)
+    records.Find(catalog_keys::History(bucket.id(), key), &history);
+  if (!records.failure().ok() || history.null_version() != 0) return records.failure();
   catalogpb::Delete::Target target;
   target.set_key(key);
   target.mutable_conditions()->set_if_id(object.id());
   catalogpb::Delete& order = *write->mutable_delete_objects();
-  const bool survives = Survives(object, bucket), current = object.superseded() == 0;
-  if (current && (!survives || bucket.versioning() == catalogpb::ENABLED))
-    *order.add_targets() = target;
+  if (current) *order.add_targets() = target;
   target.set_version(VersionOf(object));
-  if (!current || survives) *order.add_targets() = target;
+  if (!current || Survives(object, bucket)) *order.add_targets() = target;
+  return OkStatus();
 }
 
 class OwnerCheck {
@@ -107,9 +115,9 @@ class OwnerCheck {
   catalogpb::Batch planned_;
   std::vector<HarmedObject> doomed_;  // one for each planned write
   diskspb::CheckReport* const report_;
-  std::map<uint64_t, catalogpb::Bucket> buckets_;
-  size_t compared_ = 0;  // slices since the last pause
-  ExtentId known_;       // the last extent whose record was found
+  std::map<uint64_t, std::string> buckets_;  // their names
+  size_t compared_ = 0;                      // slices since the last pause
+  ExtentId known_;                           // the last extent whose record was found
 };
 
 env::Routine<Status> OwnerCheck::Run() {
@@ -137,7 +145,7 @@ env::Routine<Status> OwnerCheck::Run() {
 env::Routine<Status> OwnerCheck::ReadBuckets() {
   const auto note = [this](const mvcc::KeyValue& kv) {
     catalogpb::Bucket bucket;
-    if (ParseRecord(kv.value, &bucket)) buckets_[bucket.id()] = bucket;
+    if (ParseRecord(kv.value, &bucket)) buckets_[bucket.id()] = bucket.name();
     return true;
   };
   const std::string from = catalog_keys::Bucket(""), to = catalog_keys::Behind(from);
@@ -221,7 +229,7 @@ env::Routine<Status> OwnerCheck::Report(const Owner& owner) {
   };
   Status status = context_.parts.store.Range({.keys = {owner.key, {}}}, describe).status();
   if (!status.ok() || !object) co_return status;
-  object->set_bucket(bucket != buckets_.end() ? bucket->second.name() : "?");
+  object->set_bucket(bucket != buckets_.end() ? bucket->second : "?");
   if (owner.recorded.gone_bytes == 0 || bucket == buckets_.end()) {
     for (const auto& [harm, bytes] : owner.harmed) {
       object->set_harm(harm);
@@ -238,9 +246,14 @@ env::Routine<Status> OwnerCheck::Report(const Owner& owner) {
     if (!write.has_abort_upload()) co_return status;
     object->set_key(write.key());
   } else {
-    PlanDelete(bucket->second, object->key(), record.object(), &write);
+    status = PlanDelete(context_.parts.store, object->key(), record.object(), &write);
   }
   object->set_bytes(owner.recorded.gone_bytes);
+  if (!is_part && !write.has_delete_objects()) {
+    object->set_detail("enable versioning to drop it");
+    *report_->add_harmed() = *std::move(object);
+    co_return status;
+  }
   doomed_.push_back(*std::move(object));
   *planned_.add_writes() = std::move(write);
   if (doomed_.size() >= kDroppedAtOnce || is_part) status = co_await DropPlanned();

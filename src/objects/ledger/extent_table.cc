@@ -281,6 +281,7 @@ void ExtentTable::EndCopy(const Command::EndCopy& end) {
   const uint64_t replaced = copy->replaces();
   copy->set_replaces(0);
   if (end.cancels()) return copy->set_state(pb::Copy::DROPPED);
+  entry->record.clear_lost();
   if (copy->partial()) return copy->set_state(pb::Copy::DAMAGED);
   pb::LedgerState& state = txn_.ChangeState();
   replaced != 0 ? state.set_moved_copies(state.moved_copies() + 1)

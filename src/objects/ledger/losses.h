@@ -10,7 +10,7 @@
 
 namespace cairn::objects {
 
-inline constexpr char kBytesAreLost[] = "bytes of this object are lost; see `cairn status`";
+inline constexpr char kBytesAreLost[] = "bytes of an object are lost; see `cairn status`";
 
 // Whether some extent has no good copy. It is cheap enough for each request.
 bool MayHaveLosses(const mvcc::Store& store);

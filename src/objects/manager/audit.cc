@@ -85,7 +85,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
                                                AuditDepth depth) {
   AuditOutcome outcome;
   for (int attempt = 1; attempt <= kAuditAttempts; ++attempt) {
-    outcome.unanswered = outcome.in_doubt = false;
+    outcome.unanswered = false;
     outcome.lost.clear();
     Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(number);
     if (!live.ok()) co_return live.status();
@@ -99,7 +99,6 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
     bool answered = false, damage = false;
     for (const AskedCopy& one : asked) {
       (one.bad ? answered : outcome.unanswered) = true;
-      outcome.in_doubt |= !one.bad && FindDisk(context.nodes(), one.copy.disk()).up();
       if (one.bad) outcome.read_blocks += CountBlocks(*live);
       damage |= one.bad && !one.bad->empty();
     }
@@ -125,7 +124,6 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
     }
     const bool asked_all = HasAskedAll(*extent, asked);
     outcome.unanswered |= !asked_all;
-    outcome.in_doubt |= !asked_all;
     if (asked_all || outcome.lost.empty() || depth == AuditDepth::kGoodCopies) break;
   }
   co_return outcome;
@@ -136,13 +134,13 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth) {
   Result<AuditOutcome> outcome = co_await AuditCopies(context, number, depth);
-  if (!outcome.ok() || outcome->in_doubt || outcome->read_blocks == 0 ||
-      depth == AuditDepth::kGoodCopies || !RecordsLosses(context.state()))
+  if (!outcome.ok() || depth == AuditDepth::kGoodCopies || !RecordsLosses(context.state()))
     co_return outcome;
   pb::LedgerCommand command;
   pb::LedgerCommand::Loss& loss = *command.mutable_loss();
   loss.set_extent(number);
   for (const BlockRange range : outcome->lost) {
+    if (outcome->unanswered) break;
     loss.add_bounds(range.begin);
     loss.add_bounds(range.end);
   }

@@ -19,15 +19,17 @@ struct AuditOutcome {
   uint64_t read_blocks = 0;
   uint32_t bad_copies = 0;       // that counted as good until now
   bool unanswered = false;       // some copy could not be read
-  bool in_doubt = false;         // and its disk counts as up
   std::vector<BlockRange> lost;  // named blocks that no copy has given
 };
 using AuditOutcomes = std::map<uint64_t, AuditOutcome>;  // by extent
 
 // The ledger refuses twins from format version 5 on, which also has the command Loss.
 inline bool RecordsLosses(const pb::LedgerState& state) { return state.refuses_twins(); }
+inline Status NeedsFifthFormat() {
+  return {StatusCode::kFailedPrecondition, "this needs format version 5; upgrade all members"};
+}
 
-// If it has asked all copies, the ledger gets the lost blocks. An error comes from the store.
+// If all copies have answered, the ledger gets the lost blocks. An error comes from the store.
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth);
 // Of a page of extents, all at once.

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <optional>
 
 #include "src/objects/manager/audit.h"
@@ -21,7 +22,9 @@ env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background
   if (!disk) co_return;
   const Status copied = co_await CopyExtent(context, number, *disk, /*replaces=*/0);
   copied.ok() ? job.Advance() : job.Note(OfExtent(number, copied));
-  if (copied.code() == StatusCode::kDataLoss && extent->lost().empty() &&
+  const auto is_up = [&](const pb::Copy& c) { return FindDisk(context.nodes(), c.disk()).up(); };
+  if (copied.code() == StatusCode::kDataLoss &&
+      std::ranges::all_of(ReadableCopies(*extent), is_up) && extent->lost().empty() &&
       RecordsLosses(context.state())) {
     const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kAllCopies);
     job.Note(audit.status());

@@ -171,6 +171,20 @@ std::string ObjectsOrFiles(uint64_t count) {
   return Counted(count, "object or file", "objects and files");
 }
 
+Status ConfirmDrop(RootClient& cluster, const Invocation& call, uint64_t lost) {
+  const Result<cairnpb::Objects> before = AskForFigures(cluster);
+  if (!before.ok()) return before.status();
+  const std::string question =
+      "No refill or old disk can bring them back afterwards. Delete " + ObjectsOrFiles(lost) + "?";
+  if (Status s = client::ConfirmAlways(call, question); !s.ok()) return s;
+  const Result<cairnpb::Objects> now = AskForFigures(cluster);
+  if (!now.ok()) return now.status();
+  if (now->extents_without_good_copy() == before->extents_without_good_copy() &&
+      std::ranges::equal(now->disks(), before->disks(), {}, &ListedDisk::id, &ListedDisk::id))
+    return OkStatus();
+  return {StatusCode::kAborted, "the disks have changed meanwhile; run this again"};
+}
+
 }  // namespace
 
 Printed ListDisks(RootClient& cluster, const Invocation& call) {
@@ -273,9 +287,7 @@ Printed DropLost(RootClient& cluster, const Invocation& call) {
   if (!counts.ok()) return counts.status();
   const uint64_t lost = (*counts)[Harmed::LOST];
   if (!dry && !at_once && lost > 0) {
-    const std::string question =
-        "Delete " + ObjectsOrFiles(lost) + " for good, with all their other bytes?";
-    if (Status s = client::ConfirmAlways(call, question); !s.ok()) return s;
+    if (Status s = ConfirmDrop(cluster, call, lost); !s.ok()) return s;
     counts = VisitLost(cluster, /*drops=*/true);
     if (!counts.ok()) return counts.status();
   }
