@@ -25,8 +25,6 @@ class Snapshots(unittest.TestCase):
         self.name = f"home{len(self.cluster.mounts)}"
         self.fs("create")
         self.a, self.b = (self.cluster.mount(self.name, at) for at in (1, 2))
-        # Until the members have agreed on their version.
-        wait_for(lambda: self.attempt("schedule", "--keep=none").returncode == 0, "snapshots are allowed")
 
     def fs(self, verb, *arguments):
         return self.cluster.fs(verb, self.name, *arguments)
@@ -47,7 +45,7 @@ class Snapshots(unittest.TestCase):
         before = shell(LISTING, self.a / "t")
         self.assertEqual(os.listdir(self.b / ".snapshots"), [])
         self.fs("snapshot", "monday")
-        shell("diff -r t .snapshots/monday/t; echo new >t/f; touch t/many/0{1..300}; "
+        shell("diff -r t .snapshots/monday/t; echo new >t/f; touch t/many/1_{1..1100}; "
               "test $(cat .snapshots/monday/t/hard) = old; test ! t/big -ef .snapshots/monday/t/big", self.b.path)
         self.assertEqual(shell(LISTING, self.a / ".snapshots/monday/t"), before)
         self.assertEqual(shell("rm -r t; sync .; ls -A", self.b.path), "")

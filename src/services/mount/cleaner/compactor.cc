@@ -28,6 +28,13 @@ bool IsCopier(const CleanerParts& parts) {
   return gateways[static_cast<uint64_t>(turn) % gateways.size()] == parts.self;
 }
 
+// A held segment stays beside its copy until its snapshots go. But without a copy, each new version of
+// a busy chunk would hold it again.
+bool IsWorthCopying(const Segment& segment) {
+  const uint32_t length = segment.slice.length;
+  return segment.live > 0 && segment.live < (segment.holds > 0 ? length / 4 : length - length / 8);
+}
+
 // The emptiest segments, until only an eighth of all bytes would be dead. One that is nearly full
 // costs much and frees little. If a quarter of all bytes are dead, the others still have more than
 // half of those.
@@ -42,9 +49,7 @@ env::Routine<std::vector<uint64_t>> ChooseVictims(const CleanerParts& parts, bac
     co_await segments.Next();
     for (const auto& record : segments) {
       Segment segment;
-      // A segment that a snapshot holds would stay beside its copy.
-      if (DecodeRecord(record.value, &segment) && segment.holds == 0 &&
-          segment.live < segment.slice.length - segment.slice.length / 8)
+      if (DecodeRecord(record.value, &segment) && IsWorthCopying(segment))
         candidates.push_back({NumberIn(record.key, 0), segment.live, segment.slice.length});
     }
   } while (!segments.empty() && candidates.size() < kMaxCandidates);
@@ -54,7 +59,7 @@ env::Routine<std::vector<uint64_t>> ChooseVictims(const CleanerParts& parts, bac
     return uint64_t{a.live} * b.length < uint64_t{b.live} * a.length;
   });
   const Counts& counts = parts.machine.head().counts;
-  uint64_t dead = counts.dead_bytes();
+  uint64_t dead = counts.dead_bytes() + counts.held_bytes;
   std::vector<uint64_t> victims;
   for (const Candidate& candidate : candidates) {
     if (dead <= counts.live_bytes / 7) break;
@@ -109,8 +114,8 @@ env::Routine<Status> Compactor::Compact(background::Job& job) {
     job.Note(tidied);
   }
   const Counts& counts = parts_.machine.head().counts;
-  if (counts.dead_bytes() <
-      std::max(parts_.options.least_dead_bytes, (counts.segment_bytes - counts.held_bytes) / 4))
+  if (counts.dead_bytes() + counts.held_bytes <
+      std::max(parts_.options.least_dead_bytes, counts.segment_bytes / 4))
     co_return OkStatus();
   const std::vector<uint64_t> victims = co_await ChooseVictims(parts_, job);
   if (victims.empty()) co_return OkStatus();

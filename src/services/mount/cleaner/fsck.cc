@@ -113,7 +113,8 @@ bool Fsck::VisitRecord(const mvcc::KeyValue& kv) {
     case Table::kNodes:
       return VisitNode(ino, kv.value);
     case Table::kHolds:
-      inline_data_.erase(OrderedKey(Table::kInlineData, kv.key.substr(1)));
+      named_inline_data_.insert(
+          inline_data_.extract(OrderedKey(Table::kInlineData, kv.key.substr(1))));
       return DecodeRecord(kv.value, &holds_[std::string(kv.key)]);
     case Table::kSnapshotState:
       return codec::Parse<SnapshotState>(kv.value).has_value();
@@ -161,6 +162,9 @@ bool Fsck::VisitVersion(const mvcc::KeyValue& kv) {
   for (const Piece& piece : chunk) {
     if (piece.inlined) {
       --holds_[KeyOf(Table::kHolds, ino.value, NumberIn(record, 1), piece.source)];
+      const std::string data =
+          KeyOf(Table::kInlineData, ino.value, NumberIn(record, 1), piece.source);
+      if (uint64_t{piece.offset} + piece.length > named_inline_data_[data]) lost += piece.length;
       continue;
     }
     const auto tally = segments_.find(piece.source);
@@ -226,7 +230,7 @@ bool Fsck::VisitChunk(Ino ino, uint64_t index, std::string_view value) {
     }
     if (uint64_t{piece.offset} + piece.length > size) seen.lost_bytes += piece.length;
   }
-  for (const std::string& key : used_inline) inline_data_.erase(key);
+  for (const std::string& key : used_inline) named_inline_data_.insert(inline_data_.extract(key));
   seen.end = index * kChunkBytes + end;
   const size_t seams = CountSeams(chunk);
   if (seams > kUntidySeams) marks_.insert(KeyOf(Table::kUntidy, ino.value, index));

@@ -103,6 +103,7 @@ class Fsck {
   std::map<std::string, size_t> inline_data_;                // their sizes, until their chunks come
   std::set<std::string> marks_;                              // index keys that must come
   std::vector<std::pair<Ino, std::vector<Holder>>> shared_;  // conflicts, if their sessions live
+  std::map<std::string, size_t> named_inline_data_;          // their sizes, for versions
   std::set<Ino> remains_;
   std::map<std::string, uint64_t> holds_;  // on inline data, by versions that have not come yet
   std::map<uint64_t, std::string> snapshots_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 
+#include "src/base/log.h"
 #include "src/services/common/retention.h"
 
 namespace cairn::mount {
@@ -18,8 +19,7 @@ constexpr env::Duration kFlushPoll = env::milliseconds(5);
 std::vector<SessionId> Unflushed(const Machine& machine, uint64_t flush) {
   std::vector<SessionId> late;
   for (const auto& [id, session] : machine.sessions()) {
-    if (session.flushed < flush && !session.read_only && !session.lapsed && !session.evicted)
-      late.push_back(id);
+    if (session.flushed < flush && !session.read_only && !session.evicted) late.push_back(id);
   }
   return late;
 }
@@ -46,12 +46,17 @@ env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& exe
   if (!asked.ok()) co_return asked;
   const uint64_t flush = machine.head().flushes;
   std::vector<SessionId> late = Unflushed(machine, flush);
-  while (!late.empty() && executor.Now() < until) {
+  const auto may_answer = [&](SessionId id) { return !machine.sessions().at(id).lapsed; };
+  while (std::ranges::any_of(late, may_answer) && executor.Now() < until) {
     co_await env::Sleep(executor, kFlushPoll);
     late = Unflushed(machine, flush);
   }
   const Status taken = co_await background::Propose(replica, command, deadline);
   if (!taken.ok()) co_return taken;
+  if (!late.empty()) {
+    log::Warn("a snapshot may lack the last changes of mounts that have not answered",
+              {{"snapshot", take.name}, {"sessions", late.size()}});
+  }
   co_return late;
 }
 

@@ -10,7 +10,7 @@
 namespace cairn::mount {
 
 // It first waits for the journals of the mounts, for up to half of its time. Returns the sessions that
-// have not answered, without lapsed ones. The references outlive the routine.
+// have not answered. It does not wait for lapsed ones. The references outlive the routine.
 env::Routine<Result<std::vector<SessionId>>> FlushAndSnapshot(env::Executor& executor,
                                                               replica::Replica& replica,
                                                               const Machine& machine,

@@ -14,6 +14,7 @@ namespace {
 // More than one record can need, so each entry makes progress.
 constexpr size_t kVersionsSeenPerPrune = kMaxSnapshots + 1;
 constexpr size_t kVersionsDeletedPerPrune = 256;
+constexpr size_t kBytesDeletedPerPrune = 32 << 10;  // each piece of a chunk costs a write
 
 }  // namespace
 
@@ -79,14 +80,19 @@ void Snapshots::Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> re
   std::vector<std::string> unread;
   std::string record;
   uint64_t previous = 0;
+  size_t bytes = 0;
+  bool full = false;
   const auto judge = [&](const mvcc::KeyValue& kv) {
-    if (unread.size() == kVersionsDeletedPerPrune) return;
+    if (full) return;
     if (record != RecordOfVersion(kv.key)) previous = 0;
     record = RecordOfVersion(kv.key);
     const uint64_t number = SnapshotOfVersion(kv.key);
     if (MUTATION("mount-prune-forgets-older-snapshot")) previous = number - 1;
     const auto reader = all_.upper_bound(std::exchange(previous, number));
-    if (reader == all_.end() || reader->first > number) unread.emplace_back(kv.key);
+    if (reader != all_.end() && reader->first <= number) return;
+    unread.emplace_back(kv.key);
+    bytes += kv.value.size();
+    full = unread.size() == kVersionsDeletedPerPrune || bytes >= kBytesDeletedPerPrune;
   };
   const auto rest = ReadPage(metadata_.store(), state_.prune_from, EndOf(Table::kVersions),
                              kVersionsSeenPerPrune, judge);
@@ -101,7 +107,7 @@ void Snapshots::Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> re
     if (!chunk.empty()) release(RecordOfVersion(key), chunk);
     metadata_.Delete(key);
   }
-  if (*rest || unread.size() == kVersionsDeletedPerPrune) {
+  if (*rest || full) {
     state_.prune_from = VersionKey(record, 0);
   } else {
     state_.prune_from = std::exchange(state_.prune_again, false) ? KeyOf(Table::kVersions) : "";

@@ -135,11 +135,11 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
       if (!status->refusal.empty()) return Status(StatusCode::kNotFound, status->refusal);
       return status->output;
     };
-    const std::string question =
-        verb == FsVerb::kEvict
-            ? "End the session " + std::to_string(request->number) +
-                  ", and lose its unsaved changes?"
-            : "Delete the file system " + Quoted(request->name) + " and all its files for good?";
+    const std::string question = verb == FsVerb::kEvict
+                                     ? "End the session " + std::to_string(request->number) +
+                                           ", and lose its unsaved changes?"
+                                     : "Delete the file system " + Quoted(request->name) +
+                                           " and all its files and snapshots for good?";
     if (Status s = client::Confirm(call, question, show); !s.ok()) return client::Failed(s);
   }
   if (verb == FsVerb::kRemoveSnapshot) {

@@ -129,6 +129,9 @@ void RunningMounts::AddMetrics(frontend::MetricsText* page) const {
   gauge("stashed_bytes", "Bytes of files that are still in the store",
         [](Of fs) { return fs.head().counts.inline_bytes; });
   gauge("snapshots", "Snapshots", [](Of fs) { return fs.snapshots().all().size(); });
+  gauge("last_snapshot_timestamp_seconds", "When the newest snapshot was taken, or 0", [](Of fs) {
+    return fs.snapshots().all().empty() ? 0 : fs.snapshots().all().rbegin()->second.time;
+  });
   gauge("held_bytes", "Bytes that only snapshots keep",
         [](Of fs) { return fs.head().counts.held_bytes; });
   gauge("inodes", "Files and directories", [](Of fs) { return fs.head().counts.inodes; });

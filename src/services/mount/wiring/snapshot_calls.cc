@@ -34,7 +34,11 @@ std::string ScheduleText(const Schedule& schedule) {
 
 void OperatorCalls::ChangeSnapshots(const Call& call, member::GroupMember& group) {
   const Status allowed = host_.group().versions().Check(version::kFifth);
-  if (!allowed.ok()) return call.Refuse(allowed.message());
+  if (!allowed.ok()) {
+    // The members of a new cluster need a moment to agree on their version.
+    if (executor_.Now() + env::seconds(1) >= call.deadline) return call.Refuse(allowed.message());
+    return Postpone(call, "", [this, call] { WithCopy(call, &OperatorCalls::ChangeSnapshots); });
+  }
   const OperatorRequest& request = call.request;
   if (request.verb == OperatorRequest::Verb::kSnapshot)
     return takings_[group.id()].Start(++last_taking_, TakeSnapshot(call, group));
