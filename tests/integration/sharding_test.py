@@ -145,6 +145,20 @@ class Sharding(unittest.TestCase):
             seen += [(event.type, event.kv.key) for event in next(responses).events]
         self.assertEqual(seen, [(kind, key) for kind in (0, 1) for key in keys])
 
+    def test_serializable_reads_show_own_writes(self):
+        for member in range(4):
+            call = self.client(member)
+            for end in (b"", b"own0") * 3:
+                def read():
+                    return [kv.value for kv in call("Range", key=b"own/1", range_end=end, serializable=True).kvs]
+                lease = call("LeaseGrant", TTL=600).ID
+                call("Txn", success=[call.put_op(key, b"both") for key in (b"another shard", b"own/1")])
+                self.assertEqual(read(), [b"both"])
+                call("Put", key=b"own/1", value=b"one", lease=lease)
+                self.assertEqual(read(), [b"one"])
+                call("LeaseRevoke", ID=lease)
+                self.assertEqual(read(), [])
+
     def test_a_lease_ends_in_one_revision(self):
         call, keys = self.client(), [b"lease/1", b"lease/9"]
         _, responses, _ = call.watch(key=b"lease/", range_end=b"lease0", filters=["NOPUT"], progress_notify=True)

@@ -15,6 +15,7 @@
 #include "src/services/etcd/api/limits.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/sharding/gateway/identities.h"
+#include "src/services/sharding/gateway/own_writes.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/services/sharding/order/sharded_store.h"
 
@@ -35,6 +36,7 @@ struct Context {
   Identities& identities;
   const std::shared_ptr<frontend::SliceQueue> slices;
   std::vector<std::shared_ptr<Job>> jobs = {};
+  OwnWrites own_writes = {};
   std::string buffer = {};  // for a request that is sent at once
 
   // One of etcd's answers, with a header of this gateway in front of `rest`.

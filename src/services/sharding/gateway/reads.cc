@@ -36,6 +36,7 @@ class RangeCall final : public CallJob {
     const std::shared_ptr<const ShardList>& list = context().store.list();
     alone_ = request_.serializable && tries() == 0 && list != nullptr &&
              list->Owners(keys()).size() == 1;
+    least_ = alone_ ? context().own_writes.NewestIn(list->Owner(request_.key).group) : 0;
     if (alone_) return Read({.list = list, .items = std::vector<int64_t>(list->shards.size())});
     context().store.AskNow(deadline(), Then<&RangeCall::OnNow>(this));
   }
@@ -67,6 +68,7 @@ class RangeCall final : public CallJob {
   }
   void OnRead(const Result<RangeRead::Totals>& totals) {
     if (!totals.ok()) return OnFailure(totals.status());
+    if (totals->revision < least_) return TryAgain(Refuse(Refusal::kStale));
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
     auto answer = std::make_unique<Gathered>(context());
     answer->AppendSmall(context().Answer(std::max(revision_, newest_ ? totals->revision : 0), {}));
@@ -90,6 +92,7 @@ class RangeCall final : public CallJob {
     if (!reply.ok()) return OnFailure(reply.status());
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
     const Headed answer = SplitHeader(*reply);
+    if (answer.revision < least_) return TryAgain(Refuse(Refusal::kStale));
     Reply(context().Answer(std::max(revision_, answer.revision), answer.rest), /*wrote=*/false);
   }
 
@@ -100,6 +103,7 @@ class RangeCall final : public CallJob {
 
   etcd::RangeRequest request_;
   int64_t revision_ = 0;  // of this try's Now
+  int64_t least_ = 0;     // that a copy needs to answer alone
   bool alone_ = false, newest_ = false, future_ = false;
   std::unique_ptr<Gathered> found_;
   std::shared_ptr<RangeRead> read_;

@@ -1,4 +1,6 @@
 // A write whose keys have one owner is one command for that shard. Any other takes two phases.
+#include <absl/container/inlined_vector.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -120,10 +122,13 @@ class WriteCall final : public CallJob {
       id_.age = static_cast<uint64_t>(context().executor.UnixNanos());
       id_.nonce = context().executor.random().Next();
     }
+    shards_.clear();
+    for (const Shard& shard : shards) shards_.push_back(shard.group);
     work_ = TwoPhase::Start(context(), {txn_, id_, std::move(shards), deadline()}, guard, head_,
                             Then<&WriteCall::OnDecided>(this));
   }
   void SendTo(GroupId shard, const etcd::Guard& guard) {
+    shards_ = {shard};
     std::string& bytes = context().buffer;
     std::string head;
     WireWriter writer(&head);
@@ -133,15 +138,21 @@ class WriteCall final : public CallJob {
     context().calls.Call({shard, kWriteCall}, bytes, deadline(), Then<&WriteCall::OnReply>(this));
   }
 
+  void NoteWritten(int64_t revision) {
+    for (const GroupId shard : shards_)
+      context().own_writes.Note(*context().store.list(), shard, revision);
+  }
   void OnReply(const Result<std::string_view>& reply) {
     if (!reply.ok()) return OnDecided(reply.status());
     if (std::optional<LateAnswer> late = DecodeLateAnswer(*reply))
       return OnDecided(*std::move(late));
     const Headed answer = SplitHeader(*reply);
+    NoteWritten(answer.revision);
     Reply(context().Answer(answer.revision, answer.rest), /*wrote=*/true);
   }
   void OnDecided(Result<LateAnswer> late) {
     if (!late.ok()) return OnFailure(late.status());
+    NoteWritten(late->past.after);
     if (!Wanted()) return;
     repeated_ = late->repeated;
     work_ = Replay::Start(context(),
@@ -178,6 +189,7 @@ class WriteCall final : public CallJob {
   WriteHead head_;
   etcd::Conditions conditions_;
   int64_t version_ = 0, refused_version_ = -1;  // of the list: in this try, and one that may be old
+  absl::InlinedVector<GroupId, 2> shards_;      // of this try
   TryId id_;
   bool repeated_ = false;
   std::shared_ptr<Work> work_;
