@@ -234,6 +234,19 @@ void Client::ChangeRights(bool allow) {
         });
 }
 
+void Client::UseAllShards() {
+  pb::TxnRequest txn;
+  pb::RangeRequest* const range = txn.add_success()->mutable_request_range();
+  range->set_key(kBankBegin);
+  range->set_range_end(kKeysEnd);
+  pb::PutRequest* const put = txn.add_success()->mutable_request_put();
+  put->set_key(KeyName(0));
+  put->set_value(NewValue());
+  idle_ = false;
+  Start(CallOf(Call::Kind::kTxn, "KV/Txn", txn), {.as_root = true, .with_id = true},
+        [this](const Call&) { idle_ = true; });
+}
+
 // ---- Jobs
 
 void Client::Work() {

@@ -41,6 +41,8 @@ class Client {
   void SetUp(bool users);
   void Work();
   void ChangeRights(bool allow);
+  // Repeats a transaction with a part in each shard until it is answered.
+  void UseAllShards();
 
   bool idle() const { return idle_; }
   // The member that has its open call.

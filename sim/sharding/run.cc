@@ -29,12 +29,12 @@ constexpr size_t kMostShards = 5;
 class ShardedRun final : public Simulation {
  public:
   ShardedRun(const RunOptions& options, const Settings& settings)
-      : Simulation(options,
-                   {.patience = UsualPatience(options),
-                    .look_every = kLookEvery,
-                    .counted = {"aimed faults", "answers", "backups", "changes of rights", "events",
-                                "late repetitions", "merges", "moves", "refusals",
-                                "repeated writes", "splits", "transfers", "unknown outcomes"}}),
+      : Simulation(options, {.patience = UsualPatience(options),
+                             .look_every = kLookEvery,
+                             .counted = {"aimed faults", "answers", "backups", "broken links",
+                                         "changes of rights", "events", "late repetitions",
+                                         "merges", "moves", "refusals", "repeated writes", "splits",
+                                         "transfers", "unknown outcomes"}}),
         settings_(settings) {
     const auto adjust = [](size_t, member::MemberOptions& member) {
       member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
@@ -275,7 +275,8 @@ class ShardedRun final : public Simulation {
   }
 
   void AfterFaults() override {
-    if (Heal() && CalmPhase() && Stop() && DeadGatewayTrial()) Check(history_, violations_);
+    if (Heal() && CalmPhase() && Stop() && DeadGatewayTrial() && BrokenLinkTrial())
+      Check(history_, violations_);
   }
 
   bool Heal() {
@@ -339,6 +340,31 @@ class ShardedRun final : public Simulation {
     return Must("a part is not stored", [&] { return !AllShards(has_none); }) &&
            Must(2 * options_.election, "the part of a dead gateway stays",
                 [&] { return AllShards(has_none); });
+  }
+
+  // The leaders of the root and of a shard lose their link for good. All groups keep a majority.
+  bool BrokenLinkTrial() {
+    // Without pre-votes, the two may depose each other for ever.
+    if (!options_.pre_vote || random_.Chance(0.5)) return true;
+    const std::optional<size_t> a = LeaderOf(kRootGroup),
+                                b = LeaderOf(
+                                    list_.shards[random_.Below(list_.shards.size())].group);
+    const auto has_third = [&](sharding::Copy& copy) {
+      return std::ranges::any_of(copy.group().record().holders, [&](NodeId holder) {
+        return holder != cluster_.id(*a) && holder != cluster_.id(*b);
+      });
+    };
+    if (!a || !b || a == b || !has_third(*Root()) || !AllShards(has_third)) return true;
+    ++counts_["broken links"];
+    crowd_.calm = false;
+    world_.network().Block(cluster_.host(*a), cluster_.host(*b));
+    world_.network().Block(cluster_.host(*b), cluster_.host(*a));
+    client_host_.process()->Post([this] {
+      for (Client& client : clients_) client.UseAllShards();
+    });
+    return Wait(kLookEvery) && Must("one broken link stops a shard", [this] {
+             return std::ranges::all_of(clients_, &Client::idle);
+           });
   }
 
   const Settings settings_;
