@@ -327,6 +327,7 @@ class ShardedRun final : public Simulation {
 
   // A gateway has died after its prepare.
   bool DeadGatewayTrial() {
+    if (!Wait(8 * options_.election)) return false;  // until the root has forgotten slow commits
     etcd::TxnRequest txn;
     txn.compare.push_back({.key = kBankBegin, .range_end = kKeysEnd, .value = {}});
     const sharding::Shard shard = list_.Owner(kBankBegin);

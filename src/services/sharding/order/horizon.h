@@ -1,44 +1,56 @@
 // Horizon: says how old a stored part may become, as the root's leader sees it.
 //
-// A part of a dead gateway should go soon. But in an overloaded store living gateways are slow too,
-// and their second tries would add to the load. So many late commits make the root more patient.
+// A part of a dead gateway should go soon. But slow links or overload make living gateways slow too,
+// and each of their tries would fail alike. So the limit follows what transactions need of late.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+
+#include "src/env/time.h"
 
 namespace cairn::sharding {
 
 class Horizon {
  public:
-  static constexpr size_t kLeastTicks = 2, kMostTicks = 16;
+  static constexpr size_t kLeastTicks = 2, kMostTicks = 16, kRememberedTicks = 32;
 
-  void NoteCommit(bool late) { ++(late ? late_ : timely_); }
+  // A commit has come, in time or not. The next may take twice as long.
+  void NoteCommit(int64_t prepared) {
+    size_t age = 0;
+    while (age < kMostTicks && prepared < ticks_[age].next) ++age;
+    Need(2 * age);
+  }
+  // A round of heartbeats shows slow links before a try has failed. One slow round means nothing.
+  void NoteRound(env::Duration round, env::Duration tick) {
+    rounds_[rounds_noted_++ % rounds_.size()] = round;
+    Need(static_cast<size_t>(kRoundsOfAPart * std::ranges::min(rounds_) / tick));
+  }
 
   // `next` is the next revision. Returns the one below which parts are overdue, or 0.
   int64_t Tick(int64_t next) {
-    if (++ticks_ % kTicksInPeriod == 0) Adapt();
-    history_.push_front(next);
-    history_.resize(kMostTicks + 1);
-    return history_[patience_];
+    ticks_.pop_back();
+    ticks_.push_front({next, 0});
+    const size_t needed = std::ranges::max(ticks_, {}, &Past::needed).needed;
+    return ticks_[std::clamp(needed, kLeastTicks, kMostTicks)].next;
   }
 
  private:
-  static constexpr uint64_t kTicksInPeriod = 4;
-  // A change of leader makes a few commits late too.
-  static constexpr uint64_t kManyLate = 32;
+  // From its ticket to its commit, with a margin.
+  static constexpr int kRoundsOfAPart = 6;
+  struct Past {
+    int64_t next;
+    size_t needed;
+  };
 
-  void Adapt() {
-    if (late_ >= kManyLate && late_ > timely_ / 8) patience_ = std::min(2 * patience_, kMostTicks);
-    if (late_ == 0) patience_ = std::max(patience_ - 1, kLeastTicks);
-    late_ = timely_ = 0;
-  }
+  void Need(size_t ticks) { ticks_.front().needed = std::max(ticks_.front().needed, ticks); }
 
-  std::deque<int64_t> history_;  // of the last ticks, the newest first
-  size_t patience_ = kLeastTicks;
-  uint64_t ticks_ = 0, late_ = 0, timely_ = 0;
+  std::deque<Past> ticks_ = std::deque<Past>(kRememberedTicks);  // the newest first
+  std::array<env::Duration, 2> rounds_ = {};                     // the last ones
+  size_t rounds_noted_ = 0;
 };
 
 }  // namespace cairn::sharding

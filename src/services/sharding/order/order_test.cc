@@ -187,7 +187,7 @@ TEST_F(OrderTest, NeitherNewPartsNorADeadGatewayHoldUpAWrite) {
   EXPECT_GT(DecodeVote(*Wait(older))->prepared, RevisionOf(put));
 }
 
-TEST_F(OrderTest, ManyLateCommitsMakeTheRootPatientForAWhile) {
+TEST_F(OrderTest, ALateCommitMakesTheRootPatientForAWhile) {
   const auto life_of_a_part = [&](uint64_t age) {
     EXPECT_TRUE(Wait(Prepare(age, "a")).ok());
     const env::Time prepared = world_.now();
@@ -196,15 +196,23 @@ TEST_F(OrderTest, ManyLateCommitsMakeTheRootPatientForAWhile) {
   };
   const env::Duration usual = life_of_a_part(1);
   const std::string late = CommitCommand({{1, 1, 1}, {}, 1, {}, {GroupOf("a")}});
-  for (int round = 0; round < 7; ++round) {
-    On(kGateway, [&] {
-      for (int i = 0; i < 40; ++i) store().Commit(late, env::Time::Never(), [](const auto&) {});
-    });
-    world_.RunFor(milliseconds(500));
-  }
+  EXPECT_FALSE(Commit(late).ok());
   EXPECT_GT(life_of_a_part(2), usual + seconds(1));
   world_.RunFor(seconds(15));
   EXPECT_LT(life_of_a_part(3), milliseconds(1500));
+}
+
+TEST_F(OrderTest, ALoneTransactionCommitsOverSlowLinks) {
+  Lead(root_, 0);
+  Lead(GroupOf("a"), 1);
+  world_.network().options().latency_min = milliseconds(200);
+  world_.network().options().latency_max = milliseconds(201);
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  for (uint64_t age = 1; age <= 3; ++age) {
+    const int64_t prepared = DecodeVote(*Wait(Prepare(age, "a")))->prepared;
+    ASSERT_TRUE(NowAt(kGateway, root_).ok());  // as long as a slower shard may take
+    EXPECT_TRUE(Commit(CommitCommand({{age, age, 1}, {true}, prepared, {}, {GroupOf("a")}})).ok());
+  }
 }
 
 TEST_F(OrderTest, TheQuotaIsForAllShardsTogether) {

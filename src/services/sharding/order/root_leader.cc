@@ -129,7 +129,7 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
   if (!RootNeedsStamp(command)) return replica_.Propose(command, deadline, std::move(done));
   if (command.starts_with(static_cast<char>(kCommit))) {
     const std::optional<Commit> commit = DecodeCommit(command.substr(1));
-    if (commit) lead_->horizon.NoteCommit(/*late=*/commit->prepared < machine_.horizon());
+    if (commit) lead_->horizon.NoteCommit(commit->prepared);
   }
   const Term term = lead_->term;
   const int64_t revision = Draw(1);
@@ -194,13 +194,17 @@ void RootLeader::Confirm() {
   const size_t count = lead_->questions.size() - lead_->confirmed;
   if (lead_->confirming || count == 0) return;
   lead_->confirming = true;
-  replica_.ReadIndex(executor_.Now() + election_timeout_,
-                     [this, term = lead_->term, count](const Status& read) {
-                       look_.Request();
-                       if (!InTerm(term)) return;
-                       lead_->confirming = false;
-                       if (read.ok()) lead_->confirmed += count;
-                     });
+  replica_.ReadIndex(
+      executor_.Now() + election_timeout_,
+      [this, term = lead_->term, count, began = executor_.Now()](const Status& read) {
+        look_.Request();
+        if (!InTerm(term)) return;
+        lead_->confirming = false;
+        if (!read.ok()) return;
+        lead_->confirmed += count;
+        lead_->horizon.NoteRound(executor_.Now() - began,
+                                 election_timeout_ / kTicksInElectionTimeout);
+      });
 }
 
 bool RootLeader::IsListed(GroupId shard) {
