@@ -258,6 +258,24 @@ class Sharding(unittest.TestCase):
         self.assertIn("permission denied", next(responses).cancel_reason)
 
 
+class Sizes(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(ShardedCluster(
+            ["list/5", "ops/5"], size=1, election_ms=10_000, extra=["--max-txn-ops=32768"]))
+        cls.m = load_messages(pathlib.Path(cls.cluster.folder))
+        cls.call = Client(cls.cluster.members[0], cls.m)
+        cls.addClassCleanup(cls.call.channel.close)
+
+    def test_many_overlapping_operations(self):
+        """If each delete looked at all earlier ones, this would take minutes."""
+        call, keys = self.call, [b"ops/%04d" % i for i in range(10_000)]
+        call("Txn", success=[call.put_op(key) for key in keys[::100]])
+        deletes = [{"request_delete_range": {"key": b"ops/", "range_end": key + b"!"}} for key in keys]
+        self.assertEqual([each.response_delete_range.deleted for each in call("Txn", success=deletes).responses],
+                         ([1] + [0] * 99) * 100)
+
+
 class Removal(unittest.TestCase):
     def test_calls_end_with_the_store(self):
         with ShardedCluster(["m"], size=1) as cluster:

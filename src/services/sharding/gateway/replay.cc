@@ -1,7 +1,7 @@
 #include "src/services/sharding/gateway/replay.h"
 
 #include <algorithm>
-#include <span>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -13,17 +13,12 @@
 namespace cairn::sharding {
 namespace {
 
+// In the unit of Replay::awaited_.
+constexpr size_t kReadsInATurn = 256, kMostOpenReads = 16384;
+
 Bounds BoundsOfRange(std::string_view key, std::string_view range_end) {
   if (range_end.empty()) return {std::string(key), std::string(key) + '\0'};
   return {std::string(key), range_end == std::string_view("\0", 1) ? "" : std::string(range_end)};
-}
-
-// Whether `key` comes before the end of some bounds.
-bool IsBelow(std::string_view key, std::string_view end) { return end.empty() || key < end; }
-
-bool Overlap(const Bounds& a, const Bounds& b) {
-  const std::string& first = std::max(a.begin, b.begin);
-  return IsBelow(first, a.end) && IsBelow(first, b.end);
 }
 
 // Appends a ResponseOp.
@@ -59,12 +54,13 @@ Replay::Replay(Context& context, Spec spec, Done done)
   if (spec_.bare) spec_.past.path = {true};
   etcd::PathWalk walk(spec_.past.path);
   Flatten(spec_.txn, walk);
-  for (const Step& other : steps_) {
-    if (other.put != nullptr || !other.reads) continue;
-    for (Step& step : steps_) {
-      if (&step == &other) break;
-      if (step.put != nullptr && other.keys.Has(step.put->key)) step.reads = true;
-    }
+  std::multimap<std::string_view, Step*> unseen;  // puts that no later step has read
+  for (Step& step : steps_) {
+    if (step.put != nullptr) unseen.emplace(step.put->key, &step);
+    if (step.put != nullptr || !step.reads) continue;
+    auto at = unseen.lower_bound(step.keys.begin);
+    for (; at != unseen.end() && step.keys.Has(at->first); at = unseen.erase(at))
+      at->second->reads = true;
   }
 }
 
@@ -104,7 +100,10 @@ void Replay::OnNow(const Result<Now>& now) {
   if (!now.ok()) return TryAgain(now.status());
   spec_.now = *now;
   if (Status status = CheckRevisions(); !status.ok()) return done_(status);
-  ReadBeforePuts();
+  second_pass_ = resting_ = false;
+  begun_ = 0;
+  overlay_ = {};
+  ReadSome();
 }
 
 // The errors are in etcd's words already, unlike that of a state that is compacted meanwhile.
@@ -119,73 +118,58 @@ Status Replay::CheckRevisions() const {
   return OkStatus();
 }
 
-void Replay::ReadBeforePuts() {
-  for (Step& step : steps_) {
-    step.previous.clear();
-    if (step.put != nullptr && step.reads) Read(step, {}, SegmentsFor(step), &Replay::ReadRanges);
-  }
-  if (awaited_ == 0) ReadRanges();
-}
-
-void Replay::ReadRanges() {
-  const int64_t revision = spec_.past.after;
-  for (Step& step : steps_) {
-    if (step.put != nullptr) {
-      const etcd::PutRequest& put = *step.put;
-      const mvcc::KeyValue before = ReadKeyValue(BytesField(step.previous, 2));
-      step.kv = {.key = put.key,
-                 .value = put.ignore_value ? before.value : put.value,
-                 .create_revision = before.version > 0 ? before.create_revision : revision,
-                 .mod_revision = revision,
-                 .version = before.version + 1,
-                 .lease = put.ignore_lease ? before.lease : put.lease};
-      continue;
+void Replay::ReadSome() {
+  if (resting_) return;
+  const size_t enough = awaited_ + kReadsInATurn;
+  for (size_t steps = 0; steps < kReadsInATurn && awaited_ < enough; ++steps) {
+    if (awaited_ >= kMostOpenReads) return;
+    if (begun_ == steps_.size()) {
+      if (awaited_ > 0) return;
+      if (std::exchange(second_pass_, true)) return Finish();
+      begun_ = 0;
+      overlay_ = {};
     }
-    etcd::RangeRequest request;
-    if (step.range != nullptr) request = *step.range;
-    if (step.erase != nullptr) request.count_only = !step.erase->prev_kv;
-    Read(step, request, SegmentsFor(step), &Replay::Finish);
+    Step& step = steps_[begun_++];
+    second_pass_ ? Run(step) : ReadBeforePut(step);
   }
-  if (awaited_ == 0) Finish();
+  resting_ = true;
+  context().executor.Post(Guard([this, tries = tries_] {
+    if (tries != tries_) return;
+    resting_ = false;
+    ReadSome();
+  }));
 }
 
-std::vector<Segment> Replay::SegmentsFor(const Step& reader) const {
-  std::vector<const Step*> changes;  // earlier ones, without the puts that were deleted again
-  for (const Step& step : std::span(steps_.data(), reader.reads ? &reader : steps_.data())) {
-    if (step.range != nullptr || !Overlap(step.keys, reader.keys)) continue;
-    if (step.erase != nullptr) {
-      std::erase_if(changes, [&](const Step* earlier) {
-        return earlier->put != nullptr && step.keys.Has(earlier->put->key);
-      });
-    }
-    changes.push_back(&step);
-  }
-  std::vector<Segment> segments;
-  if (changes.empty()) {
-    const bool one_key = reader.keys.end == reader.keys.begin + '\0';
-    AppendSegments(*spec_.now,
-                   one_key ? mvcc::KeyRange{reader.keys.begin, {}} : reader.keys.range(),
-                   &segments);
-    return segments;
-  }
-  std::ranges::stable_sort(
-      changes, {}, [](const Step* step) -> auto& { return step->keys.begin; });
-  std::optional<std::string> from = reader.keys.begin;  // nothing: no key is left
-  for (const Step* change : changes) {
-    const Bounds& gone = change->keys;
-    if (from && *from < gone.begin) AppendSegments(*spec_.now, {*from, gone.begin}, &segments);
-    if (change->put != nullptr)
-      segments.push_back({.key = {}, .range_end = {}, .put = &change->kv});
-    if (gone.end.empty()) from.reset();
-    if (from) from = std::max(*from, gone.end);
-  }
-  if (from && IsBelow(*from, reader.keys.end))
-    AppendSegments(*spec_.now, Bounds{*from, reader.keys.end}.range(), &segments);
-  return segments;
+void Replay::ReadBeforePut(Step& step) {
+  step.previous.clear();
+  if (step.erase != nullptr) overlay_.Change(step.keys, nullptr);
+  if (step.put != nullptr && step.reads) Read(step, {}, overlay_.SegmentsOf(*spec_.now, step.keys));
 }
 
-void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> segments,
-                  void (Replay::*next)()) {
+void Replay::Run(Step& step) {
+  if (step.put != nullptr) {
+    const int64_t revision = spec_.past.after;
+    const etcd::PutRequest& put = *step.put;
+    const mvcc::KeyValue before = ReadKeyValue(BytesField(step.previous, 2));
+    step.kv = {.key = put.key,
+               .value = put.ignore_value ? before.value : put.value,
+               .create_revision = before.version > 0 ? before.create_revision : revision,
+               .mod_revision = revision,
+               .version = before.version + 1,
+               .lease = put.ignore_lease ? before.lease : put.lease};
+    if (step.reads) overlay_.Change(step.keys, &step.kv);
+    return;
+  }
+  etcd::RangeRequest request;
+  if (step.range != nullptr) request = *step.range;
+  if (step.erase != nullptr) request.count_only = !step.erase->prev_kv;
+  Read(step, request,
+       step.reads ? overlay_.SegmentsOf(*spec_.now, step.keys)
+                  : Overlay().SegmentsOf(*spec_.now, step.keys));
+  if (step.erase != nullptr) overlay_.Change(step.keys, nullptr);
+}
+
+void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> segments) {
   if (request.revision <= 0) request.revision = spec_.past.before;
   // A user who may only write gets the number of deleted keys, too.
   const bool shown =
@@ -202,14 +186,17 @@ void Replay::Read(Step& step, etcd::RangeRequest request, std::vector<Segment> s
       return room;
     return true;
   };
-  ++awaited_;
+  const size_t weight = 1 + segments.size();
+  awaited_ += weight;
   step.read = RangeRead::Start(
       context(),
       {request, std::move(segments), spec_.caller, spec_.judged || !shown, spec_.deadline}, sink,
-      Guard([this, &step, next](const Result<RangeRead::Totals>& totals) {
+      Guard([this, &step, weight](const Result<RangeRead::Totals>& totals) {
         if (!totals.ok()) return TryAgain(totals.status());
         step.totals = *totals;
-        if (--awaited_ == 0) (this->*next)();
+        step.read.reset();
+        awaited_ -= weight;
+        ReadSome();
       }));
 }
 

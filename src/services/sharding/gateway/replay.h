@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "src/services/etcd/state/txn/late_txn.h"
+#include "src/services/sharding/gateway/overlay.h"
 #include "src/services/sharding/gateway/range_read.h"
 
 namespace cairn::sharding {
@@ -42,11 +43,10 @@ class Replay final : public Work {
   void Try();
   void OnNow(const Result<Now>& now);
   Status CheckRevisions() const;
-  void ReadBeforePuts();
-  void ReadRanges();
-  std::vector<Segment> SegmentsFor(const Step& reader) const;
-  void Read(Step& step, etcd::RangeRequest request, std::vector<Segment> segments,
-            void (Replay::*next)());
+  void ReadSome();
+  void ReadBeforePut(Step& step);
+  void Run(Step& step);
+  void Read(Step& step, etcd::RangeRequest request, std::vector<Segment> segments);
   void TryAgain(const Status& why);
   void Finish();
   void AppendTxn(const etcd::TxnRequest& txn, etcd::PathWalk& walk, Gathered* to);
@@ -55,7 +55,12 @@ class Replay final : public Work {
   Spec spec_;
   Done done_;
   std::vector<Step> steps_;  // the operations on the branches taken
-  size_t awaited_ = 0;       // reads
+  // A try passes over the steps twice: for the versions before the puts, and then for the ranges.
+  bool second_pass_ = false;
+  size_t begun_ = 0;      // steps of this pass
+  size_t awaited_ = 0;    // their open reads, and the segments of those
+  bool resting_ = false;  // until the next turn
+  Overlay overlay_;
   uint32_t tries_ = 0;
   // While the answer is written.
   size_t next_ = 0;

@@ -14,8 +14,20 @@ void AddPut(const etcd::PutRequest& put, Footprint* to) {
   if (put.ignore_value || put.ignore_lease) to->compares.push_back({put.key, {}});
 }
 
+// Whether one of `others` begins in one of `ranges`.
+bool AnyBeginsIn(const std::vector<mvcc::KeyRange>& ranges, std::vector<mvcc::KeyRange> others) {
+  std::ranges::sort(others, {}, &mvcc::KeyRange::key);
+  return std::ranges::any_of(ranges, [&](const mvcc::KeyRange& range) {
+    const auto first = std::ranges::lower_bound(others, range.key, {}, &mvcc::KeyRange::key);
+    return first != others.end() && Contains(range, first->key);
+  });
+}
+
 bool AnyOverlap(const std::vector<mvcc::KeyRange>& some,
                 const std::vector<mvcc::KeyRange>& others) {
+  constexpr size_t kWorthSorting = 16;
+  if (std::min(some.size(), others.size()) >= kWorthSorting)
+    return AnyBeginsIn(some, others) || AnyBeginsIn(others, some);
   return std::ranges::any_of(some, [&](const mvcc::KeyRange& a) {
     return std::ranges::any_of(
         others, [&](const mvcc::KeyRange& b) { return Contains(a, b.key) || Contains(b, a.key); });

@@ -36,6 +36,23 @@ TEST(Shards, ThePiecesOfARangeHaveExactlyItsKeys) {
   }
 }
 
+TEST(Shards, LargeFootprintsConflictLikeSmallOnes) {
+  std::vector<mvcc::KeyRange> ranges;
+  for (const char* key : {"b", "c", "d"}) {
+    for (const char* end : {"", "b", "c", "d", "e"}) ranges.push_back({key, end});
+    ranges.push_back({key, kZero});
+  }
+  for (const mvcc::KeyRange& compared : ranges) {
+    for (const mvcc::KeyRange& written : ranges) {
+      Footprint part{TryId(), {compared}, {}, {}, {}}, write{{}, {}, {written}, {}, {}};
+      const bool small = Conflict(part, write);
+      part.compares.resize(40, {"a1", ""});
+      write.writes.resize(40, {"a2", ""});
+      EXPECT_EQ(Conflict(part, write), small);
+    }
+  }
+}
+
 TEST(Shards, AListHasNoGapNoEmptyShardAndNoGroupTwice) {
   EXPECT_EQ(codec::Parse<ShardList>(codec::Encode(kList)), kList);
   const GroupId a(2), b(3);
