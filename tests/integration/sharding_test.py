@@ -275,6 +275,23 @@ class Sizes(unittest.TestCase):
         self.assertEqual([each.response_delete_range.deleted for each in call("Txn", success=deletes).responses],
                          ([1] + [0] * 99) * 100)
 
+    def test_a_list_beyond_the_memory_for_answers(self):
+        """No member gathers more than 256 MiB. The answer shows one revision, although its last key keeps changing."""
+        call, keys = self.call, [b"list/%03d" % i for i in range(0, 1000, 5)]
+        for key in keys:
+            call("Put", key=key, value=key * 170_000)
+        for fields, expected in (({"range_end": b"list0", "limit": 10_000}, keys),
+                                 ({"range_end": b"list/1", "serializable": True}, keys[:20])):
+            written = {call("Put", key=expected[-1]).header.revision}
+            with concurrent.futures.ThreadPoolExecutor(1) as threads:
+                listed = threads.submit(call, "Range", key=b"list/", **fields)
+                while not listed.done():
+                    written.add(call("Put", key=expected[-1], value=b"x" * (len(written) % 100)).header.revision)
+            answer = listed.result()
+            self.assertEqual(([kv.key for kv in answer.kvs], answer.count), (expected, len(expected)))
+            self.assertTrue(all(kv.value == kv.key * 170_000 for kv in answer.kvs[:-1]))
+            self.assertEqual(answer.kvs[-1].mod_revision, max(r for r in written if r <= answer.header.revision))
+
 
 class Removal(unittest.TestCase):
     def test_calls_end_with_the_store(self):

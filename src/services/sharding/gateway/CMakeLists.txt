@@ -1,6 +1,6 @@
 # etcd's API on a sharded store: at the member that takes a call, and at the copies of the shards.
 cairn_library(sharding_gateway
-  SOURCES gateway.cc gateways.cc identities.cc job.cc merged_watch.cc overlay.cc protocol.cc range_read.cc reads.cc
-    replay.cc root_calls.cc round.cc shard_parts.cc shard_reads.cc shard_watches.cc shard_writes.cc turn_wait.cc
-    two_phase.cc watch_call.cc writes.cc
+  SOURCES gateway.cc gateways.cc identities.cc job.cc merged_watch.cc overlay.cc paced_read.cc protocol.cc
+    range_read.cc reads.cc replay.cc root_calls.cc round.cc shard_parts.cc shard_reads.cc shard_watches.cc
+    shard_writes.cc turn_wait.cc two_phase.cc watch_call.cc writes.cc
   DEPS cairn_sharding_order cairn_etcd_wiring)

@@ -79,10 +79,9 @@ Status Gathered::Append(std::string_view bytes) {
     pieces_.Tail()->append(bytes);
     return OkStatus();
   }
-  return {
-      StatusCode::kResourceExhausted,
-      "cairn: a sharded store gathers each answer in memory, and this one does not fit; ask for "
-      "fewer keys with limit or a narrower range, or use RangeStream"};
+  return {StatusCode::kResourceExhausted,
+          "cairn: a sharded store gathers this answer in memory, and it does not fit; ask for "
+          "fewer keys with limit or a narrower range, or read them with Range"};
 }
 
 void Gathered::AppendSmall(std::string_view bytes) {

@@ -77,6 +77,7 @@ class CallJob : public Job {
   void Reply(std::string answer, bool wrote);
   void Reply(std::unique_ptr<Gathered> answer, bool wrote);
 
+  http::UnaryCall call() const { return call_; }
   const std::string& message() const { return message_; }
   const Identity& identity() const { return identity_; }
   env::Time deadline() const { return deadline_; }

@@ -4,9 +4,10 @@
 
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
-#include "src/services/etcd/api/calls/sliced_answer.h"
+#include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/api/kv/validate.h"
 #include "src/services/sharding/gateway/kv_calls.h"
+#include "src/services/sharding/gateway/paced_read.h"
 #include "src/services/sharding/gateway/replay.h"
 #include "src/services/sharding/gateway/round.h"
 #include "src/services/sharding/state/parts.h"
@@ -14,12 +15,19 @@
 namespace cairn::sharding {
 namespace {
 
+constexpr size_t kMostKeptRangeBytes = 16 << 20;
+
 // Whether a compaction has overtaken a read of the present.
 bool WasOvertaken(const etcd::RangeRequest& request, const Status& failure) {
   return request.revision <= 0 && etcd::IsEtcdError(failure, Reason::kCompacted);
 }
 
-class RangeCall final : public CallJob {
+Status ReadsDiffer() {
+  return {StatusCode::kInternal, "cairn: two reads of a range at one revision differ"};
+}
+
+// An answer begins with its length. So one that is not kept in memory is measured, and read again.
+class RangeCall final : public CallJob, public PacedRead::Client {
  public:
   using CallJob::CallJob;
 
@@ -29,6 +37,21 @@ class RangeCall final : public CallJob {
   }
 
  private:
+  class Maker final : public http::AnswerMaker {
+   public:
+    explicit Maker(std::weak_ptr<RangeCall> job) : job_(std::move(job)) {}
+    ~Maker() override {
+      if (const auto job = job_.lock()) job->Over();
+    }
+    void OnDrained() override {
+      if (const auto job = job_.lock()) job->paced_->OnDrained();
+    }
+
+   private:
+    const std::weak_ptr<RangeCall> job_;
+  };
+
+  std::shared_ptr<RangeCall> Self() { return {shared_from_this(), this}; }
   mvcc::KeyRange keys() const { return {request_.key, request_.range_end}; }
 
   // A copy that answers alone may be too old, also for the caller's permissions. So it has one try.
@@ -60,23 +83,72 @@ class RangeCall final : public CallJob {
     newest_ = spec.segments.size() == 1 || MUTATION("shard-read-at-newest");
     if (!newest_ && request.revision == 0) spec.request.revision = now.revision;
     found_ = std::make_unique<Gathered>(context());
-    const auto sink = [this](std::string_view fields) -> Result<bool> {
-      if (Status room = found_->Append(fields); !room.ok()) return room;
-      return true;
-    };
-    read_ = RangeRead::Start(context(), std::move(spec), sink, Then<&RangeCall::OnRead>(this));
+    measured_ = 0;
+    now_ = now;
+    read_ = RangeRead::Start(context(), std::move(spec), std::bind_front(&RangeCall::Measure, this),
+                             Then<&RangeCall::OnRead>(this));
+  }
+  Result<bool> Measure(std::string_view fields) {
+    constexpr size_t kHeaderAndTotals = 128;
+    if (call().cancelled()) return CallHasEnded();
+    measured_ += fields.size();
+    if (measured_ + kHeaderAndTotals > http::kMaxMessageBytes) {
+      return Status(StatusCode::kResourceExhausted,
+                    "etcdserver: the answer is larger than one gRPC message can be; ask for fewer "
+                    "keys with limit or a narrower range, or use RangeStream");
+    }
+    if (found_ && (measured_ > kMostKeptRangeBytes || !found_->Append(fields).ok())) found_.reset();
+    return true;
   }
   void OnRead(const Result<RangeRead::Totals>& totals) {
     if (!totals.ok()) return OnFailure(totals.status());
     if (totals->revision < least_) return TryAgain(Refuse(Refusal::kStale));
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
+    if (newest_) revision_ = std::max(revision_, totals->revision);
+    end_.clear();
+    totals->AppendTo(&end_);
+    if (found_ == nullptr) return ReadAgain();
     auto answer = std::make_unique<Gathered>(context());
-    answer->AppendSmall(context().Answer(std::max(revision_, newest_ ? totals->revision : 0), {}));
+    answer->AppendSmall(context().Answer(revision_, {}));
     answer->Append(*found_);
-    std::string end;
-    totals->AppendTo(&end);
-    answer->AppendSmall(end);
+    answer->AppendSmall(end_);
     Reply(std::move(answer), /*wrote=*/false);
+  }
+
+  void ReadAgain() {
+    read_.reset();
+    etcd::RangeRequest request = request_;
+    if (request.revision <= 0) request.revision = revision_;
+    paced_ = std::make_shared<PacedRead>(context(), request, identity().caller, Self());
+    paced_->Start(now_, Time() + context().limits.request_timeout);
+  }
+  Status SendKeys(std::string_view fields) override {
+    if (paced_->sent() > measured_) return ReadsDiffer();
+    if (paced_->sent() == fields.size()) {
+      std::string header = context().Answer(revision_, {});
+      call().Attach(std::make_unique<Maker>(Self()));
+      call().Begin(header.size() + measured_ + end_.size());
+      call().Send(std::move(header));
+    }
+    call().Send(std::string(fields));
+    return Wanted() ? OkStatus() : CallHasEnded();
+  }
+  size_t UnsentBytes() const override { return call().unsent_bytes(); }
+  void OnSent(const Result<RangeRead::Totals>& totals) override {
+    if (!totals.ok()) {
+      const Status why = totals.status();
+      if (paced_->sent() == 0) return OnFailure(why);
+      if (!WasOvertaken(request_, why)) return Fail(why);
+      return Fail({StatusCode::kUnavailable,
+                   "cairn: a compaction has overtaken this long answer; ask again"});
+    }
+    if (paced_->sent() != measured_) return Fail(ReadsDiffer());
+    Over();
+    call().Send(std::move(end_));
+  }
+  void OnStalled(const Status& why) override {
+    Over();
+    call().Abort(why);
   }
 
   void Get(const Now& now, const etcd::RangeRequest& request) {
@@ -102,15 +174,18 @@ class RangeCall final : public CallJob {
   }
 
   etcd::RangeRequest request_;
-  int64_t revision_ = 0;  // of this try's Now
+  int64_t revision_ = 0;  // of this try's Now, and then of the answer
   int64_t least_ = 0;     // that a copy needs to answer alone
   bool alone_ = false, newest_ = false, future_ = false;
-  std::unique_ptr<Gathered> found_;
+  std::unique_ptr<Gathered> found_;  // null: the keys are only measured
+  uint64_t measured_ = 0;
+  std::string end_;  // of the answer, behind the keys
+  Now now_;
   std::shared_ptr<RangeRead> read_;
+  std::shared_ptr<PacedRead> paced_;
 };
 
-// Always reads at one revision. So after a failure it can read again, and skip what it has sent.
-class RangeStreamCall final : public StreamJob {
+class RangeStreamCall final : public StreamJob, public PacedRead::Client {
  public:
   RangeStreamCall(Context& context, const http::CallInfo& info, http::StreamCall call)
       : StreamJob(context, info, call),
@@ -130,55 +205,34 @@ class RangeStreamCall final : public StreamJob {
     if (!asked_) End(etcd::MalformedRequest());
   }
   void OnDrained() override {
-    ++drained_;
-    if (const std::shared_ptr<RangeRead> read = read_) read->Resume();
+    if (read_ != nullptr) read_->OnDrained();
   }
   void Stop() override {}
 
  private:
   void Try() { context().store.AskNow(deadline_, Then<&RangeStreamCall::OnNow>(this)); }
   void OnNow(const Result<Now>& now) {
-    if (!now.ok()) return OnRead(now.status());
+    if (!now.ok()) return OnSent(now.status());
     if (request_.revision > now->revision) return End(etcd::EtcdError(Reason::kFutureRevision));
-    if (sent_ == 0) revision_ = now->revision;
-    skip_ = sent_;
-    RangeRead::Spec spec{
-        .request = request_, .segments = {}, .caller = caller_, .deadline = deadline_};
-    if (request_.revision <= 0) spec.request.revision = revision_;
-    AppendSegments(*now, {request_.key, request_.range_end}, &spec.segments);
-    read_ =
-        RangeRead::Start(context(), std::move(spec), std::bind_front(&RangeStreamCall::Send, this),
-                         Then<&RangeStreamCall::OnRead>(this));
+    revision_ = now->revision;
+    etcd::RangeRequest request = request_;
+    if (request.revision <= 0) request.revision = revision_;
+    read_ = std::make_shared<PacedRead>(context(), request, caller_,
+                                        std::shared_ptr<Client>(shared_from_this(), this));
+    read_->Start(*now, deadline_);
   }
-  Result<bool> Send(std::string_view fields) {
-    const auto alive = shared_from_this();
-    const size_t skipped = std::min<size_t>(skip_, fields.size());
-    skip_ -= skipped;
-    fields.remove_prefix(skipped);
-    if (fields.empty()) return true;
-    sent_ += fields.size();
-    deadline_ = env::Time::Never();
+  Status SendKeys(std::string_view fields) override {
     std::string message;
     ProtoWriter(&message).BytesAlways(1, fields);
-    const size_t unsent = call().Send(std::move(message));
-    if (over()) return Status(StatusCode::kAborted, "the call has ended");
-    if (unsent < etcd::kUnsentAnswerBytes) return true;
-    AwaitReader(unsent);
-    return false;
+    call().Send(std::move(message));
+    return over() ? CallHasEnded() : OkStatus();
   }
-  // The shards keep old versions for as long as the read lasts.
-  void AwaitReader(size_t unsent) {
-    context().executor.Cancel(timer_);
-    timer_ = context().executor.Schedule(
-        Time() + context().limits.reader_patience, Guard([this, unsent, drained = drained_] {
-          if (drained != drained_) return;
-          if (call().unsent_bytes() < unsent) return AwaitReader(call().unsent_bytes());
-          call().Abort({StatusCode::kCancelled, "etcdserver: the client does not read the answer"});
-          Over();
-        }));
+  size_t UnsentBytes() const override { return call().unsent_bytes(); }
+  void OnStalled(const Status& why) override {
+    call().Abort(why);
+    Over();
   }
-  void OnRead(const Result<RangeRead::Totals>& totals) {
-    read_.reset();
+  void OnSent(const Result<RangeRead::Totals>& totals) override {
     if (totals.ok()) {
       std::string last = context().Answer(revision_, {}), message;
       totals->AppendTo(&last);
@@ -187,23 +241,21 @@ class RangeStreamCall final : public StreamJob {
       return End(OkStatus());
     }
     const Status why = totals.status();
-    if (!MayPass(why) && (sent_ > 0 || !WasOvertaken(request_, why))) return End(why);
-    deadline_ = std::min(deadline_, Time() + context().limits.request_timeout);
+    const bool begun = read_ != nullptr && read_->sent() > 0;
+    if (begun || (!MayPass(why) && !WasOvertaken(request_, why))) return End(why);
     const env::Time next = Time() + PauseAfter(tries_++);
     if (next >= deadline_) return End(GivenUp(why));
     context().executor.Schedule(next, Then<&RangeStreamCall::Try>(this));
   }
 
-  env::Time deadline_;  // for tries without progress
+  const env::Time deadline_;  // for the first keys
   bool asked_ = false;
   std::string message_;
   etcd::RangeRequest request_;
   etcd::CallerPtr caller_;
   int64_t revision_ = 0;
-  uint64_t sent_ = 0, skip_ = 0;  // bytes of keys
-  uint32_t tries_ = 0, drained_ = 0;
-  env::TimerId timer_;
-  std::shared_ptr<RangeRead> read_;
+  uint32_t tries_ = 0;
+  std::shared_ptr<PacedRead> read_;
 };
 
 // The shards judge the caller and vote at one Now. Then the ranges of the branches taken are read.
