@@ -4,3 +4,7 @@ cairn_library(sharding_gateway
     range_read.cc reads.cc replay.cc root_calls.cc round.cc shard_parts.cc shard_reads.cc shard_watches.cc
     shard_writes.cc turn_wait.cc two_phase.cc watch_call.cc writes.cc
   DEPS cairn_sharding_order cairn_etcd_wiring)
+
+cairn_test(sharding_gateway_test
+  SOURCES merged_watch_test.cc
+  DEPS cairn_sharding_gateway cairn_etcd_kind cairn_env_sim)

@@ -161,7 +161,8 @@ void MergedWatch::OnFailure(const Status& why) {
   }
   compacted_ = 0;
   parked_ = false;
-  stuck_since_ = std::min(stuck_since_, Time());
+  // A sealed shard has lost no leader, however long its replacement takes.
+  stuck_since_ = IsMoved(why) ? env::Time::Never() : std::min(stuck_since_, Time());
   if (!std::exchange(asking_, true)) {
     context().executor.Schedule(Time() + PauseAfter(tries_++), Guard([this] {
                                   asking_ = false;
