@@ -39,7 +39,7 @@ class Refilling {
          cluster_.Pause(kBetweenRefillAttempts)) {
       pass_ = {};
       if (Status s = Pass(); !s.ok()) return s;
-      // A list without any extent also makes a restored cluster forget its old disks.
+      // Only a pass that fills nothing proves that all is back.
       if (pass_.interrupted.ok() && pass_.filled == 0) break;
       if (pass_.filled > 0 || pass_.first_interrupted != stuck_at_)
         until = cluster_.Now() + kRefillPatience;
