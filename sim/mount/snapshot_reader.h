@@ -34,7 +34,7 @@ class SnapshotReader {
   // The reply is in `answer_`.
   template <class... Parameters, class... Arguments>
   Routine Ask(void (mount::Client::*method)(mount::Request, Parameters...),
-              Arguments... arguments) {
+              const Arguments&... arguments) {
     const auto send = [=](mount::Client& client, mount::Request request) {
       (client.*method)(request, arguments...);
     };

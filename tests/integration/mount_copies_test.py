@@ -100,7 +100,8 @@ def stalling_proxy(member, limit):
 @unittest.skipIf(HINDRANCE, HINDRANCE)
 class Copies(unittest.TestCase):
     def begin(self, size, *flags):
-        self.cluster = MountCluster(size)
+        # After an election, a command would leave the proxy for the next endpoint.
+        self.cluster = MountCluster(size, election_ms=3000 if size > 1 else 1000)
         for member in self.cluster.members:
             member.extra.extend(flags)
         self.enterContext(self.cluster)

@@ -25,6 +25,7 @@ from s3_client import BROKEN
 from s3_cluster import STEADY_MS, S3Cluster
 from secure import switch_users_on
 
+needs.program("openssl", "openssl")
 needs.modules("python3-boto3 python3-kazoo", "boto3", "kazoo")
 HINDRANCE = mounts.isolate()
 PLACE = os.environ.get("CAIRN_TEST_REPOSITORY")
@@ -186,6 +187,10 @@ class Disaster(unittest.TestCase):
         site.must("repository", "refill", *self.repository)
         site.wait_shown("freed", "objects", "resume")
         site.wait_whole()
+        # A member whose new disk came after the last byte keeps the record of its old one.
+        for disk in site.objects().get("disks", ()):
+            if disk["state"] == "away" and disk["member"] in {member.name for member in site.members}:
+                site.cairn("disk", "rm", disk["member"], disk["path"], "--force")
 
     def check_load(self, site, names, store, bucket, volume):
         """Later writes may be there too, but only whole ones."""

@@ -8,9 +8,12 @@ import shutil
 import subprocess
 import unittest
 
+import needs
 from cluster import BINARY, run_cairn, wait_for
 from s3_client import MIB
 from s3_cluster import STEADY_MS, S3Cluster, aws_environment
+
+needs.program("openssl", "openssl")
 
 BODIES = {f"bucket/{size}": random.Random(size).randbytes(size) for size in (10, 5000, 300_000, 9 * MIB)}
 

@@ -35,11 +35,11 @@ def kill_after(size, member, *arguments):
                 server = stack.enter_context(socket.create_connection(member.client.split(":")))
                 other_end.update({client: server, server: client})
                 clients.add(client)
-            else:
-                data = ready[0].recv(1 << 16)
-                assert data, command.lines
+            elif data := ready[0].recv(1 << 16):
                 other_end[ready[0]].sendall(data)
                 size -= len(data) if ready[0] in clients else 0
+            else:  # the command connects again after a passing error
+                del other_end[other_end.pop(ready[0])]
 
 
 class Parts(unittest.TestCase):
