@@ -262,7 +262,7 @@ class Sizes(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(ShardedCluster(
-            ["list/5", "ops/5"], size=1, election_ms=10_000, extra=["--max-txn-ops=32768"]))
+            ["list/5", "ops/5"], size=1, election_ms=4000, extra=["--max-txn-ops=32768"]))
         cls.m = load_messages(pathlib.Path(cls.cluster.folder))
         cls.call = Client(cls.cluster.members[0], cls.m)
         cls.addClassCleanup(cls.call.channel.close)

@@ -59,7 +59,7 @@ void PacedRead::OnDrained() {
 void PacedRead::OnRead(const Result<RangeRead::Totals>& totals) {
   read_.reset();
   const std::shared_ptr<Client> client = client_.lock();
-  if (totals.ok() || sent_ == 0 || !MayPass(totals.status())) return client->OnSent(totals);
+  if (totals.ok() || !MayPass(totals.status())) return client->OnSent(totals);
   deadline_ = std::min(deadline_, Time() + context().limits.request_timeout);
   const env::Time next = Time() + PauseAfter(tries_++);
   if (next >= deadline_) return client->OnSent(GivenUp(totals.status()));

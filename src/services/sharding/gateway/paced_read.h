@@ -32,7 +32,7 @@ class PacedRead final : public Work {
       : Work(context), request_(request), caller_(std::move(caller)), client_(std::move(client)) {}
   ~PacedRead() override { context().executor.Cancel(timer_); }
 
-  // `deadline` is for the first keys. A failure before those is left to the client.
+  // `deadline` is for the first keys.
   void Start(const Now& now, env::Time deadline);
   void OnDrained();
   uint64_t sent() const { return sent_; }  // bytes of keys, with those of a running SendKeys

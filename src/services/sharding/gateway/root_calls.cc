@@ -159,7 +159,7 @@ class RootCall final : public CallJob {
     const Headed headed = SplitHeader(*reply);
     answer_ = std::make_unique<Gathered>(context());
     revision_ = GetsRevision(path_) ? headed.revision : std::max(revision_, headed.revision);
-    if (GetsRevision(path_)) context().own_writes.NoteInAll(revision_);
+    if (path_ == kRevokePath) context().own_writes.NoteInAll(revision_);
     if (!reply->empty()) answer_->AppendSmall(context().Answer(revision_, {}));
     const Status room =
         path_ == kStatusPath
