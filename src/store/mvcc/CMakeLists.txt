@@ -5,9 +5,9 @@ cairn_library(mvcc
   SOURCES applied_point.cc changes.cc files/checkpoint.cc codec.cc files/files_home.cc files/flush.cc memory/flushed_values.cc files/flusher.cc hash_scan.cc files/hidden_versions.cc files/increment.cc
     key_counts.cc memory/key_table.cc key_walk.cc latest_ahead.cc files/latest_family.cc files/latest_from_versions.cc files/latest_rebuild.cc memory/lookahead.cc memory/memory.cc memory/memory_budget.cc owned_records.cc
     memory/prefetch.cc range_counts.cc reader.cc files/reclaimer.cc record_journal.cc scan.cc files/sealer.cc store.cc system_records.cc txn.cc
-    memory/value_cache.cc memory/upcoming_keys.cc memory/warm_up.cc memory/window.cc
+    memory/empty_ranges.cc memory/value_cache.cc memory/upcoming_keys.cc memory/warm_up.cc memory/window.cc
     watch/point_slab.cc watch/watch_delivery.cc watch/watch_hub.cc watch/watch_index.cc watch/watch_pass.cc
-    tables/block.cc tables/commons.cc tables/conversion.cc tables/cursors.cc tables/folder.cc tables/manifest.cc tables/merge.cc
+    tables/block.cc tables/census.cc tables/commons.cc tables/conversion.cc tables/cursors.cc tables/folder.cc tables/manifest.cc tables/merge.cc
     tables/merge_plan.cc tables/merges.cc tables/run_writer.cc tables/stored_file.cc tables/sweep.cc tables/table.cc tables/table_files.cc
   DEPS cairn_base cairn_env absl::btree absl::inlined_vector)
 # Reads the files of earlier releases.
@@ -28,6 +28,7 @@ cairn_test(mvcc_files_test
 cairn_test(mvcc_tables_test BACKGROUND
   SOURCES tables/block_test.cc tables/faults_test.cc tables/table_files_test.cc
   DEPS cairn_mvcc cairn_env_sim)
+cairn_test(mvcc_deleted_test SOURCES deleted_data_test.cc DEPS cairn_mvcc cairn_env_sim)
 cairn_test(mvcc_sharing_test SOURCES memory/memory_budget_test.cc DEPS cairn_mvcc cairn_env_sim)
 
 add_executable(mvcc_bench mvcc_bench.cc)

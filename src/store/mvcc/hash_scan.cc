@@ -9,11 +9,18 @@
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/key_walk.h"
+#include "src/store/mvcc/tables/options.h"
 
 namespace cairn::mvcc {
 namespace {
 
 constexpr Revision kNewest{INT64_MAX, UINT32_MAX};
+
+// Whether to seek, after `steps` unwanted versions of which `stored` is the last. A large value is
+// a read of its own.
+bool ShouldSeek(int steps, std::string_view stored) {
+  return steps >= kStepsBeforeSeek || stored.size() >= tables::kLargeValueBytes;
+}
 
 Status UndecodableVersion() {
   return {StatusCode::kDataLoss, "store: an entry of the versions family cannot be decoded"};

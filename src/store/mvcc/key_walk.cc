@@ -5,6 +5,7 @@
 
 #include "src/base/check.h"
 #include "src/store/mvcc/files/sorted_files.h"
+#include "src/store/mvcc/memory/empty_ranges.h"
 
 namespace cairn::mvcc {
 namespace {
@@ -14,11 +15,19 @@ Status DamagedFamily(std::string_view what) {
                                      " family cannot be decoded; the files are damaged"};
 }
 
-class VersionKeys : public FileKeys {
+class VersionKeys final : public FileKeys {
  public:
-  VersionKeys(SortedFiles& files, int64_t revision, std::string_view from, Moves* moves)
-      : cursor_(files.NewCursor(Family::kVersions)), revision_(revision), moves_(moves) {
-    EncodeKeyStart(from, &target_);
+  VersionKeys(SortedFiles& files, int64_t revision, std::string_view from, std::string_view to,
+              Moves* moves)
+      : cursor_(files.NewCursor(Family::kVersions, SortedFiles::Reach::kStepwise)),
+        revision_(revision),
+        to_(to),
+        moves_(moves) {
+    SkipTo(from);
+  }
+
+  void SkipTo(std::string_view key) override {
+    EncodeKeyStart(key, &target_);
     cursor_->Seek(target_);
     Settle();
   }
@@ -26,8 +35,20 @@ class VersionKeys : public FileKeys {
   bool Valid() const override { return valid_; }
   std::string_view key() const override { return at_.key; }
   Revision mod() const override { return at_.revision; }
-  const VersionMeta& meta() const override { return meta_; }
-  std::string_view value() const override { return value_; }
+  bool live() const override { return !loaded_ || meta_.live(); }  // no tombstone is large
+  bool loaded() const override { return loaded_; }
+  bool Load() override {
+    if (!loaded_) valid_ = cursor_->Load() && Decode();
+    return valid_;
+  }
+  const VersionMeta& meta() const override {
+    CHECK(loaded_);
+    return meta_;
+  }
+  std::string_view value() const override {
+    CHECK(loaded_);
+    return value_;
+  }
   Status status() const override { return damage_.ok() ? cursor_->status() : damage_; }
   bool paused() const override { return paused_; }
 
@@ -37,34 +58,47 @@ class VersionKeys : public FileKeys {
     do {
       cursor_->Next();
       if (!cursor_->Valid() || !cursor_->key().starts_with(current_)) return Settle();
-    } while (!ShouldSeek(++steps, cursor_->value()));
+    } while (++steps < kStepsBeforeSeek);
     current_.back() = '\1';  // EncodeKeyEnd of the same key
     cursor_->Seek(current_);
     Settle();
   }
 
  private:
+  bool Decode() {
+    const auto meta = DecodeVersion(cursor_->value(), &value_);
+    if (!meta.has_value()) {
+      damage_ = DamagedFamily("versions");
+      return false;
+    }
+    meta_ = *meta;
+    return loaded_ = true;
+  }
+
   // Stops at the first version at or below the revision, of this key or of a later one.
   void Settle() {
-    valid_ = false;
+    valid_ = loaded_ = paused_ = false;
     for (int steps = 0; cursor_->Valid(); ++steps) {
+      if (cursor_->deleted()) {  // the store itself deletes no version
+        cursor_->Next();
+        continue;
+      }
       const auto at = DecodeVersionKey(cursor_->key(), &unescaped_);
-      const auto meta = DecodeVersion(cursor_->value(), &value_);
-      if (!at.has_value() || !meta.has_value()) {
+      if (!at.has_value()) {
         damage_ = DamagedFamily("versions");
         return;
       }
       at_ = *at;
       if (at->revision.main <= revision_) {
-        meta_ = *meta;
-        valid_ = true;
+        valid_ = !cursor_->loaded() || Decode();
         return;
       }
+      if (!to_.empty() && at->key >= to_) return;
       if (!moves_->Take()) {
         paused_ = true;
         return;
       }
-      if (!ShouldSeek(steps, cursor_->value())) {
+      if (steps < kStepsBeforeSeek) {
         cursor_->Next();
       } else {
         EncodeVersionKey(at->key, {revision_, UINT32_MAX}, &target_);
@@ -76,8 +110,9 @@ class VersionKeys : public FileKeys {
 
   std::unique_ptr<SortedFiles::Cursor> cursor_;
   const int64_t revision_;
+  const std::string_view to_;
   Moves* const moves_;
-  bool valid_ = false;
+  bool valid_ = false, loaded_ = false;
   bool paused_ = false;
   VersionKey at_;
   VersionMeta meta_;
@@ -86,11 +121,16 @@ class VersionKeys : public FileKeys {
   Status damage_;
 };
 
-class LatestKeys : public FileKeys {
+// A deleted key appears as a tombstone, so it takes a move and can end the walk.
+class LatestKeys final : public FileKeys {
  public:
   LatestKeys(SortedFiles& files, std::string_view from)
-      : cursor_(files.NewCursor(Family::kLatest)) {
-    cursor_->Seek(from);
+      : cursor_(files.NewCursor(Family::kLatest, SortedFiles::Reach::kStepwise)) {
+    SkipTo(from);
+  }
+
+  void SkipTo(std::string_view key) override {
+    cursor_->Seek(key);
     Decode();
   }
 
@@ -108,9 +148,9 @@ class LatestKeys : public FileKeys {
 
  private:
   void Decode() {
-    valid_ = cursor_->Valid();
+    valid_ = cursor_->Load();
     if (!valid_) return;
-    const auto latest = DecodeLatest(cursor_->value());
+    const auto latest = cursor_->deleted() ? LatestMeta{} : DecodeLatest(cursor_->value());
     if (latest.has_value()) {
       latest_ = *latest;
     } else {
@@ -128,9 +168,9 @@ class LatestKeys : public FileKeys {
 }  // namespace
 
 std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_t revision,
-                                       std::string_view from, Moves* moves) {
+                                       std::string_view from, std::string_view to, Moves* moves) {
   if (over == WalkOver::kLatest) return std::make_unique<LatestKeys>(files, from);
-  return std::make_unique<VersionKeys>(files, revision, from, moves);
+  return std::make_unique<VersionKeys>(files, revision, from, to, moves);
 }
 
 KeyWalk::KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::string_view from,
@@ -143,19 +183,21 @@ KeyWalk::KeyWalk(const ReadView& view, WalkOver over, int64_t revision, std::str
       files_(files != nullptr
                  ? std::move(files)
                  : OpenFileKeys(*view.files, view.latest_is_right() ? over : WalkOver::kVersions,
-                                revision, from, &file_moves_)) {
+                                revision, from, to_, &file_moves_)),
+      creations_(view.empty_ranges->creations()) {
   CHECK(over == WalkOver::kVersions || revision >= view.files_may_reach);
   for (Window* window : view.windows) {
     if (window->base_revision() >= revision) break;
     const Window::KeyIndex& keys = window->OrderedKeys(revision);
-    memory_.push_back({keys.lower_bound(from), keys.end()});
+    memory_.push_back({&keys, keys.lower_bound(from), keys.end()});
   }
   Settle();
 }
 
-Status KeyWalk::status() const { return valid_ ? OkStatus() : files_->status(); }
+Status KeyWalk::status() const { return valid_ || !error_.ok() ? error_ : files_->status(); }
 
 void KeyWalk::Next() {
+  if (!valid_) return;
   if (in_memory_ != nullptr) PassInMemory(in_memory_);
   if (in_files_) files_->Next();
   Settle();
@@ -177,6 +219,19 @@ void KeyWalk::PassInMemory(const KeyState* state) {
 }
 
 void KeyWalk::Settle() {
+  dead_keys_ = 0;
+  FindLive();
+  // The walk may have missed a key that its own caller has created meanwhile.
+  if (dead_keys_ < EmptyRanges::kLeastKeys || view_.empty_ranges->creations() != creations_ ||
+      !status().ok()) {
+    return;
+  }
+  // After a pause, the range of the next piece joins this one.
+  view_.empty_ranges->Learn(view_, dead_from_, paused_ ? resume_key_ : dead_to_, revision_,
+                            dead_keys_);
+}
+
+void KeyWalk::FindLive() {
   while (true) {
     valid_ = in_files_ = false;
     in_memory_ = LeastInMemory();
@@ -194,14 +249,29 @@ void KeyWalk::Settle() {
     }
     if (order > 0) in_memory_ = nullptr;
     in_files_ = order >= 0;
-    if (Beyond(in_memory_ != nullptr ? in_memory_->key() : files_->key())) return;
+    const std::string_view key = in_memory_ != nullptr ? in_memory_->key() : files_->key();
+    if (Beyond(key)) return;
 
     const Version* version = nullptr;
     if (in_memory_ != nullptr) version = Reader::InMemory(*in_memory_, revision_, view_);
     if (version != nullptr ? TakeMemory(*version) : in_files_ && TakeFile()) return;
+    PassDead(key);
+  }
+}
+
+void KeyWalk::PassDead(std::string_view key) {
+  if (dead_keys_++ == 0) dead_from_ = key;
+  const std::string_view end =
+      dead_keys_ % kStepsBeforeSeek == 0 ? view_.empty_ranges->EndOf(key, revision_) : "";
+  if (end.empty()) {
+    if (dead_keys_ >= EmptyRanges::kLeastKeys) dead_to_.assign(key).push_back('\0');
     if (in_memory_ != nullptr) PassInMemory(in_memory_);
     if (in_files_) files_->Next();
+    return;
   }
+  dead_to_ = end;
+  for (Source& source : memory_) source.at = source.keys->lower_bound(end);
+  if ((files_->Valid() || files_->paused()) && files_->key() < end) files_->SkipTo(end);
 }
 
 void KeyWalk::Pause() {
@@ -218,16 +288,46 @@ bool KeyWalk::TakeMemory(const Version& version) {
   mod_ = version.revision();
   meta_ = version.meta();
   value_ = version.value();
+  has_meta_ = has_value_ = true;
   return valid_ = true;
 }
 
 bool KeyWalk::TakeFile() {
-  if (!files_->meta().live()) return false;
+  if (!files_->live()) return false;
   key_ = files_->key();
   mod_ = files_->mod();
-  meta_ = files_->meta();
-  value_ = files_->value();
+  has_meta_ = has_value_ = files_->loaded();
+  if (has_value_) {
+    meta_ = files_->meta();
+    value_ = files_->value();
+  }
   return valid_ = true;
+}
+
+bool KeyWalk::Passes(const RangeSpec& spec) {
+  const bool needs_meta = spec.min_create_revision != 0 || spec.max_create_revision != 0;
+  return (!needs_meta || LoadMeta()) && mvcc::Passes(spec, mod_, meta_);
+}
+
+// Most versions that are read are still the newest of their keys, so `latest` has their metadata.
+bool KeyWalk::FindMeta() {
+  if (!view_.latest_is_right()) return ReadValue();
+  const Result<LatestMeta> latest = Reader(&view_).FindLatestInFiles(key_);
+  if (!latest.ok()) return Fail(latest.status());
+  if (latest->mod != mod_) return ReadValue();
+  meta_ = latest->meta;
+  return has_meta_ = true;
+}
+
+bool KeyWalk::ReadValue() {
+  if (!files_->Load()) return Fail(files_->status());
+  return TakeFile() || Fail(DamagedFamily("versions"));
+}
+
+bool KeyWalk::Fail(Status error) {
+  CHECK(!error.ok());
+  error_ = std::move(error);
+  return valid_ = false;
 }
 
 }  // namespace cairn::mvcc

@@ -7,17 +7,11 @@
 #include <string_view>
 #include <vector>
 
+#include "src/base/check.h"
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/reader.h"
-#include "src/store/mvcc/tables/options.h"
 
 namespace cairn::mvcc {
-
-// Whether a walk should seek, after `steps` unwanted versions of which `stored` is the last.
-// A large value is a read of its own.
-inline bool ShouldSeek(int steps, std::string_view stored) {
-  return steps >= kStepsBeforeSeek || stored.size() >= tables::kLargeValueBytes;
-}
 
 // The files' part: keys in order, each with its newest version at or below a revision.
 class FileKeys {
@@ -25,8 +19,15 @@ class FileKeys {
   virtual ~FileKeys() = default;
   virtual bool Valid() const = 0;
   virtual void Next() = 0;
+  // `key` is after the current one.
+  virtual void SkipTo(std::string_view key) = 0;
   virtual std::string_view key() const = 0;
   virtual Revision mod() const = 0;
+  virtual bool live() const { return meta().live(); }
+  // A large value is a read of its own, and its metadata is stored with it. Unless loaded(), meta()
+  // and value() need a Load first. That returns false after an error.
+  virtual bool loaded() const { return true; }
+  [[nodiscard]] virtual bool Load() { return true; }
   virtual const VersionMeta& meta() const = 0;  // not live() for a tombstone
   virtual std::string_view value() const = 0;
   virtual Status status() const = 0;
@@ -49,9 +50,10 @@ struct Moves {
 // entry for each key, but it has only the newest state.
 enum class WalkOver : uint8_t { kVersions, kLatest };
 
-// Starts at the first key at or after `from`.
+// Starts at the first key at or after `from`. From `to` on, unless that is empty, it may end early.
+// `to` and `moves` outlive it.
 std::unique_ptr<FileKeys> OpenFileKeys(SortedFiles& files, WalkOver over, int64_t revision,
-                                       std::string_view from, Moves* moves);
+                                       std::string_view from, std::string_view to, Moves* moves);
 
 class KeyWalk {
  public:
@@ -62,11 +64,23 @@ class KeyWalk {
 
   bool Valid() const { return valid_; }
   void Next();
-  // These describe the current key. The value may be empty in a walk over kLatest.
+  // These describe the current key.
   std::string_view key() const { return key_; }
   Revision mod() const { return mod_; }
-  const VersionMeta& meta() const { return meta_; }
-  std::string_view value() const { return value_; }
+  // These three may read the files. An error ends the walk, and they return false.
+  [[nodiscard]] bool LoadMeta() { return has_meta_ || FindMeta(); }
+  [[nodiscard]] bool LoadValue() { return has_value_ || ReadValue(); }  // with the metadata
+  // True if the key is within the spec's bounds on revisions.
+  bool Passes(const RangeSpec& spec);
+  const VersionMeta& meta() const {
+    CHECK(has_meta_);
+    return meta_;
+  }
+  // It may be empty in a walk over kLatest.
+  std::string_view value() const {
+    CHECK(has_value_);
+    return value_;
+  }
   // The error that ended the walk; Ok if it reached its end or has paused.
   Status status() const;
   // True if the walk ended because its moves are used up. No key before resume_key() is left.
@@ -75,15 +89,21 @@ class KeyWalk {
 
  private:
   struct Source {
+    const Window::KeyIndex* keys;
     Window::KeyIndex::const_iterator at, end;
   };
   bool Beyond(std::string_view key) const { return !to_.empty() && key >= to_; }
   const KeyState* LeastInMemory() const;
   void PassInMemory(const KeyState* state);
   void Settle();
+  void FindLive();
+  void PassDead(std::string_view key);
   void Pause();
   bool TakeMemory(const Version& version);
   bool TakeFile();
+  bool FindMeta();
+  bool ReadValue();
+  bool Fail(Status error);
 
   const ReadView& view_;
   const int64_t revision_;
@@ -94,6 +114,10 @@ class KeyWalk {
   // Where the current key was found. Next moves on from it there.
   const KeyState* in_memory_ = nullptr;
   bool in_files_ = false;
+  // The keys that were passed since the last live one, for EmptyRanges.
+  size_t dead_keys_ = 0;
+  std::string dead_from_, dead_to_;
+  const uint64_t creations_;
 
   bool paused_ = false;
   std::string resume_key_;
@@ -102,6 +126,8 @@ class KeyWalk {
   Revision mod_;
   VersionMeta meta_;
   std::string_view value_;
+  bool has_meta_ = false, has_value_ = false;
+  Status error_;
 };
 
 }  // namespace cairn::mvcc

@@ -18,10 +18,14 @@ constexpr int kBlocks = 6;
 class LatestAhead::Keys final : public FileKeys {
  public:
   Keys(std::shared_ptr<const Block> block, std::string_view from) : block_(std::move(block)) {
+    SkipTo(from);
+  }
+
+  void SkipTo(std::string_view key) override {
     size_t end = block_->entries.size();
     while (at_ < end) {
       const size_t middle = at_ + (end - at_) / 2;
-      if (block_->key(middle) < from) {
+      if (block_->key(middle) < key) {
         at_ = middle + 1;
       } else {
         end = middle;
@@ -86,14 +90,16 @@ void LatestAhead::Stop() {
 
 // If the files cannot be read, the loop reads them again and gets the error.
 void LatestAhead::ReadBlock(SortedFiles& files, Reading& reading, Block& block) {
-  const std::unique_ptr<SortedFiles::Cursor> cursor = files.NewCursor(Family::kLatest);
+  const std::unique_ptr<SortedFiles::Cursor> cursor =
+      files.NewCursor(Family::kLatest, SortedFiles::Reach::kStepwise);
   cursor->Seek(reading.next);
   block.from = reading.next;
   block.entries.reserve(kBlockKeys);
   reading.ended = true;
-  for (; cursor->Valid(); cursor->Next()) {
+  for (; cursor->Load(); cursor->Next()) {
     const std::string_view key = cursor->key();
     if (!reading.to.empty() && key >= reading.to) break;
+    if (cursor->deleted()) continue;
     if (block.entries.size() == kBlockKeys || block.keys.size() >= kBlockBytes) {
       block.to = reading.next = key;
       block.complete = true;

@@ -181,7 +181,7 @@ Result<RangeSummary> Reader::RangeAt(const RangeSpec& spec, int64_t revision,
     int64_t visited = 0;
     for (; walk.Valid() && (spec.limit == 0 || visited < spec.limit); walk.Next()) {
       ++summary.count;
-      if (!Passes(spec, walk.mod(), walk.meta())) continue;
+      if (!walk.Passes(spec) || !(spec.keys_only ? walk.LoadMeta() : walk.LoadValue())) continue;
       visit(ToKeyValue(walk.key(), walk.mod(), walk.meta(),
                        spec.keys_only ? std::string_view() : walk.value()));
       ++visited;
@@ -202,7 +202,7 @@ Result<RangeSummary> Reader::RangeAt(const RangeSpec& spec, int64_t revision,
   for (; rest.Valid(); rest.Next()) {
     ++summary.count;
     if (!spec.count_only && !summary.more) {
-      summary.more = Passes(spec, rest.mod(), rest.meta());
+      summary.more = rest.Passes(spec);
     }
   }
   if (Status s = rest.status(); !s.ok()) return s;

@@ -18,6 +18,8 @@
 
 namespace cairn::mvcc {
 
+class EmptyRanges;
+
 // What a read looks at. Memory owns it. All of it outlives the reader, and changes only between two
 // calls.
 struct ReadView {
@@ -32,6 +34,7 @@ struct ReadView {
   int64_t files_may_reach = 0;
   // While this is kUnknown, the family `latest` is being rebuilt, and walks use `versions` instead.
   LatestState latest = LatestState::kRight;
+  EmptyRanges* empty_ranges = nullptr;
   bool latest_is_right() const { return latest != LatestState::kUnknown; }
 };
 

@@ -56,7 +56,10 @@ class Removal {
 
   const AppliedPoint& applied_;
   int64_t durable_compacted_ = 0;
-  Pins pins_{[this] { RaiseBound(); }};
+  Pins pins_{[this] {
+    RaiseBound();
+    reclaimer_.OnScanEnded();
+  }};
   Reclaimer reclaimer_;
 };
 

@@ -73,7 +73,7 @@ class RangeScanImpl final : public RangeScan {
     for (; walk.Valid() && Visiting() && (bytes == 0 || bytes < max_bytes); walk.Next()) {
       ++summary_.count;
       if (part_ != nullptr && walk.key() >= part_->from) ++counted_in_part_;
-      if (!Passes(spec_, walk.mod(), walk.meta())) continue;
+      if (!walk.Passes(spec_) || !(spec_.keys_only ? walk.LoadMeta() : walk.LoadValue())) continue;
       const std::string_view value = spec_.keys_only ? std::string_view() : walk.value();
       visit(ToKeyValue(walk.key(), walk.mod(), walk.meta(), value));
       bytes += walk.key().size() + value.size();
@@ -105,7 +105,7 @@ class RangeScanImpl final : public RangeScan {
     for (; walk.Valid(); walk.Next()) {
       ++summary_.count;
       ++walked_;
-      summary_.more |= !spec_.count_only && Passes(spec_, walk.mod(), walk.meta());
+      if (!spec_.count_only && !summary_.more) summary_.more = walk.Passes(spec_);
     }
     Status s = GoOn(walk);
     if (!s.ok() || !done_) return s;

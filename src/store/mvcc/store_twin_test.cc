@@ -167,7 +167,7 @@ class TwinTest : public ::testing::TestWithParam<uint64_t> {
       c.put = random_.Chance(0.75);
       c.key = RandomKey();
       if (c.put) {
-        c.end_or_value = std::string(random_.Below(60), static_cast<char>('A' + random_.Below(26)));
+        c.end_or_value = std::string(random_.Below(90), static_cast<char>('A' + random_.Below(26)));
         c.lease = static_cast<int64_t>(random_.Below(3));
       } else if (random_.Chance(0.3)) {
         c.end_or_value = RandomEnd();

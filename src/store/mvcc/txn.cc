@@ -208,7 +208,7 @@ Result<WriteTxn::Deleted> Txn::DeleteInOrder(std::string_view from, std::string_
   Deleted piece;
   KeyWalk walk(view, WalkOver::kLatest, at, from, to, max_keys,
                store_.ahead.Take(from, view.files_revision));
-  for (size_t seen = 0; walk.Valid() && seen < max_keys; walk.Next(), ++seen) {
+  for (size_t seen = 0; walk.Valid() && seen < max_keys && walk.LoadMeta(); walk.Next(), ++seen) {
     const uint64_t hash = store_.memory.keys().Hash(walk.key());
     store_.memory.keys().PrefetchSlot(hash);
     found_keys_ += walk.key();

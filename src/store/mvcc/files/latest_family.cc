@@ -23,7 +23,7 @@ Result<RestOfKeys> VisitBoth(SortedFiles& files, std::string_view from, PieceBou
                              KeyVisitor visit) {
   Moves no_limit;
   const auto versions = OpenFileKeys(files, WalkOver::kVersions,
-                                     std::numeric_limits<int64_t>::max(), from, &no_limit);
+                                     std::numeric_limits<int64_t>::max(), from, {}, &no_limit);
   const auto latest = files.NewCursor(Family::kLatest);
   latest->Seek(from);
   size_t keys = 0, bytes = 0;
@@ -32,6 +32,7 @@ Result<RestOfKeys> VisitBoth(SortedFiles& files, std::string_view from, PieceBou
     if (versions->Valid() && latest->Valid()) order = versions->key().compare(latest->key());
     const std::string_view key = order <= 0 ? versions->key() : latest->key();
     if (keys == bounds.keys || bytes >= bounds.bytes) return RestOfKeys(key);
+    if (order <= 0 && !versions->Load()) break;
     ++keys;
     bytes += key.size() + (order <= 0 ? versions->value().size() : 0);
     const LatestMeta newest =
@@ -49,9 +50,9 @@ Result<RestOfKeys> VisitBoth(SortedFiles& files, std::string_view from, PieceBou
 Result<int64_t> CountKeys(SortedFiles& files, std::string_view from, const RestOfKeys& to,
                           int64_t revision) {
   Moves no_limit;
-  const auto keys = OpenFileKeys(files, WalkOver::kVersions, revision, from, &no_limit);
+  const auto keys = OpenFileKeys(files, WalkOver::kVersions, revision, from, {}, &no_limit);
   int64_t count = 0;
-  for (; keys->Valid() && (!to || keys->key() < *to); keys->Next()) count += keys->meta().live();
+  for (; keys->Valid() && (!to || keys->key() < *to); keys->Next()) count += keys->live();
   if (Status s = keys->status(); !s.ok()) return s;
   return count;
 }

@@ -16,6 +16,8 @@ constexpr uint64_t kMostTimes = 2;
 constexpr env::Duration kRetryAfter = env::seconds(60), kLaterStep = env::seconds(1);
 // For merges that no batch waits for: 64 MiB a second leaves the disk to others.
 constexpr env::Duration kRestForEachByte{15};
+// However often the store is compacted, censuses read only 1 MB a second on average.
+constexpr env::Duration kPauseForEachCensusByte = env::microseconds(1);
 
 }  // namespace
 
@@ -29,6 +31,7 @@ Reclaimer::Reclaimer(env::Executor& executor, SortedFiles& files, Observer obser
 Reclaimer::~Reclaimer() {
   executor_.Cancel(rest_);
   executor_.Cancel(later_);
+  executor_.Cancel(census_);
   files_.StopReclaiming();
 }
 
@@ -103,6 +106,9 @@ void Reclaimer::OnDone() {
   if (!result_.ok()) return OnFailed();
   const int64_t removed = removed_revision_;
   if (job_ && job_->state == Job::State::kMerged) OnMerged(*job_);
+  census_from_ = std::max(census_from_, executor_.Now()) +
+                 static_cast<int64_t>(step_.census_bytes) * kPauseForEachCensusByte;
+  if (job_ && job_->state == Job::State::kNeedless) AskForCensus();
   if (job_ && job_->state != Job::State::kMerging) job_.reset();
   if (step_.next == NextStep::kLater) StartAfter(&later_, kLaterStep);
   if (step_.next == NextStep::kNow && step_.unhurried_bytes > 0) {
@@ -118,6 +124,7 @@ void Reclaimer::OnDone() {
 void Reclaimer::OnFailed() {
   if (job_ && job_->state != Job::State::kMerging) {
     job_due_ = job_due_ || job_->state == Job::State::kNew;
+    if (job_->state == Job::State::kNeedless) AskForCensus();
     job_.reset();
   }
   if (executor_.Now() >= quiet_until_) {
@@ -132,6 +139,20 @@ void Reclaimer::OnMerged(const Job& job) {
   if (job.in_vain) many_until_ = job.revision;
   if (!job.remove && step_.keeps_dead_values) return;
   removed_revision_ = std::max(removed_revision_, job.bound);
+}
+
+// The number of versions says nothing of their sizes.
+void Reclaimer::AskForCensus() {
+  executor_.Cancel(std::exchange(census_, {}));
+  if (executor_.Now() < census_from_) {
+    census_ = executor_.Schedule(census_from_, [this] {
+      census_ = {};
+      AskForCensus();
+      Start();
+    });
+  } else if (files_.BeginCensus()) {
+    step_due_ = true;
+  }
 }
 
 void Reclaimer::StartAfter(env::TimerId* timer, env::Duration pause) {

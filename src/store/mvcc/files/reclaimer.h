@@ -1,7 +1,8 @@
 // Reclaimer: runs the merges of the files, and ensures that they drop what compactions hide. Merges
 // do this anyway (SortedFiles::DropHiddenBelow), at almost no cost. But there may be no merge for a
 // long time, for instance because nothing is written any more. So all versions are merged once most
-// of them are useless. The files never hold much more than twice what is needed.
+// of them, or most of their bytes, are useless. At rest, the files hold little more than twice what
+// is needed.
 //
 // On the owner's loop. Workers do one step at a time.
 #pragma once
@@ -28,6 +29,9 @@ class Reclaimer {
 
   // The files were opened, or have taken a batch.
   void OnFilesChanged();
+  void OnScanEnded() {
+    if (files_.ReadsWantMerge()) OnFilesChanged();
+  }
   // The store's revision and its number of live keys.
   struct Extent {
     int64_t revision = 0;
@@ -58,6 +62,7 @@ class Reclaimer {
   void OnDone();
   void OnFailed();
   void OnMerged(const Job& job);
+  void AskForCensus();
   void StartAfter(env::TimerId* timer, env::Duration pause);
 
   env::Executor& executor_;
@@ -74,6 +79,8 @@ class Reclaimer {
   env::Time quiet_until_;  // no further warning before this
   env::TimerId rest_;      // no step starts before this
   env::TimerId later_;     // a step starts then
+  env::Time census_from_;  // no census begins before this
+  env::TimerId census_;    // one is waiting for that
   // Destroyed first: their work uses the members above. The second one yields to the loop.
   const std::unique_ptr<env::Worker> hurried_worker_, worker_;
 };

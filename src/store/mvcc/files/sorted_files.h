@@ -50,6 +50,14 @@ class SortedFiles {
     virtual std::string_view key() const = 0;
     virtual std::string_view value() const = 0;
     virtual Status status() const = 0;
+
+    // These three matter only with Reach::kStepwise.
+    // The key does not exist, and has no value.
+    virtual bool deleted() const { return false; }
+    // False: the value is a large one, and value() must not be called before Load.
+    virtual bool loaded() const { return true; }
+    // Returns Valid(): an error ends the cursor.
+    [[nodiscard]] virtual bool Load() { return Valid(); }
   };
 
   // Changes that are made in one step. Within a family, keys must be added in strictly rising
@@ -72,6 +80,9 @@ class SortedFiles {
     // For `versions` only: the cursor shows the versions of the one key that the last Seek named.
     // After them it ends or is anywhere. This uses filters, so files without the key cost nothing.
     kOneKey,
+    // Like kAll, but each move is short. The cursor may stop at deleted keys, and need not read
+    // large values. So the caller can keep to its last key and to its budget.
+    kStepwise,
   };
 
   virtual ~SortedFiles() = default;
@@ -117,11 +128,17 @@ class SortedFiles {
         0;  // no batch needs this work, so it should leave the disk to others
     bool removing = false;
     bool keeps_dead_values = false;
+    uint64_t census_bytes = 0;  // read for BeginCensus
   };
   virtual Result<MergeStep> MergeSome() { return MergeStep(); }
   // Makes running calls of these three return soon, and no batch waits for a merge any more. On any
   // thread.
   virtual void StopReclaiming() {}
+  // The next steps add up the hidden bytes, and merge all versions if those are the greater part.
+  // False: the files are too small for that to matter. On any thread.
+  virtual bool BeginCensus() { return false; }
+  // Cursors have skipped so many deleted keys that MergeSome has work. On any thread.
+  virtual bool ReadsWantMerge() const { return false; }
   // Reads everything from the disk and compares it with its checksums, however long that takes. On
   // any one thread.
   virtual Status Verify() = 0;

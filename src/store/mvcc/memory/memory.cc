@@ -8,7 +8,11 @@ Memory::Memory(SortedFiles& files, const StoreOptions& options, MemoryBudget& bu
     : budget_(budget),
       table_(options.key_table_bytes, seed, &budget.sums().keys),
       values_(options.value_cache_bytes, &budget.sums().values),
-      view_{.table = &table_, .values = &values_, .files = &files, .windows = {}} {}
+      view_{.table = &table_,
+            .values = &values_,
+            .files = &files,
+            .windows = {},
+            .empty_ranges = &empty_ranges_} {}
 
 void Memory::Start(int64_t revision, LatestState latest) {
   view_.files_revision = view_.files_may_reach = revision;

@@ -40,6 +40,7 @@
 
 #include "src/store/mvcc/files/latest_family.h"
 #include "src/store/mvcc/files/sorted_files.h"
+#include "src/store/mvcc/memory/empty_ranges.h"
 #include "src/store/mvcc/memory/key_table.h"
 #include "src/store/mvcc/memory/memory_budget.h"
 #include "src/store/mvcc/memory/value_cache.h"
@@ -71,6 +72,7 @@ class Memory {
   // Adds a key that the table lacks. `latest` is what the files know of it.
   KeyState* AddKey(std::string_view key, uint64_t hash, const LatestMeta& latest);
   void Append(KeyState* state, Revision revision, const VersionMeta& meta, std::string_view value) {
+    if (meta.live() && !state->live()) empty_ranges_.OnCreated(state->key(), revision.main);
     table_.CountLive(state->live(), meta.live());
     window_->Append(state, revision, meta, value);
   }
@@ -98,6 +100,7 @@ class Memory {
   MemoryBudget& budget_;
   KeyTable table_;
   ValueCache values_;
+  EmptyRanges empty_ranges_;
   std::unique_ptr<Window> window_;  // takes the changes
   ReadView view_;
 };

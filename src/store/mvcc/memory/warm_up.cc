@@ -40,22 +40,22 @@ void WarmUp::Run() {
 // Keys in that flush are still in memory, and so in the table.
 bool WarmUp::AddKeys() {
   const env::Time began = executor_.NowExact();
-  const auto cursor = view_.files->NewCursor(Family::kLatest);
-  cursor->Seek(from_);
-  for (int n = 1; cursor->Valid() && view_.table->HasRoom(cursor->key().size()); ++n) {
-    const std::string_view key = cursor->key();
-    const auto latest = DecodeLatest(cursor->value());
-    if (!latest.has_value()) return false;  // reads of this key return the error
-    if (const uint64_t hash = view_.table->Hash(key); view_.table->Find(key, hash) == nullptr) {
-      view_.table->Insert(key, hash, view_.files_revision, *latest);
+  Moves moves;
+  const auto keys =
+      OpenFileKeys(*view_.files, WalkOver::kLatest, view_.files_revision, from_, {}, &moves);
+  for (int n = 1; keys->Valid() && view_.table->HasRoom(keys->key().size()); ++n) {
+    const std::string_view key = keys->key();
+    const uint64_t hash = view_.table->Hash(key);
+    if (keys->live() && view_.table->Find(key, hash) == nullptr) {
+      view_.table->Insert(key, hash, view_.files_revision, {keys->mod(), keys->meta()});
     }
     if (n == kKeysInSlice || (n % 32 == 0 && executor_.NowExact() - began > kSlice)) {
       from_ = std::string(key) + '\0';
       return true;
     }
-    cursor->Next();
+    keys->Next();
   }
-  return false;
+  return false;  // if the files are damaged, reads return the error
 }
 
 // A version in the files is the newest of its key if the table says so.
@@ -63,8 +63,9 @@ bool WarmUp::AddValues() {
   const env::Time began = executor_.NowExact();
   Moves moves{.left = kKeysInSlice};
   const auto keys =
-      OpenFileKeys(*view_.files, WalkOver::kVersions, view_.files_revision, from_, &moves);
+      OpenFileKeys(*view_.files, WalkOver::kVersions, view_.files_revision, from_, {}, &moves);
   for (int n = 1; keys->Valid() && !view_.values->full() && value_bytes_left_ > 0; ++n) {
+    if (!keys->Load()) break;
     value_bytes_left_ -= static_cast<int64_t>(keys->key().size() + keys->value().size());
     KeyState* state = view_.table->Find(keys->key(), view_.table->Hash(keys->key()));
     if (state != nullptr && !state->has_copy && state->live() && state->mod() == keys->mod()) {

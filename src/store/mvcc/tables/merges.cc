@@ -9,6 +9,17 @@
 namespace cairn::mvcc::tables {
 namespace {
 
+// A family is merged once skipping has cost about as much as the merge will.
+constexpr uint64_t kSkipsForEachEntry = 4, kLeastSkips = 1 << 16;
+
+uint64_t EntriesOf(const Runs& runs) {
+  uint64_t entries = 0;
+  for (const auto& run : runs) {
+    for (const auto& table : run->tables) entries += table->facts().entries;
+  }
+  return entries;
+}
+
 bool HasDeadValues(const Runs& runs) {
   return std::ranges::any_of(runs, [](const auto& run) { return run->DeadValueBytes() > 0; });
 }
@@ -35,17 +46,58 @@ Status Merges::RemoveHidden(bool thorough) {
   return OkStatus();
 }
 
+void Merges::WantRemoval(Family family, Cause cause) {
+  std::optional<Removal>& removal = removals_[static_cast<size_t>(family)];
+  if (!removal) removal = {.cause = cause, .bound = bound_};
+}
+
+bool Merges::ReadsWantMerge(size_t family) const {
+  return skipped_[family] >= kLeastSkips + tolerated_[family];
+}
+
+bool Merges::ReadsWantMerge() const {
+  for (size_t i = 0; i < kFamilies; ++i) {
+    if (ReadsWantMerge(i)) return true;
+  }
+  return false;
+}
+
+bool Merges::BeginCensus() {
+  if (folder_.bytes() < folder_.site().options.small_file_bytes()) return false;
+  census_due_ = true;
+  return true;
+}
+
+Result<uint64_t> Merges::StepCensus() {
+  if (!census_) {
+    census_due_ = false;
+    census_.emplace(bound_);
+  }
+  const Options& options = folder_.site().options;
+  const std::shared_ptr<const Manifest> manifest = folder_.manifest();
+  const Result<uint64_t> read = census_->Step((*manifest)[Family::kVersions], options.step_bytes);
+  if (census_->done() &&
+      census_->hidden_bytes() > std::max(census_->kept_bytes(), options.small_file_bytes())) {
+    WantRemoval(Family::kVersions, Cause::kCensus);
+  }
+  if (!read.ok() || census_->done()) census_.reset();
+  return read;
+}
+
 // A merge must leave the disk's reserve alone, or puts would be refused while it runs.
-void Merges::BeginRemoval(Family family, const Runs& runs, Removal& removal) {
+// False: it is not worth a sweep.
+bool Merges::BeginRemoval(Family family, const Runs& runs, Removal& removal) {
   const MergePlan all{0, runs.size(), removal.rewrite};
   std::unique_ptr<MergeWork> work =
       std::make_unique<Merge>(folder_, family, runs, all, removal.bound);
   const Site& site = folder_.site();
   if (RoomBytesIn(site.system, site.folder) < RoomToMove(work->bytes_left()) &&
       !MUTATION("removal-needs-room-for-all")) {
+    if (removal.cause == Cause::kReads) return false;
     work = std::make_unique<Sweep>(folder_, family, runs, removal.thorough, removal.bound);
   }
   removal.merge = merges_.emplace_back(std::move(work)).get();
+  return true;
 }
 
 // Begins a merge of the family, if one is due.
@@ -60,8 +112,8 @@ Status Merges::Plan(Family family, const Runs& runs) {
   if (removal && removal->lacks_room) {
     refused = NoRoomToMerge();
   } else if (removal && idle == runs.size()) {
-    BeginRemoval(family, runs, *removal);
-    return OkStatus();
+    if (BeginRemoval(family, runs, *removal)) return OkStatus();
+    removal.reset();
   }
   const int64_t bound = bound_;
   for (const MergePlan& plan : PlanMerges(family, runs, idle, bound, folder_.site().options)) {
@@ -80,6 +132,11 @@ Status Merges::PlanAll() {
   const std::shared_ptr<const Manifest> manifest = folder_.manifest();
   Status room;
   for (size_t i = 0; i < kFamilies; ++i) {
+    tolerated_[i] = kSkipsForEachEntry * EntriesOf(manifest->families[i]);
+    if (ReadsWantMerge(i)) {
+      skipped_[i] = 0;
+      WantRemoval(static_cast<Family>(i), Cause::kReads);
+    }
     if (Status s = Plan(static_cast<Family>(i), manifest->families[i]); !s.ok()) room = s;
   }
   return room;
@@ -92,6 +149,9 @@ void Merges::OnEnded(const MergeWork& merge) {
   if (!removal || removal->merge != &merge) return;
   removal->merge = nullptr;
   if (!merge.done()) return;
+  // What was counted so far is gone.
+  skipped_[static_cast<size_t>(merge.family())] = 0;
+  if (merge.family() == Family::kVersions && census_) census_.emplace(bound_);
   RetryRemovals();
   if (removal->thorough && removal->rewrite != MergePlan::Rewrite::kDeadValues &&
       HasDeadValues((*folder_.manifest())[merge.family()])) {
@@ -121,6 +181,7 @@ Result<SortedFiles::MergeStep> Merges::Step(uint64_t most_bytes) {
     const Result<uint64_t> read = merge.Step();
     const bool waits = removes && read.status().code() == StatusCode::kResourceExhausted;
     if (waits) removal->lacks_room = true;
+    if (removes && !read.ok() && removal->cause != Cause::kRemoveHidden) removal.reset();
     if (!read.ok() || merge.done()) {
       OnEnded(merge);
       merges_.erase(least);
@@ -128,6 +189,11 @@ Result<SortedFiles::MergeStep> Merges::Step(uint64_t most_bytes) {
     if (!read.ok() && !waits) return read.status();
     step.unhurried_bytes = removes && read.ok() ? *read : 0;
     step.next = MostRuns() > folder_.site().options.most_runs / 4 * 3 ? Next::kUrgent : Next::kNow;
+  } else if (most_bytes == UINT64_MAX && (census_ || census_due_)) {
+    const Result<uint64_t> read = StepCensus();
+    if (!read.ok()) return read.status();
+    step.unhurried_bytes = step.census_bytes = *read;
+    step.next = Next::kNow;
   }
   const bool removed = folder_.RemoveReplaced();
   if (step.next == Next::kNothing && !room.ok()) {
@@ -135,7 +201,9 @@ Result<SortedFiles::MergeStep> Merges::Step(uint64_t most_bytes) {
     return room;
   }
   if (step.next == Next::kNothing && !removed) step.next = Next::kLater;
-  step.removing = std::ranges::any_of(removals_, &std::optional<Removal>::has_value);
+  step.removing = std::ranges::any_of(removals_, [](const std::optional<Removal>& removal) {
+    return removal && removal->cause == Cause::kRemoveHidden;
+  });
   step.keeps_dead_values = HasDeadValues((*folder_.manifest())[Family::kVersions]);
   return step;
 }

@@ -9,7 +9,9 @@
 #include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 
+#include "src/store/mvcc/tables/census.h"
 #include "src/store/mvcc/tables/merge.h"
 
 namespace cairn::mvcc::tables {
@@ -24,14 +26,23 @@ class Merges {
   Status RemoveHidden(bool thorough);
   Result<SortedFiles::MergeStep> MergeSome() { return Step(UINT64_MAX); }
   void Stop() { stopped_ = true; }
+  bool BeginCensus();
+  bool ReadsWantMerge() const;
+
+  int64_t bound() const { return bound_; }
+  // A cursor has passed `keys` deleted keys that a merge of the whole family would drop.
+  void OnSkipped(Family family, uint64_t keys) { skipped_[static_cast<size_t>(family)] += keys; }
 
   // For a batch: does small merges while a family has too many runs. An error is left to the next
   // MergeSome.
   void CatchUp();
 
  private:
-  // A merge of a whole family that RemoveHidden has asked for.
+  // Only a removal for RemoveHidden is awaited. The others give up if they have no room.
+  enum class Cause : uint8_t { kRemoveHidden, kCensus, kReads };
+  // A merge of a whole family.
   struct Removal {
+    Cause cause = Cause::kRemoveHidden;
     MergePlan::Rewrite rewrite = MergePlan::Rewrite::kTables;
     bool thorough = false;
     int64_t bound = 0;
@@ -42,18 +53,25 @@ class Merges {
   // Only takes a merge with at most this much left.
   Result<SortedFiles::MergeStep> Step(uint64_t most_bytes);
   size_t MostRuns() const;
-  void BeginRemoval(Family family, const Runs& runs, Removal& removal);
+  bool BeginRemoval(Family family, const Runs& runs, Removal& removal);
   Status Plan(Family family, const Runs& runs);
   Status PlanAll();
   void OnEnded(const MergeWork& merge);
   void RetryRemovals();
+  bool ReadsWantMerge(size_t family) const;
+  void WantRemoval(Family family, Cause cause);
+  Result<uint64_t> StepCensus();
 
   Folder& folder_;
   std::atomic<int64_t> bound_ = 0;
-  std::atomic<bool> stopped_ = false;
+  std::atomic<bool> stopped_ = false, census_due_ = false;
+  // For each family: the keys that cursors have skipped, and how many more than the least number
+  // are worth a merge.
+  std::array<std::atomic<uint64_t>, kFamilies> skipped_{}, tolerated_{};
   std::mutex mutex_;  // guards the rest
   std::list<std::unique_ptr<MergeWork>> merges_;
   std::array<std::optional<Removal>, kFamilies> removals_;
+  std::optional<Census> census_;
 };
 
 }  // namespace cairn::mvcc::tables

@@ -13,6 +13,10 @@
 namespace cairn::mvcc::tables {
 namespace {
 
+// Cursors report skipped keys in such portions. Fewer do no harm.
+constexpr uint64_t kSkipsInReport = 32;
+constexpr size_t kTombstoneBytes = 1;
+
 // Unavailable: it would have to wait.
 Result<bool> LookUp(const Runs& runs, Family family, std::string_view key, Wait wait,
                     std::string* value) {
@@ -51,8 +55,13 @@ Result<bool> LookUp(const Runs& runs, Family family, std::string_view key, Wait 
 
 class FamilyCursor final : public SortedFiles::Cursor {
  public:
-  FamilyCursor(std::shared_ptr<const Manifest> manifest, Family family, SortedFiles::Reach reach)
-      : manifest_(std::move(manifest)), entries_((*manifest_)[family]), reach_(reach) {}
+  FamilyCursor(std::shared_ptr<const Manifest> manifest, Family family, SortedFiles::Reach reach,
+               Merges& merges)
+      : manifest_(std::move(manifest)),
+        entries_((*manifest_)[family]),
+        family_(family),
+        reach_(reach),
+        merges_(merges) {}
 
   void Seek(std::string_view target) override {
     status_ = OkStatus();
@@ -72,8 +81,17 @@ class FamilyCursor final : public SortedFiles::Cursor {
   }
   bool Valid() const override { return entries_.Valid() && status_.ok(); }
   std::string_view key() const override { return entries_.entry().key(); }
-  std::string_view value() const override { return value_; }
+  std::string_view value() const override {
+    CHECK(loaded_, "a value is loaded before it is used");
+    return value_;
+  }
   Status status() const override { return status_.ok() ? entries_.status() : status_; }
+  bool deleted() const override { return entries_.entry().kind() == EntryKind::kDeletion; }
+  bool loaded() const override { return loaded_; }
+  bool Load() override {
+    if (Valid() && !loaded_) ReadValue();
+    return Valid();
+  }
 
  private:
   bool MayHave(const Table& table, uint64_t hash) {
@@ -82,20 +100,43 @@ class FamilyCursor final : public SortedFiles::Cursor {
     return filter.ok() && MayContain(*filter, hash);
   }
   void Settle() {
-    while (Valid() && (entries_.shadowed() || entries_.entry().kind() == EntryKind::kDeletion)) {
-      entries_.Next();
+    const bool stepwise = reach_ == SortedFiles::Reach::kStepwise;
+    for (; Valid(); entries_.Next()) {
+      if (entries_.shadowed()) continue;
+      const RunCursor& entry = entries_.entry();
+      if ((deleted() || IsHiddenTombstone(entry)) && ++skipped_ == kSkipsInReport) {
+        merges_.OnSkipped(family_, std::exchange(skipped_, 0));
+      }
+      if (deleted() && !stepwise) continue;
+      value_ = entry.value();
+      loaded_ = entry.kind() != EntryKind::kAddress;
+      if (!loaded_ && !stepwise) ReadValue();
+      return;
     }
-    if (!Valid()) return;
+  }
+  bool IsHiddenTombstone(const RunCursor& entry) const {
+    if (entry.value().size() != kTombstoneBytes || family_ != Family::kVersions ||
+        entry.kind() != EntryKind::kValue) {
+      return false;
+    }
+    std::string_view value;
+    const std::optional<VersionMeta> meta = DecodeVersion(entry.value(), &value);
+    return meta && !meta->live() && RevisionOf(entry.key()) < merges_.bound();
+  }
+  void ReadValue() {
     const RunCursor& entry = entries_.entry();
-    value_ = entry.value();
-    if (entry.kind() != EntryKind::kAddress) return;
     status_ = entry.run().ReadValue(entry.value(), Wait::kYes, &large_value_);
     value_ = large_value_;
+    loaded_ = status_.ok();
   }
 
   const std::shared_ptr<const Manifest> manifest_;
   MergingCursor entries_;
+  const Family family_;
   const SortedFiles::Reach reach_;
+  Merges& merges_;
+  uint64_t skipped_ = 0;
+  bool loaded_ = false;
   std::string_view value_;
   std::string large_value_;
   Status status_;
@@ -162,7 +203,7 @@ class TableFiles final : public SortedFiles {
   }
   using SortedFiles::NewCursor;
   std::unique_ptr<Cursor> NewCursor(Family family, Reach reach) override {
-    return std::make_unique<FamilyCursor>(folder_->manifest(), family, reach);
+    return std::make_unique<FamilyCursor>(folder_->manifest(), family, reach, merges_);
   }
   std::unique_ptr<Batch> NewBatch() override {
     CHECK(!read_only_, "these files are only to be read");
@@ -188,6 +229,8 @@ class TableFiles final : public SortedFiles {
   Status RemoveHidden(bool thorough) override { return merges_.RemoveHidden(thorough); }
   Result<MergeStep> MergeSome() override { return read_only_ ? MergeStep() : merges_.MergeSome(); }
   void StopReclaiming() override { merges_.Stop(); }
+  bool BeginCensus() override { return !read_only_ && merges_.BeginCensus(); }
+  bool ReadsWantMerge() const override { return !read_only_ && merges_.ReadsWantMerge(); }
 
   Status Verify() override {
     const auto parts = Parts();
