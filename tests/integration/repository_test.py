@@ -115,6 +115,29 @@ class RepositoryTest(unittest.TestCase):
             self.assertEqual([store["store"] for store in json.loads(
                 self.cairn("repository", "status", "--json", place))["stores"]], ["default", "files"])
 
+    def test_a_restore_names_each_missing_file_and_can_take_the_rest(self):
+        with S3Cluster(size=1) as cluster:
+            fill(cluster)
+            cluster.create_store("shop")
+            folder = cluster.folder / "backups"
+            place = f"--repository={folder}"
+            self.cairn("repository", "create", place)
+            self.assertIn("no finished backup", self.cairn("repository", "check", place, status=1))
+            self.back_up(cluster, place)
+            self.cairn("repository", "prune", "--keep=last=1", place)
+            remedies = {'"shop" cannot': "--without=shop", '"default" cannot': "--store=shop",
+                        '"files" cannot': "--without=files", "would lack bytes": "--backup=1"}
+            causes = set()
+            for pack in sorted(folder.glob("data/*/*")):
+                restore = ("restore", place, f"--data-dir={cluster.folder / pack.name}")
+                aside = pack.rename(folder / "aside")
+                told = self.cairn(*restore, status=1)
+                self.assertIn(f"{pack.name} is missing", told)
+                causes.add(cause := next(cause for cause in remedies if cause in told))
+                self.cairn(*restore, remedies[cause])
+                aside.rename(pack)
+            self.assertEqual(causes, set(remedies))
+
     def test_the_schedule_outlasts_its_member_and_names_a_store_that_it_cannot_read(self):
         cluster = S3Cluster(election_ms=STEADY_MS)
         place = f"--repository={cluster.folder}/backups"

@@ -92,7 +92,8 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(const backup::Access&
 }
 
 Status CheckRepositoryFlags(const frontend::Invocation& call) {
-  for (const std::string flag : {"encryption-key-file", "backup", "limit-rate", "full"}) {
+  for (const std::string flag :
+       {"encryption-key-file", "backup", "limit-rate", "full", "without"}) {
     if (call.Has(flag) && !call.Has("repository"))
       return Invalid("--" + flag + " needs --repository");
   }

@@ -43,6 +43,7 @@ file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
       {{"", "[FILE]", ""}},
       {{"",
         {{"store", "NAME", "restore only this store; a named one becomes the default store"},
+         {"without", "NAMES", "leave out these stores of a repository, for example damaged ones"},
          {"witness", "NAME",
           "the member that will be a witness; none if all hold data; default: the member with the "
           "name of the old witness"},
@@ -133,6 +134,8 @@ Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
     if (!access.ok()) return access.status();
     flags.repository = *std::move(access);
     flags.backup = call.Get("backup");
+    const std::string without = Join(call.All("without"), ",");
+    for (const std::string_view name : SplitList(without)) flags.without.emplace_back(name);
   }
   if (call.Has("witness")) flags.witness = call.Get("witness") == "none" ? "" : call.Get("witness");
   auto made = ReadMemberFlags(frontend::MemberWords(call), look_up);

@@ -34,6 +34,7 @@ struct RestoreFlags {
   std::string store = {};
   std::optional<std::string> witness = {};
   std::optional<backup::Access> repository = {};
+  std::vector<std::string> without = {};  // stores of that repository
 };
 
 // InvalidArgument: one line that says what to do.

@@ -91,6 +91,8 @@ Printed CheckBackups(const Invocation&, const Repository& repository) {
       std::fprintf(stderr, "%s so far\n", monitor::Size(so_far.bytes).c_str());
   });
   if (!checked.ok()) return checked.status();
+  if (checked->sound.empty() && checked->problems.empty())
+    return repository.Explain({StatusCode::kNotFound, "it has no finished backup"});
   const std::string sound = monitor::Counted(checked->sound.size(), "backup is", "backups are");
   if (checked->problems.empty())
     return "read " + monitor::Size(checked->bytes) + "; " + sound + " sound\n";

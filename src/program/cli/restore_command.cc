@@ -7,14 +7,17 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/cluster/placement/store_map.h"
 #include "src/env/posix/pipe.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
 #include "src/program/offline/restore_archive.h"
+#include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
+#include "src/services/mount/machine/commands.h"
 
 namespace cairn::cli {
 namespace {
@@ -61,16 +64,61 @@ Status RefuseGapsIfAvoidable(const backup::Repository& repository, const backup:
   return OkStatus();
 }
 
+// Stores that are not wanted are not read, so their damage does no harm.
+Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
+  for (const std::string& name : flags.without) {
+    if (name == placement::kDefaultStore)
+      return Invalid(
+          "the default store has the users, so it is needed; `cairn store create` and its like "
+          "restore the others one by one");
+    if (std::erase_if(manifest->stores, [&](const auto& store) { return store.name == name; }) == 0)
+      return Invalid("--without: the backup has no store " + Quoted(name));
+  }
+  if (const backup::SavedStore* only = manifest->Find(flags.store)) manifest->stores = {*only};
+  if (manifest->Find(objects::kStoreName) != nullptr) return OkStatus();
+  // Without that store, a file system would be names without bytes.
+  std::erase_if(manifest->stores, [&](const backup::SavedStore& saved) {
+    cairnpb::BackupStore store;
+    if (!store.ParseFromString(saved.description) || store.kind() != mount::kStoreKind)
+      return false;
+    manifest->missing_stores.push_back(saved.name);
+    return true;
+  });
+  if (!manifest->stores.empty()) return OkStatus();
+  return Invalid("a file system comes back alone with `cairn fs create --repository`");
+}
+
+// Returns a warning. An operator who has not named the backup gets an error instead.
+Result<std::string> PrepareBackup(const backup::Repository& repository, const RestoreFlags& flags,
+                                  backup::Manifest* manifest) {
+  const bool named = !flags.backup.empty();
+  if (Status s = named ? OkStatus() : RefuseGapsIfAvoidable(repository, *manifest); !s.ok())
+    return s;
+  if (Status s = LeaveOut(flags, manifest); !s.ok()) return s;
+  std::string warning;
+  if (!manifest->whole()) {
+    warning = "This backup LACKS " + GapsOf(*manifest) +
+              ". An earlier one may have it: see `cairn repository ls`.\n";
+  }
+  if (manifest->Find(objects::kStoreName) == nullptr) return warning;
+  const Status found = backup::FindBytes(repository, *manifest);
+  if (found.ok()) return warning;
+  if (found.code() != StatusCode::kDataLoss) return found;
+  if (named) return warning + "Some objects or files may LACK bytes: " + found.message() + ".\n";
+  return Status(found.code(),
+                "some objects or files would lack bytes: " + found.message() +
+                    ". To restore the rest, give --backup=" + std::to_string(manifest->id.number));
+}
+
 Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                           datadir::RestoreOptions options,
                                           const RestoreFlags& flags) {
   const auto repository = OpenRepository(*flags.repository);
   if (!repository.ok()) return repository.status();
-  const Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
+  Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
   if (!manifest.ok()) return manifest.status();
-  if (flags.backup.empty()) {
-    if (Status s = RefuseGapsIfAvoidable(**repository, *manifest); !s.ok()) return s;
-  }
+  const Result<std::string> warning = PrepareBackup(**repository, flags, &*manifest);
+  if (!warning.ok()) return warning;
   const std::string note = backup::RefillNoteIn(options.folder.data_dir);
   options.backup = "backup " + std::to_string(manifest->id.number);
   Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");
@@ -83,26 +131,18 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
       });
   real.loop().Run();
   if (restored.status().code() == StatusCode::kDataLoss) {
-    return Status(StatusCode::kDataLoss,
-                  restored.status().message() +
-                      ". `cairn repository check` names the sound backups; give one as --backup");
+    return Status(StatusCode::kDataLoss, restored.status().message() +
+                                             ". Leave it out with --without, or give a --backup "
+                                             "that `cairn repository check` finds sound");
   }
   if (!restored.ok()) return restored.status();
-  std::string told = Describe(*restored);
-  if (!manifest->whole()) {
-    told += "This backup LACKS " + GapsOf(*manifest) +
-            ". An earlier one may have it: see `cairn repository ls`.\n";
-  }
-  const std::vector<std::string> kinds = KindsOf(*restored);
-  if (std::ranges::count(kinds, objects::kStoreName) == 0) return told;
+  const std::string told = Describe(*restored) + *warning;
+  if (std::ranges::count(KindsOf(*restored), objects::kStoreName) == 0) return told;
   const Status noted =
       env::ReplaceFile(real.env().files, note, codec::Encode(WithRealPaths(*flags.repository)));
-  return told +
-         (noted.ok() ? "The members fetch the bytes of objects and files once they run; `cairn "
-                       "status` shows how far.\n"
-                     : "Once the members run, fetch the bytes of objects and files with `cairn "
-                       "repository refill`.\n") +
-         NotesOn(kinds, &frontend::OutsideData::after_going_back);
+  return told + (noted.ok() ? "The members then fetch the bytes of objects and files.\n" : "") +
+         "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
+         "Nothing is freed until `cairn objects resume`. Data nodes and workers need new tokens.\n";
 }
 
 }  // namespace

@@ -114,6 +114,19 @@ struct ListedPacks {
   std::map<PackId, bool> named = {};
 };
 
+Status ListNext(const Repository& repository, size_t most, ListedPacks* packs) {
+  *packs = {packs->end_folder, packs->end_folder};
+  for (; packs->end_folder < kPackFolders && packs->named.size() < most; ++packs->end_folder) {
+    const auto names = repository.place().List(PackFolder(packs->end_folder));
+    if (!names.ok()) return repository.Explain(names.status());
+    for (const std::string& name : *names) {
+      const std::optional<PackId> pack = ParsePackName(name);
+      if (pack && FolderOf(*pack) == packs->end_folder) packs->named[*pack] = false;
+    }
+  }
+  return OkStatus();
+}
+
 // A pack that is not listed is new, or missing.
 Status MarkPack(const Repository& repository, PackId pack, ListedPacks* packs) {
   if (FolderOf(pack) < packs->first_folder || FolderOf(pack) >= packs->end_folder)
@@ -202,6 +215,19 @@ Result<Checked> Check(const Repository& repository,
   return checked;
 }
 
+Status FindBytes(const Repository& repository, Manifest manifest) {
+  manifest.stores.clear();
+  Status missing;
+  for (ListedPacks packs; missing.ok() && packs.end_folder < kPackFolders;) {
+    if (Status s = ListNext(repository, kMostListedPacks, &packs); !s.ok()) return s;
+    Walk walk(repository, /*reads_data=*/false, [&](const Blob& blob, const Status&) {
+      if (missing.ok()) missing = MarkPack(repository, blob.pack, &packs);
+    });
+    if (Status s = walk.Through(manifest); !s.ok()) return s;
+  }
+  return missing;
+}
+
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts) {
   const Result<Contents> contents = repository.List();
@@ -242,16 +268,7 @@ Result<uint64_t> Sweep(const Repository& repository, size_t most_packs) {
   if (Status s = RemoveAbandoned(repository); !s.ok()) return s;
   uint64_t removed = 0;
   for (ListedPacks packs; packs.end_folder < kPackFolders;) {
-    packs = {packs.end_folder, packs.end_folder};
-    while (packs.end_folder < kPackFolders && packs.named.size() < most_packs) {
-      const auto names = repository.place().List(PackFolder(packs.end_folder));
-      if (!names.ok()) return repository.Explain(names.status());
-      for (const std::string& name : *names) {
-        const std::optional<PackId> pack = ParsePackName(name);
-        if (pack && FolderOf(*pack) == packs.end_folder) packs.named[*pack] = false;
-      }
-      ++packs.end_folder;
-    }
+    if (Status s = ListNext(repository, most_packs, &packs); !s.ok()) return s;
     if (Status s = MarkNamed(repository, &packs); !s.ok()) return s;
     if (Status s = repository.CheckIdentity(); !s.ok()) return s;
     for (const auto& [pack, named] : packs.named) {

@@ -7,6 +7,7 @@
 
 #include "src/cluster/monitor/words.h"
 #include "src/services/backup/repository/windows.h"
+#include "src/services/backup/transfer/store_fetcher.h"
 
 namespace cairn::backup {
 namespace {
@@ -162,6 +163,9 @@ Result<uint64_t> FirstLacking(Cluster& cluster) {
 }
 
 Result<uint64_t> Refill(Cluster& cluster, const Repository& repository, uint64_t bytes_a_second) {
+  // If the cluster does not answer yet, the refill waits for it.
+  const auto plan = StoreFetcher(cluster, /*held=*/true).Plan();
+  if (plan.ok() && !HasBytes(*plan)) return uint64_t{0};
   return Refilling(cluster, repository, bytes_a_second).Run();
 }
 

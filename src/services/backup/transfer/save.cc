@@ -133,10 +133,7 @@ class Saving final : private PieceSink {
 
   // The hold begins first, and the blocks are listed last. So they include all that the stores name.
   Status SaveAll() {
-    const bool has_bytes = std::ranges::any_of(plan_.sources(), [](const auto& source) {
-      return source.store().kind() == objects::kStoreName;
-    });
-    if (has_bytes) {
+    if (HasBytes(plan_)) {
       const Status held = Hold(kLongestSilenceSeconds);
       holds_ = held.ok();
       if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.message());

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/base/quoted.h"
 #include "src/cluster/archive/state.h"
 #include "src/objects/disk/blocks.h"
 #include "src/services/backup/repository/windows.h"
@@ -50,7 +51,11 @@ class ArchiveMaker {
 
   Status AddLeaf() {
     const auto entries = tree_->Seek(from_);
-    if (!entries.ok()) return entries.status();
+    if (!entries.ok()) {
+      return {entries.status().code(), "the store " +
+                                           Quoted(manifest_.stores[next_store_ - 1].name) +
+                                           " cannot be read: " + entries.status().message()};
+    }
     if (entries->empty()) {
       tree_.reset();
       return OkStatus();
@@ -114,7 +119,7 @@ class InRepository final : public SavedStores {
       : repository_(std::move(repository)),
         manifest_(std::move(manifest)),
         blocks_(*repository_, {&manifest_.windows, 1}) {
-    name_ = "backup " + std::to_string(manifest_.id.number) + " of " + TimeOf(manifest_);
+    name_ = "number " + std::to_string(manifest_.id.number) + " of " + TimeOf(manifest_);
     for (const SavedStore& store : manifest_.stores)
       stores_.push_back(MessageOf<cairnpb::BackupStore>(store.description));
   }

@@ -6,6 +6,7 @@
 
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/objects/node/store_kind.h"
 #include "src/services/backup/repository/cipher.h"
 
 namespace cairn::backup {
@@ -19,6 +20,12 @@ constexpr int kStorePatience = 2, kPiecePatience = 12;
 constexpr env::Duration kBetweenAttempts = env::milliseconds(250);
 
 }  // namespace
+
+bool HasBytes(const BackupPlan& plan) {
+  return std::ranges::any_of(plan.sources(), [](const BackupPlan::Source& source) {
+    return source.store().kind() == objects::kStoreName;
+  });
+}
 
 Result<BackupPlan> StoreFetcher::Plan() {
   return cluster_.Ask<BackupPlan>("/cairnpb.Backup/Plan", cairnpb::BackupPlanRequest());

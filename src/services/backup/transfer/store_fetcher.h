@@ -31,6 +31,9 @@ struct FetchedStore {
   std::string text = {};  // kSaved: its stamp. kUnreadable: why
 };
 
+// Whether the cluster has the store `files`.
+bool HasBytes(const cairnpb::BackupPlan& plan);
+
 class StoreFetcher {
  public:
   // `held`: as in cairnpb::BackupReadRequest.

@@ -164,7 +164,7 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
         {"backups fail",
          "",
          {cairnpb::Problem::WARNING, "backup_fails",
-          "The last backup on " + job.member() + " has failed: " + job.error() + ".",
+          "The last backup or prune on " + job.member() + " has failed: " + job.error() + ".",
           "Mend the cause. The member tries again within five minutes.",
           "docs/operating/backup.md#on-a-schedule"}});
   }
