@@ -48,7 +48,7 @@ Result<BackupConfig> ReadBackup(const FlagValues& values, TextOfFile read, Commo
   BackupConfig made{{reader.Text("backup-repository")}, reader.Text("backup-credentials-file"), {}};
   if (made.access.place.empty()) {
     for (const FlagSpec& flag : kBackupFlags) {
-      if (values.Given(flag.name) && !values.Get(flag.name).empty())
+      if (values.Get(flag.name) != flag.fallback)
         return Invalid(values.Shown(flag.name) + " needs --backup-repository");
     }
     return made;
