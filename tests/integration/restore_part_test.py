@@ -20,6 +20,15 @@ import saved_buckets
 from s3_boto import boto_client
 
 
+def pass_on(source, target):
+    """Returns how many bytes. 0: the connection has ended."""
+    try:
+        target.sendall(data := source.recv(1 << 16))
+    except ConnectionError:
+        return 0
+    return len(data)
+
+
 def kill_after(size, member, *arguments):
     """Runs a command through a proxy, and kills it when it has sent so many bytes."""
     with contextlib.ExitStack() as stack:
@@ -35,11 +44,11 @@ def kill_after(size, member, *arguments):
                 server = stack.enter_context(socket.create_connection(member.client.split(":")))
                 other_end.update({client: server, server: client})
                 clients.add(client)
-            elif data := ready[0].recv(1 << 16):
-                other_end[ready[0]].sendall(data)
-                size -= len(data) if ready[0] in clients else 0
+            elif count := pass_on(ready[0], other_end[ready[0]]):
+                size -= count if ready[0] in clients else 0
             else:  # the command connects again after a passing error
-                del other_end[other_end.pop(ready[0])]
+                for end in (ready[0], other_end[ready[0]]):
+                    other_end.pop(end).close()
 
 
 class Parts(unittest.TestCase):

@@ -69,20 +69,16 @@ Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
   for (const std::string& name : flags.without) {
     if (name == placement::kDefaultStore)
       return Invalid(
-          "the default store has the users, so it is needed; `cairn store create` and its like "
-          "restore the others one by one");
+          "the default store has the users, so it is needed; --store restores one other alone");
     if (std::erase_if(manifest->stores, [&](const auto& store) { return store.name == name; }) == 0)
       return Invalid("--without: the backup has no store " + Quoted(name));
   }
   if (const backup::SavedStore* only = manifest->Find(flags.store)) manifest->stores = {*only};
   if (manifest->Find(objects::kStoreName) != nullptr) return OkStatus();
   // Without that store, a file system would be names without bytes.
-  std::erase_if(manifest->stores, [&](const backup::SavedStore& saved) {
+  std::erase_if(manifest->stores, [](const backup::SavedStore& saved) {
     cairnpb::BackupStore store;
-    if (!store.ParseFromString(saved.description) || store.kind() != mount::kStoreKind)
-      return false;
-    manifest->missing_stores.push_back(saved.name);
-    return true;
+    return store.ParseFromString(saved.description) && store.kind() == mount::kStoreKind;
   });
   if (!manifest->stores.empty()) return OkStatus();
   return Invalid("a file system comes back alone with `cairn fs create --repository`");
@@ -105,9 +101,11 @@ Result<std::string> PrepareBackup(const backup::Repository& repository, const Re
   if (found.ok()) return warning;
   if (found.code() != StatusCode::kDataLoss) return found;
   if (named) return warning + "Some objects or files may LACK bytes: " + found.message() + ".\n";
+  const Result<backup::Contents> contents = repository.List();
+  if (!contents.ok()) return contents.status();
   return Status(found.code(),
                 "some objects or files would lack bytes: " + found.message() +
-                    ". To restore the rest, give --backup=" + std::to_string(manifest->id.number));
+                    ". To restore the rest, give --backup=" + NameIn(*contents, manifest->id));
 }
 
 Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
@@ -117,6 +115,7 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   if (!repository.ok()) return repository.status();
   Result<backup::Manifest> manifest = (*repository)->Choose(flags.backup);
   if (!manifest.ok()) return manifest.status();
+  const std::vector<backup::SavedStore> all = manifest->stores;
   const Result<std::string> warning = PrepareBackup(**repository, flags, &*manifest);
   if (!warning.ok()) return warning;
   const std::string note = backup::RefillNoteIn(options.folder.data_dir);
@@ -131,17 +130,22 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
       });
   real.loop().Run();
   if (restored.status().code() == StatusCode::kDataLoss) {
-    return Status(StatusCode::kDataLoss, restored.status().message() +
-                                             ". Leave it out with --without, or give a --backup "
-                                             "that `cairn repository check` finds sound");
+    return Status(StatusCode::kDataLoss,
+                  restored.status().message() +
+                      ". Leave it out with --without or --store, or give a --backup "
+                      "that `cairn repository check` finds sound");
   }
   if (!restored.ok()) return restored.status();
+  for (const backup::SavedStore& store : all) {
+    if (manifest->Find(store.name) == nullptr) restored->left_out.push_back(store.name);
+  }
   const std::string told = Describe(*restored) + *warning;
   if (std::ranges::count(KindsOf(*restored), objects::kStoreName) == 0) return told;
   const Status noted =
       env::ReplaceFile(real.env().files, note, codec::Encode(WithRealPaths(*flags.repository)));
   return told + (noted.ok() ? "The members then fetch the bytes of objects and files.\n" : "") +
          "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
+         "Then check each file system with `cairn fs fsck`.\n"
          "Nothing is freed until `cairn objects resume`. Data nodes and workers need new tokens.\n";
 }
 
