@@ -136,6 +136,7 @@ TEST_F(MonitorTest, ASurvivorThatHasNotAppliedTheAdmissionOfTheWitnessStillSaysW
   Elect(0);
   Run(10);
   cairnpb::Vitals witness;
+  witness.set_version("1.0");
   witness.set_commit_index(15);
   monitors_.at(2).OnVitals(NodeId(3), witness.SerializeAsString(), shared_.now, shared_.unix_ms);
   EXPECT_EQ(Verdict(), "FAILING no_leader copy_out_of_date member_down");
