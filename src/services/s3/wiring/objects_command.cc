@@ -357,10 +357,9 @@ docs/operating/objects.md and disks.md.)",
           {{"check",
             {{"quick", "", "read only the end of copies that count as good"},
              {"delete-orphans", "", "delete the files that no record names"}}},
-           {"drop-lost",
-            {{"dry-run", "", "only name them"}, {"yes", "", "do not ask; scripts need this"}}},
+           {"drop-lost", {{"dry-run", "", "only name them"}}},
            {"append", {kEndpointUrlFlag}},
-           {"release", {client::kYesFlag}},
+           {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
            client::ConnectionFlags("check drop-lost resume release disarm")},
           "tail -F app.log | cairn objects append s3://logs/app"};
 }
