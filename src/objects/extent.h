@@ -5,6 +5,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -77,6 +78,7 @@ struct Place {
 struct Chain {
   ExtentId extent;
   std::vector<Place> places;  // the head first
+  std::string key{};          // for ApplyKeyStream; empty: the blocks are used as they are stored
 };
 
 }  // namespace cairn::objects

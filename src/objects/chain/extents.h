@@ -68,6 +68,9 @@ class LedgerClient {
  public:
   virtual ~LedgerClient() = default;
 
+  // PermissionDenied: the store is encrypted, and this process lacks the master key. Uploads and
+  // downloads fail with that too.
+  virtual Status CheckKeys() const { return OkStatus(); }
   // Makes an extent that the session holds. `avoid` has disks that have just failed this writer.
   // ResourceExhausted: no chain has room.
   virtual void Create(std::vector<DiskId> avoid, Done<Chain> done) = 0;

@@ -21,6 +21,7 @@ enum class Inspection : uint8_t {
   kReview = 2,  // one byte for each extent, which is 1 if it should be sealed
   kPorts = 3,   // no extent; for each member with disks, its name and the address of its data port
   kDataNodes = 4,  // the same for the other nodes
+  kKeys = 7,       // no extent; the pb::WrappedKeys
 };
 
 std::string EncodeInspection(Inspection kind, std::span<const ExtentId> extents = {});

@@ -9,12 +9,14 @@
 #include <vector>
 
 #include "src/env/executor.h"
+#include "src/env/file.h"
 #include "src/objects/chain/extents.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {
 
 class Client;
+class Keyring;
 
 struct SessionOptions {
   std::string node;          // whose disks come first in a chain; may be empty
@@ -23,6 +25,9 @@ struct SessionOptions {
   env::seconds ttl{20};
   env::Duration keep_alive = env::seconds(2);
   env::Duration retry = env::milliseconds(200);
+  std::string master_key_file{};     // empty: there is none
+  env::FileSystem* files = nullptr;  // to read that
+  std::string name{};                // of this process, for the status
 };
 
 // A draft or a pin. Destroying this releases it, even if a command for it is still on its way. A
@@ -45,6 +50,10 @@ class Session : public LedgerClient {
 
   // 0: there is none at the moment.
   virtual SessionId id() const = 0;
+  // The store is not encrypted, so commands may have plain bytes. False before the first session.
+  virtual bool is_plain() const { return true; }
+  // Null unless the store is encrypted. Valid in this turn.
+  virtual Keyring* keyring() { return nullptr; }
   // A handle for a draft (Ledger::FindDraft). Use it at once. Null: there is no session now.
   virtual std::unique_ptr<Held> Hold() = 0;
   // Keeps the bytes and pages of a list that was read earlier, for a download that takes long. It

@@ -72,6 +72,8 @@ class Ledger {
   // of the store, for Context::store_failure. After such a failure, nothing is found or written.
   void Begin(mvcc::WriteTxn& txn);
   Status End();
+  // Then no new record may have bytes of an object.
+  bool is_encrypted() const;
 
   // For slices that the session has just written. Aborted: it no longer holds one of the extents.
   // InvalidArgument: a slice is empty, or lies beyond its extent's end.

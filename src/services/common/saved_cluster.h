@@ -26,12 +26,19 @@ class SavedCluster {
   // All bytes of a slice that a saved store names, so ask for a few MiB at most. A file has no bytes:
   // they come from the disks of the running cluster. DataLoss: they are gone.
   virtual Result<std::string> Read(const objects::Slice& slice) = 0;
+  // Decrypts a file system's inline data, whose place in a key stream is `place`. This and Read give
+  // PermissionDenied without the master key.
+  virtual Status Decrypt(const objects::Slice& /*place*/, std::string* /*bytes*/) {
+    return {StatusCode::kUnimplemented, "this kind of backup cannot be decrypted"};
+  }
 };
 
 inline constexpr Flag kRepositoryFlag = {"repository", "PLACE",
                                          "a folder with backups, or https://HOST/BUCKET/PREFIX"};
 inline constexpr Flag kEncryptionKeyFlag = {"encryption-key-file", "FILE",
                                             "has the key or passphrase of the repository"};
+inline constexpr Flag kSavedMasterKeyFlag = {
+    "master-key-file", "FILE", "has the master key of the saved cluster, if that was encrypted"};
 inline constexpr Flag kBackupFlag = {"backup", "NUMBER",
                                      "which backup of the repository, if not the newest"};
 

@@ -29,6 +29,7 @@ struct S3Config {
   tls::Settings data_tls;                      // also for the manager, on every member
 
   env::Duration trash_time{0}, repair_after{0}, scrub_interval{0};
+  std::string master_key_file;  // empty: there is none
 };
 
 class Reader;
