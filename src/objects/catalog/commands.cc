@@ -227,6 +227,8 @@ bool IsWellFormed(const Write& write) {
       return IsStage(write.stage());
     case Write::kRestore:
       return IsName(write.bucket()) && IsRestore(write.restore());
+    case Write::kSetLockRule:
+    case Write::kSetLock:
     case Write::OP_NOT_SET:
       break;
   }

@@ -87,6 +87,8 @@ catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
       return bodies_.Stage(write.stage(), reply);
     case Write::kRestore:
       return ApplyRestore(records_, ledger_, bodies_.session(), now_, write);
+    case Write::kSetLockRule:
+    case Write::kSetLock:
     case Write::OP_NOT_SET:
       break;
   }
