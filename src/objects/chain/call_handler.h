@@ -27,9 +27,9 @@ struct CallAnswer {
 // Call it once, on the port's loop, at once or later. It does nothing if the connection has ended.
 using Respond = absl::AnyInvocable<void(CallAnswer)>;
 
-// `peer` is the caller's address, as this side sees it. It and `fields` are valid during the call.
+// `peer` and `fields` are valid during the call.
 using CallHandler =
-    absl::AnyInvocable<void(std::string_view peer, std::string_view fields, Respond respond)>;
+    absl::AnyInvocable<void(const Peer& peer, std::string_view fields, Respond respond)>;
 using CallHandlers = std::map<FrameType, CallHandler>;
 
 }  // namespace cairn::objects

@@ -51,6 +51,7 @@ enum class FrameType : uint16_t {
   kPropose = 34,
   kAskLeader = 35,
   kInspect = 36,
+  kPermit = 37,
   // Services take numbers from 48 on.
 };
 

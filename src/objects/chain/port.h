@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "src/base/types.h"
@@ -13,13 +14,27 @@
 
 namespace cairn::objects {
 
+class Authority;
+struct Roster;
+
 inline constexpr size_t kPortSecretBytes = 32;
 
-// Both ends of a connection must have the same.
+// Who is at the other end of a connection. The first four are those of pb::TokenRecord::Use.
+enum class PeerKind : uint8_t { kUnused, kDataNode, kWorker, kGateway, kOldToken, kMember };
+
+struct Peer {
+  std::string address{};  // as this side sees it
+  PeerKind kind = PeerKind::kUnused;
+  uint64_t token = 0;  // its id; 0 for the last two kinds
+  std::string name{};  // of that token
+};
+
+// Both ends of a connection must have the same cluster and store.
 struct PortKey {
   ClusterId cluster;
   uint64_t store = 0;  // the id that the disks know their store by
   std::string secret;  // while it is empty, no connection succeeds
+  uint64_t token = 0;  // whose secret it is; 0: the one that members and tokens of 0.3.0 share
 };
 
 struct PortOptions {
@@ -62,6 +77,9 @@ struct Port {
   PortOptions options = {};
   PortKey key = {};  // may be set later; a change ends the connections
   PortCounters counters = {};
+  // A change ends the connections of those who have left it. Null: none is known.
+  std::shared_ptr<const Roster> roster = nullptr;
+  Authority* authority = nullptr;  // whom its servers ask; set it if the port serves tokens
 };
 
 }  // namespace cairn::objects

@@ -227,7 +227,7 @@ TEST_F(RemoteTest, AnExternalClientServesItsOwnCallsAlsoLongOnes) {
       const auto server = std::make_shared<DataNode>(remote_->port());
       const auto caller = std::make_shared<Caller>(remote_->port());
       kept_ = {server, caller};
-      server->Serve(kEcho, [](std::string_view, std::string_view fields, Respond respond) {
+      server->Serve(kEcho, [](const Peer&, std::string_view fields, Respond respond) {
         respond({.fields = std::string(fields)});
       });
       caller->Call(*server->Listen({"w:0"}), {}, type, sent, std::move(done));

@@ -61,24 +61,24 @@ void ServeVisit(Client& client, std::string head, Done<std::string> done) {
 
 void ServeStore(DataNode& node, Client& client, bool never_alone) {
   using View = std::string_view;
-  node.Serve(FrameType::kVisit, [&client, never_alone](View peer, View, Respond respond) {
-    ServeVisit(client, EncodeFields(std::string(peer), never_alone),
+  node.Serve(FrameType::kVisit, [&client, never_alone](const Peer& peer, View, Respond respond) {
+    ServeVisit(client, EncodeFields(peer.address, never_alone),
                RespondWithOutcome(std::move(respond)));
   });
-  node.Serve(FrameType::kCatalogRead, [&client](View, View fields, Respond respond) {
+  node.Serve(FrameType::kCatalogRead, [&client](const Peer&, View fields, Respond respond) {
     ServeRead(client, fields, RespondWithOutcome(std::move(respond)));
   });
-  node.Serve(FrameType::kPropose, [&client](View, View fields, Respond respond) {
+  node.Serve(FrameType::kPropose, [&client](const Peer&, View fields, Respond respond) {
     Done<std::string> done = RespondWithOutcome(std::move(respond));
     if (!IsCommandOfFiles(fields)) return done(command::Unknown());
     client.Propose(std::string(fields), std::move(done));
   });
-  node.Serve(FrameType::kAskLeader, [&client](View, View fields, Respond respond) {
+  node.Serve(FrameType::kAskLeader, [&client](const Peer&, View fields, Respond respond) {
     Done<std::string> done = RespondWithOutcome(std::move(respond));
     if (fields.empty()) return done(command::Malformed());
     client.AskLeader(std::string(fields), std::move(done));
   });
-  node.Serve(FrameType::kInspect, [&client](View, View fields, Respond respond) {
+  node.Serve(FrameType::kInspect, [&client](const Peer&, View fields, Respond respond) {
     client.Inspect(std::string(fields), RespondWithOutcome(std::move(respond)));
   });
 }

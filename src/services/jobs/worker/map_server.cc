@@ -38,7 +38,7 @@ MapServer::MapServer(objects::Port& port, objects::DataNode& node, env::FileSyst
       find_(std::move(find)),
       memory_(port, port.options.memory_bytes / 4) {
   node_.Serve(kFetchFrame,
-              [this](std::string_view, std::string_view fields, objects::Respond respond) {
+              [this](const objects::Peer&, std::string_view fields, objects::Respond respond) {
                 OnCall(fields, std::move(respond));
               });
 }
