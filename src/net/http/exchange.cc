@@ -121,7 +121,8 @@ void ExchangeSession::StartExchange() {
           .target = parser_->Target(),
           .fields = head_.Fields(),
           .chunked = parser_->chunked(),
-          .encrypted = connection_.encrypted()};
+          .encrypted = connection_.encrypted(),
+          .peer = connection_.peer()};
   if (const auto length = parser_->content_length()) raw_.length = *length;
   server_.exchanges->OnRequest(raw_, Exchange(CurrentRef()));
   EndEmptyBody();

@@ -24,6 +24,7 @@ struct RawRequest {
   std::optional<uint64_t> length = {};  // Content-Length
   bool chunked = false;                 // with neither this nor a length, the body is empty
   bool encrypted = false;
+  std::string_view peer = {};  // such as "127.0.0.1:50312"
 };
 
 }  // namespace cairn::http

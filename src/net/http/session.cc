@@ -35,6 +35,14 @@ class SlotPool {
   std::vector<SessionSlot*> free_;
 };
 
+// The session of a call whose handler ends it now, or null. Without an `error`, it has succeeded.
+Session* SessionAtEnd(CallRef ref, const Status* error = nullptr) {
+  Session* const session = ref.session();
+  if (session != nullptr && session->NoteOf(ref) != nullptr)
+    session->TakeNote(ref)->OnEnded(error != nullptr ? *error : OkStatus());
+  return session;
+}
+
 }  // namespace
 
 SessionSlotHolder::SessionSlotHolder(Session* session)
@@ -59,22 +67,22 @@ bool Session::TrySend(CallRef ref, std::span<const std::string_view> pieces, siz
 }
 
 void UnaryCall::Reply(std::string message) {
-  if (Session* s = ref_.session()) s->Reply(ref_, std::move(message), /*wrote=*/false);
+  if (Session* s = SessionAtEnd(ref_)) s->Reply(ref_, std::move(message), /*wrote=*/false);
 }
 void UnaryCall::ReplyToWrite(std::string message) {
-  if (Session* s = ref_.session()) s->Reply(ref_, std::move(message), /*wrote=*/true);
+  if (Session* s = SessionAtEnd(ref_)) s->Reply(ref_, std::move(message), /*wrote=*/true);
 }
 void UnaryCall::Fail(const Status& status) {
-  if (Session* s = ref_.session()) s->Finish(ref_, status);
+  if (Session* s = SessionAtEnd(ref_, &status)) s->Finish(ref_, status);
 }
 void UnaryCall::Abort(const Status& status) {
-  if (Session* s = ref_.session()) s->Abort(ref_, status);
+  if (Session* s = SessionAtEnd(ref_, &status)) s->Abort(ref_, status);
 }
 void UnaryCall::Attach(std::unique_ptr<AnswerMaker> maker) {
   if (Session* s = ref_.session()) s->Attach(ref_, std::move(maker));
 }
 void UnaryCall::Begin(uint64_t size, bool wrote) {
-  if (Session* s = ref_.session()) s->Begin(ref_, size, wrote);
+  if (Session* s = SessionAtEnd(ref_)) s->Begin(ref_, size, wrote);
 }
 size_t UnaryCall::Send(std::string piece) {
   Session* s = ref_.session();
@@ -102,10 +110,10 @@ bool StreamCall::AwaitDrained() {
   return s != nullptr && s->AwaitDrained(ref_);
 }
 void StreamCall::Finish(const Status& status) {
-  if (Session* s = ref_.session()) s->Finish(ref_, status);
+  if (Session* s = SessionAtEnd(ref_, &status)) s->Finish(ref_, status);
 }
 void StreamCall::Abort(const Status& status) {
-  if (Session* s = ref_.session()) s->Abort(ref_, status);
+  if (Session* s = SessionAtEnd(ref_, &status)) s->Abort(ref_, status);
 }
 size_t StreamCall::unsent_bytes() const {
   const Session* s = ref_.session();

@@ -7,6 +7,8 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "src/net/http/server.h"
 
@@ -44,6 +46,14 @@ inline Session* CallRef::session() const {
   }
   return slot_->session;
 }
+
+// Learns how a handler ends a gRPC call, and is destroyed then. If the client has left, it may be
+// destroyed without that, at the latest with its session.
+class CallNote {
+ public:
+  virtual ~CallNote() = default;
+  virtual void OnEnded(const Status& status) = 0;
+};
 
 class Session {
  public:
@@ -136,8 +146,24 @@ class Session {
     HttpBreak(ref);
   }
 
+  // ---- For the observer of a site. A call has at most one note.
+
+  void SetNote(CallRef ref, std::unique_ptr<CallNote> note) {
+    if (notes_.size() <= ref.index()) notes_.resize(ref.index() + 1);
+    notes_[ref.index()] = {ref.stream(), std::move(note)};
+  }
+  CallNote* NoteOf(CallRef ref) const {
+    const bool has = ref.index() < notes_.size() && notes_[ref.index()].first == ref.stream();
+    return has ? notes_[ref.index()].second.get() : nullptr;
+  }
+  // The call must have one.
+  std::unique_ptr<CallNote> TakeNote(CallRef ref) { return std::move(notes_[ref.index()].second); }
+
  protected:
   SessionSlotHolder slot_;
+
+ private:
+  std::vector<std::pair<int32_t, std::unique_ptr<CallNote>>> notes_;  // by index, with the stream
 };
 
 }  // namespace cairn::http

@@ -71,12 +71,21 @@ void Site::SetServing(bool on) {
 }
 
 void Site::HandleUnary(std::string path, UnaryHandler handler) {
-  router_.AddUnary(path, std::move(handler));
+  router_.AddUnary(
+      path, [this, handle = std::move(handler)](const CallInfo& info, std::string_view message,
+                                                UnaryCall call) mutable {
+        if (observer_) observer_(info, message, call.ref());
+        handle(info, message, call);
+      });
   Number(path, /*stream=*/false);
 }
 
 void Site::HandleStream(std::string path, StreamFactory factory) {
-  router_.AddStream(path, std::move(factory));
+  router_.AddStream(
+      path, [this, open = std::move(factory)](const CallInfo& info, StreamCall call) mutable {
+        if (observer_) observer_(info, {}, call.ref());
+        return open(info, call);
+      });
   Number(path, /*stream=*/true);
 }
 

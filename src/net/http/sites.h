@@ -68,6 +68,10 @@ class Site final : public Routes {
   void SetServing(bool on);
   bool serving() const { return sites_.Find(name_) == this; }
 
+  // It sees each gRPC call before its handler, and may give it a CallNote. A stream has no message.
+  using Observer = absl::AnyInvocable<void(const CallInfo&, std::string_view message, CallRef)>;
+  void SetObserver(Observer observer) { observer_ = std::move(observer); }
+
   // Like StartLocal, for a client's call that has come by a detour. It counts among this site's open
   // calls. Those of StartLocal do not, because they belong to this site's own handlers.
   Result<std::unique_ptr<LocalCall>> Take(const CallInfo& info, FollowingReceiver* receiver);
@@ -105,6 +109,7 @@ class Site final : public Routes {
   Router router_;
   std::vector<Method*> methods_;  // by number; null: only other sites have it
   Gatekeeper gatekeeper_;
+  Observer observer_;
   // Sessions do not tell when a call ends. Such calls are weeded out when the list has doubled.
   std::vector<CallRef> calls_;
   size_t weed_at_ = 0;

@@ -25,6 +25,9 @@ struct LogConfig {
   std::optional<LogFormat> format = {};  // nullopt: text on a terminal, and JSON elsewhere
   std::vector<std::string> outputs;      // "stderr", "stdout" or paths; at least one
   std::optional<LogRotation> rotation = {};
+  std::string audit_folder = {};  // empty: there is no audit log
+  bool audit_access = false;
+  uint64_t audit_bytes = 0;  // for each kind of line
 
   // The level of the lines that say that the member starts, serves and stops. They are no trouble,
   // but without them a log of warnings would hide both a crash and the end of a repair.

@@ -25,6 +25,9 @@ namespace cairnpb {
 class Report;
 class Vitals;
 }  // namespace cairnpb
+namespace cairn::audit {
+struct Details;
+}
 namespace cairn::env {
 class Loops;
 }
@@ -96,6 +99,9 @@ struct RootCall {
 
   std::string path;  // such as "/cairnpb.Objects/AddKey"
   std::function<void(std::string_view request, env::Time deadline, Answer answer)> handler;
+  // For the audit log, if the table in call_audit.cc cannot describe the call. After an error,
+  // `answer` is empty.
+  audit::Details (*describe)(std::string_view request, std::string_view answer) = nullptr;
 };
 
 // A service at work. Use it on the executor's thread.

@@ -28,6 +28,7 @@ class StoreRouter final : private relay::Guide, private relay::Destination {
   ~StoreRouter();
 
   http::Sites& sites() { return sites_; }
+  relay::Relay& to_members() { return relay_; }
   // Answers plain HTTP for a store of which no copy serves here.
   void ServeHttp(const http::HttpRequest& request, http::HttpCall call);
   // For StoreApi::Surroundings.

@@ -73,9 +73,10 @@ void Coordinator::OnStoresChanged() {
   }
 }
 
-void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name) {
+void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name, std::string peer) {
   const uint32_t version = hello.version;
-  visitors_.emplace(link, Visitor{std::move(hello), {std::move(common_name)}});
+  visitors_.emplace(
+      link, Visitor{std::move(hello), {common_name}, std::move(common_name), std::move(peer)});
   if (!wire::IsKnownVersion(version)) {
     return Refuse(link, wire::Farewell::Cause::kVersion,
                   "the member speaks version " + std::to_string(wire::kProtocolVersion) +

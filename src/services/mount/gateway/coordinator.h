@@ -45,7 +45,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   const GatewayStats& stats() const { return stats_; }
   size_t links() const { return visitors_.size(); }
 
-  void Open(LinkId link, wire::Hello hello, std::string common_name) override;
+  void Open(LinkId link, wire::Hello hello, std::string common_name, std::string peer) override;
   void Serve(LinkId link, wire::Frame request, bool stuck) override;
   void Submit(LinkId link, op::Batch batch, size_t weight) override;
   void Locate(LinkId link, wire::Read read, bool fresh) override;
@@ -66,6 +66,7 @@ class Coordinator final : public CoordinatorSide, private member::GroupObserver 
   struct Visitor {
     wire::Hello hello;
     auth::Caller caller;
+    std::string certificate, peer;
     bool read_only = false;
     GroupId group = {};
     std::unique_ptr<SessionLink> link = {};  // null until it is admitted

@@ -117,7 +117,8 @@ void MountPort::OnGreeting(LinkId id, wire::Frame frame) {
   auto* hello = std::get_if<wire::Hello>(&frame);
   if (hello == nullptr) return;
   commons_.coordinator.Call(&CoordinatorSide::Open, id, std::move(*hello),
-                            connection->channel.stream().PeerCommonName());
+                            connection->channel.stream().PeerCommonName(),
+                            connection->channel.stream().PeerName());
   links_[id].control = std::move(connection);
   if (2 * links_.size() > commons_.options.max_connections) {
     End(id, {wire::Farewell::Cause::kElsewhere, "the member has too many mounts"});

@@ -37,7 +37,7 @@ enum class Inlining : uint8_t {
 
 class CoordinatorSide {
  public:
-  virtual void Open(LinkId link, wire::Hello hello, std::string common_name) = 0;
+  virtual void Open(LinkId link, wire::Hello hello, std::string common_name, std::string peer) = 0;
   // A frame of the control connection. `stuck`: the journal has waited long for the disks.
   virtual void Serve(LinkId link, wire::Frame request, bool stuck) = 0;
   // Batches come in order, and their bytes are durable and claimed.
