@@ -166,6 +166,17 @@ void GroupMember::StartLeaderDuties() {
   }
 }
 
+void GroupMember::TimeLeases(bool on) {
+  if (std::exchange(times_leases_, on) == on) return;
+  if (!on) return leases_->keeper().OnRole(std::nullopt);
+  // The first question starts the keeper.
+  env_.executor.Post([this] {
+    if (replica_->leader() != host_.options.self) return;
+    replica_->AskLeader(lease::Encode(lease::Query{}), env::Time::Never(),
+                        [](const Result<std::string>&) {});
+  });
+}
+
 // Answers what members ask their leader.
 void GroupMember::AnswerQuestions() {
   replica_->SetQueryHandler(
@@ -178,7 +189,7 @@ void GroupMember::AnswerQuestions() {
         if (own != query_handlers_.end() && own->second) {
           return own->second(term, query, std::move(answer));
         }
-        if (options_.times_leases) leases_->keeper().Handle(term, query, std::move(answer));
+        if (times_leases_) leases_->keeper().Handle(term, query, std::move(answer));
       });
   replica_->SetDelayedQueryObserver([this](Term term, std::string_view query) {
     if (!leader::IsComparisonQuestion(query)) leases_->keeper().OnDelayedQuery(term, query);
@@ -187,7 +198,7 @@ void GroupMember::AnswerQuestions() {
 
 void GroupMember::Observe() {
   replica_->SetObserver([this] {
-    if (options_.times_leases) leases_->OnReplicaChanged();
+    if (times_leases_) leases_->OnReplicaChanged();
     if (cluster_duties_) cluster_duties_->OnReplicaChanged();
     UpdateServes();
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();

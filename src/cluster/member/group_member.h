@@ -94,6 +94,9 @@ class GroupMember final {
     leases_->SetLog(log);
     if (auto_compactor_) auto_compactor_->SetLog(log);
   }
+  // While this is off, no lease ends here, and none is kept alive. Afterwards each lease gets its
+  // time as from a new leader.
+  void TimeLeases(bool on);
   // Set if this group stands for a store whose data is in other groups. Backups then use it.
   Gather& gather() { return gather_; }
   const GroupOptions& options() const { return options_; }
@@ -147,6 +150,7 @@ class GroupMember final {
   transport::Sender* sender_ = nullptr;  // the process's
   std::optional<Rejoin> rejoin_;         // from Start on
   bool serves_ = false;
+  bool times_leases_ = options_.times_leases;
   mvcc::ObserverList<> replica_observers_;
   std::map<command::QueryKind, replica::Replica::QueryHandler> query_handlers_;
   Gather gather_;

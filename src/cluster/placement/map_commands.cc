@@ -13,6 +13,7 @@ void Fields(auto& io, Is<Create> auto& v) {
   io.Tail(sharded, v.owner, v.origin, codec::Rest(v.shards));
 }
 void Fields(auto& io, Is<Remove> auto& v) { io(v.group); }
+void Fields(auto& io, Is<MakeSharded> auto& v) { io(v.group); }
 void Fields(auto& io, Is<SetQuota> auto& v) { io(v.group, codec::Fixed(v.bytes)); }
 void Fields(auto& io, Is<SetBalanced> auto& v) { io(v.group, codec::Loose(v.on)); }
 void Fields(auto& io, Is<Move> auto& v) {

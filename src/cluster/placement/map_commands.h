@@ -66,9 +66,15 @@ struct Replace {
   StoreMap map;
 };
 
+// A new root takes the name and the members of a plain store, which becomes its shard 0. It came with
+// version::kFifth.
+struct MakeSharded {
+  GroupId group;
+};
+
 // The log has a command's position here, counted from 1. So add new ones at the end.
-using MapCommand =
-    std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace, SetBalanced>;
+using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace,
+                                SetBalanced, MakeSharded>;
 
 std::string EncodeMapCommand(const MapCommand& command);
 // Nothing if the bytes are malformed.

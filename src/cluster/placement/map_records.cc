@@ -78,6 +78,33 @@ Status Edit(const SetBalanced& balanced, const Cluster&, StoreRecord* record) {
   return OkStatus();
 }
 
+Status Edit(const MakeSharded&, const Cluster& cluster, StoreRecord* record) {
+  if (record->kind == kShardedKind || record->is_shard()) return OkStatus();
+  if (record->kind != kEtcdKind)
+    return Invalid(Quoted(record->name) + " is for " + record->kind + ", and cannot be sharded");
+  // The root begins on the same members, so that it has a majority whenever the store has one.
+  if (!record->moving() && CheckMembers(record->wanted, cluster).ok()) return OkStatus();
+  return {StatusCode::kFailedPrecondition,
+          "the store " + Quoted(record->name) + " is moving; try again when that has ended"};
+}
+
+// Makes `plain` a shard, and returns its root.
+StoreRecord PutRootAbove(StoreRecord* plain, GroupId root) {
+  plain->kind = kShardKind;
+  plain->owner = root;
+  plain->balanced = false;
+  return {.group = root,
+          .name = std::exchange(plain->name, ShardName(plain->name, 0)),
+          .kind = std::string(kShardedKind),
+          .first = plain->wanted,
+          .quota_bytes = std::exchange(plain->quota_bytes, 0),
+          .copies = plain->copies,
+          .wanted = plain->wanted,
+          .holders = plain->holders,
+          .origin = OriginInPlain(plain->group),
+          .balanced = true};
+}
+
 Status Edit(const Move& move, const Cluster& cluster, StoreRecord* record) {
   if (move.generation != 0 && move.generation != record->generation) return Overtaken();
   if (Status s = CheckMembers(move.wanted, cluster); !s.ok()) return s;
@@ -179,6 +206,11 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
     for (const auto& [group, store] : before.all()) Erase(store, txn);
     for (const auto& [group, store] : replace->map.all()) Save(store, txn);
     txn.SetSystem(kHeadKey, EncodeMap({replace->map.version(), replace->map.last_group()}));
+  } else if (std::holds_alternative<MakeSharded>(command) && record->kind == kEtcdKind) {
+    StoreRecord shard = *record;
+    record = PutRootAbove(&shard, GroupId(ReadHead().last_group().value + 1));
+    Save(shard, txn);
+    Save(*record, txn);
   } else {
     Save(*record, txn);
   }

@@ -1,6 +1,7 @@
 #include "src/cluster/placement/planner.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -26,7 +27,7 @@ Status NeededBy(const StoreRecord& store, const std::string& what_to_do) {
 
 Planner::Planner(const StoreMap& map, const membership::Cluster& cluster,
                  const version::Versions& versions, const std::function<bool(NodeId)>& reachable,
-                 Random& random) {
+                 Random& random, const ZoneOf& zone_of) {
   for (const membership::Member& member : cluster.Members()) {
     if (member.is_learner || member.joining) continue;
     if (member.is_witness) {
@@ -38,22 +39,25 @@ Planner::Planner(const StoreMap& map, const membership::Cluster& cluster,
     // A witness speaks no older version, and publishes its name only after it is marked.
     const auto speaks = versions.Of(member.id);
     const bool known = speaks && (speaks->lowest < version::kManyGroups || !member.name.empty());
-    candidates_.push_back(
-        {member.id, known, reachable(member.id), static_cast<size_t>(copies), random.Next()});
+    candidates_.push_back({member.id, known, reachable(member.id), static_cast<size_t>(copies),
+                           random.Next(), zone_of ? zone_of(member.id) : ""});
   }
 }
 
 Placement Planner::Choose(uint32_t copies, const std::vector<NodeId>& present) {
   const auto is_new = [&](const Candidate& c) { return std::ranges::count(present, c.id) == 0; };
-  std::ranges::sort(candidates_, {}, [&](const Candidate& c) {
-    return std::tuple(is_new(c), !c.reachable, c.copies, c.lot);
-  });
+  std::multiset<std::string_view> zones;
+  const auto rank = [&](const Candidate& c) {
+    return std::tuple(is_new(c), !c.reachable, zones.count(c.zone), c.copies, c.lot);
+  };
   std::vector<NodeId> members;
-  for (Candidate& candidate : candidates_) {
+  for (auto next = candidates_.begin(); next != candidates_.end(); ++next) {
     if (copies != kEverywhere && members.size() == copies) break;
-    if (is_new(candidate) && !candidate.known) continue;
-    if (is_new(candidate)) candidate.copies += 1;
-    members.push_back(candidate.id);
+    std::iter_swap(next, std::ranges::min_element(next, candidates_.end(), {}, rank));
+    if (is_new(*next) && !next->known) continue;
+    if (is_new(*next)) next->copies += 1;
+    if (!next->zone.empty()) zones.insert(next->zone);
+    members.push_back(next->id);
   }
   return Exactly(std::move(members));
 }

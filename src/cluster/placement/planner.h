@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <vector>
 
 #include "src/base/random.h"
@@ -14,15 +15,19 @@
 
 namespace cairn::placement {
 
+// The zone of a member. Empty: it shares none, or that is not known.
+using ZoneOf = std::function<std::string(NodeId)>;
+
 class Planner {
  public:
   // `cluster` and `versions` are the first group's. The planner keeps no reference.
   Planner(const StoreMap& map, const membership::Cluster& cluster,
           const version::Versions& versions, const std::function<bool(NodeId)>& reachable,
-          Random& random);
+          Random& random, const ZoneOf& zone_of = {});
 
   // Chooses `copies` members, or as many as there are. It prefers those in `present`, then those
-  // that it can reach, then those with few copies. Later calls take the result into account.
+  // that it can reach, then those in other zones, then those with few copies. Later calls take the
+  // result into account.
   Placement Choose(uint32_t copies, const std::vector<NodeId>& present);
   // These members, and the cluster's witness if their number is even.
   Placement Exactly(std::vector<NodeId> members) const;
@@ -34,6 +39,7 @@ class Planner {
     bool reachable = false;
     size_t copies = 0;
     uint64_t lot = 0;  // breaks ties, so that concurrent choices differ
+    std::string zone;
   };
   std::vector<Candidate> candidates_;
   NodeId witness_;

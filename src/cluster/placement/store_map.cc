@@ -14,6 +14,7 @@ namespace {
 constexpr uint8_t kRecordFormat = 1;
 constexpr uint8_t kShardedRecordFormat = 2;
 constexpr size_t kLongestName = 63;
+constexpr char kPlainOrigin = 2;
 
 }  // namespace
 
@@ -31,6 +32,13 @@ raft::ConfState ConfOf(const Placement& placement) {
 bool StoreRecord::IsHolder(NodeId member) const {
   return std::ranges::binary_search(holders, member);
 }
+
+GroupId StoreRecord::began_in() const {
+  if (!origin.starts_with(kPlainOrigin) || kind != kShardedKind) return group;
+  return GroupId(WireReader(std::string_view(origin).substr(1)).Varint());
+}
+
+std::string OriginInPlain(GroupId group) { return kPlainOrigin + codec::Encode(group); }
 
 bool StoreMap::Add(StoreRecord record) {
   const GroupId group = record.group;

@@ -47,7 +47,8 @@ struct Placement {
 raft::ConfState ConfOf(const Placement& placement);
 
 struct StoreRecord {
-  // These never change. No other store ever gets the same group, not even one of the same name.
+  // No other store ever gets the same group, not even one of the same name. These change only when
+  // a plain store becomes the first shard of a new root.
   GroupId group = {};
   std::string name = {};
   std::string kind = {};
@@ -72,6 +73,8 @@ struct StoreRecord {
   bool balanced = false;  // the balancer may move it, and split or merge its shards
 
   bool is_shard() const { return owner != GroupId(); }
+  // The group in which the store began. It is another one for the root of a store that was plain.
+  GroupId began_in() const;
   bool moving() const { return least_voters != 0; }
   bool IsHolder(NodeId member) const;
   // Whether this member must keep a copy with data.
@@ -108,6 +111,9 @@ class StoreMap {
 Status CheckName(std::string_view name);
 // Such as "shop.3". It never passes CheckName.
 std::string ShardName(std::string_view store, uint64_t number);
+
+// For StoreRecord::origin of a root whose first shard is the plain store `group`.
+std::string OriginInPlain(GroupId group);
 
 // The readers return nothing if the bytes are malformed.
 std::string EncodeRecord(const StoreRecord& record);

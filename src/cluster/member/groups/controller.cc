@@ -28,7 +28,7 @@ void Controller::Look() {
   });
   placement::Planner planner(
       map, first->cluster(), first->versions(), [this](NodeId id) { return host_.Reaches(id); },
-      host_.env.executor.random());
+      host_.env.executor.random(), host_.map.zone_of());
   for (const auto& [group, store] : map.all()) {
     if (begun_.size() >= kMovesAtOnce && !begun_.contains(group)) continue;
     const placement::Placement wanted = planner.Choose(store.copies, store.wanted.members);

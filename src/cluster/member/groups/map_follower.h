@@ -42,6 +42,8 @@ class MapFollower {
   GroupMember* first() const;
 
   const placement::StoreMap& map() const { return catalog_.map; }
+  // As placement::ZoneOf, for all who choose members. It may be empty.
+  std::function<std::string(NodeId)>& zone_of() { return zone_of_; }
   bool doubtful() const { return catalog_.doubtful; }
   bool Rejoins(GroupId group) const { return catalog_.rejoining.contains(group); }
   // A leader has readmitted the copy. `done` runs when that is durable.
@@ -71,6 +73,7 @@ class MapFollower {
   const MemberOptions& options_;
   const std::string folder_;
   const std::function<void()> on_change_;
+  std::function<std::string(NodeId)> zone_of_;
   GroupMember* first_ = nullptr;
   Catalog catalog_;         // as the disk holds it
   bool confirmed_ = false;  // the first group's map is newer than any that the catalog has lost

@@ -18,6 +18,12 @@ constexpr size_t kMaxStores = 4096;
 // For a planned front end. Once a user has a name, it can no longer be reserved.
 constexpr std::string_view kFilesStore = "files";
 
+Status TooManyStores() {
+  return {StatusCode::kResourceExhausted, "a cluster can have at most " +
+                                              std::to_string(kMaxStores) +
+                                              " named stores; each shard counts as one"};
+}
+
 uint32_t CopiesOf(const Where& where, const placement::Placement& chosen) {
   return where.members.empty() ? where.copies : static_cast<uint32_t>(chosen.members.size());
 }
@@ -57,9 +63,7 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
   }
   if (map_.map().all().size() + store.shards >= kMaxStores &&
       map_.map().Find(store.name) == nullptr) {
-    return Status(StatusCode::kResourceExhausted, "a cluster can have at most " +
-                                                      std::to_string(kMaxStores) +
-                                                      " named stores; each shard counts as one");
+    return TooManyStores();
   }
   GroupMember& group = *map_.first();
   if (store.kind != placement::kEtcdKind && IsForNamedStores(store.kind)) {
@@ -75,7 +79,7 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
     }
   }
   placement::Planner planner(map_.map(), group.cluster(), group.versions(), reachable_,
-                             executor_.random());
+                             executor_.random(), map_.zone_of());
   std::vector<placement::Placement> shards(store.shards);
   for (placement::Placement& shard : shards) shard = PlaceWith(planner, store.where, {});
   const placement::Placement wanted = PlaceWith(planner, store.where, {});
@@ -124,6 +128,15 @@ void StoreAdmin::SetBalanced(std::string name, bool on, env::Time deadline, Done
          });
 }
 
+void StoreAdmin::MakeSharded(std::string name, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done),
+         [this](const StoreRecord& store) -> Result<MapCommand> {
+           if (Status s = map_.first()->versions().Check(version::kFifth); !s.ok()) return s;
+           if (map_.map().all().size() >= kMaxStores) return TooManyStores();
+           return MapCommand(placement::MakeSharded{store.group});
+         });
+}
+
 // The command is made from a fresh map, and fresh members.
 void StoreAdmin::Submit(env::Time deadline, Done done, MakeCommand make) {
   map_.Refresh(deadline, [this, deadline, done = std::move(done),
@@ -153,7 +166,7 @@ placement::Placement StoreAdmin::Place(const Where& where,
                                        const std::vector<NodeId>& present) const {
   GroupMember& first = *map_.first();
   placement::Planner planner(map_.map(), first.cluster(), first.versions(), reachable_,
-                             executor_.random());
+                             executor_.random(), map_.zone_of());
   return PlaceWith(planner, where, present);
 }
 

@@ -63,6 +63,10 @@ class StoreAdmin {
   void Move(std::string name, Where where, env::Time deadline, Done done);
   void SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done);
   void SetBalanced(std::string name, bool on, env::Time deadline, Done done);
+  // A plain store gets a root, which then adopts it as its only shard.
+  void MakeSharded(std::string name, env::Time deadline, Done done);
+  // New copies then go to different zones. Null ends that.
+  void SetZones(std::function<std::string(NodeId)> zone_of) { map_.zone_of() = std::move(zone_of); }
   // Ok: Host::stores() shows all changes that any member acknowledged before this call. Use it
   // before a list of stores, and before telling a client that a store is unknown.
   void Refresh(env::Time deadline, MapFollower::Done done) {

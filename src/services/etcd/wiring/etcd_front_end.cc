@@ -20,7 +20,9 @@ Damage DamageOf(const member::HostView& host, const member::GroupMember& group) 
 
 // It has the id, so that the tokens of a removed store open no later one of the same name.
 std::string RealmOf(const member::GroupMember& group) {
-  return group.id() == kFirstGroup ? "" : group.name() + "." + std::to_string(group.id().value);
+  return group.id() == kFirstGroup
+             ? ""
+             : group.name() + "." + std::to_string(group.record().began_in().value);
 }
 
 }  // namespace
@@ -60,8 +62,10 @@ EtcdFrontEnd::~EtcdFrontEnd() {
   apis_.clear();
 }
 
-StoreApi* EtcdFrontEnd::first() {
-  const auto found = apis_.find(kFirstGroup);
+StoreApi* EtcdFrontEnd::first() { return Find(kFirstGroup); }
+
+StoreApi* EtcdFrontEnd::Find(GroupId group) {
+  const auto found = apis_.find(group);
   return found == apis_.end() ? nullptr : &found->second;
 }
 
@@ -169,7 +173,8 @@ void EtcdFrontEnd::OnStoresChanged() {
   for (auto& [id, api] : apis_) {
     if (id == kFirstGroup) continue;
     api.Review();
-    api.services().quota().SetLimit(QuotaOf(id));
+    // A store that has become a shard has the quota of a shard instead.
+    api.services().quota().SetLimit(api.group().record().is_shard() ? -1 : QuotaOf(id));
   }
 }
 

@@ -53,6 +53,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
 
   // The default store's API. Null if its group could not be opened again; the process then restarts.
   StoreApi* first();
+  // Null: the group has no API here.
+  StoreApi* Find(GroupId group);
   // Runs `extend` for that API now, and whenever it is made anew.
   void ExtendFirst(std::function<void(StoreApi&)> extend);
   // The same for the API of every store.

@@ -113,7 +113,8 @@ void StoreApi::OnReplicaChanged() {
 void StoreApi::Review() {
   const replica::Replica& replica = group_.replica();
   const bool served = serves_;
-  const bool able = !retired_ && !removed() && group_.serves() && replica.health().ok();
+  const bool able =
+      !retired_ && !barred_ && !superseded() && group_.serves() && replica.health().ok();
   serves_ = !named() || (able && (served || may_begin_()));
   if (replica.leader() != kNobody) {
     had_leader_ = true;
@@ -137,9 +138,28 @@ void StoreApi::Retire() {
   Review();
 }
 
+void StoreApi::SetBarred(bool on) {
+  if (std::exchange(barred_, on) == on) return;
+  Review();
+  if (on) HandOver();
+  site_.Close(on ? EtcdError(Reason::kStopped) : OkStatus());  // Ok opens it again
+  Review();
+}
+
+bool StoreApi::superseded() const {
+  const placement::StoreRecord* const store = host_.stores().Find(group_.id());
+  return named() && (store == nullptr || store->is_shard());
+}
+
+bool StoreApi::removed() const {
+  if (!superseded()) return false;
+  const placement::StoreRecord* const store = host_.stores().Find(name_);
+  return store == nullptr || store->began_in() != group_.id();
+}
+
 bool StoreApi::HandOver() {
   // Its calls must not go on in a new store of the same name.
-  if (removed()) site_.Close(NoSuchStore(group_.name()));
+  if (removed()) site_.Close(NoSuchStore(name_));
   return !serves_ && (site_.HandOver() > 0 || api_.has_claims());
 }
 

@@ -61,19 +61,25 @@ class StoreApi {
   void Review();
   // The process stops: a named store serves no more.
   void Retire();
+  // While this is on, the group's state is not the store's, so no call may see it. Open calls go on
+  // elsewhere, or end at once. Do not call this from a handler.
+  void SetBarred(bool on);
   // Unless it serves, gives up the calls that can go on elsewhere. Returns whether work remains. Do
   // not call this from a handler.
   bool HandOver();
 
  private:
   bool named() const { return group_.id() != kFirstGroup; }
-  bool removed() const { return named() && host_.stores().Find(group_.id()) == nullptr; }
+  // Whether the map has removed the store, or has given its name to a root.
+  bool superseded() const;
+  bool removed() const;
   Parts PartsOf(const Surroundings& around);
   void OnReplicaChanged();
   void Settle();
 
   const member::HostView& host_;
   member::GroupMember& group_;
+  const std::string name_ = group_.name();
   const std::unique_ptr<auth::Login> login_;
   const std::function<void()> replica_changed_, leaving_;
   const std::function<bool()> may_begin_;
@@ -82,7 +88,7 @@ class StoreApi {
   http::Site site_;
   EtcdApi api_;
   std::vector<std::shared_ptr<void>> kept_;
-  bool serves_ = false, retired_ = false, had_leader_ = false;
+  bool serves_ = false, retired_ = false, barred_ = false, had_leader_ = false;
   // Clients should notice neither the first election nor a handover, as in a move. So a leader
   // counts as missing only from this time on.
   env::Time leader_due_ = env::Time::Never();

@@ -91,10 +91,10 @@ StoreRouter::Started StoreRouter::Lead(const http::CallInfo& info, relay::Search
                                        http::FollowingReceiver* receiver) {
   if (info.site.empty() || info.site == placement::kDefaultStore)
     return Take(kFirstGroup, info, receiver);
-  const placement::StoreMap& map = host_.stores();
-  const placement::StoreRecord* const store =
-      search.group ? map.Find(*search.group) : map.Find(info.site);
-  if (store == nullptr) return search.group ? NoSuchStore(info.site) : Inquire(info.site, search);
+  const placement::StoreRecord* const store = host_.stores().Find(info.site);
+  if (search.group && (store == nullptr || store->began_in() != *search.group))
+    return NoSuchStore(info.site);
+  if (store == nullptr) return Inquire(info.site, search);
   if (!placement::HasEtcdApi(store->kind)) {
     // The call came before the site that stands in front of this store.
     if (http::Site* const front = sites_.Find(store->name)) return front->Take(info, receiver);
