@@ -26,7 +26,7 @@ struct SessionOptions {
   env::Duration keep_alive = env::seconds(2);
   env::Duration retry = env::milliseconds(200);
   std::string master_key_file{};     // empty: there is none
-  env::FileSystem* files = nullptr;  // to read that
+  env::FileSystem* files = nullptr;  // to read that; null: a member gives it each extent's key
   std::string name{};                // of this process, for the status
 };
 

@@ -26,8 +26,7 @@ class SavedCluster {
   // All bytes of a slice that a saved store names, so ask for a few MiB at most. A file has no bytes:
   // they come from the disks of the running cluster. DataLoss: they are gone.
   virtual Result<std::string> Read(const objects::Slice& slice) = 0;
-  // Decrypts a file system's inline data, whose place in a key stream is `place`. This and Read give
-  // PermissionDenied without the master key.
+  // Decrypts a file system's inline data, whose place in a key stream is `place`.
   virtual Status Decrypt(const objects::Slice& /*place*/, std::string* /*bytes*/) {
     return {StatusCode::kUnimplemented, "this kind of backup cannot be decrypted"};
   }
