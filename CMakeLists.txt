@@ -78,7 +78,7 @@ find_package(OpenSSL REQUIRED)
 
 set(folders
   base env env/posix env/posix/guard env/posix/replay env/sim raft
-  net/tls net/transport net/http net/relay net/framing
+  net/tls net/bridge net/transport net/http net/relay net/framing
   replication/wal replication/snapshot replication/replica
   library/node library
   store/mvcc store/alarm store/auth store/auth/login store/lease

@@ -10,7 +10,7 @@ from sources import check_all, includes_of, is_test
 # "." stands for the files in the folder itself.
 LAYERS = {
     "src": "base < env raft < net < replication < library store < cluster < objects < services < program",
-    "src/net": "framing tls < transport http < relay",
+    "src/net": "framing tls < bridge transport http < relay",
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
     "src/store": "command mvcc < alarm auth lease",

@@ -5,7 +5,7 @@ cairn_library(member_parts
     rehearsal.cc reserve_file.cc repair/recheck.cc repair/scrubber.cc snapshots/snapshot_fetcher.cc
     snapshots/snapshot_link.cc snapshots/snapshot_search.cc snapshots/snapshot_source.cc snapshots/snapshots.cc
   DEPS cairn_snapshot cairn_apply cairn_auth cairn_leader cairn_version cairn_membership cairn_placement
-    cairn_mvcc cairn_replica cairn_transport cairn_wal absl::strings)
+    cairn_bridge cairn_mvcc cairn_replica cairn_transport cairn_wal absl::strings)
 
 cairn_library(member
   SOURCES cluster_duties.cc disk_room.cc groups/controller.cc repair/failure_handler.cc group_member.cc host.cc

@@ -23,6 +23,7 @@
 #include "src/cluster/member/rehearsal.h"
 #include "src/cluster/member/repair/scrubber.h"
 #include "src/env/env.h"
+#include "src/net/bridge/bridges.h"
 #include "src/net/transport/transport.h"
 #include "src/replication/replica/neighbours.h"
 #include "src/store/mvcc/memory/memory_budget.h"
@@ -73,6 +74,8 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   const MemberOptions& options() const { return options_; }
   wal::Wal& wal() { return log_->wal(); }
   const transport::Transport& transport() const { return *transport_; }
+  // The link to this peer is broken, and a third member carries the connections.
+  bool IsBridged(NodeId peer) const;
 
   // See src/net/transport/notice.h. They also flow when the replica has stopped.
   using NoticeObserver = std::function<void(NodeId from, uint8_t kind, std::string_view payload)>;
@@ -86,6 +89,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   Status Start();
   HostParts Parts();
   Status Listen(const membership::Cluster& cluster);
+  bridge::Routes BridgeRoutes();
   void StartParts();
   void MakeClock();
   void WatchDisks();
@@ -100,6 +104,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   bool HasOpenCalls(GroupMember& leaving) override;
   void OnMapChanged();
   void LookAtStores();
+  void AwaitShortManifests();
 
   // Checks whether this process is still a member, and whether others vote.
   void LookAtMembers();
@@ -126,6 +131,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   env::TurnTask tell_of_stores_;
   bool removed_ = false;
   bool restarts_ = false;
+  bool short_manifests_ = false;
   bool looks_at_stores_ = false;  // the timer for that runs
   version::Version followed_;     // the agreed version, as the other groups were told
   NoticeObserver notice_observer_;
@@ -135,6 +141,7 @@ class Host final : public HostView, private transport::Receiver, private GroupOb
   std::unique_ptr<MemberLog> log_;
   std::unique_ptr<MapFollower> map_;
   std::optional<HostParts> parts_;
+  std::unique_ptr<bridge::Bridges> bridges_;
   std::unique_ptr<transport::Transport> transport_;
   std::unique_ptr<transport::Sender> interposed_;  // null unless the options ask for it
   std::unique_ptr<LocalGroups> groups_;

@@ -45,6 +45,7 @@ class PeerAddresses {
   transport::Receiver::Stranger OnStranger(NodeId node, const std::vector<std::string>& urls);
   void OnAnnounced(NodeId node, const std::vector<std::string>& urls);
   bool WasRemoved(NodeId node) const { return cluster_ != nullptr && cluster_->Removed(node); }
+  const std::map<NodeId, std::vector<env::Address>>& peers() const { return peers_; }
 
  private:
   using Addresses = std::vector<env::Address>;

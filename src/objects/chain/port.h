@@ -11,6 +11,7 @@
 #include "src/env/executor.h"
 #include "src/env/network.h"
 #include "src/env/time.h"
+#include "src/net/bridge/bridges.h"
 
 namespace cairn::objects {
 
@@ -80,6 +81,9 @@ struct Port {
   // A change ends the connections of those who have left it. Null: none is known.
   std::shared_ptr<const Roster> roster = nullptr;
   Authority* authority = nullptr;  // whom its servers ask; set it if the port serves tokens
+  // `network`, with ways around broken links.
+  std::shared_ptr<bridge::Bridges> bridges =
+      bridge::Bridges::Make(executor, network, bridge::PortKind::kData);
 };
 
 }  // namespace cairn::objects

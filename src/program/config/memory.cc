@@ -15,9 +15,10 @@ constexpr uint64_t kMostAnswers = 512 << 20;
 constexpr uint64_t kMostWatches = 512 << 20;
 constexpr uint64_t kMostCommands = 256 << 20;
 constexpr uint64_t kMostBuffers = 512 << 20;
-// The memory of all else, whatever the limit: indexes, the log, connections. A member with
+// The memory of all else, whatever the limit: kLeastIndexes, the log, connections. A member with
 // little more than this exceeds its limit.
 constexpr uint64_t kRest = 96 << 20;
+constexpr uint64_t kLeastIndexes = 16 << 20;
 
 }  // namespace
 
@@ -41,6 +42,7 @@ Memory ShareMemory(uint64_t given, bool with_buffers) {
           .value_cache = part(given / 8, kMostValues),
           .window = part(given / 32, kMostWindow),
           .file_blocks = part(given / 32, kMostFileBlocks),
+          .file_indexes = part(kLeastIndexes + given / 48, UINT64_MAX),
           .clients = part(given / 12, kMostClientBytes),
           .answers = part(given / 16, kMostAnswers),
           .watches = part(given / 32, kMostWatches),

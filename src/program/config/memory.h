@@ -8,10 +8,11 @@
 namespace cairn::config {
 
 struct Memory {
-  size_t key_table = 0;    // StoreOptions
-  size_t value_cache = 0;  // the same
-  size_t window = 0;       // of one window; there are up to four
-  size_t file_blocks = 0;  // the cache of the tables' blocks
+  size_t key_table = 0;     // StoreOptions
+  size_t value_cache = 0;   // the same
+  size_t window = 0;        // of one window; there are up to four
+  size_t file_blocks = 0;   // the cache of the tables' blocks
+  size_t file_indexes = 0;  // that of their indexes and filters
 
   size_t clients = 0;  // http::Options: incoming requests, and answers that wait for their readers
   size_t answers = 0;  // etcd::Limits: answers being made
@@ -29,7 +30,7 @@ uint64_t PhysicalMemoryBytes();
 uint64_t MemoryGiven(uint64_t limit, uint64_t machine);
 
 // Divides what remains after about 100 MB for everything else. The store's parts stop growing at
-// 1.4 GiB, those for clients at 6 GiB. The key table is the exception. It only takes memory for
+// 1.4 GiB, those for clients at 6 GiB. The key table and the indexes are exceptions. They only take memory for
 // existing keys, and looking up a key in the files costs ten times as much as a put.
 Memory ShareMemory(uint64_t given, bool with_buffers = false);
 

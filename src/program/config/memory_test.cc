@@ -24,7 +24,7 @@ TEST(MemoryTest, TheSumLeavesRoomForTheRest) {
     const uint64_t caused_by_clients =
         share.clients + share.answers + share.watches + 2 * share.commands;
     EXPECT_GE(caused_by_clients, store / 4) << given;
-    EXPECT_LE(store + caused_by_clients + (96 << 20), given) << given;
+    EXPECT_LE(store + share.file_indexes + caused_by_clients + (80 << 20), given) << given;
   }
 }
 
@@ -34,11 +34,12 @@ TEST(MemoryTest, KeysOfFourTimesTheMemoryFit) {
   EXPECT_GE(ShareMemory(1 << 30).key_table, (size_t{4} << 20) * mvcc::KeyTable::Cost(16));
 }
 
-TEST(MemoryTest, WithPlentyOnlyTheKeyTableGrows) {
+TEST(MemoryTest, WithPlentyOnlyKeyTableAndIndexesGrow) {
   const Memory some = ShareMemory(uint64_t{2} << 30), plenty = ShareMemory(uint64_t{64} << 30);
   EXPECT_EQ(plenty.value_cache, some.value_cache);
   EXPECT_EQ(plenty.window, some.window);
   EXPECT_EQ(plenty.file_blocks, some.file_blocks);
+  EXPECT_GT(plenty.file_indexes, 16 * some.file_indexes);
   EXPECT_GT(plenty.key_table, 32 * some.key_table);
 }
 

@@ -52,7 +52,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
   options.store_folder = dir.store_dir();
   const config::Memory memory = MemoryOf(config);
   options.files = member::RealFilesKind(config::ShareDescriptors(config.open_files).store_files,
-                                        memory.file_blocks);
+                                        memory.file_blocks, memory.file_indexes);
   options.store.key_table_bytes = memory.key_table;
   options.store.value_cache_bytes = memory.value_cache;
   options.store.cached_first_windows = 1;

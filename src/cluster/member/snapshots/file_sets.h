@@ -27,7 +27,8 @@ struct FilesKind {
 // The files of a real member: tables. `open` first converts a set of RocksDB, which takes long. (In a
 // file of its own, so that the simulator need not link RocksDB.) All sets share the descriptors and
 // the cache.
-FilesKind RealFilesKind(int descriptors = 512, size_t block_cache_bytes = 32 << 20);
+FilesKind RealFilesKind(int descriptors = 512, size_t block_cache_bytes = 32 << 20,
+                        size_t index_bytes = 64 << 20);
 // For the simulator and tests: always tables, in files of about this size.
 FilesKind SimFilesKind(uint64_t file_bytes = 1 << 20);
 

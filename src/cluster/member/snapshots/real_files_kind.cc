@@ -9,11 +9,11 @@
 
 namespace cairn::member {
 
-FilesKind RealFilesKind(int descriptors, size_t block_cache_bytes) {
+FilesKind RealFilesKind(int descriptors, size_t block_cache_bytes, size_t index_bytes) {
   using OpenedFiles = Result<std::unique_ptr<mvcc::SortedFiles>>;
-  // All copies of this kind, and so all stores, share the cache and the descriptors.
-  const mvcc::tables::Options tables{.commons =
-                                         mvcc::tables::NewCommons(block_cache_bytes, descriptors)};
+  // All copies of this kind, and so all stores, share the caches and the descriptors.
+  const mvcc::tables::Options tables{
+      .commons = mvcc::tables::NewCommons(block_cache_bytes, descriptors, index_bytes)};
   FilesKind kind;
   kind.open = [tables](env::FileSystem& files, const std::string& set) -> OpenedFiles {
     const Result<bool> is_old = mvcc::IsRocksDb(files, set);

@@ -40,6 +40,7 @@ class ForwardingFiles : public SortedFiles {
   Status VerifyPart(const Part& part) override { return files_->VerifyPart(part); }
   uint64_t RoomBytes() override { return files_->RoomBytes(); }
   bool SurvivesLackOfRoom() override { return files_->SurvivesLackOfRoom(); }
+  void AllowShortManifest() override { files_->AllowShortManifest(); }
 
  protected:
   SortedFiles& files() const { return *files_; }

@@ -156,6 +156,8 @@ class SortedFiles {
   virtual uint64_t RoomBytes() { return UINT64_MAX; }
   // True: a batch that has failed with ResourceExhausted has changed nothing, and may be repeated.
   virtual bool SurvivesLackOfRoom() { return false; }
+  // No program before format version 5 will read these files or their checkpoints. On any thread.
+  virtual void AllowShortManifest() {}
 };
 
 // A walk steps over this many versions of a key before it seeks, which costs more than a step.

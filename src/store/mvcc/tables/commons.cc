@@ -6,8 +6,8 @@
 
 namespace cairn::mvcc::tables {
 
-std::shared_ptr<Commons> NewCommons(size_t cache_bytes, int descriptors) {
-  return std::make_shared<Commons>(cache_bytes, descriptors);
+std::shared_ptr<Commons> NewCommons(size_t cache_bytes, int descriptors, size_t index_bytes) {
+  return std::make_shared<Commons>(cache_bytes, descriptors, index_bytes);
 }
 
 size_t BlockCache::SlotOf(uint64_t file, uint64_t offset) const {
@@ -27,6 +27,42 @@ void BlockCache::Add(uint64_t file, uint64_t offset, SharedBuffer block) {
   Slot other{file, offset, std::move(block)};  // the old block is freed outside the lock
   const std::lock_guard lock(mutexes_[at % mutexes_.size()]);
   std::swap(slots_[at], other);
+}
+
+IndexCache::Slot::~Slot() {
+  const std::lock_guard lock(cache_.mutex_);
+  if (bytes_ == nullptr) return;
+  cache_.bytes_ -= bytes_->size();
+  cache_.filled_.erase(place_);
+}
+
+SharedString IndexCache::Slot::Find() {
+  const std::lock_guard lock(mutex_);
+  used_ = true;
+  return bytes_;
+}
+
+void IndexCache::Slot::Fill(SharedString bytes) {
+  std::vector<SharedString> dropped;  // they are freed outside the lock
+  const std::lock_guard all(cache_.mutex_);
+  if (bytes_ != nullptr) return;
+  std::list<Slot*>& filled = cache_.filled_;
+  for (size_t chances = filled.size(); !filled.empty() && !cache_.HasRoom(bytes->size());) {
+    Slot& oldest = *filled.front();
+    const std::lock_guard lock(oldest.mutex_);
+    if (std::exchange(oldest.used_, false) && chances > 0) {
+      --chances;
+      filled.splice(filled.end(), filled, filled.begin());
+    } else {
+      cache_.bytes_ -= dropped.emplace_back(std::exchange(oldest.bytes_, nullptr))->size();
+      filled.pop_front();
+    }
+  }
+  cache_.bytes_ += bytes->size();
+  place_ = filled.insert(filled.end(), this);
+  const std::lock_guard lock(mutex_);
+  bytes_ = std::move(bytes);
+  used_ = false;
 }
 
 }  // namespace cairn::mvcc::tables

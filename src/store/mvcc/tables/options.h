@@ -10,8 +10,9 @@ namespace cairn::mvcc::tables {
 inline constexpr size_t kLargeValueBytes = 512;
 
 struct Commons;
-// One cache for blocks, and this many descriptors. Further files are opened for each read.
-std::shared_ptr<Commons> NewCommons(size_t cache_bytes, int descriptors);
+// One cache for blocks, one for indexes and filters, and this many descriptors. Further files are opened for each read.
+std::shared_ptr<Commons> NewCommons(size_t cache_bytes, int descriptors,
+                                    size_t index_bytes = 64 << 20);
 
 struct Options {
   size_t block_bytes = 4096;
@@ -37,7 +38,7 @@ inline Options SmallOptions(uint64_t file_bytes = 1 << 20) {
           .step_bytes = file_bytes / 4,
           .merge_width = 2,
           .most_runs = 8,
-          .commons = NewCommons(256 << 10, 8)};
+          .commons = NewCommons(256 << 10, 8, 256 << 10)};
 }
 
 }  // namespace cairn::mvcc::tables

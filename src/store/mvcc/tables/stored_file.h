@@ -65,6 +65,7 @@ class StoredFile {
   uint64_t bytes() const { return bytes_; }
   const std::string& path() const { return path_; }
   std::string_view name() const { return std::string_view(path_).substr(site_.folder.size() + 1); }
+  IndexCache& indexes() const { return site_.options.commons->indexes; }
   // Ok if the file exists and has its size.
   Status CheckSize() const;
   // Ok if the place lies inside the file.
