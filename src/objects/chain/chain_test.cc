@@ -306,7 +306,7 @@ class ChainTest : public testing::Test {
     const Place place{DiskOf(to), 2, records_.disks[to].address};
     std::vector<Place>& places = records_.extents.at(extent).chain.places;
     Status status = Call<Status>(gateway_, [&](auto done) {
-      members_[gateway_]->client->Pull(extent, place, places, live, partial, done);
+      members_[gateway_]->client->Pull(extent, place, places, live, {partial}, done);
     });
     if (status.ok()) places = {place};
     return status;
@@ -799,7 +799,7 @@ TEST_F(ChainTest, APullLeavesTimeForClientsAndEndsWithItsCopy) {
   const std::vector<Place> from = records_.extents.at(extent).chain.places;
   const auto pull = [&](uint32_t generation, auto done) {
     members_[0]->client->Pull(extent, {DiskOf(3), generation, records_.disks[3].address}, from,
-                              {{0, 1024}}, false, done);
+                              {{0, 1024}}, {}, done);
   };
   const auto time_of = [&](uint32_t generation) {
     const env::Time began = world_->now();
@@ -852,7 +852,7 @@ TEST_F(ChainTest, TwoDisksPullFromEachOtherInLittleMemory) {
   On(gateway_, [&] {
     for (const size_t i : {0, 1}) {
       members_[gateway_]->client->Pull(extent, {DiskOf(i), 2, records_.disks[i].address},
-                                       {records_.disks[1 - i]}, {{0, 256}}, false,
+                                       {records_.disks[1 - i]}, {{0, 256}}, {},
                                        [&](const Status& status) { outcomes.push_back(status); });
     }
   });

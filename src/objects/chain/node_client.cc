@@ -37,9 +37,9 @@ class PortNodeClient final : public NodeClient {
   }
 
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
-            bool partial, Confirm done) override {
+            PullManner manner, Confirm done) override {
     Order(to, FrameType::kPull,
-          EncodeFields(to.disk, CopyId{extent, to.generation}, from, live, partial),
+          EncodeFields(to.disk, CopyId{extent, to.generation}, from, live, manner.partial),
           std::move(done));
   }
 

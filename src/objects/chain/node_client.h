@@ -34,6 +34,11 @@ struct NodeReport {
   std::vector<DiskReport> disks;  // those that the node serves; a missing one is left out
 };
 
+struct PullManner {
+  bool partial = false;  // it leaves holes instead of failing with DataLoss
+  bool urgent = false;   // it does not yield to clients
+};
+
 class NodeClient {
  public:
   template <class T>
@@ -59,13 +64,15 @@ class NodeClient {
   // the same disk. Ok: the copy is durable. DataLoss: all sources answer, and none has some block.
   // ResourceExhausted: the disk is full. After an error, repeat the order or delete the copy.
   //
-  // A `partial` pull leaves holes instead of failing with DataLoss. A copy that exists stays as it is.
+  // A copy that exists stays as it is. If `to` is a fragment, `from` has either whole copies or
+  // fragments of its stripe.
   //
   // It takes as long as it needs. A disk runs one pull at a time, and queues the others.
   virtual void Pull(ExtentId extent, const Place& to, std::vector<Place> from,
-                    std::vector<BlockRange> live, bool partial, Confirm done) = 0;
+                    std::vector<BlockRange> live, PullManner manner, Confirm done) = 0;
   // Reads the blocks `live` (in order, without overlap) past the page cache, and gives those that
   // are wrong, unreadable or absent. A disk verifies one copy at a time, and queues the others.
+  // A fragment's blocks count within its file. It also gives its fillers, with kExtentBlocks added.
   virtual void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
                       Answer<std::vector<BlockRange>> done) = 0;
 };

@@ -50,7 +50,7 @@ struct PortOptions {
   env::Duration seal_after = env::seconds(300);
   // An upload that has no chain for so long fails, and so does a read that no copy answers.
   env::Duration give_up_after = env::seconds(10);
-  // The share of a disk's time that repairs, moves and scrubs take while clients use it too.
+  // The share of a disk's time that repairs, moves and scrubs keep, however busy clients are.
   double background_share = 0.4;
 };
 

@@ -22,9 +22,6 @@ constexpr uint64_t kOwnSlackBlocks = (uint64_t{1} << 30) / kBlockBytes;
 bool IsOrderedOut(const pb::DiskRecord& disk) { return disk.drain() == pb::DiskRecord::ORDERED; }
 bool IsSound(FoundDisk found) { return found.disk->drain() == pb::DiskRecord::NONE; }
 
-bool Stays(const pb::DiskRecord& disk) {
-  return disk.state() != pb::DiskRecord::REMOVED && !IsOrderedOut(disk);
-}
 bool IsMachine(const pb::NodeRecord& node) { return absl::c_any_of(node.disks(), Stays); }
 
 // Whether a copy on `one` would fail together with another. `by_disk`: there is only one machine.

@@ -36,6 +36,9 @@ inline uint64_t CapacityOf(const pb::DiskRecord& disk) {
   return 1 + disk.blocks() + disk.free_bytes() / kBlockBytes;
 }
 
+inline bool Stays(const pb::DiskRecord& disk) {
+  return disk.state() != pb::DiskRecord::REMOVED && disk.drain() != pb::DiskRecord::ORDERED;
+}
 // Those with a disk that no operator drains.
 uint32_t CountMachines(const NodeRecords& nodes);
 // How many copies of an extent a machine may have. More than 1 only if it is the only one.
@@ -46,13 +49,24 @@ uint32_t WantedCopies(const NodeRecords& nodes);
 // recorded number rises as far as the copies leave half of the room free.
 uint32_t PlanDiskCopies(const pb::NodeRecord& started, const pb::LedgerState& state,
                         const NodeRecords& nodes, uint32_t chosen, bool shares_room);
+// The first k good fragments of a stripe count as one copy, and each further one as another.
 uint32_t GoodCopies(const pb::ExtentRecord& extent);
+uint32_t WantedCopiesOf(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+inline bool HasAllCopies(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
+  return GoodCopies(extent) >= WantedCopiesOf(extent, nodes);
+}
+inline uint32_t BlocksOfEachCopy(const pb::ExtentRecord& extent) {
+  return extent.has_stripe() ? extent.fragment_blocks() : extent.live_blocks();
+}
 uint64_t MissingCopies(const pb::LedgerState& state, const NodeRecords& nodes);
 inline bool IsDead(const pb::ExtentRecord& extent) {
   return extent.session() == 0 && extent.references() == 0;
 }
 inline bool IsMove(const pb::Copy& copy) {
   return copy.state() == pb::Copy::PENDING && copy.replaces() != 0;
+}
+inline bool IsRecoding(const pb::Copy& copy) {
+  return copy.state() == pb::Copy::PENDING && copy.recodes();
 }
 // Whether it has enough good copies without that of `disk`, and those that operators drain.
 bool CanSpare(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
@@ -68,6 +82,10 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
                                           const NodeRecords& nodes);
 // The disk that should pull a copy of a sealed extent now, if any.
 std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+// What it should pull: the high bits of a fragment's generation, or 0 for a whole copy.
+uint32_t FragmentToRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes);
+// That many disks for a conversion, as far apart as can be. Empty: there are too few now.
+std::vector<uint64_t> SpreadDisks(uint32_t count, uint64_t seed, const NodeRecords& nodes);
 // Whether that disk should keep the rest, if some blocks are in no copy.
 bool WantsPartialCopy(const pb::ExtentRecord& extent, const NodeRecords& nodes, uint64_t disk);
 // The disk that should take a backup's blocks of an extent without a good copy. Errors are as for

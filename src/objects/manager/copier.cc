@@ -43,7 +43,7 @@ env::Routine<Status> PullCopy(ManagerContext& context, uint64_t number, const pb
       !partial && !moves && WantsPartialCopy(*extent, context.nodes(), copy.disk());
   const env::Future<Status> pull;
   context.parts.nodes.Pull({number, extent->random()}, PlaceOf(copy, context.nodes()),
-                           std::move(sources), std::move(live), partial, pull.Setter());
+                           std::move(sources), std::move(live), {partial}, pull.Setter());
   const Status pulled = co_await pull;
   const bool lacks_blocks = wants_rest && pulled.code() == StatusCode::kDataLoss;
   const bool ignored = MUTATION("objects-failed-move-counts") && moves;

@@ -25,6 +25,10 @@ struct Figures {
   uint64_t queued_extents = 0;  // that wait for the collector
   uint64_t moving_copies = 0, moved_copies = 0, repaired_copies = 0, bad_blocks = 0;
   pb::ScrubRecord scrub;
+  pb::Coding coding;
+  std::vector<pb::Stripe> stripes;
+  uint64_t recoding_extents = 0;
+  pb::Stripe weakest;   // the least of each figure, over stripes and copies
   bool frozen = false;  // nothing is freed until `cairn objects resume`
 };
 

@@ -78,11 +78,11 @@ class FakeNodes final : public NodeClient {
     });
   }
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
-            bool partial, Confirm done) override {
+            PullManner manner, Confirm done) override {
     pulled.push_back(extent);
     Order(
         to, std::move(done),
-        [this, extent, to, from, live, partial](FakeDisk& disk) {
+        [this, extent, to, from, live, partial = manner.partial](FakeDisk& disk) {
           Blocks blocks;
           for (const BlockRange range : live) {
             for (uint32_t block = range.begin; block < range.end; ++block) {

@@ -11,6 +11,8 @@ inline constexpr char kRestore[] = "/cairnpb.Objects/Restore";
 // These answer with a cairnpb::Objects, from before their change.
 inline constexpr char kFigures[] = "/cairnpb.Objects/Figures";
 inline constexpr char kResume[] = "/cairnpb.Objects/Resume";
+// Takes an objects::pb::Coding. It may be repeated.
+inline constexpr char kCoding[] = "/cairnpb.Objects/Coding";
 // Ends the holds of backups. It may be repeated. The answer is empty.
 inline constexpr char kRelease[] = "/cairnpb.Objects/Release";
 // These two take a diskspb::Choice, and their answer has only the chosen disks.
