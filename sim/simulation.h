@@ -99,6 +99,10 @@ class Simulation {
   void BlockFor(env::sim::Host& from, env::sim::Host& to, env::Duration length);
   // Breaks the connections between `host` and all members.
   void ResetConnections(env::sim::Host& host);
+  // In every fourth run, two voters lose their link until MendLink. Both wait until the members'
+  // connections have followed. All progress that a run demands in between must come nonetheless.
+  bool BreakLink();
+  bool MendLink();
   // Of all members.
   void SetWallClocks(env::Duration offset);
 
@@ -115,6 +119,7 @@ class Simulation {
   RunResult Report();
 
   const Rules rules_;
+  std::optional<std::pair<size_t, size_t>> broken_link_;
   std::optional<Nemesis> nemesis_;  // SeedOrder says when it is made
 };
 

@@ -97,6 +97,8 @@ class Disk {
 
   // Holes and second names take no room.
   uint64_t used_bytes() const;
+  // What all reads have returned so far.
+  uint64_t read_bytes() const { return read_bytes_; }
 
  private:
   friend class SimFileSystem;
@@ -176,6 +178,7 @@ class Disk {
   std::vector<Change> changes_;  // directory changes, oldest first
   std::set<std::string> locks_;
   std::set<std::string> mount_points_;
+  uint64_t read_bytes_ = 0;
   bool lose_next_write_ = false;
   bool misdirect_next_write_ = false;
 };

@@ -37,6 +37,7 @@ class SimFile final : public BulkFile {
       return Status(StatusCode::kInternal, "input/output error");
     }
     inode_->data.copy(into.data(), n, offset);
+    disk_.read_bytes_ += n;
     return n;
   }
 
