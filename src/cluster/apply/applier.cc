@@ -7,6 +7,7 @@
 #include "src/base/wire.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/conf_record.h"
+#include "src/store/auth/directory.h"
 
 namespace cairn::apply {
 
@@ -30,6 +31,10 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
     return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
   }
   const command::Kind kind{static_cast<uint8_t>(command[0])};
+  if (kind == command::Kind::kClusterUsers && directory_ != nullptr) [[unlikely]] {
+    const bool taken = directory_->TakeCopy(context_->txn(), command.substr(1));
+    return End(EmptyReply(taken ? OkStatus() : command::Malformed()));
+  }
   return End(kind_.Apply(*context_, kind, command.substr(1)));
 }
 

@@ -30,6 +30,10 @@
 #include "src/replication/replica/state_machine.h"
 #include "src/store/mvcc/store.h"
 
+namespace cairn::auth {
+class Directory;
+}
+
 namespace cairn::apply {
 
 class Applier final : public replica::StateMachine {
@@ -48,6 +52,8 @@ class Applier final : public replica::StateMachine {
   // entry's transaction stays open for ever, so its changes can reach neither the files nor a later
   // transaction.
   void SetFailureObserver(FailureObserver observer) { failure_observer_ = std::move(observer); }
+  // For a machine that does not apply command::Kind::kClusterUsers itself.
+  void KeepUsersIn(auth::Directory* directory) { directory_ = directory; }
 
   Reply Apply(raft::EntryId id, std::string_view command, bool reply_wanted) override;
   Reply Continue() override;
@@ -87,6 +93,7 @@ class Applier final : public replica::StateMachine {
   mvcc::Store& store_;
   membership::Cluster& cluster_;
   KindApplier& kind_;
+  auth::Directory* directory_ = nullptr;
   const NodeId self_;
   const size_t slice_keys_;
   const bool first_group_;

@@ -30,7 +30,7 @@ Family FamilyOf(uint8_t part) {
 bool IsOfCluster(std::string_view name) {
   constexpr std::array<std::string_view, 5> kPrefixes = {"member/", "removed/", "version/",
                                                          "group/", "store/"};
-  return name == "conf" || name == "stores" ||
+  return name == "conf" || name == "stores" || name == auth::kCopyKey ||
          std::ranges::any_of(kPrefixes, [&](std::string_view p) { return name.starts_with(p); });
 }
 

@@ -204,6 +204,9 @@ void GroupMember::Observe() {
     if (!replica_->stopped().ok()) failures_->OnReplicaStopped();
     replica_observers_.Notify();
   });
+  directory().observers().Add(this, [this] {
+    if (!serves_) env_.executor.Post([this] { UpdateServes(); });
+  });
   replica_->SetConfObserver([this] { OnConfChanged(); });
   applier().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
   watch_hub().SetFailureObserver([this](const Status& why) { failures_->OnUnreadable(why); });
@@ -228,13 +231,22 @@ void GroupMember::OnConfChanged() {
   host_.conf_changed(id());
 }
 
+bool GroupMember::LacksUsers() const {
+  // Shards get the users from their root.
+  if (is_first() || record_.is_shard() || MUTATION("new-store-begins-open")) return false;
+  GroupMember* const first = host_.map.first();
+  const bool closed = host_.map.map().closed() || (first != nullptr && first->directory().closed());
+  return closed && state_->directory.copy_mark().origin != state_->cluster.id().value;
+}
+
 void GroupMember::UpdateServes() {
   bool serving = replica_->health().ok();
   if (serving && !is_first()) {
     const NodeId self = host_.options.self;
     const raft::ConfState conf = replica_->status().conf;
     const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
-    serving = !rejoining() && !leaves && std::ranges::binary_search(conf.voters, self);
+    serving = !rejoining() && !leaves && std::ranges::binary_search(conf.voters, self) &&
+              (serves_ || !LacksUsers());
   }
   if (std::exchange(serves_, serving) != serving) host_.serving_changed();
 }

@@ -53,6 +53,8 @@ class GroupMember final {
   // Whether new calls of clients should go to this copy. False while it is damaged or catching up
   // after a move, and shortly before a move takes it out of the group. Cheap.
   bool serves() const { return serves_; }
+  // The cluster is closed, and this copy has not got its users yet. It does not begin to serve.
+  bool LacksUsers() const;
   // The machine that StoreKind::make has returned.
   apply::KindApplier& kind_applier() { return *state_->kind_applier; }
   replica::Replica& replica() { return *replica_; }

@@ -96,6 +96,8 @@ Status Opener::Load(GroupState& state) const {
   state.kind_applier = *std::move(made);
   state.applier.emplace(*state.store, state.cluster, *state.kind_applier, host_.self,
                         options_.apply_slice_keys, state.group);
+  if (record_.kind != placement::kEtcdKind && record_.kind != placement::kShardedKind)
+    state.applier->KeepUsersIn(&state.directory);
   state.applier->SetMostAnswerBytes(options_.apply_answer_bytes);
   return OkStatus();
 }
@@ -202,7 +204,7 @@ GroupState::GroupState(env::Env env, GroupId id, const StoreKind& kind, const Ho
       // Clients compare the terms and revisions of answers that have the same cluster id.
       cluster(ClusterId(host.cluster.value + id.value - kFirstGroup.value), *store, host.members),
       alarms(*store),
-      directory(*store),
+      directory(*store, /*named=*/id != kFirstGroup),
       lessor(*store),
       versions(*store, host.speaks) {}
 

@@ -9,6 +9,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
+#include "src/store/auth/records.h"
 
 namespace cairn::placement {
 namespace {
@@ -147,6 +148,7 @@ StoreMap MapRecords::ReadHead() const {
 
 StoreMap MapRecords::Read() const {
   StoreMap map = ReadHead();
+  map.SetClosed(store_.System(auth::kClosedKey).has_value());
   store_.VisitSystem(kGroupPrefix, [&map](std::string_view, std::string_view bytes) {
     CHECK(map.Add(Decoded(bytes)), "two stores with one name");
   });

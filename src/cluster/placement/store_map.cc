@@ -93,6 +93,7 @@ std::optional<StoreRecord> DecodeRecord(std::string_view bytes) {
 std::string EncodeMap(const StoreMap& map) {
   std::string bytes = codec::Encode(map.version(), map.last_group(), map.all().size());
   for (const auto& [group, record] : map.all()) codec::Append(&bytes, EncodeRecord(record));
+  if (map.closed()) codec::Append(&bytes, true);
   return bytes;
 }
 
@@ -106,6 +107,7 @@ std::optional<StoreMap> DecodeMap(std::string_view bytes) {
       return std::nullopt;
     }
   }
+  map.SetClosed(r.rest() == "\1" && r.U8() == 1);
   if (!r.done()) return std::nullopt;
   return map;
 }

@@ -95,6 +95,9 @@ class StoreMap {
   // The newest group. A group up to here that the map lacks was removed for good.
   GroupId last_group() const { return last_group_; }
 
+  // Whether the cluster was closed when this map was read. Its new stores must not begin open.
+  bool closed() const { return closed_; }
+  void SetClosed(bool closed) { closed_ = closed; }
   const std::map<GroupId, StoreRecord>& all() const { return stores_; }
   // Null: there is no such store.
   const StoreRecord* Find(GroupId group) const;
@@ -103,6 +106,7 @@ class StoreMap {
  private:
   uint64_t version_ = 0;
   GroupId last_group_ = kFirstGroup;
+  bool closed_ = false;
   std::map<GroupId, StoreRecord> stores_;
   std::map<std::string, GroupId, std::less<>> names_;
 };

@@ -85,7 +85,7 @@ class EtcdApi {
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
                parts_.applier, member_, quota_, slices_, limits_),
         auth_(methods_, callers_, parts_.executor, parts_.store, parts_.directory, agreement_,
-              parts_.login, member_),
+              parts_.login, member_, parts_.await_user_copies),
         cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
                  parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,

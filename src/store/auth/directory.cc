@@ -55,7 +55,7 @@ bool IsRange(const Permission& permission) {
 
 bool User::HasRole(std::string_view role) const { return std::ranges::binary_search(roles, role); }
 
-Directory::Directory(const mvcc::Store& store) {
+Directory::Directory(const mvcc::Store& store, bool named) {
   if (const std::optional<std::string> record = store.System(kStateKey)) {
     State state = DecodeState(*record);
     enabled_ = state.enabled;
@@ -68,6 +68,8 @@ Directory::Directory(const mvcc::Store& store) {
   store.VisitSystem(kRolePrefix, [this](std::string_view key, std::string_view record) {
     roles_.emplace(key.substr(kRolePrefix.size()), DecodeRole(record));
   });
+  closed_ = !named && store.System(kClosedKey).has_value();
+  CHECK(LoadCopy(store.System(kCopyKey).value_or("")), "record of the cluster's users");
 }
 
 std::string Directory::Export() const {
@@ -83,6 +85,7 @@ std::string Directory::Export() const {
   };
   write(users_);
   write(roles_);
+  writer.Bytes(EncodeCopy());
   return codec::WithChecksum(std::move(bytes));  // the records' decoders trust their input
 }
 
@@ -106,13 +109,20 @@ bool Directory::Replace(mvcc::WriteTxn* txn, std::string_view exported) {
   };
   replace(users_, kUserPrefix, DecodeUser);
   replace(roles_, kRolePrefix, DecodeRole);
+  const bool had_copy = copy_mark_.revision != 0;
+  CHECK(LoadCopy(reader.rest()), "the checksum is right");
+  if (txn != nullptr && (had_copy || !reader.rest().empty()))
+    txn->SetSystem(kCopyKey, reader.rest());
   ++generation_;
   observers_.Notify();
   if (txn != nullptr) SaveState(*txn);
   return true;
 }
 
-const User* Directory::FindUser(std::string_view name) const { return FindIn(users_, name); }
+const User* Directory::FindUser(std::string_view name) const {
+  const Directory& home = HomeOf(&name);
+  return FindIn(home.users_, name);
+}
 
 const Role* Directory::FindRole(std::string_view name) const {
   static const Role kMayDoEverything{{{Access::kReadWrite, "", std::string(kOpenEnd)}}};
@@ -154,14 +164,17 @@ Directory::Rights Directory::Merge(const User& user) const {
 
 Status Directory::Identify(const Caller& caller, const Rights** rights) const {
   if (caller.name.empty()) return UserEmpty();
-  *rights = RightsOf(caller.name);
+  std::string_view name = caller.name;
+  const Directory& home = HomeOf(&name);
+  // Anybody may have added users to a store that was open.
+  *rights = home.enabled_ ? home.RightsOf(name) : nullptr;
   const uint64_t since = *rights == nullptr ? 0 : (*rights)->since;
   return caller.since == 0 || caller.since == since ? OkStatus() : InvalidToken();
 }
 
 template <class Allows>
 Status Directory::May(const Caller& caller, Allows allows) const {
-  if (!enabled_) return OkStatus();
+  if (!enabled()) return OkStatus();
   const Rights* rights = nullptr;
   if (Status s = Identify(caller, &rights); !s.ok()) return s;
   if (rights == nullptr) return PermissionDenied();
@@ -189,7 +202,7 @@ Status Directory::MayWriteAll(const Caller& caller, SortedKeys keys) const {
 }
 
 Status Directory::MayAdminister(const Caller& caller) const {
-  if (!enabled_) return OkStatus();
+  if (!enabled()) return OkStatus();
   const Rights* rights = nullptr;
   if (Status s = Identify(caller, &rights); !s.ok()) return s;
   if (rights == nullptr) return UserNotFound();
@@ -233,6 +246,23 @@ void Directory::Disable(mvcc::WriteTxn& txn) {
   Changed(txn);
 }
 
+Status Directory::SetClosed(mvcc::WriteTxn& txn, bool closed) {
+  if (closed == closed_) return OkStatus();
+  if (!enabled_) {
+    return {StatusCode::kFailedPrecondition, Reason::kAuthNotEnabled,
+            "authentication is not enabled"};
+  }
+  closed_ = closed;
+  closed ? txn.SetSystem(kClosedKey, {}) : txn.EraseSystem(kClosedKey);
+  for (auto& [name, user] : users_) {
+    if (user.id != 0) continue;
+    user.id = user.since;
+    Save(txn, kUserPrefix, name, user);
+  }
+  Changed(txn);
+  return OkStatus();
+}
+
 Status Directory::AddUser(mvcc::WriteTxn& txn, std::string_view name,
                           std::string_view password_hash, bool no_password) {
   if (name.empty()) return UserEmpty();
@@ -242,7 +272,8 @@ Status Directory::AddUser(mvcc::WriteTxn& txn, std::string_view name,
   const User user{.password_hash = std::string(password_hash),
                   .no_password = no_password,
                   .since = revision_ + 1,
-                  .roles = {}};
+                  .roles = {},
+                  .id = closed_ ? revision_ + 1 : 0};
   Save(txn, kUserPrefix, name, user);
   users_.emplace(name, user);
   Changed(txn);

@@ -5,10 +5,13 @@
 // It judges what a caller may do. Passwords, tokens and certificates, which say who the caller is,
 // are checked elsewhere.
 //
+// The users of the default store are those of the cluster. Once that is closed, the directory of every
+// other group also has a copy of them: docs/internals/users.md.
+//
 // Invariants:
 // - Permissions are judged on the applied state. A change counts from the entry on that makes it.
 // - revision() rises with each change, except that of enabling, and never falls. It is at least 1.
-// - While authentication is on, the user root exists and has the role root.
+// - While own_enabled(), the user root exists and has the role root.
 // - A refused change changes nothing.
 //
 // Use on the executor's thread only.
@@ -17,6 +20,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,6 +58,8 @@ struct User {
   // two passwords of a user, have the same.
   uint64_t since = 0;
   std::vector<std::string> roles;  // sorted
+  // Like `since`, but it outlives a change of the password. 0 until the cluster is closed.
+  uint64_t id = 0;
   bool HasRole(std::string_view role) const;
   friend bool operator==(const User&, const User&) = default;
 };
@@ -73,10 +79,17 @@ struct Caller {
   friend bool operator==(const Caller&, const Caller&) = default;
 };
 
+// Which state of the cluster's users a group has.
+struct CopyMark {
+  uint64_t origin = 0;    // the group's cluster id, which a restore and a recovery change
+  uint64_t revision = 0;  // of the default store's directory; 0: there has never been a copy
+};
+
 class Directory {
  public:
-  // `store` must outlive the directory. No transaction may be open.
-  explicit Directory(const mvcc::Store& store);
+  // `store` must outlive the directory. No transaction may be open. A `named` store is never closed(),
+  // although it may have begun with a backup of the default one.
+  explicit Directory(const mvcc::Store& store, bool named = false);
   // An empty one, which follows another through Replace.
   Directory() = default;
   Directory(const Directory&) = delete;
@@ -85,16 +98,26 @@ class Directory {
   // ---- What is there
 
   // Whether authentication is on. Cheap, because every call asks.
-  bool enabled() const { return enabled_; }
+  bool enabled() const { return enabled_ || cluster_ != nullptr; }
+  // Whether the store's own users count.
+  bool own_enabled() const { return enabled_; }
+  // In the default store: whether its users guard all services.
+  bool closed() const { return closed_; }
+  // In any other: the copy of the cluster's users. Null unless that is closed. Valid until the next
+  // change. The functions below pass a ClusterUser (rights.h) on to it.
+  const Directory* cluster() const { return cluster_.get(); }
+  const CopyMark& copy_mark() const { return copy_mark_; }
   // etcd's auth revision, as AuthStatus shows it.
   uint64_t revision() const { return revision_; }
+  // That of the directory to which this name belongs.
+  uint64_t RevisionFor(std::string_view user) const { return HomeOf(&user).revision_; }
   // Rises with each change, also when authentication is switched on. It starts anew with the
   // process. Code that remembers a decision, for instance for a watch, must ask again when this has
   // risen.
   uint64_t generation() const { return generation_; }
   // Signs the tokens of all members: kSecretBytes random bytes, new each time that authentication
   // is switched on. Empty at first, also after a restore. Must never get into a log or an answer.
-  const std::string& token_secret() const { return token_secret_; }
+  const std::string& token_secret() const;
   // They run after each change, within the entry that makes it.
   mvcc::ObserverList<>& observers() { return observers_; }
 
@@ -134,6 +157,8 @@ class Directory {
   // Errors: kNoRootUser, kNoRootRole. Does nothing if it is on already and has a secret.
   Status Enable(mvcc::WriteTxn& txn, std::string_view secret);
   void Disable(mvcc::WriteTxn& txn);
+  // kAuthNotEnabled.
+  Status SetClosed(mvcc::WriteTxn& txn, bool closed);
 
   // kUserEmpty, kUserExists.
   Status AddUser(mvcc::WriteTxn& txn, std::string_view name, std::string_view password_hash,
@@ -167,7 +192,24 @@ class Directory {
   // store. False: the bytes are malformed, and nothing has changed.
   bool Replace(mvcc::WriteTxn* txn, std::string_view exported);
 
+  // What a group needs of the cluster's users.
+  struct Scope {
+    std::string prefix;  // only permissions that begin with it, or with a part of it below /cairn/
+    // They lose the prefix, and users without any are left out.
+    bool of_store = false;
+  };
+  // The body of command::Kind::kClusterUsers. `secret` signs tokens, unless the group has one.
+  std::string CopyFor(uint64_t origin, const Scope& scope, std::string_view secret) const;
+  // Ignores a copy that is not newer. False: it is malformed.
+  bool TakeCopy(mvcc::WriteTxn& txn, std::string_view copy);
+
  private:
+  // The directory that has users of this name, and their name there.
+  const Directory& HomeOf(std::string_view* name) const;
+  // The record of the copy. Empty: there is none.
+  std::string EncodeCopy() const;
+  bool LoadCopy(std::string_view record);
+
   // What a user may do, merged from all its roles.
   struct Rights {
     uint64_t generation = 0;  // when they were merged: stale once generation_ has risen
@@ -190,6 +232,9 @@ class Directory {
 
   mvcc::ObserverList<> observers_;
   bool enabled_ = false;
+  bool closed_ = false;
+  CopyMark copy_mark_;
+  std::unique_ptr<Directory> cluster_;
   uint64_t revision_ = 1;
   uint64_t generation_ = 1;
   std::string token_secret_;

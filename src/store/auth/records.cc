@@ -7,6 +7,7 @@ namespace cairn::auth {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kUserWithIdVersion = 2;
 
 template <class T>
 T DecodeRecord(std::string_view record, const char* what) {
@@ -23,7 +24,10 @@ void Fields(auto& io, Is<State> auto& v) {
   io.Check(v.revision > 0);
 }
 void Fields(auto& io, Is<User> auto& v) {
-  io(codec::Always(kRecordVersion), codec::Loose(v.no_password), v.since, v.password_hash, v.roles);
+  uint8_t version = v.id != 0 ? kUserWithIdVersion : kRecordVersion;
+  io(codec::Fixed(version), codec::Loose(v.no_password), v.since, v.password_hash, v.roles);
+  if (version == kUserWithIdVersion) io(v.id);
+  io.Check(version == (v.id != 0 ? kUserWithIdVersion : kRecordVersion));
 }
 void Fields(auto& io, Is<Permission> auto& v) { io(codec::Fixed(v.access), v.key, v.range_end); }
 void Fields(auto& io, Is<Role> auto& v) { io(codec::Always(kRecordVersion), v.permissions); }

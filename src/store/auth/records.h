@@ -12,6 +12,8 @@ namespace cairn::auth {
 inline constexpr std::string_view kStateKey = "auth/state";
 inline constexpr std::string_view kUserPrefix = "auth/user/";  // and the name
 inline constexpr std::string_view kRolePrefix = "auth/role/";
+inline constexpr std::string_view kClosedKey = "auth/closed";  // has no value
+inline constexpr std::string_view kCopyKey = "auth/cluster";
 
 struct State {
   bool enabled = false;

@@ -55,7 +55,10 @@ enum class Kind : uint8_t {
   kRoleDelete = 32,            // etcdserverpb.AuthRoleDeleteRequest
   kRoleGrantPermission = 33,   // etcdserverpb.AuthRoleGrantPermissionRequest
   kRoleRevokePermission = 34,  // etcdserverpb.AuthRoleRevokePermissionRequest
-  kStoreMap = 48,              // placement::MapCommand; came with version::kManyGroups
+  // These came with version::kFifth: docs/internals/users.md.
+  kSetClosed = 46,     // cairnpb.SetClosedRequest
+  kClusterUsers = 47,  // auth::Directory::CopyFor
+  kStoreMap = 48,      // placement::MapCommand; came with version::kManyGroups
   // 96 to 101 are ZooKeeper's: src/services/zookeeper/machine/commands.h.
   kRehearsal = 127  // a put in a format that exists only in version::kRehearsal
 };

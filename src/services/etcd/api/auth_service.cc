@@ -5,6 +5,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/check.h"
+#include "src/base/mutation.h"
 #include "src/services/etcd/api/calls/message.h"
 #include "src/services/etcd/api/calls/propose.h"
 #include "src/services/etcd/api/errors.h"
@@ -15,7 +16,8 @@ namespace cairn::etcd {
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
                          const mvcc::Store& store, const auth::Directory& directory,
-                         Agreement& agreement, auth::Login& login, const ThisMember& member)
+                         Agreement& agreement, auth::Login& login, const ThisMember& member,
+                         AwaitUserCopies await_copies)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
@@ -23,7 +25,9 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
       directory_(directory),
       agreement_(agreement),
       login_(login),
-      member_(member) {
+      member_(member),
+      await_copies_(std::move(await_copies)) {
+  if (await_copies_) methods.HandleUnary("/cairnpb.Users/SetClosed", this, &AuthService::SetClosed);
   methods.HandleUnary("/etcdserverpb.Auth/Authenticate", this, &AuthService::Authenticate,
                       Methods::Needs::kLogin);
   methods.HandleUnary("/etcdserverpb.Auth/AuthStatus", this, &AuthService::AuthStatus);
@@ -115,17 +119,44 @@ void AuthService::AuthDisable(const http::CallInfo& info, std::string_view, http
   ChangeAsAsked<command::Kind::kAuthDisable>(info, {}, std::move(call));
 }
 
+void AuthService::SetClosed(const http::CallInfo& info, std::string_view message,
+                            http::UnaryCall call) {
+  if (Status s = agreement_.Check(version::kFifth); !s.ok()) return call.Fail(s);
+  ChangeAsAsked<command::Kind::kSetClosed>(info, message, std::move(call));
+}
+
 // ---- Changes of users and roles
 
 void AuthService::ProposeChange(Change change, http::UnaryCall call) {
   const env::Time deadline = change.deadline;
-  agreement_.Await(deadline,
-                   [this, change = std::move(change), call](const Status& reached) mutable {
-                     if (call.cancelled()) return;
-                     if (!reached.ok()) return call.Fail(reached);
-                     Propose(methods_.proposer(), change.kind, change.conditions, change.deadline,
-                             change.message, std::move(call));
-                   });
+  agreement_.Await(
+      deadline, [this, change = std::move(change), call](const Status& reached) mutable {
+        if (call.cancelled()) return;
+        if (!reached.ok()) return call.Fail(reached);
+        std::string command;
+        ProposeCommand(
+            methods_.proposer(), change.kind, change.conditions, change.deadline, change.message,
+            &command,
+            [this, kind = change.kind, until = change.deadline, call](Result<std::string> reply) {
+              AnswerChange(kind, until, std::move(reply), call);
+            });
+      });
+}
+
+// "There is no such user" waits too, because it may answer the repetition of a removal.
+void AuthService::AnswerChange(command::Kind kind, env::Time deadline, Result<std::string> reply,
+                               http::UnaryCall call) {
+  using enum command::Kind;
+  const bool only_adds = kind == kUserAdd || kind == kRoleAdd || kind == kUserGrantRole;
+  const bool waits = await_copies_ && (directory_.closed() || kind == kSetClosed) &&
+                     (reply.ok() || reply.status().code() == StatusCode::kFailedPrecondition);
+  auto answer = [only_adds, reply = std::move(reply), call](const Status& copied) mutable {
+    if (!copied.ok() && !only_adds) return call.Fail(copied);
+    reply.ok() ? call.ReplyToWrite(*std::move(reply)) : call.Fail(ToEtcdError(reply.status()));
+  };
+  if (!waits || MUTATION("revocation-answered-early")) return answer(OkStatus());
+  // The client must still be there to read which store is missing.
+  await_copies_(deadline - (deadline - executor_.Now()) / 8, std::move(answer));
 }
 
 template <command::Kind kind>

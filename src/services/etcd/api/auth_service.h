@@ -20,13 +20,18 @@
 
 namespace cairn::etcd {
 
+// Calls `done` with Ok when all stores have the users as this member knows them now, or else at the
+// deadline. That may be inside the call.
+using AwaitUserCopies =
+    std::function<void(env::Time deadline, std::function<void(const Status&)> done)>;
+
 class AuthService {
  public:
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
   AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
               const mvcc::Store& store, const auth::Directory& directory, Agreement& agreement,
-              auth::Login& login, const ThisMember& member);
+              auth::Login& login, const ThisMember& member, AwaitUserCopies await_copies);
   AuthService(const AuthService&) = delete;
   AuthService& operator=(const AuthService&) = delete;
 
@@ -36,6 +41,7 @@ class AuthService {
   void AuthEnable(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void AuthDisable(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
 
+  void SetClosed(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void UserAdd(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
   void UserChangePassword(const http::CallInfo& info, std::string_view message,
                           http::UnaryCall call);
@@ -55,6 +61,8 @@ class AuthService {
   };
   // Proposes a change once all members know such changes.
   void ProposeChange(Change change, http::UnaryCall call);
+  void AnswerChange(command::Kind kind, env::Time deadline, Result<std::string> reply,
+                    http::UnaryCall call);
   // For methods whose message is the command.
   template <command::Kind kind>
   void ChangeAsAsked(const http::CallInfo& info, std::string_view message, http::UnaryCall call);
@@ -75,6 +83,7 @@ class AuthService {
   Agreement& agreement_;
   auth::Login& login_;
   const ThisMember& member_;
+  const AwaitUserCopies await_copies_;
 };
 
 }  // namespace cairn::etcd

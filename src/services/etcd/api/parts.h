@@ -16,6 +16,7 @@
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/common/proposer.h"
+#include "src/services/etcd/api/auth_service.h"
 #include "src/services/etcd/api/budgets.h"
 #include "src/services/etcd/api/locks/lock_claims.h"
 #include "src/services/etcd/backup/backups.h"
@@ -64,6 +65,7 @@ struct Parts {
   // While this is true, calls that require a leader wait for one instead of failing.
   std::function<bool()> expects_leader = [] { return false; };
   KeysElsewhere elsewhere = {};
+  AwaitUserCopies await_user_copies = {};  // only for the default store
 };
 
 }  // namespace cairn::etcd

@@ -3,7 +3,7 @@ cairn_library(etcd_kind SOURCES store_kind.cc DEPS cairn_member cairn_etcd_state
 
 # Puts etcd's API on a member, once for each store.
 cairn_library(etcd_wiring
-  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc
+  SOURCES etcd_front_end.cc store_api.cc store_metrics.cc store_router.cc token_exchange.cc user_copies.cc
   DEPS cairn_etcd_kind cairn_etcd_api cairn_etcd_json cairn_relay)
 
 # The service, as the process sees it.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/services/etcd/wiring/store_metrics.h"
+#include "src/services/etcd/wiring/user_copies.h"
 
 namespace cairn::etcd {
 namespace {
@@ -46,6 +47,8 @@ EtcdFrontEnd::EtcdFrontEnd(const env::Env& env, member::HostView& host, http::Se
       options_(options),
       budgets_(std::make_shared<Budgets>(options.api.limits)),
       router_(env.executor, host, http, apis_, options.self, options.api.limits.request_timeout),
+      user_copies_(std::make_unique<UserCopies>(env.executor, host, apis_,
+                                                options.api.limits.election_timeout)),
       slices_(std::make_shared<frontend::SliceQueue>(env.executor)) {
   if (options.json_gateway) gateway_.emplace(http, slices_);
   host.SetSyncObserver([this](env::Duration took) {
@@ -67,6 +70,10 @@ StoreApi* EtcdFrontEnd::first() { return Find(kFirstGroup); }
 StoreApi* EtcdFrontEnd::Find(GroupId group) {
   const auto found = apis_.find(group);
   return found == apis_.end() ? nullptr : &found->second;
+}
+
+std::unique_ptr<auth::Login> EtcdFrontEnd::LoginFor(member::GroupMember& group) const {
+  return logins_->For(group.directory(), RealmOf(group));
 }
 
 void EtcdFrontEnd::ExtendFirst(std::function<void(StoreApi&)> extend) {
@@ -127,6 +134,7 @@ StoreApi::Surroundings EtcdFrontEnd::SurroundingsOf(member::GroupMember& group) 
     }
     return around;
   }
+  around.await_user_copies = std::bind_front(&UserCopies::Await, user_copies_.get());
   around.monitored.wal = [this] { return host_.log_stats(); };
   around.monitored.peers = [this] { return host_.peer_stats(); };
   around.monitored.more = [this](frontend::MetricsText* page) {
@@ -150,10 +158,7 @@ std::vector<membership::Member> EtcdFrontEnd::CopiesOf(member::GroupMember& grou
 void EtcdFrontEnd::OnOpened(member::GroupMember& group) {
   if (!placement::HasEtcdApi(group.kind()) && !fronted_.contains(group.kind())) return;
   StoreApi& api =
-      apis_
-          .try_emplace(group.id(), group, logins_->For(group.directory(), RealmOf(group)),
-                       SurroundingsOf(group))
-          .first->second;
+      apis_.try_emplace(group.id(), group, LoginFor(group), SurroundingsOf(group)).first->second;
   if (api.fronted()) return fronted_.at(group.kind()).extend(api);
   for (const auto& extend : extensions_of_all_) extend(api);
   if (group.id() != kFirstGroup) return;

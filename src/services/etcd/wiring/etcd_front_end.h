@@ -23,6 +23,8 @@
 
 namespace cairn::etcd {
 
+class UserCopies;
+
 // For http::Options::site_field.
 inline constexpr std::string_view kStoreField = "cairn-store";
 
@@ -55,6 +57,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
   StoreApi* first();
   // Null: the group has no API here.
   StoreApi* Find(GroupId group);
+  // Checks passwords by the users of a group of any kind. It must not outlive the group.
+  std::unique_ptr<auth::Login> LoginFor(member::GroupMember& group) const;
   // Runs `extend` for that API now, and whenever it is made anew.
   void ExtendFirst(std::function<void(StoreApi&)> extend);
   // The same for the API of every store.
@@ -116,6 +120,7 @@ class EtcdFrontEnd final : private member::GroupObserver {
   std::map<std::string, FrontedKind> fronted_;
   StoreApis apis_;
   StoreRouter router_;
+  std::unique_ptr<UserCopies> user_copies_;
   const std::shared_ptr<frontend::SliceQueue> slices_;  // the gateway's
   std::optional<JsonGateway> gateway_;
   env::TimerId stop_timer_;

@@ -100,6 +100,7 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .copies = around.copies,
       .expects_leader = [this] { return named() && leader_due_ > group_.env().executor.Now(); },
       .elsewhere = around.elsewhere,
+      .await_user_copies = around.await_user_copies,
   };
 }
 

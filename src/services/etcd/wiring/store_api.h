@@ -35,6 +35,7 @@ class StoreApi {
     std::function<void()> backup_sent = {};
     // With these, its site never takes the store's name: see EtcdFrontEnd::AddFrontedKind.
     KeysElsewhere elsewhere = {};
+    AwaitUserCopies await_user_copies = {};  // as in Parts
   };
 
   StoreApi(member::GroupMember& group, std::unique_ptr<auth::Login> login, Surroundings around);

@@ -13,8 +13,7 @@ constexpr size_t kMostIdentityBytes = 4 << 20;
 
 class IdentityService {
  public:
-  explicit IdentityService(etcd::StoreApi& root)
-      : callers_(root.services().callers()), suffix_("@" + root.group().name()) {
+  explicit IdentityService(etcd::StoreApi& root) : callers_(root.services().callers()) {
     root.services().methods().HandleUnary(Identities::kPath, this, &IdentityService::Identify,
                                           etcd::Methods::Needs::kWorking);
   }
@@ -24,16 +23,13 @@ class IdentityService {
     const Result<etcd::CallerPtr> caller = callers_.Of(info);
     if (!caller.ok()) return call.Fail(caller.status());
     // A watch must go on when authentication is switched on later.
-    auth::Caller certified;
-    if (std::string_view name = info.common_name; name.ends_with(suffix_))
-      certified.name = name.substr(0, name.size() - suffix_.size());
+    const auth::Caller certified{callers_.UserOf(info.common_name)};
     std::string answer = etcd::BeginState(*caller != nullptr ? caller->get() : &certified);
     WireWriter(&answer).U8(!callers_.MayAdminister(*caller).ok());
     call.Reply(std::move(answer));
   }
 
   const etcd::Callers& callers_;
-  const std::string suffix_;
 };
 
 }  // namespace

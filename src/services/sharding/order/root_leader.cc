@@ -305,7 +305,7 @@ void RootLeader::Tick() {
 }
 
 void RootLeader::CreateShards() {
-  if (!machine_.list().shards.empty() || lead_->creating) return;
+  if (!machine_.list().shards.empty() || lead_->creating || group_.LacksUsers()) return;
   const std::vector<Shard> shards = FirstShards(group_.record());
   if (shards.empty()) return;
   lead_->creating = true;

@@ -103,7 +103,8 @@ void Driver::Tick() {
 
 // A restore has made the root and one shard from seeds.
 env::Routine<Status> Driver::OpenRestored() {
-  if (!root_.machine().list().shards.empty() || !root_.group().record().origin.empty())
+  if (!root_.machine().list().shards.empty() || !root_.group().record().origin.empty() ||
+      root_.group().LacksUsers())
     co_return OkStatus();
   for (const auto& store : host_.stores().all()) {
     if (store.second.owner != root_.group().id()) continue;

@@ -22,7 +22,8 @@ Status CannotReplace(std::string why) {
 }
 
 bool ChangesUsers(command::Kind kind) {
-  return kind >= command::Kind::kAuthEnable && kind <= command::Kind::kRoleRevokePermission;
+  return (kind >= command::Kind::kAuthEnable && kind <= command::Kind::kRoleRevokePermission) ||
+         kind == command::Kind::kClusterUsers;
 }
 
 std::vector<GroupId> GroupsOf(std::span<const Shard> shards) {

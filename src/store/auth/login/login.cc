@@ -9,6 +9,7 @@
 #include "src/env/file.h"
 #include "src/store/auth/login/jwt.h"
 #include "src/store/auth/login/simple_tokens.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::auth {
 namespace {
@@ -111,6 +112,27 @@ void Login::FollowDirectory() {
 }
 
 void Login::LogIn(std::string_view user, std::string_view password, LoggedIn done) {
+  CheckPassword(user, password,
+                [this, done = std::move(done)](const Result<Caller>& caller) mutable {
+                  if (!caller.ok()) return done(caller.status());
+                  FollowDirectory();
+                  done(tokens_->Issue(*caller, directory_.RevisionFor(caller->name)));
+                });
+}
+
+void Login::CheckPassword(std::string_view user, std::string_view password, Checked done) {
+  if (directory_.cluster() == nullptr || user.starts_with(kOfCluster))
+    return CheckOne(std::string(user), password, std::move(done));
+  if (!directory_.own_enabled()) return CheckOne(ClusterUser(user), password, std::move(done));
+  CheckOne(std::string(user), password,
+           [this, other = ClusterUser(user), kept = std::string(password),
+            done = std::move(done)](Result<Caller> own) mutable {
+             if (own.status().reason() != Reason::kAuthFailed) return done(std::move(own));
+             CheckOne(other, kept, std::move(done));
+           });
+}
+
+void Login::CheckOne(const std::string& user, std::string_view password, Checked done) {
   const User* const found = directory_.FindUser(user);
   // Earlier versions have restored users without a password together with a hash from etcd.
   if (found == nullptr || found->no_password || found->password_hash.empty()) {
@@ -118,12 +140,11 @@ void Login::LogIn(std::string_view user, std::string_view password, LoggedIn don
                        "the user or the password is wrong"));
   }
   // If the user or its password changes meanwhile, the token is invalid from the beginning.
-  const Caller caller{std::string(user), found->since};
+  const Caller caller{user, found->since};
   passwords_->Check({realm_ + "/" + caller.name, caller.since}, found->password_hash, password,
-                    lifetime_.Guard([this, caller, done = std::move(done)](Status checked) mutable {
+                    lifetime_.Guard([caller, done = std::move(done)](Status checked) mutable {
                       if (!checked.ok()) return done(std::move(checked));
-                      FollowDirectory();
-                      done(tokens_->Issue(caller, directory_.revision()));
+                      done(caller);
                     }));
 }
 
@@ -215,7 +236,7 @@ Result<Login::CallerPtr> Login::FindCaller(const Claims& claims) const {
   const User* const user = directory_.FindUser(claims.user);
   const uint64_t since = user != nullptr ? user->since : 0;
   if (!claims.since) {
-    if (claims.revision < directory_.revision()) {
+    if (claims.revision < directory_.RevisionFor(claims.user)) {
       return Status(StatusCode::kInvalidArgument, Reason::kOldAuthRevision,
                     "users or roles have changed since the token was made");
     }
@@ -224,7 +245,7 @@ Result<Login::CallerPtr> Login::FindCaller(const Claims& claims) const {
   if (MUTATION("token-of-deleted-user")) {
     return std::make_shared<const Caller>(Caller{claims.user, since});
   }
-  const bool still_to_come = *claims.since > directory_.revision();
+  const bool still_to_come = *claims.since > directory_.RevisionFor(claims.user);
   if (since != *claims.since && !still_to_come) return InvalidToken();
   return std::make_shared<const Caller>(Caller{claims.user, *claims.since});
 }

@@ -66,6 +66,10 @@ class Login {
   //   FailedPrecondition  this member cannot make tokens
   void LogIn(std::string_view user, std::string_view password, LoggedIn done);
 
+  // The same without a token. A store's own user is tried first, and then that of the cluster.
+  using Checked = absl::AnyInvocable<void(Result<Caller>)>;
+  void CheckPassword(std::string_view user, std::string_view password, Checked done);
+
   // Makes the hash of a new password, for AddUser and ChangePassword. Check first that the client may
   // do that, because a hash takes long. Errors as for Passwords::Hash.
   void HashPassword(std::string_view password, Passwords::Hashed done);
@@ -90,6 +94,7 @@ class Login {
   uint64_t hashes() const { return passwords_->hashes(); }
 
  private:
+  void CheckOne(const std::string& user, std::string_view password, Checked done);
   // Takes over the directory's secret if it has changed.
   void FollowDirectory();
   // For a token that is new here, or must be read again.

@@ -8,6 +8,7 @@
 #include "src/services/etcd/api/calls/metadata.h"
 #include "src/services/etcd/api/errors.h"
 #include "src/services/etcd/state/appliers/guard_applier.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
 namespace {
@@ -38,17 +39,25 @@ Result<CallerPtr> Callers::Identify(std::string_view token, std::string_view com
     return caller;
   }
   if (common_name.empty()) return CallerPtr();
-  if (!common_name.ends_with(suffix_)) {
+  if (!common_name.ends_with(suffix_) && directory_.cluster() == nullptr) {
     return Status(StatusCode::kPermissionDenied,
                   "cairn: this certificate is for no user of this store; log in, or use one with "
                   "the common name USER" +
                       suffix_);
   }
-  common_name.remove_suffix(suffix_.size());
-  if (certified_ == nullptr || certified_->name != common_name) {
-    certified_ = std::make_shared<const auth::Caller>(auth::Caller{std::string(common_name)});
+  if (certified_name_ != common_name) {
+    certified_name_ = common_name;
+    certified_ = std::make_shared<const auth::Caller>(auth::Caller{UserOf(common_name)});
   }
   return certified_;
+}
+
+std::string Callers::UserOf(std::string_view common_name) const {
+  if (common_name.empty()) return {};
+  // A tenant's certificate must not pass for one of the cluster.
+  const bool poses = !suffix_.empty() && common_name.starts_with(auth::kOfCluster);
+  if (poses || !common_name.ends_with(suffix_)) return auth::ClusterUser(common_name);
+  return std::string(common_name.substr(0, common_name.size() - suffix_.size()));
 }
 
 Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info, command::Kind kind,

@@ -51,7 +51,7 @@ struct Conditions {
 class Callers {
  public:
   // All stores trust the same authorities. So in a named `store`, the certificate of a user has the
-  // common name USER@STORE. The references must outlive this object.
+  // common name USER@STORE; any other names a user of the cluster. The references must outlive this object.
   Callers(const auth::Directory& directory, const lease::Lessor& lessor, const Agreement& agreement,
           auth::Login& login, const std::string& store)
       : directory_(directory),
@@ -80,6 +80,8 @@ class Callers {
   // The same for what was kept of a call.
   Result<CallerPtr> Identify(std::string_view token, std::string_view common_name,
                              std::string_view peer) const;
+  // The user that a certificate names.
+  std::string UserOf(std::string_view common_name) const;
   // The token that a call brings. Empty: none.
   static std::string_view TokenOf(const http::CallInfo& info);
   // For a write: also reads its fence and its request id (RequestIdOf). Fails if one is malformed,
@@ -116,6 +118,7 @@ class Callers {
   const std::string suffix_;  // of common names
   // The last caller that was known by its certificate. Most clients of a member share one.
   mutable CallerPtr certified_;
+  mutable std::string certified_name_;
 };
 
 }  // namespace cairn::etcd

@@ -67,7 +67,7 @@ Status ParseAndDo(Directory& directory, apply::Context& context, std::string_vie
 
 Status Enable(Directory& directory, apply::Context& context, std::string_view secret) {
   if (secret.size() == auth::kSecretBytes + 1 && secret.back() == kOnlyIfEnabled) {
-    if (!directory.enabled()) return OkStatus();
+    if (!directory.own_enabled()) return OkStatus();
     secret.remove_suffix(1);
   }
   if (secret.size() != auth::kSecretBytes) return command::Malformed();
@@ -76,8 +76,22 @@ Status Enable(Directory& directory, apply::Context& context, std::string_view se
 
 Status Disable(Directory& directory, apply::Context& context, std::string_view body) {
   if (!body.empty()) return command::Malformed();
+  if (directory.closed()) {
+    return {StatusCode::kFailedPrecondition, Reason::kOther,
+            "cairn: the users guard all services; run `cairn user open` first"};
+  }
   directory.Disable(context.txn());
   return OkStatus();
+}
+
+Status SetClosed(Directory& directory, apply::Context& context, std::string_view body) {
+  constexpr std::string_view kClose = "\x08\x01";  // the only field is true
+  if (!body.empty() && body != kClose) return command::Malformed();
+  return directory.SetClosed(context.txn(), body == kClose);
+}
+
+Status TakeCopy(Directory& directory, apply::Context& context, std::string_view body) {
+  return directory.TakeCopy(context.txn(), body) ? OkStatus() : command::Malformed();
 }
 
 using Change = Status (*)(Directory& directory, apply::Context& context, std::string_view body);
@@ -89,6 +103,10 @@ Change ChangeOf(command::Kind kind) {
       return Enable;
     case command::Kind::kAuthDisable:
       return Disable;
+    case command::Kind::kSetClosed:
+      return SetClosed;
+    case command::Kind::kClusterUsers:
+      return TakeCopy;
     case command::Kind::kUserAdd:
       return ParseAndDo<etcdserverpb::AuthUserAddRequest>;
     case command::Kind::kUserDelete:

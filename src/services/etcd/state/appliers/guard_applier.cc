@@ -22,6 +22,7 @@ bool IsOfClients(command::Kind kind) {
     case command::Kind::kLeaseRevoke:
     case command::Kind::kAuthEnable:
     case command::Kind::kAuthDisable:
+    case command::Kind::kSetClosed:
     case command::Kind::kUserAdd:
     case command::Kind::kUserDelete:
     case command::Kind::kUserChangePassword:
